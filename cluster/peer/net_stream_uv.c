@@ -366,7 +366,7 @@ static void on_read(uv_stream_t *handle, ssize_t got, const uv_buf_t *buf)
         stream->handler.events->read(stream->handler.context, bytes_of(buf->base, (size_t)got));
     else if (stream->state == STREAM_LINGERING &&
              (stream->wasted += (size_t)got) > NET_LINGER_BYTES_MAX)
-        stream_end_asked(stream);
+        uv_read_stop(handle);           /* until the timer: cut off now, a flood would come back at once */
 }
 
 /* ---- lingering ---- */

@@ -65,7 +65,7 @@
 /* --- between members --- */
 #define NET_SILENCE_MAX_MS 3000         /* unacknowledged bytes: several elections, less than timeo */
 #define NET_LINGER_MAX_MS 1000          /* a last sentence to somebody who may not be listening */
-#define NET_LINGER_BYTES_MAX (4 * MIB)  /* that are read, and thrown away, of one that is closed: whoever floods is cut off */
+#define NET_LINGER_BYTES_MAX (4 * MIB)  /* that are read, and thrown away, of one that is closed: whoever floods has to wait */
 #define NET_CONNECT_TURNS_MS 750        /* for all addresses of a name but the last, which may be silent */
 #define NET_LATE_ANSWER_MAX_MS 30000    /* how old an address may be that came after the question was
                                            given up: a resolver waits 5 s for each server it asks */

@@ -34,12 +34,19 @@ figure_of() {
     done | awk '{ sum += $1 } END { printf "%.0f\n", sum }'
 }
 
+# Bytes that the disk has taken. What /proc counts for a process is far more: a whole folio for each small write.
+device_bytes() {
+    awk '{ printf "%.0f\n", $7 * 512 }' "/sys/dev/block/$(findmnt -nro MAJ:MIN -T "$work")/stat" 2>/dev/null || echo 0
+}
+
 # One round: rate, p99 in ms, and us of the processors for a request.
 round() { # SIDE KIND CLIENTS TOTAL [OPTION..]
-    local before
+    local before written
+    written=$(device_bytes)
     before=$(cpu_us "$1")
     c bench "$2" --endpoints "$(endpoints "$1")" ${authority:+--cacert "$authority"} --clients "$3" --total "$4" "${@:5}" \
         >"$work/out" || exit 1
+    echo $(($(device_bytes) - written)) >>"$work/$1.written"
     awk -v cpu="$(($(cpu_us "$1") - before))" -v total="$4" '
         /^rate/ { rate = $2; sub(/\/s/, "", rate) }
         /^p50/ { p99 = $5 }
@@ -89,8 +96,9 @@ start_ms() { # SIDE
 million() {
     local side
     for side in ours etcd; do
-        round "$side" put 1000 2500000 --keys 1000000 >/dev/null
-        echo "million: $side: resident $(($(figure_of "$side" status VmRSS) / 1024)) MiB, a member starts in $(start_ms "$side") ms"
+        round "$side" put 1000 1000000 --keys 99999999 >/dev/null
+        echo "million: $side: resident $(($(figure_of "$side" status VmRSS) / 1024)) MiB," \
+            "of which $(($(figure_of "$side" status RssAnon) / 1024)) are no mapped files; a member starts in $(start_ms "$side") ms"
     done
 }
 
@@ -110,12 +118,10 @@ run() {
 }
 
 start_both
-# A member of ours prepares its log and a reserve when it starts.
-declare -A prepared=([ours]=$(figure_of ours io write_bytes) [etcd]=$(figure_of etcd io write_bytes))
 [ $# -gt 0 ] || set -- put-1 put-64 put-steady put-1000 txn-64 get-64 range-10000 watch-1000
 echo "$("$ETCD" --version | head -n 1); $(nproc) cores; best of $rounds rounds; ours, then etcd"
 for workload; do run "$workload"; done
 for side in ours etcd; do
     echo "$side: resident $(($(figure_of $side status VmRSS) / 1024)) MiB," \
-        "written $((($(figure_of $side io write_bytes) - prepared[$side]) / 1048576)) MiB since they started"
+        "written $(awk '{ sum += $1 } END { printf "%d", sum / 1048576 }' "$work/$side.written") MiB"
 done
