@@ -61,6 +61,10 @@ libcluster_a_SOURCES += \
 	cluster/part/transfer_start.c cluster/part/transfer_want.c \
 	cluster/part/upgrade.c cluster/part/upgrade.h
 
+# backup: a whole store in one file
+libcluster_a_SOURCES += \
+	cluster/backup/archive.c cluster/backup/archive.h cluster/backup/backups.c cluster/backup/backups.h
+
 # trust: keys, encrypted connections, who may join
 libcluster_a_SOURCES += cluster/trust/trust.c cluster/trust/trust.h
 
@@ -78,6 +82,7 @@ libcluster_a_SOURCES += \
 
 # rpc: connections of clients
 libcluster_a_SOURCES += \
+	cluster/rpc/calls.c cluster/rpc/calls.h \
 	cluster/rpc/rpc.c cluster/rpc/rpc.h cluster/rpc/rpc_call.c cluster/rpc/rpc_client.h \
 	cluster/rpc/percent.h cluster/rpc/rpc_client_nghttp2.c cluster/rpc/rpc_frame.c \
 	cluster/rpc/rpc_http1.c cluster/rpc/rpc_internal.h cluster/rpc/rpc_nghttp2.c \
@@ -91,12 +96,12 @@ libcluster_a_SOURCES += \
 # api: the services of etcd's API
 libcluster_a_SOURCES += \
 	cluster/api/api.h cluster/api/asked.c cluster/api/asked.h cluster/api/ask_call.c cluster/api/ask_call.h cluster/api/auth.c \
-	cluster/api/calls.c cluster/api/calls.h cluster/api/cluster.c cluster/api/contest.c cluster/api/contest.h cluster/api/election.c \
+	cluster/api/cluster.c cluster/api/contest.c cluster/api/contest.h cluster/api/election.c \
 	cluster/api/find.c \
 	cluster/api/guard.c cluster/api/guard.h cluster/api/hash.c \
 	cluster/api/health.c cluster/api/http.c cluster/api/http.h cluster/api/kv.c \
 	cluster/api/lease.c cluster/api/lock.c cluster/api/maintenance.c cluster/api/metrics.c \
-	cluster/api/reply.c cluster/api/reply.h \
+	cluster/api/reply.c cluster/api/reply.h cluster/api/snapshot.c \
 	cluster/api/services.h cluster/api/unary.c cluster/api/unary.h cluster/api/watch.c
 
 # gateway: etcd's API as JSON
@@ -117,7 +122,7 @@ libcluster_a_SOURCES += \
 	cluster/serve/join_source.c cluster/serve/join_source.h \
 	cluster/serve/loop_internal_uv.h cluster/serve/loop_uv.c cluster/serve/loop_uv.h \
 	cluster/serve/member_call.c cluster/serve/member_call.h cluster/serve/open_uv.c \
-	cluster/serve/socket.h cluster/serve/socket_uv.c
+	cluster/serve/restoring.c cluster/serve/restoring.h cluster/serve/socket.h cluster/serve/socket_uv.c
 
 # client: the commands' side of a connection
 libcluster_a_SOURCES += \
@@ -125,7 +130,7 @@ libcluster_a_SOURCES += \
 	cluster/client/channel.c cluster/client/channel.h cluster/client/client.c cluster/client/client.h \
 	cluster/client/client_find.c cluster/client/client_remote.c cluster/client/load.c cluster/client/load.h \
 	cluster/client/remote.c cluster/client/remote.h cluster/client/signals.c cluster/client/signals.h \
-	cluster/client/txn_text.c cluster/client/txn_text.h
+	cluster/client/download.c cluster/client/download.h cluster/client/txn_text.c cluster/client/txn_text.h
 
 # command: the program's commands
 libcluster_a_SOURCES += \
@@ -137,7 +142,7 @@ libcluster_a_SOURCES += \
 	cluster/command/cmd_del.c cluster/command/cmd_get.c cluster/command/cmd_ls.c \
 	cluster/command/cmd_member.c cluster/command/cmd_print.c cluster/command/cmd_print.h \
 	cluster/command/cmd_put.c cluster/command/cmd_rebuild.c cluster/command/cmd_serve.c \
-	cluster/command/cmd_status.c cluster/command/cmd_wal.c \
+	cluster/command/cmd_snapshot.c cluster/command/cmd_status.c cluster/command/cmd_wal.c \
 	cluster/command/daemon.c cluster/command/daemon.h
 # What a membership looks like on the wire; written and read by membership.c.
 EXTRA_DIST += proto/schema/member.proto
@@ -145,7 +150,7 @@ libcluster_a_CFLAGS = $(AM_CFLAGS) $(UV_CFLAGS) $(NGHTTP2_CFLAGS) $(JANSSON_CFLA
 dist_man_MANS += cluster/concordfs.8
 EXTRA_DIST += cluster/README.md cluster/host/README.md cluster/membership/README.md cluster/peer/README.md cluster/rpc/README.md cluster/access/README.md cluster/answer/README.md cluster/api/README.md cluster/gateway/README.md \
 	cluster/write/README.md cluster/part/README.md cluster/member/README.md cluster/start/README.md \
-	cluster/trust/README.md cluster/serve/README.md cluster/client/README.md cluster/command/README.md
+	cluster/backup/README.md cluster/trust/README.md cluster/serve/README.md cluster/client/README.md cluster/command/README.md
 
 # libraft.a: the pure core. It knows proto/base and nothing else.
 noinst_LIBRARIES += libraft.a

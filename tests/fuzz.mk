@@ -100,3 +100,9 @@ FUZZ += tests/fuzz/fuzz_json
 tests_fuzz_fuzz_json_SOURCES = tests/fuzz/fuzz_json.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_json_LDADD = libcluster.a libbase.a $(NET_LIBS)
 tests_fuzz_fuzz_json_LDFLAGS = $(FUZZ_LINK_FLAGS)
+
+# Backups.
+FUZZ += tests/fuzz/fuzz_archive
+tests_fuzz_fuzz_archive_SOURCES = tests/fuzz/fuzz_archive.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_archive_LDADD = $(CLUSTER_LDADD)
+tests_fuzz_fuzz_archive_LDFLAGS = $(FUZZ_LINK_FLAGS)

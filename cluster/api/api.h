@@ -9,7 +9,7 @@
 #ifndef CLUSTER_API_H
 #define CLUSTER_API_H
 
-#include "cluster/api/calls.h"
+#include "cluster/rpc/calls.h"
 #include "cluster/host/settler.h"
 #include "cluster/rpc/rpc.h"
 #include "proto/kv.h"

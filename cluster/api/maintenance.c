@@ -190,20 +190,12 @@ static void downgrade(struct rpc_call *call, struct bytes message)
         rpc_finish(call, GRPC_INVALID_ARGUMENT, "etcdserver: invalid downgrade target version");
 }
 
-static void snapshot(struct rpc_call *call, struct bytes message)
-{
-    (void)message;
-    rpc_finish(call, GRPC_UNIMPLEMENTED,
-               "this store has no snapshot in etcd's format: copy the mounted files, or .snapshot");
-}
-
 static const struct rpc_method methods[] = {
     UNARY_METHOD("/etcdserverpb.Maintenance/Status", status, GUARD_USER),
     UNARY_METHOD("/etcdserverpb.Maintenance/Alarm", alarm, GUARD_USER),
     UNARY_METHOD("/etcdserverpb.Maintenance/Defragment", defragment, GUARD_ROOT),
     ASK_METHOD("/etcdserverpb.Maintenance/MoveLeader", move_leader),
     UNARY_METHOD("/etcdserverpb.Maintenance/Downgrade", downgrade, GUARD_ROOT),
-    UNARY_METHOD("/etcdserverpb.Maintenance/Snapshot", snapshot, GUARD_ROOT),
 };
 
 const struct service maintenance_service = SERVICE(methods);

@@ -38,6 +38,7 @@ int cmd_status(int argc, char **argv);
 int cmd_stop(int argc, char **argv);
 int cmd_member(int argc, char **argv);
 int cmd_rebuild(int argc, char **argv);
+int cmd_snapshot(int argc, char **argv);
 int cmd_serve(int argc, char **argv);
 int cmd_wal(int argc, char **argv);
 int cmd_bench(int argc, char **argv);
@@ -70,6 +71,7 @@ int cmd_role(int argc, char **argv);
     X("role", cmd_role, "add|delete|get|list|..", "what users may read and write")                 \
     X("member", cmd_member, "list|add|remove|promote|transfer",                                    \
       "list or change the members of the cluster")                                                 \
+    X("snapshot", cmd_snapshot, "save|status|restore FILE", "save, check or restore a backup")     \
     X("rebuild", cmd_rebuild, "[--keep] [--data DIR]",                                             \
       "replace the store of a stopped member by a copy from the leader")                           \
     X("serve", cmd_serve, "[-f] [OPTION..]", "run a member without a mount")                       \

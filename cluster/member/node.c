@@ -63,16 +63,16 @@ void node_transfer_leader(struct node *node, raft_id to)
     common_wake(common);
 }
 
-static void first_membership(const struct membership_member *members, size_t count,
+static void first_membership(const struct membership_member *members, size_t count, raft_index index,
                              struct membership *ret)
 {
     struct raft_conf_state configuration = {0};
-    struct membership_context context = {.count = count};
+    struct membership_context context = {.count = count, .level = index > 1 ? LEVEL_KNOWN : LEVEL_FIRST};
     for (size_t i = 0; i < count; i++) {
         context.members[i] = members[i];
         CHECK(raft_id_set_add(&configuration.voters, members[i].id));
     }
-    membership_apply(ret, 1, &context, &configuration);
+    membership_apply(ret, index, &context, &configuration);
 }
 
 enum err_code node_bootstrap(struct store *store, struct wal *wal,
@@ -81,9 +81,10 @@ enum err_code node_bootstrap(struct store *store, struct wal *wal,
 {
     struct membership membership = {0};
     struct buf encoded = {0};
-    first_membership(members, count, &membership);
+    struct entry entry = {
+        .term = store_applied_term(store) + 1, .index = store_applied(store) + 1, .type = ENTRY_CONF_CHANGE_V2};
+    first_membership(members, count, entry.index, &membership);
     membership_encode(&membership, &encoded);
-    struct entry entry = {.term = 1, .index = 1, .type = ENTRY_CONF_CHANGE_V2};
     store_begin(store);
     enum err_code code = store_apply_configuration(store, &entry, buf_bytes(&encoded), err);
     if (code == ERR_OK)
@@ -92,8 +93,8 @@ enum err_code node_bootstrap(struct store *store, struct wal *wal,
         code = store_checkpoint(store, err);
     buf_clear(&encoded);
     raft_conf_state_encode(&membership.configuration, &encoded);
-    struct snapshot_mark mark = {1, 1, blob_copy(buf_bytes(&encoded))};
-    struct hard_state hard_state = {.term = 1, .commit = 1};
+    struct snapshot_mark mark = {.index = entry.index, .term = entry.term, .configuration = blob_copy(buf_bytes(&encoded))};
+    struct hard_state hard_state = {.term = entry.term, .commit = entry.index};
     if (code == ERR_OK)
         code = wal_mark(wal, &mark, err);
     if (code == ERR_OK)
@@ -113,6 +114,7 @@ bool node_is_encrypted(const struct node *node, raft_id id)
 }
 
 const struct member_key *node_own_key(const struct node *node) { return &node->trust.key; }
+struct backups *node_backups(struct node *node) { return &node->backups; }
 raft_id node_id(const struct node *node) { return node->common.identity.member_id; }
 
 void node_say_refused(struct node *node, const char *address, const char *text)

@@ -105,6 +105,7 @@ enum err_code node_fault(const struct node *node, struct err *ret_err);
 /* Returns the kv contract for files and commands. Lives as long as the node. */
 struct kv *node_kv(struct node *node);
 struct store *node_store(struct node *node);
+struct backups *node_backups(struct node *node);
 
 /* Begins a clean stop: new requests are answered CLOSING, open ones end, then the peers are closed;
  * node_is_stopped tells when no job is in flight any more and the net is not needed. */
@@ -118,7 +119,8 @@ void node_abandon(struct node *node);
 
 /* Prepares the folder's log and store for the first start of one of the cluster's first members, all of
  * them voters: the membership is stored in both, alike on each, and durable when it returns. Consumes
- * nothing. A member that joins a cluster begins with an empty log and store. */
+ * nothing. A member that joins a cluster begins with an empty log and store. A restored store goes on behind its
+ * last entry, at LEVEL_KNOWN. */
 enum err_code node_bootstrap(struct store *store, struct wal *wal,
                              const struct membership_member *members, size_t count,
                              struct err *err) MUST_USE;

@@ -3,6 +3,7 @@
 #ifndef CLUSTER_NODE_INTERNAL_H
 #define CLUSTER_NODE_INTERNAL_H
 
+#include "cluster/backup/backups.h"
 #include "cluster/member/ask.h"
 #include "cluster/member/change.h"
 #include "cluster/member/flow.h"
@@ -66,6 +67,7 @@ struct node {
     struct reclaimer reclaimer;
     struct comparer comparer;
     struct space space;
+    struct backups backups;
     struct watches watches;
 };
 

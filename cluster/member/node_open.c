@@ -208,7 +208,7 @@ static void wire_lower_parts(struct node *node, const struct node_options *optio
     node->retainer = (struct retainer){
         .common = common, .proposer = &node->proposer, .space = &node->space,
         .next_ns = INT64_MAX};
-    node->reclaimer.common = node->comparer.common = common;
+    node->reclaimer.common = node->comparer.common = node->backups.common = common;
     node->space = (struct space){
         .common = common, .snapshotter = &node->snapshotter, .writer = &node->writer,
         .applier = &node->applier, .proposer = &node->proposer, .transfer = &node->transfer};

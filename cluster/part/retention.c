@@ -28,7 +28,7 @@ static uint64_t excess(const struct store_history *history)
 /* Returns the revisions of a step that frees about so many bytes, if all revisions are alike. */
 static kv_rev step_size(const struct store_history *history, uint64_t needed)
 {
-    kv_rev span = history->revision - history->floor;
+    kv_rev span = (history->gap_end ? history->gap_after : history->revision) - history->floor;
     uint64_t bytes = history_bytes(history);
     double part = bytes ? (double)needed / (double)bytes : 0;
     kv_rev wanted = part < 1 ? (kv_rev)(part * (double)span) : span;
@@ -39,7 +39,9 @@ static kv_rev step_size(const struct store_history *history, uint64_t needed)
 struct retention_step retention_decide(const struct store_history *history, kv_rev aged,
                                        bool is_disk_low)
 {
-    kv_rev floor = history->floor, furthest = floor + RETENTION_STEP_MAX;
+    kv_rev floor = history->floor;
+    bool is_at_gap = history->gap_end && floor >= history->gap_after;       /* it is passed in one step */
+    kv_rev furthest = is_at_gap ? history->gap_end : floor + RETENTION_STEP_MAX;
     uint64_t lacks = lacking(history), above = excess(history);
     uint64_t needed = lacks > above ? lacks : above;
     if (history->revision <= floor)
@@ -49,6 +51,6 @@ struct retention_step retention_decide(const struct store_history *history, kv_r
     bool helps_disk = is_disk_low && history_bytes(history) >= RETENTION_DISK_LEAST;
     if (!needed && !helps_disk)
         return (struct retention_step){0};
-    return (struct retention_step){smaller(floor + step_size(history, needed), furthest),
+    return (struct retention_step){is_at_gap ? furthest : smaller(floor + step_size(history, needed), furthest),
                                    needed ? KV_HISTORY_QUOTA : KV_HISTORY_DISK};
 }

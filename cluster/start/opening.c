@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cluster/part/transfer.h"
+#include "mvcc/home/restore.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
@@ -119,19 +120,24 @@ static bool may_be_fetched(const struct opening *opening, const struct wal_recov
            configuration.voters.count + configuration.learners.count > 1 && opening->start.listen[0];
 }
 
+static struct store_options store_options_of(struct opening *opening)
+{
+    return (struct store_options){
+        .cluster_id = identity_of(opening)->cluster_id,
+        .member_id = identity_of(opening)->member_id,
+        .generation = identity_of(opening)->generation,
+        .level = opening->options.level,
+        .trace = opening->options.trace,
+    };
+}
+
 static enum err_code open_store(struct opening *opening, struct home *home,
                                 const struct wal_recovery *recovery, struct store **ret,
                                 bool *ret_lacks, struct err *err)
 {
     const char *path = opening->options.folder->path;
-    struct store_options options = {
-        .cluster_id = identity_of(opening)->cluster_id,
-        .member_id = identity_of(opening)->member_id,
-        .generation = identity_of(opening)->generation,
-        .level = opening->options.level,
-        .create = !recovery,
-        .trace = opening->options.trace,
-    };
+    struct store_options options = store_options_of(opening);
+    options.create = !recovery;
     enum err_code code = transfer_open_store(home, &options, recovery, ret, ret_lacks, err);
     if ((code == ERR_CORRUPT || code == ERR_IO) && may_be_fetched(opening, recovery) &&
         home_verdict(home) == HOME_SOUND)
@@ -255,6 +261,20 @@ static enum err_code first_start(struct opening *opening, struct home *home, str
     case START_AGAIN: break;
     }
     struct identity identity = *identity_of(opening);
+    return code == ERR_OK ? datadir_set_identity(opening->options.folder, &identity, err) : code;
+}
+
+enum err_code opening_restore(struct opening *opening, struct home *home, struct backend *backend, struct err *err)
+{
+    CHECK(opening->start.kind == START_ALONE);
+    draw_identity(opening);
+    struct identity identity = *identity_of(opening);
+    struct store_options options = store_options_of(opening);
+    options.backend = backend;
+    enum err_code code = restore_finish(&options, err);
+    backend_close(backend);
+    if (code == ERR_OK)
+        code = first_alone(opening, home, err);
     return code == ERR_OK ? datadir_set_identity(opening->options.folder, &identity, err) : code;
 }
 

@@ -182,14 +182,14 @@ static enum err_code walk_load(struct store *store, struct walk *ret, struct err
 
 /* ---- the two entries ---- */
 
-/* The time of a revision, for its snapshot once its row may be gone. */
+/* The time of a revision, for its snapshot once its row may be gone. One that a restore skipped has no row. */
 static enum err_code time_of(struct store *store, kv_rev revision, kv_time *ret, struct err *err)
 {
     struct view view = view_of_batch(store->batch, store->backend);
     struct change_row row;
     enum err_code code =
         changes_at(&view, (struct revision){revision, 0}, &store->scratch, &row, err);
-    *ret = !code && row.revision.main == revision ? row.time : 0;
+    *ret = !code && row.revision.main == revision ? row.time : store->state.floor_time;
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 

@@ -27,6 +27,16 @@ static enum err_code live_count(struct store *store, struct err *err)
     return code;
 }
 
+static enum err_code gaps_load(struct store *store, struct err *err)
+{
+    struct bytes found = BYTES_EMPTY;
+    enum err_code code = batch_get(store->batch, BYTES_LITERAL(META_GAPS), &found, err);
+    pthread_mutex_lock(&store->lock);
+    buf_assign(&store->gaps, code ? BYTES_EMPTY : found);
+    pthread_mutex_unlock(&store->lock);
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
 enum err_code history_load(struct store *store, struct err *err)
 {
     struct bytes found;
@@ -35,10 +45,19 @@ enum err_code history_load(struct store *store, struct err *err)
     store->reason = is_known ? found.data[0] : KV_HISTORY_ASKED;
     if (code && code != ERR_NOT_FOUND)
         return code;
-    return quota_lacks_live(store->quota) ? live_count(store, err) : ERR_OK;
+    code = gaps_load(store, err);
+    return !code && quota_lacks_live(store->quota) ? live_count(store, err) : code;
 }
 
 /* ---- applying ---- */
+
+void history_skip(struct store *store, kv_rev count)
+{
+    buf_append_le64(&store->gaps, (uint64_t)store->state.revision);
+    store->state.revision += count;
+    buf_append_le64(&store->gaps, (uint64_t)store->state.revision);
+    batch_put(store->batch, BYTES_LITERAL(META_GAPS), buf_bytes(&store->gaps));
+}
 
 void history_cut(struct store *store, uint64_t reason)
 {
@@ -54,6 +73,17 @@ bool history_hinders(const struct store *store)
 
 /* ---- reading; any thread ---- */
 
+static void gap_find(struct store *store, struct store_history *history)
+{
+    pthread_mutex_lock(&store->lock);
+    struct cursor cursor = cursor_of(buf_bytes(&store->gaps));
+    do {
+        history->gap_after = (kv_rev)cursor_le64(&cursor);
+        history->gap_end = (kv_rev)cursor_le64(&cursor);
+    } while (!cursor.failed && history->gap_end <= history->floor);
+    pthread_mutex_unlock(&store->lock);
+}
+
 void store_history_get(struct store *store, struct store_history *ret)
 {
     uint64_t keys;
@@ -66,6 +96,7 @@ void store_history_get(struct store *store, struct store_history *ret)
     store_quota_get(store, &ret->used, &ret->limit, &keys);
     ret->live = quota_live(store->quota);
     ret->revision = store->revision;
+    gap_find(store, ret);
 }
 
 /* Walks forward from the floor instead of searching: clocks may have been behind, so times do not always grow. */
@@ -79,7 +110,7 @@ enum err_code store_revision_at(struct store *store, kv_time time, kv_rev most, 
     kv_rev floor = store->floor, found = floor;
     change_cursor_init(&cursor, &view, (struct revision){floor + 1, 0});
     while (!(code = change_cursor_next(&cursor, &arena, &row, err)) && row.time <= time &&
-           row.revision.main <= floor + most) {
+           (row.revision.main == found || most-- > 0)) {
         found = row.revision.main;
         arena_clear(&arena);
     }

@@ -3,7 +3,7 @@
 #include "mvcc/store/store_internal.h"
 #include "proto/base/wire.h"
 
-void level_load(struct store *store, struct bytes configuration)
+unsigned level_of(struct bytes configuration)
 {
     struct cursor cursor = cursor_of(configuration);
     struct wire_field field;
@@ -11,7 +11,7 @@ void level_load(struct store *store, struct bytes configuration)
     while (wire_next(&cursor, &field))
         if (field.number == LEVEL_FIELD)
             level = wire_below(&cursor, &field, UINT32_MAX);
-    store->level = level;
+    return level;
 }
 
 /* The row stands since the store was made; only its format changes. */
@@ -32,6 +32,6 @@ static enum err_code format_put(struct store *store, struct err *err)
 enum err_code level_apply(struct store *store, struct bytes configuration, struct err *err)
 {
     uint32_t format = level_format(store);
-    level_load(store, configuration);
+    store->level = level_of(configuration);
     return level_format(store) == format ? ERR_OK : format_put(store, err);
 }

@@ -24,7 +24,7 @@
 
 /* ---- opening ---- */
 
-static void state_put(struct store *store)
+void store_state_put(struct store *store)
 {
     const struct store_state *state = &store->state;
     uint8_t *place = batch_put_place(store->batch, BYTES_LITERAL(META_STATE), STATE_SIZE);
@@ -83,7 +83,7 @@ static enum err_code configuration_load(struct store *store, struct err *err)
     store->level = LEVEL_FIRST;
     if (!code) {
         buf_assign(&store->configuration, found);
-        level_load(store, found);
+        store->level = level_of(found);
     }
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
@@ -166,7 +166,7 @@ static enum err_code create(struct store *store, const struct store_options *opt
 {
     store->state = (struct store_state){.revision = FIRST_REVISION};
     store_identity_put(store, options);
-    state_put(store);
+    store_state_put(store);
     enum err_code code = batch_write(store->batch, err);
     batch_clear(store->batch);
     /* No entry of the log rebuilds these rows. */
@@ -289,6 +289,7 @@ void store_close(struct store *store)
     auth_free(store->auth);
     backend_close(store->backend);
     checkpoint_release(store);
+    buf_release(&store->gaps);
     buf_release(&store->configuration);
     buf_release(&store->new_configuration);
     arena_release(&store->arena);
@@ -730,7 +731,7 @@ enum err_code store_commit(struct store *store, struct err *err)
     quota_flush(store->quota, store->batch);
     if (MUTANT(INDEX_APART) && batch_write(store->batch, err) == ERR_OK)
         batch_clear(store->batch);
-    state_put(store);
+    store_state_put(store);
     size_t bytes = batch_bytes(store->batch);
     enum err_code code = batch_write(store->batch, err);
     batch_clear(store->batch);

@@ -26,6 +26,7 @@
 #define META_ALARM "malarm"             /* it is raised; no row: it is not */
 #define META_CLIENTS                                                                               \
     "mclients" /* floor of etcd's clients: 8 bytes; no row: they have none of their own */
+#define META_GAPS "mgaps"               /* revisions that restores skipped */
 #define META_IDENTITY "m_identity"
 #define META_DUE "mdue"                 /* + C: compaction C is not credited to the quota yet */
 #define META_WALK "m_walk"              /* + C: its walk on this member is not done: its place */
@@ -104,6 +105,7 @@ struct store {
     pthread_mutex_t lock;               /* of the notes, and what is published below */
     struct buf configuration;           /* as published */
     struct store_position position;     /* likewise */
+    struct buf gaps;                    /* the row META_GAPS */
     struct store_figure owed_published;
     struct checkpoint_note notes[CHECKPOINT_NOTES];
     size_t note_count;
@@ -118,9 +120,9 @@ struct store_identity {
 
 /* level.c */
 
-/* Takes the level from an encoded membership. */
-void level_load(struct store *store, struct bytes configuration);
-/* The same for a membership that is applied: where the level rises, the format does too. IO, CORRUPT. */
+/* Returns the level of an encoded membership. */
+unsigned level_of(struct bytes configuration);
+/* Takes it from a membership that is applied: where the level rises, the format does too. IO, CORRUPT. */
 enum err_code level_apply(struct store *store, struct bytes configuration, struct err *err) MUST_USE;
 static inline uint32_t level_format(const struct store *store)
 {
@@ -139,6 +141,7 @@ enum err_code store_identity_load(struct store *store, struct store_identity *re
 enum err_code store_identity_matches(const char *what, uint64_t have, uint64_t want,
                                      struct err *err) MUST_USE;
 /* Into the batch. */
+void store_state_put(struct store *store);
 void store_identity_put(struct store *store, const struct store_options *options);
 /* The state, where a look for its row ended with found. CORRUPT: it is missing or damaged. */
 enum err_code store_state_found(enum err_code found, struct bytes row, struct store_state *ret,
@@ -203,6 +206,8 @@ enum err_code compact_load(struct store *store, struct err *err) MUST_USE;
 
 /* After the state, the quota and the walks. IO, CORRUPT. */
 enum err_code history_load(struct store *store, struct err *err) MUST_USE;
+/* Raises the revision by count without a change, and notes the gap in the batch. Nobody reads meanwhile. */
+void history_skip(struct store *store, kv_rev count);
 /* Notes why a compaction was announced; a number that is no reason counts as KV_HISTORY_ASKED. */
 void history_cut(struct store *store, uint64_t reason);
 /* Returns true if a compaction can free something, or has and is not credited yet. */

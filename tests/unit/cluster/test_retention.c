@@ -41,6 +41,19 @@ static void what_is_too_old_goes_in_pieces(void **state)
     assert_step(&history, 5 * RETENTION_STEP_MAX, false, 1000 + RETENTION_STEP_MAX, KV_HISTORY_AGE);
 }
 
+static void revisions_that_a_restore_skipped_are_one_step(void **state)
+{
+    (void)state;
+    struct store_history history = sample(GIB, GIB / 4 * 3 + 10);
+    history.gap_after = 9000;
+    history.gap_end = 1000009000;
+    history.revision = history.gap_end + 50;
+    assert_step(&history, 0, false, 2001, KV_HISTORY_QUOTA);
+    history.floor = 9000;
+    assert_step(&history, 0, false, history.gap_end, KV_HISTORY_QUOTA);
+    assert_step(&history, history.revision, false, history.gap_end, KV_HISTORY_AGE);
+}
+
 static void above_its_share_the_oldest_goes(void **state)
 {
     (void)state;
@@ -159,6 +172,7 @@ int main(void)
         cmocka_unit_test(what_is_young_and_fits_stays),
         cmocka_unit_test(what_is_too_old_goes_in_pieces),
         cmocka_unit_test(above_its_share_the_oldest_goes),
+        cmocka_unit_test(revisions_that_a_restore_skipped_are_one_step),
         cmocka_unit_test(a_refused_write_gets_room_if_history_has_it),
         cmocka_unit_test(a_full_disk_takes_history_that_is_worth_it),
         cmocka_unit_test(steps_end_with_room),

@@ -1,4 +1,4 @@
-#include "cluster/api/calls.h"
+#include "cluster/rpc/calls.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* Counts the calls of each method, and how long they took, for /metrics. Loop thread only. */
-#ifndef CLUSTER_API_CALLS_H
-#define CLUSTER_API_CALLS_H
+#ifndef CLUSTER_RPC_CALLS_H
+#define CLUSTER_RPC_CALLS_H
 
 #include "cluster/host/histogram.h"
 #include "cluster/rpc/rpc.h"

@@ -1,0 +1,115 @@
+/* Snapshot of etcdserverpb.Maintenance: a stream of the bytes of a backup (cluster/backup/archive.h).
+ *
+ * The member becomes current first, so the backup has every write that was answered before. Without a quorum it sends what
+ * it has: that is when a backup is needed most. */
+#include <stdlib.h>
+
+#include "cluster/api/services.h"
+#include "cluster/api/unary.h"
+#include "cluster/backup/backups.h"
+#include "cluster/member/node.h"
+#include "proto/base/mem.h"
+#include "proto/base/wire.h"
+
+struct sending {
+    struct api *api;
+    struct rpc_call *call;              /* NULL: it has ended */
+    struct kv_request current;
+    struct backup_receiver receiver;
+    struct backup *backup;              /* NULL: not open */
+};
+
+static void on_chunk(struct backup_receiver *receiver, struct bytes bytes, uint64_t left)
+{
+    struct sending *sending = container_of(receiver, struct sending, receiver);
+    struct buf head = {0};
+    struct blob *body = blob_copy(bytes);
+    wire_put_some_u64(&head, 2, left);
+    wire_put_bytes(&head, 4, BYTES_LITERAL(API_VERSION));
+    wire_put_head(&head, 3, bytes.size);
+    rpc_send(sending->call, buf_bytes(&head), body);
+    blob_unref(body);
+    buf_release(&head);
+    if (left == 0) {
+        backup_close(sending->backup);
+        sending->backup = NULL;
+        rpc_finish(sending->call, GRPC_OK, NULL);
+    } else if (rpc_unsent(sending->call) <= TRANSFER_CHUNK_BYTES + REPLY_UNSENT_MAX) {
+        backup_next(sending->backup);
+    }
+    reply_flush(sending->api);
+}
+
+static void on_failed(struct backup_receiver *receiver, const struct err *err)
+{
+    struct sending *sending = container_of(receiver, struct sending, receiver);
+    sending->backup = NULL;
+    rpc_finish(sending->call, err_kind(err->code) == ERR_KIND_FAULT ? GRPC_DATA_LOSS : GRPC_ABORTED, err->text);
+    reply_flush(sending->api);
+}
+
+static void start(struct sending *sending)
+{
+    struct err err = {0};
+    if (backup_open(node_backups(sending->api->node), &sending->receiver, &sending->backup, &err) == ERR_OK)
+        backup_next(sending->backup);
+    else
+        on_failed(&sending->receiver, &err);
+}
+
+static void on_current(struct kv_request *request, enum err_code code)
+{
+    struct sending *sending = container_of(request, struct sending, current);
+    (void)code;
+    kv_request_release(request);
+    if (sending->call)
+        start(sending);
+    else
+        free(sending);
+}
+
+static void snapshot(struct rpc_call *call, struct bytes message)
+{
+    struct api *api = rpc_context(call);
+    struct kv_status status;
+    (void)message;
+    if (!api->node) {
+        rpc_finish(call, GRPC_UNIMPLEMENTED, "this server has no store of its own");
+        return;
+    }
+    struct sending *sending = *rpc_user(call) = mem_xzalloc(sizeof *sending);
+    *sending = (struct sending){
+        .api = api, .call = call, .current = {.kind = KV_CURRENT, .done = on_current}, .receiver = {on_chunk, on_failed}};
+    kv_status_get(api->kv, &status);
+    if (status.quorum_lost_ns < TIMEO_DEFAULT_MS * NS_PER_MS)
+        kv_submit(api->kv, &sending->current);
+    else
+        start(sending);
+}
+
+static void on_drained(struct rpc_call *call)
+{
+    const struct sending *sending = *rpc_user(call);
+    if (sending && sending->backup)
+        backup_next(sending->backup);
+}
+
+static void on_ended(struct rpc_call *call)
+{
+    struct sending *sending = *rpc_user(call);
+    if (!sending)
+        return;
+    sending->call = NULL;
+    backup_close(sending->backup);
+    if (sending->current.owner)
+        kv_cancel(sending->api->kv, &sending->current);
+    else
+        free(sending);
+}
+
+static const struct rpc_method methods[] = {
+    {.path = "/etcdserverpb.Maintenance/Snapshot", .access = GUARD_ROOT, .is_unary = true, .begin = unary_begin,
+     .message = snapshot, .drained = on_drained, .ended = on_ended},
+};
+
+const struct service snapshot_service = SERVICE(methods);

@@ -1,0 +1,62 @@
+#include "cluster/serve/restoring.h"
+
+#include <stdlib.h>
+
+#include "cluster/start/opening.h"
+#include "cluster/start/own_key.h"
+#include "proto/base/mem.h"
+#include "proto/level.h"
+
+static enum err_code fill(struct opening *opening, FILE *file, struct archive_summary *ret, struct err *err)
+{
+    struct home *home = NULL;
+    struct backend *backend = NULL;
+    enum err_code code = home_leveldb_new(opening->options.folder->path, &home, err);
+    if (!code)
+        code = home_open(home, true, &backend, err);
+    if (!code)
+        code = archive_read(file, backend, ret, err);
+    if (!code)
+        code = opening_restore(opening, home, backend, err);
+    else
+        backend_close(backend);
+    home_leveldb_free(home);
+    return code;
+}
+
+static enum err_code restore(struct datadir *folder, FILE *file, const char *name, struct archive_summary *ret,
+                             struct err *err)
+{
+    struct opening *opening = mem_xzalloc(sizeof *opening);
+    struct opening_options options = {
+        .start.name = name, .folder = folder, .clock = clock_system(), .seed = rand_system_seed(), .level = LEVEL_KNOWN};
+    struct own_key key;
+    struct err ignored;
+    enum err_code code = opening_begin(opening, &options, err);
+    if (!code && opening->start.kind != START_ALONE)
+        code = err_set(err, ERR_EXISTS, "\"%s\" has begun to join a cluster; name a new folder with --data", folder->path);
+    if (!code)
+        code = datadir_clear_stores(folder, err);
+    if (!code)
+        code = own_key_open(&key, &opening->start, folder, err);
+    if (!code)
+        code = fill(opening, file, ret, err);
+    if (code == ERR_CORRUPT || code == ERR_NO_SPACE)
+        (void)!datadir_clear_stores(folder, &ignored);
+    free(opening);
+    return code;
+}
+
+enum err_code restoring_run(FILE *file, const char *data_path, const char *name, struct archive_summary *ret,
+                            struct err *err)
+{
+    struct datadir folder = {.lock_fd = -1};
+    enum err_code code = datadir_open(&folder, data_path, err);
+    if (!code && folder.has_identity)
+        code = err_set(err, ERR_EXISTS, "\"%s\" has the data of member \"%s\"; name a new folder with --data", folder.path,
+                       folder.identity.name);
+    if (!code)
+        code = restore(&folder, file, name, ret, err);
+    datadir_close(&folder);
+    return code;
+}

@@ -1,0 +1,13 @@
+/* From a backup to the data folder of a new cluster's only member. Blocks; any thread. */
+#ifndef CLUSTER_RESTORING_H
+#define CLUSTER_RESTORING_H
+
+#include "cluster/backup/archive.h"
+
+/* Restores file into the folder at data_path. name: of the member; NULL: the host's. The folder becomes a member's last, so
+ * a restore that failed or died can be repeated. Errors: EXISTS (it is a member's already); those of archive_read and
+ * datadir_open. */
+enum err_code restoring_run(FILE *file, const char *data_path, const char *name, struct archive_summary *ret,
+                            struct err *err) MUST_USE;
+
+#endif

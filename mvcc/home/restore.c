@@ -1,0 +1,49 @@
+#include "mvcc/home/restore.h"
+
+#include "mvcc/store/store_internal.h"
+
+enum err_code restore_describe(const struct view *view, struct restore_summary *ret, struct err *err)
+{
+    struct arena arena = {0};
+    struct store_state state;
+    struct bytes row = {0};
+    enum err_code code = view_get(view, BYTES_LITERAL(META_STATE), &arena, &row, err);
+    code = store_state_found(code, row, &state, err);
+    if (!code)
+        code = view_get(view, BYTES_LITERAL(META_CONFIGURATION), &arena, &row, err);
+    if (code == ERR_NOT_FOUND)
+        code = err_set(err, ERR_BUSY, "this member has not received the cluster's data yet");
+    else if (!code)
+        *ret = (struct restore_summary){state.revision, state.floor, state.clock, level_of(row)};
+    arena_release(&arena);
+    return code;
+}
+
+bool restore_keeps_row(struct bytes key)
+{
+    return key.size && key.data[0] != COLUMN_SESSION && !bytes_equal(key, BYTES_LITERAL(META_IDENTITY)) &&
+           !bytes_equal(key, BYTES_LITERAL(META_CONFIGURATION)) && !bytes_equal(key, BYTES_LITERAL(META_ALARM));
+}
+
+static enum err_code rewrite(struct store *store, const struct store_options *options, struct err *err)
+{
+    history_skip(store, RESTORE_REVISION_GAP);
+    store_identity_put(store, options);
+    store_state_put(store);
+    enum err_code code = clients_compact(store, store->state.revision, err);
+    if (!code)
+        code = batch_write(store->batch, err);
+    batch_clear(store->batch);
+    return code ? code : store_checkpoint(store, err);
+}
+
+enum err_code restore_finish(const struct store_options *options, struct err *err)
+{
+    struct store *store = store_new(options->backend);
+    enum err_code code = store_load(store, err);
+    if (!code)
+        code = rewrite(store, options, err);
+    store->backend = NULL;              /* borrowed */
+    store_close(store);
+    return code;
+}

@@ -1,0 +1,85 @@
+#!/bin/sh
+# A backup of a mount that is written to gives a new cluster with the same files, history, leases and users. A damaged
+# backup gives nothing, and a client that stops reading holds nobody up.
+. "$(dirname "$0")/lib.sh"
+need_command "$ETCDCTL"
+pick_port
+start_mount --listen-client "127.0.0.1:$port"
+says() { grep -qF -- "$1" "$work/err" || wrong "no \"$1\" in: $(cat "$work/err")"; }
+
+mkdir -m 750 "$mnt/tree"
+echo old >"$mnt/tree/file"
+old=$(revision)
+echo new >"$mnt/tree/file"
+chown 12:34 "$mnt/tree/file"
+ln -s file "$mnt/tree/link"
+for i in $(seq 24); do head -c 1000000 /dev/urandom >"$mnt/tree/$i"; done
+cp -a "$mnt/tree" "$work/tree"
+lease=$(ctl lease grant 600 | awk '{ print $2 }')
+ends 0 ctl put /leased 1 --lease "$lease"
+ends 0 ctl role add reader
+
+# One revision: each txn writes both keys.
+for i in $(seq 100); do printf '\nput /left %s\nput /right %s\n\n\n' "$i" "$i" | concordfs txn >/dev/null; done &
+writer=$!
+until [ -e "$mnt/left" ]; do sleep 0.01; done
+ends 0 concordfs snapshot save "$work/backup"
+wait "$writer"
+is 600 "$(stat -c %a "$work/backup")" "the mode of a backup"
+ends 0 ctl snapshot save "$work/by-etcdctl"
+ends 0 "$program" snapshot status "$work/by-etcdctl"
+last=$(revision)
+is "revision: $last" "$(head -n 1 "$work/out")" "the revision of etcdctl's backup"
+is "revision: $last" "$(concordfs snapshot save - | "$program" snapshot status - | head -n 1)" "a backup through a pipe"
+ends 1 concordfs snapshot save "$work/missing/backup"
+says "No such file or directory"
+ends 1 concordfs snapshot save /dev/full
+says "No space left"
+
+# A client that reads nothing more.
+mkfifo "$work/pipe"
+"$program" snapshot save --data "$data" "$work/pipe" 2>"$work/stuck" &
+stuck=$!
+exec 7<"$work/pipe"
+head -c 1 <&7 >/dev/null
+echo later >"$mnt/later"
+stop_mount
+cat <&7 >/dev/null
+exec 7<&-
+! wait "$stuck" || wrong "a backup that its member did not finish counts as saved"
+
+ends 1 "$program" snapshot restore --data "$data" "$work/backup"
+says "name a new folder"
+data=$work/restored
+head -c 3000000 "$work/backup" >"$work/cut"
+{ head -c 3000000 "$work/backup" && printf damaged && tail -c +3000008 "$work/backup"; } >"$work/damaged"
+for kind in cut damaged; do
+    ends 1 "$program" snapshot restore --data "$data" "$work/$kind"
+    says "the backup is $kind"
+    [ ! -e "$data/identity" ] || wrong "a backup that is $kind made a member"
+done
+ends 1 "$program" snapshot status "$work/tree/1"
+says "not a backup of concordfs"
+
+ends 0 "$program" snapshot restore --data "$data" "$work/backup"
+start_mount --listen-client "127.0.0.1:$port"
+same "$work/tree" "$mnt/tree" "the restored tree"
+is "$(cat "$mnt/left")" "$(cat "$mnt/right")" "the keys of one txn"
+is old "$(cat "$mnt/.snapshot/$old/tree/file")" "the restored history"
+is reader "$(ctl role list)" "the restored roles"
+[ "$(revision)" -gt $((last + 1000000)) ] || wrong "revision $(revision) is not far above $last"
+ends 1 ctl get /left --rev "$last"
+says "compacted"
+ends 0 ctl lease revoke "$lease"
+[ ! -e "$mnt/leased" ] || wrong "a restored key outlives its lease"
+
+# It is a member like any other: it survives a kill, and its history ages across the skipped revisions.
+echo after >"$mnt/after"
+kill_mount
+start_mount
+is after "$(cat "$mnt/after")" "a save after the restore"
+before=$(($(revision) - 1))
+ends 0 concordfs put .concordfs/config/history 1
+while [ -e "$mnt/.snapshot/$before" ]; do sleep 0.1; done
+same "$work/tree" "$mnt/tree" "the tree after a compaction"
+finish
