@@ -72,8 +72,8 @@ steady() {
     measure "$1" put 64 "$total" --rate $((limit * 7 / 10))
 }
 
-# Milliseconds from the start of member a to its answer.
-start_ms() { # SIDE
+# Sets took to the milliseconds from the start of member a to its answer.
+restart() { # SIDE
     local pid begin
     if [ "$1" = etcd ]; then
         pid=${etcd_pids[0]}
@@ -90,7 +90,7 @@ start_ms() { # SIDE
     until "$ETCDCTL" --endpoints "${client[$1.a]}" ${authority:+--cacert "$authority"} get /bench/ >/dev/null 2>&1; do
         sleep 0.01
     done
-    echo $((($(date +%s%N) - begin) / 1000000))
+    took=$((($(date +%s%N) - begin) / 1000000))
 }
 
 million() {
@@ -98,7 +98,9 @@ million() {
     for side in ours etcd; do
         round "$side" put 1000 1000000 --keys 99999999 >/dev/null
         echo "million: $side: resident $(($(figure_of "$side" status VmRSS) / 1024)) MiB," \
-            "of which $(($(figure_of "$side" status RssAnon) / 1024)) are no mapped files; a member starts in $(start_ms "$side") ms"
+            "of which $(($(figure_of "$side" status RssAnon) / 1024)) are no mapped files"
+        restart "$side"
+        echo "million: $side: a member starts in $took ms"
     done
 }
 
