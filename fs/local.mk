@@ -10,7 +10,7 @@ libfs_a_SOURCES += \
 	fs/tree/interrupt.h fs/tree/kernel.h \
 	fs/tree/layout.c fs/tree/layout.h fs/tree/nodes.c fs/tree/nodes.h fs/tree/op.c fs/tree/op.h \
 	fs/tree/process.c fs/tree/process.h fs/tree/tree.c fs/tree/tree.h \
-	fs/tree/xattr.c fs/tree/xattr.h
+	fs/tree/acl.c fs/tree/acl.h fs/tree/tenure.c fs/tree/tenure.h fs/tree/xattr.c fs/tree/xattr.h
 
 # kernel: the FUSE descriptor, invalidation, inotify
 libfs_a_SOURCES += \
@@ -22,17 +22,24 @@ libfs_a_SOURCES += \
 # staging: unsaved content
 libfs_a_SOURCES += \
 	fs/staging/draft.c fs/staging/draft.h fs/staging/share.c fs/staging/share.h \
+	fs/staging/fetch.c fs/staging/fetch.h fs/staging/flat.c fs/staging/flat.h fs/staging/piece.c fs/staging/piece.h \
+	fs/staging/rope.c fs/staging/rope.h fs/staging/upload.c fs/staging/upload.h \
 	fs/staging/spill.c fs/staging/spill.h fs/staging/staging.c fs/staging/staging.h
 
-# open: open files, saving, locks
+# open: open files, saving
 libfs_a_SOURCES += \
 	fs/open/attempt.c fs/open/attempt.h fs/open/catch_up.c fs/open/conflict.c fs/open/conflict.h \
 	fs/open/conflict_settle.c fs/open/conflict_store.c fs/open/conflict_store.h fs/open/content.c \
 	fs/open/handle.c fs/open/handle.h fs/open/handle_attr.c fs/open/handles.h \
 	fs/open/estale.c fs/open/flush.c fs/open/flush.h fs/open/image.c fs/open/image.h fs/open/pending.c \
-	fs/open/moves.c fs/open/moves.h fs/open/op_lock.c fs/open/op_lock.h \
-	fs/open/permits.c fs/open/permits.h fs/open/save.c fs/open/save.h \
+	fs/open/moves.c fs/open/moves.h \
+	fs/open/permits.c fs/open/permits.h fs/open/save.c fs/open/save.h fs/open/save_content.c \
 	fs/open/turns.c fs/open/turns.h
+
+# lock: file locks
+libfs_a_SOURCES += \
+	fs/lock/op_lock.c fs/lock/op_lock.h fs/lock/round.c fs/lock/set.c fs/lock/set.h \
+	fs/lock/shared.c fs/lock/shared.h fs/lock/table.c fs/lock/table.h
 
 # special: .fs and .snapshot
 libfs_a_SOURCES += \
@@ -52,7 +59,7 @@ libfs_a_SOURCES += \
 	fs/program/mount_options.c fs/program/mount_options.h \
 	fs/program/mountpoint.c fs/program/mountpoint.h
 
-EXTRA_DIST += fs/README.md fs/tree/README.md fs/kernel/README.md fs/open/README.md fs/special/README.md \
+EXTRA_DIST += fs/README.md fs/tree/README.md fs/kernel/README.md fs/open/README.md fs/lock/README.md fs/special/README.md \
 	fs/request/README.md fs/program/README.md
 
 # the program

@@ -15,7 +15,7 @@ libmvcc_a_SOURCES += \
 	mvcc/index/index.c mvcc/index/index.h mvcc/index/names.c mvcc/index/names.h \
 	mvcc/index/names_internal.h mvcc/index/names_life.c mvcc/index/names_past.c mvcc/index/names_validate.c \
 	mvcc/index/quota.c mvcc/index/quota.h mvcc/index/range.c mvcc/index/range.h \
-	mvcc/index/unchanged.c mvcc/index/unchanged.h \
+	mvcc/index/unchanged.c mvcc/index/unchanged.h mvcc/index/large.c mvcc/index/large.h \
 	mvcc/index/revision.h mvcc/index/session.c mvcc/index/session.h mvcc/index/settings.h \
 	mvcc/index/system.c mvcc/index/system.h mvcc/index/written.c mvcc/index/written.h
 
@@ -29,7 +29,7 @@ libmvcc_a_SOURCES += \
 	mvcc/store/alarm.c mvcc/store/checkpoint.c mvcc/store/clients.c mvcc/store/compact.c mvcc/store/hash.c \
 	mvcc/store/history.c mvcc/store/reclaim.c \
 	mvcc/store/lease.c mvcc/store/lease.h mvcc/store/lease_rows.c mvcc/store/lease_rows.h \
-	mvcc/store/level.c \
+	mvcc/store/level.c mvcc/store/links.c mvcc/store/links.h mvcc/store/pieces.c mvcc/store/pieces.h \
 	mvcc/store/noted.c mvcc/store/permit.c mvcc/store/position.c mvcc/store/reading.c \
 	mvcc/store/rename.c mvcc/store/rename.h mvcc/store/replace.c \
 	mvcc/store/store.c mvcc/store/store.h mvcc/store/store_internal.h \

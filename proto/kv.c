@@ -2,6 +2,7 @@
 #include "proto/kv.h"
 
 #include "proto/base/limits.h"
+#include "proto/pieces.h"
 
 #define OPS_TOTAL_MAX (4 * TXN_OPS_MAX)     /* over all levels; what an entry may hold */
 
@@ -79,6 +80,8 @@ static enum err_code validate_put(const struct kv_put *put, struct err *err)
         return refuse(err, "value is provided");
     if (put->ignore_lease && put->lease)
         return refuse(err, "lease is provided");
+    if (put->is_list && (!piece_list_size(put->value) || bytes_starts_with(put->key, BYTES_LITERAL(KV_SYSTEM_PREFIX))))
+        return refuse(err, "malformed list of pieces");
     return ERR_OK;
 }
 
@@ -413,4 +416,12 @@ bool kv_is_serializable(const struct kv_request *request)
     default:
         return false;
     }
+}
+
+struct kv_lookup kv_lookup_of(struct bytes key)
+{
+    const uint8_t *slash = key.size ? memrchr(key.data, '/', key.size) : NULL;
+    size_t size = slash ? (size_t)(slash - key.data) + 1 : 0;
+    return (struct kv_lookup){.directory = bytes_of(key.data, size),
+                              .name = bytes_skip(key, size)};
 }

@@ -42,6 +42,8 @@ enum kv_capability {
 #define KV_META_PREFIX ".concordfs/meta/"       /* + key: the record of a value, or of a fifo, socket, device */
 #define KV_DIR_PREFIX ".concordfs/dir/"         /* + directory's key without its last '/': its record */
 #define KV_CONFIG_PREFIX ".concordfs/config/"   /* + name: a cluster setting, decimal text */
+#define KV_PIECE_PREFIX ".concordfs/piece/"     /* + id: bytes of large values (pieces.h) */
+#define KV_LOCK_PREFIX ".concordfs/lock/"       /* + file id, '/', lease: the locks of one mount on one file */
 #define KV_PIN_PREFIX ".concordfs/pin/"         /* + name: a revision that compaction keeps readable */
 
 /* ---- operations; the numbers are etcd's ---- */
@@ -69,6 +71,10 @@ struct kv_range {
                                                    that are equal up to and including the next '/'
                                                    from name_place on. In the order of keys */
     uint32_t name_place;
+    bool want_lists;                            /* of a value in pieces its list (pieces.h) instead of its bytes. Without
+                                                   this, one above REQUEST_SIZE_MAX is a sentence with its size, unless
+                                                   the request is for that one key; TOO_BIG above VALUE_BY_NAME_MAX */
+    bool even_deleted;                          /* of one key: its last value, while history has it */
     kv_rev known_revision;                      /* the asker has the answer as of then: where nothing of
                                                    the range has changed since, is_unchanged is all that it
                                                    hears. 0: it has none. Not with a revision */
@@ -78,6 +84,9 @@ struct kv_put {
     struct bytes key, value;
     int64_t lease;
     bool want_previous, ignore_value, ignore_lease;
+    /* Ours, of mounts, from LEVEL_FILES on. */
+    bool is_list;                               /* value lists pieces (pieces.h). CONFLICT: one of them is gone */
+    bool to_all_links;                          /* the file's other names get the value too; else key leaves them */
 };
 
 struct kv_delete {
@@ -95,6 +104,8 @@ struct kv_rename {
     bool replace;                               /* a value (with its record) at to goes first; an empty
                                                    directory at to as well when from is a directory */
     bool exchange;                              /* both change places; both must exist */
+    bool is_link;                               /* of mounts, from LEVEL_FILES on: from stays, and both are names of one
+                                                   file. TOO_WIDE above LINKS_MAX */
 };
 
 enum kv_compare_target {
@@ -145,6 +156,9 @@ struct kv_lookup {
      * (0: that stood there last): as it is now, or as it was before it was removed, moved or replaced. The answer
      * has that part alone. */
     enum kv_life life;
+    /* Not 0: any name of this file that begins with directory, if it ever had hard links. The answer's name is the whole
+     * key. Not with a revision. */
+    uint64_t file_id;
 };
 
 /* Ours. The names of a directory in byte order, from after (exclusive) when has_after is set. */
@@ -181,6 +195,7 @@ struct kv_item {
     int64_t version, lease;
     uint64_t size;                              /* of the value; when sizes_only or the value is here */
     kv_time create_time, mod_time;              /* when want_times */
+    bool is_in_pieces;                          /* with want_lists, value is their list */
 };
 
 struct kv_range_result {
@@ -396,7 +411,8 @@ struct kv_status {
 /* Hears every change as it is applied, on the loop, in revision order, before any answer to it. */
 enum kv_change {
     KV_CHANGED_VALUE = 1 << 0, KV_CHANGED_META = 1 << 1, KV_CHANGED_NAME = 1 << 2, /* came or went */
-    KV_CHANGED_TIME = 1 << 3    /* with META: the record has another modification time */
+    KV_CHANGED_TIME = 1 << 3,   /* with META: the record has another modification time */
+    KV_CHANGED_LOCK = 1 << 4    /* alone: the key is one below KV_LOCK_PREFIX */
 };
 struct kv_changed {
     struct bytes key;                           /* the user's key (a record's change is told for the key it
@@ -555,6 +571,9 @@ bool kv_range_contains(struct bytes begin, struct bytes range_end, struct bytes 
 /* The end of the range of all keys that start with prefix (its last byte + 1; "\0" when there is none),
  * written to a buf. */
 void kv_prefix_end(struct buf *ret_end, struct bytes prefix);
+
+/* Returns the lookup of the name that key has; it borrows from key. */
+struct kv_lookup kv_lookup_of(struct bytes key);
 
 /* Refuses what etcd refuses before it is proposed (etcd api/v3rpc/key.go:check*Request), with etcd's
  * texts: INVALID (empty key, value and ignore_value, too many ops, duplicate keys, bad enum), TOO_BIG. */

@@ -49,6 +49,8 @@ static Kv__PutRequest *put_build(struct arena *arena, const struct kv_put *put)
     message->prev_kv = put->want_previous;
     message->ignore_value = put->ignore_value;
     message->ignore_lease = put->ignore_lease;
+    message->is_list = put->is_list;
+    message->to_all_links = put->to_all_links;
     return message;
 }
 
@@ -69,6 +71,7 @@ static Kv__RenameRequest *rename_build(struct arena *arena, const struct kv_rena
     message->value_only = rename->value_only;
     message->replace = rename->replace;
     message->exchange = rename->exchange;
+    message->is_link = rename->is_link;
     return message;
 }
 
@@ -385,6 +388,15 @@ enum err_code range_decode(struct decoder *decoder, struct bytes from, struct kv
     return cursor.failed ? broken(decoder, "range") : ERR_OK;
 }
 
+/* Reads a flag that only mounts set. In a client's request it is an unknown field. */
+static bool entry_flag(struct decoder *decoder, struct cursor *cursor, const struct wire_field *field)
+{
+    if (decoder->is_entry)
+        return wire_bool(cursor, field);
+    pass_over(decoder, cursor);
+    return false;
+}
+
 enum err_code put_decode(struct decoder *decoder, struct bytes from, struct kv_put *ret)
 {
     struct cursor cursor = cursor_of(from), *c = &cursor;
@@ -397,6 +409,8 @@ enum err_code put_decode(struct decoder *decoder, struct bytes from, struct kv_p
         case 4: ret->want_previous = wire_bool(c, f); break;
         case 5: ret->ignore_value = wire_bool(c, f); break;
         case 6: ret->ignore_lease = wire_bool(c, f); break;
+        case 100: ret->is_list = entry_flag(decoder, c, f); break;
+        case 101: ret->to_all_links = entry_flag(decoder, c, f); break;
         default:
             pass_over(decoder, c);
         }
@@ -432,6 +446,7 @@ static enum err_code rename_decode(struct decoder *decoder, struct bytes from,
         case 3: ret->value_only = wire_bool(c, f); break;
         case 4: ret->replace = wire_bool(c, f); break;
         case 5: ret->exchange = wire_bool(c, f); break;
+        case 6: ret->is_link = entry_flag(decoder, c, f); break;
         default:
             pass_over(decoder, c);
         }
@@ -772,6 +787,7 @@ enum err_code entry_request_decode(struct bytes payload, struct arena *arena,
                                    struct entry_request *ret, struct err *err)
 {
     struct decoder decoder = decoder_of(arena, err);
+    decoder.is_entry = true;
     struct entry_request request = {0};
     if (payload.size < ENTRY_STAMP_SIZE)
         return err_set(err, ERR_CORRUPT, "entry of %zu bytes has no stamp", payload.size);

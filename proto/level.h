@@ -28,8 +28,9 @@ enum level {
     LEVEL_FIRST = 0,    /* the first release, which knows no levels */
     LEVEL_TIMES = 1,    /* entries have a time beside the stamp (proto/kv_pb.h) */
     LEVEL_ACCESS = 2,   /* entries name the client that asked; users, roles and the members' keys are replicated */
+    LEVEL_FILES = 3,    /* values in pieces, hard links, locks; every mount enforces ACLs */
 
-    LEVEL_KNOWN = LEVEL_ACCESS  /* the highest one that this program knows */
+    LEVEL_KNOWN = LEVEL_FILES   /* the highest one that this program knows */
 };
 
 /* The field of an encoded membership that has the level (schema/member.proto). The store reads it there. */

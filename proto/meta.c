@@ -8,7 +8,7 @@
 
 enum field {
     FIELD_TYPE = 1, FIELD_MODE, FIELD_UID, FIELD_GID, FIELD_MTIME, FIELD_ATIME, FIELD_BIRTH,
-    FIELD_MTIME_FOR, FIELD_RDEV, FIELD_FILE_ID, FIELD_FOR_CREATE, FIELD_XATTRS
+    FIELD_MTIME_FOR, FIELD_RDEV, FIELD_FILE_ID, FIELD_FOR_CREATE, FIELD_XATTRS, FIELD_LINKS, FIELD_ORIGIN
 };
 
 #define XATTR_NAME_SIZE_MAX 255     /* of Linux */
@@ -57,6 +57,8 @@ static void scalar_decode(struct cursor *c, const struct wire_field *f, struct m
     case FIELD_RDEV: ret->rdev = wire_u64(c, f); break;
     case FIELD_FILE_ID: ret->file_id = wire_fixed64(c, f); break;
     case FIELD_FOR_CREATE: ret->for_create = wire_i64(c, f); break;
+    case FIELD_LINKS: ret->links = (uint32_t)f->value; break;      /* earlier versions pass over these in any form */
+    case FIELD_ORIGIN: ret->origin = (kv_rev)f->value; break;
     }
 }
 
@@ -122,6 +124,8 @@ void meta_encode(const struct meta *meta, struct buf *ret)
     wire_put_some_u64(ret, FIELD_FOR_CREATE, (uint64_t)meta->for_create);
     for (size_t i = 0; i < meta->xattr_count; i++)
         put_xattr(ret, &meta->xattrs[i]);
+    wire_put_some_u64(ret, FIELD_LINKS, meta->links);
+    wire_put_some_u64(ret, FIELD_ORIGIN, (uint64_t)meta->origin);
 }
 
 /* ---- meaning ---- */

@@ -36,6 +36,9 @@ struct meta {
     uint64_t rdev;
     uint64_t file_id;               /* 0: derived, see meta_file_id */
     kv_rev for_create;
+    uint32_t links;                 /* names of the file; 0: it never had more than one. The store keeps it */
+    kv_rev origin;                  /* the revision that wrote the value, before a rename or link gave it this name; counts
+                                       as long as mtime does. 0: its mod revision */
     struct meta_xattr *xattrs;      /* sorted by name, unique */
     size_t xattr_count;
 };
@@ -51,6 +54,13 @@ void meta_encode(const struct meta *meta, struct buf *ret);
 bool meta_counts(const struct meta *meta, kv_rev record_mod, kv_rev key_create);
 /* Whether its mtime and atime count for a value with this mod revision. */
 bool meta_times_count(const struct meta *meta, kv_rev record_mod, kv_rev value_mod);
+
+/* Takes out what counts for one value only. */
+static inline void meta_forget_value(struct meta *meta)
+{
+    meta->has_mtime = meta->has_atime = false;
+    meta->origin = 0;
+}
 
 /* The identity: the record's file_id, or a hash of cluster, key and create revision. Never 0 or 1, top
  * bit clear (snapshots set it). key is the key as it was at creation. */

@@ -16,13 +16,14 @@ struct decoder {
     struct err *err;
     size_t ops_left, compares_left;
     bool is_too_wide;           /* it failed by these */
+    bool is_entry;              /* of the log: it may have what only mounts ask for */
     bool is_of_client;          /* unknown fields are passed over; an unknown sort option is left to
                                    kv_validate_range, which says so */
 };
 
 static inline struct decoder decoder_of(struct arena *arena, struct err *err)
 {
-    return (struct decoder){arena, err, OPS_TOTAL_MAX, OPS_TOTAL_MAX, false, false};
+    return (struct decoder){arena, err, OPS_TOTAL_MAX, OPS_TOTAL_MAX, false, false, false};
 }
 
 static inline struct decoder decoder_of_client(struct arena *arena, struct err *err)

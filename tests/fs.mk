@@ -7,7 +7,7 @@ tests_unit_fs_test_flush_LDADD = libfs.a $(CMOCKA_LIBS)
 
 UNIT += tests/unit/fs/staging/test_staging
 tests_unit_fs_staging_test_staging_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_fs_staging_test_staging_LDADD = libfs.a libbase.a $(CMOCKA_LIBS)
+tests_unit_fs_staging_test_staging_LDADD = libfs.a libproto.a libbase.a $(CMOCKA_LIBS)
 
 UNIT += tests/unit/fs/test_follow
 tests_unit_fs_test_follow_CFLAGS = $(UNIT_CFLAGS)
@@ -129,3 +129,17 @@ tests_unit_fs_test_op_lock_LDADD = $(SIM_MOUNT_LDADD)
 UNIT += tests/unit/fs/test_notify
 tests_unit_fs_test_notify_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_test_notify_LDADD = $(SIM_MOUNT_LDADD)
+
+# Large files, hard links, locks across hosts.
+noinst_HEADERS += tests/unit/fs/files/fixture.h
+UNIT += tests/unit/fs/files/test_large
+tests_unit_fs_files_test_large_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fs_files_test_large_LDADD = $(SIM_MOUNT_LDADD)
+
+UNIT += tests/unit/fs/files/test_links
+tests_unit_fs_files_test_links_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fs_files_test_links_LDADD = $(SIM_MOUNT_LDADD)
+
+UNIT += tests/unit/fs/files/test_lock_leases
+tests_unit_fs_files_test_lock_leases_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fs_files_test_lock_leases_LDADD = $(SIM_MOUNT_LDADD)

@@ -90,6 +90,10 @@ MOUNT_TESTS = \
 	tests/mount/60-backup.sh \
 	tests/mount/61-released.sh \
 	tests/mount/62-segments.sh \
+	tests/mount/63-like-ext4.sh \
+	tests/mount/64-programs.sh \
+	tests/mount/65-large.sh \
+	tests/mount/66-locks.sh \
 	tests/mount/80-kill.sh \
 	tests/mount/81-power.sh \
 	tests/mount/82-fleet-kills.sh \
@@ -97,10 +101,13 @@ MOUNT_TESTS = \
 	tests/mount/84-stuck.sh \
 	tests/mount/85-remount.sh \
 	tests/mount/86-no-quorum.sh \
+	tests/mount/87-large-crashes.sh \
+	tests/mount/88-lock-faults.sh \
 	tests/mount/90-fleet-check.sh
 dist_check_SCRIPTS += $(MOUNT_TESTS)
 EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/README.md tests/README.md tests/mount/hold.py tests/mount/sqlite.py tests/mount/lib.sh tests/mount/three.sh tests/mount/tree.sh tests/mount/crash-loop \
-	tests/mount/fleet-kills tests/mount/full tests/mount/upgrade
+	tests/mount/fleet-kills tests/mount/full tests/mount/upgrade \
+	tests/mount/large.py tests/mount/locker.py tests/mount/operations.py
 TESTS += $(MOUNT_TESTS)
 
 # make mount-check: these alone. make mount-full: in their long forms, but for those that have passed with

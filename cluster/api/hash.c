@@ -48,7 +48,7 @@ static void page_read(struct unary *unary)
     const struct hashing *hashing = unary->user;
     unary->request.range = (struct kv_range){
         .key = bytes_of(hashing->next, hashing->next_size), .range_end = BYTES_LITERAL("\0"),
-        .revision = hashing->revision, .limit = PAGE_KEYS, .serializable = true, .any_total = true,
+        .revision = hashing->revision, .limit = PAGE_KEYS, .serializable = true, .any_total = true, .want_lists = true,
     };
     unary_submit(unary);
 }

@@ -61,7 +61,7 @@ static size_t top_of(const struct fs *fs, const struct kv_changed *changed)
  * before its change is told here. False for a directory without a record, of which that is not known. */
 static bool is_older(const struct node *node, kv_rev revision)
 {
-    if (!node || !node->told.known || node->pending || node->has_ended)
+    if (!node || !node->told.known || node->pending || node->has_ended || node_has_links(node))
         return false;
     kv_rev created = S_ISDIR(node->told.attr.st_mode) ? node->told.directory_create_revision
                                                       : node->told.create_revision;
@@ -89,8 +89,10 @@ static void step_changed(struct fs *fs, const struct notify_place *place, size_t
         replay(fs, place, changed, changed->changes);   /* who watches the directory need not have looked
                                                            at what is in it */
     }
-    if (is_last && node)
+    if (is_last && node) {
+        place->node->told.is_plain = false;
         notify_attr(fs, node->id);
+    }
 }
 
 static void own_value_changed(struct fs *fs, struct node *directory, unsigned changes)
@@ -134,6 +136,10 @@ static void on_changed(struct kv_observer *observer, const struct kv_changed *ch
     struct fs *fs = container_of(observer, struct fs, observer);
     if (changed->own)
         return;
+    if (changed->changes & KV_CHANGED_LOCK) {
+        fs->lock_changed(fs, changed->key);
+        return;
+    }
     fs->changed_revision = changed->revision;
     if (bytes_starts_with(changed->key, fs->layout.prefix))
         walk_changed(fs, changed);
@@ -151,24 +157,6 @@ static struct notify_place place_of(struct fs *fs, struct bytes key)
             return place;
         }
         place.parent = node;
-        at = end + 1;
-    }
-}
-
-/* The node of the folder that key lies in, for the caller to give back. What the kernel has not looked at gets nodes
- * that LOOKUP answers later. */
-static struct node *folder_node(struct fs *fs, struct bytes key)
-{
-    struct node *folder = node_ref(fs->nodes.root);
-    for (size_t at = fs->layout.prefix.size;;) {
-        size_t end = component_end(key, at);
-        if (end == key.size)
-            return folder;
-        struct bytes name = bytes_of(key.data + at, end - at);
-        struct node *next = child_of(fs, folder, name);
-        next = next ? node_ref(next) : node_new(&fs->nodes, folder, NODE_LIVE, STEP_COMPONENT, name, 0);
-        node_unref(&fs->nodes, folder);
-        folder = next;
         at = end + 1;
     }
 }
@@ -194,7 +182,7 @@ static void move_nodes(struct fs *fs, const struct notify_place *from, const str
     bool is_pending = (from->node && from->node->pending) || (to->node && to->node->pending);
     if (is_pending || (!from->node && !to->has_ended))
         return;                         /* a pending node is of a file that no other host knows */
-    struct node *folder = folder_node(fs, from->key), *new_folder = folder_node(fs, to->key);
+    struct node *folder = node_of_folder(fs, from->key), *new_folder = node_of_folder(fs, to->key);
     if (is_exchange)
         node_exchange(&fs->nodes, folder, name, STEP_COMPONENT, new_folder, new_name, STEP_COMPONENT);
     else
@@ -232,6 +220,7 @@ static void on_reset(struct kv_observer *observer)
     kv_status_get(fs->kv, &status);
     fs->changed_revision = status.revision;
     fs->layout.is_guarded = status.is_guarded;
+    fs->lock_changed(fs, BYTES_EMPTY);
     notify_everything(fs);
 }
 

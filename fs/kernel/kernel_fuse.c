@@ -1,6 +1,8 @@
 /* The kernel door over libfuse3's low-level interface. One session, read without blocking by whoever polls
  * its descriptor; each callback below fills in a struct kernel_request and hands it to fs_receive. */
-#define FUSE_USE_VERSION 314
+#include "config.h"
+
+#define FUSE_USE_VERSION 35
 
 #include <fuse_lowlevel.h>
 
@@ -35,6 +37,7 @@ struct kernel_fuse {
     struct follow follow;
     struct kernel_options options;
     bool mounted;
+    bool is_greeted;                /* INIT has been answered */
     bool can_expire;                /* the kernel can look at a name anew without dropping it */
     unsigned device_minor;          /* of the mount: its connection's number in /sys; 0: unknown */
 };
@@ -72,13 +75,18 @@ static struct bytes text(const char *name) { return bytes_of_text(name); }
 static void on_init(void *userdata, struct fuse_conn_info *conn)
 {
     struct kernel_fuse *door = userdata;
+#ifdef FUSE_CAP_EXPIRE_ONLY
     door->can_expire = conn->capable & FUSE_CAP_EXPIRE_ONLY;
+#endif
     unsigned want = FUSE_CAP_ASYNC_READ | FUSE_CAP_PARALLEL_DIROPS | FUSE_CAP_POSIX_LOCKS |
-                    FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_EXPLICIT_INVAL_DATA;
+                    FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_EXPLICIT_INVAL_DATA | FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK;
     if (door->options.readdirplus)
         want |= FUSE_CAP_READDIRPLUS | FUSE_CAP_READDIRPLUS_AUTO;
     if (door->options.cache_symlinks)
         want |= FUSE_CAP_CACHE_SYMLINKS;
+#ifdef FUSE_CAP_DIRECT_IO_ALLOW_MMAP
+    want |= FUSE_CAP_DIRECT_IO_ALLOW_MMAP;
+#endif
     conn->want = want & conn->capable;
     conn->max_write = WRITE_SIZE_MAX;
     conn->max_readahead = WRITE_SIZE_MAX;
@@ -260,7 +268,6 @@ static void on_release(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *f
 {
     struct kernel_request request = request_of(req, KERNEL_RELEASE, node);
     take_handle(&request, fi);
-    request.ends_flock = fi->flock_release;
     deliver(req, &request);
 }
 
@@ -440,7 +447,10 @@ static struct fuse_entry_param entry_param(const struct kernel_entry *entry)
 static struct fuse_file_info file_info(const struct kernel_open *open)
 {
     return (struct fuse_file_info){.fh = open->handle, .direct_io = open->direct_io,
-                                   .keep_cache = open->keep_cache, .noflush = open->no_flush,
+                                   .keep_cache = open->keep_cache,
+#if FUSE_VERSION >= FUSE_MAKE_VERSION(3, 11)
+                                   .noflush = open->no_flush,
+#endif
                                    .cache_readdir = open->cache_readdir,
                                    .nonseekable = open->is_stream};
 }
@@ -548,7 +558,9 @@ static int forget_entry(const struct kernel_fuse *door, uint64_t parent, struct 
     const char *text = (const char *)name.data;
     if (!door->can_expire)
         return -fuse_lowlevel_notify_inval_entry(door->session, parent, text, name.size);
-#if FUSE_VERSION >= FUSE_MAKE_VERSION(3, 15)
+#if !defined FUSE_CAP_EXPIRE_ONLY
+    return ENOSYS;
+#elif FUSE_VERSION >= FUSE_MAKE_VERSION(3, 15)
     return -fuse_lowlevel_notify_expire_entry(door->session, parent, text, name.size);
 #else
     return -fuse_lowlevel_notify_expire_entry(door->session, parent, text, name.size,
@@ -615,6 +627,37 @@ static struct fuse_session *session_new(struct kernel_fuse *door)
     return session;
 }
 
+#if !defined FUSE_CAP_DIRECT_IO_ALLOW_MMAP && defined HAVE_FUSE_SESSION_CUSTOM_IO
+/* Adds FUSE_DIRECT_IO_ALLOW_MMAP to the first answer, that to INIT: this libfuse cannot ask for it. Kernels before 6.6 ignore
+ * it. The places are those of struct fuse_init_out in the kernel's linux/fuse.h. */
+static ssize_t write_answer(int fd, struct iovec *parts, int count, void *userdata)
+{
+    enum { FLAGS = 3, INIT_EXT = 1 << 30, FLAGS2 = 8, ALLOW_MMAP = 1 << 4, INIT_OUT_SIZE = 64 };
+    struct kernel_fuse *door = userdata;
+    if (count == 2 && parts[1].iov_len == INIT_OUT_SIZE && !door->is_greeted) {
+        uint32_t *words = parts[1].iov_base;
+        words[FLAGS] |= INIT_EXT;
+        words[FLAGS2] |= ALLOW_MMAP;
+        door->is_greeted = true;
+    }
+    return writev(fd, parts, count);
+}
+
+static ssize_t read_request(int fd, void *to, size_t size, void *userdata)
+{
+    (void)userdata;
+    return read(fd, to, size);
+}
+
+static void allow_shared_maps(struct fuse_session *session)
+{
+    static const struct fuse_custom_io io = {.writev = write_answer, .read = read_request};
+    (void)fuse_session_custom_io(session, &io, fuse_session_fd(session));
+}
+#else
+static void allow_shared_maps(struct fuse_session *session) { (void)session; }
+#endif
+
 static int mount_at(void *context)
 {
     struct kernel_fuse *door = context;
@@ -659,6 +702,7 @@ enum err_code kernel_open(struct kernel **ret, const struct kernel_options *opti
         return err_set(err, ERR_INVALID, "\"%s\" could not be mounted", options->mountpoint);
     }
     door->mounted = true;
+    allow_shared_maps(door->session);
     door->device_minor = device_minor_of(options->mountpoint);
     int fd = fuse_session_fd(door->session);
     int flags = fcntl(fd, F_GETFL);

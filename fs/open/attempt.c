@@ -16,7 +16,9 @@ void attempt_note(struct attempt *attempt, const struct save *save, struct bytes
     attempt->base = save->basis == SAVE_ON_NOTHING ? 0 : save->newest.mod_revision;
     attempt->create_revision = save->newest.create_revision;
     buf_assign(&attempt->key, key);
-    buf_assign(&attempt->content, buf_bytes(&save->content));
+    buf_assign(&attempt->value, buf_bytes(&save->value));
+    rope_assign(&attempt->content, &save->content);
+    attempt->is_list = save->is_list;
     attempt->has_record = save->puts_meta;
     buf_clear(&attempt->record);
     if (save->puts_meta)
@@ -26,7 +28,8 @@ void attempt_note(struct attempt *attempt, const struct save *save, struct bytes
 void attempt_close(struct attempt *attempt)
 {
     buf_release(&attempt->key);
-    buf_release(&attempt->content);
+    buf_release(&attempt->value);
+    rope_release(&attempt->content);
     buf_release(&attempt->record);
     attempt->is_open = false;
 }
@@ -79,7 +82,7 @@ static void found(struct attempt *attempt, struct fs_task *task)
 static bool is_what_it_leaves(const struct attempt *attempt, const struct kv_item *item)
 {
     return (attempt->creates || item->create_revision == attempt->create_revision) &&
-           bytes_equal(item->value, buf_bytes(&attempt->content));
+           item->is_in_pieces == attempt->is_list && bytes_equal(item->value, buf_bytes(&attempt->value));
 }
 
 static void go_on(struct attempt *attempt, struct fs_task *task, bool is_there)
@@ -123,7 +126,7 @@ static void look_at(struct attempt *attempt, struct fs_task *task, kv_rev revisi
 {
     struct kv_request *request = task_prepare(task, KV_RANGE);
     attempt->read = revision;
-    request->range = (struct kv_range){.key = buf_bytes(&attempt->key), .revision = revision};
+    request->range = (struct kv_range){.key = buf_bytes(&attempt->key), .revision = revision, .want_lists = true};
     task_submit(task, on_read);
 }
 

@@ -17,6 +17,7 @@
 #ifndef FS_ATTEMPT_H
 #define FS_ATTEMPT_H
 
+#include "fs/staging/rope.h"
 #include "fs/tree/task.h"
 
 #define ATTEMPT_STEPS_MAX 64
@@ -34,7 +35,9 @@ struct attempt {
     bool has_record;
     kv_rev base;                /* mod revision of the version it was based on */
     kv_rev create_revision;     /* of the file's life; unknown when it creates */
-    struct buf key, content, record;
+    struct buf key, value, record;
+    bool is_list;               /* value lists the pieces of */
+    struct rope content;
 
     /* finding out */
     enum attempt_outcome outcome;

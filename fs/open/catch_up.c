@@ -65,8 +65,7 @@ static void finish(struct fs_op *op)
 
 static bool begins_with_own(const struct image *newest, const struct image *own)
 {
-    return own->content && own->content->blob &&
-           bytes_starts_with(blob_bytes(newest->content->blob), blob_bytes(own->content->blob));
+    return own->content && own->content->is_read && rope_has_at(&newest->content->rope, 0, &own->content->rope);
 }
 
 static void on_own_loaded(struct fs_op *op, enum err_code code)
@@ -98,6 +97,9 @@ static void on_looked_up(struct fs_op *op, enum err_code code)
 {
     struct catch_up *catch_up = op->keep.catch_up;
     struct handle *handle = movable_of(op);
+    if (code == ERR_OK && handle && !handle_on_found(handle->node, task_looked_key(&op->task), &op->task.file, op->task.kv.revision) &&
+        handle->image == handle->node->shared)
+        handle = NULL;                  /* it is on a newer version than the one that was found */
     bool is_newest = handle && op->task.file.mod_revision == handle->image->file.mod_revision;
     if (code == ERR_OK && is_newest)        /* else other handles of this image have yet to move */
         handle->image->checked_revision = op->task.kv.revision;
@@ -116,7 +118,8 @@ static bool start(struct fs_op *op, struct handle *handle, bool is_locked, op_st
     struct catch_up *catch_up = ARENA_NEW(&op->task.arena, struct catch_up);
     *catch_up = (struct catch_up){.handle = handle->id, .is_locked = is_locked, .step = step};
     op->keep.catch_up = catch_up;
-    handle_look(op, handle->node, is_locked, on_looked_up);
+    /* The member has applied what gave the lock, unless that is a local one. */
+    handle_look(op, handle->node, is_locked && op->task.fs->options.locks == FS_LOCKS_LOCAL, on_looked_up);
     return true;
 }
 

@@ -7,6 +7,7 @@
 
 #include "fs/open/conflict_store.h"
 #include "fs/open/handles.h"
+#include "fs/staging/flat.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
@@ -17,6 +18,7 @@
 struct errand;
 
 struct conflicts {
+    uint32_t flattening;                    /* large contents that are being read */
     struct fs *fs;
     char *folder;                           /* NULL: everything stays in memory */
     struct conflict **all;                  /* the oldest first */
@@ -122,13 +124,11 @@ static void add(struct conflicts *conflicts, struct conflict *conflict)
 {
     conflicts->all = mem_xrealloc(conflicts->all, (conflicts->count + 1) * sizeof(struct conflict *));
     conflicts->all[conflicts->count++] = conflict;
-    conflicts->bytes += conflict->size;
 }
 
 /* The conflict leaves the list; its record stays. */
 static void take_out(struct conflicts *conflicts, size_t index)
 {
-    conflicts->bytes -= conflicts->all[index]->size;
     conflict_free(conflicts->all[index]);
     for (conflicts->count--; index < conflicts->count; index++)
         conflicts->all[index] = conflicts->all[index + 1];
@@ -161,17 +161,32 @@ static void forget(struct conflicts *conflicts, uint64_t number)
         drop(conflicts, index);
 }
 
+/* Returns the place of the conflict that has to go; count: none. Large ones have a limit of their own, so that one of them
+ * does not push out all small ones, and the newest stays however large it is. */
+static size_t find_surplus(const struct conflicts *conflicts)
+{
+    uint64_t bytes[2] = {0};
+    size_t surplus = conflicts->count;
+    for (size_t i = conflicts->count; i-- > 0;) {
+        uint64_t size = conflicts->all[i]->size, *sum = &bytes[size > REQUEST_SIZE_MAX];
+        if (*sum && *sum + size > CONFLICT_BYTES_MAX)
+            surplus = i;
+        *sum += size;
+    }
+    return conflicts->count > CONFLICTS_MAX ? 0 : surplus;
+}
+
 /* The oldest go where there are too many. */
 static void keep_limits(struct conflicts *conflicts)
 {
-    while (conflicts->count > CONFLICTS_MAX || conflicts->bytes > CONFLICT_BYTES_MAX) {
-        const struct conflict *oldest = conflicts->all[0];
+    for (size_t at; (at = find_surplus(conflicts)) < conflicts->count;) {
+        const struct conflict *oldest = conflicts->all[at];
         say(conflicts->fs, LOG_LEVEL_WARNING,
             mem_xformat("the conflict \"%s\" of \"%.*s\" is dropped: more than %d conflicts or %lld MiB are not kept",
                         oldest->name, (int)oldest->key.size, (const char *)oldest->key.data, CONFLICTS_MAX,
                         CONFLICT_BYTES_MAX / MIB));
         conflicts->evicted++;
-        drop(conflicts, 0);
+        drop(conflicts, at);
     }
 }
 
@@ -252,7 +267,7 @@ void conflicts_close(struct fs *fs)
 bool conflicts_are_idle(const struct fs *fs)
 {
     const struct conflicts *conflicts = conflicts_of(fs);
-    return !conflicts->running && settlings_are_idle(conflicts->settlings);
+    return !conflicts->flattening && !conflicts->running && settlings_are_idle(conflicts->settlings);
 }
 
 /* ---- what is shown ---- */
@@ -392,7 +407,7 @@ struct keeping {
     conflict_kept then;
     struct conflict *conflict;
     struct conflict_record record;
-    struct blob *content;
+    struct flat content;
     const char *reason;
     bool is_final;                          /* no later save has the same bytes */
 };
@@ -431,7 +446,7 @@ static const char *reason_of(const struct image *image, enum err_code code)
 static struct conflict *conflict_new(struct conflicts *conflicts, const struct image *image)
 {
     struct conflict *conflict = mem_xzalloc(sizeof(*conflict));
-    conflict->size = staging_view(&image->staging).size;
+    conflict->size = staging_view(&image->staging)->size;
     conflict->key = copy_key(buf_bytes(&image->key));
     conflict->time = image_now();
     conflict->number = ++conflicts->number;
@@ -480,14 +495,14 @@ static void keep_work(struct errand *errand)
 {
     struct keeping *keeping = container_of(errand, struct keeping, errand);
     errand->code = conflict_store_write(errand->conflicts->folder, errand->name, &keeping->record,
-                                        blob_bytes(keeping->content), &errand->err);
+                                        keeping->content.bytes, &errand->err);
 }
 
 static void keep_ended(struct errand *errand)
 {
     struct keeping *keeping = container_of(errand, struct keeping, errand);
     kept(keeping, errand->code);
-    blob_unref(keeping->content);
+    flat_release(&keeping->content);
     keeping->then(keeping->image, errand->code);
     free(keeping);
 }
@@ -507,7 +522,36 @@ static struct conflict_record record_of(const struct image *image, const struct 
 static bool has_written(const struct staging *staging)
 {
     bool is_changed = staging->live.kind != STAGING_NONE || (staging->is_frozen && staging->frozen.kind != STAGING_NONE);
-    return staging->begun && is_changed && staging_view(staging).size > 0;
+    return staging->begun && is_changed && staging_view(staging)->size > 0;
+}
+
+/* Stores the content, which was read as code says. Returns false if that is done, and keeping is freed. */
+static bool keep_flat(struct keeping *keeping, enum err_code code)
+{
+    struct conflicts *conflicts = keeping->errand.conflicts;
+    if (code == ERR_OK && conflicts->folder) {
+        memcpy(keeping->errand.name, keeping->conflict->name, sizeof(keeping->errand.name));
+        errand_begin(conflicts, &keeping->errand, keep_work, keep_ended);
+        return true;
+    }
+    if (code == ERR_OK)
+        keeping->conflict->content = blob_copy(keeping->content.bytes);
+    else
+        err_set(&keeping->errand.err, code, "%s", err_text(code));
+    kept(keeping, code);
+    flat_release(&keeping->content);
+    free(keeping);
+    return false;
+}
+
+static void keep_on_flat(struct flat *flat, enum err_code code)
+{
+    struct keeping *keeping = container_of(flat, struct keeping, content);
+    struct image *image = keeping->image;
+    conflict_kept then = keeping->then;
+    keeping->errand.conflicts->flattening--;
+    if (!keep_flat(keeping, code))
+        then(image, code);
 }
 
 bool conflict_keep(struct image *image, enum err_code code, conflict_kept then)
@@ -519,21 +563,15 @@ bool conflict_keep(struct image *image, enum err_code code, conflict_kept then)
     keeping->image = image;
     keeping->then = then;
     keeping->conflict = conflict_new(conflicts, image);
-    keeping->content = blob_copy(staging_view(&image->staging));
     keeping->reason = reason_of(image, code);
     keeping->is_final = code == ERR_CONFLICT || code == ERR_NOT_FOUND;
     keeping->record = record_of(image, keeping);
     image->conflict_kept = true;
-    if (conflicts->folder) {
-        memcpy(keeping->errand.name, keeping->conflict->name, sizeof(keeping->errand.name));
-        errand_begin(conflicts, &keeping->errand, keep_work, keep_ended);
-        return true;
-    }
     keeping->errand.conflicts = conflicts;
-    keeping->conflict->content = keeping->content;
-    kept(keeping, ERR_OK);
-    free(keeping);
-    return false;
+    if (!flat_make(&keeping->content, conflicts->fs, staging_view(&image->staging), keep_on_flat))
+        return keep_flat(keeping, ERR_OK);
+    conflicts->flattening++;
+    return true;
 }
 
 static void on_refused_kept(struct image *image, enum err_code code)

@@ -90,7 +90,7 @@ static void look(struct fs_timer *timer)
 {
     struct settling *settling = container_of(timer, struct settling, again);
     struct kv_request *request = task_prepare(&settling->task, KV_RANGE);
-    request->range = (struct kv_range){.key = buf_bytes(&settling->attempt.key)};
+    request->range = (struct kv_range){.key = buf_bytes(&settling->attempt.key), .keys_only = true};
     settling->of->running++;
     task_submit(&settling->task, on_current);
 }

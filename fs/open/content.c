@@ -6,7 +6,7 @@
  * Once read it is kept while the file is open, so that neither a delete nor a compaction takes it away;
  * beyond CONTENT_BYTES_MAX the longest unused is dropped and read again on demand. A small one stays when
  * the file is closed, among the last UNUSED_CONTENTS_MAX: a program that looks into its configuration again
- * and again reads the store once for each version. */
+ * and again reads the store once for each version. Of a large file only the list of its pieces is kept. */
 #include <stdlib.h>
 
 #include "fs/open/handles.h"
@@ -47,11 +47,11 @@ struct content *content_get(struct handles *handles, struct bytes key, kv_rev mo
 
 static void content_drop(struct handles *handles, struct content *content)
 {
-    if (!content->blob)
+    if (!content->is_read)
         return;
-    handles->content_bytes -= content->blob->size;
-    blob_unref(content->blob);
-    content->blob = NULL;
+    handles->content_bytes -= content->bytes;
+    rope_release(&content->rope);
+    content->is_read = false;
     list_remove(&content->used);
 }
 
@@ -75,7 +75,7 @@ void content_unref(struct handles *handles, struct content *content)
 {
     if (!content || --content->references > 0)
         return;
-    if (!content->blob || content->blob->size > UNUSED_CONTENT_SIZE_MAX) {
+    if (!content->is_read || content->rope.size > UNUSED_CONTENT_SIZE_MAX) {
         content_free(handles, content);
         return;
     }
@@ -97,14 +97,15 @@ void content_touch(struct handles *handles, struct content *content)
     list_push_back(&handles->used_contents, &content->used);
 }
 
-void content_fill(struct handles *handles, struct content *content, struct blob *blob)
+void content_fill(struct handles *handles, struct content *content, const struct rope *rope)
 {
-    if (content->blob) {
-        blob_unref(blob);
+    if (content->is_read)
         return;
-    }
-    content->blob = blob;
-    handles->content_bytes += blob->size;
+    content->is_read = true;
+    rope_assign(&content->rope, rope);
+    bool is_list = rope->size > REQUEST_SIZE_MAX || rope_is_stored(rope);
+    content->bytes = is_list ? rope->count * (sizeof(struct extent) + sizeof(struct piece)) : rope->size;
+    handles->content_bytes += content->bytes;
     content_touch(handles, content);
     while (handles->content_bytes > CONTENT_BYTES_MAX) {
         if (!list_is_empty(&handles->unused_contents)) {
@@ -120,6 +121,14 @@ void content_fill(struct handles *handles, struct content *content, struct blob 
 
 /* ---- reading it ---- */
 
+void content_decode(struct handles *handles, const struct kv_item *item, struct rope *ret)
+{
+    if (item->is_in_pieces)
+        rope_decode(ret, &handles->uploads.pieces, item->value);
+    else
+        rope_assign_bytes(ret, item->value);
+}
+
 struct load {
     struct image *image;
     op_step step;
@@ -132,7 +141,7 @@ static void load_submit(struct fs_op *op, kv_rev revision, op_step step)
     struct kv_request *request = task_prepare(&op->task, KV_RANGE);
     request->range = (struct kv_range){.key = arena_copy(&op->task.arena,
                                                          buf_bytes(&load_of(op)->image->key)),
-                                       .revision = revision, .serializable = true};
+                                       .revision = revision, .serializable = true, .want_lists = true};
     op_submit(op, step);
 }
 
@@ -151,7 +160,10 @@ static bool load_take(struct fs_op *op)
     const struct kv_range_result *range = &op->task.kv.result.range;
     if (range->count != 1 || range->items[0].mod_revision != image->content->mod_revision)
         return false;
-    content_fill(image->handles, image->content, blob_copy(range->items[0].value));
+    struct rope rope = {0};
+    content_decode(image->handles, &range->items[0], &rope);
+    content_fill(image->handles, image->content, &rope);
+    rope_release(&rope);
     return true;
 }
 
@@ -176,9 +188,9 @@ bool content_load(struct fs_op *op, struct image *image, op_step step)
     struct handles *handles = image->handles;
     if (!image->content)
         image->content = content_get(handles, buf_bytes(&image->key), image->file.mod_revision);
-    if (!image->content->blob && image->file.attr.st_size == 0)
-        content_fill(handles, image->content, blob_new(0));
-    if (image->content->blob) {
+    if (image->file.attr.st_size == 0)
+        content_fill(handles, image->content, &(struct rope){0});
+    if (image->content->is_read) {
         content_touch(handles, image->content);
         return false;
     }

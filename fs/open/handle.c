@@ -14,6 +14,10 @@
 
 static void on_renamed(struct fs *fs, const struct kv_move *move, kv_rev revision);
 
+static void on_relinked(struct node *node, struct bytes key, const struct fs_file *file, kv_rev read);
+
+static bool is_saving(const struct fs *fs) { return fs->handles->saves > 0 || !conflicts_are_idle(fs); }
+
 enum err_code handles_open(struct fs *fs, struct err *err)
 {
     (void)err;
@@ -23,11 +27,14 @@ enum err_code handles_open(struct fs *fs, struct err *err)
     list_init(&handles->used_contents);
     list_init(&handles->unused_contents);
     turns_init(&handles->turns);
+    uploads_init(&handles->uploads, fs);
     shares_init(&handles->shares, fs);
     handles->processes = process_system();
     rand_init(&handles->rand, rand_system_seed());
     fs->handles = handles;
     fs->renamed = on_renamed;
+    fs->relinked = on_relinked;
+    fs->is_saving = is_saving;
     conflicts_open(fs);
     return ERR_OK;
 }
@@ -47,9 +54,10 @@ void handles_close(struct fs *fs)
         return;
     CHECK(handles->saves == 0);
     images_release(handles);
-    contents_release(handles);
-    shares_release(&handles->shares);
     conflicts_close(fs);
+    contents_release(handles);
+    uploads_release(&handles->uploads);
+    shares_release(&handles->shares);
     for (uint32_t i = 0; i < RECENT_MOVES; i++) {
         buf_release(&handles->recent_moves[i].from);
         buf_release(&handles->recent_moves[i].to);
@@ -62,7 +70,9 @@ void handles_close(struct fs *fs)
     fs->handles = NULL;
 }
 
-bool handles_are_idle(const struct fs *fs) { return fs->handles->saves == 0 && conflicts_are_idle(fs); }
+bool handles_are_idle(const struct fs *fs) { return !is_saving(fs) && uploads_are_idle(&fs->handles->uploads); }
+
+void handles_stop(struct fs *fs) { tenure_check(&fs->handles->uploads.tenure); }
 
 uint32_t handles_saves(const struct fs *fs) { return fs->handles->saves; }
 
@@ -282,6 +292,30 @@ void handle_on_removed(struct node *node)
     image_update_pins(node);
 }
 
+static void unlinked_on_looked_up(struct fs_op *op, enum err_code code)
+{
+    struct node *node = op->keep.linked;
+    if (code == ERR_OK)
+        handle_on_attr(node, &op->task.file);
+    else if (code == ERR_NOT_FOUND)
+        handle_on_removed(node);
+    node_unref(&op->task.fs->nodes, node);
+    op_answer_errno(op, 0);
+}
+
+void handle_answer_unlinked(struct fs_op *op, struct node *node)
+{
+    if (!node || !node_is_open(node)) {
+        op_answer_errno(op, 0);
+        return;
+    }
+    op->keep.linked = node_ref(node);
+    if (node_has_links(node))
+        handle_look(op, node, false, unlinked_on_looked_up);
+    else
+        unlinked_on_looked_up(op, ERR_NOT_FOUND);
+}
+
 /* Whether place is at from, or below it. A new file that is not saved yet is not the one that another host has there. */
 static bool is_moved(const struct image *image, struct bytes from)
 {
@@ -333,6 +367,38 @@ void handle_follow_since(struct image *image, kv_rev revision)
     }
 }
 
+/* A save that is past its look has built on the old name; it finds the new one when that fails. */
+static void arrive(struct node *node, struct bytes key, const struct fs_file *file, kv_rev read)
+{
+    LIST_FOR_EACH(link, &node->images) {
+        struct image *image = container_of(link, struct image, of_node);
+        bool is_moved = image->file.mod_revision != file->mod_revision || !bytes_equal(buf_bytes(&image->key), key);
+        if (is_moved && !image->removed && image->file.origin == file->origin && image->save.state <= SAVE_LOOKING &&
+            read >= image->store_revision)
+            moves_arrive(image, key, file, read);
+    }
+    image_update_pins(node);
+}
+
+static void on_relinked(struct node *node, struct bytes key, const struct fs_file *file, kv_rev read)
+{
+    LIST_FOR_EACH(link, &node->images) {
+        struct image *image = container_of(link, struct image, of_node);
+        buf_assign(&image->place, key);
+        image->removed = false;
+    }
+    arrive(node, key, file, read);
+}
+
+bool handle_on_found(struct node *node, struct bytes key, const struct fs_file *file, kv_rev read)
+{
+    const struct image *shared = node->shared;
+    if (node->kind != NODE_LIVE || node->told.attr.st_ino != file->attr.st_ino)
+        return true;
+    arrive(node, key, file, read);
+    return !shared || shared->file.mod_revision == file->mod_revision || (!node->commits && shared->file.mod_revision <= read);
+}
+
 /* An open file that has a name, as far as this mount knows. */
 static const struct image *named_image(const struct node *node)
 {
@@ -344,7 +410,7 @@ static const struct image *named_image(const struct node *node)
     return NULL;
 }
 
-bool handle_is_gone(const struct node *node) { return node->removed && !named_image(node); }
+bool handle_is_gone(const struct node *node) { return node_is_nameless(node) && !named_image(node); }
 
 struct bytes handle_key(struct fs_op *op, struct node *node)
 {
@@ -370,6 +436,7 @@ void handle_on_attr(struct node *node, const struct fs_file *file)
             continue;
         struct fs_file changed = image->file;
         changed.attr.st_mode = file->attr.st_mode;
+        changed.attr.st_nlink = file->attr.st_nlink;
         changed.attr.st_uid = file->attr.st_uid;
         changed.attr.st_gid = file->attr.st_gid;
         changed.attr.st_ctim = file->attr.st_ctim;

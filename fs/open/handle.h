@@ -8,6 +8,8 @@ enum err_code handles_open(struct fs *fs, struct err *err) MUST_USE;    /* sets 
 void handles_close(struct fs *fs);
 /* Begins the commit of every dirty handle (the mount ends); idle when no commit is in flight. */
 void handles_commit_all(struct fs *fs);
+/* Lets pieces that were not published go, once the saves have ended. */
+void handles_stop(struct fs *fs);
 bool handles_are_idle(const struct fs *fs);
 /* How many saves are running. */
 uint32_t handles_saves(const struct fs *fs);
@@ -29,7 +31,7 @@ bool handle_attr_catch_up(struct fs_op *op, op_step step);
 bool handle_setattr(struct fs_op *op);
 /* SETXATTR and REMOVEXATTR from a process with a dirty handle on the node: true, staged and answered. */
 bool handle_setxattr(struct fs_op *op);
-/* GETXATTR and LISTXATTR: lays what this process (or, on a pending node, anyone) has staged over the
+/* GETXATTR and LISTXATTR: lays what this process has staged, or else what all programs of this host see, over the
  * record, in the op's arena. Harmless when there is nothing. */
 void handle_overlay(struct fs_op *op, struct node *node, struct meta *meta);
 
@@ -43,7 +45,7 @@ void handle_overlay(struct fs_op *op, struct node *node, struct meta *meta);
  * the caller, and ret is what to answer. (Without a parent to look at: node->pending, handle_attr_for.) */
 struct node *handle_pending_entry(struct fs *fs, struct node *parent, enum node_step how,
                                   struct bytes name, struct fs_file *ret);
-/* Whoever needs the name to be there for everyone (unlink, rename onto it, link, mkdir, mknod,
+/* Whoever needs the name to be there for everyone (unlink, rename onto it, a lock, mkdir, mknod,
  * symlink, SETATTR and SETXATTR that are not staged, OPEN for writing, CREATE) commits it first, as an empty
  * file (what is staged is its writer's), but for a rename with what is staged: true when it was pending; step
  * runs with the commit's code when that has ended. NULL node: false. (An OPEN for reading by another
@@ -70,8 +72,11 @@ void handle_each_pending(const struct fs *fs, const struct node *directory, hand
 bool handle_await_commits(struct fs_op *op, struct node *node, op_step step);
 
 /* The file at node has been removed, or replaced by a rename: handles keep their content, and show
- * st_nlink 0; what they write stays here. Called after the txn, before its answer. */
+ * st_nlink 0; what they write stays here. */
 void handle_on_removed(struct node *node);
+/* Answers an op whose txn has taken the name of node, which may be NULL. An open file goes on under another hard link, or is
+ * removed. */
+void handle_answer_unlinked(struct fs_op *op, struct node *node);
 /* Looks for the file of node where it is now: another host may have renamed an open one. NOT_FOUND: it is gone, or
  * handle_has_moved since. */
 void handle_look(struct fs_op *op, struct node *node, bool current, op_step step);
@@ -84,6 +89,9 @@ bool handle_is_gone(const struct node *node);
  * mode and times. */
 void handle_on_attr(struct node *node, const struct fs_file *file);
 
+/* Brings the open files at node in line with file, which a look at key has found at revision read: they are on that version
+ * if only its name is new. Returns false if a save of this mount has overtaken the look, which is then to be repeated. */
+bool handle_on_found(struct node *node, struct bytes key, const struct fs_file *file, kv_rev read);
 /* Whether the thread is in a rename(2). */
 bool handle_is_renaming(const struct fs *fs, pid_t thread);
 

@@ -7,6 +7,7 @@
 #include "fs/open/handles.h"
 #include "fs/open/permits.h"
 #include "fs/tree/cache.h"
+#include "fs/tree/acl.h"
 #include "fs/tree/xattr.h"
 
 /* ---- what a process sees ---- */
@@ -79,9 +80,10 @@ bool handle_attr_catch_up(struct fs_op *op, op_step step)
 void handle_overlay(struct fs_op *op, struct node *node, struct meta *meta)
 {
     const struct image *image = image_for(node, op->request.pid, wants_staging);
+    image = image ? image : node->shared;
     if (!image)
         return;
-    if (node->pending)
+    if (node->pending || image->removed)
         meta_copy(meta, &image->file.meta, &op->task.arena);
     staging_attributes_apply(&image->staging, &op->task.arena, meta);
 }
@@ -165,7 +167,7 @@ static void resize_start(struct fs_op *op)
     }
     if (image_begin(op, image, size == 0, resize_on_begun, &code))
         return;
-    if (code == ERR_OK && size > staging_view(&image->staging).size && !image_has_room(image, size))
+    if (code == ERR_OK && size > staging_view(&image->staging)->size && !image_has_room(image, size, 0))
         code = ERR_NO_SPACE;
     if (code == ERR_OK)
         code = staging_truncate(&image->staging, size);
@@ -212,7 +214,7 @@ static void truncate_start(struct fs_op *op, enum err_code code)
 {
     if (code != ERR_OK)
         op_answer_errno(op, op_errno(op, code, true, false));
-    else if (op->node->removed)
+    else if (node_is_nameless(op->node))
         op_answer_errno(op, ENOENT);
     else if (!handle_await_commits(op, op->node, truncate_start) &&
              !handle_commit_pending(op, op->node, truncate_start))
@@ -225,7 +227,7 @@ static void truncate_on_stat(struct fs_op *op, enum err_code code)
         op_answer_errno(op, op_errno(op, code, true, false));
         return;
     }
-    if (!permits_access(op, op->node, &op->task.file.attr, W_OK))
+    if (!permits_access(op, op->node, &op->task.file, W_OK))
         return;
     struct image *image = image_share(op->task.fs->handles, op->node, &op->task.file,
                                       task_key(&op->task, op->node), op->task.kv.revision);
@@ -315,7 +317,21 @@ static int xattr_error(struct fs_op *op, const struct image *image, bool removes
     if (!removes)
         return xattr_may_set(&meta, request->name, request->data.size, request->flags);
     (void)xattr_place(&meta, request->name, &found);
-    return found ? 0 : ENODATA;
+    return found || acl_is_name(request->name) ? 0 : ENODATA;
+}
+
+/* Stages the mode that goes with an ACL. */
+static int stage_acl_mode(struct fs_op *op, struct image *image, bool *ret_is_kept)
+{
+    struct access_change change;
+    struct stat attr;
+    image_attr(image, &attr);
+    int error = permits_acl(op, &attr, &change, ret_is_kept);
+    if (!error && change.sets_mode) {
+        image->staging.live.attributes.has_mode = true;
+        image->staging.live.attributes.mode = change.mode;
+    }
+    return error;
 }
 
 bool handle_setxattr(struct fs_op *op)
@@ -326,9 +342,12 @@ bool handle_setxattr(struct fs_op *op)
         return false;
     struct image *image = handle->image;
     int error = xattr_error(op, image, removes);
+    bool is_kept = !removes;
+    if (!error && acl_is_name(op->request.name))
+        error = stage_acl_mode(op, image, &is_kept);
     if (!error) {
         staged_attributes_xattr(&image->staging.live.attributes, op->request.name,
-                                op->request.data, removes);
+                                op->request.data, !is_kept);
         staged(image);
     }
     op_answer_errno(op, error);

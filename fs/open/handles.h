@@ -36,7 +36,9 @@ struct content {
     struct list unused;                     /* without references: the longest so first */
     struct bytes key;                       /* owned */
     kv_rev mod_revision;
-    struct blob *blob;                      /* NULL: not read yet, or dropped */
+    bool is_read;                           /* false: not yet, or dropped */
+    struct rope rope;
+    uint64_t bytes;                         /* of memory */
     uint32_t references;
 };
 
@@ -68,6 +70,7 @@ struct handles {
     size_t unused_content_count;
     uint64_t content_bytes;
     struct shares shares;                   /* of unsaved content */
+    struct uploads uploads;
     struct process_door *processes;
     struct estale estale[ESTALE_THREADS_MAX];
     uint32_t estale_count;
@@ -152,9 +155,11 @@ void estale_forget(struct handles *handles, pid_t thread);
 struct content *content_get(struct handles *handles, struct bytes key, kv_rev mod_revision);
 void content_unref(struct handles *handles, struct content *content);
 void contents_release(struct handles *handles);         /* those without references; no other is there */
-void content_fill(struct handles *handles, struct content *content, struct blob *blob);    /* given */
+void content_fill(struct handles *handles, struct content *content, const struct rope *rope);
+/* Makes ret the content of an item that was read with want_lists. */
+void content_decode(struct handles *handles, const struct kv_item *item, struct rope *ret);
 void content_touch(struct handles *handles, struct content *content);
-/* Has the image's version read; step gets OK with image->content->blob there. One that is there already is used
+/* Has the image's version read; step gets OK with image->content->rope there. One that is there already is used
  * at once: false, and step is not called. COMPACTED: it is gone. */
 bool content_load(struct fs_op *op, struct image *image, op_step step);
 

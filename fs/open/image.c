@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "fs/open/handles.h"
+#include "fs/staging/fetch.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
@@ -144,7 +145,7 @@ static void lay_unsaved_over(const struct image *image, struct stat *ret)
 {
     const struct staging *staging = &image->staging;
     if (staging->begun) {
-        ret->st_size = (off_t)staging_view(staging).size;
+        ret->st_size = (off_t)staging_view(staging)->size;
         ret->st_blocks = (ret->st_size + 511) / 512;
     }
     if (staging->is_frozen)
@@ -247,20 +248,94 @@ bool image_begin(struct fs_op *op, struct image *image, bool empty, op_step step
     if (!empty && content_load(op, image, step))
         return true;
     struct share *share = share_for(image);
-    *ret_code = staging_begin(&image->staging, share, empty ? BYTES_EMPTY : blob_bytes(image->content->blob));
+    *ret_code = staging_begin(&image->staging, share, empty ? &(struct rope){0} : &image->content->rope);
     share_unref(share);
     image->was_changed = true;
     return false;
 }
 
 /* What is written to a removed file is never saved. */
-bool image_has_room(const struct image *image, uint64_t size)
+bool image_has_room(const struct image *image, uint64_t size, uint64_t written)
 {
-    const struct staging *staging = &image->staging;
-    uint64_t old = staging->begun ? staging_view(staging).size : 0;
-    return image->removed || fs_has_room(image->handles->fs, buf_bytes(&image->place),
-                                         size > old ? size : old, image->node->pending);
+    uint64_t old = image->staging.view.size, needed = size > old ? size : old;
+    if (needed > FILE_SIZE_WHOLE && fs_has_level(image->handles->fs, LEVEL_FILES))
+        needed = (image->unsent + written < needed ? image->unsent + written : needed) + image->handles->uploads.queued_bytes;
+    return image->removed || fs_has_room(image->handles->fs, buf_bytes(&image->place), needed, image->node->pending);
 }
+
+/* ---- large files ---- */
+
+struct preparing {
+    struct fs_op *op;
+    struct image *image;                /* referenced */
+    struct upload_wait wait;
+    uint64_t start;
+    struct rope crowd;                  /* as it was when it was found */
+};
+
+static void prepared(struct preparing *preparing, enum err_code code)
+{
+    struct image *image = preparing->image;
+    rope_release(&preparing->crowd);
+    preparing->op->step(preparing->op, code);
+    image_unref(image);
+}
+
+/* Lets the write go on after a failure, too: the pieces are still here, and the save sends them again. */
+static void on_uploaded(struct upload_wait *wait, enum err_code code)
+{
+    (void)code;
+    prepared(container_of(wait, struct preparing, wait), ERR_OK);
+}
+
+static void on_crowd_read(struct fs_task *task, enum err_code code, struct bytes bytes)
+{
+    struct preparing *preparing = task->loading;
+    struct staging *staging = &preparing->image->staging;
+    if (code == ERR_OK && rope_has_at(&staging->view, preparing->start, &preparing->crowd))
+        code = rope_merge(&staging->view, staging->share, preparing->start, bytes);
+    prepared(preparing, code);
+}
+
+bool image_prepare(struct fs_op *op, struct image *image, uint64_t offset, op_step step)
+{
+    struct uploads *uploads = &image->handles->uploads;
+    const struct rope *view = staging_view(&image->staging);
+    struct extent crowd = {0};
+    bool is_ahead = uploads->queued_bytes > UPLOAD_AHEAD_BYTES && offset == image->run_end && offset > FILE_SIZE_WHOLE;
+    if (!is_ahead && !rope_find_crowd(view, offset, offset, &crowd))
+        return false;
+    struct preparing *preparing = op->task.loading = ARENA_NEW(&op->task.arena, struct preparing);
+    *preparing = (struct preparing){.op = op, .image = image_ref(image), .wait.done = on_uploaded, .start = crowd.start};
+    op->step = step;
+    op_keep_data(op);
+    if (is_ahead) {
+        fs_timer_cancel(&image->timer);         /* this is no pause of the writer */
+        upload_await(uploads, &preparing->wait);
+    } else {
+        rope_copy(&preparing->crowd, 0, view, crowd.start, crowd.size);
+        fetch_range(&op->task, view, crowd.start, crowd.size, on_crowd_read);
+    }
+    return true;
+}
+
+void image_on_written(struct image *image, uint64_t offset, uint64_t size)
+{
+    if (offset != image->run_end)
+        image->run_start = offset;
+    image->run_end = offset + size;
+    image->appended += size;
+    image->unsent += size;
+    uint64_t end = image->run_end - image->run_end % PIECE_SIZE;
+    if (end < image->run_start + UPLOAD_TXN_BYTES || image->run_end <= FILE_SIZE_WHOLE || image->removed ||
+        !fs_has_level(image->handles->fs, LEVEL_FILES))
+        return;
+    (void)upload_range(&image->handles->uploads, staging_view(&image->staging), image->run_start, end);
+    image->unsent -= end - image->run_start < image->unsent ? end - image->run_start : image->unsent;
+    image->run_start = end;
+}
+
+/* ---- timers ---- */
 
 /* Other hosts see the first line after a pause soon, and no more than one save a second after that. */
 static int64_t append_delay_ms(const struct image *image)
@@ -290,6 +365,7 @@ void image_on_staged(struct image *image)
 void image_discard(struct image *image)
 {
     staging_drop(&image->staging);
+    image->needs_base = false;
     fs_timer_cancel(&image->timer);
 }
 

@@ -62,6 +62,8 @@ struct image {
     kv_time touched;                        /* last write, this host's clock: shown until it is saved */
     bool appends;                           /* the last write was an append */
     size_t appended;                        /* bytes since the last save began */
+    uint64_t unsent;                        /* of them, about how many are not on their way to the store */
+    uint64_t run_start, run_end;            /* what was written last without a seek, and is not on its way */
     int64_t saved_ms;                       /* when a save last ended; 0: never */
     struct fs_timer timer;
 
@@ -73,6 +75,7 @@ struct image {
     bool refused;                           /* a caller was told that it is not saved */
     bool conflict_kept;                     /* what is staged is in a conflict (conflict.h) */
     uint64_t conflict;                      /* the one that goes when what is staged is saved; 0: none */
+    bool needs_base;                        /* written under a lock that is gone: it replaces no other version */
     bool closed;                            /* no handle can save it any more */
 };
 
@@ -108,8 +111,14 @@ bool image_is_bare(const struct image *image);
  * content has to be read first, and step follows; then call it again unless step has an error. False: ret_code is
  * OK, or NO_SPACE: the share of the program that opened the file is used up (share.h). */
 bool image_begin(struct fs_op *op, struct image *image, bool empty, op_step step, enum err_code *ret_code);
-/* Returns true if it can be saved with that size, or with its present one if that is larger (fs_has_room). */
-bool image_has_room(const struct image *image, uint64_t size);
+/* Returns true if it can be saved with that size, or with its present one if that is larger, and with so many more bytes
+ * written (fs_has_room). */
+bool image_has_room(const struct image *image, uint64_t size, uint64_t written);
+/* Makes a begun staging ready for a change at offset: waits while too much of a long run is queued, and merges a crowded
+ * window. True: step follows, maybe before this returns; then call it again unless step has an error. */
+bool image_prepare(struct fs_op *op, struct image *image, uint64_t offset, op_step step);
+/* Notes a write. What a large file gets without a seek is sent at once, so that it takes neither memory nor disk here. */
+void image_on_written(struct image *image, uint64_t offset, uint64_t size);
 /* Lets the staging of a new image begin empty. */
 void image_begin_empty(struct image *image);
 /* Sets timers after a change was staged. */

@@ -69,8 +69,8 @@ static void take_content(struct image *image)
         return;
     image->content = content_get(image->handles, buf_bytes(&image->key),
                                   image->file.mod_revision);
-    if (old->blob)
-        content_fill(image->handles, image->content, blob_ref(old->blob));
+    if (old->is_read)
+        content_fill(image->handles, image->content, &old->rope);
     content_unref(image->handles, old);
 }
 
@@ -82,6 +82,17 @@ static void take(struct image *image, kv_rev revision, struct bytes key)
     image_set_file(image, &file);
     buf_assign(&image->key, key);
     take_content(image);
+}
+
+void moves_arrive(struct image *image, struct bytes key, const struct fs_file *file, kv_rev read)
+{
+    if (image->node->own_last == image->file.mod_revision)
+        image->node->own_last = file->mod_revision;
+    image_set_file(image, file);
+    buf_assign(&image->key, key);
+    image->store_revision = read;
+    take_content(image);
+    moves_forget(&image->moves, read);
 }
 
 static void on_read(struct fs_task *task, enum err_code code)

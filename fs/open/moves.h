@@ -32,6 +32,8 @@ void moves_note(struct image *image, kv_rev revision);
 void moves_copy(struct image *image, const struct image *old);
 /* The handle is based on a version of that revision or later. */
 void moves_forget(struct moves *moves, kv_rev revision);
+/* Bases image on file at key, which has the same value, as of revision read. */
+void moves_arrive(struct image *image, struct bytes key, const struct fs_file *file, kv_rev read);
 /* There is one to follow to what stood at revision. */
 bool moves_are_due(const struct moves *moves, kv_rev revision);
 /* Follows and forgets those up to the handle's store_revision, with the op of its save. step gets OK, or

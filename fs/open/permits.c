@@ -4,7 +4,9 @@
 #include <unistd.h>
 
 #include "fs/open/handles.h"
+#include "fs/tree/acl.h"
 #include "fs/tree/cache.h"
+#include "fs/tree/xattr.h"
 
 #define OPEN_TO_EXECUTE 040             /* the kernel's __FMODE_EXEC among the flags of an OPEN */
 
@@ -22,11 +24,16 @@ static bool refuse(struct fs_op *op, const struct node *node, int error)
     return false;
 }
 
-bool permits_access(struct fs_op *op, const struct node *node, const struct stat *attr, int mask)
+static bool permits(struct fs_op *op, const struct node *node, const struct stat *attr, struct bytes acl, int mask)
 {
     struct caller caller = caller_of(op);
-    bool is_checked = node && (node->kind != NODE_LIVE || !cache_is_unchecked(node, attr));
-    return op->task.is_replay || is_checked || access_permits(&caller, attr, mask) || refuse(op, node, EACCES);
+    bool is_checked = node && (node->kind != NODE_LIVE || !cache_is_unchecked(node, attr, acl));
+    return op->task.is_replay || is_checked || access_permits(&caller, attr, acl, mask) || refuse(op, node, EACCES);
+}
+
+bool permits_access(struct fs_op *op, const struct node *node, const struct fs_file *file, int mask)
+{
+    return permits(op, node, &file->attr, xattr_get(&file->meta, ACL_ACCESS), mask);
 }
 
 int permits_mask(int flags)
@@ -37,9 +44,9 @@ int permits_mask(int flags)
     return (access != O_WRONLY ? R_OK : 0) | (access != O_RDONLY || flags & O_TRUNC ? W_OK : 0);
 }
 
-bool permits_open(struct fs_op *op, const struct node *node, const struct stat *attr)
+bool permits_open(struct fs_op *op, const struct node *node, const struct fs_file *file)
 {
-    return permits_access(op, node, attr, permits_mask(op->request.flags));
+    return permits_access(op, node, file, permits_mask(op->request.flags));
 }
 
 bool permits_names(struct fs_op *op, struct node *directory, const struct stat *removed)
@@ -50,7 +57,7 @@ bool permits_names(struct fs_op *op, struct node *directory, const struct stat *
         return true;
     if (removed && !access_may_remove(&caller, attr, removed))
         return refuse(op, directory, EPERM);
-    return permits_access(op, tree_directory(directory), attr, W_OK | X_OK);
+    return permits(op, tree_directory(directory), attr, blob_bytes(tree_directory(directory)->told.acl), W_OK | X_OK);
 }
 
 int permits_change(const struct fs_op *op, const struct stat *now, struct access_change *ret)
@@ -63,18 +70,30 @@ int permits_change(const struct fs_op *op, const struct stat *now, struct access
         .sets_uid = set & KERNEL_SET_UID, .uid = request->attr.st_uid,
         .sets_gid = set & KERNEL_SET_GID, .gid = request->attr.st_gid,
         .sets_times = set & (KERNEL_SET_MTIME | KERNEL_SET_ATIME),
-        .touches = set & (KERNEL_SET_MTIME_NOW | KERNEL_SET_ATIME_NOW)};
+        .touches = set & (KERNEL_SET_MTIME_NOW | KERNEL_SET_ATIME_NOW), .acl = blob_bytes(op->node->told.acl)};
     return op->task.is_replay ? 0 : access_change(&caller, now, ret);
 }
 
-bool image_permits_adopting(const struct image *image, const struct stat *attr)
+int permits_acl(const struct fs_op *op, const struct stat *now, struct access_change *ret, bool *ret_is_kept)
 {
+    struct caller caller = caller_of(op);
+    struct bytes acl = op->request.data;
+    bool is_access = bytes_equal(op->request.name, ACL_ACCESS);
+    *ret = (struct access_change){.sets_mode = is_access && acl.size, .mode = acl_mode(acl, now->st_mode & 07777)};
+    *ret_is_kept = is_access ? acl_is_extended(acl) : acl.size > 0;
+    return access_owns(&caller, now) ? access_change(&caller, now, ret) : EPERM;
+}
+
+bool image_permits_adopting(const struct image *image, const struct fs_file *file)
+{
+    const struct stat *attr = &file->attr;
+    struct bytes acl = xattr_get(&file->meta, ACL_ACCESS);
     bool is_sticky = tree_directory(image->node->parent)->told.attr.st_mode & S_ISVTX;
-    if ((is_sticky && attr->st_uid != image->maker.uid) || !access_permits(&image->maker, attr, W_OK))
+    if ((is_sticky && attr->st_uid != image->maker.uid) || !access_permits(&image->maker, attr, acl, W_OK))
         return false;
     LIST_FOR_EACH(link, &image->shown_by) {
         const struct handle *handle = container_of(link, struct handle, of_image);
-        if (!access_permits(&handle->caller, attr, permits_mask(handle->flags & O_ACCMODE)))
+        if (!access_permits(&handle->caller, attr, acl, permits_mask(handle->flags & O_ACCMODE)))
             return false;
     }
     return true;

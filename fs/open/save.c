@@ -11,8 +11,6 @@
 #define BUSY_MS 10
 #define EAGER_TRIES 4                   /* lost races before the first wait */
 
-static void save_build(struct image *image);
-static void save_look_again(struct image *image);
 static void save_look_now(struct image *image);
 static void save_rebase(struct image *image);
 static void save_settle(struct image *image, kv_rev revision);
@@ -28,17 +26,18 @@ static struct image *image_of(struct fs_task *task)
 
 #define BIT(state) (1U << (state))
 
+#define BUILDS (BIT(SAVE_READING) | BIT(SAVE_SENDING) | BIT(SAVE_COMMITTING))       /* where save_build leads */
+
 /* From each state to these; any of them may end (IDLE, KEEPING). */
 static const unsigned save_moves[] = {
-    [SAVE_IDLE] = BIT(SAVE_QUEUED) | BIT(SAVE_LOOKING) | BIT(SAVE_COMMITTING) | BIT(SAVE_READING),
-    [SAVE_QUEUED] = BIT(SAVE_QUEUED) | BIT(SAVE_LOOKING) | BIT(SAVE_COMMITTING) | BIT(SAVE_READING),
-    [SAVE_LOOKING] = BIT(SAVE_LOOKING) | BIT(SAVE_SETTLING) | BIT(SAVE_FOLLOWING) | BIT(SAVE_READING) |
-                     BIT(SAVE_COMMITTING) | BIT(SAVE_PAUSED),
-    [SAVE_SETTLING] = BIT(SAVE_FOLLOWING) | BIT(SAVE_READING) | BIT(SAVE_COMMITTING),
-    [SAVE_FOLLOWING] = BIT(SAVE_READING) | BIT(SAVE_COMMITTING),
-    [SAVE_READING] = BIT(SAVE_COMMITTING) | BIT(SAVE_LOOKING) | BIT(SAVE_PAUSED),
-    [SAVE_COMMITTING] = BIT(SAVE_LOOKING) | BIT(SAVE_PAUSED) | BIT(SAVE_FOLLOWING) | BIT(SAVE_READING) |
-                        BIT(SAVE_COMMITTING),
+    [SAVE_IDLE] = BIT(SAVE_QUEUED) | BIT(SAVE_LOOKING) | BUILDS,
+    [SAVE_QUEUED] = BIT(SAVE_QUEUED) | BIT(SAVE_LOOKING) | BUILDS,
+    [SAVE_LOOKING] = BIT(SAVE_LOOKING) | BIT(SAVE_SETTLING) | BIT(SAVE_FOLLOWING) | BUILDS | BIT(SAVE_PAUSED),
+    [SAVE_SETTLING] = BIT(SAVE_FOLLOWING) | BUILDS,
+    [SAVE_FOLLOWING] = BUILDS,
+    [SAVE_READING] = BIT(SAVE_SENDING) | BIT(SAVE_COMMITTING) | BIT(SAVE_LOOKING) | BIT(SAVE_PAUSED),
+    [SAVE_SENDING] = BIT(SAVE_COMMITTING),
+    [SAVE_COMMITTING] = BIT(SAVE_LOOKING) | BIT(SAVE_PAUSED) | BIT(SAVE_FOLLOWING) | BUILDS,
     [SAVE_PAUSED] = BIT(SAVE_LOOKING),
 };
 
@@ -80,20 +79,12 @@ void save_release(struct save *save)
     CHECK(list_is_empty(&save->awaiting));
     fs_timer_cancel(&save->again);
     task_release(&save->task);
-    blob_unref(save->newest_content);
-    buf_release(&save->content);
 }
 
 static void save_set_newest(struct save *save, const struct fs_file *file)
 {
     save->newest = *file;
     meta_copy(&save->newest.meta, &file->meta, &save->task.arena);
-}
-
-static void save_set_newest_content(struct save *save, struct blob *given)
-{
-    blob_unref(save->newest_content);
-    save->newest_content = given;
 }
 
 /* Whether the version the image stands on has been replaced already, so that a txn on it would be lost. */
@@ -108,7 +99,7 @@ static bool is_behind(const struct image *image)
 void save_go(struct image *image)
 {
     struct save *save = &image->save;
-    image->appended = 0;
+    image->appended = image->unsent = 0;
     if (save->scope == SAVE_ALL && !image->attempt.is_open)
         staging_freeze(&image->staging);
     arena_clear(&save->task.arena);
@@ -116,7 +107,6 @@ void save_go(struct image *image)
     save->basis = image->node->pending ? SAVE_ON_NOTHING : SAVE_ON_VERSION;
     save->until_ms = fs_now_ms() + image->handles->fs->options.timeo_ms;
     save_set_newest(save, &image->file);
-    save_set_newest_content(save, image->content ? blob_ref(image->content->blob) : NULL);
     if ((image->moves.count || image->attempt.is_open || is_behind(image)) &&
         save->basis != SAVE_ON_NOTHING)
         save_look_now(image);
@@ -155,64 +145,20 @@ static void save_set_content(struct image *image, struct bytes key)
     buf_assign(&image->key, key);
     content_unref(handles, image->content);
     image->content = content_get(handles, buf_bytes(&image->key), image->file.mod_revision);
-    content_fill(handles, image->content, blob_copy(buf_bytes(&save->content)));
-}
-
-/* Reads what stands now, to replay the list on it. */
-static void save_on_loaded(struct fs_task *task, enum err_code code)
-{
-    struct image *image = image_of(task);
-    const struct kv_range_result *range = &task->kv.result.range;
-    if (code != ERR_OK) {
-        save_end(image, code);
+    if (save->is_list) {
+        rope_on_published(&save->content);
+        content_fill(handles, image->content, &save->content);
         return;
     }
-    if (range->count != 1 || range->items[0].mod_revision != image->save.newest.mod_revision) {
-        save_look_again(image);
-        return;
-    }
-    struct bytes value = range->items[0].value;
-    save_set_newest_content(&image->save, blob_copy(value));
-    save_build(image);
+    struct rope copy = {0};             /* what is saved counts in nobody's share */
+    rope_assign_bytes(&copy, buf_bytes(&save->value));
+    content_fill(handles, image->content, &copy);
+    rope_release(&copy);
 }
 
-/* Where the file is now; in the arena, because it may be renamed while the request is in flight. */
-static struct bytes save_key(struct image *image)
+struct bytes save_key(struct image *image)
 {
     return arena_copy(&image->save.task.arena, buf_bytes(&image->place));
-}
-
-static void save_load(struct image *image)
-{
-    struct fs_task *task = &image->save.task;
-    save_enter(&image->save, SAVE_READING);
-    struct kv_request *request = task_prepare(task, KV_RANGE);
-    request->range = (struct kv_range){.key = save_key(image)};
-    task_submit(task, save_on_loaded);
-}
-
-/* The content to put into save->content. False: it must be read first, or cannot be. */
-static bool save_make_content(struct image *image)
-{
-    struct save *save = &image->save;
-    enum staging_kind kind = image->staging.frozen.kind;
-    buf_clear(&save->content);
-    if (save->scope == SAVE_NAME) {
-        save->puts_content = true;
-        return true;
-    }
-    save->puts_content = kind != STAGING_NONE || save->basis == SAVE_ON_NOTHING;
-    bool depends = kind == STAGING_APPEND || kind == STAGING_IN_PLACE;
-    if (depends && !save->newest_content && save->newest.attr.st_size > 0) {
-        save_load(image);
-        return false;
-    }
-    bool is_base = save->newest.mod_revision == image->file.mod_revision;
-    enum err_code code = staging_replay(&image->staging, blob_bytes(save->newest_content), is_base,
-                                        &save->content);
-    if (code != ERR_OK)
-        save_end(image, code);
-    return code == ERR_OK;
 }
 
 /* The record that goes with it, when there is something to say. */
@@ -231,7 +177,7 @@ static void save_make_meta(struct image *image)
         *meta = (struct meta){.type = META_FILE};
     if (save->puts_content || !meta_times_count(meta, newest->meta_mod_revision,
                                                 newest->mod_revision))
-        meta->has_mtime = meta->has_atime = false;
+        meta_forget_value(meta);
     if (!meta->has_owner) {
         meta->uid = newest->attr.st_uid;
         meta->gid = newest->attr.st_gid;
@@ -274,14 +220,22 @@ static void save_compare_folder(struct image *image, struct tree *tree, struct b
         tree_directory_stands(tree, task_folder_of(key), image->save.folder_create_revision);
 }
 
-static void save_submit(struct image *image)
+void save_submit(struct image *image)
 {
     struct save *save = &image->save;
     struct fs_task *task = &save->task;
     struct tree tree;
-    struct bytes key = save_key(image);
+    struct bytes key = save_key(image), fence;
     save_enter(save, SAVE_COMMITTING);
+    if (!task->fs->fence(task->fs, image->node, &task->arena, &fence)) {
+        image->needs_base = true;
+        save_end(image, ERR_CONFLICT);
+        return;
+    }
+    save_make_meta(image);
     tree_init(&tree, task);
+    if (fence.size)
+        tree_compare(&tree, fence, BYTES_EMPTY, KV_COMPARE_CREATE, KV_GREATER, 0);
     if (save->basis == SAVE_ON_NOTHING) {
         save_compare_folder(image, &tree, key);
         tree_absent(&tree, key);
@@ -294,19 +248,11 @@ static void save_submit(struct image *image)
     if (save->puts_meta && save->basis != SAVE_ON_NOTHING)
         save_compare_meta(image, &tree, key);
     if (save->puts_content)
-        tree_put(&tree, key, buf_bytes(&save->content));
+        tree_put_content(&tree, key, buf_bytes(&save->value), save->is_list);
     if (save->puts_meta)
         tree_put_meta(&tree, key, &save->meta);
     save->read_index = tree_read(&tree, key);
     tree_submit(&tree, save_on_committed);
-}
-
-static void save_build(struct image *image)
-{
-    if (!save_make_content(image))
-        return;
-    save_make_meta(image);
-    save_submit(image);
 }
 
 /* ---- it is saved ---- */
@@ -335,7 +281,7 @@ static void save_update_file(struct image *image, const struct kv_item *item)
     struct timespec time = layout_timespec(item->mod_time);
     if (save->puts_content) {
         file->create_revision = item->create_revision;
-        file->mod_revision = item->mod_revision;
+        file->mod_revision = file->origin = item->mod_revision;
         file->has_key = true;
         attr->st_size = (off_t)save->content.size;
         attr->st_blocks = (attr->st_size + 511) / 512;
@@ -365,14 +311,13 @@ static void save_on_saved(struct image *image)
     bool was_open = image->attempt.is_open;
     attempt_close(&image->attempt);
     conflict_on_saved(image);
-    staging_saved(&image->staging, buf_bytes(&save->content));
+    image->needs_base = false;
+    staging_saved(&image->staging, &save->content);
     if (!was_open || !staging_is_live(&image->staging)) {
         save_end(image, ERR_OK);
         return;
     }
     staging_freeze(&image->staging);
-    bool is_base = save->newest.mod_revision == image->file.mod_revision;
-    save_set_newest_content(save, is_base ? blob_ref(image->content->blob) : NULL);
     save->basis = SAVE_ON_VERSION;
     save_rebase(image);
 }
@@ -463,7 +408,7 @@ static void save_rebase(struct image *image)
         moves_follow(image, save_on_moved);
         return;
     }
-    if (kind == STAGING_NONE || kind == STAGING_REPLACE || is_base) {
+    if (kind == STAGING_NONE || (kind == STAGING_REPLACE && !image->needs_base) || is_base) {
         /* A version's one successor is found again when the answer is lost: who loses no more than a
          * few races is to be that. */
         bool last_wins = !is_base && save->tries > EAGER_TRIES && !image->attempt.is_open;
@@ -471,7 +416,6 @@ static void save_rebase(struct image *image)
         save_build(image);
     } else if (kind == STAGING_APPEND ||
                (kind == STAGING_IN_PLACE && is_own_history(image))) {
-        save_set_newest_content(save, NULL);
         save_build(image);
     } else {
         save_end(image, ERR_CONFLICT);
@@ -505,6 +449,7 @@ static void save_on_seen(struct fs_task *task, enum err_code code)
         save_end(image, code);
         return;
     }
+    (void)handle_on_found(image->node, task_looked_key(task), &task->file, task->kv.revision);
     image->store_revision = task->kv.revision;
     save_set_newest(&image->save, &task->file);
     if (image->attempt.is_open)
@@ -523,12 +468,14 @@ static void save_set_attempted(struct image *image)
     const struct attempt *attempt = &image->attempt;
     struct fs_file file = save->newest;
     if (file.mod_revision != attempt->high) {
-        file.mod_revision = attempt->high;
+        file.mod_revision = file.origin = attempt->high;
         file.create_revision = attempt->creates ? attempt->high : attempt->create_revision;
         file.attr.st_size = (off_t)attempt->content.size;
     }
     image_set_file(image, &file);
-    buf_assign(&save->content, buf_bytes(&attempt->content));
+    rope_assign(&save->content, &attempt->content);
+    buf_assign(&save->value, buf_bytes(&attempt->value));
+    save->is_list = attempt->is_list;
     save_set_content(image, buf_bytes(&attempt->key));
 }
 
@@ -604,7 +551,7 @@ static void save_adopt(struct image *image)
     struct node *node = image->node;
     struct stat *told = &node->told.attr;
     bool is_ours = told->st_ino == save->task.file.attr.st_ino;
-    if (!is_ours && S_ISREG(save->task.file.attr.st_mode) && !image_permits_adopting(image, &save->task.file.attr)) {
+    if (!is_ours && S_ISREG(save->task.file.attr.st_mode) && !image_permits_adopting(image, &save->task.file)) {
         save_on_denied(image);
         return;
     }
@@ -619,7 +566,10 @@ static void save_adopt(struct image *image)
     image->store_revision = save->task.kv.revision;
     content_unref(image->handles, image->content);
     image->content = NULL;
-    save_set_newest_content(save, NULL);
+    if (staging_is_dirty(&image->staging))
+        image->staging.is_adrift = true;
+    else
+        staging_drop(&image->staging);
     if (!is_ours && image->attempt.is_open)
         save_on_never(image);
     told->st_ino = save->newest.attr.st_ino;
@@ -680,7 +630,7 @@ static void save_look_now(struct image *image)
 }
 
 /* Another host was faster. Who loses again and again waits a little, each time for longer. */
-static void save_look_again(struct image *image)
+void save_look_again(struct image *image)
 {
     struct save *save = &image->save;
     struct fs *fs = image->handles->fs;
@@ -763,8 +713,8 @@ static void save_finish(struct image *image, enum err_code code)
     handles->saves--;
     image->saved_ms = fs_now_ms();
     turns_give(image);
-    save_set_newest_content(save, NULL);
-    buf_release(&save->content);
+    rope_release(&save->content);
+    buf_release(&save->value);
     if (image->staging.is_frozen && save->scope == SAVE_ALL)
         save_fail(image, code);
     if (code != ERR_OK && image->closed && list_is_empty(&save->queued))

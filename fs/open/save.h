@@ -8,6 +8,8 @@
  *    │     ▼  ▼          │             │
  *    │   READING ◀───────┴─────────────┘                the newest content, to replay on it
  *    │     │
+ *    ├──▶ SENDING                                       the pieces of a large file
+ *    │     │
  *    └──▶ COMMITTING ──▶ IDLE                           or again LOOKING, after a lost race
  *
  * Any state ends in IDLE when the save fails; in between it is KEEPING while the bytes are written to the data folder
@@ -31,6 +33,7 @@
 #ifndef FS_SAVE_H
 #define FS_SAVE_H
 
+#include "fs/staging/upload.h"
 #include "fs/tree/op.h"
 
 enum save_state {
@@ -40,6 +43,7 @@ enum save_state {
     SAVE_SETTLING,
     SAVE_FOLLOWING,
     SAVE_READING,
+    SAVE_SENDING,
     SAVE_COMMITTING,
     SAVE_PAUSED,
     SAVE_KEEPING,
@@ -71,10 +75,13 @@ struct save {
     struct fs_timer again;                  /* PAUSED */
 
     struct fs_file newest;                  /* what the txn is based on */
-    struct blob *newest_content;            /* NULL: not read */
     kv_rev folder_create_revision;          /* of a new name whose folder another host has renamed */
     bool puts_content, puts_meta;
-    struct buf content;                     /* what is put */
+    struct rope content;                    /* of the new version */
+    struct buf value;                       /* what is put: its bytes, or */
+    bool is_list;                           /* the list of its pieces */
+    struct upload_wait sending;
+    struct extent crowd;                    /* SENDING: what is being merged */
     struct meta meta;
     size_t read_index;                      /* where the txn's answer tells of the new version */
 
@@ -103,8 +110,14 @@ void image_give_up_name(struct image *image);
 /* Parks op until the saves begun by image_close have ended. */
 void image_await(struct image *image, struct fs_op *op, op_step step, void (*cancel)(struct fs_op *op));
 
-/* ---- for turns.c ---- */
+/* ---- for turns.c and save_content.c ---- */
 
+/* Makes content and value for the version in save->newest; save_submit follows, or save_look_again, or save_end. */
+void save_build(struct image *image);
+void save_submit(struct image *image);
+void save_look_again(struct image *image);
+/* Returns where the file is now; in the arena, because it may be renamed while a request is in flight. */
+struct bytes save_key(struct image *image);
 void save_enter(struct save *save, enum save_state state);
 /* The save begins: it has its turn. */
 void save_go(struct image *image);

@@ -2,7 +2,7 @@
 #include <errno.h>
 
 #include "fs/kernel/notify.h"
-#include "fs/open/op_lock.h"
+#include "fs/lock/op_lock.h"
 #include "fs/request/requests.h"
 #include "fs/special/control.h"
 #include "fs/special/past_access.h"

@@ -5,7 +5,7 @@
 #include "fs/kernel/invalidate.h"
 #include "fs/kernel/notify.h"
 #include "fs/open/handle.h"
-#include "fs/open/op_lock.h"
+#include "fs/lock/op_lock.h"
 #include "fs/request/requests.h"
 #include "fs/special/control.h"
 #include "fs/special/stream.h"
@@ -86,6 +86,8 @@ void fs_abandon(struct fs *fs)
     fs->stopping = true;
     invalidate_stop(fs);
     streams_stop(fs);
+    handles_stop(fs);
+    locks_stop(fs);
     LIST_FOR_EACH_SAFE(link, &fs->ops) {
         struct fs_op *op = container_of(link, struct fs_op, link);
         if (op->cancel)
@@ -95,7 +97,7 @@ void fs_abandon(struct fs *fs)
 
 bool fs_is_idle(const struct fs *fs)
 {
-    return list_is_empty(&fs->ops) && handles_are_idle(fs) && streams_are_idle(fs);
+    return list_is_empty(&fs->ops) && handles_are_idle(fs) && locks_are_idle(fs) && streams_are_idle(fs);
 }
 
 void fs_close(struct fs *fs)

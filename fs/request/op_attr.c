@@ -14,6 +14,7 @@
 #include "fs/open/permits.h"
 #include "fs/special/control.h"
 #include "fs/special/snapshot.h"
+#include "fs/tree/acl.h"
 #include "fs/tree/cache.h"
 #include "fs/tree/tree.h"
 #include "fs/tree/xattr.h"
@@ -39,6 +40,20 @@ static void answer_virtual(struct fs_op *op)
         op_answer_errno(op, ENOENT);
 }
 
+static void getattr_live(struct fs_op *op)
+{
+    if (!handle_attr_catch_up(op, getattr_start))
+        getattr_start(op, ERR_OK);
+}
+
+/* Updates the count of links of an open file: its other names come and go without its node. */
+static void getattr_on_links(struct fs_op *op, enum err_code code)
+{
+    if (code == ERR_OK)
+        handle_on_attr(op->node, &op->task.file);
+    getattr_live(op);
+}
+
 void op_getattr(struct fs_op *op)
 {
     switch (op->node->kind) {
@@ -46,8 +61,10 @@ void op_getattr(struct fs_op *op)
     case NODE_CONTROL_FILE: answer_virtual(op); break;
     case NODE_SNAPSHOTS: op_look(op, op->node->parent, true, getattr_on_parent); break;
     case NODE_LIVE:
-        if (!handle_attr_catch_up(op, getattr_start))
-            getattr_start(op, ERR_OK);
+        if (node_has_links(op->node) && node_is_open(op->node))
+            handle_look(op, op->node, false, getattr_on_links);
+        else
+            getattr_live(op);
         break;
     case NODE_PAST: getattr_start(op, ERR_OK); break;
     }
@@ -191,7 +208,7 @@ static void make_explicit(struct fs_file *file)
     bool is_node = !is_directory && !file->has_key;
     bool count = file->meta_mod_revision && meta_times_count(meta, file->meta_mod_revision, own);
     if (!count)
-        meta->has_mtime = meta->has_atime = false;
+        meta_forget_value(meta);
     if (is_node && !meta->has_mtime) {      /* its time would be that of its record */
         meta->has_mtime = true;
         meta->mtime = layout_time(file->attr.st_mtim);
@@ -284,6 +301,13 @@ static kv_time now(void)
     return layout_time(time);
 }
 
+static void set_mode(const struct access_change *change, struct fs_file *file)
+{
+    file->attr.st_mode = (file->attr.st_mode & S_IFMT) | change->mode;
+    file->meta.has_mode = true;
+    file->meta.mode = change->mode;
+}
+
 static void set_owner(const struct access_change *change, struct fs_file *file)
 {
     struct stat *attr = &file->attr;
@@ -325,18 +349,20 @@ static int setattr_change(struct fs_op *op)
     int error = permits_change(op, &file->attr, &change);
     if (error)
         return error;
-    if (change.sets_mode) {
-        file->attr.st_mode = (file->attr.st_mode & S_IFMT) | change.mode;
-        file->meta.has_mode = true;
-        file->meta.mode = change.mode;
-    }
+    if (change.sets_mode)
+        set_mode(&change, file);
     if (change.sets_uid || change.sets_gid)
         set_owner(&change, file);
     set_times(&op->request, file);
     return 0;
 }
 
-static void setattr_answer(struct fs_op *op) { op_answer_attr(op, op->node, &op->task.file.attr); }
+/* Answers with the size that this host sees: the kernel drops mapped pages beyond it. */
+static void setattr_answer(struct fs_op *op)
+{
+    image_overlay(op->task.fs, op->node, &op->task.file);
+    op_answer_attr(op, op->node, &op->task.file.attr);
+}
 
 void op_setattr(struct fs_op *op)
 {
@@ -349,11 +375,6 @@ void op_setattr(struct fs_op *op)
 }
 
 /* ---- extended attributes ---- */
-
-static bool is_user(struct bytes name)
-{
-    return bytes_starts_with(name, BYTES_LITERAL("user.")) && name.size > 5;
-}
 
 static int op_xattr_set(struct fs_op *op, struct meta *meta)
 {
@@ -388,11 +409,30 @@ static int op_xattr_remove(struct fs_op *op, struct meta *meta)
     return 0;
 }
 
+static int acl_change(struct fs_op *op, struct fs_file *file)
+{
+    struct access_change change;
+    bool is_kept;
+    int error = permits_acl(op, &file->attr, &change, &is_kept);
+    if (error)
+        return error;
+    if (change.sets_mode)
+        set_mode(&change, file);
+    if (is_kept)
+        return op_xattr_set(op, &file->meta);
+    (void)op_xattr_remove(op, &file->meta);
+    return 0;
+}
+
 static int xattr_change(struct fs_op *op)
 {
     struct caller caller = caller_of(op);
     const struct stat *attr = &op->task.file.attr;
-    if (cache_is_unchecked(op->node, attr) && !op->task.is_replay && !access_permits(&caller, attr, W_OK))
+    struct bytes acl = xattr_get(&op->task.file.meta, ACL_ACCESS);
+    if (acl_is_name(op->request.name))
+        return acl_change(op, &op->task.file);
+    if (xattr_is_user(op->request.name) && cache_is_unchecked(op->node, attr, acl) && !op->task.is_replay &&
+        !access_permits(&caller, attr, acl, W_OK))
         return EACCES;
     return op->request.kind == KERNEL_SETXATTR ? op_xattr_set(op, &op->task.file.meta)
                                                : op_xattr_remove(op, &op->task.file.meta);
@@ -400,10 +440,11 @@ static int xattr_change(struct fs_op *op)
 
 static void answer_done(struct fs_op *op) { op_answer_errno(op, 0); }
 
-/* A namespace that is not ours is refused at once: the kernel asks for some at every save. */
+/* A namespace that is not ours is refused. So are the guarded ones while a member would not enforce them. */
 static bool xattr_is_known(struct fs_op *op)
 {
-    bool known = is_user(op->request.name) &&
+    bool known = (xattr_is_user(op->request.name) ||
+                  (xattr_is_guarded(op->request.name) && fs_has_level(op->task.fs, LEVEL_FILES))) &&
                  (op->node->kind == NODE_LIVE || op->node->kind == NODE_PAST);
     if (!known)
         op_answer_errno(op, EOPNOTSUPP);
@@ -442,8 +483,11 @@ static void xattr_answer_get(struct fs_op *op)
 {
     bool found;
     size_t at = xattr_place(&op->task.file.meta, op->request.name, &found);
-    if (found)
-        answer_sized(op, op->task.file.meta.xattrs[at].value);
+    const struct meta *meta = &op->task.file.meta;
+    if (found && bytes_equal(op->request.name, ACL_ACCESS))
+        answer_sized(op, acl_with_mode(meta->xattrs[at].value, meta->mode, &op->task.arena));
+    else if (found)
+        answer_sized(op, meta->xattrs[at].value);
     else
         op_answer_errno(op, ENODATA);
 }
@@ -457,10 +501,12 @@ static void xattr_answer_list(struct fs_op *op)
     uint8_t *to = arena_zalloc(&op->task.arena, size + 1), *place = to;
     for (size_t i = 0; i < meta->xattr_count; i++) {
         struct bytes name = meta->xattrs[i].name;
+        if (op->request.uid != 0 && bytes_starts_with(name, BYTES_LITERAL("trusted.")))
+            continue;
         memcpy(place, name.data, name.size);
         place += name.size + 1;
     }
-    answer_sized(op, bytes_of(to, size));
+    answer_sized(op, bytes_of(to, (size_t)(place - to)));
 }
 
 static void xattr_on_stat(struct fs_op *op, enum err_code code)
@@ -482,15 +528,31 @@ static void xattr_on_stat(struct fs_op *op, enum err_code code)
 
 static void xattr_read(struct fs_op *op)
 {
-    if (op->node->step == STEP_PARTIAL || op->node->pending || op->node->removed)
+    if (op->node->step == STEP_PARTIAL || op->node->pending || node_is_nameless(op->node))
         xattr_on_stat(op, ERR_NOT_FOUND);
     else
         op_look(op, op->node, true, xattr_on_stat);
 }
 
+/* The kernel asks for the ACL of each name on a path, right after its LOOKUP or GETATTR: what those found is new enough, and
+ * needs no quorum. Any error but ENODATA would refuse the access. */
+static void xattr_read_guarded(struct fs_op *op)
+{
+    const struct node *node = op->node;
+    bool has_record = (node->kind == NODE_LIVE || node->kind == NODE_PAST) && node->step != STEP_PARTIAL;
+    if (has_record && !node->told.is_plain && !node->pending) {
+        op_look(op, op->node, false, xattr_on_stat);
+        return;
+    }
+    memset(&op->task.file, 0, sizeof(op->task.file));
+    xattr_on_stat(op, ERR_OK);
+}
+
 void op_getxattr(struct fs_op *op)
 {
-    if (xattr_is_known(op))
+    if (xattr_is_guarded(op->request.name))
+        xattr_read_guarded(op);
+    else if (xattr_is_known(op))
         xattr_read(op);
 }
 

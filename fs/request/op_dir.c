@@ -75,7 +75,7 @@ static void opendir_on_stat(struct fs_op *op, enum err_code code)
         op_answer_errno(op, ENOTDIR);
         return;
     }
-    if (!permits_access(op, op->node, &op->task.file.attr, R_OK))
+    if (!permits_access(op, op->node, &op->task.file, R_OK))
         return;
     bool is_root = op->node->parent == NULL || op->task.kv.kind != KV_LOOKUP;
     op->keep.dir.has_own_value = !is_root && layout_file(&op->task.fs->layout, op->task.directory, &op->task.kv.name, true,
@@ -177,12 +177,13 @@ static void emit_node(struct filling *filling, enum node_step how, struct bytes 
     struct node *old = node_find(&op->task.fs->nodes, parent, parent->kind, how, raw, parent->revision);
     entry->attr = file->attr;
     bool is_busy = old && (old->commits || old->pending || node_is_open(old));
-    if (!filling->plus || parent->kind == NODE_PAST || is_busy)
+    if (!filling->plus || parent->kind == NODE_PAST || is_busy || file->meta.links)
         return;
     struct node *node = op_entry_node(op, parent, how, raw, file);
     entry->entry_timeout_ns = cache_entry_timeout(op->task.fs, node, filling->read);
     if (entry->entry_timeout_ns) {
         cache_told(node, file);
+        node_identify(&op->task.fs->nodes, node);
         node_looked_up(node);
         entry->node = node->id;
         entry->attr_timeout_ns = cache_attr_timeout(op->task.fs, node, filling->read);
@@ -403,7 +404,15 @@ static void readdir_from(struct fs_op *op, uint32_t section, uint32_t place, uin
     chunk_load(op, dir_chunk_at(dir, op->keep.dir.was_known ? section : dir->start_count - 1), readdir_seek);
 }
 
-/* What comes before the names of the kv, then these. */
+static void readdir_first(struct fs_op *op);
+
+static void readdir_on_first_chunk(struct fs_op *op, struct dir_chunk *chunk)
+{
+    (void)chunk;
+    readdir_first(op);
+}
+
+/* What comes before the names of the kv, then these: the kernel asks for attributes in its first request. */
 static void readdir_first(struct fs_op *op)
 {
     struct fs_dir *dir = dir_of(op);
@@ -415,12 +424,12 @@ static void readdir_first(struct fs_op *op)
         return;
     }
     struct dir_chunk *chunk = dir_chunk_find(dir, 0, 0);
+    if (!chunk) {
+        chunk_load(op, dir_chunk_at(dir, 0), readdir_on_first_chunk);
+        return;
+    }
     bool is_full = !fill_first(&filling, op->request.offset) || !fill_pending(&filling, op->request.offset);
-    if (is_full || (!chunk && filling.size))
-        filling_answer(&filling);
-    else if (!chunk)
-        chunk_load(op, dir_chunk_at(dir, 0), readdir_go_on);
-    else if ((chunk = fill_chunks(&filling, chunk, 0)) != NULL)
+    if (!is_full && (chunk = fill_chunks(&filling, chunk, 0)) != NULL)
         chunk_load(op, chunk, readdir_go_on);
     else
         filling_answer(&filling);

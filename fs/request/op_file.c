@@ -4,22 +4,16 @@
 #include <unistd.h>
 
 #include "fs/open/handles.h"
-#include "fs/open/op_lock.h"
+#include "fs/lock/op_lock.h"
 #include "fs/request/requests.h"
+#include "fs/staging/fetch.h"
 #include "fs/tree/cache.h"
+#include "fs/tree/xattr.h"
 #include "proto/base/check.h"
 
 #define IS_SYNC(flags) (((flags) & O_DSYNC) != 0)     /* O_SYNC holds that bit too */
 
 /* ---- READ ---- */
-
-static struct bytes slice(struct bytes whole, off_t offset, size_t size)
-{
-    if (offset < 0 || (uint64_t)offset >= whole.size)
-        return BYTES_EMPTY;
-    struct bytes rest = bytes_skip(whole, (size_t)offset);
-    return bytes_of(rest.data, rest.size < size ? rest.size : size);
-}
 
 /* A page fault fills the node's pages, which all its handles share: it may not bring bytes of a version
  * that another handle does not have. (It has no lock owner; read(2) has.) */
@@ -36,20 +30,29 @@ static bool would_mix(const struct fs_op *op, const struct image *image)
     return false;
 }
 
-static void read_answer(struct fs_op *op, struct bytes whole)
+static void read_on_fetched(struct fs_task *task, enum err_code code, struct bytes bytes)
+{
+    struct fs_op *op = container_of(task, struct fs_op, task);
+    if (code == ERR_OK)
+        op_answer_data(op, bytes);
+    else
+        op_answer_errno(op, op_errno(op, code, false, false));
+}
+
+static void read_answer(struct fs_op *op, const struct rope *whole)
 {
     struct handle *handle = handle_of(op);
-    struct bytes part = slice(whole, op->request.offset, op->request.size);
+    uint64_t offset = (uint64_t)op->request.offset;
     if (handle)
-        handle_note_read(handle, op->request.offset + part.size >= whole.size, part.size > 0);
-    op_answer_data(op, part);
+        handle_note_read(handle, offset + op->request.size >= whole->size, offset < whole->size);
+    fetch_range(&op->task, whole, offset, op->request.size, read_on_fetched);
 }
 
 static void read_on_loaded(struct fs_op *op, enum err_code code)
 {
     const struct image *image = op->keep.file.image;
     if (code == ERR_OK)
-        read_answer(op, blob_bytes(image->content->blob));
+        read_answer(op, &image->content->rope);
     else
         op_answer_errno(op, op_errno(op, code, false, false));
 }
@@ -182,6 +185,20 @@ static void drop_set_ids(struct image *image, uid_t uid)
     cache_forget_attr(image->handles->fs, image->node);
 }
 
+/* Takes a changed program's capabilities away, whoever writes. The kernel does not ask for them at a direct write. */
+static void drop_capabilities(struct fs_op *op, struct image *image)
+{
+    struct meta meta = image->file.meta;
+    staging_attributes_apply(&image->staging, &op->task.arena, &meta);
+    if (xattr_get(&meta, XATTR_CAPABILITY).size)
+        staged_attributes_xattr(&image->staging.live.attributes, XATTR_CAPABILITY, BYTES_EMPTY, true);
+}
+
+static uint64_t write_offset(const struct kernel_request *request, const struct image *image)
+{
+    return request->flags & O_APPEND ? staging_view(&image->staging)->size : (uint64_t)request->offset;
+}
+
 static enum err_code write_stage(struct fs_op *op, struct handle *handle)
 {
     const struct kernel_request *request = &op->request;
@@ -190,10 +207,10 @@ static enum err_code write_stage(struct fs_op *op, struct handle *handle)
     bool appends = request->flags & O_APPEND;
     if (request->offset < 0)
         return ERR_INVALID;
-    uint64_t offset = appends ? staging_view(staging).size : (uint64_t)request->offset;
+    uint64_t offset = write_offset(request, image);
     if (offset + request->data.size > staging->size_max)
         return ERR_TOO_BIG;
-    if (!image_has_room(image, offset + request->data.size))
+    if (!image_has_room(image, offset + request->data.size, request->data.size))
         return ERR_NO_SPACE;                    /* few programs look at what close says */
     enum err_code code = appends
                              ? staging_append(staging, request->data)
@@ -201,9 +218,10 @@ static enum err_code write_stage(struct fs_op *op, struct handle *handle)
     if (code != ERR_OK)
         return code;
     drop_set_ids(image, request->uid);
+    drop_capabilities(op, image);
     handle->wrote = handle->changed = true;
     image->appends = appends;
-    image->appended += request->data.size;
+    image_on_written(image, offset, request->data.size);
     return ERR_OK;
 }
 
@@ -212,6 +230,8 @@ static void write_start(struct fs_op *op, enum err_code code)
     struct handle *handle = op->keep.file.handle;
     struct image *image = handle->image;
     if (code == ERR_OK && image_begin(op, image, false, write_start, &code))
+        return;
+    if (code == ERR_OK && image_prepare(op, image, write_offset(&op->request, image), write_start))
         return;
     if (code == ERR_OK)
         code = write_stage(op, handle);
@@ -261,17 +281,23 @@ static bool publishes(struct handle *handle, pid_t pid)
         .is_saving = save_is_running(&image->save)});
 }
 
+static void flush_answer(struct fs_op *op) { op_answer_errno(op, op->keep.file.error); }
+
+static void flush_on_saved(struct fs_op *op, enum err_code code)
+{
+    op->keep.file.error = op_errno(op, code, true, false);
+    locks_on_close(op, flush_answer);
+}
+
 void op_flush(struct fs_op *op)
 {
     struct handle *handle = handle_of(op);
-    if (op->request.has_lock_owner)
-        locks_on_flush(op->task.fs, op->node, op->request.lock_owner);
-    if (!handle || !handle->writable || handle->refused)
-        op_answer_errno(op, handle ? 0 : EBADF);
-    else if (publishes(handle, op->request.pid))
-        image_save(handle->image, op, on_saved);
+    if (!handle)
+        op_answer_errno(op, EBADF);
+    else if (handle->writable && !handle->refused && publishes(handle, op->request.pid))
+        image_save(handle->image, op, flush_on_saved);
     else
-        op_answer_errno(op, 0);
+        flush_on_saved(op, ERR_OK);
 }
 
 void op_fsync(struct fs_op *op)
@@ -285,16 +311,18 @@ void op_fsync(struct fs_op *op)
         image_save(handle->image, op, on_saved);
 }
 
+static void release_on_unlocked(struct fs_op *op)
+{
+    handle_close(handle_of(op));
+    op_answer_errno(op, 0);
+}
+
 void op_release(struct fs_op *op)
 {
-    struct handle *handle = handle_of(op);
-    if (!handle) {
+    if (handle_of(op))
+        locks_on_close(op, release_on_unlocked);
+    else
         op_answer_errno(op, EBADF);
-        return;
-    }
-    locks_on_release(op->task.fs, op->node, handle->id, op->request.lock_owner, op->request.ends_flock);
-    handle_close(handle);
-    op_answer_errno(op, 0);
 }
 
 /* ---- FALLOCATE ---- */
@@ -328,11 +356,11 @@ static enum err_code fallocate_stage(struct fs_op *op, struct image *image)
     enum err_code code = ERR_OK;
     if (!(mode & FALLOC_FL_KEEP_SIZE) && end > staging->size_max)
         return ERR_TOO_BIG;
-    if (!(mode & FALLOC_FL_KEEP_SIZE) && !image_has_room(image, end))
+    if (!(mode & FALLOC_FL_KEEP_SIZE) && !image_has_room(image, end, length))
         return ERR_NO_SPACE;
     if (mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE))
-        code = staging_zero(staging, offset, length);
-    if (code == ERR_OK && !(mode & FALLOC_FL_KEEP_SIZE) && end > staging_view(staging).size)
+        staging_zero(staging, offset, length);
+    if (!(mode & FALLOC_FL_KEEP_SIZE) && end > staging_view(staging)->size)
         code = staging_truncate(staging, end);
     return code;
 }
@@ -342,6 +370,8 @@ static void fallocate_start(struct fs_op *op, enum err_code code)
     struct handle *handle = op->keep.file.handle;
     struct image *image = handle->image;
     if (code == ERR_OK && image_begin(op, image, false, fallocate_start, &code))
+        return;
+    if (code == ERR_OK && image_prepare(op, image, (uint64_t)op->request.offset, fallocate_start))
         return;
     if (code == ERR_OK)
         code = fallocate_stage(op, image);

@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "fs/open/handle.h"
+#include "fs/open/image.h"
 #include "fs/open/permits.h"
 #include "fs/request/make.h"
 #include "fs/tree/cache.h"
@@ -80,11 +81,9 @@ static void unlink_on_committed(struct fs_op *op, enum err_code code)
     } else {
         tree_parent_kept(&op->task, op->node);
         struct node *node = node_find(&fs->nodes, op->node, NODE_LIVE, op->how, op->raw, 0);
-        if (node) {
+        if (node)
             node_remove(&fs->nodes, node);
-            handle_on_removed(node);
-        }
-        op_answer_errno(op, 0);
+        handle_answer_unlinked(op, node);
     }
 }
 
@@ -143,5 +142,74 @@ void op_mknod(struct fs_op *op)
     make_start(op, type, op->request.mode, is_device ? op->request.rdev : 0, BYTES_EMPTY);
 }
 
-/* One key has one name. */
-void op_link(struct fs_op *op) { op_answer_errno(op, EPERM); }
+static void link_look(struct fs_op *op, enum err_code code);
+
+static void link_on_linked(struct fs_op *op, enum err_code code)
+{
+    if (code != ERR_OK) {
+        op_answer_code(op, code, true);
+        return;
+    }
+    handle_on_attr(op->node, &op->task.file);
+    image_overlay(op->task.fs, op->node, &op->task.file);
+    op_answer_entry(op, op->node, &op->task.file);
+}
+
+static void link_on_target(struct fs_op *op, enum err_code code)
+{
+    if (code == ERR_NOT_FOUND)
+        op_parent_again(op, op->new_parent, link_look);
+    else
+        op_answer_code(op, code == ERR_OK ? ERR_EXISTS : code, true);
+}
+
+static void link_on_committed(struct fs_op *op, enum err_code code)
+{
+    if (code == ERR_TOO_WIDE)
+        op_answer_errno(op, EMLINK);
+    else if (code != ERR_OK)
+        op_answer_code(op, code, true);
+    else if (op->task.kv.result.txn.succeeded)
+        handle_look(op, op->node, false, link_on_linked);
+    else
+        op_look_below(op, op->new_parent, op->new_how, op->new_raw, link_on_target);
+}
+
+static void link_on_source(struct fs_op *op, enum err_code code)
+{
+    struct bytes from = task_looked_key(&op->task), to;
+    struct tree tree;
+    if (code != ERR_OK) {
+        op_answer_code(op, code, true);
+        return;
+    }
+    if (!op_new_name_key(op, &to) || !permits_names(op, op->new_parent, NULL))
+        return;
+    tree_init(&tree, &op->task);
+    tree_stands(&tree, from, &op->task.file);
+    tree_parent_permits(&tree, op->new_parent);
+    if (op->new_how == STEP_COMPONENT)
+        tree_absent(&tree, to);
+    tree_rename(&tree, &(struct kv_rename){.from = from, .to = to, .value_only = true, .is_link = true});
+    op_submit_tree(op, &tree, link_on_committed);
+}
+
+/* Saves what is staged first, as a rename does: the new name never shows less than was written. */
+static void link_look(struct fs_op *op, enum err_code code)
+{
+    if (code != ERR_OK)
+        op_answer_code(op, code, true);
+    else if (!handle_save_next(op, op->node, &op->keep.saved, link_look) &&
+             !handle_commit_pending_name(op, op->new_parent, op->new_how, op->new_raw, link_look))
+        handle_look(op, op->node, false, link_on_source);
+}
+
+void op_link(struct fs_op *op)
+{
+    if (!fs_has_level(op->task.fs, LEVEL_FILES))
+        op_answer_errno(op, EPERM);
+    else if (op->node->kind != NODE_LIVE && op->new_parent->kind == NODE_LIVE)
+        op_answer_errno(op, EXDEV);
+    else if (op_take_new_name(op))
+        link_look(op, ERR_OK);
+}

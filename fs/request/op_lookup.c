@@ -77,26 +77,69 @@ static struct node *keep_apart(struct fs_op *op, struct node *node)
 {
     struct fs *fs = op->task.fs;
     bool is_recent = node->moved_ms && fs_now_ms() - node->moved_ms < RENAME_MAX_MS;
-    if (!is_recent || !handle_is_renaming(fs, op->request.pid))
+    if (!is_recent || node_has_links(node) || !handle_is_renaming(fs, op->request.pid))
         return node;
     struct node *twin = node_twin(&fs->nodes, node);
     node_unref(&fs->nodes, node);
     return twin;
 }
 
-static void lookup_on_found(struct fs_op *op, enum err_code code)
+/* Answers with the node of op->task.file at this place, unless a save has overtaken the look: another node for the same
+ * version would have its own pages. */
+static void lookup_answer(struct fs_op *op, struct node *parent, enum node_step how, struct bytes name)
 {
     struct fs *fs = op->task.fs;
+    struct node *node = node_find(&fs->nodes, parent, NODE_LIVE, how, name, 0);
+    if (node && node_is_open(node) && !op->task.is_replay &&
+        !handle_on_found(node, task_looked_key(&op->task), &op->task.file, op->task.kv.revision)) {
+        if (!handle_await_commits(op, node, lookup_start))
+            lookup_start(op, ERR_OK);
+        return;
+    }
+    node = keep_apart(op, op_entry_node(op, parent, how, name, &op->task.file));
+    image_overlay(fs, node, &op->task.file);
+    op_answer_entry(op, node, &op->task.file);
+    node_unref(&fs->nodes, node);
+}
+
+static void lookup_on_linked(struct fs_op *op, enum err_code code)
+{
+    struct nodes *nodes = &op->task.fs->nodes;
+    struct node *node = op->keep.linked;
+    if (code == ERR_OK)
+        lookup_answer(op, node->parent, node->step, node_name(node));
+    else
+        op_answer_code(op, code == ERR_NOT_FOUND ? ERR_CONFLICT : code, true);
+    node_unref(nodes, node);
+}
+
+/* All names of a file lead to one node, which shows the file as it is under its own name. */
+static void lookup_present(struct fs_op *op)
+{
+    struct nodes *nodes = &op->task.fs->nodes;
+    bool is_linked = op->task.file.meta.links && op->node->kind == NODE_LIVE;
+    struct node *node = is_linked ? node_of_file(nodes, op->task.file.attr.st_ino) : NULL;
+    struct node *there = node ? node_find(nodes, op->node, NODE_LIVE, op->how, op->raw, 0) : NULL;
+    if (node == there) {
+        lookup_answer(op, op->node, op->how, op->raw);
+        return;
+    }
+    if (there)
+        node_remove(nodes, there);
+    if (handle_await_commits(op, node, lookup_start))
+        return;
+    op->keep.linked = node_ref(node);
+    op_look(op, node, false, lookup_on_linked);
+}
+
+static void lookup_on_found(struct fs_op *op, enum err_code code)
+{
     if (code == ERR_OK && !is_cut_right(op))
         code = ERR_NOT_FOUND;
-    if (code == ERR_NOT_FOUND) {
+    if (code == ERR_NOT_FOUND)
         lookup_absent(op);
-    } else if (code != ERR_OK) {
+    else if (code != ERR_OK)
         op_answer_code(op, code, true);
-    } else {
-        struct node *node = keep_apart(op, op_entry_node(op, op->node, op->how, op->raw, &op->task.file));
-        image_overlay(op->task.fs, node, &op->task.file);
-        op_answer_entry(op, node, &op->task.file);
-        node_unref(&fs->nodes, node);
-    }
+    else
+        lookup_present(op);
 }

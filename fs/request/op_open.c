@@ -35,8 +35,7 @@ static struct handle *open_found(struct fs_op *op, struct node *node, struct byt
 static struct kernel_open open_of(const struct handle *handle)
 {
     bool is_past = handle->image->node->kind == NODE_PAST;
-    return (struct kernel_open){.handle = handle->id, .direct_io = !is_past, .keep_cache = is_past,
-                                .no_flush = !handle->writable};
+    return (struct kernel_open){.handle = handle->id, .direct_io = !is_past, .keep_cache = is_past};
 }
 
 /* The caller has gone: no RELEASE will come, and nothing was written. */
@@ -130,7 +129,7 @@ static void open_start(struct fs_op *op, enum err_code code)
 {
     if (code != ERR_OK)
         open_fail(op, code);
-    else if (op->node->removed)
+    else if (node_is_nameless(op->node))
         open_removed(op);
     else if (op->node->pending)
         open_pending(op);
@@ -180,6 +179,11 @@ static void open_on_stat(struct fs_op *op, enum err_code code)
         open_fail(op, code);
         return;
     }
+    if (code == ERR_OK && !handle_on_found(op->node, task_looked_key(&op->task), &op->task.file, op->task.kv.revision) &&
+        !op->task.is_replay) {
+        open_start(op, ERR_OK);
+        return;
+    }
     if (open_sends_back(op, code)) {
         op_answer_errno(op, ESTALE);
         return;
@@ -196,7 +200,7 @@ static void open_on_stat(struct fs_op *op, enum err_code code)
     }
     struct fs_file shown = op->task.file;
     image_overlay(op->task.fs, op->node, &shown);
-    if (permits_open(op, op->node, &shown.attr))
+    if (permits_open(op, op->node, &shown))
         open_answer(op, open_found(op, op->node, task_key(&op->task, op->node)));
 }
 
@@ -257,7 +261,7 @@ static void pending_file(struct fs_op *op, struct bytes key)
     tree_new_meta(op, op->node, META_FILE, op->request.mode, &meta);
     meta.file_id = draw_file_id(op->task.fs->handles);
     tree_made(&op->task, key, &item, &meta, true, &op->task.file);
-    op->task.file.create_revision = op->task.file.mod_revision = op->task.file.meta_mod_revision = 0;
+    op->task.file.create_revision = op->task.file.mod_revision = op->task.file.meta_mod_revision = op->task.file.origin = 0;
 }
 
 /* Lets the staging of a new image begin empty; truncates: that is to be saved. */
@@ -373,7 +377,7 @@ static void create_on_found(struct fs_op *op, enum err_code code)
         create_absent(op);
     } else if (code != ERR_OK || !S_ISREG(op->task.file.attr.st_mode)) {
         op_answer_errno(op, code == ERR_OK ? EEXIST : op_errno(op, code, true, true));
-    } else if (permits_open(op, NULL, &op->task.file.attr) && op_name_key(op, &key)) {
+    } else if (permits_open(op, NULL, &op->task.file) && op_name_key(op, &key)) {
         create_found(op, key);
     }
 }

@@ -82,7 +82,7 @@ static void rename_start(struct fs_op *op, enum err_code code)
         return;
     }
     struct node *node = node_find(&op->task.fs->nodes, op->node, NODE_LIVE, op->how, op->raw, 0);
-    if (rename->exchange || op->task.tries > 0 || !node || !node->told.known ||
+    if (rename->exchange || op->task.tries > 0 || !node || !node->told.known || node->told.acl ||
         (node->told.create_revision == 0 && node->told.directory_create_revision == 0)) {
         op_look_below(op, op->node, op->how, op->raw, rename_on_source);
         return;
@@ -146,7 +146,7 @@ static bool permits_leaving(struct fs_op *op, struct node *parent, enum node_ste
     if (!permits_names(op, parent, &file->attr))
         return false;
     return op->node == op->new_parent || !S_ISDIR(file->attr.st_mode) ||
-           permits_access(op, node_find(&op->task.fs->nodes, parent, NODE_LIVE, how, name, 0), &file->attr, W_OK);
+           permits_access(op, node_find(&op->task.fs->nodes, parent, NODE_LIVE, how, name, 0), file, W_OK);
 }
 
 static bool rename_is_permitted(struct fs_op *op)
@@ -231,10 +231,6 @@ static void rename_done(struct fs_op *op)
     struct node *target = node_find(nodes, op->new_parent, NODE_LIVE, op->new_how, op->new_raw, 0);
     if (op->node != op->new_parent && !rename->exchange)
         tree_parent_kept(&op->task, op->node);
-    if (target && !rename->exchange) {
-        node_remove(nodes, target);
-        handle_on_removed(target);
-    }
     if (rename->exchange) {
         node_exchange(nodes, op->node, op->raw, op->how, op->new_parent, op->new_raw, op->new_how);
         cache_told_moved(target, op->task.kv.revision);
@@ -242,7 +238,7 @@ static void rename_done(struct fs_op *op)
         node_move(nodes, op->node, op->raw, op->how, op->new_parent, op->new_raw, op->new_how);
     }
     cache_told_moved(source, op->task.kv.revision);
-    op_answer_errno(op, 0);
+    handle_answer_unlinked(op, rename->exchange ? NULL : target);
 }
 
 static void rename_on_committed(struct fs_op *op, enum err_code code)

@@ -6,6 +6,8 @@
 
 #include "fs/open/handles.h"
 #include "fs/open/permits.h"
+#include "fs/tree/acl.h"
+#include "fs/tree/xattr.h"
 
 /* What the request needs of its own node, as for access(2). */
 static int wants_of(const struct fs_op *op)
@@ -26,17 +28,18 @@ static bool is_asked_about(const struct fs_op *op)
         return false;
     switch (op->request.kind) {
     case KERNEL_LOOKUP: case KERNEL_OPENDIR: case KERNEL_READLINK:
-    case KERNEL_GETXATTR: case KERNEL_LISTXATTR: return true;
+    case KERNEL_LISTXATTR: return true;
+    case KERNEL_GETXATTR: return !acl_is_name(op->request.name);                /* else the kernel's own check */
     case KERNEL_OPEN: return (op->request.flags & O_ACCMODE) == O_RDONLY;       /* else it is refused anyway */
     case KERNEL_GETATTR: return !handle_attr_for(op->node, op->request.pid, &attr);     /* else an fstat */
     default: return false;
     }
 }
 
-static bool permits(const struct fs_op *op, const struct stat *file, int wants)
+static bool permits(const struct fs_op *op, const struct fs_file *file, int wants)
 {
     const struct caller caller = caller_of(op);
-    return access_permits(&caller, file, wants);
+    return access_permits(&caller, &file->attr, xattr_get(&file->meta, ACL_ACCESS), wants);
 }
 
 /* A "x%+" has no permissions, nor has a root that no key names. */
@@ -79,7 +82,7 @@ static void past_judge(struct fs_op *op, enum err_code code)
 {
     if (code != ERR_OK && code != ERR_NOT_FOUND) {
         op_answer_code(op, code, false);
-    } else if (code == ERR_OK && !permits(op, &op->task.file.attr, op->keep.past.wants)) {
+    } else if (code == ERR_OK && !permits(op, &op->task.file, op->keep.past.wants)) {
         op_answer_errno(op, EACCES);
     } else {
         past_above(op);
@@ -94,7 +97,7 @@ static void past_on_last(struct fs_op *op, enum err_code code)
     const struct fs_file *file = &op->task.file;
     struct node *node = op->keep.past.node;
     kv_rev created = S_ISDIR(file->attr.st_mode) ? file->directory_create_revision : file->create_revision;
-    if (code == ERR_OK && created > node->revision && permits(op, &file->attr, op->keep.past.wants))
+    if (code == ERR_OK && created > node->revision && permits(op, file, op->keep.past.wants))
         op_look_last(op, node, node->revision, false, past_judge);
     else
         past_judge(op, code);

@@ -7,11 +7,9 @@
 
 #define CAPACITY_MIN 64
 #define DISK_STEP 4096                  /* a disk gives room in blocks */
-#define ZEROS_SIZE (64 * KIB)
 
 struct draft {
     struct share *share;
-    uint32_t references;
     size_t end;                         /* up to which it was written */
     size_t capacity;                    /* counted in the share */
     uint8_t *memory;                    /* NULL: it is empty, or in the spill */
@@ -25,20 +23,12 @@ struct draft *draft_new(struct share *share)
 {
     struct draft *draft = mem_xzalloc(sizeof(*draft));
     draft->share = share_ref(share);
-    draft->references = 1;
     return draft;
 }
 
-struct draft *draft_ref(struct draft *draft)
+void draft_free(struct draft *draft)
 {
-    if (draft)
-        draft->references++;
-    return draft;
-}
-
-void draft_unref(struct draft *draft)
-{
-    if (!draft || --draft->references > 0)
+    if (!draft)
         return;
     if (draft->spill)
         spill_give(draft->spill, draft->slot);
@@ -109,23 +99,11 @@ static enum err_code reserve(struct draft *draft, size_t size)
     return ERR_OK;
 }
 
-void draft_force_room(struct draft *draft, size_t size)
-{
-    CHECK(draft->capacity == 0);
-    share_force_memory(draft->share, size);
-    set_capacity(draft, size);
-}
-
 /* ---- use ---- */
 
-bool draft_is_shared(const struct draft *draft) { return draft->references > 1; }
-
-struct bytes draft_bytes(const struct draft *draft, size_t size)
+struct bytes draft_bytes(const struct draft *draft)
 {
-    if (size == 0)
-        return BYTES_EMPTY;
-    CHECK(size <= draft->end);
-    return bytes_of(draft->spill ? spill_data(draft->spill, draft->slot) : draft->memory, size);
+    return bytes_of(draft->spill ? spill_data(draft->spill, draft->slot) : draft->memory, draft->end);
 }
 
 enum err_code draft_write(struct draft *draft, size_t offset, struct bytes data)
@@ -143,21 +121,5 @@ enum err_code draft_write(struct draft *draft, size_t offset, struct bytes data)
         share_refused(draft->share);
     if (code == ERR_OK && end > draft->end)
         draft->end = end;
-    return code;
-}
-
-static const uint8_t zeros[ZEROS_SIZE];
-
-enum err_code draft_zero(struct draft *draft, size_t offset, size_t size)
-{
-    enum err_code code = reserve(draft, offset + size);
-    if (code == ERR_NO_SPACE)
-        share_refused(draft->share);
-    while (size > 0 && code == ERR_OK) {
-        size_t part = size < ZEROS_SIZE ? size : ZEROS_SIZE;
-        code = draft_write(draft, offset, bytes_of(zeros, part));
-        offset += part;
-        size -= part;
-    }
     return code;
 }

@@ -66,14 +66,6 @@ static bool is_fair(uint64_t own, uint64_t all, uint64_t max, uint64_t size)
     return size <= free && own + size <= free - size;
 }
 
-void share_force_memory(struct share *share, uint64_t size)
-{
-    if (!share)
-        return;
-    share->memory += size;
-    share->of->memory += size;
-}
-
 bool share_take_memory(struct share *share, uint64_t size)
 {
     if (!share)
@@ -84,7 +76,8 @@ bool share_take_memory(struct share *share, uint64_t size)
                     shares->memory + size <= max + STAGED_KEPT_PROCESSES * (uint64_t)STAGED_KEPT_BYTES;
     if (!is_small && !is_fair(share->memory, shares->memory, max, size))
         return false;
-    share_force_memory(share, size);
+    share->memory += size;
+    share->of->memory += size;
     return true;
 }
 

@@ -1,7 +1,7 @@
 /* The spill: a file in the data folder for unsaved content that would take too much memory. It has no name, so that
  * nothing is left of it when the daemon is killed.
  *
- * It is divided into slots of SPILL_SLOT_SIZE, one for each content. A slot takes room on the disk as far as it is
+ * It is divided into slots of SPILL_SLOT_SIZE, one for each piece. A slot takes room on the disk as far as it is
  * written, and none once it is given back. It is written with pwrite(2) and read through a mapping: a full disk is an
  * error of the write, never a signal.
  *
@@ -14,8 +14,8 @@
 #include "proto/base/err.h"
 #include "proto/base/limits.h"
 
-#define SPILL_SLOT_SIZE ((size_t)PAYLOAD_SIZE_MAX)  /* more than any file that can be saved */
-#define SPILL_SLOTS_MAX 32768                       /* addresses for 64 GiB; STAGED_BYTES_MAX ends before it, except
+#define SPILL_SLOT_SIZE ((size_t)PIECE_SIZE_MAX)
+#define SPILL_SLOTS_MAX 65536                       /* addresses for 64 GiB; STAGED_BYTES_MAX ends before it, except
                                                        for very many small contents */
 
 struct spill;

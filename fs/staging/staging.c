@@ -13,7 +13,7 @@
 static void list_clear_ops(struct staging_list *list)
 {
     for (size_t i = 0; i < list->count; i++)
-        buf_release(&list->ops[i].copy);
+        rope_release(&list->ops[i].copy);
     list->count = list->copied = 0;
 }
 
@@ -86,7 +86,7 @@ static void list_record(struct staging_list *list, struct staging_op *taken)
 {
     list->kind = kind_after(list->kind, taken->verb, taken->offset);
     if (is_whole(list->kind))
-        buf_release(&taken->copy);
+        rope_release(&taken->copy);
     else if (!merge(list, taken))
         list_add(list, taken);
     if (list->count > STAGING_OPS_MAX || list->copied > STAGING_COPIES_MAX)
@@ -96,13 +96,13 @@ static void list_record(struct staging_list *list, struct staging_op *taken)
 }
 
 /* Keeps what was appended, before other operations than appends change the view. */
-static void list_copy_appended(struct staging_list *list, const struct draft *draft, uint64_t size)
+static void list_copy_appended(struct staging_list *list, const struct rope *view)
 {
     for (size_t i = 0; i < list->count && list->copied <= STAGING_COPIES_MAX; i++) {
         struct staging_op *op = &list->ops[i];
         if (op->verb != STAGING_ADD || op->copy.size)
             continue;
-        buf_assign(&op->copy, bytes_of(bytes_skip(draft_bytes(draft, size), op->offset).data, op->size));
+        rope_copy(&op->copy, 0, view, op->offset, op->size);
         list->copied += op->size;
     }
     if (list->copied > STAGING_COPIES_MAX) {
@@ -118,100 +118,16 @@ static bool fits(uint64_t size_max, uint64_t offset, uint64_t size)
     return offset <= size_max && size <= size_max - offset;
 }
 
-static void resize(struct buf *content, uint64_t size)
+/* Does to content what op did to view. The end of what it wrote is missing there if the file was cut since. */
+static enum err_code play(struct rope *content, const struct staging_op *op, const struct rope *view, uint64_t size_max)
 {
-    if (size > content->size) {
-        size_t more = (size_t)size - content->size;
-        memset(buf_extend(content, more), 0, more);
-    }
-    content->size = (size_t)size;
-}
-
-/* What an operation has written; view is where it did. The end is missing where the file was cut since. */
-static struct bytes data_of(const struct staging_op *op, struct bytes view)
-{
-    if (op->copy.size)
-        return buf_bytes(&op->copy);
-    struct bytes rest = bytes_skip(view, op->offset);
-    return bytes_of(rest.data, rest.size < op->size ? rest.size : op->size);
-}
-
-static enum err_code play(struct buf *content, const struct staging_op *op, struct bytes view, uint64_t size_max)
-{
-    struct bytes data = op->verb == STAGING_TRUNCATE ? BYTES_EMPTY : data_of(op, view);
-    switch (op->verb) {
-    case STAGING_TRUNCATE:
-        resize(content, op->offset);
-        return ERR_OK;
-    case STAGING_WRITE:
-        if (op->offset + op->size > content->size)
-            resize(content, op->offset + op->size);
-        if (data.size)
-            memcpy(content->data + op->offset, data.data, data.size);
-        return ERR_OK;
-    case STAGING_ADD:
-        break;
-    }
-    if (!fits(size_max, content->size, data.size))
+    uint64_t offset = op->verb == STAGING_ADD ? content->size : op->offset;
+    if (!fits(size_max, offset, op->size))
         return ERR_TOO_BIG;
-    buf_append(content, data);
+    if (op->verb == STAGING_TRUNCATE || offset + op->size > content->size)
+        rope_resize(content, offset + op->size);
+    rope_copy(content, offset, op->copy.size ? &op->copy : view, op->copy.size ? 0 : op->offset, op->size);
     return ERR_OK;
-}
-
-/* ---- the view ---- */
-
-static void view_release(struct staging *staging)
-{
-    draft_unref(staging->draft);
-    staging->draft = NULL;
-    staging->size = 0;
-}
-
-/* Lets the view be changed from offset on. What the save shows of it stays as it is: then the view gets a draft of its
- * own. */
-static enum err_code view_own(struct staging *staging, uint64_t offset)
-{
-    struct draft *old = staging->draft;
-    bool is_shown = old && draft_is_shared(old) && offset < staging->frozen_size;
-    if (old && !is_shown)
-        return ERR_OK;
-    struct draft *draft = draft_new(staging->share);
-    enum err_code code = draft_write(draft, 0, draft_bytes(old, (size_t)staging->size));
-    if (code != ERR_OK) {
-        draft_unref(draft);
-        return code;
-    }
-    draft_unref(old);
-    staging->draft = draft;
-    return ERR_OK;
-}
-
-static enum err_code view_resize(struct staging *staging, uint64_t size)
-{
-    enum err_code code = ERR_OK;
-    if (size > staging->size)
-        code = view_own(staging, staging->size);
-    if (code == ERR_OK && size > staging->size)
-        code = draft_zero(staging->draft, (size_t)staging->size, (size_t)(size - staging->size));
-    if (code != ERR_OK)
-        return code;
-    staging->size = size;
-    if (size == 0)
-        view_release(staging);
-    return ERR_OK;
-}
-
-static enum err_code view_write(struct staging *staging, uint64_t offset, struct bytes data)
-{
-    uint64_t old_size = staging->size, end = offset + data.size;
-    enum err_code code = offset > old_size ? view_resize(staging, offset) : view_own(staging, offset);
-    if (code == ERR_OK)
-        code = draft_write(staging->draft, (size_t)offset, data);
-    if (code != ERR_OK)
-        staging->size = old_size;
-    else if (end > staging->size)
-        staging->size = end;
-    return code;
 }
 
 /* ---- life ---- */
@@ -226,8 +142,8 @@ void staging_release(struct staging *staging)
 {
     list_release(&staging->live);
     list_release(&staging->frozen);
-    draft_unref(staging->frozen_draft);
-    view_release(staging);
+    rope_release(&staging->frozen_view);
+    rope_release(&staging->view);
     share_unref(staging->share);
 }
 
@@ -235,10 +151,10 @@ void staging_release(struct staging *staging)
 
 static void view_end(struct staging *staging)
 {
-    view_release(staging);
+    rope_release(&staging->view);
     share_unref(staging->share);
     staging->share = NULL;
-    staging->begun = false;
+    staging->begun = staging->is_adrift = false;
 }
 
 void staging_begin_empty(struct staging *staging, struct share *share)
@@ -249,12 +165,19 @@ void staging_begin_empty(struct staging *staging, struct share *share)
     staging->begun = true;
 }
 
-enum err_code staging_begin(struct staging *staging, struct share *share, struct bytes base)
+enum err_code staging_begin(struct staging *staging, struct share *share, const struct rope *base)
 {
     if (staging->begun)
         return ERR_OK;
     staging_begin_empty(staging, share);
-    enum err_code code = view_write(staging, 0, base);
+    rope_assign(&staging->view, base);
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < base->count && code == ERR_OK; i++) {
+        const struct extent *extent = &base->extents[i];
+        if (extent->piece && !piece_is_stored(extent->piece))
+            code = rope_merge(&staging->view, share, extent->start,
+                              bytes_of(piece_bytes(extent->piece).data + extent->offset, extent->size));
+    }
     if (code != ERR_OK)
         view_end(staging);
     return code;
@@ -273,10 +196,8 @@ enum err_code staging_truncate(struct staging *staging, uint64_t size)
     if (size > staging->size_max)
         return ERR_TOO_BIG;
     if (size > 0)
-        list_copy_appended(&staging->live, staging->draft, staging->size);
-    enum err_code code = view_resize(staging, size);
-    if (code != ERR_OK)
-        return code;
+        list_copy_appended(&staging->live, &staging->view);
+    rope_resize(&staging->view, size);
     record(staging, STAGING_TRUNCATE, size, 0);
     staging->wrote = staging->wrote && size > 0;    /* else nothing that was written is left */
     return ERR_OK;
@@ -289,8 +210,8 @@ enum err_code staging_write(struct staging *staging, uint64_t offset, struct byt
         return ERR_TOO_BIG;
     if (data.size == 0)
         return ERR_OK;
-    list_copy_appended(&staging->live, staging->draft, staging->size);
-    enum err_code code = view_write(staging, offset, data);
+    list_copy_appended(&staging->live, &staging->view);
+    enum err_code code = rope_write(&staging->view, staging->share, offset, data);
     if (code != ERR_OK)
         return code;
     record(staging, STAGING_WRITE, offset, data.size);
@@ -301,12 +222,12 @@ enum err_code staging_write(struct staging *staging, uint64_t offset, struct byt
 enum err_code staging_append(struct staging *staging, struct bytes data)
 {
     CHECK(staging->begun);
-    uint64_t offset = staging->size;
+    uint64_t offset = staging->view.size;
     if (!fits(staging->size_max, offset, data.size))
         return ERR_TOO_BIG;
     if (data.size == 0)
         return ERR_OK;
-    enum err_code code = view_write(staging, offset, data);
+    enum err_code code = rope_write(&staging->view, staging->share, offset, data);
     if (code != ERR_OK)
         return code;
     record(staging, STAGING_ADD, offset, data.size);
@@ -314,17 +235,17 @@ enum err_code staging_append(struct staging *staging, struct bytes data)
     return ERR_OK;
 }
 
-enum err_code staging_zero(struct staging *staging, uint64_t offset, uint64_t size)
+void staging_zero(struct staging *staging, uint64_t offset, uint64_t size)
 {
     CHECK(staging->begun);
-    if (offset >= staging->size)
-        return ERR_OK;
-    if (size > staging->size - offset)
-        size = staging->size - offset;
-    uint8_t *zeros = mem_xzalloc((size_t)size + 1);
-    enum err_code code = staging_write(staging, offset, bytes_of(zeros, (size_t)size));
-    free(zeros);
-    return code;
+    if (offset >= staging->view.size || size == 0)
+        return;
+    if (size > staging->view.size - offset)
+        size = staging->view.size - offset;
+    list_copy_appended(&staging->live, &staging->view);
+    rope_set(&staging->view, (struct extent){.start = offset, .size = size});
+    record(staging, STAGING_WRITE, offset, size);
+    staging->wrote = true;
 }
 
 /* ---- reading ---- */
@@ -350,10 +271,10 @@ bool staging_is_bare_truncate(const struct staging *staging)
            staged_attributes_are_empty(&staging->live.attributes);
 }
 
-struct bytes staging_view(const struct staging *staging)
+const struct rope *staging_view(const struct staging *staging)
 {
     CHECK(staging->begun);
-    return draft_bytes(staging->draft, (size_t)staging->size);
+    return &staging->view;
 }
 
 /* ---- saving ---- */
@@ -363,8 +284,7 @@ void staging_freeze(struct staging *staging)
     CHECK(!staging->is_frozen);
     staging->frozen = staging->live;
     memset(&staging->live, 0, sizeof(staging->live));
-    staging->frozen_draft = draft_ref(staging->draft);
-    staging->frozen_size = staging->size;
+    rope_assign(&staging->frozen_view, &staging->view);
     staging->is_frozen = true;
     staging->wrote = false;
 }
@@ -372,80 +292,53 @@ void staging_freeze(struct staging *staging)
 /* The frozen view is shown no more. */
 static void unfreeze(struct staging *staging)
 {
-    draft_unref(staging->frozen_draft);
-    staging->frozen_draft = NULL;
-    staging->frozen_size = 0;
+    rope_release(&staging->frozen_view);
     staging->is_frozen = false;
 }
 
-static struct bytes frozen_view(const struct staging *staging)
-{
-    return draft_bytes(staging->frozen_draft, (size_t)staging->frozen_size);
-}
-
-enum err_code staging_replay(const struct staging *staging, struct bytes newest, bool is_base,
-                             struct buf *ret)
+enum err_code staging_replay(const struct staging *staging, const struct rope *newest, struct rope *ret)
 {
     CHECK(staging->is_frozen);
     const struct staging_list *list = &staging->frozen;
-    if (list->kind == STAGING_FIXED && !is_base)
-        return ERR_CONFLICT;
-    if (is_whole(list->kind)) {
-        buf_append(ret, frozen_view(staging));
-        return ERR_OK;
-    }
-    struct buf content = {0};
-    buf_append(&content, newest);
     enum err_code code = ERR_OK;
-    for (size_t i = 0; i < list->count && code == ERR_OK; i++)
-        code = play(&content, &list->ops[i], frozen_view(staging), staging->size_max);
-    if (code == ERR_OK)
-        buf_append(ret, buf_bytes(&content));
-    buf_release(&content);
+    if (list->kind == STAGING_FIXED && newest)
+        return ERR_CONFLICT;
+    bool is_view = !newest || is_whole(list->kind);
+    rope_assign(ret, is_view ? &staging->frozen_view : newest);
+    for (size_t i = 0; i < list->count && code == ERR_OK && !is_view; i++)
+        code = play(ret, &list->ops[i], &staging->frozen_view, staging->size_max);
     return code;
-}
-
-/* Makes content the view. It was accepted, so it counts beyond the share, too. */
-static void view_replace(struct staging *staging, struct bytes content)
-{
-    view_release(staging);
-    if (content.size == 0)
-        return;
-    staging->draft = draft_new(staging->share);
-    draft_force_room(staging->draft, content.size);
-    CHECK(draft_write(staging->draft, 0, content) == ERR_OK);
-    staging->size = content.size;
 }
 
 /* T1 again, after the base has changed under the live list. A live append that no longer fits is left
  * in the list: saving it answers TOO_BIG. */
-static void rebuild_view(struct staging *staging, struct bytes base)
+static void rebuild_view(struct staging *staging, const struct rope *base)
 {
-    struct bytes old = staging_view(staging);
-    struct buf view = {0};
+    struct rope view = {0};
     bool fits_all = true;
-    buf_append(&view, base);
+    rope_assign(&view, base);
     for (size_t i = 0; i < staging->live.count; i++) {
         struct staging_op *op = &staging->live.ops[i];
         uint64_t offset = view.size;
-        fits_all = fits_all && play(&view, op, old, staging->size_max) == ERR_OK;
+        fits_all = fits_all && play(&view, op, &staging->view, staging->size_max) == ERR_OK;
         if (!fits_all && op->copy.size == 0)
-            buf_assign(&op->copy, data_of(op, old));
+            rope_copy(&op->copy, 0, &staging->view, op->offset, op->size);
         else if (op->verb == STAGING_ADD)
             op->offset = offset;
     }
-    view_replace(staging, buf_bytes(&view));
-    buf_release(&view);
+    rope_release(&staging->view);
+    staging->view = view;
+    staging->is_adrift = !fits_all;
 }
 
 /* Whether the live list stands on other bytes now than when it was begun. */
-static bool has_other_base(const struct staging *staging, struct bytes committed)
+static bool has_other_base(const struct staging *staging, const struct rope *committed)
 {
     return staging->frozen.kind != STAGING_NONE && !is_whole(staging->live.kind) &&
-           !bytes_equal(frozen_view(staging), committed);
+           !rope_is_same(&staging->frozen_view, committed);
 }
 
-void staging_saved(struct staging *staging, struct bytes committed)
+void staging_saved(struct staging *staging, const struct rope *committed)
 {
     CHECK(staging->is_frozen);
     bool goes_on = staging->live.kind != STAGING_NONE;
@@ -465,7 +358,7 @@ void staging_thaw(struct staging *staging)
     staging->live = staging->frozen;
     memset(&staging->frozen, 0, sizeof(staging->frozen));
     if (since.kind != STAGING_NONE && since.kind != STAGING_APPEND)
-        list_copy_appended(&staging->live, staging->frozen_draft, staging->frozen_size);
+        list_copy_appended(&staging->live, &staging->frozen_view);
     unfreeze(staging);
     if (is_whole(since.kind)) {
         list_clear_ops(&staging->live);

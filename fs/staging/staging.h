@@ -7,21 +7,21 @@
  *     base "hello"   write at 0 "J"   append "!"        view    "Jello!"
  *     newest "hello, world"           replayed on it    "Jello, world!"
  *
- * The bytes are in the view alone (a draft, draft.h); an operation says where they stand there. When another one has
+ * The bytes are in the view alone (a rope, rope.h); an operation says where they stand there. When another one has
  * written over them since, those newer ones do as well: replaying that other operation brings them anyway. Appended
  * bytes are the exception, because they land elsewhere on another version, so they are copied before they are changed.
  *
  * A list that begins with truncate to 0 depends on no base: it is kept as its view alone. A list may
  * be frozen while it is being saved; what is written meanwhile gathers in a second list, and both
  * become one again when saving fails. While it is not known whether it was saved it stays frozen. The frozen list
- * shows the view as it was, which is copied only when that part of it is changed.
+ * shows the view as it was.
  *
  * Attribute changes (mode, owner, times, xattrs) stand beside the operations and are saved with them.
  *
  * No clock and no kv; no I/O but that of a draft. One thread.
  *
  * Invariants
- *   T1  view = frozen list, then live list, replayed on the base.
+ *   T1  view = frozen list, then live list, replayed on the base, unless it is adrift.
  *   T2  size <= size_max, checked before anything is allocated.
  *   T3  at most STAGING_OPS_MAX operations and STAGING_COPIES_MAX copied bytes are listed; a list that would
  *       grow beyond is FIXED: its view alone is kept and it can be saved over its own base only.
@@ -30,7 +30,7 @@
 #ifndef FS_STAGING_H
 #define FS_STAGING_H
 
-#include "fs/staging/draft.h"
+#include "fs/staging/rope.h"
 #include "proto/meta.h"
 
 #define STAGING_OPS_MAX 4096                /* random writes; each costs a replay step at saving */
@@ -51,7 +51,7 @@ struct staging_op {
     enum staging_verb verb;
     uint64_t offset;            /* of a write; the size for a truncate; where the view has what was appended */
     uint64_t size;              /* of what was written */
-    struct buf copy;            /* of what was written, once the view has it no more; else empty */
+    struct rope copy;           /* of what was written, once the view has it no more; else empty */
 };
 
 struct staged_xattr {
@@ -84,11 +84,10 @@ struct staging {
     bool is_frozen;
     bool wrote;                 /* the live list holds more than truncates */
     struct share *share;        /* of the program that is writing; NULL: not counted */
-    struct draft *draft;        /* the view's bytes; NULL: none */
-    uint64_t size;              /* of the view */
+    bool is_adrift;             /* the view is not the lists played on the base: they have to be replayed */
+    struct rope view;
     struct staging_list live, frozen;
-    struct draft *frozen_draft; /* the view when it was frozen */
-    uint64_t frozen_size;
+    struct rope frozen_view;    /* the view when it was frozen */
 };
 
 /* ---- life ---- */
@@ -98,9 +97,9 @@ void staging_release(struct staging *staging);
 
 /* ---- writing. Each needs a view: staging_begin first, with the base's content. ---- */
 
-/* Copies base into the view, once; later calls change nothing. Bytes count in share, which may be NULL, as long as the
+/* Makes base the view, once; later calls change nothing. Bytes that are here count in share, which may be NULL, as long as the
  * view is there. NO_SPACE: the share is used up; nothing has changed. */
-enum err_code staging_begin(struct staging *staging, struct share *share, struct bytes base) MUST_USE;
+enum err_code staging_begin(struct staging *staging, struct share *share, const struct rope *base) MUST_USE;
 /* Lets the view begin empty. */
 void staging_begin_empty(struct staging *staging, struct share *share);
 /* TOO_BIG: the file would be larger than size_max. NO_SPACE: the share is used up. Nothing has changed then. IO: the
@@ -109,7 +108,7 @@ enum err_code staging_truncate(struct staging *staging, uint64_t size) MUST_USE;
 enum err_code staging_write(struct staging *staging, uint64_t offset, struct bytes data) MUST_USE;
 enum err_code staging_append(struct staging *staging, struct bytes data) MUST_USE;
 /* Zeros over [offset, offset + size), as far as the file reaches. */
-enum err_code staging_zero(struct staging *staging, uint64_t offset, uint64_t size) MUST_USE;
+void staging_zero(struct staging *staging, uint64_t offset, uint64_t size);
 
 /* ---- reading ---- */
 
@@ -120,19 +119,18 @@ bool staging_is_live(const struct staging *staging);
 /* Live operations are there, and all of them truncates. */
 bool staging_is_bare_truncate(const struct staging *staging);
 /* What the description reads; borrowed until the next change. Only once begun. */
-struct bytes staging_view(const struct staging *staging);
+const struct rope *staging_view(const struct staging *staging);
 
 /* ---- saving ---- */
 
 /* The live list becomes the frozen one. Nothing may be frozen already. */
 void staging_freeze(struct staging *staging);
-/* The frozen list over newest. is_base: newest is the very version the list was begun on. Appends to
- * ret. TOO_BIG: the result is larger than size_max. CONFLICT: FIXED, and not its base. */
-enum err_code staging_replay(const struct staging *staging, struct bytes newest, bool is_base,
-                             struct buf *ret) MUST_USE;
+/* Makes ret the frozen list over newest; NULL: over the very version that it was begun on. TOO_BIG: the result is larger
+ * than size_max. CONFLICT: FIXED, and not its base. */
+enum err_code staging_replay(const struct staging *staging, const struct rope *newest, struct rope *ret) MUST_USE;
 /* What is frozen is saved, and the file now holds committed: the new base, under what came since. When nothing did, the
  * view is given up: staging_begin again before the next change. */
-void staging_saved(struct staging *staging, struct bytes committed);
+void staging_saved(struct staging *staging, const struct rope *committed);
 /* It is not saved: frozen and live become one list again. */
 void staging_thaw(struct staging *staging);
 /* Forgets everything that is to be saved; the view is given up. */

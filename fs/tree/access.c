@@ -4,6 +4,7 @@
 #include <linux/capability.h>
 #include <unistd.h>
 
+#include "fs/tree/acl.h"
 #include "fs/tree/process.h"
 
 #define SET_ID_BITS (S_ISUID | S_ISGID)
@@ -18,6 +19,22 @@ static bool is_in_group(const struct caller *caller, gid_t gid)
     return caller->gid == gid || process_is_in_group(caller->thread, gid);
 }
 
+/* Decides for somebody who is not the owner. The mode's bits for the group are the mask. */
+static bool acl_permits(const struct caller *caller, const struct stat *attr, struct bytes acl, mode_t mask)
+{
+    bool has_group = false;
+    for (size_t i = 0; i < acl_count(acl); i++) {
+        struct acl_entry entry = acl_entry_at(acl, i);
+        bool grants = (entry.rights & attr->st_mode >> 3 & mask) == mask;
+        bool is_member = (entry.tag == ACL_OWNING_GROUP && is_in_group(caller, attr->st_gid)) ||
+                         (entry.tag == ACL_NAMED_GROUP && is_in_group(caller, entry.id));
+        if ((entry.tag == ACL_NAMED_USER && entry.id == caller->uid) || (is_member && grants))
+            return grants;
+        has_group |= is_member;
+    }
+    return !has_group && (attr->st_mode & mask) == mask;
+}
+
 /* By the mode's bits for the owner, the group or others: exactly one of the three counts. */
 static bool mode_permits(const struct caller *caller, const struct stat *attr, mode_t mask)
 {
@@ -30,10 +47,11 @@ static bool mode_permits(const struct caller *caller, const struct stat *attr, m
     return is_in_group(caller, attr->st_gid) ? by_group : by_others;
 }
 
-bool access_permits(const struct caller *caller, const struct stat *attr, int mask)
+bool access_permits(const struct caller *caller, const struct stat *attr, struct bytes acl, int mask)
 {
     bool is_directory = S_ISDIR(attr->st_mode);
-    if (mode_permits(caller, attr, (mode_t)mask))
+    bool by_acl = acl.size && caller->uid != attr->st_uid && attr->st_mode & S_IRWXG;
+    if (by_acl ? acl_permits(caller, attr, acl, (mode_t)mask) : mode_permits(caller, attr, (mode_t)mask))
         return true;
     if (!(mask & W_OK) && (is_directory || !(mask & X_OK)) && has_capability(caller, CAP_DAC_READ_SEARCH))
         return true;
@@ -96,7 +114,7 @@ int access_change(const struct caller *caller, const struct stat *now, struct ac
     }
     if (change->sets_times && !access_owns(caller, now))
         return EPERM;
-    if (change->touches && !access_owns(caller, now) && !access_permits(caller, now, W_OK))
+    if (change->touches && !access_owns(caller, now) && !access_permits(caller, now, change->acl, W_OK))
         return EACCES;
     return 0;
 }

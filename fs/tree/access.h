@@ -1,4 +1,4 @@
-/* The permission rules of Linux for files without ACLs, for a caller and attributes. Pure, but for what /proc says of
+/* The permission rules of Linux, for a caller and attributes. Pure, but for what /proc says of
  * the caller: it is read only where user, group and mode alone do not allow something.
  *
  * The kernel checks every call by the attributes that it received last. These rules repeat its checks where newer
@@ -11,14 +11,17 @@
 #include <sys/stat.h>
 #include <sys/types.h>
 
+#include "proto/base/bytes.h"
+
 struct caller {
     uid_t uid;
     gid_t gid;
     pid_t thread;               /* its other groups and its capabilities are asked for; 0: it has none */
 };
 
-/* Whether caller may access a file with these attributes; mask: R_OK, W_OK and X_OK as for access(2). */
-bool access_permits(const struct caller *caller, const struct stat *attr, int mask);
+/* Whether caller may access a file with these attributes and this access ACL, which may be empty;
+ * mask: R_OK, W_OK and X_OK as for access(2). */
+bool access_permits(const struct caller *caller, const struct stat *attr, struct bytes acl, int mask);
 /* Whether caller may do what only the owner may, such as chmod. */
 bool access_owns(const struct caller *caller, const struct stat *attr);
 /* Whether the sticky bit of directory lets caller remove or replace file. */
@@ -31,6 +34,7 @@ struct access_change {
     mode_t mode;                /* 07777 */
     uid_t uid;
     gid_t gid;
+    struct bytes acl;           /* that the file has now */
 };
 
 /* 0, EPERM or EACCES: whether caller may change attributes from now. Gives change the mode that results: a chown

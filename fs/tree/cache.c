@@ -1,5 +1,8 @@
 #include "fs/tree/cache.h"
 
+#include "fs/tree/acl.h"
+#include "fs/tree/xattr.h"
+
 #define ALONE_TIMEOUT_NS (KV_ALONE_MS * NS_PER_MS)
 #define PAST_TIMEOUT_NS (86400 * NS_PER_S)     /* of directories' names: the past does not change */
 #define BELIEF_MAX_MS 60000     /* well above any live timeout, which begins when the kernel has the answer: the
@@ -38,8 +41,9 @@ int64_t cache_entry_timeout(struct fs *fs, const struct node *node, kv_rev read)
     case NODE_SNAPSHOTS:
     case NODE_LIVE: break;
     }
-    /* A pending name goes when its content is refused, and no note would be in time. */
-    int64_t timeout = is_passed(fs, read) || node->pending ? 0 : live_timeout(fs);
+    /* A pending name goes when its content is refused, and no note would be in time. Nor is the kernel told when a
+     * hard link goes that has no node. */
+    int64_t timeout = is_passed(fs, read) || node->pending || node_has_links(node) ? 0 : live_timeout(fs);
     if (timeout)
         fs->names_believed_ms = fs_now_ms();
     return timeout;
@@ -53,7 +57,7 @@ int64_t cache_attr_timeout(struct fs *fs, const struct node *node, kv_rev read)
         return NS_PER_S;
     if (node->kind == NODE_CONTROL_FILE)
         return GLANCE_TIMEOUT_NS;
-    if (node_is_open(node) || node->commits || is_passed(fs, read))
+    if (node_is_open(node) || node->commits || node_has_links(node) || is_passed(fs, read))
         return 0;                               /* who asks decides what is shown */
     int64_t timeout = live_timeout(fs);
     return timeout ? timeout : GLANCE_TIMEOUT_NS;
@@ -66,12 +70,29 @@ static bool access_differs(const struct stat *told, const struct stat *now)
     return told->st_mode != now->st_mode || told->st_uid != now->st_uid || told->st_gid != now->st_gid;
 }
 
+static bool acl_differs(const struct node *node, const struct fs_file *file)
+{
+    return !bytes_equal(blob_bytes(node->told.acl), xattr_get(&file->meta, ACL_ACCESS));
+}
+
+static void keep_acl(struct blob **place, struct bytes acl)
+{
+    if (bytes_equal(blob_bytes(*place), acl))
+        return;
+    blob_unref(*place);
+    *place = acl.size ? blob_copy(acl) : NULL;
+}
+
 void cache_told(struct node *node, const struct fs_file *file)
 {
-    if (node->told.known && access_differs(&node->told.attr, &file->attr))
+    if (node->told.known && (access_differs(&node->told.attr, &file->attr) || acl_differs(node, file)))
         node->told.changed_ms = fs_now_ms();
     node->told.known = true;
     node->told.attr = file->attr;
+    keep_acl(&node->told.acl, xattr_get(&file->meta, ACL_ACCESS));
+    keep_acl(&node->told.default_acl, xattr_get(&file->meta, ACL_DEFAULT));
+    node->told.is_plain = file->meta.xattr_count == 0 || xattr_is_user(file->meta.xattrs[0].name);     /* those sort last */
+    node->told.is_linked = file->meta.links > 0;
     node->told.create_revision = file->create_revision;
     node->told.mod_revision = file->mod_revision;
     node->told.meta_mod_revision = file->meta_mod_revision;
@@ -82,12 +103,12 @@ void cache_told(struct node *node, const struct fs_file *file)
 bool cache_differs(const struct node *node, const struct fs_file *file)
 {
     const struct stat *told = &node->told.attr, *now = &file->attr;
-    return !node->told.known || told->st_size != now->st_size || access_differs(told, now);
+    return !node->told.known || told->st_size != now->st_size || access_differs(told, now) || acl_differs(node, file);
 }
 
-bool cache_is_unchecked(const struct node *node, const struct stat *attr)
+bool cache_is_unchecked(const struct node *node, const struct stat *attr, struct bytes acl)
 {
-    return !node->told.known || access_differs(&node->told.attr, attr) ||
+    return !node->told.known || access_differs(&node->told.attr, attr) || !bytes_equal(blob_bytes(node->told.acl), acl) ||
            (node->told.changed_ms && fs_now_ms() - node->told.changed_ms < BELIEF_MAX_MS);
 }
 

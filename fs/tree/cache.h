@@ -17,9 +17,9 @@ bool cache_may_believe_names(const struct fs *fs);
 void cache_told(struct node *node, const struct fs_file *file);
 /* Whether size, mode or owner of what is served now differ from what the kernel was told. */
 bool cache_differs(const struct node *node, const struct fs_file *file);
-/* Whether the kernel may have checked a request at node by another owner, group or mode than attr's: they differ
+/* Whether the kernel may have checked a request at node by another owner, group, mode or ACL than these: they differ
  * from what it was told, or did a short time ago, so that a request may have been on its way. */
-bool cache_is_unchecked(const struct node *node, const struct stat *attr);
+bool cache_is_unchecked(const struct node *node, const struct stat *attr, struct bytes acl);
 
 /* The node's own commit or attribute change moved it on: told follows, so that nothing differs. */
 void cache_own_change(struct fs *fs, struct node *node, const struct fs_file *file);

@@ -15,6 +15,7 @@
 #include "proto/base/log.h"
 #include "proto/base/trace.h"
 #include "proto/kv.h"
+#include "proto/level.h"
 
 #define FS_CONTROL_TEXTS 2              /* .fs/status and .fs/revision */
 #define FS_ELECTION_WAIT_MS 1000        /* longer than an election */
@@ -86,6 +87,14 @@ struct fs {
      * their new keys. While such a txn of this mount is in flight, renames counts it, so that a file that only has moved
      * is not taken for gone. */
     void (*renamed)(struct fs *fs, const struct kv_move *move, kv_rev revision);
+    /* Returns true while a save runs, or its conflict is being kept; handle.c. */
+    bool (*is_saving)(const struct fs *fs);
+    /* The file at node has lost its name, and is at key, another one of its hard links; handle.c. */
+    void (*relinked)(struct node *node, struct bytes key, const struct fs_file *file, kv_rev read);
+    /* Another mount has changed this key below KV_LOCK_PREFIX; empty: any. fs/lock, as is the next. */
+    void (*lock_changed)(struct fs *fs, struct bytes key);
+    /* Finds the key that has to exist for a save at node; empty: none. Returns false if locks on the file are lost. */
+    bool (*fence)(struct fs *fs, const struct node *node, struct arena *arena, struct bytes *ret_key);
     struct list streams;                /* stream.c: open .fs/watch */
     struct list texts;                  /* control.c: other open control files */
     struct buf control_texts[FS_CONTROL_TEXTS]; /* as they were when the kernel was told their size */
@@ -108,7 +117,7 @@ struct fs {
     uint64_t requests, errors;          /* since the mount; shown by .fs/status */
     uint32_t renames;                   /* op_rename.c: txns in flight */
     struct handles *handles;            /* handle.c: every open file, and what hangs on them */
-    struct fs_locks_table *locks;       /* op_lock.c */
+    struct fs_locks_table *locks;       /* fs/lock */
     struct notify *notify;              /* notify.c */
 };
 
@@ -145,6 +154,8 @@ void fs_timer_cancel(struct fs_timer *timer);
 bool fs_is_snapshot_name(const struct fs *fs, struct bytes name);
 /* Whether a name below parent is the control directory's. */
 bool fs_is_control_name(const struct node *parent, struct bytes name);
+/* Returns true if the cluster uses that level now. */
+bool fs_has_level(struct fs *fs, enum level level);
 /* The largest file that users may make here. */
 uint64_t fs_file_size_max(struct fs *fs);
 

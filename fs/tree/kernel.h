@@ -62,7 +62,6 @@ struct kernel_request {
     struct stat attr;
     bool datasync;                  /* FSYNC */
     bool is_page;                   /* WRITE from the page cache; its pid is not the writer's */
-    bool ends_flock;                /* RELEASE: flock locks of the owner end */
     bool sleep;                     /* SETLK: wait for it */
     uint64_t lock_owner;            /* FLUSH, RELEASE, READ, WRITE, locks; see has_lock_owner */
     bool has_lock_owner;            /* a READ without one is a page fault */

@@ -428,11 +428,12 @@ static void file_of_value(const struct layout *layout, struct bytes directory,
         meta->type = META_FILE;
     struct stat *attr = &ret->attr;
     attr->st_mode = layout_type_of(meta->type);
-    attr->st_nlink = 1;
+    attr->st_nlink = meta->links ? meta->links : 1;
     attr->st_size = name->has_value ? (off_t)name->size : 0;
     attr->st_rdev = meta->rdev;
     set_owner(layout, meta, meta->type, attr);
     bool times_count = has_meta && meta_times_count(meta, name->meta_mod_revision, name->mod_revision);
+    ret->origin = times_count && meta->origin ? meta->origin : name->mod_revision;
     set_times(meta, times_count, name->mod_time,
               time_of_newer(name->mod_revision, name->mod_time, ret->meta_mod_revision, name->meta_mod_time),
               attr);
@@ -493,7 +494,7 @@ bool layout_file(const struct layout *layout, struct bytes directory, const stru
     if (revision && is_directory)
         make_folder_past(ret, ret->attr.st_ino, revision);
     else if (revision)
-        ret->attr.st_ino = layout_past_ino(ret->attr.st_ino, ret->mod_revision);
+        ret->attr.st_ino = layout_past_ino(ret->attr.st_ino, ret->meta.links ? ret->origin : ret->mod_revision);
     return true;
 }
 

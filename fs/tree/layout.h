@@ -98,6 +98,7 @@ struct fs_file {
     bool has_key;                               /* there is a value; else a directory or a node */
     bool is_implicit;                           /* a directory without a record */
     kv_rev create_revision, mod_revision;       /* of the value, or of a node's record */
+    kv_rev origin;                              /* that wrote the value: the same under any name of the file */
     kv_rev meta_mod_revision;                   /* 0: no record counts */
     kv_rev directory_create_revision, directory_mod_revision, change_revision;
     uint64_t name_count;                        /* of a directory */
@@ -122,7 +123,8 @@ void layout_virtual(const struct layout *layout, uint64_t ino, mode_t mode, size
 mode_t layout_type_of(enum meta_type type);     /* S_IFREG ... */
 static inline struct timespec layout_timespec(kv_time time)
 {
-    return (struct timespec){time / NS_PER_S, time % NS_PER_S};
+    kv_time borrowed = time % NS_PER_S < 0;     /* before 1970 */
+    return (struct timespec){time / NS_PER_S - borrowed, time % NS_PER_S + borrowed * NS_PER_S};
 }
 static inline kv_time layout_time(struct timespec time)
 {

@@ -65,6 +65,46 @@ static void look_on_barrier(struct fs_task *task, enum err_code code)
     task->look.step(task, code);
 }
 
+/* Takes node to the name that task->file was found at. */
+static void relink(struct fs_task *task, struct node *node, bool is_own_value)
+{
+    struct fs *fs = task->fs;
+    struct bytes key = task_looked_key(task);
+    struct node *folder = node_of_folder(fs, is_own_value ? task_join(task, key, BYTES_LITERAL("/")) : key);
+    node_relink(&fs->nodes, node, folder, is_own_value ? BYTES_EMPTY : task->base,
+                is_own_value ? STEP_OWN_VALUE : STEP_COMPONENT);
+    node_unref(&fs->nodes, folder);
+    fs->relinked(node, key, &task->file, task->kv.revision);
+}
+
+static void look_on_link(struct fs_task *task, enum err_code code)
+{
+    struct kv_name *name = &task->kv.name;
+    if (code == ERR_OK) {
+        look_split(task, arena_copy(&task->arena, name->name));
+        name->name = task->base;
+        if (!layout_file(&task->fs->layout, task->directory, name, name->is_directory, 0, &task->arena, &task->file))
+            code = ERR_NOT_FOUND;
+    }
+    if (code == ERR_OK)
+        relink(task, task->look.node, name->is_directory);
+    else if (code == ERR_NOT_FOUND)
+        task->look.node->told.is_linked = false;
+    task->look.step(task, code);
+}
+
+/* Looks for another name of a file that is not at its own. Another host may have made one that node does not know of. */
+static bool look_for_link(struct fs_task *task, const struct node *node)
+{
+    if (node->kind != NODE_LIVE || !node->told.known || S_ISDIR(node->told.attr.st_mode) ||
+        !fs_has_level(task->fs, LEVEL_FILES))
+        return false;
+    task_prepare(task, KV_LOOKUP)->lookup =
+        (struct kv_lookup){.directory = task->fs->layout.prefix, .file_id = node->told.attr.st_ino, .serializable = true};
+    task_submit(task, look_on_link);
+    return true;
+}
+
 static void look_on_found(struct fs_task *task, enum err_code code)
 {
     const struct layout *layout = &task->fs->layout;
@@ -81,7 +121,10 @@ static void look_on_found(struct fs_task *task, enum err_code code)
         if (!same)
             code = ERR_NOT_FOUND;
     }
-    task->look.step(task, code);
+    if (code == ERR_OK && node->removed && node->kind == NODE_LIVE && task->file.meta.links)
+        relink(task, node, node->step == STEP_OWN_VALUE);
+    if (code != ERR_NOT_FOUND || !look_for_link(task, node))
+        task->look.step(task, code);
 }
 
 /* ---- by name ---- */

@@ -99,7 +99,44 @@ struct node *node_find(struct nodes *nodes, struct node *parent, enum node_kind 
     return NULL;
 }
 
+/* ---- files ---- */
+
+struct node *node_of_file(struct nodes *nodes, uint64_t ino)
+{
+    HASH_TABLE_FOR_HASH(link, &nodes->files, hash_u64(ino))
+        if (container_of(link, struct node, by_file)->file == ino)
+            return container_of(link, struct node, by_file);
+    return NULL;
+}
+
+static void unidentify(struct nodes *nodes, struct node *node)
+{
+    if (!node || !node->file)
+        return;
+    hash_table_remove(&nodes->files, &node->by_file);
+    node->file = 0;
+}
+
+void node_identify(struct nodes *nodes, struct node *node)
+{
+    uint64_t ino = node->told.attr.st_ino;
+    if (node->file == ino || node->kind != NODE_LIVE || !node->current || S_ISDIR(node->told.attr.st_mode))
+        return;
+    unidentify(nodes, node);
+    unidentify(nodes, node_of_file(nodes, ino));
+    node->file = ino;
+    hash_table_insert(&nodes->files, &node->by_file, hash_u64(ino));
+}
+
 /* ---- life ---- */
+
+static void node_free(struct node *node)
+{
+    blob_unref(node->told.acl);
+    blob_unref(node->told.default_acl);
+    free(node->name);
+    free(node);
+}
 
 static struct node *node_make(struct nodes *nodes)
 {
@@ -127,13 +164,13 @@ void nodes_release(struct nodes *nodes)
 {
     for (uint32_t slot = 0; slot < nodes->slot_count; slot++) {
         if (nodes->slots[slot])
-            free(nodes->slots[slot]->name);
-        free(nodes->slots[slot]);
+            node_free(nodes->slots[slot]);
     }
     free(nodes->slots);
     free(nodes->generations);
     free(nodes->free_next);
     hash_table_release(&nodes->places);
+    hash_table_release(&nodes->files);
     memset(nodes, 0, sizeof(*nodes));
 }
 
@@ -188,8 +225,8 @@ static void node_end_if_unused(struct nodes *nodes, struct node *node)
             hash_table_remove(&nodes->places, &node->by_place);
         slot_give_back(nodes, slot_of(node->id));
         nodes->node_count--;
-        free(node->name);
-        free(node);
+        unidentify(nodes, node);
+        node_free(node);
         if (parent)
             parent->references--;
         node = parent;
@@ -269,6 +306,18 @@ void node_move(struct nodes *nodes, struct node *parent, struct bytes name, enum
     struct hash_link *moving = take_place(nodes, parent, name, step);
     drop_chain(take_place(nodes, new_parent, new_name, new_step));
     put_place(nodes, moving, new_parent, new_name, new_step);
+}
+
+void node_relink(struct nodes *nodes, struct node *node, struct node *parent, struct bytes name, enum node_step step)
+{
+    node_remove(nodes, node);
+    struct node *there = node_find(nodes, parent, NODE_LIVE, step, name, 0);
+    if (there && there->told.attr.st_ino != node->told.attr.st_ino)
+        node_remove(nodes, there);
+    node->current = !there || there->removed;
+    node->removed = node->has_ended = false;
+    node->by_place.next = NULL;
+    put_place(nodes, &node->by_place, parent, name, step);
 }
 
 void node_exchange(struct nodes *nodes, struct node *parent, struct bytes name, enum node_step step,

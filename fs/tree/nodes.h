@@ -1,5 +1,5 @@
 /* The node table: what the kernel calls by nodeid. A nodeid is a slot and its generation, never the
- * file id: two names never share one, and a slot's next life has another nodeid. Slot 1 is the root.
+ * file id: two names share one only as hard links, and a slot's next life has another nodeid. Slot 1 is the root.
  *
  * A node stands at a place: a parent and a raw key component, below the root's prefix, in the live tree
  * or in the past (revision). Its key is spelled by walking up, so that a renamed directory carries its
@@ -12,6 +12,8 @@
  *       handles pinned to an older revision hold them, or became removed.
  *   N3  a removed node (its file is gone, or another one has its name) is never found by place; its
  *       nodeid still resolves until the kernel forgets it.
+ *   N4  the node of a file with hard links stands at one of its names, and is found by its inode number for the others. When
+ *       that name goes it is removed, until a look finds the file by another one (task_look).
  *
  * Loop thread alone.
  */
@@ -61,7 +63,8 @@ struct node {
     /* life */
     uint64_t lookups;               /* the kernel's count */
     uint32_t references;            /* ops, handles, children */
-    struct hash_link by_place;
+    struct hash_link by_place, by_file;
+    uint64_t file;                  /* the inode number that it is found by; 0: none */
 
     /* What stood there when it was last looked up (layout.h fills it through cache_told). st_mode's type
      * and st_ino never change in the life of a node. */
@@ -70,6 +73,9 @@ struct node {
         struct stat attr;
         kv_rev create_revision, mod_revision, meta_mod_revision;
         kv_rev directory_create_revision, directory_mod_revision;   /* of the directory's record; 0: implicit */
+        struct blob *acl, *default_acl;     /* NULL: none */
+        bool is_plain;          /* it has no extended attributes but those of users */
+        bool is_linked;         /* it has, or had, hard links */
         int64_t changed_ms;     /* when owner, group or mode were last found to be others; 0: never */
         uint64_t request;       /* fs->requests at the last answer that entered it */
     } told;
@@ -95,6 +101,7 @@ struct nodes {
     uint32_t *free_next;
     uint32_t node_count;
     struct hash_table places;       /* those of nodes that are not removed */
+    struct hash_table files;        /* for each live file the node that was entered last */
     struct node *root;
 };
 
@@ -119,6 +126,11 @@ void node_forget(struct nodes *nodes, struct node *node, uint64_t count);
 
 /* The file at this node is gone: it is no longer found by place. */
 void node_remove(struct nodes *nodes, struct node *node);
+/* Makes node the one that node_of_file finds for the inode number that it was told. */
+void node_identify(struct nodes *nodes, struct node *node);
+struct node *node_of_file(struct nodes *nodes, uint64_t ino);
+/* Moves one node, also a removed one, to another name of its file. */
+void node_relink(struct nodes *nodes, struct node *node, struct node *parent, struct bytes name, enum node_step step);
 /* Every node at the place moves to another one; what stood there before is removed. */
 void node_move(struct nodes *nodes, struct node *parent, struct bytes name, enum node_step step,
                struct node *new_parent, struct bytes new_name, enum node_step new_step);
@@ -131,6 +143,10 @@ static inline struct bytes node_name(const struct node *node)
     return bytes_of(node->name, node->name_size);
 }
 
+/* Returns true if the file had other names when it was looked at last. */
+static inline bool node_has_links(const struct node *node) { return node->told.is_linked && node->told.attr.st_nlink > 1; }
+/* Returns true if no name is known to lead to the file. */
+static inline bool node_is_nameless(const struct node *node) { return node->removed && !node_has_links(node); }
 /* Whether a file is open at node, or being saved. */
 static inline bool node_is_open(const struct node *node)
 {

@@ -11,9 +11,12 @@
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
+#define SIGNALS_MS 100          /* between two looks at the signals of a caller */
 #define POOL_OPS_MAX 64         /* ops kept for reuse; more are freed */
 
 /* ---- the pool ---- */
+
+static void on_signals(struct fs_timer *timer) { op_interrupt(container_of(timer, struct fs_op, signals)); }
 
 static struct fs_op *op_new(struct fs *fs)
 {
@@ -26,6 +29,7 @@ static struct fs_op *op_new(struct fs *fs)
         op = mem_xzalloc(sizeof(*op));
         task_init(&op->task, fs);
         list_init(&op->parked);
+        fs_timer_init(&op->signals, on_signals);
     }
     list_push_back(&fs->ops, &op->link);
     fs->op_count++;
@@ -36,7 +40,7 @@ static void op_clear(struct fs_op *op)
 {
     op->node = op->new_parent = NULL;
     op->step = NULL;
-    op->is_waiting = op->any_signal = false;
+    op->has_data = op->is_waiting = op->any_signal = false;
     op->cancel = NULL;
     op->raw = op->new_raw = BYTES_EMPTY;
     memset(&op->keep, 0, sizeof(op->keep));
@@ -57,6 +61,7 @@ static void op_end(struct fs_op *op)
     CHECK(list_is_empty(&op->parked));
     node_unref(&fs->nodes, op->node);
     node_unref(&fs->nodes, op->new_parent);
+    fs_timer_cancel(&op->signals);
     list_remove(&op->link);
     fs->op_count--;
     if (fs->free_op_count >= POOL_OPS_MAX) {
@@ -129,8 +134,10 @@ static void op_wait(struct fs_op *op)
 
 void op_interrupt(struct fs_op *op)
 {
-    if (!op->any_signal && !interrupt_means_stop(op->request.pid))
+    if (!op->any_signal && !interrupt_means_stop(op->request.pid)) {
+        fs_timer_set(op->task.fs, &op->signals, SIGNALS_MS);
         return;
+    }
     task_interrupt(&op->task);
     if (op->cancel)
         op->cancel(op);
@@ -217,7 +224,9 @@ void op_unpark(struct fs_op *op)
 
 void op_keep_data(struct fs_op *op)
 {
-    op->request.data = arena_copy(&op->task.arena, op->request.data);
+    if (!op->has_data)
+        op->request.data = arena_copy(&op->task.arena, op->request.data);
+    op->has_data = true;
 }
 
 /* ---- keys ---- */
@@ -338,7 +347,7 @@ static bool is_change(const struct fs_op *op)
     switch (op->request.kind) {
     case KERNEL_SETATTR: case KERNEL_MKNOD: case KERNEL_MKDIR: case KERNEL_UNLINK: case KERNEL_RMDIR:
     case KERNEL_SYMLINK: case KERNEL_RENAME: case KERNEL_CREATE: case KERNEL_SETXATTR:
-    case KERNEL_REMOVEXATTR: return true;
+    case KERNEL_REMOVEXATTR: case KERNEL_LINK: return true;
     default: return false;
     }
 }
@@ -355,6 +364,7 @@ static void fill_entry(struct fs *fs, struct node *node, const struct fs_file *f
                        struct kernel_entry *ret)
 {
     cache_told(node, file);
+    node_identify(&fs->nodes, node);
     node->told.request = fs->requests;
     node_looked_up(node);
     ret->node = node->id;

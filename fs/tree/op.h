@@ -32,6 +32,7 @@ struct fs_op {
     struct node *node;                  /* of request.node */
     struct node *new_parent;            /* RENAME */
     op_step step;                       /* follows what the task does, or the parking */
+    bool has_data;                      /* request.data is a copy */
     bool is_waiting;                    /* the kernel has been asked for interrupts */
     bool any_signal;                    /* while parked: every signal ends it (a lock that is waited for),
                                            not only those that mean "stop" */
@@ -41,9 +42,13 @@ struct fs_op {
     enum node_step how;
     struct bytes new_raw;               /* RENAME: of new_name below new_parent */
     enum node_step new_how;
+    struct fs_timer signals;            /* after a harmless one: the kernel interrupts a request only once */
+    struct locking *locking;            /* fs/lock */
     union {                             /* what a family keeps between steps */
         struct make *make;              /* make.c */
         struct rename *rename;          /* op_rename.c */
+        uint64_t saved;                 /* LINK: the handles up to this one have saved */
+        struct node *linked;            /* LOOKUP, UNLINK, RENAME: of a file with hard links; referenced */
         struct catch_up *catch_up;      /* catch_up.c */
         struct {                        /* op_attr.c: a change of attributes */
             int (*change)(struct fs_op *op);
@@ -59,6 +64,7 @@ struct fs_op {
             struct handle *handle;      /* WRITE, FALLOCATE */
             struct image *image;        /* READ */
             size_t size;
+            int error;                  /* FLUSH: of its save */
         } file;
         struct {                        /* handle_attr.c: SETATTR of a size */
             struct image *image;        /* referenced */

@@ -108,6 +108,21 @@ void node_key(const struct fs *fs, const struct node *node, struct buf *ret)
         ret->size--;
 }
 
+struct node *node_of_folder(struct fs *fs, struct bytes key)
+{
+    struct node *folder = node_ref(fs->nodes.root);
+    struct bytes rest = bytes_skip(key, fs->layout.prefix.size);
+    for (const uint8_t *slash; rest.size && (slash = memchr(rest.data, '/', rest.size)) != NULL;) {
+        struct bytes name = bytes_of(rest.data, (size_t)(slash - rest.data));
+        struct node *next = node_find(&fs->nodes, folder, NODE_LIVE, STEP_COMPONENT, name, 0);
+        next = next ? node_ref(next) : node_new(&fs->nodes, folder, NODE_LIVE, STEP_COMPONENT, name, 0);
+        node_unref(&fs->nodes, folder);
+        folder = next;
+        rest = bytes_skip(rest, name.size + 1);
+    }
+    return folder;
+}
+
 static struct bytes spell(struct fs_task *task, const struct node *node,
                           void (*spelling)(const struct fs *, const struct node *, struct buf *))
 {

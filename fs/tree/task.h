@@ -43,6 +43,7 @@ struct fs_task {
         task_step step;
     } again;
     void *loading;                      /* of a content_load that runs (fs/open/content.c) */
+    void *fetching;                     /* of a fetch_range that runs (fs/staging/fetch.c) */
     void *settling;                     /* of an attempt_settle that runs (fs/open/attempt.c) */
 };
 
@@ -68,7 +69,8 @@ void task_interrupt(struct fs_task *task);
 /* Looks up the file at node (live or past) and decodes it into task->file; task->directory and task->base spell
  * its key. step gets OK, NOT_FOUND (also: another file has that name), or the kv's error. The node's told is not
  * changed. With `current` the read waits for the barrier that the mount's reads= asks for. step may run before
- * this returns. The past needs no barrier: what it shows does not change. */
+ * this returns. A file that has lost this name and has hard links is found by one of them, and node goes there.
+ * The past needs no barrier: what it shows does not change. */
 void task_look(struct fs_task *task, struct node *node, bool current, task_step step);
 /* The same for the file of node at another key: it was renamed, and node does not know it. */
 void task_look_at(struct fs_task *task, struct node *node, struct bytes key, bool current, task_step step);
@@ -95,6 +97,9 @@ struct bytes task_key_below(struct fs_task *task, const struct node *parent, enu
 /* As task_directory and task_key, appended to a buf. */
 void node_directory(const struct fs *fs, const struct node *node, struct buf *ret);
 void node_key(const struct fs *fs, const struct node *node, struct buf *ret);
+/* Returns the node of the folder that key lies in, for the caller to give back. What the kernel has not looked at gets nodes
+ * that LOOKUP answers later. */
+struct node *node_of_folder(struct fs *fs, struct bytes key);
 /* Where the names below directory stand, and where the components do that they belong to: of a "x%+" these
  * are two things. */
 enum layout_place node_name_place(const struct node *directory);

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 
+#include "fs/tree/acl.h"
 #include "fs/tree/cache.h"
 #include "proto/base/check.h"
 
@@ -172,9 +173,17 @@ void tree_stands_in(struct tree *tree, struct node *parent, struct bytes key, co
 
 /* ---- ops ---- */
 
-void tree_put(struct tree *tree, struct bytes key, struct bytes value)
+void tree_put(struct tree *tree, struct bytes key, struct bytes value) { tree_put_leased(tree, key, value, 0); }
+
+void tree_put_leased(struct tree *tree, struct bytes key, struct bytes value, int64_t lease)
 {
-    add(tree, KV_OP_PUT)->put = (struct kv_put){.key = key, .value = value};
+    add(tree, KV_OP_PUT)->put = (struct kv_put){.key = key, .value = value, .lease = lease};
+}
+
+void tree_put_content(struct tree *tree, struct bytes key, struct bytes value, bool is_list)
+{
+    add(tree, KV_OP_PUT)->put = (struct kv_put){
+        .key = key, .value = value, .is_list = is_list, .to_all_links = fs_has_level(tree->task->fs, LEVEL_FILES)};
 }
 
 void tree_delete(struct tree *tree, struct bytes key)
@@ -277,12 +286,15 @@ bool tree_new_meta(struct fs_op *op, const struct node *parent, enum meta_type t
     const struct stat *above = &parent->told.attr;
     bool inherits = above->st_mode & S_ISGID;
     gid_t gid = inherits ? above->st_gid : op->request.gid;
-    mode &= 07777;
+    struct bytes acl = type == META_SYMLINK ? BYTES_EMPTY : blob_bytes(parent->told.default_acl);
+    mode &= acl.size ? acl_mode(acl, 07777) : type == META_SYMLINK ? 07777 : 07777 & ~op->request.umask;
     if (type == META_DIRECTORY && inherits)
         mode |= S_ISGID;
     struct layout_defaults defaults = layout_defaults(layout, type);
     *ret = (struct meta){.type = type};
-    ret->has_mode = mode != defaults.mode;
+    if (acl.size)
+        acl_inherit(acl, &op->task.arena, ret);
+    ret->has_mode = mode != defaults.mode || acl.size;
     ret->mode = ret->has_mode ? mode : 0;
     ret->has_owner = op->request.uid != defaults.uid || gid != defaults.gid;
     if (ret->has_owner) {

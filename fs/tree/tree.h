@@ -56,6 +56,9 @@ void tree_stands_in(struct tree *tree, struct node *parent, struct bytes key, co
 /* ---- ops ---- */
 
 void tree_put(struct tree *tree, struct bytes key, struct bytes value);
+void tree_put_leased(struct tree *tree, struct bytes key, struct bytes value, int64_t lease);
+/* Saves the content of a file, for all its names. is_list: as kv_put. */
+void tree_put_content(struct tree *tree, struct bytes key, struct bytes value, bool is_list);
 void tree_delete(struct tree *tree, struct bytes key);
 void tree_put_meta(struct tree *tree, struct bytes key, const struct meta *meta);
 void tree_delete_meta(struct tree *tree, struct bytes key);
@@ -78,7 +81,8 @@ const struct kv_item *tree_item(const struct fs_task *task, size_t index);
 
 /* ---- what a new file or directory is ---- */
 
-/* The record of a file made by this request: owner (the parent's group in a set-gid directory), mode.
+/* The record of a file made by this request: owner (the parent's group in a set-gid directory), mode
+ * (within the umask, or the parent's default ACL), ACLs.
  * False when it would say nothing beyond the mount's defaults: write none. */
 bool tree_new_meta(struct fs_op *op, const struct node *parent, enum meta_type type, mode_t mode,
                    struct meta *ret);

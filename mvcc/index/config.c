@@ -8,13 +8,15 @@
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
+#include "proto/level.h"
 
-#define FILE_SIZE_LIMIT (REQUEST_SIZE_MAX - 2 * KEY_SIZE_MAX - XATTR_SIZE_MAX - 4 * KIB)
+/* Below LEVEL_FILES a file has to fit into one request. */
+#define FILE_SIZE_WHOLE_LIMIT (REQUEST_SIZE_MAX - 2 * KEY_SIZE_MAX - XATTR_SIZE_MAX - 4 * KIB)
 
-/* What fits into one request bounds a file; history has no largest worth refusing but an overflow in
+/* History has no largest worth refusing but an overflow in
  * nanoseconds; timers below the smallest would be elections by themselves. */
 #define SETTINGS(X)                                                                                \
-    X("max_file_size", file_size_max, FILE_SIZE_MAX_DEFAULT, 0, FILE_SIZE_LIMIT)                   \
+    X("max_file_size", file_size_max, FILE_SIZE_WHOLE, 0, FILE_SIZE_LIMIT)                         \
     X("quota", quota_limit, QUOTA_DEFAULT, QUOTA_RESERVE, INT64_MAX)                               \
     X("rename_keys", rename_keys_max, RENAME_KEYS_MAX_DEFAULT, 0, 1000000)                         \
     X("rename_bytes", rename_bytes_max, RENAME_BYTES_MAX_DEFAULT, 0, 1024LL * MIB)                 \
@@ -37,6 +39,8 @@ static const struct setting settings[] = {
 
 struct config {
     struct store_settings current;              /* the writer's */
+    struct store_settings defaults;
+    bool is_set[ARRAY_COUNT(settings)];
     pthread_mutex_t lock;
     struct store_settings published;
 };
@@ -52,12 +56,31 @@ static void set_defaults(struct store_settings *ret)
         *field_of(ret, &settings[i]) = settings[i].otherwise;
 }
 
+static void use_defaults(struct config *config)
+{
+    for (size_t i = 0; i < ARRAY_COUNT(settings); i++)
+        if (!config->is_set[i])
+            *field_of(&config->current, &settings[i]) = *field_of(&config->defaults, &settings[i]);
+}
+
+void config_set_level(struct config *config, unsigned level)
+{
+    config->defaults.file_size_max = level >= LEVEL_FILES ? FILE_SIZE_MAX_DEFAULT : FILE_SIZE_WHOLE;
+    use_defaults(config);
+}
+
+void config_set_quota_default(struct config *config, uint64_t bytes)
+{
+    config->defaults.quota_limit = bytes ? bytes : QUOTA_DEFAULT;
+    use_defaults(config);
+}
+
 struct config *config_new(void)
 {
     struct config *config = mem_xzalloc(sizeof(*config));
     pthread_mutex_init(&config->lock, NULL);
-    set_defaults(&config->current);
-    config->published = config->current;
+    set_defaults(&config->defaults);
+    config->published = config->current = config->defaults;
     return config;
 }
 
@@ -100,7 +123,7 @@ static bool in_bounds(const struct setting *setting, uint64_t value)
     return value >= setting->smallest && value <= setting->largest;
 }
 
-enum err_code config_validate(struct bytes name, struct bytes value, struct err *err)
+enum err_code config_validate(unsigned level, struct bytes name, struct bytes value, struct err *err)
 {
     const struct setting *setting = setting_find(name);
     uint64_t number;
@@ -116,6 +139,9 @@ enum err_code config_validate(struct bytes name, struct bytes value, struct err 
         return err_set(err, ERR_INVALID, "setting \"%s\" must be from %llu to %llu", setting->name,
                        (unsigned long long)setting->smallest,
                        (unsigned long long)setting->largest);
+    if (level < LEVEL_FILES && setting->place == offsetof(struct store_settings, file_size_max) && number > FILE_SIZE_WHOLE_LIMIT)
+        return err_set(err, ERR_INVALID, "setting \"%s\" must be from 0 to %d until all members are upgraded", setting->name,
+                       FILE_SIZE_WHOLE_LIMIT);
     return ERR_OK;
 }
 
@@ -125,9 +151,9 @@ void config_changed(struct config *config, struct bytes name, const struct bytes
     uint64_t number;
     if (!setting)
         return;
-    if (!value || !decimal(*value, &number) || !in_bounds(setting, number))
-        number = setting->otherwise;
-    *field_of(&config->current, setting) = number;
+    bool is_set = value && decimal(*value, &number) && in_bounds(setting, number);
+    config->is_set[setting - settings] = is_set;
+    *field_of(&config->current, setting) = is_set ? number : *field_of(&config->defaults, setting);
 }
 
 enum err_code config_load(struct config *config, const struct view *view, kv_rev at,
@@ -139,7 +165,8 @@ enum err_code config_load(struct config *config, const struct view *view, kv_rev
     struct buf end = {0};
     enum err_code code;
     kv_prefix_end(&end, prefix);
-    set_defaults(&config->current);
+    memset(config->is_set, 0, sizeof config->is_set);
+    use_defaults(config);
     index_cursor_init(&cursor, view, prefix, buf_bytes(&end), at);
     while (!(code = index_cursor_next(&cursor, err)) && cursor.found) {
         code = index_cursor_value(&cursor, &arena, &value, err);

@@ -14,7 +14,7 @@ struct config *config_new(void);
 void config_free(struct config *config);
 /* Whether the value may stand at KV_CONFIG_PREFIX + name. INVALID: no such setting, not a decimal
  * number, out of its bounds (text says which). Pure. */
-enum err_code config_validate(struct bytes name, struct bytes value, struct err *err) MUST_USE;
+enum err_code config_validate(unsigned level, struct bytes name, struct bytes value, struct err *err) MUST_USE;
 /* A validated key was put, or (value NULL) deleted: the writer's copy changes. */
 void config_changed(struct config *config, struct bytes name, const struct bytes *value);
 /* All settings as they stand in the store at revision at; a value that does not validate counts as
@@ -24,5 +24,10 @@ enum err_code config_load(struct config *config, const struct view *view, kv_rev
 const struct store_settings *config_current(const struct config *config);       /* the writer's */
 void config_publish(struct config *config);                                     /* after a commit */
 void config_get(struct config *config, struct store_settings *ret);             /* any thread */
+
+/* Follows the cluster's level, on which the default of max_file_size depends. The writer. */
+void config_set_level(struct config *config, unsigned level);
+/* Sets the quota that counts while no setting names one; 0: QUOTA_DEFAULT. The writer. */
+void config_set_quota_default(struct config *config, uint64_t bytes);
 
 #endif

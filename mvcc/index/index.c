@@ -12,6 +12,7 @@
 #include "mvcc/index/index.h"
 
 #include "mvcc/index/changes.h"
+#include "mvcc/index/large.h"
 #include "mvcc/index/names.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
@@ -23,7 +24,8 @@ enum head_flags {
     HEAD_MOVED = 1 << 2,                /* the value row is another version's: its place follows */
     HEAD_LEASE = 1 << 3,
     HEAD_FIRST = 1 << 4,                /* created by this very revision */
-    HEAD_ALL = (1 << 5) - 1,
+    HEAD_PIECES = 1 << 5,
+    HEAD_ALL = (1 << 6) - 1,
 };
 
 #define VALUE_ROW_SIZE (1 + REVISION_SIZE)
@@ -42,6 +44,8 @@ static uint8_t flags_of(const struct head *head)
         flags |= HEAD_MOVED;
     if (head->lease)
         flags |= HEAD_LEASE;
+    if (head->list_size)
+        flags |= HEAD_PIECES;
     if (head->create_revision == head->mod.main && head->create_time == head->mod_time)
         flags |= HEAD_FIRST;
     return (uint8_t)flags;
@@ -59,6 +63,8 @@ static size_t body_encode(uint8_t *to, const struct head *head)
         return size;
     size += varint_encode(to + size, (uint64_t)head->version);
     size += varint_encode(to + size, head->size);
+    if (flags & HEAD_PIECES)
+        size += varint_encode(to + size, head->list_size);
     if (flags & HEAD_LEASE)
         size += varint_encode(to + size, (uint64_t)head->lease);
     if (!(flags & HEAD_FIRST)) {
@@ -87,6 +93,10 @@ static void body_decode(struct cursor *from, struct head *ret)
     ret->is_inline = flags & HEAD_INLINE;
     ret->version = (int64_t)cursor_varint(from);
     ret->size = cursor_varint(from);
+    if (flags & HEAD_PIECES) {
+        ret->list_size = cursor_varint(from);
+        from->failed |= ret->is_inline || !ret->list_size;
+    }
     if (flags & HEAD_LEASE)
         ret->lease = (int64_t)cursor_varint(from);
     ret->create_revision = ret->mod.main;
@@ -252,8 +262,8 @@ static void value_row(uint8_t row[VALUE_ROW_SIZE], struct revision place)
     revision_encode(row + 1, place);
 }
 
-static enum err_code value_read(const struct view *view, const struct head *head,
-                                struct arena *arena, struct bytes *ret, struct err *err)
+enum err_code index_stored(const struct view *view, const struct head *head,
+                           struct arena *arena, struct bytes *ret, struct err *err)
 {
     uint8_t row[VALUE_ROW_SIZE];
     struct bytes value;
@@ -264,10 +274,16 @@ static enum err_code value_read(const struct view *view, const struct head *head
                        (long long)head->place.main);
     if (code)
         return code;
-    if (value.size != head->size)
+    if (value.size != stored_size(head))
         return row_corrupt(COLUMN_VALUE, err);
     *ret = value;
     return ERR_OK;
+}
+
+static enum err_code value_read(const struct view *view, const struct head *head,
+                                struct arena *arena, struct bytes *ret, struct err *err)
+{
+    return head->list_size ? large_read_or_mark(view, head, arena, ret, err) : index_stored(view, head, arena, ret, err);
 }
 
 /* ---- any version ---- */
@@ -550,7 +566,7 @@ enum err_code index_put(struct batch *batch, struct bytes key, const struct head
     uint64_t owners;
     bool owns = revision_compare(head->place, head->mod) == 0;
     CHECK(!head->is_tombstone);
-    CHECK(!owns || head->size == value.size);
+    CHECK(!owns || stored_size(head) == value.size);
     CHECK(owns || !head->is_inline);
     if (!owns) {
         enum err_code code = owners_get(batch, head->place, &owners, err);
@@ -603,6 +619,6 @@ enum err_code index_forget(struct batch *batch, struct bytes key, const struct h
     struct buf *key_row = batch_scratch(batch);
     index_key_append(key_row, key, head->mod);
     batch_delete(batch, buf_bytes(key_row));
-    *ret_bytes = key.size + (value_gone ? head->size : 0);
+    *ret_bytes = key.size + (value_gone ? stored_size(head) : 0);
     return ERR_OK;
 }

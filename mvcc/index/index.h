@@ -22,13 +22,17 @@ struct head {
     kv_rev create_revision;
     int64_t version, lease;
     uint64_t size;                      /* of the value */
+    uint64_t list_size;                 /* not 0: it stands in pieces, and the value row has their list */
     kv_time create_time, mod_time;
     bool is_tombstone;                  /* then only mod and mod_time count */
     bool is_inline;                     /* the value stands in the key row, else in the value row at */
     struct revision place;              /* where: mod itself, or the version it was moved from */
 };
 
-#define HEAD_SIZE_MAX 96
+/* Returns the bytes that the version itself stores for its value. */
+static inline uint64_t stored_size(const struct head *head) { return head->list_size ? head->list_size : head->size; }
+
+#define HEAD_SIZE_MAX 104
 
 /* Writes at most HEAD_SIZE_MAX bytes; returns how many. mod stands in it, so a head may be kept anywhere
  * (column d keeps the newest one of each live key). */
@@ -72,7 +76,10 @@ enum err_code index_get_exact(const struct view *view, struct bytes key, struct 
 enum err_code index_get_row(const struct view *view, struct bytes key, struct revision mod,
                             struct arena *arena, struct head *ret, struct bytes *ret_inline,
                             struct err *err) MUST_USE;
-/* The value of a version whose head is known. */
+/* Reads the value row of a version that is not inline: its value, or its list of pieces. */
+enum err_code index_stored(const struct view *view, const struct head *head, struct arena *arena, struct bytes *ret,
+                           struct err *err) MUST_USE;
+/* The value of a version whose head is known. Here and above, one in pieces is as of large_read_or_mark. */
 enum err_code index_value(const struct view *view, struct bytes key, const struct head *head,
                           struct arena *arena, struct bytes *ret, struct err *err) MUST_USE;
 
@@ -125,17 +132,17 @@ void index_put_tombstone(struct batch *batch, struct bytes key, struct revision 
 enum err_code index_forget(struct batch *batch, struct bytes key, const struct head *head,
                            uint64_t *ret_bytes, struct err *err) MUST_USE;
 
-/* What a live version counts among the live bytes: a value has one live version at most. */
+/* What a live version counts among the live bytes; links.h in mvcc/store takes off what is shared. */
 static inline uint64_t live_bytes(struct bytes key, const struct head *head)
 {
-    return key.size + head->size;
+    return key.size + stored_size(head);
 }
 
 /* What a new version adds to the quota: its key, and its value unless the value was there already. */
 static inline uint64_t version_bytes(struct bytes key, const struct head *head)
 {
     bool owns = head->is_inline || revision_compare(head->place, head->mod) == 0;
-    return key.size + (head->is_tombstone || !owns ? 0 : head->size);
+    return key.size + (head->is_tombstone || !owns ? 0 : stored_size(head));
 }
 
 #endif

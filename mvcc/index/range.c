@@ -7,8 +7,10 @@
 
 #include <stdlib.h>
 
+#include "mvcc/index/large.h"
 #include "mvcc/index/system.h"
 #include "proto/base/check.h"
+#include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 
@@ -59,7 +61,8 @@ void range_item(struct kv_item *ret, struct bytes key, const struct head *head, 
                             .mod_revision = head->mod.main,
                             .version = head->version,
                             .lease = head->lease,
-                            .size = head->size};
+                            .size = head->size,
+                            .is_in_pieces = head->list_size > 0};
     if (want_times) {
         ret->create_time = head->create_time;
         ret->mod_time = head->mod_time;
@@ -150,6 +153,19 @@ static bool is_full(const struct gather *gather)
     return gather->range->limit > 0 && gather->count >= (size_t)gather->range->limit;
 }
 
+/* Reads a value that stands in pieces, as kv_range.want_lists says. Other writes would wait for a txn that reads it. */
+static enum err_code gather_large(const struct gather *gather, struct gathered *one, struct arena *arena, struct err *err)
+{
+    const struct head *head = &one->head;
+    if (gather->range->want_lists)
+        return index_stored(gather->view, head, arena, &one->item.value, err);
+    if (gather->range->range_end.size || gather->view->batch)
+        return large_read_or_mark(gather->view, head, arena, &one->item.value, err);
+    if (head->size > VALUE_BY_NAME_MAX)
+        return err_set(err, ERR_TOO_BIG, "the value has more than %llu MiB; read it from a mount", VALUE_BY_NAME_MAX / MIB);
+    return large_read(gather->view, head, head->size, arena, &one->item.value, err);
+}
+
 static enum err_code gather_add(struct gather *gather, struct index_cursor *cursor, bool with_value,
                                 struct arena *arena, struct err *err)
 {
@@ -161,6 +177,8 @@ static enum err_code gather_add(struct gather *gather, struct index_cursor *curs
     one->head = cursor->head;
     range_item(&one->item, arena_copy(arena, index_cursor_key(cursor)), &cursor->head,
                gather->range->want_times);
+    if (with_value && one->head.list_size)
+        return gather_large(gather, one, arena, err);
     return with_value ? index_cursor_value(cursor, arena, &one->item.value, err) : ERR_OK;
 }
 
@@ -258,6 +276,8 @@ static enum err_code value_finish(const struct gather *gather, struct gathered *
     struct kv_item *item = &one->item;
     if (!wants_values(gather->range))
         item->value = BYTES_EMPTY;
+    else if (!is_by_value(gather->range) && one->head.list_size)
+        return gather_large(gather, one, gather->arena, err);
     else if (!is_by_value(gather->range))
         return index_value(gather->view, item->key, &one->head, gather->arena, &item->value, err);
     else if (gather->range->limit > 0)

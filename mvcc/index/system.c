@@ -1,6 +1,8 @@
 #include "mvcc/index/system.h"
 
 #include "mvcc/index/config.h"
+#include "proto/level.h"
+#include "proto/pieces.h"
 
 static struct bytes config_prefix(void) { return BYTES_LITERAL(KV_CONFIG_PREFIX); }
 
@@ -23,7 +25,7 @@ static enum err_code check_record(struct bytes of, bool needs_key, struct err *e
     return ERR_OK;
 }
 
-enum err_code system_check_write(bool privileged, struct bytes key, const struct bytes *value,
+enum err_code system_check_write(unsigned level, bool privileged, struct bytes key, const struct bytes *value,
                                  struct err *err)
 {
     struct bytes pins = BYTES_LITERAL(KV_PIN_PREFIX), metas = BYTES_LITERAL(KV_META_PREFIX),
@@ -33,12 +35,14 @@ enum err_code system_check_write(bool privileged, struct bytes key, const struct
     if (!privileged)
         return err_set(err, ERR_DENIED, "permission denied");
     if (bytes_starts_with(key, config_prefix()))
-        return value ? config_validate(bytes_skip(key, config_prefix().size), *value, err) : ERR_OK;
+        return value ? config_validate(level, bytes_skip(key, config_prefix().size), *value, err) : ERR_OK;
     if (bytes_starts_with(key, metas))
         return check_record(bytes_skip(key, metas.size), true, err);
     if (bytes_starts_with(key, directories))
         return check_record(bytes_skip(key, directories.size), false, err);
     if (bytes_starts_with(key, pins) && key.size > pins.size)
+        return ERR_OK;
+    if (level >= LEVEL_FILES && (piece_is_key(key) || bytes_starts_with(key, BYTES_LITERAL(KV_LOCK_PREFIX))))
         return ERR_OK;
     return err_set(err, ERR_INVALID, "nothing defines \"%.*s\"",
                    (int)(key.size < 128 ? key.size : 128), (const char *)key.data);

@@ -10,7 +10,7 @@ bool system_is_visible(struct bytes range_key, struct bytes key);
 
 /* Whether a request may write key. DENIED: inside, without privilege. INVALID: a setting's value
  * (config_validate), a name in the range that nothing defines. value NULL: a delete. Pure. */
-enum err_code system_check_write(bool privileged, struct bytes key, const struct bytes *value,
+enum err_code system_check_write(unsigned level, bool privileged, struct bytes key, const struct bytes *value,
                                  struct err *err) MUST_USE;
 
 /* Tells config that a key was put (value) or deleted (NULL), if it is a setting's. */

@@ -9,6 +9,7 @@
 #include "mvcc/index/changes.h"
 #include "mvcc/index/names.h"
 #include "mvcc/store/lease_rows.h"
+#include "mvcc/store/links.h"
 #include "mvcc/store/store_internal.h"
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
@@ -84,8 +85,7 @@ static enum err_code value_of(struct walker *walker, struct bytes *ret, struct e
     *ret = walker->inline_value;
     if (walker->head.is_tombstone || walker->head.is_inline)
         return ERR_OK;
-    return index_value(&walker->view, buf_bytes(&walker->key), &walker->head, &walker->arena, ret,
-                       err);
+    return index_stored(&walker->view, &walker->head, &walker->arena, ret, err);
 }
 
 /* Column r names this key, kind and time, when it has to. */
@@ -154,7 +154,7 @@ static enum err_code column_hash(struct walker *walker, enum column column, uint
 enum err_code store_hash(struct store *store, uint64_t *ret, struct err *err)
 {
     static const enum column columns[] = {COLUMN_NAMES, COLUMN_HEAD, COLUMN_LEASE, COLUMN_META,
-                                          COLUMN_SESSION};
+                                          COLUMN_LINK, COLUMN_PIECE, COLUMN_SESSION};
     struct walker walker;
     uint64_t hash = 0;
     if (store->death)
@@ -327,6 +327,10 @@ enum err_code store_validate(struct store *store, struct err *err)
     if (!code)
         code = lease_rows_validate(&walker.view, store->batch, &totals.hanging, err);
     batch_clear(store->batch);
+    uint64_t shared = 0;
+    if (!code)
+        code = links_shared_bytes(&walker.view, &shared, err);
+    totals.live_bytes -= shared;
     if (!code)
         code = totals_check(store, &totals, err);
     walker_release(&walker);

@@ -33,5 +33,6 @@ enum err_code level_apply(struct store *store, struct bytes configuration, struc
 {
     uint32_t format = level_format(store);
     store->level = level_of(configuration);
+    config_set_level(store->config, store->level);
     return level_format(store) == format ? ERR_OK : format_put(store, err);
 }

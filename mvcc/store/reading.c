@@ -6,6 +6,7 @@
 #include "mvcc/index/range.h"
 #include "mvcc/index/unchanged.h"
 #include "mvcc/store/lease_rows.h"
+#include "mvcc/store/links.h"
 #include "mvcc/store/store_internal.h"
 #include "proto/base/limits.h"
 
@@ -76,6 +77,31 @@ static enum err_code reader_begin(const struct reader *reader, kv_rev revision, 
     return code;
 }
 
+/* Reads a key that is gone as it was before. The floor does not count: compaction takes that version away whole. */
+static enum err_code read_deleted(const struct reader *reader, const struct reading *reading, const struct kv_range *range,
+                                  struct kv_range_result *ret)
+{
+    struct head tombstone;
+    enum err_code code = index_newest(&reading->view, range->key, reading->at, &tombstone, reader->err);
+    if (code)
+        return code == ERR_NOT_FOUND ? ERR_OK : code;
+    return range_read(&reading->view, range, tombstone.mod.main - 1, reader->arena, ret, reader->err);
+}
+
+static enum err_code read_link(const struct reader *reader, const struct view *view, const struct kv_lookup *lookup,
+                               struct kv_name *ret)
+{
+    struct bytes key;
+    enum err_code code = links_find(view, lookup->file_id, lookup->directory, reader->arena, &key, reader->err);
+    if (code)
+        return code;
+    struct kv_lookup by_name = kv_lookup_of(key);
+    code = names_lookup(view, &by_name, reader->arena, ret, reader->err);
+    if (!code)
+        ret->name = key;
+    return code;
+}
+
 static enum err_code read_range(const struct reader *reader, const struct kv_range *range,
                                 struct kv_range_result *ret, kv_rev *ret_revision)
 {
@@ -91,6 +117,8 @@ static enum err_code read_range(const struct reader *reader, const struct kv_ran
         *ret = (struct kv_range_result){.is_unchanged = true};
     else if (!code)
         code = range_read(&reading.view, range, reading.at, reader->arena, ret, reader->err);
+    if (!code && range->even_deleted && ret->count == 0)
+        code = read_deleted(reader, &reading, range, ret);
     view_release(&reading.view);
     if (!code)
         *ret_revision = reading.newest;
@@ -107,7 +135,9 @@ static enum err_code read_lookup(const struct reader *reader, const struct kv_lo
     enum err_code code = reader_begin(reader, lookup->revision, false, &reading);
     if (code)
         return code;
-    if (lookup->life != KV_LIFE_ANY)
+    if (lookup->file_id)
+        code = read_link(reader, &reading.view, lookup, ret);
+    else if (lookup->life != KV_LIFE_ANY)
         code = names_lookup_life(&reading.view, lookup, reading.newest, arena, ret, err);
     else if (lookup->revision)
         code = names_lookup_at(&reading.view, lookup, reading.at, arena, ret, err);

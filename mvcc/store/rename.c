@@ -62,7 +62,7 @@ static struct bytes joined(struct arena *arena, struct bytes left, struct bytes 
     return bytes_of(data, left.size + right.size);
 }
 
-static struct bytes meta_of(struct arena *arena, struct bytes key)
+struct bytes rename_record_key(struct arena *arena, struct bytes key)
 {
     return joined(arena, BYTES_LITERAL(KV_META_PREFIX), key);
 }
@@ -130,7 +130,7 @@ static void measure(struct side *side)
 {
     for (const struct thing *key = side->keys; key; key = key->next) {
         side->count++;
-        side->bytes += key->key.size + key->head.size;
+        side->bytes += key->key.size + stored_size(&key->head);
         side->inline_bytes += key->head.is_inline ? key->head.size : 0;
     }
     for (const struct thing *meta = side->metas; meta; meta = meta->next) {
@@ -210,19 +210,11 @@ static enum err_code check_places(const struct kv_rename *rename, struct err *er
     return ERR_OK;
 }
 
-static struct kv_lookup lookup_of(struct bytes key)
-{
-    const uint8_t *slash = key.size ? memrchr(key.data, '/', key.size) : NULL;
-    size_t size = slash ? (size_t)(slash - key.data) + 1 : 0;
-    return (struct kv_lookup){.directory = bytes_of(key.data, size),
-                              .name = bytes_skip(key, size)};
-}
-
 /* Whether a side is more than records that nobody sees. */
 static enum err_code side_stands(struct txn *txn, const struct side *side, bool value_only,
                                  bool *ret, struct err *err)
 {
-    struct kv_lookup lookup = lookup_of(side->base);
+    struct kv_lookup lookup = kv_lookup_of(side->base);
     struct kv_name name;
     *ret = !side_is_empty(side);
     if (!*ret || side->keys || !names_covers(side->base))
@@ -354,6 +346,8 @@ static enum err_code record_read(struct txn *txn, struct bytes record_key, const
     *ret_decodes = meta_decode(value, &txn->arena, ret) == ERR_OK;
     if (!*ret_decodes)
         *ret = (struct meta){0};
+    if (txn->store->level < LEVEL_FILES)        /* members of earlier versions lose these fields */
+        ret->origin = ret->links = 0;
     return ERR_OK;
 }
 
@@ -376,7 +370,7 @@ static void keep_times(struct txn *txn, struct meta *meta, bool counted, kv_time
     meta->mtime_for = txn->main;
 }
 
-static enum err_code record_put(struct txn *txn, struct bytes record_key, const struct meta *meta,
+enum err_code rename_record_put(struct txn *txn, struct bytes record_key, const struct meta *meta,
                                 struct err *err)
 {
     struct head old;
@@ -389,27 +383,39 @@ static enum err_code record_put(struct txn *txn, struct bytes record_key, const 
     return code;
 }
 
+enum err_code rename_describe(struct txn *txn, struct bytes key, const struct head *value, const struct head *record,
+                              struct meta *ret, struct err *err)
+{
+    const struct head *head = value ? value : record;
+    bool decodes = false, counted = false;
+    *ret = (struct meta){0};
+    if (record) {
+        enum err_code code = record_read(txn, rename_record_key(&txn->arena, key), record, ret, &decodes, err);
+        if (code)
+            return code;
+        if (decodes && value && !meta_counts(ret, record->mod.main, value->create_revision))
+            *ret = (struct meta){0};
+        else if (decodes)
+            counted = meta_times_count(ret, record->mod.main, head->mod.main);
+    }
+    keep_identity(txn, ret, key, head->create_revision, head->create_time);
+    keep_times(txn, ret, counted, head->mod_time);
+    if (txn->store->level >= LEVEL_FILES && !(counted && ret->origin))
+        ret->origin = head->mod.main;
+    return ERR_OK;
+}
+
 /* The record of a value that moved to key. */
 static enum err_code value_record_put(struct txn *txn, const struct thing *thing, struct bytes key,
                                       struct err *err)
 {
-    struct meta meta = {0};
-    bool decodes = false, counted = false;
-    if (thing->record) {
-        const struct head *head = &thing->record->head;
-        enum err_code code = record_read(txn, meta_of(&txn->arena, thing->key), head, &meta,
-                                         &decodes, err);
-        if (code)
-            return code;
-        if (decodes && !meta_counts(&meta, head->mod.main, thing->head.create_revision))
-            meta = (struct meta){0};
-        else if (decodes)
-            counted = meta_times_count(&meta, head->mod.main, thing->head.mod.main);
-    }
-    keep_identity(txn, &meta, thing->key, thing->head.create_revision, thing->head.create_time);
-    keep_times(txn, &meta, counted, thing->head.mod_time);
+    struct meta meta;
+    enum err_code code =
+        rename_describe(txn, thing->key, &thing->head, thing->record ? &thing->record->head : NULL, &meta, err);
+    if (code)
+        return code;
     meta.for_create = txn->main;
-    return record_put(txn, meta_of(&txn->arena, key), &meta, err);
+    return rename_record_put(txn, rename_record_key(&txn->arena, key), &meta, err);
 }
 
 /* A record that stands by itself, as that of a fifo; one that does not decode is carried along. */
@@ -418,7 +424,7 @@ static enum err_code lone_record_put(struct txn *txn, const struct thing *thing,
 {
     struct meta meta;
     bool decodes;
-    struct bytes from = meta_of(&txn->arena, thing->key), to = meta_of(&txn->arena, key);
+    struct bytes from = rename_record_key(&txn->arena, thing->key), to = rename_record_key(&txn->arena, key);
     enum err_code code = record_read(txn, from, &thing->head, &meta, &decodes, err);
     if (code)
         return code;
@@ -427,7 +433,7 @@ static enum err_code lone_record_put(struct txn *txn, const struct thing *thing,
     keep_identity(txn, &meta, thing->key, thing->head.create_revision, thing->head.create_time);
     keep_times(txn, &meta, meta_times_count(&meta, thing->head.mod.main, thing->head.mod.main),
                thing->head.mod_time);
-    return record_put(txn, to, &meta, err);
+    return rename_record_put(txn, to, &meta, err);
 }
 
 /* A directory's mtime is the last change of its names, which the move must not look like. */
@@ -451,7 +457,7 @@ static enum err_code directory_put(struct txn *txn, const struct thing *thing, s
     keep_identity(txn, &meta, thing->key, thing->head.create_revision, thing->head.create_time);
     keep_times(txn, &meta, meta_times_count(&meta, thing->head.mod.main, past->change),
                past->change_time);
-    return record_put(txn, to, &meta, err);
+    return rename_record_put(txn, to, &meta, err);
 }
 
 /* ---- moving ---- */
@@ -468,7 +474,7 @@ static enum err_code side_delete(struct txn *txn, const struct side *side, struc
     for (const struct thing *one = side->keys; one && !code; one = one->next)
         code = txn_delete_key(txn, one->key, &one->head, false, err);
     for (const struct thing *one = side->metas; one && !code; one = one->next)
-        code = txn_delete_key(txn, meta_of(&txn->arena, one->key), &one->head, false, err);
+        code = txn_delete_key(txn, rename_record_key(&txn->arena, one->key), &one->head, false, err);
     for (const struct thing *one = side->directories; one && !code; one = one->next)
         code = txn_delete_key(txn, directory_of(&txn->arena, one->key), &one->head, false, err);
     return code;
@@ -508,7 +514,7 @@ static enum err_code pasts_of(struct txn *txn, const struct side *side,
         count++;
     *ret = ARENA_NEW_ARRAY(&txn->arena, struct directory_past, count);
     for (const struct thing *one = side->directories; one; one = one->next, i++) {
-        struct kv_lookup lookup = lookup_of(one->key);
+        struct kv_lookup lookup = kv_lookup_of(one->key);
         struct kv_name name;
         (*ret)[i] = (struct directory_past){one->head.mod.main, one->head.mod_time};
         enum err_code code = names_lookup(&txn->view, &lookup, &txn->arena, &name, err);

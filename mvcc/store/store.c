@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "mvcc/store/lease_rows.h"
+#include "mvcc/store/links.h"
 #include "mvcc/store/store_internal.h"
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
@@ -197,9 +198,12 @@ enum err_code store_load(struct store *store, struct err *err)
     if (code)
         return code;
     struct view view = view_open(store->backend);
+    config_set_level(store->config, store->level);
     code = config_load(store->config, &view, store->state.revision, err);
     if (!code)
         code = auth_load(store->auth, &view, err);
+    if (!code)
+        code = links_exist(&view, &store->has_links, err);
     view_release(&view);
     return code;
 }
@@ -438,11 +442,16 @@ static struct txn txn_start(struct store *store, const struct entry_request *req
     return txn;
 }
 
-static void txn_end(struct store *store, struct txn *txn)
+/* Ends txn, which went as code says. Returns that, or a fault. */
+static enum err_code txn_end(struct store *store, struct txn *txn, enum err_code code, struct err *err)
 {
+    if (!code)
+        code = txn_settle(txn, err);
+    hash_table_release(&txn->touched_by_id);
     store->scratch = txn->arena;
     if (txn->sub > 0)
         store->state.revision = txn->main + (MUTANT(REVISION_PER_OPERATION) ? txn->sub - 1 : 0);
+    return code;
 }
 
 /* RESULT codes go into the answer; FAULT kinds are returned. */
@@ -469,8 +478,7 @@ static enum err_code apply_txn(struct store *store, const struct entry_request *
     if (!code)
         code = txn_apply(&txn, &request->txn, want, arena, &ret->result.txn, &ret->err);
     ret->fits_compacted = code == ERR_NO_SPACE && txn.fits_compacted;
-    txn_end(store, &txn);
-    return answer(ret, code, err);
+    return answer(ret, txn_end(store, &txn, code, &ret->err), err);
 }
 
 static enum err_code apply_lease(struct store *store, const struct entry *entry,
@@ -488,8 +496,7 @@ static enum err_code apply_lease(struct store *store, const struct entry *entry,
         code = lease_rows_revoke(&txn, lease->id, &ret->lease, &ret->err);
     else
         code = lease_rows_expire(&txn, lease->id, request->lease_renewed, &ret->lease, &ret->err);
-    txn_end(store, &txn);
-    return answer(ret, code, err);
+    return answer(ret, txn_end(store, &txn, code, &ret->err), err);
 }
 
 static enum err_code apply_auth(struct store *store, const struct entry_request *request,
@@ -537,8 +544,7 @@ static enum err_code repeat_txn(struct store *store, const struct entry_request 
     enum err_code code =
         txn_repeat(&txn, &request->txn, status & STATUS_SUCCEEDED, before, revision, &ret->arena,
                    &ret->result.txn, &ret->err);
-    txn_end(store, &txn);
-    return answer(ret, code, err);
+    return answer(ret, txn_end(store, &txn, code, &ret->err), err);
 }
 
 static enum err_code repeat_lease(struct store *store, const struct entry_request *request,
@@ -548,8 +554,7 @@ static enum err_code repeat_lease(struct store *store, const struct entry_reques
     enum err_code code =
         lease_rows_repeat(&txn, &request->lease, request->kind == ENTRY_LEASE_GRANT, &ret->lease,
                           &ret->err);
-    txn_end(store, &txn);
-    return answer(ret, code, err);
+    return answer(ret, txn_end(store, &txn, code, &ret->err), err);
 }
 
 static enum err_code apply_repeated(struct store *store, const struct entry_request *request,

@@ -73,6 +73,7 @@ struct store {
     bool is_open;                       /* a batch is */
     enum err_code death;                /* what a write failed with: OK, it lives */
     size_t entries;                     /* of this batch */
+    bool has_links;                     /* column n may have rows */
     bool is_alarmed;                    /* what needs room is refused */
     kv_rev client_floor;                /* 0: etcd's clients have compacted nothing */
     bool has_configuration;             /* this batch changes it, to: */

@@ -11,9 +11,12 @@
 #include <inttypes.h>
 
 #include "mvcc/index/names.h"
+#include "mvcc/index/large.h"
 #include "mvcc/index/range.h"
 #include "mvcc/index/system.h"
 #include "mvcc/store/lease_rows.h"
+#include "mvcc/store/links.h"
+#include "mvcc/store/pieces.h"
 #include "mvcc/store/rename.h"
 #include "mvcc/store/store_internal.h"
 #include "proto/base/check.h"
@@ -42,6 +45,8 @@ static enum err_code system_changed(struct txn *txn, struct bytes key, const str
     struct names_change change = {.changes = KV_CHANGED_META};
     index_head_set(txn->batch, key, now);
     system_key_changed(txn->config, key, value);
+    if (bytes_starts_with(key, BYTES_LITERAL(KV_LOCK_PREFIX)))
+        store_note_change(txn->store, key, &(struct names_change){.changes = KV_CHANGED_LOCK}, txn->main);
     if (!is_record(key, &which, &of))
         return ERR_OK;
     change.top = of.size;
@@ -50,7 +55,7 @@ static enum err_code system_changed(struct txn *txn, struct bytes key, const str
                              txn->main, txn->time, &change, err);
     if (!code)
         store_note_change(txn->store, of, &change, txn->main);
-    return code;
+    return code || which != NAMES_META ? code : links_record_changed(txn, of, value, err);
 }
 
 static enum err_code user_changed(struct txn *txn, struct bytes key, const struct head *old,
@@ -64,7 +69,7 @@ static enum err_code user_changed(struct txn *txn, struct bytes key, const struc
                                            &change, err);
     if (!code)
         store_note_change(txn->store, key, &change, txn->main);
-    return code;
+    return code ? code : pieces_key_changed(txn, old, now, err);
 }
 
 /* head is filled in but for what follows from old. value: the bytes, also where they are not written
@@ -82,8 +87,7 @@ static enum err_code version_put(struct txn *txn, struct bytes key, const struct
         return code;
     written_note(&txn->store->written, key, head, old, value);
     quota_charge(txn->quota, (int64_t)version_bytes(key, head));
-    quota_count_live(txn->quota, (int64_t)live_bytes(key, head) -
-                                     (old ? (int64_t)live_bytes(key, old) : 0));
+    txn->live_change += (int64_t)live_bytes(key, head) - (old ? (int64_t)live_bytes(key, old) : 0);
     lease_rows_moved(txn->batch, key, old ? old->lease : 0, head->lease);
     if (system_is_inside(key))
         return system_changed(txn, key, old, head, &value, err);
@@ -107,12 +111,21 @@ enum err_code txn_put_key(struct txn *txn, struct bytes key, struct bytes value,
     return version_put(txn, key, old, &head, value, err);
 }
 
+static enum err_code put_list(struct txn *txn, const struct kv_put *put, int64_t lease, const struct head *old,
+                              struct err *err)
+{
+    struct revision mod = next_revision(txn);
+    struct head head = {
+        .mod = mod, .place = mod, .size = piece_list_size(put->value), .list_size = put->value.size, .lease = lease};
+    return version_put(txn, put->key, old, &head, put->value, err);
+}
+
 enum err_code txn_put_moved(struct txn *txn, struct bytes key, const struct head *old,
                             struct bytes from_key, const struct head *from, struct err *err)
 {
     struct bytes value = BYTES_EMPTY;
     CHECK(!from->is_tombstone);
-    if (from->is_inline || system_is_inside(key)) {
+    if (from->is_inline || (system_is_inside(key) && !piece_is_key(key))) {
         enum err_code code = index_value(&txn->view, from_key, from, &txn->arena, &value, err);
         if (code)
             return code;
@@ -121,6 +134,7 @@ enum err_code txn_put_moved(struct txn *txn, struct bytes key, const struct head
     struct head head = {.mod = mod,
                         .place = from->is_inline ? mod : from->place,
                         .size = from->size,
+                        .list_size = from->list_size,
                         .lease = from->lease,
                         .is_inline = from->is_inline};
     return version_put(txn, key, old, &head, value, err);
@@ -150,12 +164,21 @@ enum err_code txn_delete_key(struct txn *txn, struct bytes key, const struct hea
     index_put_tombstone(txn->batch, key, head.mod, txn->time);
     written_note(&txn->store->written, key, &head, old, BYTES_EMPTY);
     quota_charge(txn->quota, (int64_t)key.size);
-    quota_count_live(txn->quota, -(int64_t)live_bytes(key, old));
+    txn->live_change -= (int64_t)live_bytes(key, old);
     lease_rows_moved(txn->batch, key, old->lease, 0);
     if (system_is_inside(key))
         return system_changed(txn, key, old, NULL, NULL, err);
     enum err_code code = user_changed(txn, key, old, NULL, err);
     return code || !with_meta ? code : delete_meta_of(txn, key, err);
+}
+
+enum err_code txn_settle(struct txn *txn, struct err *err)
+{
+    enum err_code code = links_settle(txn, err);
+    if (!code)
+        code = pieces_settle(txn, err);
+    quota_count_live(txn->quota, txn->live_change);
+    return code;
 }
 
 /* ---- deciding ---- */
@@ -214,7 +237,8 @@ static enum err_code one_holds(struct txn *txn, const struct kv_compare *compare
     *ret = false;
     if (!head)
         return ERR_OK;
-    enum err_code code = index_value(&txn->view, key, head, &txn->arena, &value, err);
+    enum err_code code = head->list_size ? large_read(&txn->view, head, compare->value.size + 1, &txn->arena, &value, err)
+                                         : index_value(&txn->view, key, head, &txn->arena, &value, err);
     if (!code)
         *ret = number_holds(compare->result, bytes_compare(value, compare->value), 0);
     return code;
@@ -303,11 +327,12 @@ static enum err_code check_put(struct txn *txn, const struct kv_put *put, struct
 {
     struct head old = {0};
     uint64_t value_size_max = config_current(txn->config)->file_size_max;
+    uint64_t size = put->is_list ? piece_list_size(put->value) : put->value.size;
     if (put->key.size > KEY_SIZE_MAX + sizeof(KV_META_PREFIX))
         return err_set(err, ERR_TOO_BIG, "the key has %zu bytes, more than %d", put->key.size, KEY_SIZE_MAX);
-    if (!system_is_inside(put->key) && put->value.size > value_size_max)
-        return err_set(err, ERR_TOO_BIG, "the value has %zu bytes, more than the setting max_file_size, %" PRIu64,
-                       put->value.size, value_size_max);
+    if (!system_is_inside(put->key) && size > value_size_max)
+        return err_set(err, ERR_TOO_BIG, "the value has %" PRIu64 " bytes, more than the setting max_file_size, %" PRIu64,
+                       size, value_size_max);
     if (put->lease && !put->ignore_lease) {
         struct lease_row row;
         enum err_code code = lease_row_get(txn->batch, put->lease, &row, err);
@@ -332,21 +357,22 @@ static enum err_code check_put(struct txn *txn, const struct kv_put *put, struct
         weight->bytes += old.size;
     if (put->ignore_value && system_is_inside(put->key))
         return err_set(err, ERR_INVALID, "value of a system key is not provided");
-    return system_check_write(txn->privileged, put->key, &put->value, err);
+    enum err_code code = system_check_write(txn->store->level, txn->privileged, put->key, &put->value, err);
+    return code || !(put->is_list || piece_is_key(put->key)) ? code : pieces_check_put(txn, put, err);
 }
 
 static enum err_code check_delete(struct txn *txn, const struct kv_delete *del,
                                   struct weight *weight, struct err *err)
 {
     weight->frees = true;
-    return system_check_write(txn->privileged, del->key, NULL, err);
+    return system_check_write(txn->store->level, txn->privileged, del->key, NULL, err);
 }
 
 static enum err_code check_rename(struct txn *txn, const struct kv_rename *rename,
                                   struct weight *weight, struct err *err)
 {
     uint64_t bytes = 0;
-    enum err_code code = rename_validate(txn, rename, &bytes, err);
+    enum err_code code = rename->is_link ? links_validate(txn, rename, &bytes, err) : rename_validate(txn, rename, &bytes, err);
     weight->bytes += bytes;
     weight->has_put = weight->has_content = true;
     return code;
@@ -410,6 +436,8 @@ static enum err_code do_put(struct txn *txn, const struct kv_put *put, bool want
         kept.lease = lease;
         return txn_put_moved(txn, put->key, &old, put->key, &kept, err);
     }
+    if (put->is_list)
+        return put_list(txn, put, lease, has_old ? &old : NULL, err);
     return txn_put_key(txn, put->key, put->value, lease, has_old ? &old : NULL, err);
 }
 
@@ -428,6 +456,8 @@ static enum err_code doomed_gather(struct txn *txn, const struct kv_delete *del,
     *ret_count = 0;
     index_cursor_init(&cursor, &txn->view, del->key, del->range_end, txn->main);
     while (!(code = range_next(&cursor, del->key, err)) && cursor.found) {
+        if (pieces_is_published(index_cursor_key(&cursor), &cursor.head))
+            continue;
         struct doomed *one = ARENA_NEW(&txn->arena, struct doomed);
         one->key = arena_copy(&txn->arena, index_cursor_key(&cursor));
         one->head = cursor.head;
@@ -445,7 +475,7 @@ static enum err_code doomed_one(struct txn *txn, struct bytes key, struct doomed
     struct head head;
     enum err_code code = txn_head(txn, key, &head, err);
     *ret_count = 0;
-    if (code)
+    if (code || pieces_is_published(key, &head))
         return code == ERR_NOT_FOUND ? ERR_OK : code;
     *ret = ARENA_NEW(&txn->arena, struct doomed);
     (*ret)->key = key;
@@ -504,12 +534,15 @@ static enum err_code do_path(struct txn *txn, const struct path *path, bool want
             break;
         case KV_OP_PUT:
             code = do_put(txn, &op->put, want, arena, result, err);
+            if (!code)
+                code = links_value_put(txn, &op->put, err);
             break;
         case KV_OP_DELETE:
             code = do_delete(txn, &op->del, want, arena, result, err);
             break;
         case KV_OP_RENAME:
-            code = rename_apply(txn, &op->rename, &result->rename.moved, err);
+            code = op->rename.is_link ? links_apply(txn, &op->rename, err)
+                                      : rename_apply(txn, &op->rename, &result->rename.moved, err);
             break;
         case KV_OP_TXN:
             code = do_path(txn, &path->nested[i], want, arena, &result->txn, err);

@@ -11,6 +11,7 @@
 #define MVCC_TXN_H
 
 #include "mvcc/index/index.h"
+#include "proto/base/hash_table.h"
 
 struct store;
 struct config;
@@ -29,6 +30,10 @@ struct txn {
     kv_time time;                       /* of the changes: see entry_request.time */
     bool privileged;
     bool fits_compacted;                /* store_result.fits_compacted */
+    int64_t live_change;                /* of the live bytes so far */
+    struct orphan *orphans;             /* pieces.c */
+    struct touched *touched;            /* links.c */
+    struct hash_table touched_by_id;
     struct arena arena;                 /* scratch of this txn, released at its end */
 };
 
@@ -61,6 +66,9 @@ enum err_code txn_delete_key(struct txn *txn, struct bytes key, const struct hea
  * entry (nothing was written); FAULT kinds stop the member. */
 enum err_code txn_apply(struct txn *txn, const struct kv_txn *request, bool want, struct arena *arena,
                         struct kv_txn_result *ret, struct err *err) MUST_USE;
+
+/* Writes what follows from the changes so far, for links, pieces and live bytes. Once, after the last one. IO, CORRUPT. */
+enum err_code txn_settle(struct txn *txn, struct err *err) MUST_USE;
 
 /* Builds the answer of a txn that was applied before, from what the store remembers: the revisions right
  * before and after it (equal when it changed nothing), and whether its compares held. Exact but for two

@@ -15,7 +15,13 @@
 #define PATH_SIZE_MAX 4096              /* PATH_MAX of Linux */
 #define KEY_SIZE_MAX 16384              /* a path of PATH_SIZE_MAX may be shorter than its key is not:
                                            escapes only lengthen names; prefix and etcd's keys on top */
-#define FILE_SIZE_MAX_DEFAULT (1 * MIB) /* whole file in one entry; pmxcfs and ConfigMaps have 1 MiB */
+#define FILE_SIZE_WHOLE (1 * MIB)       /* a file up to this is one value in one entry; the largest below LEVEL_FILES */
+#define FILE_SIZE_MAX_DEFAULT (1024ULL * MIB)
+#define FILE_SIZE_LIMIT (8192ULL * MIB) /* of max_file_size: the list of a file's pieces must fit into one entry */
+#define PIECE_SIZE (256ULL * KIB)       /* of most pieces: reading one byte reads its whole piece */
+#define PIECE_SIZE_MAX (1ULL * MIB)
+#define VALUE_BY_NAME_MAX (256ULL * MIB) /* that a client gets: the answer is held in memory */
+#define LINKS_MAX 1000                  /* names of one file: each change is written to all of them */
 #define REQUEST_SIZE_MAX (1536 * KIB)   /* etcd's max-request-bytes: clients expect it */
 #define TXN_OPS_MAX 128                 /* etcd's max-txn-ops */
 #define TXN_DEPTH_MAX 8                 /* nested txns; protobuf-c has no bound of its own */
@@ -149,7 +155,7 @@
 #define STAGED_DISK_KEPT (3 * (uint64_t)SPACE_LOW)  /* free bytes that it leaves: saving it takes room, too, and the
                                            disk is low at SPACE_LOW */
 
-static_assert(FILE_SIZE_MAX_DEFAULT + KEY_SIZE_MAX * 2 + XATTR_SIZE_MAX < REQUEST_SIZE_MAX,
+static_assert(FILE_SIZE_WHOLE + KEY_SIZE_MAX * 2 + XATTR_SIZE_MAX < REQUEST_SIZE_MAX,
               "a save carries content, two keys and metadata in one request");
 static_assert(REQUEST_SIZE_MAX < PAYLOAD_SIZE_MAX, "an entry holds any request");
 static_assert(PAYLOAD_SIZE_MAX < RECORD_SIZE_MAX, "a record holds any entry");

@@ -121,6 +121,13 @@ finish() {
 
 is_mounted() { awk -v at="$mnt" '$5 == at { found = 1 } END { exit !found }' /proc/self/mountinfo; }
 
+# Has later mounts record in the folder IMAGE what of their data is durable (tests/lossy).
+use_lossy_disk() { # IMAGE
+    "$BUILDDIR/tests/lossy/lossy-restore" init "$data" "$1"
+    MOUNT_ENV="LOSSY_DIR=$data LOSSY_IMAGE=$1 LD_PRELOAD=$BUILDDIR/tests/lossy/liblossy.so"
+    MOUNT_ENV="$MOUNT_ENV UV_USE_IO_URING=0 ASAN_OPTIONS=verify_asan_link_order=0"
+}
+
 # MOUNT_ENV: words NAME=VALUE for the daemon alone.
 start_mount() {
     # shellcheck disable=SC2086

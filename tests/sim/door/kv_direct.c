@@ -5,7 +5,9 @@
 
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
+#include "proto/base/wire.h"
 #include "proto/kv_pb.h"
+#include "proto/level.h"
 
 #define CLUSTER_ID 0x10c0
 #define FIRST_CLOCK 1795000000000000000LL       /* in November 2026 */
@@ -351,6 +353,20 @@ enum err_code kv_direct_init_on(struct kv_direct *direct, struct backend *backen
                            KV_CAN_WATCH | KV_CAN_OBSERVE | KV_CAN_LEASE;
     direct->status.has_quorum = direct->status.alone = true;
     return ERR_OK;
+}
+
+void kv_direct_set_level(struct kv_direct *direct, unsigned level)
+{
+    struct entry entry = {.term = 1, .index = ++direct->index, .type = ENTRY_CONF_CHANGE_V2};
+    struct buf membership = {0};
+    struct err err = {0};
+    wire_put_u64(&membership, LEVEL_FIELD, level);
+    store_begin(direct->store);
+    if (store_apply_configuration(direct->store, &entry, buf_bytes(&membership), &err) != ERR_OK ||
+        store_commit(direct->store, &err) != ERR_OK)
+        fail(&err);
+    direct->status.level = level;
+    buf_release(&membership);
 }
 
 void kv_direct_init(struct kv_direct *direct)

@@ -41,6 +41,8 @@ void kv_direct_init(struct kv_direct *direct);
 /* On a store that exists or is made; backend is taken. Codes as store_open. */
 enum err_code kv_direct_init_on(struct kv_direct *direct, struct backend *backend, struct err *err)
     MUST_USE;
+/* Raises the level of the store, which begins at LEVEL_FIRST. */
+void kv_direct_set_level(struct kv_direct *direct, unsigned level);
 /* The queue must be empty; watches end with CLOSING. */
 void kv_direct_release(struct kv_direct *direct);
 

@@ -160,8 +160,13 @@ static int take(struct sim_mount *mount, struct sim_call *call)
 
 static void wait_for(struct sim_mount *mount, struct sim_call *call)
 {
-    for (int i = 0; i < 10000 && !call->answered; i++)
+    for (int i = 1; i < 10000 && !call->answered; i++) {
         turn(mount);
+        if (i % 100 == 0 && kv_direct_is_idle(&mount->direct) && !list_is_empty(&mount->fs->timers)) {
+            container_of(mount->fs->timers.next, struct fs_timer, link)->at_ms = 0;     /* only time can help */
+            fs_on_alarm(mount->fs);
+        }
+    }
     CHECK(call->answered);
 }
 
@@ -306,7 +311,6 @@ int sim_fsync(struct sim_mount *mount, const struct sim_file *file)
 void sim_release(struct sim_mount *mount, const struct sim_file *file)
 {
     struct kernel_request request = request_on(KERNEL_RELEASE, file, file->pid);
-    request.ends_flock = true;
     struct sim_call *call = sim_mount_send(mount, &request);
     CHECK(call->answered && call->answer.error == 0);
     sim_call_free(call);

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <sys/file.h>
 
-#include "fs/open/op_lock.h"
+#include "fs/lock/op_lock.h"
 #include "tests/sim/door/sim_mount.h"
 
 static int setup(void **state)

@@ -537,17 +537,19 @@ static void test_large_contents_make_room(void **state)
 {
     struct sim_mount *mount = *state;
     struct handles *handles = mount->fs->handles;
-    struct content *contents[3];
-    for (int i = 0; i < 3; i++) {
-        size_t size = i == 2 ? CONTENT_BYTES_MAX + 1 : CONTENT_BYTES_MAX / 2 + 1;
-        contents[i] = content_get(handles, BYTES_LITERAL("/f"), i + 1);
-        content_fill(handles, contents[i], blob_new(size));
-        assert_int_equal(handles->content_bytes, size);
-        assert_non_null(contents[i]->blob);
+    struct content *contents[CONTENT_BYTES_MAX / FILE_SIZE_WHOLE + 2];
+    struct rope rope = {0};
+    rope_resize(&rope, FILE_SIZE_WHOLE);
+    for (size_t i = 0; i < ARRAY_COUNT(contents); i++) {
+        contents[i] = content_get(handles, BYTES_LITERAL("/f"), (kv_rev)i + 1);
+        content_fill(handles, contents[i], &rope);
+        assert_true(contents[i]->is_read);
     }
-    assert_null(contents[0]->blob);
-    assert_null(contents[1]->blob);
-    for (int i = 0; i < 3; i++)
+    rope_release(&rope);
+    assert_int_equal(handles->content_bytes, CONTENT_BYTES_MAX);
+    assert_false(contents[0]->is_read || contents[1]->is_read);
+    assert_true(contents[2]->is_read);
+    for (size_t i = 0; i < ARRAY_COUNT(contents); i++)
         content_unref(handles, contents[i]);
 }
 

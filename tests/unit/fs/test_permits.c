@@ -106,16 +106,16 @@ static void test_rules(void **state)
     (void)state;
     const struct caller user = {USER, USER, 0}, guest = {GUEST, GUEST, 0}, member = {GUEST, USER, 0}, root = {0, 0, 0};
     struct stat file = {.st_mode = S_IFREG | 0640, .st_uid = USER, .st_gid = USER};
-    assert_true(access_permits(&user, &file, R_OK | W_OK));
-    assert_true(access_permits(&member, &file, R_OK));
-    assert_false(access_permits(&member, &file, W_OK));
-    assert_false(access_permits(&guest, &file, R_OK));
-    assert_true(access_permits(&root, &file, R_OK | W_OK));
-    assert_false(access_permits(&root, &file, X_OK));
+    assert_true(access_permits(&user, &file, BYTES_EMPTY, R_OK | W_OK));
+    assert_true(access_permits(&member, &file, BYTES_EMPTY, R_OK));
+    assert_false(access_permits(&member, &file, BYTES_EMPTY, W_OK));
+    assert_false(access_permits(&guest, &file, BYTES_EMPTY, R_OK));
+    assert_true(access_permits(&root, &file, BYTES_EMPTY, R_OK | W_OK));
+    assert_false(access_permits(&root, &file, BYTES_EMPTY, X_OK));
     file.st_mode = S_IFREG | 0047;                      /* the first class that fits is the one that counts */
-    assert_false(access_permits(&user, &file, R_OK));
-    assert_false(access_permits(&member, &file, W_OK));
-    assert_true(access_permits(&guest, &file, R_OK | W_OK | X_OK));
+    assert_false(access_permits(&user, &file, BYTES_EMPTY, R_OK));
+    assert_false(access_permits(&member, &file, BYTES_EMPTY, W_OK));
+    assert_true(access_permits(&guest, &file, BYTES_EMPTY, R_OK | W_OK | X_OK));
 
     struct stat sticky = {.st_mode = S_IFDIR | 01777}, open = {.st_mode = S_IFDIR | 0777};
     assert_true(access_may_remove(&user, &sticky, &file));

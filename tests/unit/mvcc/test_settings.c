@@ -1,4 +1,5 @@
 /* Cluster settings, the quota, and who may write in the system range. */
+#include "proto/level.h"
 #include "tests/unit/mvcc/tree_fixture.h"
 
 #include "mvcc/index/config.h"
@@ -11,7 +12,7 @@ static struct err refusal;
 static enum err_code setting(const char *name, const char *value)
 {
     refusal.text[0] = 0;
-    return config_validate(bytes_of_text(name), bytes_of_text(value), &refusal);
+    return config_validate(LEVEL_FIRST, bytes_of_text(name), bytes_of_text(value), &refusal);
 }
 
 static void settings_are_decimal_numbers(void **state)
@@ -41,7 +42,7 @@ static void settings_have_defaults(void **state)
     struct bytes value = B("77");
     (void)state;
     config_get(config, &now);
-    assert_int_equal(now.file_size_max, FILE_SIZE_MAX_DEFAULT);
+    assert_int_equal(now.file_size_max, FILE_SIZE_WHOLE);
     assert_int_equal(now.quota_limit, QUOTA_DEFAULT);
     assert_int_equal(now.history_s, 30 * 24 * 3600);
     assert_int_equal(now.election_ms, ELECTION_DEFAULT_MS);
@@ -203,7 +204,7 @@ static void the_quota_can_be_raised(void **state)
 static enum err_code may_write(bool privileged, const char *key, const char *text)
 {
     struct bytes value = bytes_of_text(text ? text : "");
-    return system_check_write(privileged, bytes_of_text(key), text ? &value : NULL, &refusal);
+    return system_check_write(LEVEL_FIRST, privileged, bytes_of_text(key), text ? &value : NULL, &refusal);
 }
 
 static void who_may_write(void **state)

@@ -65,13 +65,14 @@ static void test_small_files_fit(void **state)
 {
     struct sim_mount *mount = *state;
     struct share *others = share_of(shares_of(mount), 1);
-    share_force_memory(others, STAGED_BYTES_WITHOUT_DISK_MAX);
+    others->of->memory = others->memory = STAGED_BYTES_WITHOUT_DISK_MAX;
     char *half = text_of(STAGED_KEPT_BYTES / 2, 'x');
     struct sim_file files[3];
     assert_int_equal(rewrite(mount, 0, P1, half, &files[0]), 0);
     assert_int_equal(rewrite(mount, 1, P1, half, &files[1]), 0);
     assert_int_equal(rewrite(mount, 2, P1, "x", &files[2]), -ENOSPC);
-    assert_int_equal(sim_truncate(mount, files[1].node, &files[1], STAGED_KEPT_BYTES, P1), -ENOSPC);
+    assert_int_equal(sim_truncate(mount, files[1].node, &files[1], STAGED_KEPT_BYTES, P1), 0);      /* zeros take no room */
+    assert_int_equal(sim_truncate(mount, files[1].node, &files[1], STAGED_KEPT_BYTES / 2, P1), 0);
     for (int i = 0; i < 3; i++)
         assert_int_equal(sim_close(mount, &files[i]), 0);
     assert_value(mount, "/1", half);
@@ -243,7 +244,7 @@ static void test_counters(void **state)
     char *folder = test_folder_new();
     sim_mount_restart(mount, folder);
     struct share *others = share_of(shares_of(mount), 1);
-    share_force_memory(others, STAGED_MEMORY_MAX - MIB);
+    others->of->memory = others->memory = STAGED_MEMORY_MAX - MIB;
     for (uint64_t seed = 1; seed <= 30; seed++)
         run(mount, seed);
     assert_non_null(shares_of(mount)->spill);

@@ -7,17 +7,54 @@
 
 #define SIZE_MAX_TEST 4096
 
+/* ---- staging.h with bytes in the place of ropes ---- */
+
+/* Returns the view; borrowed until the next call. */
+static struct bytes view_of(const struct staging *staging)
+{
+    static struct buf view;
+    buf_clear(&view);
+    rope_flatten(staging_view(staging), &view);
+    return buf_bytes(&view);
+}
+
+static const struct rope *rope_of(struct bytes bytes)
+{
+    static struct rope rope;
+    rope_assign_bytes(&rope, bytes);
+    return &rope;
+}
+
+static enum err_code begin_on(struct staging *staging, struct share *share, struct bytes base)
+{
+    return staging_begin(staging, share, rope_of(base));
+}
+
+static void saved_as(struct staging *staging, struct bytes committed) { staging_saved(staging, rope_of(committed)); }
+
+static enum err_code replay_on(const struct staging *staging, struct bytes newest, bool is_base, struct buf *ret)
+{
+    struct rope content = {0};
+    enum err_code code = staging_replay(staging, is_base ? NULL : rope_of(newest), &content);
+    if (code == ERR_OK)
+        rope_flatten(&content, ret);
+    rope_release(&content);
+    return code;
+}
+
+/* ---- cases ---- */
+
 static struct bytes text(const char *from) { return bytes_of_text(from); }
 
 static void assert_view(const struct staging *staging, const char *expected)
 {
-    assert_bytes_equal(staging_view(staging), text(expected));
+    assert_bytes_equal(view_of(staging), text(expected));
 }
 
 static void assert_replay(struct staging *staging, const char *newest, const char *expected)
 {
     struct buf content = {0};
-    assert_ok(staging_replay(staging, text(newest), false, &content));
+    assert_ok(replay_on(staging, text(newest), false, &content));
     assert_bytes_equal(buf_bytes(&content), text(expected));
     buf_release(&content);
 }
@@ -27,7 +64,7 @@ static void test_replay_keeps_what_others_wrote(void **state)
     (void)state;
     struct staging staging;
     staging_init(&staging, SIZE_MAX_TEST);
-    assert_ok(staging_begin(&staging, NULL, text("hello")));
+    assert_ok(begin_on(&staging, NULL, text("hello")));
     assert_false(staging_is_dirty(&staging));
     assert_ok(staging_write(&staging, 0, text("J")));
     assert_ok(staging_append(&staging, text("!")));
@@ -44,7 +81,7 @@ static void test_truncate_and_rewrite_needs_no_base(void **state)
     (void)state;
     struct staging staging;
     staging_init(&staging, SIZE_MAX_TEST);
-    assert_ok(staging_begin(&staging, NULL, text("old content")));
+    assert_ok(begin_on(&staging, NULL, text("old content")));
     assert_ok(staging_write(&staging, 3, text("xx")));
     assert_ok(staging_truncate(&staging, 0));
     assert_true(staging_is_bare_truncate(&staging));
@@ -61,14 +98,14 @@ static void test_appends_merge(void **state)
     (void)state;
     struct staging staging;
     staging_init(&staging, SIZE_MAX_TEST);
-    assert_ok(staging_begin(&staging, NULL, text("a\n")));
+    assert_ok(begin_on(&staging, NULL, text("a\n")));
     assert_ok(staging_append(&staging, text("b")));
     assert_ok(staging_append(&staging, text("\n")));
     assert_int_equal(staging.live.kind, STAGING_APPEND);
     assert_int_equal(staging.live.count, 1);
     staging_freeze(&staging);
     assert_replay(&staging, "a\nz\n", "a\nz\nb\n");
-    staging_saved(&staging, text("a\nz\nb\n"));
+    saved_as(&staging, text("a\nz\nb\n"));
     assert_false(staging.begun);                /* all of it is in the saved version */
     assert_false(staging_is_dirty(&staging));
     staging_release(&staging);
@@ -79,7 +116,7 @@ static void test_limits(void **state)
     (void)state;
     struct staging staging;
     staging_init(&staging, 8);
-    assert_ok(staging_begin(&staging, NULL, text("12345")));
+    assert_ok(begin_on(&staging, NULL, text("12345")));
     assert_err(staging_write(&staging, 5, text("6789")), TOO_BIG);
     assert_err(staging_write(&staging, UINT64_MAX, text("6")), TOO_BIG);
     assert_err(staging_write(&staging, UINT64_MAX - 1, text("6789")), TOO_BIG);
@@ -90,7 +127,7 @@ static void test_limits(void **state)
     assert_ok(staging_append(&staging, text("678")));
     staging_freeze(&staging);
     struct buf content = {0};
-    assert_err(staging_replay(&staging, text("123456"), false, &content), TOO_BIG);
+    assert_err(replay_on(&staging, text("123456"), false, &content), TOO_BIG);
     assert_int_equal(content.size, 0);
     staging_release(&staging);
 }
@@ -100,18 +137,18 @@ static void test_holes_are_zeros(void **state)
     (void)state;
     struct staging staging;
     staging_init(&staging, SIZE_MAX_TEST);
-    assert_ok(staging_begin(&staging, NULL, text("secret")));
+    assert_ok(begin_on(&staging, NULL, text("secret")));
     assert_ok(staging_truncate(&staging, 2));
     assert_ok(staging_write(&staging, 5, text("x")));
-    assert_bytes_equal(staging_view(&staging), bytes_of("se\0\0\0x", 6));
+    assert_bytes_equal(view_of(&staging), bytes_of("se\0\0\0x", 6));
     assert_ok(staging_truncate(&staging, 3));
     assert_ok(staging_truncate(&staging, 7));
-    assert_bytes_equal(staging_view(&staging), bytes_of("se\0\0\0\0\0", 7));
-    assert_ok(staging_zero(&staging, 1, 100));
-    assert_bytes_equal(staging_view(&staging), bytes_of("s\0\0\0\0\0\0", 7));
+    assert_bytes_equal(view_of(&staging), bytes_of("se\0\0\0\0\0", 7));
+    staging_zero(&staging, 1, 100);
+    assert_bytes_equal(view_of(&staging), bytes_of("s\0\0\0\0\0\0", 7));
     staging_freeze(&staging);
     struct buf content = {0};
-    assert_ok(staging_replay(&staging, text("secret"), true, &content));
+    assert_ok(replay_on(&staging, text("secret"), true, &content));
     assert_bytes_equal(buf_bytes(&content), bytes_of("s\0\0\0\0\0\0", 7));
     buf_release(&content);
     staging_release(&staging);
@@ -122,7 +159,7 @@ static void test_written_while_saving(void **state)
     (void)state;
     struct staging staging;
     staging_init(&staging, SIZE_MAX_TEST);
-    assert_ok(staging_begin(&staging, NULL, text("one")));
+    assert_ok(begin_on(&staging, NULL, text("one")));
     assert_ok(staging_append(&staging, text(" two")));
     staging_freeze(&staging);
     assert_false(staging_is_live(&staging));
@@ -133,7 +170,7 @@ static void test_written_while_saving(void **state)
     staging_freeze(&staging);
     assert_replay(&staging, "one", "one two three");
     assert_ok(staging_append(&staging, text(" four")));
-    staging_saved(&staging, text("0 one two three"));
+    saved_as(&staging, text("0 one two three"));
     assert_view(&staging, "0 one two three four");
     assert_true(staging_is_live(&staging));
 
@@ -152,7 +189,7 @@ static void test_lists_are_bounded(void **state)
     (void)state;
     struct staging staging;
     staging_init(&staging, SIZE_MAX_TEST);
-    assert_ok(staging_begin(&staging, NULL, text("0123456789")));
+    assert_ok(begin_on(&staging, NULL, text("0123456789")));
     for (int i = 0; i < 3 * STAGING_OPS_MAX; i++) {
         assert_ok(staging_write(&staging, (uint64_t)(i % 2) * 4, bytes_of(&"ab"[i % 2], 1)));
         assert_true(staging.live.count <= STAGING_OPS_MAX);
@@ -161,8 +198,8 @@ static void test_lists_are_bounded(void **state)
     assert_view(&staging, "a123b56789");
     staging_freeze(&staging);
     struct buf content = {0};
-    assert_err(staging_replay(&staging, text("0123456789"), false, &content), CONFLICT);
-    assert_ok(staging_replay(&staging, text("0123456789"), true, &content));
+    assert_err(replay_on(&staging, text("0123456789"), false, &content), CONFLICT);
+    assert_ok(replay_on(&staging, text("0123456789"), true, &content));
     assert_bytes_equal(buf_bytes(&content), text("a123b56789"));
     buf_release(&content);
     staging_release(&staging);
@@ -174,7 +211,7 @@ static void test_attributes(void **state)
     struct staging staging;
     struct arena arena = {0};
     staging_init(&staging, SIZE_MAX_TEST);
-    assert_ok(staging_begin(&staging, NULL, text("")));
+    assert_ok(begin_on(&staging, NULL, text("")));
     staging.live.attributes.has_mode = true;
     staging.live.attributes.mode = 0600;
     staging.live.attributes.has_mtime = true;
@@ -279,7 +316,7 @@ static void check_replay(struct staging *staging, const struct content *newest,
     for (size_t i = 0; i < count && fits; i++)
         fits = model_play(&expected, &ops[i]);
     struct buf content = {0};
-    enum err_code code = staging_replay(staging, bytes_of(newest->data, newest->size), false,
+    enum err_code code = replay_on(staging, bytes_of(newest->data, newest->size), false,
                                         &content);
     if (code == ERR_OK && fits)
         assert_bytes_equal(buf_bytes(&content), bytes_of(expected.data, expected.size));
@@ -303,9 +340,9 @@ static bool save_over(struct staging *staging, const struct content *newest, str
     if (!fits)
         return false;
     struct bytes saved = bytes_of(committed.data, committed.size);
-    staging_saved(staging, saved);
+    saved_as(staging, saved);
     assert_int_equal(staging->begun, *count > frozen);
-    assert_ok(staging_begin(staging, share, saved));
+    assert_ok(begin_on(staging, share, saved));
     memmove(ops, ops + frozen, (*count - frozen) * sizeof(ops[0]));
     *count -= frozen;
     *base = committed;
@@ -322,7 +359,7 @@ static void run_model(uint64_t seed, struct share *share)
     size_t count = 0, frozen = 0;
     struct staging staging;
     staging_init(&staging, SIZE_MAX_TEST);
-    assert_ok(staging_begin(&staging, share, bytes_of(base.data, base.size)));
+    assert_ok(begin_on(&staging, share, bytes_of(base.data, base.size)));
     for (int i = 0; i < 60; i++) {
         struct model_op op = draw(&rand);
         struct content next = view;
@@ -333,7 +370,7 @@ static void run_model(uint64_t seed, struct share *share)
             view = next;
             ops[count++] = op;
         }
-        assert_bytes_equal(staging_view(&staging), bytes_of(view.data, view.size));
+        assert_bytes_equal(view_of(&staging), bytes_of(view.data, view.size));
         if (!staging.is_frozen && rand_chance(&rand, 1, 12)) {
             staging_freeze(&staging);
             frozen = count;
@@ -343,7 +380,7 @@ static void run_model(uint64_t seed, struct share *share)
             if (frozen == 0 || !rand_chance(&rand, 1, 2) ||
                 !save_over(&staging, &other, ops, frozen, &count, &base, &view, share))
                 staging_thaw(&staging);
-            assert_bytes_equal(staging_view(&staging), bytes_of(view.data, view.size));
+            assert_bytes_equal(view_of(&staging), bytes_of(view.data, view.size));
         }
     }
     if (staging.is_frozen)
@@ -371,7 +408,7 @@ static void test_random_operations_on_disk(void **state)
     struct shares shares;
     shares_init(&shares, &fs);
     struct share *others = share_of(&shares, 1), *own = share_of(&shares, 2);
-    share_force_memory(others, STAGED_MEMORY_MAX + STAGED_KEPT_PROCESSES * (uint64_t)STAGED_KEPT_BYTES);
+    shares.memory = others->memory = STAGED_MEMORY_MAX + STAGED_KEPT_PROCESSES * (uint64_t)STAGED_KEPT_BYTES;
     for (uint64_t seed = 1; seed <= 100; seed++)
         run_model(seed, own);
     assert_non_null(shares.spill);

@@ -5,18 +5,18 @@
 #include "fs/tree/op.h"
 
 enum err_code locks_open(struct fs *fs, struct err *err) MUST_USE;      /* sets fs->locks */
+/* Frees the locks for other hosts, once the saves have ended. */
+void locks_stop(struct fs *fs);
+bool locks_are_idle(const struct fs *fs);
 void locks_close(struct fs *fs);
 
 void op_getlk(struct fs_op *op);
 void op_setlk(struct fs_op *op);
 void op_flock(struct fs_op *op);
 
-/* FLUSH: a process has closed the file, so its POSIX locks there end. */
-void locks_on_flush(struct fs *fs, struct node *node, uint64_t owner);
-/* RELEASE: the open file description is gone: flock's lock of it (when ends_flock), and POSIX locks that
- * were set through it, because a reading handle sends no FLUSH. */
-void locks_on_release(struct fs *fs, struct node *node, uint64_t handle, uint64_t owner,
-                      bool ends_flock);
+/* Ends the locks that a close ends, then calls next. FLUSH: the POSIX locks of that process on the file. RELEASE: all that
+ * were taken through the open file description. */
+void locks_on_close(struct fs_op *op, void (*next)(struct fs_op *op));
 /* How many are held; for .fs/status. */
 size_t locks_count(const struct fs *fs);
 

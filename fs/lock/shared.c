@@ -1,0 +1,40 @@
+#include "fs/lock/shared.h"
+
+#include "proto/base/check.h"
+
+/* The ends of the names of one database, its shared memory first. */
+static const char *const families[][3] = {
+    {"-shm", "-wal", ""},
+    {"lock.mdb", "data.mdb"},
+    {".mdb-lock", ".mdb"},
+};
+
+/* Returns the family of node, with what is before the end in ret_stem; NULL: it is no shared memory. */
+static const char *const *family_of(const struct node *node, struct bytes *ret_stem)
+{
+    struct bytes name = node_name(node);
+    for (size_t i = 0; i < ARRAY_COUNT(families); i++) {
+        struct bytes end = bytes_of_text(families[i][0]);
+        if (name.size < end.size || !bytes_equal(bytes_skip(name, name.size - end.size), end))
+            continue;
+        *ret_stem = bytes_of(name.data, name.size - end.size);
+        return families[i];
+    }
+    return NULL;
+}
+
+bool shared_is_memory(const struct node *node)
+{
+    struct bytes stem;
+    return node->kind == NODE_LIVE && family_of(node, &stem);
+}
+
+bool shared_covers(const struct node *memory, const struct node *node)
+{
+    struct bytes stem, name = node_name(node);
+    const char *const *family = node->parent == memory->parent ? family_of(memory, &stem) : NULL;
+    for (size_t i = 0; family && i < ARRAY_COUNT(families[0]) && family[i]; i++)
+        if (bytes_starts_with(name, stem) && bytes_equal(bytes_skip(name, stem.size), bytes_of_text(family[i])))
+            return true;
+    return false;
+}

@@ -1,0 +1,256 @@
+#include "fs/lock/table.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "fs/lock/op_lock.h"
+#include "fs/lock/shared.h"
+#include "proto/base/hash.h"
+#include "proto/base/mem.h"
+
+#define PREFIX_SIZE (sizeof KV_LOCK_PREFIX - 1)
+#define LOCK_KEY_SIZE (PREFIX_SIZE + 16 + 1 + 16)
+#define ALONE_LOOK_MS (KV_ALONE_MS / 10)
+
+/* ---- keys ---- */
+
+struct bytes table_key(uint64_t ino, int64_t lease, struct arena *arena)
+{
+    char *key = arena_alloc(arena, LOCK_KEY_SIZE + 1);
+    snprintf(key, LOCK_KEY_SIZE + 1, KV_LOCK_PREFIX "%016" PRIx64 "/%016" PRIx64, ino, (uint64_t)lease);
+    return bytes_of(key, LOCK_KEY_SIZE);
+}
+
+bool table_key_parse(struct bytes key, uint64_t *ret_ino, int64_t *ret_lease)
+{
+    char text[LOCK_KEY_SIZE + 1] = "";
+    if (key.size != LOCK_KEY_SIZE)
+        return false;
+    memcpy(text, key.data, key.size);
+    *ret_ino = strtoull(text + PREFIX_SIZE, NULL, 16);
+    *ret_lease = (int64_t)strtoull(text + PREFIX_SIZE + 17, NULL, 16);
+    return true;
+}
+
+/* ---- files ---- */
+
+static struct locked *find(const struct fs_locks_table *table, uint64_t ino)
+{
+    HASH_TABLE_FOR_HASH(link, &table->files, hash_u64(ino))
+        if (container_of(link, struct locked, by_ino)->ino == ino)
+            return container_of(link, struct locked, by_ino);
+    return NULL;
+}
+
+struct locked *table_find(const struct fs_locks_table *table, const struct node *node)
+{
+    return find(table, node->told.attr.st_ino);
+}
+
+static void on_again(struct fs_timer *timer) { round_start(container_of(timer, struct locked, again)); }
+
+static struct locked *file_new(struct fs_locks_table *table, struct node *node)
+{
+    struct locked *file = mem_xzalloc(sizeof(*file));
+    struct list *lists[] = {&file->of_shared, &file->arrived, &file->released, &file->asking, &file->granting, &file->releasing};
+    for (size_t i = 0; i < ARRAY_COUNT(lists); i++)
+        list_init(lists[i]);
+    file->table = table;
+    file->ino = node->told.attr.st_ino;
+    file->is_certain = true;
+    task_init(&file->task, table->fs);
+    fs_timer_init(&file->again, on_again);
+    hash_table_insert(&table->files, &file->by_ino, hash_u64(file->ino));
+    list_push_back(&table->all, &file->all);
+    if (shared_is_memory(node)) {
+        file->shared = node_ref(node);
+        list_push_back(&table->shared, &file->of_shared);
+    }
+    return file;
+}
+
+static void file_free(struct locked *file)
+{
+    fs_timer_cancel(&file->again);
+    hash_table_remove(&file->table->files, &file->by_ino);
+    list_remove(&file->all);
+    list_remove(&file->of_shared);
+    node_unref(&file->table->fs->nodes, file->shared);
+    lock_set_release(&file->held);
+    lock_set_release(&file->others);
+    buf_release(&file->published);
+    task_release(&file->task);
+    free(file);
+}
+
+void table_sweep(struct locked *file)
+{
+    if (!file->held.count && !file->lease && list_is_empty(&file->arrived) && list_is_empty(&file->asking))
+        file_free(file);
+}
+
+/* Has a round run soon. */
+static void wake(struct locked *file) { fs_timer_set(file->table->fs, &file->again, 0); }
+
+static void wake_all(struct fs_locks_table *table)
+{
+    LIST_FOR_EACH(link, &table->all)
+        wake(container_of(link, struct locked, all));
+}
+
+/* ---- requests ---- */
+
+bool table_is_local(struct fs_locks_table *table)
+{
+    return table->fs->options.locks == FS_LOCKS_LOCAL || fs_status(table->fs)->alone;
+}
+
+static void on_alone(struct fs_timer *timer)
+{
+    struct fs_locks_table *table = container_of(timer, struct fs_locks_table, alone);
+    if (!table_is_local(table))
+        wake_all(table);
+    else if (table->files.count)
+        fs_timer_set(table->fs, timer, ALONE_LOOK_MS);
+}
+
+static void ask_cancel(struct fs_op *op)
+{
+    wake(find(op->task.fs->locks, op->locking->lock.ino));
+    op_unpark(op);
+    op_answer_errno(op, EINTR);
+}
+
+void table_ask(struct fs_op *op)
+{
+    struct fs_locks_table *table = op->task.fs->locks;
+    struct locked *file = table_find(table, op->node);
+    file = file ? file : file_new(table, op->node);
+    op->locking->lock.ino = file->ino;
+    if (table->fs->options.locks == FS_LOCKS_CLUSTER && table_is_local(table) && list_is_empty(&table->alone.link))
+        fs_timer_set(table->fs, &table->alone, ALONE_LOOK_MS);
+    op_park(op, &file->arrived, ask_cancel);
+    round_start(file);
+}
+
+static void release_cancel(struct fs_op *op)
+{
+    op_unpark(op);
+    op->locking->next(op);
+}
+
+void table_release(struct fs_op *op)
+{
+    struct fs_locks_table *table = op->task.fs->locks;
+    struct locked *file = table_find(table, op->node);
+    uint64_t ino = file->ino;
+    table->count -= file->held.count;
+    lock_set_cut(&file->held, &op->locking->lock);
+    table->count += file->held.count;
+    file->is_lost = file->is_lost && file->held.count;
+    op_park(op, &file->released, release_cancel);
+    file = find(table, ino);            /* an interrupted op has gone on already */
+    if (file)
+        round_start(file);
+}
+
+/* ---- what the cluster says ---- */
+
+static void on_changed(struct fs *fs, struct bytes key)
+{
+    uint64_t ino;
+    int64_t lease;
+    if (!table_key_parse(key, &ino, &lease)) {
+        wake_all(fs->locks);
+        return;
+    }
+    struct locked *file = find(fs->locks, ino);
+    if (lease == fs->locks->tenure.id)
+        tenure_check(&fs->locks->tenure);
+    if (file && lease == file->lease)
+        file->is_certain = false;       /* a txn that had timed out */
+    if (file)
+        wake(file);
+}
+
+static void lose(struct locked *file)
+{
+    struct fs_loop *loop = file->table->fs->loop;
+    char line[160];
+    file->is_lost = file->held.count > 0;
+    file->lease = 0;
+    file->is_certain = true;
+    buf_clear(&file->published);
+    snprintf(line, sizeof line, "the locks on inode %" PRIu64 " have expired; saves to it fail until they are released", file->ino);
+    if (file->is_lost && loop->say)
+        loop->say(loop, LOG_LEVEL_WARNING, line);
+}
+
+static void on_lease(struct tenure *tenure, enum err_code code)
+{
+    struct fs_locks_table *table = container_of(tenure, struct fs_locks_table, tenure);
+    LIST_FOR_EACH(link, &table->all) {
+        struct locked *file = container_of(link, struct locked, all);
+        if (file->lease && file->lease != tenure->id)
+            lose(file);
+        if (code == ERR_OK)
+            wake(file);
+        else
+            round_refuse(file);
+    }
+}
+
+static bool needs_lease(struct tenure *tenure)
+{
+    const struct fs_locks_table *table = container_of(tenure, struct fs_locks_table, tenure);
+    return table->fs->stopping ? table->fs->is_saving(table->fs) : table->files.count > 0;
+}
+
+static bool fence_of(struct fs *fs, const struct node *node, struct arena *arena, struct bytes *ret_key)
+{
+    const struct locked *file = table_find(fs->locks, node);
+    LIST_FOR_EACH(link, &fs->locks->shared) {
+        const struct locked *memory = container_of(link, struct locked, of_shared);
+        if (memory->held.count && shared_covers(memory->shared, node))
+            file = memory;
+    }
+    *ret_key = file && file->held.count && file->lease ? table_key(file->ino, file->lease, arena) : BYTES_EMPTY;
+    return !file || !file->is_lost;
+}
+
+/* ---- life ---- */
+
+enum err_code locks_open(struct fs *fs, struct err *err)
+{
+    (void)err;
+    struct fs_locks_table *table = fs->locks = mem_xzalloc(sizeof(*table));
+    table->fs = fs;
+    table->tenure = (struct tenure){.ttl_s = LOCK_LEASE_S, .is_needed = needs_lease, .changed = on_lease};
+    tenure_init(&table->tenure, fs);
+    list_init(&table->all);
+    list_init(&table->shared);
+    fs_timer_init(&table->alone, on_alone);
+    fs->lock_changed = on_changed;
+    fs->fence = fence_of;
+    return ERR_OK;
+}
+
+void locks_stop(struct fs *fs) { tenure_check(&fs->locks->tenure); }
+
+bool locks_are_idle(const struct fs *fs) { return !fs->locks->busy_count && tenure_is_idle(&fs->locks->tenure); }
+
+void locks_close(struct fs *fs)
+{
+    struct fs_locks_table *table = fs->locks;
+    LIST_FOR_EACH_SAFE(link, &table->all)
+        file_free(container_of(link, struct locked, all));
+    fs_timer_cancel(&table->alone);
+    tenure_release(&table->tenure);
+    hash_table_release(&table->files);
+    free(table);
+    fs->locks = NULL;
+}
+
+size_t locks_count(const struct fs *fs) { return fs->locks->count; }

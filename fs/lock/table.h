@@ -1,0 +1,98 @@
+/* The locks of a mount, by file, and how they hold across hosts.
+ *
+ * Each mount publishes its locks on a file as one key, KV_LOCK_PREFIX + file id + '/' + lease, which hangs on that lease.
+ * All requests for a file are served in rounds, one at a time:
+ *
+ *     read the keys of the file ──▶ decide ──▶ put the own key, if no other was put since ──▶ answer
+ *
+ * A request that has to wait is decided again when a key of its file changes. A member that is alone publishes nothing; it
+ * does so before a second one is admitted (KV_ADMIT_MS).
+ *
+ * Invariants
+ *   L1  a lock is published before it is granted, and ends here before it ends for others.
+ *   L2  a save to a file with published locks compares that their key exists. If the lease has expired they are lost: saves
+ *       and new locks are refused until their owners have given them up.
+ *   L3  of a file of shared memory (shared.h), one host at a time has POSIX locks.
+ *
+ * Loop thread alone.
+ */
+#ifndef FS_LOCK_TABLE_H
+#define FS_LOCK_TABLE_H
+
+#include "fs/lock/set.h"
+#include "fs/tree/op.h"
+#include "fs/tree/tenure.h"
+
+#define LOCKS_MAX 65536                 /* of a mount; then ENOLCK */
+#define LOCK_LEASE_S 10                 /* a dead host's locks end after it; twice timeo, so elections lose none */
+
+/* What a request keeps; in its arena. */
+struct locking {
+    struct lock lock;                   /* that it wants, or gives up */
+    bool sleeps;
+    bool was_blocked, is_checked;       /* it has waited; a deadlock was looked for since */
+    bool may_deadlock;                  /* its owner holds other locks */
+    /* Goes on when the lock is held, or the release is published. Errors, and GETLK, are answered by the table. */
+    void (*next)(struct fs_op *op);
+    /* op_lock.c */
+    bool keeps_lock;
+    uint64_t after;
+    struct image *saving;
+};
+
+/* A file that has locks of this mount, or requests for them. */
+struct locked {
+    struct fs_locks_table *table;
+    struct hash_link by_ino;
+    struct list all, of_shared;
+    uint64_t ino;
+    struct node *shared;                /* referenced; NULL: no file of shared memory */
+    bool is_behind;                     /* shared: another host may have changed the database */
+    struct lock_set held;
+    bool is_lost;
+    int64_t lease;                      /* under which a key may stand; 0: none does */
+    bool is_certain;                    /* and its value is: */
+    struct buf published;
+    /* rounds */
+    struct list arrived;                /* ops for the next round that ask */
+    struct list released;               /* and that have given something up */
+    struct list asking, granting, releasing;    /* ops of this round; asking also has those that wait */
+    bool is_busy, is_due;
+    struct lock_set others;
+    struct fs_task task;
+    struct fs_timer again;
+};
+
+struct fs_locks_table {
+    struct fs *fs;
+    struct tenure tenure;
+    struct hash_table files;
+    struct list all, shared;
+    size_t count;                       /* of held locks */
+    uint32_t busy_count;
+    struct fs_timer alone;              /* looks whether the member still is */
+};
+
+/* Returns the file of node; NULL: it has neither locks nor requests. */
+struct locked *table_find(const struct fs_locks_table *table, const struct node *node);
+/* Takes a request for op->locking->lock, or a GETLK. Errors: EAGAIN, EDEADLK, EINTR, ENOLCK. */
+void table_ask(struct fs_op *op);
+/* Gives up op->locking->lock. It is not held any more even if others cannot be told yet. */
+void table_release(struct fs_op *op);
+/* Returns true if no other host needs to know of a new lock. */
+bool table_is_local(struct fs_locks_table *table);
+
+/* ---- between table.c and round.c ---- */
+
+/* Runs a round now, or after the one that runs. The file may be gone when this returns. */
+void round_start(struct locked *file);
+/* Ends the requests of a file that got no lease. */
+void round_refuse(struct locked *file);
+/* Frees file if nothing is left of it. */
+void table_sweep(struct locked *file);
+/* Returns the key of a mount's locks on a file, in arena. */
+struct bytes table_key(uint64_t ino, int64_t lease, struct arena *arena);
+/* Takes such a key apart. Returns false if it is none. */
+bool table_key_parse(struct bytes key, uint64_t *ret_ino, int64_t *ret_lease);
+
+#endif

@@ -1,0 +1,113 @@
+/* What a save puts: the frozen list replayed on the newest version, as one value, or as a list of pieces that are sent
+ * first. */
+#include "fs/open/handles.h"
+#include "fs/staging/fetch.h"
+
+static struct image *image_of(struct save *save) { return container_of(save, struct image, save); }
+
+/* ---- pieces ---- */
+
+static void send_pieces(struct upload_wait *wait, enum err_code code)
+{
+    struct save *save = container_of(wait, struct save, sending);
+    struct image *image = image_of(save);
+    struct uploads *uploads = &image->handles->uploads;
+    if (code != ERR_OK) {
+        save_end(image, err_kind(code) == ERR_KIND_UNKNOWN ? ERR_NO_LEADER : code);     /* the file is as it was */
+    } else if (upload_range(uploads, &save->content, 0, save->content.size)) {
+        upload_await(uploads, wait);
+    } else {
+        if (save->tries == 0)
+            save->until_ms = fs_now_ms() + image->handles->fs->options.timeo_ms;
+        rope_encode(&save->content, &save->value);
+        save_submit(image);
+    }
+}
+
+static void on_crowd_read(struct fs_task *task, enum err_code code, struct bytes bytes)
+{
+    struct save *save = container_of(task, struct save, task);
+    send_pieces(&save->sending, code ? code : rope_merge(&save->content, NULL, save->crowd.start, bytes));
+}
+
+/* Sends the pieces. Writes keep their own view from getting crowded; a replay on another version has to do that here. */
+static void make_list(struct save *save, bool is_replayed)
+{
+    save_enter(save, SAVE_SENDING);
+    save->sending.done = send_pieces;
+    if (is_replayed && rope_find_crowd(&save->content, 0, UINT64_MAX, &save->crowd))
+        fetch_range(&save->task, &save->content, save->crowd.start, save->crowd.size, on_crowd_read);
+    else
+        send_pieces(&save->sending, ERR_OK);
+}
+
+/* ---- the value ---- */
+
+static void make_value(struct image *image, bool is_replayed)
+{
+    struct save *save = &image->save;
+    save->is_list = rope_is_stored(&save->content) ||
+                    (save->content.size > FILE_SIZE_WHOLE && fs_has_level(image->handles->fs, LEVEL_FILES));
+    buf_clear(&save->value);
+    if (save->is_list) {
+        make_list(save, is_replayed);
+        return;
+    }
+    rope_flatten(&save->content, &save->value);
+    save_submit(image);
+}
+
+/* Replays the frozen list; newest NULL: on the version that it was begun on. */
+static void replay(struct image *image, const struct rope *newest)
+{
+    enum err_code code = staging_replay(&image->staging, newest, &image->save.content);
+    if (code == ERR_OK)
+        make_value(image, newest != NULL);
+    else
+        save_end(image, code);
+}
+
+static void on_newest_read(struct fs_task *task, enum err_code code)
+{
+    struct image *image = image_of(container_of(task, struct save, task));
+    const struct kv_range_result *range = &task->kv.result.range;
+    struct rope newest = {0};
+    if (code != ERR_OK) {
+        save_end(image, code);
+    } else if (range->count != 1 || range->items[0].mod_revision != image->save.newest.mod_revision) {
+        save_look_again(image);
+    } else {
+        content_decode(image->handles, &range->items[0], &newest);
+        replay(image, &newest);
+        rope_release(&newest);
+    }
+}
+
+static void read_newest(struct image *image)
+{
+    struct fs_task *task = &image->save.task;
+    save_enter(&image->save, SAVE_READING);
+    task_prepare(task, KV_RANGE)->range = (struct kv_range){.key = save_key(image), .want_lists = true};
+    task_submit(task, on_newest_read);
+}
+
+void save_build(struct image *image)
+{
+    struct save *save = &image->save;
+    enum staging_kind kind = save->scope == SAVE_NAME ? STAGING_NONE : image->staging.frozen.kind;
+    bool is_base = save->newest.mod_revision == image->file.mod_revision && !image->staging.is_adrift;
+    save->puts_content = kind != STAGING_NONE || save->basis == SAVE_ON_NOTHING;
+    rope_release(&save->content);
+    if (kind == STAGING_NONE) {
+        make_value(image, false);
+    } else if (image->attempt.is_open && image->attempt.is_list) {
+        rope_assign(&save->content, &image->attempt.content);       /* the same list: either txn is known by it */
+        make_value(image, false);
+    } else if (is_base || kind == STAGING_REPLACE) {
+        replay(image, NULL);
+    } else if (save->newest.attr.st_size == 0) {
+        replay(image, &(struct rope){0});
+    } else {
+        read_newest(image);
+    }
+}

@@ -1,0 +1,55 @@
+#!/bin/sh
+# Large files on three hosts: history, links, clients, conflicts, backups, limits.
+. "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/three.sh"
+form
+a=$(at a) b=$(at b) c=$(at c)
+at_c() { "$program" "$@" --data "$(data_of c)"; }
+patch() { printf %s "$2" | dd of="$1" bs=1M oflag=seek_bytes seek="$3" conv=notrunc status=none; }
+
+head -c 12345678 /dev/urandom >"$work/first"
+cp "$work/first" "$work/second"
+patch "$work/second" changed 5000000
+mkdir "$a/folder"
+cp "$work/first" "$a/folder/file"
+first=$(cat "$a/.fs/revision")
+ln "$b/folder/file" "$b/link"
+patch "$c/link" changed 5000000
+mv "$b/folder" "$b/moved"
+silent "the changed file" cmp "$work/second" "$a/moved/file"
+silent "its history" cmp "$work/first" "$c/.snapshot/$first/folder/file"
+cp -a "$c/.snapshot/$(cat "$c/.fs/revision")" "$work/copy"
+is 2 "$(stat -c %h "$work/copy/link")" "the links in a copy of a snapshot"
+
+# Clients get it by name, and its size otherwise. Up to 1.5 MiB they always get it.
+at_c get /link --print-value-only | head -c -1 | cmp - "$work/second" || wrong "the value by its name"
+is "concordfs: large value of 12345678 bytes; get this key by its name" "$(at_c get /moved/ --prefix --print-value-only)" "a range"
+head -c 1500000 "$work/first" >"$a/medium"
+at_c get /medium --prefix --print-value-only | head -c -1 | cmp - "$a/medium" || wrong "a value of 1.5 MB in a range"
+
+# Two hosts change it in place: the later one's content is kept, whole.
+exec 7<>"$a/link"
+(printf lost >&7)
+patch "$b/link" won 0
+exec 7>&-
+patch "$work/second" lost 0
+silent "the conflict" cmp "$work/second" "$a"/.fs/conflicts/*
+is won "$(head -c 3 "$a/link")" "the file after the conflict"
+
+truncate -s 1G "$a/sparse"
+is 1073741824 "$(stat -c %s "$b/sparse")" "the largest file"
+ends 1 truncate -s +1 "$a/sparse"
+ends 0 at_c put .concordfs/config/quota 30000000
+ends 1 dd if=/dev/zero of="$a/medium" bs=1M count=40
+grep -q 'error writing.*No space' "$work/err" || wrong "the write above the quota: $(cat "$work/err")"
+is 1500000 "$(stat -c %s "$b/medium")" "the file that was not replaced"
+until [ "$(stat -f -c %a "$b")" -gt 3800 ]; do sleep 0.1; done      # the pieces of the refused file go
+silent "a file that fits without history" cp "$work/first" "$b/again"
+
+ends 0 at_c snapshot save "$work/backup"
+ends 0 "$program" snapshot restore --data "$data" "$work/backup"
+start_mount
+silent "the restored file" cmp "$a/link" "$mnt/moved/file"
+echo short >"$mnt/link"
+is short "$(cat "$mnt/moved/file")" "the restored link"
+finish

@@ -1,0 +1,69 @@
+#!/bin/sh
+# Locks hold across three hosts: for scripts, for SQLite, and against a second host on a database with shared memory.
+. "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/three.sh"
+need_command python3
+need_command sqlite3
+form
+a=$(at a) b=$(at b) c=$(at c)
+locker() { python3 "$SRCDIR/tests/mount/locker.py" "$@"; }
+await() { for job in $jobs; do wait "$job" || wrong "$1"; done; }
+
+# Each host makes the lock file, and the counter is another file.
+echo 0 >"$a/count"
+jobs=
+for host in $hosts; do
+    # shellcheck disable=SC2016
+    (cd "$(at "$host")" && for _ in $(seq 20); do flock lock sh -c 'echo $(($(cat count) + 1)) >count'; done) &
+    jobs="$jobs $!"
+done
+await "flock has failed"
+is 60 "$(cat "$b/count")" "the count under flock"
+
+jobs=
+for host in $hosts; do
+    locker count "$(at "$host")/count" 50 lockf >"$work/$host.turns" &
+    jobs="$jobs $!"
+done
+await "lockf has failed"
+is 210 "$(cat "$c/count")" "the count under POSIX locks"
+
+exec 7<"$a/lock"
+flock -s 7
+ln "$b/lock" "$b/link"
+ends 0 flock -sn "$b/lock" true
+ends 1 flock -n "$c/link" true
+ends 1 flock -w 0.2 "$c/lock" true
+exec 7<&-
+ends 0 flock "$c/lock" true
+
+locker cross "$a/count" 1 2 "$work" >"$work/crossed" &
+jobs=$!
+other=$(locker cross "$b/count" 2 1 "$work")
+await "a deadlock is not survived"
+is deadlock "$(echo "$other" | cat - "$work/crossed" | grep . | sort -u)" "two hosts that wait for each other"
+
+# inserts DATABASE: each host inserts, and $work/told gets a line for each row that was confirmed.
+inserts() {
+    jobs=
+    : >"$work/told"
+    for host in $hosts $hosts; do
+        for _ in $(seq "${FULL:+1}15"); do
+            ! sqlite3 -cmd '.timeout 60000' "$(at "$host")/$1" 'insert into t values (randomblob(30000))' 2>/dev/null ||
+                echo "$host" >>"$work/told"
+        done &
+        jobs="$jobs $!"
+    done
+    await "sqlite3 has failed"
+    is "ok $(wc -l <"$work/told")" "$(sqlite3 "$c/$1" 'pragma integrity_check; select count(*) from t' | xargs)" "the rows of $1"
+    figure "$1: rows of the hosts: $(sort "$work/told" | uniq -c | xargs)"
+}
+sqlite3 "$a/journal.db" 'create table t (x)'
+inserts journal.db
+is $((${FULL:+1}15 * 6)) "$(wc -l <"$work/told")" "the confirmed rows with a journal"
+
+sqlite3 "$a/wal.db" 'pragma journal_mode=wal; create table t (x)' >/dev/null
+sqlite3 "$a/wal.db" 'select * from t' ".system sqlite3 $b/wal.db 'insert into t values (1)' || echo refused" >"$work/out" 2>&1
+grep -q refused "$work/out" || wrong "a second host has opened a database in WAL mode"
+inserts wal.db
+finish

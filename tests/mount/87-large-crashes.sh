@@ -1,0 +1,28 @@
+#!/bin/sh
+# The daemon is killed, and every other time the power fails too, while large files are rewritten and changed in the middle.
+# Each file is then whole, and no older than what was confirmed.
+. "$(dirname "$0")/lib.sh"
+need_command python3
+rounds=4 mib=8 longest_ms=700
+[ -z "$FULL" ] || rounds=30 mib=200 longest_ms=4000
+large() { python3 "$SRCDIR/tests/mount/large.py" "$1" "$mnt" "$work/ledger" "$mib" "$round"; }
+
+use_lossy_disk "$work/image"
+start_mount
+ends 0 concordfs put .concordfs/config/history 1
+touch "$mnt/whole" "$mnt/paged" "$work/ledger"
+for round in $(seq "$rounds"); do
+    lines=$(wc -l <"$work/ledger")
+    large write 2>"$work/writer" &
+    writer=$!
+    while [ "$(wc -l <"$work/ledger")" -lt $((lines + 2)) ] && kill -0 "$writer"; do sleep 0.05; done
+    sleep "$(echo "$round" | cksum | awk -v most="$longest_ms" '{ print $1 % most / 1000 }')"
+    kill -0 "$writer" || die "round $round: the writer has failed: $(cat "$work/writer")"
+    kill_mount
+    wait "$writer" || true
+    [ $((round % 2)) = 1 ] || "$BUILDDIR/tests/lossy/lossy-restore" crash --seed "$round" "$data" "$work/image" >>"$log" 2>&1
+    start_mount
+    large check || die "round $round"
+done
+figure "$rounds crashes during $(grep -c ^begun "$work/ledger") changes of files of 1 to $mib MiB: every file whole, nothing confirmed lost"
+finish

@@ -1,0 +1,84 @@
+/* What the tests of large files, links and locks share: a simulated mount at LEVEL_FILES, whose store is checked at the end. */
+#ifndef TESTS_UNIT_FILES_FIXTURE_H
+#define TESTS_UNIT_FILES_FIXTURE_H
+
+#include "fs/request/filesystem.h"
+#include "proto/base/rand.h"
+#include "tests/unit/fs/op_file_fixture.h"
+
+#define FIRST 5000100
+#define SECOND 5000200
+
+static inline int setup_files(void **state)
+{
+    setup(state);
+    kv_direct_set_level(&((struct sim_mount *)*state)->direct, LEVEL_FILES);
+    return 0;
+}
+
+/* Runs what timers have put off. */
+static inline void pass_time(struct sim_mount *mount)
+{
+    sim_mount_settle(mount);
+    sim_mount_expire_timers(mount);
+    sim_mount_settle(mount);
+}
+
+static inline void assert_sound(struct sim_mount *mount)
+{
+    struct err err = {0};
+    if (store_validate(mount->direct.store, &err) != ERR_OK)
+        fail_msg("%s", err.text);
+}
+
+static inline int teardown_files(void **state)
+{
+    struct sim_mount *mount = *state;
+    fs_stop(mount->fs);
+    pass_time(mount);
+    assert_sound(mount);
+    return teardown(state);
+}
+
+/* Returns how many keys begin with prefix; *ret_lease, unless NULL, is that of the first one. */
+static inline int64_t count_keys(struct sim_mount *mount, const char *prefix, int64_t *ret_lease)
+{
+    struct arena arena = {0};
+    struct buf end = {0};
+    struct kv_range_result found;
+    kv_rev revision;
+    kv_prefix_end(&end, bytes_of_text(prefix));
+    struct kv_range range = {.key = bytes_of_text(prefix), .range_end = buf_bytes(&end), .keys_only = true};
+    assert_ok(store_range(mount->direct.store, &range, &arena, &found, &revision, NULL));
+    if (ret_lease)
+        *ret_lease = found.count ? found.items[0].lease : 0;
+    arena_release(&arena);
+    buf_release(&end);
+    return found.total;
+}
+
+static inline struct store_history history_of(struct sim_mount *mount)
+{
+    struct store_history history;
+    store_history_get(mount->direct.store, &history);
+    return history;
+}
+
+static inline void compact_all(struct sim_mount *mount)
+{
+    kv_direct_compact(&mount->direct, kv_direct_other_put(&mount->direct, "tick", ""));
+}
+
+/* Returns size random letters; borrowed until the next call. */
+static inline const char *letters(struct rand *rand, size_t size)
+{
+    static char text[MIB + 1];
+    for (size_t i = 0; i < size; i++)
+        text[i] = (char)(i < 1021 ? 'a' + (int)rand_below(rand, 26) : text[i - 1021]);
+    text[size] = 0;
+    return text;
+}
+
+#define WITH_FILES(test) cmocka_unit_test_setup_teardown(test, setup_files, teardown_files)
+
+#endif

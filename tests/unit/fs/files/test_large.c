@@ -1,0 +1,218 @@
+/* Files in pieces: what they read like, what a change costs, and that no piece is lost or left over. */
+#include "proto/pieces.h"
+#include "tests/unit/fs/files/fixture.h"
+
+#define SIZE_MAX_TRIED (3UL * MIB)
+
+static struct rand chance;
+static struct buf model;                /* what the file should hold */
+
+static void model_resize(size_t size)
+{
+    size_t old = model.size;
+    if (size > old)
+        memset(buf_extend(&model, size - old), 0, size - old);
+    model.size = size;
+}
+
+static void write_both(struct sim_mount *mount, const struct sim_file *file, size_t offset, size_t size)
+{
+    const char *text = letters(&chance, size);
+    assert_int_equal(sim_write(mount, file, (off_t)offset, text), 0);
+    model_resize(offset + size > model.size ? offset + size : model.size);
+    memcpy(model.data + offset, text, size);
+}
+
+/* Opens the file f, and writes so many MiB. */
+static struct sim_file begin(struct sim_mount *mount, int flags, size_t count)
+{
+    struct sim_file file;
+    buf_clear(&model);
+    assert_int_equal(sim_open_path(mount, "f", O_CREAT | flags, FIRST, &file), 0);
+    while (count--)
+        write_both(mount, &file, model.size, MIB);
+    return file;
+}
+
+static void assert_saved(struct sim_mount *mount)
+{
+    struct buf value = {0};
+    assert_true(kv_direct_value(&mount->direct, "/f", &value));
+    assert_true(bytes_equal(buf_bytes(&value), buf_bytes(&model)));
+    buf_release(&value);
+}
+
+static void assert_part(struct sim_mount *mount, const struct sim_file *file, size_t offset, size_t size)
+{
+    struct bytes rest = bytes_skip(buf_bytes(&model), offset);
+    assert_int_equal(sim_read(mount, file, (off_t)offset, size), 0);
+    assert_true(bytes_equal(buf_bytes(&mount->data), bytes_of(rest.data, rest.size < size ? rest.size : size)));
+}
+
+static void pieces_go_ahead_and_appear_at_close(void **state)
+{
+    struct sim_mount *mount = *state;
+    int64_t lease;
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    struct sim_file file = begin(mount, O_RDWR | O_TRUNC, 4);
+    sim_mount_settle(mount);
+    assert_int_equal(count_keys(mount, KV_PIECE_PREFIX, &lease), 16);
+    assert_true(history_of(mount).live > 4UL * MIB);
+    assert_value(mount, "/f", "old");
+    assert_part(mount, &file, 1000, MIB);
+    uint64_t before = writes(mount);
+    assert_int_equal(sim_close(mount, &file), 0);
+    assert_int_equal(writes(mount), before + 1);
+    kv_direct_expire(&mount->direct, lease);
+    struct kv_op all = {.kind = KV_OP_DELETE, .del = {BYTES_LITERAL(KV_PIECE_PREFIX), BYTES_LITERAL(KV_PIECE_PREFIX "g")}};
+    kv_direct_other_txn(&mount->direct, &(struct kv_txn){.success = &all, .success_count = 1});
+    assert_saved(mount);
+}
+
+static void pieces_that_have_expired_are_not_published(void **state)
+{
+    struct sim_mount *mount = *state;
+    int64_t lease;
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    struct sim_file file = begin(mount, O_WRONLY | O_TRUNC, 2);
+    sim_mount_settle(mount);
+    count_keys(mount, KV_PIECE_PREFIX, &lease);
+    kv_direct_expire(&mount->direct, lease);
+    assert_int_equal(count_keys(mount, KV_PIECE_PREFIX, NULL), 0);
+    assert_int_equal(sim_close(mount, &file), -ESTALE);
+    assert_value(mount, "/f", "old");
+    assert_int_equal(conflicts_count(mount->fs), 1);
+    assert_true(bytes_equal(blob_bytes(conflicts_get(mount->fs, 0)->content), buf_bytes(&model)));
+}
+
+static void a_page_costs_a_page(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin(mount, O_RDWR, 8);
+    assert_int_equal(sim_fsync(mount, &file), 0);
+    uint64_t before = history_of(mount).used;
+    write_both(mount, &file, 5000000, 4096);
+    assert_int_equal(sim_close(mount, &file), 0);
+    assert_int_equal(sim_rename(mount, "f", "g"), 0);
+    assert_int_equal(sim_rename(mount, "g", "f"), 0);
+    assert_in_range(history_of(mount).used - before, 4096, 5000);
+    compact_all(mount);
+    assert_saved(mount);
+}
+
+static void a_reader_keeps_its_version_while_history_has_it(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin(mount, O_WRONLY, 2);
+    assert_int_equal(sim_close(mount, &file), 0);
+    assert_int_equal(sim_open_path(mount, "f", O_RDONLY, SECOND, &file), 0);
+    assert_part(mount, &file, 0, 10);
+    compact_all(mount);
+    kv_direct_other_put(&mount->direct, "/f", "small");
+    assert_part(mount, &file, MIB, 10);
+    compact_all(mount);
+    assert_int_equal(sim_read(mount, &file, 2000000, 10), -ESTALE);
+    assert_int_equal(sim_close(mount, &file), 0);
+}
+
+static void appends_of_two_writers_stay_a_short_list(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file files[2] = {begin(mount, O_WRONLY | O_APPEND, 2)};
+    assert_int_equal(sim_fsync(mount, &files[0]), 0);
+    struct kv_op again = {.kind = KV_OP_PUT, .put = {.key = BYTES_LITERAL("/f"), .ignore_value = true}};
+    kv_direct_other_txn(&mount->direct, &(struct kv_txn){.success = &again, .success_count = 1});
+    assert_int_equal(sim_open_path(mount, "f", O_WRONLY | O_APPEND, SECOND, &files[1]), 0);
+    for (int i = 0; i < 200; i++) {
+        write_both(mount, &files[i % 2], model.size, 50);
+        assert_int_equal(sim_fsync(mount, &files[i % 2]), 0);
+    }
+    assert_int_equal(sim_close(mount, &files[0]), 0);
+    assert_int_equal(sim_close(mount, &files[1]), 0);
+    pass_time(mount);
+    assert_saved(mount);
+    assert_in_range(count_keys(mount, KV_PIECE_PREFIX, NULL), 9, 18);
+}
+
+/* Saves while the txn with this number, of pieces or of the list, is lost, late, or loses its answer. */
+static void save_with_fault(struct sim_mount *mount, const struct sim_file *file, uint64_t number, uint64_t fault)
+{
+    struct kv_direct *direct = &mount->direct;
+    uint64_t until = writes(mount) + number;
+    struct sim_call *call = sim_mount_send(
+        mount, &(struct kernel_request){.kind = KERNEL_FSYNC, .node = file->node, .has_handle = true, .handle = file->handle});
+    while (writes(mount) < until && kv_direct_turn(direct)) {
+    }
+    direct->refuse_writes = fault == 0 ? ERR_TIMEOUT : ERR_OK;
+    direct->lose_answers = fault == 1 ? ERR_TIMEOUT : ERR_OK;
+    if (fault == 2)
+        write_both(mount, file, model.size, 100);
+    (void)sim_mount_wait(mount, call);
+    sim_mount_settle(mount);
+    direct->refuse_writes = direct->lose_answers = ERR_OK;
+}
+
+static void step(struct sim_mount *mount, const struct sim_file *file)
+{
+    uint64_t what = rand_below(&chance, 40);
+    size_t offset = rand_below(&chance, rand_below(&chance, 2) ? SIZE_MAX_TRIED : 300000);
+    size_t size = 1 + rand_below(&chance, rand_below(&chance, 8) ? 5000 : MIB);
+    if (what < 26) {
+        write_both(mount, file, file->flags & O_APPEND ? model.size : offset, size);
+    } else if (what < 27) {
+        assert_int_equal(sim_truncate(mount, file->node, file, (off_t)offset, FIRST), 0);
+        model_resize(offset);
+    } else if (what < 34) {
+        assert_part(mount, file, offset, size);
+    } else if (what < 37) {
+        save_with_fault(mount, file, rand_below(&chance, 3), what - 34);
+    } else {
+        assert_int_equal(sim_fsync(mount, file), 0);
+        assert_saved(mount);
+        compact_all(mount);
+    }
+}
+
+static void random_changes_with_faults_read_like_a_buffer(void **state)
+{
+    struct sim_mount *mount = *state;
+    for (uint64_t seed = 1; seed <= 12; seed++) {
+        rand_init(&chance, seed);
+        struct sim_file file = begin(mount, seed % 3 ? O_RDWR : O_RDWR | O_APPEND, 0);
+        for (int i = 0; i < 250; i++)
+            step(mount, &file);
+        assert_int_equal(sim_fsync(mount, &file), 0);
+        assert_int_equal(sim_close(mount, &file), 0);
+        assert_saved(mount);
+        assert_sound(mount);
+        assert_int_equal(sim_unlink(mount, "f"), 0);
+        pass_time(mount);
+        pass_time(mount);
+        assert_int_equal(count_keys(mount, KV_PIECE_PREFIX, NULL), 0);
+    }
+}
+
+static void malformed_lists_have_no_size(void **state)
+{
+    (void)state;
+    assert_int_equal(piece_list_size(BYTES_LITERAL("\x02\x01\x00" "\x00\x00\x05")), PIECE_SIZE + 5);
+    assert_int_equal(piece_list_size(BYTES_LITERAL("\x02\x01")), 0);
+    assert_int_equal(piece_list_size(BYTES_LITERAL("\x00\x01\x05")), 0);
+    assert_int_equal(piece_list_size(BYTES_LITERAL("\x02\x02\x80\x80\x40")), 0);
+    assert_int_equal(piece_list_size(BYTES_LITERAL("\x00\x00\x81\x80\x80\x80\x20")), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        WITH_FILES(pieces_go_ahead_and_appear_at_close),
+        WITH_FILES(pieces_that_have_expired_are_not_published),
+        WITH_FILES(a_page_costs_a_page),
+        WITH_FILES(a_reader_keeps_its_version_while_history_has_it),
+        WITH_FILES(appends_of_two_writers_stay_a_short_list),
+        WITH_FILES(random_changes_with_faults_read_like_a_buffer),
+        cmocka_unit_test(malformed_lists_have_no_size),
+    };
+    rand_init(&chance, 1);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

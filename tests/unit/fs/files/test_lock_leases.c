@@ -1,0 +1,142 @@
+/* Locks of a member that is not alone, when leases end and txns fail. */
+#include <sys/file.h>
+
+#include "fs/lock/table.h"
+#include "tests/unit/fs/files/fixture.h"
+
+static void set_alone(struct sim_mount *mount, bool is_alone)
+{
+    mount->direct.status.alone = is_alone;
+    mount->fs->status_ms = 0;
+}
+
+static struct sim_file open_file(struct sim_mount *mount)
+{
+    struct sim_file file;
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    set_alone(mount, false);
+    assert_int_equal(sim_open_path(mount, "f", O_RDWR, FIRST, &file), 0);
+    return file;
+}
+
+static struct sim_call *lock_begin(struct sim_mount *mount, const struct sim_file *file, int how)
+{
+    return sim_mount_send(mount, &(struct kernel_request){.kind = KERNEL_FLOCK, .node = file->node, .has_handle = true,
+                                                          .handle = file->handle, .lock_owner = file->handle, .lock_op = how});
+}
+
+static int lock(struct sim_mount *mount, const struct sim_file *file, int how)
+{
+    return sim_mount_wait(mount, lock_begin(mount, file, how));
+}
+
+static void other_locks(struct sim_mount *mount, const struct sim_file *file, bool holds)
+{
+    struct arena arena = {0};
+    struct buf value = {0};
+    if (holds)
+        lock_encode(&(struct lock){.kind = LOCK_KIND_FLOCK, .is_write = true, .owner = 1, .end = LOCK_OFFSET_LAST}, &value);
+    uint64_t ino = node_by_id(&mount->fs->nodes, file->node)->told.attr.st_ino;
+    struct kv_op op = {.kind = KV_OP_PUT, .put = {.key = table_key(ino, 7, &arena), .value = buf_bytes(&value)}};
+    kv_direct_other_txn(&mount->direct, &(struct kv_txn){.success = &op, .success_count = 1});
+    buf_release(&value);
+    arena_release(&arena);
+}
+
+static void a_waiter_asks_nothing_until_the_holder_leaves(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = open_file(mount);
+    other_locks(mount, &file, true);
+    assert_int_equal(lock(mount, &file, LOCK_SH | LOCK_NB), -EAGAIN);
+    struct sim_call *call = lock_begin(mount, &file, LOCK_EX);
+    sim_mount_settle(mount);
+    uint64_t requests = mount->direct.requests;
+    pass_time(mount);
+    assert_int_equal(mount->direct.requests, requests + 1);     /* the lease is renewed */
+    kv_direct_other_put(&mount->direct, "/f", "theirs");
+    other_locks(mount, &file, false);
+    assert_int_equal(sim_mount_wait(mount, call), 0);
+    assert_reads(mount, &file, "theirs");
+    assert_int_equal(sim_close(mount, &file), 0);
+}
+
+static void of_two_that_found_it_free_one_gets_it(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = open_file(mount);
+    assert_int_equal(lock(mount, &file, LOCK_EX), 0);
+    assert_int_equal(lock(mount, &file, LOCK_UN), 0);
+    mount->direct.hold_writes = true;
+    struct sim_call *call = lock_begin(mount, &file, LOCK_EX | LOCK_NB);
+    kv_direct_turn(&mount->direct);
+    other_locks(mount, &file, true);
+    mount->direct.hold_writes = false;
+    assert_int_equal(sim_mount_wait(mount, call), -EAGAIN);
+    assert_int_equal(sim_close(mount, &file), 0);
+}
+
+static void a_lost_lock_overwrites_nothing(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = open_file(mount), writer;
+    int64_t lease;
+    assert_int_equal(lock(mount, &file, LOCK_EX), 0);
+    assert_int_equal(count_keys(mount, KV_LOCK_PREFIX, &lease), 1);
+    assert_int_equal(sim_open_path(mount, "f", O_WRONLY | O_TRUNC, SECOND, &writer), 0);
+    assert_int_equal(sim_write(mount, &writer, 0, "late"), 0);
+    struct sim_call *call = sim_flush_begin(mount, &writer, SECOND);
+    kv_direct_expire(&mount->direct, lease);
+    assert_int_equal(sim_mount_wait(mount, call), -ESTALE);
+    assert_value(mount, "/f", "old");
+    assert_int_equal(lock(mount, &file, LOCK_EX), -ENOLCK);
+    assert_int_equal(lock(mount, &file, LOCK_UN), 0);
+    kv_direct_other_put(&mount->direct, "/f", "theirs");
+    assert_int_equal(sim_close(mount, &writer), -ESTALE);
+    assert_value(mount, "/f", "theirs");
+    assert_int_equal(lock(mount, &file, LOCK_EX), 0);
+    assert_int_equal(sim_close(mount, &file), 0);
+}
+
+static void a_lock_that_was_refused_does_not_stay_published(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = open_file(mount);
+    assert_int_equal(lock(mount, &file, LOCK_EX), 0);
+    assert_int_equal(lock(mount, &file, LOCK_UN), 0);
+    mount->direct.lose_answers = ERR_TIMEOUT;
+    mount->direct.lose_count = 1;
+    assert_int_equal(lock(mount, &file, LOCK_EX), -ENOLCK);
+    pass_time(mount);
+    assert_int_equal(count_keys(mount, KV_LOCK_PREFIX, NULL), 0);
+    assert_int_equal(sim_close(mount, &file), 0);
+}
+
+static void locks_are_published_when_a_second_member_comes(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = open_file(mount);
+    set_alone(mount, true);
+    assert_int_equal(lock(mount, &file, LOCK_EX), 0);
+    pass_time(mount);
+    assert_int_equal(writes(mount), 0);
+    set_alone(mount, false);
+    pass_time(mount);
+    pass_time(mount);
+    assert_int_equal(count_keys(mount, KV_LOCK_PREFIX, NULL), 1);
+    assert_int_equal(sim_close(mount, &file), 0);
+    sim_mount_settle(mount);
+    assert_int_equal(count_keys(mount, KV_LOCK_PREFIX, NULL), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        WITH_FILES(a_waiter_asks_nothing_until_the_holder_leaves),
+        WITH_FILES(of_two_that_found_it_free_one_gets_it),
+        WITH_FILES(a_lost_lock_overwrites_nothing),
+        WITH_FILES(a_lock_that_was_refused_does_not_stay_published),
+        WITH_FILES(locks_are_published_when_a_second_member_comes),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
