@@ -56,6 +56,7 @@ libcluster_a_SOURCES += \
 	cluster/part/reopen.c cluster/part/reopen.h cluster/part/retainer.c cluster/part/retainer.h \
 	cluster/part/retention.c cluster/part/retention.h \
 	cluster/part/snapshotter.c cluster/part/snapshotter.h cluster/part/space.c cluster/part/space.h \
+	cluster/part/space_quota.c \
 	cluster/part/transfer.c cluster/part/transfer.h cluster/part/transfer_in.c \
 	cluster/part/transfer_install.c cluster/part/transfer_internal.h cluster/part/transfer_out.c \
 	cluster/part/transfer_start.c cluster/part/transfer_want.c \

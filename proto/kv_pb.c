@@ -223,6 +223,14 @@ static void alarm_build(struct arena *arena, bool raised, Kv__EntryRequest *ret)
     ret->alarm = message;
 }
 
+static void quota_build(struct arena *arena, uint64_t bytes, Kv__EntryRequest *ret)
+{
+    BUILD(arena, Kv__DefaultQuota, KV__DEFAULT_QUOTA__INIT);
+    message->bytes = bytes;
+    ret->request_case = KV__ENTRY_REQUEST__REQUEST_DEFAULT_QUOTA;
+    ret->default_quota = message;
+}
+
 static void auth_build(struct arena *arena, const struct auth_change *change, Kv__EntryRequest *ret)
 {
     BUILD(arena, Kv__AuthChange, KV__AUTH_CHANGE__INIT);
@@ -289,6 +297,9 @@ static void entry_build(struct arena *arena, const struct entry_request *request
         break;
     case ENTRY_ALARM:
         alarm_build(arena, request->alarm_raised, ret);
+        break;
+    case ENTRY_QUOTA:
+        quota_build(arena, request->default_quota, ret);
         break;
     case ENTRY_AUTH:
         auth_build(arena, &request->auth, ret);
@@ -647,17 +658,20 @@ static enum err_code lease_id_decode(struct decoder *decoder, struct bytes from,
     return cursor.failed ? broken(decoder, "lease") : ERR_OK;
 }
 
-static enum err_code alarm_decode(struct decoder *decoder, struct bytes from, bool *ret)
+/* Reads a SpaceAlarm or a DefaultQuota, as ret->kind says. */
+static enum err_code space_decode(struct decoder *decoder, struct bytes from, struct entry_request *ret)
 {
     struct cursor cursor = cursor_of(from), *c = &cursor;
     struct wire_field field, *f = &field;
     while (wire_next(c, f)) {
-        switch (f->number) {
-        case 1: *ret = wire_bool(c, f); break;
-        default: c->failed = true;
-        }
+        if (f->number != 1)
+            c->failed = true;
+        else if (ret->kind == ENTRY_ALARM)
+            ret->alarm_raised = wire_bool(c, f);
+        else
+            ret->default_quota = wire_u64(c, f);
     }
-    return cursor.failed ? broken(decoder, "alarm") : ERR_OK;
+    return cursor.failed ? broken(decoder, ret->kind == ENTRY_ALARM ? "alarm" : "quota") : ERR_OK;
 }
 
 static enum err_code auth_decode(struct decoder *decoder, struct bytes from, struct auth_change *ret)
@@ -741,10 +755,13 @@ static enum err_code entry_kind_decode(struct decoder *decoder, uint32_t number,
         return lease_id_decode(decoder, from, &ret->lease_renewed, &ret->lease);
     case 21:
         ret->kind = ENTRY_ALARM;
-        return alarm_decode(decoder, from, &ret->alarm_raised);
+        return space_decode(decoder, from, ret);
     case 22:
         ret->kind = ENTRY_AUTH;
         return auth_decode(decoder, from, &ret->auth);
+    case 23:
+        ret->kind = ENTRY_QUOTA;
+        return space_decode(decoder, from, ret);
     }
     return err_set(decoder->err, ERR_CORRUPT, "request %u is of an unknown kind", number);
 }

@@ -30,6 +30,7 @@ enum entry_request_kind {
     ENTRY_LEASE_EXPIRE,         /* lease.id: the leader does, unless it was renewed after lease_renewed */
     ENTRY_ALARM,                /* alarm_raised: from here on what takes room is refused, or is not any more */
     ENTRY_AUTH,                 /* auth: users, roles, permissions, tokens */
+    ENTRY_QUOTA,                /* default_quota: counts while no setting names one. From LEVEL_FILES on */
 };
 
 #define ENTRY_TIME_OPEN 1
@@ -51,6 +52,7 @@ struct entry_request {
     };
     uint64_t compacted_bytes;
     bool alarm_raised;
+    uint64_t default_quota;
     uint64_t lease_renewed;     /* index of the entry that granted or renewed it last, as the leader saw */
 };
 

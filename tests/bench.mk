@@ -53,7 +53,7 @@ EXTRA_DIST += tests/bench/bench_scale.sh
 bench-scale: concordfs tests/bench/bench_scale
 	BUILDDIR='$(abs_top_builddir)' $(SHELL) $(srcdir)/tests/bench/bench_scale.sh $(COUNTS)
 
-EXTRA_DIST += tests/bench/bench_etcd.sh
+EXTRA_DIST += tests/bench/bench_etcd.sh tests/bench/device.sh
 
 # Beside etcd: "make bench-etcd WORKLOADS='put-64 get-64'". Needs what tests/etcd needs.
 .PHONY: bench-etcd

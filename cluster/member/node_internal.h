@@ -67,6 +67,7 @@ struct node {
     struct reclaimer reclaimer;
     struct comparer comparer;
     struct space space;
+    struct space_quota space_quota;
     struct backups backups;
     struct watches watches;
 };

@@ -209,6 +209,9 @@ static void wire_lower_parts(struct node *node, const struct node_options *optio
         .common = common, .proposer = &node->proposer, .space = &node->space,
         .next_ns = INT64_MAX};
     node->reclaimer.common = node->comparer.common = node->backups.common = common;
+    node->space_quota = (struct space_quota){
+        .common = common, .snapshotter = &node->snapshotter, .proposer = &node->proposer,
+        .is_founder = options->is_founder};
     node->space = (struct space){
         .common = common, .snapshotter = &node->snapshotter, .writer = &node->writer,
         .applier = &node->applier, .proposer = &node->proposer, .transfer = &node->transfer};

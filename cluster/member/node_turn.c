@@ -31,6 +31,7 @@ static const struct {
     PART(reclaimer),    /* of disk space */
     PART(comparer),     /* of stores */
     PART(space),        /* on the disks */
+    PART(space_quota),
     PART(backups),
     PART(watches),
 };

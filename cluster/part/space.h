@@ -68,4 +68,26 @@ bool space_is_watched(const struct space *space);
 /* Returns true if the member id, this one or another, is low. */
 bool space_is_low(const struct space *space, raft_id id);
 
+/* ---- space_quota.c: the default of the quota ----
+ *
+ * Members tell the size of their disks. A leader that knows them all proposes a tenth of the smallest, in whole GiB and
+ * at least QUOTA_DEFAULT. Only a founder of the cluster begins that, so a cluster of the first release keeps its quota. */
+struct space_quota {
+    struct common *common;
+    const struct snapshotter *snapshotter;
+    struct proposer *proposer;
+    bool is_founder;
+
+    struct space_disk {
+        raft_id id;
+        uint64_t size;
+    } disks[RAFT_MEMBERS_MAX];          /* by the member's place in the membership */
+    int64_t tell_ns, decide_ns;         /* not again before */
+};
+
+extern const struct part_ops space_quota_part;
+
+/* Returns the default for that smallest disk. It falls from present no further than to twice the live bytes. */
+uint64_t space_quota_for(uint64_t smallest, uint64_t present, uint64_t live);
+
 #endif

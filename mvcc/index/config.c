@@ -71,6 +71,7 @@ void config_set_level(struct config *config, unsigned level)
 
 void config_set_quota_default(struct config *config, uint64_t bytes)
 {
+    config->current.quota_of_disks = bytes;
     config->defaults.quota_limit = bytes ? bytes : QUOTA_DEFAULT;
     use_defaults(config);
 }

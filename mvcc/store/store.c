@@ -186,6 +186,8 @@ enum err_code store_load(struct store *store, struct err *err)
     if (!code)
         code = alarm_load(store, err);
     if (!code)
+        code = default_quota_load(store, err);
+    if (!code)
         code = clients_load(store, err);
     if (!code)
         code = quota_load(store->quota, store->backend, err);
@@ -628,6 +630,9 @@ static enum err_code apply_kind(struct store *store, const struct entry *entry,
                              err);
     case ENTRY_SESSION_CLOSE:
         return sessions_close(store->sessions, request->session, err);
+    case ENTRY_QUOTA:
+        default_quota_apply(store, request->default_quota);
+        return ERR_OK;
     case ENTRY_ALARM:
         alarm_apply(store, request->alarm_raised);
         return ERR_OK;
@@ -649,6 +654,7 @@ static enum err_code apply_payload(struct store *store, const struct entry *entr
         return code;
     code = entry_request_decode(payload, &store->scratch, &request, &ret->err);
     bool is_early = !code && ((request.time && store->level < LEVEL_TIMES) ||
+                              (request.kind == ENTRY_QUOTA && store->level < LEVEL_FILES) ||
                               ((request.has_client || request.kind == ENTRY_AUTH) && store->level < LEVEL_ACCESS));
     if (code || is_early) {
         /* Every member refuses it alike. */

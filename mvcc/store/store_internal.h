@@ -23,6 +23,7 @@
 /* Rows of column m; those that begin with '_' are this member's own and no part of the hash. */
 #define META_STATE "mstate"
 #define META_CONFIGURATION "mconfiguration"
+#define META_DEFAULT_QUOTA "mdefault-quota"     /* 8 bytes; no row: QUOTA_DEFAULT */
 #define META_ALARM "malarm"             /* it is raised; no row: it is not */
 #define META_CLIENTS                                                                               \
     "mclients" /* floor of etcd's clients: 8 bytes; no row: they have none of their own */
@@ -177,6 +178,9 @@ enum err_code clients_load(struct store *store, struct err *err) MUST_USE;
 enum err_code clients_compact(struct store *store, kv_rev revision, struct err *err) MUST_USE;
 /* Applies ENTRY_ALARM. Twice is once: a leader that does not know of another's entry says the same again. */
 void alarm_apply(struct store *store, bool raised);
+enum err_code default_quota_load(struct store *store, struct err *err) MUST_USE;
+/* Applies ENTRY_QUOTA. */
+void default_quota_apply(struct store *store, uint64_t bytes);
 /* NO_SPACE: STORE_NO_SPACE. */
 enum err_code alarm_check(const struct store *store, bool needs_room, struct err *err) MUST_USE;
 

@@ -5,6 +5,7 @@
 # daemon, and runs bench_fs over them. BENCH_DIR chooses the disk (default: $TMPDIR or /tmp);
 # BENCH_QUICK=1 is a run of seconds.
 set -eu
+. "$(dirname "$0")/device.sh"
 here=${BUILDDIR:-.}
 program=${CONCORDFS:-$here/concordfs}
 base=$(mktemp -d "${BENCH_DIR:-${TMPDIR:-/tmp}}/concordfs-bench-XXXXXX")
@@ -45,8 +46,28 @@ tar -cf "$base/source/tree.tar" -C "$base/source" tree
 mkdir "$base/source/repository"
 ( cd "$base/source/repository" && cp -r ../tree/0 ../tree/1 ../tree/2 . && git init -q . &&
     git add . && git -c user.name=bench -c user.email=bench@localhost commit -qm bench )
-export BENCH_TAR="$base/source/tree.tar" BENCH_GIT="$base/source/repository"
+export BENCH_TAR="$base/source/tree.tar" BENCH_GIT="$base/source/repository" BENCH_HUGE="$memory/source"
+
+# Prints what a copy of 200 MiB costs a new daemon in memory, and the device in bytes until it is quiet again.
+copy_costs() {
+    "$program" umount "$base/ours"
+    rm -r "$base/data"
+    "$program" mount --data "$base/data" "$base/ours"
+    daemon=$(cat "$base/data/lock")
+    head -c 200M /dev/urandom >"$BENCH_HUGE"
+    sync
+    echo 5 >"/proc/$daemon/clear_refs"      # resets the peak
+    resident=$(awk '/^VmRSS/ { print $2 }' "/proc/$daemon/status")
+    written=$(device_bytes "$base")
+    cp "$BENCH_HUGE" "$base/ours/costs"
+    sleep 5
+    sync
+    awk -v resident="$resident" -v written="$(($(device_bytes "$base") - written))" '/^VmHWM/ {
+        printf "cp-200m-costs    %.0f MiB of extra memory, %.2f bytes to the device for each byte\n",
+            ($2 - resident) / 1024, written / 209715200 }' "/proc/$daemon/status"
+}
 
 echo "the disk's filesystem is $kind; Linux $(uname -r)"
 "$here/tests/bench/bench_fs" "$base/ours" "$(cat "$base/data/lock")" "$base/disk" "$memory" \
     "$base/empty" "$@"
+case "${BENCH_QUICK:-0} $*" in "0 " | *cp-200m*) copy_costs ;; esac

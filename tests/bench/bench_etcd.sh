@@ -8,6 +8,7 @@
 # member takes to start. BENCH_DIR chooses the disk (default: $TMPDIR or /tmp), BENCH_TOTAL the requests of a round.
 # ENCRYPTED=yes encrypts both.
 TMPDIR=${BENCH_DIR:-${TMPDIR:-/tmp}}
+. "$(dirname "$0")/device.sh"
 . "$(dirname "$0")/../etcd/lib.sh"
 rounds=${BENCH_ROUNDS:-3}
 total=${BENCH_TOTAL:-20000}
@@ -34,19 +35,14 @@ figure_of() {
     done | awk '{ sum += $1 } END { printf "%.0f\n", sum }'
 }
 
-# Bytes that the disk has taken. What /proc counts for a process is far more: a whole folio for each small write.
-device_bytes() {
-    awk '{ printf "%.0f\n", $7 * 512 }' "/sys/dev/block/$(findmnt -nro MAJ:MIN -T "$work")/stat" 2>/dev/null || echo 0
-}
-
 # One round: rate, p99 in ms, and us of the processors for a request.
 round() { # SIDE KIND CLIENTS TOTAL [OPTION..]
     local before written
-    written=$(device_bytes)
+    written=$(device_bytes "$work")
     before=$(cpu_us "$1")
     c bench "$2" --endpoints "$(endpoints "$1")" ${authority:+--cacert "$authority"} --clients "$3" --total "$4" "${@:5}" \
         >"$work/out" || exit 1
-    echo $(($(device_bytes) - written)) >>"$work/$1.written"
+    echo $(($(device_bytes "$work") - written)) >>"$work/$1.written"
     awk -v cpu="$(($(cpu_us "$1") - before))" -v total="$4" '
         /^rate/ { rate = $2; sub(/\/s/, "", rate) }
         /^p50/ { p99 = $5 }

@@ -17,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -28,6 +29,9 @@
 #define WRITERS 16
 #define FLOORS 2                /* the first workloads */
 #define TAR_FILES 5000
+#define TREE_FILES 20000
+#define LARGE_SIZE (1 << 20)
+#define HUGE_SIZE (200 << 20)
 #define PATH_SIZE 4096
 
 struct place {
@@ -90,15 +94,20 @@ static void sync_folder(struct place *place, const char *folder)
     close(fd);
 }
 
-static void save(struct place *place, const char *path, int flags, bool with_fsync)
+static void save_bytes(struct place *place, const char *path, int flags, bool with_fsync, const void *bytes, size_t size)
 {
     int fd = open(path, O_WRONLY | flags, 0644);
-    if (fd < 0 || write(fd, content, sizeof(content)) != (ssize_t)sizeof(content))
+    if (fd < 0 || write(fd, bytes, size) != (ssize_t)size)
         bench_die("write %s", path);
     if (with_fsync || place->is_disk)
         sync_file(place, fd, path);
     if (close(fd) != 0)
         bench_die("close %s", path);
+}
+
+static void save(struct place *place, const char *path, int flags, bool with_fsync)
+{
+    save_bytes(place, path, flags, with_fsync, content, sizeof(content));
 }
 
 /* ---- one operation each ---- */
@@ -380,6 +389,50 @@ static void do_git(struct place *place, long number)
     sync_whole(place, "git");
 }
 
+static void prepare_tree(struct place *place)
+{
+    char folder[32];
+    make_folder(place, "tree");
+    for (int i = 0; i < TREE_FILES / 100; i++) {
+        snprintf(folder, sizeof(folder), "tree/%d", i);
+        fill(place, folder, 100);
+    }
+}
+
+static void do_find(struct place *place, long number)
+{
+    (void)number;
+    run("find '%s/tree' -size +1G", place->root);
+}
+
+/* ---- large files: no two have equal bytes, and none can be compressed ---- */
+
+static void do_save_large(struct place *place, long number)
+{
+    static uint64_t words[LARGE_SIZE / 8];
+    char path[PATH_SIZE];
+    if (!words[1] && getrandom(words, sizeof(words), 0) != (ssize_t)sizeof(words))
+        bench_die("getrandom");
+    for (size_t i = 0; i < LARGE_SIZE / 8; i += 512)
+        words[i] = (uint64_t)number;
+    path_of(path, place, "large", number % 4);
+    save_bytes(place, path, O_CREAT | O_TRUNC, false, words, sizeof(words));
+}
+
+static void prepare_large(struct place *place) { make_folder(place, "large"); }
+
+static void draw_huge(struct place *place)
+{
+    run("rm -f '%s/huge' && head -c %d /dev/urandom >\"$BENCH_HUGE\" && sync", place->root, HUGE_SIZE);
+}
+
+static void do_copy_huge(struct place *place, long number)
+{
+    (void)number;
+    run("cp \"$BENCH_HUGE\" '%s/huge'", place->root);
+    sync_whole(place, "huge");
+}
+
 /* ---- floors ---- */
 
 static void do_floor_write(struct place *place, long number)
@@ -428,6 +481,10 @@ static const struct workload workloads[] = {
     {"writers-16", 10, 320, prepare_hot, NULL, NULL, write_in_parallel, 0, false},
     {"tar-x-5000", 3, 1, NULL, clear_programs, do_tar, NULL, TAR_FILES, true},
     {"git-clone", 3, 1, NULL, clear_programs, do_git, NULL, 0, false},
+    {"find-20000", 5, 1, prepare_tree, NULL, do_find, NULL, TREE_FILES, true},
+    {"find-20000-cold", 3, 1, prepare_tree, drop_caches, do_find, NULL, TREE_FILES, true},
+    {"save-1m", 10, 10, prepare_large, NULL, do_save_large, NULL, 0, false},
+    {"cp-200m", 3, 1, NULL, draw_huge, do_copy_huge, NULL, 0, true},
     {"readdir-100000", 3, 1, prepare_100000, NULL, do_readdir_100000, NULL, 0, true},
     {"ls-l-100000", 3, 1, prepare_100000, NULL, do_ls_100000, NULL, 0, true},
 };

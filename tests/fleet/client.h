@@ -85,8 +85,8 @@ void guest_make(struct client *client, const char *path);
 
 /* ---- client_locks.c ---- */
 
-/* Tries to lock the open file of that inode number, and writes it down under that name. True: it has the lock. */
-bool try_lock(struct client *client, const char *name, int file, uint64_t ino, bool exclusive);
+/* Locks and unlocks the open file of that inode number. */
+void lock_briefly(struct client *client, int file, uint64_t ino);
 /* Locks one of the host's two files, reads it, adds a line, and unlocks it. */
 void lock_step(struct client *client);
 /* Reads them whole. */

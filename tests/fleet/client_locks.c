@@ -32,18 +32,38 @@ static bool change_lock(int file, uint64_t ino, short type)
     return (ino % 2 ? fcntl(file, F_SETLK, &lock) : flock(file, operation | LOCK_NB)) == 0;
 }
 
-bool try_lock(struct client *client, const char *name, int file, uint64_t ino, bool exclusive)
+/* Tries to lock the open file of that inode number, and writes it down. True: it has the lock. */
+static bool try_lock(struct client *client, int file, uint64_t ino, bool exclusive)
 {
     char *what = mem_xformat("lock #%llu %s", (unsigned long long)ino, exclusive ? "exclusive" : "shared");
-    write_question(client, name, now_ns(), what);
+    write_question(client, client->name, now_ns(), what);
     free(what);
     bool is_locked = change_lock(file, ino, exclusive ? F_WRLCK : F_RDLCK);
     const char *error = strerrorname_np(errno);
     bool says_something = errno == EAGAIN || errno == EACCES || errno == ENOLCK;
     what = is_locked ? mem_xstrdup("ok") : mem_xformat("%s%s", says_something ? "" : "none:", error ? error : "?");
-    write_answer(client, name, what);
+    answer(client, what);
     free(what);
     return is_locked;
+}
+
+static void unlock_soon(struct client *client, int file, uint64_t ino)
+{
+    char path[32];
+    snprintf(path, sizeof path, "#%llu", (unsigned long long)ino);
+    if (rand_chance(&client->rand, 1, 4))
+        sleep_us(rand_below(&client->rand, 4000));
+    ask_about(client, "unlock", path, NULL);
+    if (change_lock(file, ino, F_UNLCK))
+        answer(client, "ok");
+    else
+        answer_errno(client, "unknown", errno);
+}
+
+void lock_briefly(struct client *client, int file, uint64_t ino)
+{
+    if (try_lock(client, file, ino, rand_chance(&client->rand, 1, 2)))
+        unlock_soon(client, file, ino);
 }
 
 static bool open_locked(struct client *client, struct locked *one, int number)
@@ -88,18 +108,12 @@ void lock_step(struct client *client)
     int number = (int)rand_below(&client->rand, LOCKED_FILES);
     struct locked *one = &locked[number];
     bool exclusive = rand_chance(&client->rand, 2, 3);
-    if (!open_locked(client, one, number) || !try_lock(client, client->name, one->file, one->ino, exclusive))
+    if (!open_locked(client, one, number) || !try_lock(client, one->file, one->ino, exclusive))
         return;
     read_locked(client, one);
     if (exclusive)
         add_locked(client, one);
-    if (rand_chance(&client->rand, 1, 4))
-        sleep_us(rand_below(&client->rand, 4000));
-    ask_about(client, "unlock", one->path, NULL);
-    if (change_lock(one->file, one->ino, F_UNLCK))
-        answer(client, "ok");
-    else
-        answer_errno(client, "unknown", errno);
+    unlock_soon(client, one->file, one->ino);
 }
 
 void lock_end(struct client *client)
@@ -108,7 +122,7 @@ void lock_end(struct client *client)
     for (int i = 0; i < LOCKED_FILES; i++) {
         if (!locked[i].file)
             continue;
-        while (!try_lock(client, client->name, locked[i].file, locked[i].ino, false))
+        while (!try_lock(client, locked[i].file, locked[i].ino, false))
             sleep_us(1000);
         read_locked(client, &locked[i]);
         close(locked[i].file);

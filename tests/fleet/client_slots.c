@@ -140,8 +140,8 @@ static void slot_close(struct client *client, struct slot *slot)
 
 static void slot_write(struct client *client, struct slot *slot)
 {
-    if (rand_chance(&client->rand, 1, 4))
-        (void)try_lock(client, slot->name, slot->file, slot->ino, rand_chance(&client->rand, 1, 2));
+    if (slot->way != WAY_SAVE && rand_chance(&client->rand, 1, 4))     /* an unlock would save the emptied file */
+        lock_briefly(client, slot->file, slot->ino);
     const char *id = next_id(client);
     char *what = mem_xformat("%s #%llu %s", ways[slot->way].kind, (unsigned long long)slot->ino, id);
     write_question(client, slot->name, now_ns(), what);

@@ -3,7 +3,8 @@
  *   - On a host that is alone, a lock is held at least from its answer until its unlock is asked for: two such times
  *     do not overlap if one lock is exclusive. Who is refused (EAGAIN) was refused because of a lock that may have been
  *     held then: from its question until its unlock is answered.
- *   - Where clients of several hosts speak, every new lock is refused with ENOLCK.
+ *   - Where clients of several hosts speak, hosts are killed and cut off, and their locks may end unseen. Then only the
+ *     locks of one host are compared, and any may be refused. tests/mount/88-lock-faults.sh judges locks across hosts.
  *   - A line that was refused with ESTALE is in a conflict of its host. */
 #include <stdlib.h>
 #include <string.h>
@@ -61,13 +62,22 @@ static bool may_refuse(const struct holding *holding, const struct operation *re
            (!holding->unlock || holding->unlock->answered >= refused->asked);
 }
 
-static void check_alone(const struct history *history, const struct holding *holdings, size_t count,
-                        struct verdict *verdict)
+/* Returns true if its mount has lived until the unlock. */
+static bool has_lasted(const struct holding *holding) { return holding->unlock && holding->unlock->outcome == OUTCOME_OK; }
+
+static void check_exclusion(const struct history *history, const struct holding *holdings, size_t count, bool is_alone,
+                            struct verdict *verdict)
 {
-    for (size_t i = 0; i < count; i++)
-        for (size_t j = 0; j < i; j++)
-            if (are_held_at_once(&holdings[i], &holdings[j]))
-                verdict_wrong(verdict, history, holdings[i].lock, "another lock was held that excludes this one");
+    for (const struct holding *one = holdings; one < holdings + count; one++)
+        for (const struct holding *other = holdings; other < one; other++)
+            if (are_held_at_once(one, other) &&
+                (is_alone || (is_same_host(one->lock, other->lock) && has_lasted(one) && has_lasted(other))))
+                verdict_wrong(verdict, history, one->lock, "another lock was held that excludes this one");
+}
+
+static void check_refusals(const struct history *history, const struct holding *holdings, size_t count,
+                           struct verdict *verdict)
+{
     for (size_t i = 0; i < history->count; i++) {
         const struct operation *refused = &history->operations[i];
         bool is_explained = refused->kind != OPERATION_LOCK || refused->outcome != OUTCOME_TOLD;
@@ -78,27 +88,16 @@ static void check_alone(const struct history *history, const struct holding *hol
     }
 }
 
-static void check_fleet(const struct history *history, struct verdict *verdict)
-{
-    for (size_t i = 0; i < history->count; i++) {
-        const struct operation *lock = &history->operations[i];
-        if (lock->kind == OPERATION_LOCK &&
-            (lock->outcome == OUTCOME_OK || (lock->outcome == OUTCOME_TOLD && strcmp(lock->error, "ENOLCK") != 0)))
-            verdict_wrong(verdict, history, lock, "locks do not hold across hosts, and this was not refused so");
-    }
-}
-
 void check_locks(const struct history *history, struct verdict *verdict)
 {
     bool is_alone = true;
     for (size_t i = 1; i < history->count && is_alone; i++)
         is_alone = is_same_host(&history->operations[0], &history->operations[i]);
-    if (!is_alone) {
-        check_fleet(history, verdict);
-        return;
-    }
     struct holding *holdings = mem_xalloc((history->count + 1) * sizeof *holdings);
-    check_alone(history, holdings, list_holdings(history, holdings), verdict);
+    size_t count = list_holdings(history, holdings);
+    check_exclusion(history, holdings, count, is_alone, verdict);
+    if (is_alone)
+        check_refusals(history, holdings, count, verdict);
     free(holdings);
 }
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# What is no plain file: fifos, sockets, devices, symbolic links of all kinds; hard links are refused.
+# What is no plain file: fifos, sockets, devices, symbolic links of all kinds, hard links.
 . "$(dirname "$0")/lib.sh"
 need_command python3
 start_mount
@@ -49,8 +49,8 @@ is 1000 "$(stat -c %u chain)" "a link's owner"
 touch -h -d '2020-01-01 00:00:00' chain
 is 1577836800 "$(TZ=UTC stat -c %Y chain)" "a link's time"
 
-refuses "not permitted" ln f hard
-is 1 "$(stat -c %h f)" "links of a file"
+ln f hard
+is 2 "$(stat -c %h f)" "links of a file"
 mkdir -p a/b c
 is '3 2' "$(stat -c %h a c | tr '\n' ' ' | sed 's/ $//')" "links of folders"
 refuses "not empty" rmdir a

@@ -6,6 +6,7 @@ posix=$(compiled posix)
 mkdir "$work/local"
 "$posix" "$work/local" >"$work/out" || die "on the local filesystem: $(cat "$work/out")"
 start_mount
+ends 0 concordfs put .concordfs/config/max_file_size 1048576
 mkdir "$mnt/there"
 "$posix" --mount "$mnt/there" >"$work/out" || wrong "$(cat "$work/out")"
 silent "what is left" ls -A "$mnt/there"

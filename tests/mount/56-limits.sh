@@ -35,19 +35,22 @@ refuses 'too long' ln -s "$(letters 4096)" longer
 
 # ---- sizes ----
 
+truncate -s 1G whole
+refuses 'too large' truncate -s $((1024 * 1024 * 1024 + 1)) whole
+ends 0 concordfs put .concordfs/config/max_file_size 8589934592
+ends 1 concordfs put .concordfs/config/max_file_size 8589934593
+ends 0 concordfs put .concordfs/config/max_file_size 1048576
 letters 1048576 >whole
 refuses 'too large' sh -c 'head -c 1048577 /dev/zero >more'
 ends 0 concordfs put /put - <whole
 { cat whole; echo; } >"$work/large"
 ends 1 concordfs put /put - <"$work/large"
 grep -q '1048577.*max_file_size.*1048576' "$work/err" || wrong "a value that is too large: $(cat "$work/err")"
-ends 0 concordfs put .concordfs/config/max_file_size 1470464
-ends 1 concordfs put .concordfs/config/max_file_size 1470465
+ends 0 concordfs del .concordfs/config/max_file_size
 letters 1470464 >"$work/largest"
 ends 0 concordfs put /put - <"$work/largest"
 letters 1470465 >"$work/largest"
 ends 1 concordfs put /put - <"$work/largest"
-ends 0 concordfs del .concordfs/config/max_file_size
 rm -f whole more put
 
 # ---- attributes ----

@@ -36,6 +36,10 @@ patch "$work/second" lost 0
 silent "the conflict" cmp "$work/second" "$a"/.fs/conflicts/*
 is won "$(head -c 3 "$a/link")" "the file after the conflict"
 
+# The quota is a tenth of the disk, in whole GiB, and at least 2.
+quota=$(stat -f -c '%b %S' "$work" | awk '{ gib = int($1 * $2 / 10 / 2^30); printf "%.0f\n", (gib < 2 ? 2 : gib) * 2^30 }')
+until [ "$(($(stat -f -c '%b * %S' "$b")))" = "$quota" ]; do sleep 0.1; done
+
 truncate -s 1G "$a/sparse"
 is 1073741824 "$(stat -c %s "$b/sparse")" "the largest file"
 ends 1 truncate -s +1 "$a/sparse"

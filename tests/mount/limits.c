@@ -17,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -66,6 +67,9 @@ static void open_often(const char *path, long count)
     for (long opened = 0; opened < count; opened += each)
         open_elsewhere(path, each, keep);
     puts(open(path, O_RDONLY | O_CLOEXEC) >= 0 ? "ok" : strerror(errno));
+    close(keep[1]);
+    while (wait(NULL) > 0)
+        continue;
 }
 
 static bool lock_byte(int fd, long at)

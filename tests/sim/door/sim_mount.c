@@ -312,6 +312,8 @@ void sim_release(struct sim_mount *mount, const struct sim_file *file)
 {
     struct kernel_request request = request_on(KERNEL_RELEASE, file, file->pid);
     struct sim_call *call = sim_mount_send(mount, &request);
+    if (!call->answered)                /* it ends locks that other hosts know */
+        wait_for(mount, call);
     CHECK(call->answered && call->answer.error == 0);
     sim_call_free(call);
 }

@@ -171,8 +171,11 @@ static void test_locks_of_a_fleet(void **state)
     const struct ending endings[] = {
         {"b.a ? 3 lock #1 exclusive\nb.a ! 4 ENOLCK\n", 0},
         {"b.a ? 3 lock #1 exclusive\nb.a ! 4 none:EINTR\n", 0},
-        {"b.a ? 3 lock #1 exclusive\nb.a ! 4 ok\n", 1},
-        {"b.a ? 3 lock #1 exclusive\nb.a ! 4 EAGAIN\n", 1},
+        {"b.a ? 3 lock #1 exclusive\nb.a ! 4 EAGAIN\n", 0},
+        {"b.a ? 3 lock #1 exclusive\nb.a ! 4 ok\nb.a ? 9 unlock #1\nb.a ! 10 ok\n"
+         "b.b ? 5 lock #1 shared\nb.b ! 6 ok\nb.b ? 7 unlock #1\nb.b ! 8 ok\n", 1},
+        {"b.a ? 3 lock #1 exclusive\nb.a ! 4 ok\nb.a ? 9 unlock #1\nb.a ! 10 unknown:ENOTCONN\n"
+         "b.b ? 5 lock #1 shared\nb.b ! 6 ok\nb.b ? 7 unlock #1\nb.b ! 8 ok\n", 0},
     };
     JUDGE_ENDINGS("a.a ? 1 lock #1 exclusive\na.a ! 2 ENOLCK\n", endings);
 }

@@ -161,6 +161,27 @@ static void it_survives_a_restart(void **state)
     fixture_put(member->store, B("/a"), B("1"));
 }
 
+static uint64_t quota_of(struct store *store)
+{
+    struct store_settings settings;
+    store_settings_get(store, &settings);
+    return settings.quota_limit;
+}
+
+static void the_default_quota_counts_without_a_setting(void **state)
+{
+    struct member *member = *state;
+    struct entry_request request = {.kind = ENTRY_QUOTA, .default_quota = 5 * QUOTA_DEFAULT};
+    struct store_result result;
+    member->store->level = LEVEL_FILES;
+    fixture_put(member->store, B(KV_CONFIG_PREFIX "quota"), B("90000000"));
+    assert_ok(fixture_apply(member->store, &request, &result, NULL));
+    assert_int_equal(quota_of(member->store), 90000000);
+    member_reopen(member);
+    assert_ok(fixture_op(member->store, (struct kv_op){.kind = KV_OP_DELETE, .del.key = B(KV_CONFIG_PREFIX "quota")}, NULL));
+    assert_int_equal(quota_of(member->store), 5 * QUOTA_DEFAULT);
+}
+
 /* Between two entries of one batch, as it was between two batches. */
 static void batches_do_not_matter(void **state)
 {
@@ -199,6 +220,7 @@ int main(void)
         TEST(it_decides_when_an_entry_is_first_applied),
         TEST(it_is_state),
         TEST(it_survives_a_restart),
+        TEST(the_default_quota_counts_without_a_setting),
         TEST(batches_do_not_matter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
