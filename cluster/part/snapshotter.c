@@ -9,6 +9,7 @@
 #include "proto/base/mem.h"
 
 #define SNAPSHOTTER_PERIOD_NS NS_PER_S
+#define SNAPSHOTTER_PERIOD_BYTES (2 * MIB)      /* of entries: a large file brings hundreds of MiB in a second */
 #define HEAP_FREE_MAX (64 * MIB)        /* the write buffers of LevelDB come and go in it */
 
 static void find_space(struct snapshotter *snapshotter)
@@ -183,8 +184,12 @@ static bool end(void *part)
     struct common *common = snapshotter->common;
     int64_t now = common_now(common);
     snapshotter_release_log(snapshotter);
-    if (now < snapshotter->due_ns || !wants_look(snapshotter))
+    if (common->raftlog.bytes < snapshotter->checked_bytes)
+        snapshotter->checked_bytes = common->raftlog.bytes;
+    bool has_grown = common->raftlog.bytes - snapshotter->checked_bytes >= SNAPSHOTTER_PERIOD_BYTES;
+    if ((now < snapshotter->due_ns && !has_grown) || !wants_look(snapshotter))
         return false;
+    snapshotter->checked_bytes = common->raftlog.bytes;
     snapshotter->checked_applied = store_applied(common->store);
     snapshotter->due_ns = now + SNAPSHOTTER_PERIOD_NS;
     snapshotter->in_flight = true;
@@ -203,6 +208,7 @@ void snapshotter_release_log(struct snapshotter *snapshotter)
     struct raft_status status;
     raft_status(common->raft, &status);
     snapshotter->released = stats.mark_index;
+    raftlog_set_alone(&common->raftlog, common->is_alone);
     raftlog_compact(&common->raftlog, raftlog_spare(&common->raftlog, &status, stats.mark_index));
     wal_release(common->wal, stats.mark_index);
 }

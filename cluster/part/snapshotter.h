@@ -4,8 +4,9 @@
  * A, everything up to A is in synced tables (mvcc/store/checkpoint.c), and the member's log need not hold it. The
  * order is that of etcd I3: tables durable -> mark in the log -> flush -> release of old segments.
  *
- * Once a second while anything is applied, a worker looks for that A; a rollover of the write buffer (16 MiB) moves
- * it. A mark costs one record in a flush that is due anyway or soon. The same look measures the disk, for space.h
+ * Once a second while anything is applied, and after 2 MiB of entries, a worker looks for that A; a rollover of the write
+ * buffer (16 MiB) moves it.
+ * A mark costs one record in a flush that is due anyway or soon. The same look measures the disk, for space.h
  * and reopen.h.
  *
  * It remembers which configuration holds from which index on, as far back as a mark may refer to.
@@ -40,6 +41,7 @@ struct snapshotter {
     raft_index marked;              /* highest mark handed to the log */
     raft_index released;            /* highest durable mark that memory and segments were dropped for */
     raft_index checked_applied;     /* applied when a job last began */
+    size_t checked_bytes;           /* the least that the log has held in memory since */
     int64_t due_ns;                 /* of the next look */
     uint64_t disk_total, disk_free; /* in bytes; total 0: not known */
     struct snapshotter_configuration {

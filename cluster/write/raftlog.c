@@ -92,6 +92,7 @@ void raftlog_init(struct raftlog *log, raft_index before_index, raft_term before
         .hard_state = *hard_state,
         .configuration = *configuration,
         .keep_entries = RAFTLOG_KEEP_ENTRIES,
+        .keep_bytes = RAFTLOG_KEEP_BYTES,
     };
 }
 
@@ -180,7 +181,7 @@ void raftlog_compact(struct raftlog *log, raft_index index)
     raft_index first_kept = index + 1;
     while (first_kept > raftlog_first(log) && index + 1 - first_kept < log->keep_entries) {
         kept_bytes += payload_size(slot(log, first_kept - 1));
-        if (kept_bytes > RAFTLOG_KEEP_BYTES)
+        if (kept_bytes > log->keep_bytes)
             break;
         first_kept--;
     }

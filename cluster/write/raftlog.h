@@ -12,6 +12,7 @@
 #define CLUSTER_RAFTLOG_H
 
 #include "cluster/raft/raft.h"
+#include "proto/base/limits.h"
 
 struct raftlog {
     struct raft_log_view view;      /* what the core is given */
@@ -23,6 +24,7 @@ struct raftlog {
     struct hard_state hard_state;   /* as found at the start */
     struct raft_conf_state configuration;       /* of the core's start */
     size_t keep_entries;            /* below the checkpoint; RAFTLOG_KEEP_ENTRIES at first */
+    size_t keep_bytes;              /* likewise */
     raft_index hold_above;          /* entries above it are kept for a transfer, up to
                                        RAFTLOG_HOLD_BYTES; 0: there is none */
     /* A snapshot for a member that is behind; what view.snapshot says. NULL: BUSY. */
@@ -45,6 +47,11 @@ void raftlog_reset(struct raftlog *log, raft_index before_index, raft_term befor
 raft_index raftlog_spare(const struct raftlog *log, const struct raft_status *status, raft_index index);
 /* Keeps the entries above index for a transfer, up to RAFTLOG_HOLD_BYTES; 0: ends that. */
 static inline void raftlog_hold(struct raftlog *log, raft_index index) { log->hold_above = index; }
+/* Keeps less while there is no other member that could need it. */
+static inline void raftlog_set_alone(struct raftlog *log, bool is_alone)
+{
+    log->keep_bytes = is_alone ? RAFTLOG_KEEP_BYTES / 32 : RAFTLOG_KEEP_BYTES;
+}
 /* Drops entries from the front so that no more than the bounds stay at or below index. Nothing happens
  * when index is below the first. */
 void raftlog_compact(struct raftlog *log, raft_index index);

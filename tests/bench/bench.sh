@@ -55,6 +55,7 @@ copy_costs() {
     "$program" mount --data "$base/data" "$base/ours"
     daemon=$(cat "$base/data/lock")
     head -c 200M /dev/urandom >"$BENCH_HUGE"
+    sleep 3                                 # a new member prepares segments of its log
     sync
     echo 5 >"/proc/$daemon/clear_refs"      # resets the peak
     resident=$(awk '/^VmRSS/ { print $2 }' "/proc/$daemon/status")
