@@ -102,6 +102,11 @@ tests_fuzz_fuzz_json_LDADD = libcluster.a libbase.a $(NET_LIBS)
 tests_fuzz_fuzz_json_LDFLAGS = $(FUZZ_LINK_FLAGS)
 
 # Backups.
+FUZZ += tests/fuzz/fuzz_lists
+tests_fuzz_fuzz_lists_SOURCES = tests/fuzz/fuzz_lists.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_lists_LDADD = $(tests_fuzz_fuzz_layout_LDADD)
+tests_fuzz_fuzz_lists_LDFLAGS = $(FUZZ_LINK_FLAGS)
+
 FUZZ += tests/fuzz/fuzz_archive
 tests_fuzz_fuzz_archive_SOURCES = tests/fuzz/fuzz_archive.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_archive_LDADD = $(CLUSTER_LDADD)

@@ -232,6 +232,9 @@ static enum err_code restore_key(const struct place *place, bool force, const st
 {
     struct client client = {0};
     kv_rev version = 0;
+    if (content.size > FILE_SIZE_WHOLE_LIMIT)
+        return err_set(err, ERR_TOO_BIG, "%zu bytes are too many for one request; add the PATH of the file on a mount",
+                       content.size);
     enum err_code code = client_open(&client, place->data, err);
     if (code == ERR_OK)
         code = read_version(&client, record->key, &version, err);

@@ -1,5 +1,6 @@
 /* What is compacted when: the policy, and times as people type them. */
 #include "cluster/part/retention.h"
+#include "cluster/part/space.h"
 #include "cluster/write/typed.h"
 #include "proto/base/rand.h"
 #include "tests/test.h"
@@ -166,6 +167,16 @@ static void a_txn_is_copied_where_a_time_is_put(void **state)
     arena_release(&arena);
 }
 
+static void the_default_quota_follows_the_smallest_disk(void **state)
+{
+    (void)state;
+    assert_int_equal(space_quota_for(8 * GIB, 0, 0), 2 * GIB);
+    assert_int_equal(space_quota_for(259 * GIB, 2 * GIB, GIB), 25 * GIB);
+    assert_int_equal(space_quota_for(40 * GIB, 25 * GIB, GIB), 4 * GIB);
+    assert_int_equal(space_quota_for(40 * GIB, 25 * GIB, 5 * GIB), 10 * GIB);       /* a small new member stops no saves */
+    assert_int_equal(space_quota_for(40 * GIB, 10 * GIB, 9 * GIB), 10 * GIB);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -175,6 +186,7 @@ int main(void)
         cmocka_unit_test(revisions_that_a_restore_skipped_are_one_step),
         cmocka_unit_test(a_refused_write_gets_room_if_history_has_it),
         cmocka_unit_test(a_full_disk_takes_history_that_is_worth_it),
+        cmocka_unit_test(the_default_quota_follows_the_smallest_disk),
         cmocka_unit_test(steps_end_with_room),
         cmocka_unit_test(times_are_read_as_people_type_them),
         cmocka_unit_test(a_txn_is_copied_where_a_time_is_put),

@@ -1,4 +1,6 @@
 /* mvcc/alarm: what an entry that raises the alarm refuses to those behind it, and that it is state. */
+#include "mvcc/store/store_internal.h"
+#include "proto/base/limits.h"
 #include "tests/unit/mvcc/store_fixture.h"
 
 static int setup(void **state)

@@ -1,0 +1,46 @@
+/* What mounts read from the store about a file: its list of pieces, the locks of another host, an ACL. */
+#include "fs/lock/set.h"
+#include "fs/tree/acl.h"
+#include "proto/base/check.h"
+#include "proto/pieces.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void check_pieces(struct bytes list)
+{
+    struct piece_cursor cursor = {.list = cursor_of(list)};
+    struct piece_extent extent;
+    struct buf again = {0};
+    uint64_t last_id = 0, size = 0;
+    for (; piece_cursor_next(&cursor, &extent); size += extent.size)
+        piece_list_append(&again, &last_id, &extent);
+    CHECK(size <= FILE_SIZE_LIMIT && piece_list_size(buf_bytes(&again)) == size);
+    buf_release(&again);
+}
+
+static void check_locks(struct bytes list)
+{
+    struct lock_set set = {0}, back = {0};
+    struct buf again = {0};
+    lock_set_decode(&set, list, 1, 1);
+    for (size_t i = 0; i < set.count; i++)
+        lock_encode(&set.items[i], &again);
+    lock_set_decode(&back, buf_bytes(&again), 1, 1);
+    CHECK(back.count == set.count);
+    if (set.count)
+        CHECK(!lock_set_would_deadlock(&set, set.items) || lock_set_blocker(&set, set.items));
+    buf_release(&again);
+    lock_set_release(&set);
+    lock_set_release(&back);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct arena arena = {0};
+    struct bytes input = bytes_of(data, size);
+    check_pieces(input);
+    check_locks(input);
+    CHECK(acl_mode(acl_with_mode(input, 0640, &arena), 0640) == 0640);
+    arena_release(&arena);
+    return 0;
+}

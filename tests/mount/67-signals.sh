@@ -1,0 +1,23 @@
+#!/bin/sh
+# A call that waits for a quorum outlasts a harmless signal, and Ctrl-C after that still ends it.
+. "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/three.sh"
+need_command python3
+options="-o timeo=60"
+form
+kill_hosts b c
+is "EINTR after SIGINT" "$(python3 -c "
+import ctypes, errno, signal, sys, threading
+sent = []
+def send(number):
+    sent.append(number.name)
+    signal.pthread_kill(threading.main_thread().ident, number)
+    if number != signal.SIGINT:
+        threading.Timer(0.5, send, [signal.SIGINT]).start()
+signal.signal(signal.SIGUSR1, lambda *_: None)
+signal.signal(signal.SIGINT, lambda *_: None)
+access = ctypes.CDLL(None, use_errno=True).access
+threading.Timer(0.5, send, [signal.SIGUSR1]).start()
+access(sys.argv[1].encode(), 0)
+print(errno.errorcode[ctypes.get_errno()], 'after', sent[-1])" "$(at a)/serves")" "the end of the call"
+finish
