@@ -39,53 +39,131 @@ static struct handle *next_handle(const struct locked *file, uint64_t after)
     return next;
 }
 
+static void answer_refused(struct fs_op *op) { op_answer_errno(op, ENOLCK); }
+static void answer_busy(struct fs_op *op) { op_answer_errno(op, op->locking->sleeps ? ENOLCK : EAGAIN); }
+
+static void take_back(struct fs_op *op, void (*answer)(struct fs_op *op))
+{
+    op->locking->next = answer;
+    if (file_of(op))
+        table_release(op);
+    else
+        answer(op);
+}
+
+static void on_caught_up(struct fs_op *op, enum err_code code)
+{
+    if (code == ERR_OK || op->task.fs->options.locks == FS_LOCKS_LOCAL)     /* those work without a quorum */
+        answer_done(op);
+    else
+        take_back(op, answer_refused);
+}
+
+/* Saves what would keep handle from moving to the newest version: a pending name, attributes, and with is_all content too.
+ * Returns true if step follows. */
+static bool settle(struct fs_op *op, struct handle *handle, bool is_all, op_step step)
+{
+    struct image *image = handle->image;
+    if (image->removed || op->locking->settled == handle->number)
+        return false;
+    if (handle_commit_pending(op, handle->node, step))
+        return true;
+    op->locking->settled = handle->number;
+    if (!image_is_dirty(image) || image->is_apart || (!is_all && staging_has_content(&image->staging)))
+        return false;
+    image_save(image, op, step);
+    return true;
+}
+
+/* Returns true if handle has the node that later openers get, and that all admitted handles of its file have. */
+static bool has_common_node(const struct locked *file, const struct handle *handle)
+{
+    const struct node *node = handle->node;
+    for (const struct handle *other = next_handle(file, 0); other; other = next_handle(file, other->number))
+        if (other->is_admitted && other->node != node && other->node->told.attr.st_ino == node->told.attr.st_ino)
+            return false;
+    return node->removed || node == node_find(&file->table->fs->nodes, node->parent, NODE_LIVE, node->step, node_name(node), 0);
+}
+
+static bool is_callers(struct fs_op *op, const struct handle *handle)
+{
+    return handle == handle_of(op) || process_has(op->task.fs->handles->processes, &handle->opener, op->request.pid);
+}
+
+/* Admits the handles of the calling process, if L5 of table.h allows all of them. */
+static bool admit(struct fs_op *op, const struct locked *file)
+{
+    const struct handle *own = handle_of(op);
+    if (own && own->is_admitted)
+        return true;
+    for (const struct handle *handle = next_handle(file, 0); handle; handle = next_handle(file, handle->number))
+        if (is_callers(op, handle) && !has_common_node(file, handle))
+            return false;
+    for (struct handle *handle = next_handle(file, 0); handle; handle = next_handle(file, handle->number))
+        handle->is_admitted |= is_callers(op, handle);
+    return true;
+}
+
+/* Applies L4 and L5, once all handles are on the newest versions. */
+static void answer_for_database(struct fs_op *op, struct locked *file)
+{
+    for (struct handle *handle = file->caught_up ? NULL : next_handle(file, 0); handle; handle = next_handle(file, handle->number)) {
+        file->shared->is_outdated |= handle->has_moved;
+        handle->has_moved = handle->is_admitted = false;
+    }
+    file->caught_up = file->table->fs->handles->opened;
+    if (file->shared->is_outdated && !op->locking->lock.is_write) {
+        take_back(op, answer_busy);
+    } else if (!admit(op, file)) {
+        take_back(op, answer_refused);
+    } else {
+        file->shared->is_outdated = false;
+        answer_done(op);
+    }
+}
+
 static void catch_up_database(struct fs_op *op, enum err_code code)
 {
     struct locked *file = file_of(op);
-    for (struct handle *handle; !code && file && (handle = next_handle(file, op->locking->after)) != NULL;) {
-        if (!handle->node->removed && handle_commit_pending(op, handle->node, catch_up_database))
+    if (code != ERR_OK || !file) {
+        on_caught_up(op, code);
+        return;
+    }
+    bool may_have_more = op->locking->after < file->table->fs->handles->opened;
+    for (struct handle *handle; may_have_more && (handle = next_handle(file, op->locking->after)) != NULL;) {
+        if (settle(op, handle, !file->caught_up, catch_up_database))
             return;
         op->locking->after = handle->number;
         if (handle_catch_up_locked(op, handle, catch_up_database))
             return;
     }
-    if (file && !code)
-        file->is_behind = false;
-    op_answer_errno(op, code ? ENOLCK : 0);
-}
-
-static void on_caught_up(struct fs_op *op, enum err_code code)
-{
-    (void)code;
-    answer_done(op);
+    answer_for_database(op, file);
 }
 
 static void on_granted(struct fs_op *op)
 {
     const struct locked *file = file_of(op);
     struct handle *handle = handle_of(op);
-    op->locking->after = 0;
-    if (file->shared && file->is_behind)
+    op->locking->after = file->caught_up;
+    op->locking->settled = 0;
+    if (file->shared && file->lease && op->locking->lock.kind == LOCK_KIND_POSIX)
         catch_up_database(op, ERR_OK);
     else if (!handle || !handle_catch_up_locked(op, handle, on_caught_up))
         answer_done(op);
 }
 
-static void take_on_named(struct fs_op *op, enum err_code code)
+/* Commits a pending name first: two hosts that make the same name must lock the same file. */
+static void take_on_settled(struct fs_op *op, enum err_code code)
 {
+    struct handle *handle = handle_of(op);
     op->locking->next = on_granted;
-    if (code == ERR_OK)
-        table_ask(op);
-    else
+    if (code != ERR_OK)
         op_answer_errno(op, code == ERR_CANCELED ? EINTR : ENOLCK);
+    else if (!handle || table_is_local(op->task.fs->locks) || !settle(op, handle, false, take_on_settled))
+        table_ask(op);
 }
 
-/* Commits a pending name first: two hosts that make the same name must lock the same file. */
-static void take(struct fs_op *op)
-{
-    if (table_is_local(op->task.fs->locks) || !handle_commit_pending(op, op->node, take_on_named))
-        take_on_named(op, ERR_OK);
-}
+static void take(struct fs_op *op) { take_on_settled(op, ERR_OK); }
 
 /* ---- giving up ---- */
 
@@ -100,7 +178,8 @@ static struct image *next_of_database(const struct locked *file, const struct lo
         return NULL;
     LIST_FOR_EACH(link, &file->table->fs->handles->images) {
         struct image *image = container_of(link, struct image, all);
-        if (is_unsaved(image, locking->after) && shared_covers(file->shared, image->node))
+        /* Another process may have come, written and gone during a save; so only one that has failed is not repeated. */
+        if (is_unsaved(image, image->needs_base ? locking->after : 0) && shared_covers(file->shared, image->node))
             return image;
     }
     return NULL;
@@ -131,7 +210,8 @@ static void give_up_on_saved(struct fs_op *op, enum err_code code)
     bool holds = file && lock_set_meets(&file->held, &locking->lock);
     locking->saving = !holds ? NULL : file->shared ? next_of_database(file, locking) : next_of_file(op);
     if (locking->saving) {
-        locking->after = locking->saving->number;
+        if (locking->after < locking->saving->number)
+            locking->after = locking->saving->number;
         image_save(image_ref(locking->saving), op, give_up_on_saved);
     } else if (holds && !locking->keeps_lock) {
         table_release(op);

@@ -171,7 +171,8 @@ static void on_published(struct fs_task *task, enum err_code code)
     struct locked *file = file_of(task);
     if (code == ERR_OK && task->kv.result.txn.succeeded && file->lease) {
         const struct kv_op *op = task->kv.txn.success;
-        file->is_behind |= !file->published.size || !file->is_certain;
+        if (!file->published.size || !file->is_certain)
+            file->caught_up = 0;
         file->is_certain = true;
         buf_assign(&file->published, op->kind == KV_OP_PUT ? op->put.value : BYTES_EMPTY);
         file->lease = file->published.size ? file->lease : 0;

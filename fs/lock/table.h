@@ -13,6 +13,10 @@
  *   L2  a save to a file with published locks compares that their key exists. If the lease has expired they are lost: saves
  *       and new locks are refused until their owners have given them up.
  *   L3  of a file of shared memory (shared.h), one host at a time has POSIX locks.
+ *   L4  after another host has changed such a database, a write lock on its shared memory comes first: its owner sets that
+ *       up again. A read lock would mean that its owner trusts what is there.
+ *   L5  all processes that use such a database have each of its files open at one node: only then do they share pages and
+ *       image. One that opened a file before another host changed it may have an older node, and is refused.
  *
  * Loop thread alone.
  */
@@ -36,7 +40,7 @@ struct locking {
     void (*next)(struct fs_op *op);
     /* op_lock.c */
     bool keeps_lock;
-    uint64_t after;
+    uint64_t after, settled;
     struct image *saving;
 };
 
@@ -47,7 +51,7 @@ struct locked {
     struct list all, of_shared;
     uint64_t ino;
     struct node *shared;                /* referenced; NULL: no file of shared memory */
-    bool is_behind;                     /* shared: another host may have changed the database */
+    uint64_t caught_up;                 /* shared: handles up to this number know what other hosts did to the database */
     struct lock_set held;
     bool is_lost;
     int64_t lease;                      /* under which a key may stand; 0: none does */

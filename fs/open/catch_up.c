@@ -55,12 +55,12 @@ static struct handle *movable_of(const struct fs_op *op)
     return handle && is_movable(handle) ? handle : NULL;
 }
 
-static void finish(struct fs_op *op)
+static void finish(struct fs_op *op, enum err_code code)
 {
     struct catch_up *catch_up = op->keep.catch_up;
     if (catch_up->newest)
         image_unref(catch_up->newest);
-    catch_up->step(op, ERR_OK);
+    catch_up->step(op, catch_up->is_locked && code != ERR_NOT_FOUND ? code : ERR_OK);
 }
 
 static bool begins_with_own(const struct image *newest, const struct image *own)
@@ -74,7 +74,7 @@ static void on_own_loaded(struct fs_op *op, enum err_code code)
     struct handle *handle = movable_of(op);
     if (code == ERR_OK && handle && begins_with_own(catch_up->newest, handle->image))
         handle_show(handle, catch_up->newest);
-    finish(op);
+    finish(op, code);
 }
 
 static void on_loaded(struct fs_op *op, enum err_code code)
@@ -82,12 +82,13 @@ static void on_loaded(struct fs_op *op, enum err_code code)
     const struct catch_up *catch_up = op->keep.catch_up;
     struct handle *handle = movable_of(op);
     if (code != ERR_OK || !handle) {
-        finish(op);
+        finish(op, code);
         return;
     }
     if (catch_up->is_locked || follows(handle)) {
+        handle->has_moved = true;
         handle_show(handle, catch_up->newest);
-        finish(op);
+        finish(op, code);
     } else if (!content_load(op, handle->image, on_own_loaded)) {
         on_own_loaded(op, ERR_OK);
     }
@@ -104,7 +105,7 @@ static void on_looked_up(struct fs_op *op, enum err_code code)
     if (code == ERR_OK && is_newest)        /* else other handles of this image have yet to move */
         handle->image->checked_revision = op->task.kv.revision;
     if (code != ERR_OK || !handle || is_newest) {
-        finish(op);
+        finish(op, code);
         return;
     }
     catch_up->newest = image_share(op->task.fs->handles, handle->node, &op->task.file,

@@ -97,6 +97,8 @@ struct handle {
                                                is not published; 0: none */
     int64_t checked_ms;                     /* when a save was last found possible (op_file.c) */
     bool reached_end;                       /* by its last READ */
+    bool is_admitted;                       /* its process may use the database that it is a file of (fs/lock) */
+    bool has_moved;                         /* to a version of another host; fs/lock clears it */
     int64_t asks_since_ms;                  /* since when it asks there for more; 0: it does not */
     struct caller caller;                   /* that opened it */
     struct process opener;
@@ -139,7 +141,7 @@ void handle_note_read(struct handle *handle, bool reached_end, bool has_data);
 /* Moves handle along appends, or to the newest version when it follows the file; step runs then, always with OK. Uses
  * op->keep. False: nothing is to be done, and step is not called. */
 bool handle_catch_up(struct fs_op *op, struct handle *handle, op_step step);
-/* The same to the newest version, whatever it holds: a lock was taken through handle. */
+/* The same to the newest version, whatever it holds: a lock was taken through handle. Here step gets errors. */
 bool handle_catch_up_locked(struct fs_op *op, struct handle *handle, op_step step);
 
 /* ---- estale.c: ESTALE is answered to a thread once, because the kernel retries once ---- */

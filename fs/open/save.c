@@ -566,10 +566,7 @@ static void save_adopt(struct image *image)
     image->store_revision = save->task.kv.revision;
     content_unref(image->handles, image->content);
     image->content = NULL;
-    if (staging_is_dirty(&image->staging))
-        image->staging.is_adrift = true;
-    else
-        staging_drop(&image->staging);
+    staging_on_other_base(&image->staging);
     if (!is_ours && image->attempt.is_open)
         save_on_never(image);
     told->st_ino = save->newest.attr.st_ino;

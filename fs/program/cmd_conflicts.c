@@ -18,6 +18,7 @@
 #include "fs/open/conflict_store.h"
 #include "fs/program/mount_note.h"
 #include "proto/base/log.h"
+#include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/meta.h"
 
@@ -232,7 +233,7 @@ static enum err_code restore_key(const struct place *place, bool force, const st
 {
     struct client client = {0};
     kv_rev version = 0;
-    if (content.size > FILE_SIZE_WHOLE_LIMIT)
+    if (content.size + record->key.size + KIB > REQUEST_SIZE_MAX)
         return err_set(err, ERR_TOO_BIG, "%zu bytes are too many for one request; add the PATH of the file on a mount",
                        content.size);
     enum err_code code = client_open(&client, place->data, err);

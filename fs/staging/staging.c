@@ -157,6 +157,19 @@ static void view_end(struct staging *staging)
     staging->begun = staging->is_adrift = false;
 }
 
+bool staging_has_content(const struct staging *staging)
+{
+    return staging->live.kind != STAGING_NONE || (staging->is_frozen && staging->frozen.kind != STAGING_NONE);
+}
+
+void staging_on_other_base(struct staging *staging)
+{
+    if (staging_has_content(staging))
+        staging->is_adrift = true;
+    else
+        view_end(staging);
+}
+
 void staging_begin_empty(struct staging *staging, struct share *share)
 {
     if (staging->begun)

@@ -154,5 +154,9 @@ void staged_attributes_merge(struct staged_attributes *to, const struct staged_a
 /* The attributes as this description sees them: frozen, then live, laid over meta. */
 void staging_attributes_apply(const struct staging *staging, struct arena *arena,
                               struct meta *meta);
+/* Returns true if more than attributes is unsaved. */
+bool staging_has_content(const struct staging *staging);
+/* Notes that the file has other content than the staging began with. Without unsaved content the view ends. */
+void staging_on_other_base(struct staging *staging);
 
 #endif

@@ -18,16 +18,17 @@ static uint64_t line_value(const char *text, const char *label)
     return line ? strtoull(line + strlen(label), NULL, 16) : 0;
 }
 
-bool interrupt_in_status(const char *text)
+bool interrupt_in_status(const char *text, bool handled_counts)
 {
     uint64_t pending = line_value(text, "\nSigPnd:") | line_value(text, "\nShdPnd:");
     uint64_t stopping =
         bit(SIGKILL) | bit(SIGINT) | bit(SIGTERM) | bit(SIGQUIT) | bit(SIGHUP) | bit(SIGALRM);
     uint64_t blocked = line_value(text, "\nSigBlk:") & ~bit(SIGKILL);
-    return pending & stopping & ~blocked;
+    uint64_t handled = handled_counts ? 0 : line_value(text, "\nSigCgt:");
+    return pending & stopping & ~blocked & ~handled;
 }
 
-bool interrupt_means_stop(pid_t tid)
+bool interrupt_means_stop(pid_t tid, bool handled_counts)
 {
     char path[48], text[STATUS_SIZE_MAX];
     snprintf(path, sizeof(path), "/proc/%d/status", (int)tid);
@@ -39,5 +40,5 @@ bool interrupt_means_stop(pid_t tid)
     if (size <= 0)
         return true;
     text[size] = 0;
-    return interrupt_in_status(text);
+    return interrupt_in_status(text, handled_counts);
 }

@@ -8,10 +8,11 @@
 #include <sys/types.h>
 
 /* Whether a signal is pending for this thread that is meant to stop what it does: one that kills it, or
- * INT, TERM, QUIT, HUP or ALRM. A thread that cannot be looked at is taken to stop. */
-bool interrupt_means_stop(pid_t tid);
+ * INT, TERM, QUIT, HUP or ALRM. One that it has a handler for counts only with handled_counts.
+ * A thread that cannot be looked at is taken to stop. */
+bool interrupt_means_stop(pid_t tid, bool handled_counts);
 
 /* For tests: of the text of /proc/TID/status. */
-bool interrupt_in_status(const char *text);
+bool interrupt_in_status(const char *text, bool handled_counts);
 
 #endif

@@ -88,6 +88,7 @@ struct node {
     kv_rev pinned_revision;         /* mod revision its unchanged images show; 0: none is open. A LOOKUP
                                        that finds another one answers a fresh node */
     uint32_t commits;               /* begun by RELEASE and not yet answered */
+    bool is_outdated;               /* shared memory: another host has changed the database since it was set up */
     bool pending;                   /* made by CREATE, not yet committed: no key stands there */
     struct image *saver;            /* whose save runs; the others of this node wait */
     kv_rev own_first, own_last;     /* every version after own_first up to own_last was written here */

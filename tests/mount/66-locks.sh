@@ -66,4 +66,5 @@ sqlite3 "$a/wal.db" 'pragma journal_mode=wal; create table t (x)' >/dev/null
 sqlite3 "$a/wal.db" 'select * from t' ".system sqlite3 $b/wal.db 'insert into t values (1)' || echo refused" >"$work/out" 2>&1
 grep -q refused "$work/out" || wrong "a second host has opened a database in WAL mode"
 inserts wal.db
+is "" "$(grep -h 'was changed meanwhile' "$work"/?/log)" "saves on an old version"
 finish

@@ -77,9 +77,12 @@ static void signals_that_mean_stop(void **state)
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         char text[256];
         snprintf(text, sizeof(text), form, cases[i].own, cases[i].shared, cases[i].blocked);
-        assert_int_equal(interrupt_in_status(text), cases[i].stops);
+        assert_int_equal(interrupt_in_status(text, true), cases[i].stops);
     }
-    assert_false(interrupt_in_status(""));
+    assert_false(interrupt_in_status("", true));
+    assert_true(interrupt_in_status("\nShdPnd:\t2000\nSigCgt:\t2000\n", true));
+    assert_false(interrupt_in_status("\nShdPnd:\t2000\nSigCgt:\t2000\n", false));
+    assert_true(interrupt_in_status("\nShdPnd:\t2100\nSigCgt:\t2000\n", false));
 }
 
 int main(void)

@@ -129,11 +129,69 @@ static void locks_are_published_when_a_second_member_comes(void **state)
     assert_int_equal(count_keys(mount, KV_LOCK_PREFIX, NULL), 0);
 }
 
+static int lock_bytes(struct sim_mount *mount, const struct sim_file *file, short type)
+{
+    struct kernel_request request = {.kind = KERNEL_SETLK, .node = file->node, .has_handle = true, .handle = file->handle,
+                                     .pid = file->pid, .lock_owner = (uint64_t)file->pid, .lock.l_type = type};
+    return sim_mount_wait(mount, sim_mount_send(mount, &request));
+}
+
+/* SQLite makes its log and sets the owner; another host does the same, and is faster. */
+static void a_database_is_taken_over_with_all_its_files(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file log, memory;
+    set_alone(mount, false);
+    assert_int_equal(sim_open_path(mount, "db-wal", O_RDWR | O_CREAT, FIRST, &log), 0);
+    assert_int_equal(sim_setattr(mount, log.node, &log, KERNEL_SET_MODE, &(struct stat){.st_mode = 0600}, FIRST), 0);
+    assert_int_equal(sim_open_path(mount, "db-shm", O_RDWR | O_CREAT, FIRST, &memory), 0);
+    kv_direct_other_put(&mount->direct, "/db-wal", "one row");
+    assert_int_equal(lock_bytes(mount, &memory, F_WRLCK), 0);
+    assert_reads(mount, &log, "one row");
+    assert_int_equal(lock_bytes(mount, &memory, F_UNLCK), 0);
+    assert_int_equal(lock_bytes(mount, &memory, F_RDLCK), 0);
+    assert_int_equal(lock_bytes(mount, &memory, F_UNLCK), 0);
+
+    kv_direct_other_put(&mount->direct, "/db-wal", "two rows");
+    assert_int_equal(lock_bytes(mount, &memory, F_RDLCK), -EAGAIN);
+    assert_int_equal(lock_bytes(mount, &memory, F_RDLCK), -EAGAIN);
+    assert_int_equal(count_keys(mount, KV_LOCK_PREFIX, NULL), 0);
+    assert_int_equal(lock_bytes(mount, &memory, F_WRLCK), 0);
+    assert_int_equal(lock_bytes(mount, &memory, F_RDLCK), 0);
+    assert_reads(mount, &log, "two rows");
+    assert_int_equal(sim_close(mount, &memory), 0);
+    assert_int_equal(sim_close(mount, &log), 0);
+}
+
+static void the_users_of_a_database_share_its_nodes(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file early, late, early_memory, late_memory;
+    set_alone(mount, false);
+    kv_direct_other_put(&mount->direct, "/db", "old");
+    kv_direct_other_put(&mount->direct, "/db-shm", "index");
+    assert_int_equal(sim_open_path(mount, "db", O_RDWR, FIRST, &early), 0);
+    assert_int_equal(sim_open_path(mount, "db-shm", O_RDWR, FIRST, &early_memory), 0);
+    kv_direct_other_put(&mount->direct, "/db", "new");
+    assert_int_equal(sim_open_path(mount, "db", O_RDWR, SECOND, &late), 0);
+    assert_int_equal(sim_open_path(mount, "db-shm", O_RDWR, SECOND, &late_memory), 0);
+    assert_int_not_equal(early.node, late.node);
+    assert_int_equal(lock_bytes(mount, &early_memory, F_WRLCK), -ENOLCK);
+    assert_int_equal(lock_bytes(mount, &late_memory, F_WRLCK), 0);
+    assert_int_equal(lock_bytes(mount, &late_memory, F_RDLCK), 0);
+    assert_int_equal(lock_bytes(mount, &early_memory, F_RDLCK), -ENOLCK);
+    assert_int_equal(sim_close(mount, &early), 0);
+    assert_int_equal(lock_bytes(mount, &early_memory, F_RDLCK), 0);
+    assert_int_equal(sim_close(mount, &early_memory) + sim_close(mount, &late_memory) + sim_close(mount, &late), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_FILES(a_waiter_asks_nothing_until_the_holder_leaves),
         WITH_FILES(of_two_that_found_it_free_one_gets_it),
+        WITH_FILES(a_database_is_taken_over_with_all_its_files),
+        WITH_FILES(the_users_of_a_database_share_its_nodes),
         WITH_FILES(a_lost_lock_overwrites_nothing),
         WITH_FILES(a_lock_that_was_refused_does_not_stay_published),
         WITH_FILES(locks_are_published_when_a_second_member_comes),
