@@ -20,10 +20,6 @@ AS_IF([test "x$PROTOC_C" = xno],
       [AC_MSG_ERROR([protoc-c was not found: install protobuf-c-compiler])])
 
 PKG_CHECK_MODULES([FUSE], [fuse3 >= 3.10])
-saved_LIBS=$LIBS
-LIBS="$FUSE_LIBS $LIBS"
-AC_CHECK_FUNCS([fuse_session_custom_io])
-LIBS=$saved_LIBS
 PKG_CHECK_MODULES([UV], [libuv >= 1.40])
 PKG_CHECK_MODULES([NGHTTP2], [libnghttp2 >= 1.43])
 PKG_CHECK_MODULES([OPENSSL], [openssl >= 3.0])

@@ -1,7 +1,5 @@
 /* The kernel door over libfuse3's low-level interface. One session, read without blocking by whoever polls
  * its descriptor; each callback below fills in a struct kernel_request and hands it to fs_receive. */
-#include "config.h"
-
 #define FUSE_USE_VERSION 35
 
 #include <fuse_lowlevel.h>
@@ -18,6 +16,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fs/kernel/device.h"
 #include "fs/kernel/follow.h"
 #include "fs/kernel/remount.h"
 #include "fs/tree/fs.h"
@@ -38,7 +37,6 @@ struct kernel_fuse {
     struct kernel_options options;
     bool mounted;
     bool is_greeted;                /* INIT has been answered */
-    bool can_expire;                /* the kernel can look at a name anew without dropping it */
     unsigned device_minor;          /* of the mount: its connection's number in /sys; 0: unknown */
 };
 
@@ -75,18 +73,12 @@ static struct bytes text(const char *name) { return bytes_of_text(name); }
 static void on_init(void *userdata, struct fuse_conn_info *conn)
 {
     struct kernel_fuse *door = userdata;
-#ifdef FUSE_CAP_EXPIRE_ONLY
-    door->can_expire = conn->capable & FUSE_CAP_EXPIRE_ONLY;
-#endif
     unsigned want = FUSE_CAP_ASYNC_READ | FUSE_CAP_PARALLEL_DIROPS | FUSE_CAP_POSIX_LOCKS |
                     FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_EXPLICIT_INVAL_DATA | FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK;
     if (door->options.readdirplus)
         want |= FUSE_CAP_READDIRPLUS | FUSE_CAP_READDIRPLUS_AUTO;
     if (door->options.cache_symlinks)
         want |= FUSE_CAP_CACHE_SYMLINKS;
-#ifdef FUSE_CAP_DIRECT_IO_ALLOW_MMAP
-    want |= FUSE_CAP_DIRECT_IO_ALLOW_MMAP;
-#endif
     conn->want = want & conn->capable;
     conn->max_write = WRITE_SIZE_MAX;
     conn->max_readahead = WRITE_SIZE_MAX;
@@ -551,30 +543,13 @@ static void fuse_poll_end(struct kernel *kernel, void *poll, bool wake)
     fuse_pollhandle_destroy(poll);
 }
 
-/* Where the kernel can, the name is looked up again by whoever uses it next, instead of being dropped: what
- * is mounted there stays, and who is in it keeps knowing where he is. */
-static int forget_entry(const struct kernel_fuse *door, uint64_t parent, struct bytes name)
-{
-    const char *text = (const char *)name.data;
-    if (!door->can_expire)
-        return -fuse_lowlevel_notify_inval_entry(door->session, parent, text, name.size);
-#if !defined FUSE_CAP_EXPIRE_ONLY
-    return ENOSYS;
-#elif FUSE_VERSION >= FUSE_MAKE_VERSION(3, 15)
-    return -fuse_lowlevel_notify_expire_entry(door->session, parent, text, name.size);
-#else
-    return -fuse_lowlevel_notify_expire_entry(door->session, parent, text, name.size,
-                                              FUSE_LL_EXPIRE_ONLY);
-#endif
-}
-
 static int fuse_note(struct kernel *kernel, const struct kernel_note *note)
 {
     const struct kernel_fuse *door = container_of(kernel, struct kernel_fuse, kernel);
     struct fuse_session *session = door->session;
     const char *name = (const char *)note->name.data;
     switch (note->kind) {
-    case KERNEL_NOTE_ENTRY: return forget_entry(door, note->node, note->name);
+    case KERNEL_NOTE_ENTRY: return device_expire(fuse_session_fd(session), note->node, note->name);
     case KERNEL_NOTE_ATTR: return -fuse_lowlevel_notify_inval_inode(session, note->node, -1, 0);
     case KERNEL_NOTE_DELETE:
         return -fuse_lowlevel_notify_delete(session, note->node, note->child, name, note->name.size);
@@ -627,37 +602,6 @@ static struct fuse_session *session_new(struct kernel_fuse *door)
     return session;
 }
 
-#if !defined FUSE_CAP_DIRECT_IO_ALLOW_MMAP && defined HAVE_FUSE_SESSION_CUSTOM_IO
-/* Adds FUSE_DIRECT_IO_ALLOW_MMAP to the first answer, that to INIT: this libfuse cannot ask for it. Kernels before 6.6 ignore
- * it. The places are those of struct fuse_init_out in the kernel's linux/fuse.h. */
-static ssize_t write_answer(int fd, struct iovec *parts, int count, void *userdata)
-{
-    enum { FLAGS = 3, INIT_EXT = 1 << 30, FLAGS2 = 8, ALLOW_MMAP = 1 << 4, INIT_OUT_SIZE = 64 };
-    struct kernel_fuse *door = userdata;
-    if (count == 2 && parts[1].iov_len == INIT_OUT_SIZE && !door->is_greeted) {
-        uint32_t *words = parts[1].iov_base;
-        words[FLAGS] |= INIT_EXT;
-        words[FLAGS2] |= ALLOW_MMAP;
-        door->is_greeted = true;
-    }
-    return writev(fd, parts, count);
-}
-
-static ssize_t read_request(int fd, void *to, size_t size, void *userdata)
-{
-    (void)userdata;
-    return read(fd, to, size);
-}
-
-static void allow_shared_maps(struct fuse_session *session)
-{
-    static const struct fuse_custom_io io = {.writev = write_answer, .read = read_request};
-    (void)fuse_session_custom_io(session, &io, fuse_session_fd(session));
-}
-#else
-static void allow_shared_maps(struct fuse_session *session) { (void)session; }
-#endif
-
 static int mount_at(void *context)
 {
     struct kernel_fuse *door = context;
@@ -702,7 +646,6 @@ enum err_code kernel_open(struct kernel **ret, const struct kernel_options *opti
         return err_set(err, ERR_INVALID, "\"%s\" could not be mounted", options->mountpoint);
     }
     door->mounted = true;
-    allow_shared_maps(door->session);
     door->device_minor = device_minor_of(options->mountpoint);
     int fd = fuse_session_fd(door->session);
     int flags = fcntl(fd, F_GETFL);
@@ -720,6 +663,13 @@ int kernel_fd(struct kernel *kernel)
     return fuse_session_fd(container_of(kernel, struct kernel_fuse, kernel)->session);
 }
 
+static void process(void *context)
+{
+    struct kernel_fuse *door = context;
+    if (!device_refuse_statx(kernel_fd(&door->kernel), door->buf.mem))
+        fuse_session_process_buf(door->session, &door->buf);
+}
+
 bool kernel_readable(struct kernel *kernel)
 {
     struct kernel_fuse *door = container_of(kernel, struct kernel_fuse, kernel);
@@ -731,7 +681,11 @@ bool kernel_readable(struct kernel *kernel)
             break;
         if (size <= 0)
             return false;
-        fuse_session_process_buf(door->session, &door->buf);
+        if (door->is_greeted)
+            process(door);
+        else
+            device_greet(kernel_fd(kernel), process, door);
+        door->is_greeted = true;
     }
     return !fuse_session_exited(door->session);
 }

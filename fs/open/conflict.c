@@ -521,8 +521,7 @@ static struct conflict_record record_of(const struct image *image, const struct 
 
 static bool has_written(const struct staging *staging)
 {
-    bool is_changed = staging->live.kind != STAGING_NONE || (staging->is_frozen && staging->frozen.kind != STAGING_NONE);
-    return staging->begun && is_changed && staging_view(staging)->size > 0;
+    return staging->begun && staging_has_content(staging) && staging_view(staging)->size > 0;
 }
 
 /* Stores the content, which was read as code says. Returns false if that is done, and keeping is freed. */

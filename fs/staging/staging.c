@@ -280,7 +280,7 @@ bool staging_is_live(const struct staging *staging)
 
 bool staging_is_bare_truncate(const struct staging *staging)
 {
-    return staging->live.kind != STAGING_NONE && !staging->wrote &&
+    return staging->live.kind != STAGING_NONE && !staging->wrote && staging->view.size == 0 &&
            staged_attributes_are_empty(&staging->live.attributes);
 }
 

@@ -1,6 +1,6 @@
 #!/bin/sh
-# The daemon is killed, and every other time the power fails too, while large files are rewritten and changed in the middle.
-# Each file is then whole, and no older than what was confirmed.
+# The daemon is killed, and in the first half of the rounds the power fails too, while large files are rewritten
+# and changed in the middle. Each file is then whole, and no older than what was confirmed.
 . "$(dirname "$0")/lib.sh"
 need_command python3
 rounds=4 mib=8 longest_ms=700
@@ -20,7 +20,7 @@ for round in $(seq "$rounds"); do
     kill -0 "$writer" || die "round $round: the writer has failed: $(cat "$work/writer")"
     kill_mount
     wait "$writer" || true
-    [ $((round % 2)) = 1 ] || "$BUILDDIR/tests/lossy/lossy-restore" crash --seed "$round" "$data" "$work/image" >>"$log" 2>&1
+    [ $((2 * round)) -gt "$rounds" ] || "$BUILDDIR/tests/lossy/lossy-restore" crash --seed "$round" "$data" "$work/image" >>"$log" 2>&1
     start_mount
     large check || die "round $round"
 done

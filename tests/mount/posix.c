@@ -400,8 +400,9 @@ static void check_largest(void)
 static void check_links(void)
 {
     OK(save("f", "x"));
-    if (on_mount)
-        FAILS(EPERM, link("f", "hard"));
+    OK(link("f", "hard"));
+    TRUE(stat_of("f").st_nlink == 2);
+    OK(unlink("hard"));
     TRUE(stat_of("f").st_nlink == 1);
     nlink_t before = stat_of(".").st_nlink;
     OK(mkdir("d", 0755));
@@ -440,13 +441,6 @@ static void check_maps(void)
     TRUE(data != MAP_FAILED && !memcmp(data, "mapped content", 14));
     if (data != MAP_FAILED)
         munmap(data, 14);
-    if (on_mount) {
-        file = open("f", O_RDWR);
-        errno = 0;
-        TRUE(mmap(NULL, 10, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0) == MAP_FAILED &&
-             errno == ENODEV);
-        OK(close(file));
-    }
     OK(unlink("f"));
 }
 
