@@ -64,7 +64,7 @@ static void erase(struct rope *rope, size_t from, size_t to)
 static size_t split(struct rope *rope, uint64_t offset)
 {
     size_t at = rope_index(rope, offset);
-    if (at == rope->count || rope->extents[at].start == offset)
+    if (at >= rope->count || rope->extents[at].start == offset)
         return at;
     insert(rope, at + 1, rope_part(rope, offset, UINT64_MAX));
     rope->extents[at].size = offset - rope->extents[at].start;

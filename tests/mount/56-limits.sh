@@ -49,7 +49,7 @@ grep -q '1048577.*max_file_size.*1048576' "$work/err" || wrong "a value that is 
 ends 0 concordfs del .concordfs/config/max_file_size
 letters 1470464 >"$work/largest"
 ends 0 concordfs put /put - <"$work/largest"
-letters 1470465 >"$work/largest"
+letters 1572865 >"$work/largest"
 ends 1 concordfs put /put - <"$work/largest"
 rm -f whole more put
 

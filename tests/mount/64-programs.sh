@@ -60,7 +60,7 @@ run_copies() {
     ln -s ../key "$local/tree/folder/symlink"
     setfacl -m u:1234:r,g:99:rw "$local/tree/key"
     setfacl -m u:1234:rx,d:u:1234:rwx "$local/tree/folder"
-    for space in user trusted security; do setfattr -n $space.note -v $space "$local/tree/large"; done
+    for space in user trusted security; do setfattr -n "$space.note" -v "$space" "$local/tree/large"; done
     rsync -aHAX "$local/tree/" "$a/synced"
     rsync -aHAX "$b/synced/" "$local/back"
     cp -a "$local/tree" "$a/copied"

@@ -183,7 +183,7 @@ def describe(path: str, inodes: list[int]) -> str:
 
 
 def run(user: int, text: str) -> str:
-    scope = {**vars(fcntl), **globals(), **vars(os)}
+    scope = {**vars(fcntl), **globals(), **vars(os), "mmap": mmap}
     for name, making in NAMES.items():
         if re.search(f"'{name}2?['/]", text):
             exec(making, scope)
