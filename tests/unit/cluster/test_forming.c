@@ -759,8 +759,10 @@ static void what_would_lose_the_quorum_is_refused(void **state)
     other = record_of(second);
     dead = record_of(third);
     assert_ok(ask(second, NODE_ASK_TRANSFER, other, false));
+    assert_true(run_until(has_leader));
     assert_int_equal(leader(), second);
     assert_ok(ask(third, NODE_ASK_TRANSFER, self, false));
+    assert_true(run_until(has_leader));
     assert_int_equal(leader(), first);
     down(third);
     run_for(2 * NS_PER_S);
