@@ -55,7 +55,7 @@ ssize_t writev(int fd, const struct iovec *vectors, int count)
     for (int i = 0; i < count; i++)
         size += vectors[i].iov_len;
     const struct fuse_out_header *head = count > 0 ? vectors[0].iov_base : NULL;
-    if (head && vectors[0].iov_len == sizeof *head && head->len == size)
+    if (head && vectors[0].iov_len >= sizeof *head && head->len == size)
         hold_back(head);
     return real(fd, vectors, count);
 }
