@@ -6,6 +6,7 @@ libmvcc_a_SOURCES =
 # backend: ordered bytes, and batches of them
 libmvcc_a_SOURCES += \
 	mvcc/backend/backend.h mvcc/backend/backend_leveldb.c mvcc/backend/backend_memory.c \
+	mvcc/backend/table_fault.c mvcc/backend/table_fault.h \
 	mvcc/backend/batch.c mvcc/backend/batch.h mvcc/backend/order.c mvcc/backend/order.h \
 	mvcc/backend/row_cache.c mvcc/backend/row_cache.h
 

@@ -7,10 +7,12 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/fs.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -18,7 +20,7 @@
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
-#define DIRECT_ALIGN 4096
+#define DIRECT_ALIGN 65536              /* the largest logical block of Linux */
 #define DIRECT_BUFFER_SIZE (256 * 1024)
 
 struct disk_posix {
@@ -216,10 +218,23 @@ static enum err_code posix_sync_folder(struct disk *disk, const char *name, stru
     return errnum ? posix_error(disk, err, errnum, "sync", name) : ERR_OK;
 }
 
+/* Lets new files of the folder be overwritten in place. On btrfs a write into a prepared segment needs room otherwise; other
+ * filesystems refuse the flag. */
+static void forbid_copying(struct disk *disk, const char *name)
+{
+    int flags = 0, folder = openat(posix_of(disk)->folder, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (folder < 0)
+        return;
+    if (ioctl(folder, FS_IOC_GETFLAGS, &flags) == 0 && !(flags & FS_NOCOW_FL))
+        (void)ioctl(folder, FS_IOC_SETFLAGS, &(int){flags | FS_NOCOW_FL});
+    close(folder);
+}
+
 static enum err_code posix_make_folder(struct disk *disk, const char *name, struct err *err)
 {
     if (mkdirat(posix_of(disk)->folder, name, 0700) < 0 && errno != EEXIST)
         return posix_error(disk, err, errno, "make", name);
+    forbid_copying(disk, name);
     return posix_sync_folder(disk, "", err);
 }
 

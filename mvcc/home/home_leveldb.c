@@ -391,7 +391,7 @@ static enum err_code range_send(int fd, const char *path, uint64_t offset, unsig
 {
     if (sync_file_range(fd, (off_t)offset, STEP_BYTES, flags) == 0)
         return ERR_OK;
-    bool is_lost = errno == EIO || errno == ENOSPC || errno == EDQUOT;
+    bool is_lost = errno != EINVAL && errno != ENOSYS && errno != ESPIPE;      /* no later fsync reports it again */
     return is_lost ? files_failed(err, "write", path) : ERR_OK;
 }
 
