@@ -71,3 +71,8 @@ clean-local:
 
 completiondir = $(datarootdir)/bash-completion/completions
 dist_completion_DATA = contrib/completion/concordfs
+
+EXTRA_DIST += contrib/debian
+.PHONY: deb
+deb: all
+	@$(srcdir)/contrib/debian/build $(VERSION)
