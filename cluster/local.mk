@@ -66,6 +66,9 @@ libcluster_a_SOURCES += \
 libcluster_a_SOURCES += \
 	cluster/backup/archive.c cluster/backup/archive.h cluster/backup/backups.c cluster/backup/backups.h
 
+# contact: who is there, and where
+libcluster_a_SOURCES += cluster/contact/contact.c cluster/contact/contact.h
+
 # trust: keys, encrypted connections, who may join
 libcluster_a_SOURCES += cluster/trust/trust.c cluster/trust/trust.h
 
@@ -131,6 +134,7 @@ libcluster_a_SOURCES += \
 	cluster/client/channel.c cluster/client/channel.h cluster/client/client.c cluster/client/client.h \
 	cluster/client/client_find.c cluster/client/client_remote.c cluster/client/load.c cluster/client/load.h \
 	cluster/client/remote.c cluster/client/remote.h cluster/client/signals.c cluster/client/signals.h \
+	cluster/client/report.h cluster/client/report_jansson.c \
 	cluster/client/download.c cluster/client/download.h cluster/client/txn_text.c cluster/client/txn_text.h
 
 # command: the program's commands
@@ -140,7 +144,7 @@ libcluster_a_SOURCES += \
 	cluster/command/cmd_auth.c cluster/command/cmd_compact.c cluster/command/cmd_lease.c cluster/command/cmd_lock.c \
 	cluster/command/cmd_role.c cluster/command/cmd_txn.c cluster/command/cmd_watch.c \
 	cluster/command/flags.c cluster/command/flags.h \
-	cluster/command/cmd_del.c cluster/command/cmd_get.c cluster/command/cmd_ls.c \
+	cluster/command/cmd_del.c cluster/command/cmd_get.c cluster/command/cmd_health.c cluster/command/cmd_ls.c \
 	cluster/command/cmd_member.c cluster/command/cmd_print.c cluster/command/cmd_print.h \
 	cluster/command/cmd_put.c cluster/command/cmd_rebuild.c cluster/command/cmd_serve.c \
 	cluster/command/cmd_snapshot.c cluster/command/cmd_status.c cluster/command/cmd_wal.c \
@@ -151,7 +155,7 @@ libcluster_a_CFLAGS = $(AM_CFLAGS) $(UV_CFLAGS) $(NGHTTP2_CFLAGS) $(JANSSON_CFLA
 dist_man_MANS += cluster/concordfs.8
 EXTRA_DIST += cluster/README.md cluster/host/README.md cluster/membership/README.md cluster/peer/README.md cluster/rpc/README.md cluster/access/README.md cluster/answer/README.md cluster/api/README.md cluster/gateway/README.md \
 	cluster/write/README.md cluster/part/README.md cluster/member/README.md cluster/start/README.md \
-	cluster/backup/README.md cluster/trust/README.md cluster/serve/README.md cluster/client/README.md cluster/command/README.md
+	cluster/backup/README.md cluster/trust/README.md cluster/contact/README.md cluster/serve/README.md cluster/client/README.md cluster/command/README.md
 
 # libraft.a: the pure core. It knows proto/base and nothing else.
 noinst_LIBRARIES += libraft.a

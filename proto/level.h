@@ -28,7 +28,8 @@ enum level {
     LEVEL_FIRST = 0,    /* the first release, which knows no levels */
     LEVEL_TIMES = 1,    /* entries have a time beside the stamp (proto/kv_pb.h) */
     LEVEL_ACCESS = 2,   /* entries name the client that asked; users, roles and the members' keys are replicated */
-    LEVEL_FILES = 3,    /* values in pieces, hard links, locks; every mount enforces ACLs */
+    LEVEL_FILES = 3,    /* values in pieces, hard links, locks; every mount enforces ACLs; a default quota; swapped
+                         * addresses; all members hear each other */
 
     LEVEL_KNOWN = LEVEL_FILES   /* the highest one that this program knows */
 };

@@ -29,7 +29,7 @@ libproto_a_SOURCES = \
 	proto/kv.c proto/kv.h \
 	proto/kv_pb.c proto/kv_pb.h \
 	proto/level.h \
-	proto/meta.c proto/meta.h proto/pieces.c proto/pieces.h \
+	proto/meta.c proto/meta.h proto/units.c proto/units.h proto/pieces.c proto/pieces.h \
 	proto/request.h proto/request_pb.h \
 	proto/socket_pb.c \
 	proto/status.c proto/status.h

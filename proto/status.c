@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "proto/base/limits.h"
+#include "proto/level.h"
 
 void status_format_time(struct buf *ret, kv_time time)
 {
@@ -57,10 +58,10 @@ static void format_quorum(struct buf *ret, const struct kv_status *status)
                           status->quorum_lost_ns / NS_PER_S);
 }
 
-/* Nobody is heard by everyone: a leader hears all, others hear it alone, until they look for another. */
+/* Below LEVEL_FILES a leader hears all, and others hear it alone, until they look for another. */
 static bool is_missing(const struct kv_status *status, const struct kv_member_status *member)
 {
-    bool listens = !status->has_quorum || status->leader_id == status->member_id;
+    bool listens = status->level >= LEVEL_FILES || !status->has_quorum || status->leader_id == status->member_id;
     return listens && !member->is_self &&
            (member->last_contact_ns == 0 || member->last_contact_ns > STATUS_MISSING_NS);
 }

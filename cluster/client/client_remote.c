@@ -137,6 +137,8 @@ static enum err_code change(struct client *client, const struct socket_member *m
     };
     struct buf request = {0}, answer = {0};
     struct search search = {.word = member->target};
+    if (member->action >= ARRAY_COUNT(paths))
+        return err_set(err, ERR_NOT_CAPABLE, "this works on the host of a member alone: leave out --endpoints");
     if (member->force)
         return err_set(err, ERR_NOT_CAPABLE, "--force works on the host of a member alone");
     if (member->action == SOCKET_MEMBER_ADD) {

@@ -35,6 +35,7 @@ int cmd_del(int argc, char **argv);
 int cmd_ls(int argc, char **argv);
 int cmd_compact(int argc, char **argv);
 int cmd_status(int argc, char **argv);
+int cmd_health(int argc, char **argv);
 int cmd_stop(int argc, char **argv);
 int cmd_member(int argc, char **argv);
 int cmd_rebuild(int argc, char **argv);
@@ -55,6 +56,7 @@ int cmd_role(int argc, char **argv);
 /* Rows for the program's table: X(name, function, arguments, help). */
 #define CLUSTER_COMMANDS(X)                                                                        \
     X("status", cmd_status, "[DIR]", "print the state of a member: leader, revision, quota")       \
+    X("health", cmd_health, "[DIR]", "tell by one line and the exit status whether a member serves") \
     X("get", cmd_get, "KEY [END]", "print keys and their values")                                  \
     X("put", cmd_put, "KEY [VALUE]", "store a value, or the data from standard input")             \
     X("del", cmd_del, "KEY [END]", "delete keys")                                                  \

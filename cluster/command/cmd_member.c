@@ -1,13 +1,16 @@
 /* concordfs member: lists and changes the members of the cluster. */
 #include <stdio.h>
 
+#include "cluster/client/report.h"
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
+#include "cluster/membership/first_members.h"
 
 static const char help[] =
-    "usage: concordfs member [OPTION..] list\n"
+    "usage: concordfs member [OPTION..] list [--json]\n"
     "       concordfs member [OPTION..] invite [NAME]\n"
     "       concordfs member [OPTION..] add NAME HOST:PORT\n"
+    "       concordfs member [OPTION..] update [--force] MEMBER HOST:PORT\n"
     "       concordfs member [OPTION..] remove [--force] MEMBER\n"
     "       concordfs member [OPTION..] promote MEMBER\n"
     "       concordfs member [OPTION..] transfer MEMBER\n"
@@ -21,6 +24,8 @@ static const char help[] =
     "  list                id, name, address and role; the leader also prints the progress of each\n"
     "  invite              print an invitation: one host can join with it, once, within an hour\n"
     "  add                 reserve a place for a host that will join with this name and address\n"
+    "  update              change the address of a stopped member; with --force also to that of\n"
+    "                      another stopped one, which gets the old address\n"
     "  remove              remove a member permanently: its id is never used again, and it stops\n"
     "  promote             make a learner a voter (a joining member requests this itself)\n"
     "  transfer            make a voter the leader\n"
@@ -39,10 +44,11 @@ static const char help[] =
     "\n"
     "Exit status: 0 done, 1 failed or refused, 2 usage, 3 no such member.\n";
 
-enum { OPTION_FORCE = 256 };
+enum { OPTION_FORCE = 256, OPTION_JSON };
 
 static const struct option options[] = {
     {"force", no_argument, NULL, OPTION_FORCE},
+    {"json", no_argument, NULL, OPTION_JSON},
     FLAGS,
     {0},
 };
@@ -57,6 +63,7 @@ static const struct action {
     {"list", SOCKET_MEMBER_LIST, 0, false, NULL},
     {"invite", SOCKET_MEMBER_INVITE, 1, true, NULL},
     {"add", SOCKET_MEMBER_ADD, 2, false, NULL},
+    {"update", SOCKET_MEMBER_UPDATE, 2, false, "updated"},
     {"remove", SOCKET_MEMBER_REMOVE, 1, false, "removed"},
     {"promote", SOCKET_MEMBER_PROMOTE, 1, false, "promoted"},
     {"transfer", SOCKET_MEMBER_TRANSFER, 1, false, "leads now:"},
@@ -64,7 +71,8 @@ static const struct action {
     {"key", SOCKET_MEMBER_KEY, 2, true, "new key of"},
 };
 
-static int ask(const struct remote_options *where, const struct action *action, const struct socket_member *member)
+static int ask(const struct remote_options *where, const struct action *action, const struct socket_member *member,
+               bool is_json)
 {
     struct client client = {0};
     struct socket_response response;
@@ -75,6 +83,8 @@ static int ask(const struct remote_options *where, const struct action *action, 
         code = client_call(&client, &request, &response, &err);
     if (code == ERR_OK && action->done && member->target[0])
         printf("%s %s\n", action->done, member->target);
+    else if (code == ERR_OK && is_json)
+        report_members(response.status, stdout);
     else if (code == ERR_OK)
         print_bytes(response.status);
     client_close(&client);
@@ -97,10 +107,11 @@ static const struct action *action_find(const char *name)
     return NULL;
 }
 
-static int run(const struct remote_options *where, bool force, int count, char **words)
+static int run(const struct remote_options *where, bool force, bool is_json, int count, char **words)
 {
     const struct action *action = count ? action_find(words[0]) : NULL;
     struct socket_member member = {.force = force};
+    char room[MEMBER_ADDRESS_SIZE];
     int status = CMD_OK;
     if (!action)
         return count ? cmd_usage("member", "unknown action: \"%s\"", words[0])
@@ -111,26 +122,29 @@ static int run(const struct remote_options *where, bool force, int count, char *
                                    : action->action == SOCKET_MEMBER_KEY ? "MEMBER and KEY are needed"
                                    : action->words == 2      ? "NAME and HOST:PORT are needed"
                                                              : "MEMBER is missing");
-    if (force && action->action != SOCKET_MEMBER_REMOVE)
-        return cmd_usage("member", "--force goes with remove");
+    if (force && action->action != SOCKET_MEMBER_REMOVE && action->action != SOCKET_MEMBER_UPDATE)
+        return cmd_usage("member", "--force goes with remove and update");
+    if (is_json && action->action != SOCKET_MEMBER_LIST)
+        return cmd_usage("member", "--json goes with list");
     member.action = action->action;
     if (has_words && action->words > 0)
         status = take_word(words[1], member.target);
     if (status == CMD_OK && has_words && action->words > 1)
-        status = take_word(words[2], member.address);
-    return status == CMD_OK ? ask(where, action, &member) : status;
+        status = take_word(member_address_tidy(words[2], room), member.address);
+    return status == CMD_OK ? ask(where, action, &member, is_json) : status;
 }
 
 int cmd_member(int argc, char **argv)
 {
     struct flags flags;
-    bool force = false;
+    bool force = false, is_json = false;
     int option, status = CMD_OK;
     flags_init(&flags, "member");
     optind = 0;
     while (status == CMD_OK && (option = getopt_long(argc, argv, ":h", options, NULL)) != -1) {
         switch (option) {
         case OPTION_FORCE: force = true; break;
+        case OPTION_JSON: is_json = true; break;
         case 'h': fputs(help, stdout); return cmd_finish("member", CMD_OK);
         default: status = flags_take(&flags, option, argv);
         }
@@ -138,7 +152,7 @@ int cmd_member(int argc, char **argv)
     if (status == CMD_OK)
         status = flags_complete(&flags);
     if (status == CMD_OK)
-        status = run(&flags.remote, force, argc - optind, argv + optind);
+        status = run(&flags.remote, force, is_json, argc - optind, argv + optind);
     flags_release(&flags);
     return status;
 }

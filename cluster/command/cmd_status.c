@@ -8,6 +8,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "cluster/client/report.h"
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
 #include "proto/base/limits.h"
@@ -17,7 +18,7 @@
 #define STOP_POLL_MS 10
 
 static const char status_help[] =
-    "usage: concordfs status [DIR]\n"
+    "usage: concordfs status [--json] [DIR]\n"
     "\n"
     "Prints the state of a member, one value per line: data folder, leader, quorum, revision, keys,\n"
     "quota, lag, flushes, members, last error. In a mount, DIR/.fs/status has the same text.\n"
@@ -25,12 +26,13 @@ static const char status_help[] =
     "  DIR, --data DIR     the member: its data folder, or a folder of its mount; the mount of the\n"
     "                      working directory, the default data folder or the only mount without it\n"
     "  --endpoints LIST    a server to ask instead: HOST:PORT; a member or etcd. It says less\n"
+    "  --json              print one JSON object\n"
     "\n"
     "Examples:\n"
     "  concordfs status\n"
     "  concordfs status ~/cfg | grep ^revision:\n"
     "\n"
-    "Exit status: 0 answered, 1 not running or no answer, 2 usage.\n";
+    "Exit status: 0 answered, 1 not running or no answer, 2 usage. For monitoring, see \"concordfs health\".\n";
 
 static const char stop_help[] =
     "usage: concordfs stop [DIR]\n"
@@ -46,7 +48,6 @@ static const char stop_help[] =
     "\n"
     "Exit status: 0 stopped, 1 failed or not running, 2 usage.\n";
 
-static const struct option status_options[] = {FLAGS, {0}};
 static const struct option stop_options[] = {
     {"data", required_argument, NULL, FLAG_DATA},
     {"help", no_argument, NULL, 'h'},
@@ -66,7 +67,7 @@ static int parse_place(struct flags *flags, const struct option *options, const 
             fputs(help, stdout);
             return cmd_finish(flags->command, CMD_OK);
         }
-        status = flags_take(flags, option, argv);
+        status = option ? flags_take(flags, option, argv) : CMD_OK;     /* 0: it has set its variable */
         if (status != CMD_OK)
             return status;
     }
@@ -79,25 +80,23 @@ static int parse_place(struct flags *flags, const struct option *options, const 
 }
 
 /* The mount counts them, too; but only the member has answered. */
-static void print_conflicts(struct bytes status)
+static void add_conflicts(struct buf *status)
 {
-    struct bytes data = status_find(status, "data");
+    struct bytes data = status_find(buf_bytes(status), "data");
     char *path = mem_xformat("%.*s/conflicts", (int)data.size, (const char *)data.data);
-    struct buf text = {0};
     size_t count = 0;
     DIR *dir = opendir(path);
     for (const struct dirent *entry; dir && (entry = readdir(dir)) != NULL;)
         count += entry->d_name[0] != '.';
     if (dir)
         closedir(dir);
-    status_format_conflicts(&text, count);
-    print_bytes(buf_bytes(&text));
-    buf_release(&text);
+    status_format_conflicts(status, count);
     free(path);
 }
 
-static int ask_status(const struct remote_options *where)
+static int ask_status(const struct remote_options *where, bool is_json)
 {
+    struct buf text = {0};
     struct client client = {0};
     struct socket_response response;
     struct err err = {0};
@@ -106,10 +105,18 @@ static int ask_status(const struct remote_options *where)
     if (code == ERR_OK)
         code = client_call(&client, &request, &response, &err);
     if (code == ERR_OK) {
-        print_bytes(response.status);
+        buf_append(&text, response.status);
         if (!where->endpoints)
-            print_conflicts(response.status);
+            add_conflicts(&text);
     }
+    request = (struct socket_request){.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
+    if (code == ERR_OK && is_json)
+        code = client_call(&client, &request, &response, &err);
+    if (code == ERR_OK && is_json)
+        report_status(buf_bytes(&text), response.status, stdout);
+    else if (code == ERR_OK)
+        print_bytes(buf_bytes(&text));
+    buf_release(&text);
     client_close(&client);
     return code == ERR_OK ? cmd_finish("status", CMD_OK) : cmd_fail_reading("status", code, &err);
 }
@@ -163,12 +170,14 @@ int cmd_status(int argc, char **argv)
 {
     struct flags flags;
     bool is_done;
+    int is_json = 0;
+    const struct option status_options[] = {{"json", no_argument, &is_json, 1}, FLAGS, {0}};
     flags_init(&flags, "status");
     int status = parse_place(&flags, status_options, status_help, argc, argv, &is_done);
     if (!is_done)
         status = flags_complete(&flags);
     if (!is_done && status == CMD_OK)
-        status = ask_status(&flags.remote);
+        status = ask_status(&flags.remote, is_json);
     flags_release(&flags);
     return status;
 }

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "cluster/serve/join_source.h"
+#include "mvcc/backend/table_fault.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 
@@ -55,6 +56,8 @@ void daemon_tell(struct daemon *daemon, int status, const char *sentence)
         fprintf(stderr, "\r\033[K");
     if (daemon->ready_fd < 0)
         return;
+    if (daemon->keeps_group)
+        setsid();
     write_pipe(daemon->ready_fd, &byte, 1);
     if (sentence)
         write_pipe(daemon->ready_fd, sentence, strlen(sentence));
@@ -140,6 +143,8 @@ int daemon_run(struct daemon *daemon, int (*run)(void *context), void *context)
     int ends[2];
     pid_t child = -1;
     signal(SIGPIPE, SIG_IGN);
+    signal(SIGHUP, SIG_IGN);
+    table_fault_catch();
     daemon->ready_fd = -1;
     if (daemon->foreground)
         return run(context);
@@ -153,12 +158,21 @@ int daemon_run(struct daemon *daemon, int (*run)(void *context), void *context)
     }
     close(ends[0]);
     daemon->ready_fd = ends[1];
-    setsid();
+    if (!daemon->keeps_group)
+        setsid();
     say_into_log(daemon);
     return run(context);
 }
 
 /* ---- the command line ---- */
+
+static bool take_peers(const char *list, struct start_options *ret)
+{
+    if (ret->peer_count == ARRAY_COUNT(ret->peers))
+        return false;
+    ret->peers[ret->peer_count++] = list;
+    return true;
+}
 
 bool daemon_take_option(int option, const char *value, struct start_options *ret)
 {
@@ -169,6 +183,7 @@ bool daemon_take_option(int option, const char *value, struct start_options *ret
     case DAEMON_CLUSTER: ret->cluster = value; return true;
     case DAEMON_JOIN: ret->join = value; return true;
     case DAEMON_LEARNER: ret->learner = true; return true;
+    case DAEMON_PEER: return take_peers(value, ret);
     case DAEMON_LISTEN_CLIENT: ret->listen_client = value; return true;
     case DAEMON_CERTIFICATE: ret->certificate = value; return true;
     case DAEMON_KEY: ret->key = value; return true;

@@ -16,6 +16,7 @@ struct daemon {
     const char *command;        /* "mount" */
     const char *data_path;      /* borrowed */
     bool foreground;
+    bool keeps_group;           /* until it serves: an automounter lets only its own process group reach the mount point */
     int ready_fd;               /* the parent waits on its other end; -1: nobody does */
 };
 
@@ -33,7 +34,7 @@ void daemon_tell(struct daemon *daemon, int status, const char *sentence);
 
 /* ---- what their command lines share ---- */
 
-/* Takes --name, --listen, --advertise, --cluster, --join, --learner, --listen-client, --cert, --key, --client-ca,
+/* Takes --name, --listen, --advertise, --cluster, --join, --learner, --peer, --listen-client, --cert, --key, --client-ca,
  * --peer-cert, --peer-key, --peer-ca, --auth-token, --bcrypt-cost, --auth-token-ttl. False: another option. */
 enum daemon_option {
     DAEMON_NAME = 300,
@@ -42,6 +43,7 @@ enum daemon_option {
     DAEMON_CLUSTER,
     DAEMON_JOIN,
     DAEMON_LEARNER,
+    DAEMON_PEER,
     DAEMON_LISTEN_CLIENT,
     DAEMON_CERTIFICATE,
     DAEMON_KEY,
@@ -61,6 +63,7 @@ bool daemon_take_option(int option, const char *value, struct start_options *ret
     {"advertise", required_argument, NULL, DAEMON_ADVERTISE},                                      \
     {"cluster", required_argument, NULL, DAEMON_CLUSTER},                                          \
     {"join", required_argument, NULL, DAEMON_JOIN}, {"learner", no_argument, NULL, DAEMON_LEARNER},    \
+    {"peer", required_argument, NULL, DAEMON_PEER},                                                \
     {"listen-client", required_argument, NULL, DAEMON_LISTEN_CLIENT},                              \
     {"cert", required_argument, NULL, DAEMON_CERTIFICATE}, {"key", required_argument, NULL, DAEMON_KEY},   \
     {"client-ca", required_argument, NULL, DAEMON_CLIENT_AUTHORITY},                             \
@@ -87,7 +90,8 @@ bool daemon_take_option(int option, const char *value, struct start_options *ret
     "      --auth-token KIND  what clients get for their password: simple, or jwt,...\n"          \
     "      --auth-token-ttl S seconds that a simple token lives unused; default: 300\n"          \
     "      --bcrypt-cost N    what it costs to hash a password, 4 to 31; default: 10\n"          \
-    "  These options are stored in the data folder at the first start; later starts do not need them.\n"
+    "  These options are stored in the data folder at the first start; later starts do not need them.\n" \
+    "      --peer LIST        also look for these members there, in this run: NAME=H:P,...\n"
 
 /* The folder exists and is free, and the options fit it: refused while the user listens. An invitation that --join names is
  * read, if the folder is nobody's yet. */

@@ -9,8 +9,6 @@
 #include "cluster/peer/key_tls.h"
 #include "proto/base/mem.h"
 
-#define TRANSFER_WAIT_NS (2 * ELECTION_DEFAULT_MS * NS_PER_MS)  /* then the core has given it up, too */
-
 enum ask_kind_of_frame {
     ASK_KIND_ASK = PEER_KIND_OWN + 16,
     ASK_KIND_ANSWER,
@@ -169,7 +167,7 @@ static void work_begin(struct asks *asks, raft_id from, const struct ask_frame *
     list_push_back(&asks->works, &work->link);
     asks->work_count++;
     if (ask->kind == NODE_ASK_TRANSFER) {
-        work->until_ns = common_now(asks->common) + TRANSFER_WAIT_NS;
+        work->until_ns = common_now(asks->common) + 2 * asks->common->election_ns;     /* then the core has given up, too */
         common_failed(asks->common, raft_transfer_leader(asks->common->raft, ask->member.id));
         common_wake(asks->common);
         return;
@@ -221,7 +219,7 @@ static void watch_transfers(struct asks *asks, int64_t now)
             work_end(work, ERR_OK, NULL);
         } else if (now >= work->until_ns) {
             err_set(&err, ERR_TIMEOUT, "it has not taken over within %d ms",
-                    2 * ELECTION_DEFAULT_MS);
+                    (int)(2 * asks->common->election_ns / NS_PER_MS));
             work_end(work, ERR_TIMEOUT, &err);
         }
     }

@@ -121,6 +121,22 @@ static enum err_code judge_promote(const struct common *common, const struct cha
     return code;
 }
 
+/* Returns true if this member is connected with the member of that id, at that address. */
+static bool is_proved(const struct common *common, raft_id id, const char *address)
+{
+    struct peer_status peer;
+    return common_hears(common, id, &peer) && strcmp(peer.address, address) == 0;
+}
+
+/* Returns true if the member of ask may take its address from other: it has proved itself there, or an operator says so. */
+static bool may_swap(const struct common *common, const struct ask_frame *ask, const struct membership_member *other)
+{
+    const struct membership_member *member = &ask->member;
+    if (other->id == member->id || strcmp(other->address, member->address) != 0 || is_proved(common, other->id, other->address))
+        return false;
+    return ask->force || member->id == common->identity.member_id || is_proved(common, member->id, member->address);
+}
+
 static enum err_code judge_update(const struct common *common, const struct ask_frame *ask,
                                   struct ask_verdict *ret, struct err *err)
 {
@@ -130,6 +146,9 @@ static enum err_code judge_update(const struct common *common, const struct ask_
     struct membership_member *record = record_of(ret);
     *record = *member;
     memcpy(record->address, ask->member.address, sizeof record->address);
+    for (size_t i = 0; i < common->membership.count && ret->members.count == 1; i++)
+        if (may_swap(common, ask, &common->membership.members[i]))
+            ret->members.members[ret->members.count++] = common->membership.members[i];
     if (strcmp(member->address, ask->member.address) != 0)
         want(ret, RAFT_CHANGE_UPDATE, member->id);
     return ERR_OK;

@@ -69,6 +69,15 @@ static bool is_from_leader(const struct links *links, const struct raft_message 
             message->type == RAFT_MSG_SNAP);
 }
 
+static void fail_as_older(struct common *common, raft_index acknowledged)
+{
+    struct err err;
+    common_fail(common, err_set(&err, ERR_CORRUPT, "the disk of \"%s\" is older than what it has acknowledged (entry %" PRIu64
+                                "): it was rolled back or copied. Run \"concordfs member remove %s\" on another host, move this "
+                                "data folder aside, and --join again", common->identity.name, acknowledged,
+                                common->identity.name), &err);
+}
+
 static void step(struct links *links, const struct raft_message *message)
 {
     struct common *common = links->common;
@@ -79,6 +88,8 @@ static void step(struct links *links, const struct raft_message *message)
         code = step_proposal(links, message);
     else
         code = raft_step(common->raft, message);
+    if (code == ERR_CORRUPT && message->type == RAFT_MSG_HEARTBEAT)
+        fail_as_older(common, message->commit);
     common_failed(common, code);
     if (is_from_leader(links, message))
         links->led_ns = common_now(common);
@@ -95,27 +106,12 @@ static void on_message(void *context, const struct raft_message *message)
     common_wake(common);
 }
 
-/* A frame that only tells that its sender is there. */
-enum { HERE_KIND = PEER_KIND_OWN + 48 };
-#define HERE_PERIOD_NS (1 * NS_PER_S)
-#define LEADERLESS_NS (2 * ELECTION_DEFAULT_MS * NS_PER_MS)
-
-void links_call(struct links *links, int64_t now)
-{
-    struct common *common = links->common;
-    bool is_led = common->leader_lost_ns == 0 || now - common->leader_lost_ns < HERE_PERIOD_NS;
-    if (is_led || !common->peers || now < links->called_ns + HERE_PERIOD_NS)
-        return;
-    links->called_ns = now;
-    common_tell(common, HERE_KIND, BYTES_EMPTY);
-}
-
 void links_forget_leader(struct links *links, int64_t now)
 {
     struct common *common = links->common;
     raft_id leader = raft_leader(common->raft), self = common->identity.member_id;
     if (leader == RAFT_NOBODY || leader == self || membership_is_voter(&common->membership, self) ||
-        now - links->led_ns < LEADERLESS_NS)
+        now - links->led_ns < 2 * common->election_ns)
         return;
     TRACE(common->trace, "leader=%" PRIu64 " is silent", leader);
     common_failed(common, raft_forget_leader(common->raft));

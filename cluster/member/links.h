@@ -38,7 +38,6 @@ struct links {
 
     bool removals_wait;                 /* some removed members are not told yet */
     raft_index removals_since;          /* until the commit of this index is durable */
-    int64_t called_ns;                  /* links_call */
     int64_t led_ns;                     /* when the leader was last heard of, as such */
 };
 
@@ -57,9 +56,6 @@ static inline void links_flush(struct links *links)
 }
 /* Tells the removed members, once that may be. */
 void links_tell_removed(struct links *links);
-/* Tells all others that this member is there, once a second while there is no leader: no other message would, and
- * each would look missing to the others. */
-void links_call(struct links *links, int64_t now);
 /* Forgets a leader that is silent for longer than the longest election timeout, on a member that may not stand for
  * election and would never find out by itself. */
 void links_forget_leader(struct links *links, int64_t now);

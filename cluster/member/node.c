@@ -107,6 +107,12 @@ enum err_code node_bootstrap(struct store *store, struct wal *wal,
     return code;
 }
 
+bool node_hears(const struct node *node, raft_id id)
+{
+    struct peer_status peer;
+    return id == node_id(node) || common_hears(&node->common, id, &peer);
+}
+
 bool node_is_encrypted(const struct node *node, raft_id id)
 {
     struct peer_status peer;

@@ -69,6 +69,8 @@ struct node_options {
     void *say_context;
     const struct membership_member *known;  /* peers of a member that does not know its cluster yet; */
     size_t known_count;                     /* the membership, once it has one, takes their place */
+    const struct membership_member *hints;  /* names of members, and where else to look for them */
+    size_t hint_count;
     size_t log_keep_entries;            /* in memory below a checkpoint; 0: RAFTLOG_KEEP_ENTRIES */
     uint64_t message_size_max;          /* entry bytes in one append; 0: MESSAGE_SIZE_MAX */
     size_t inflight_messages_max;       /* unanswered, to one peer; 0: INFLIGHT_MESSAGES_MAX */
@@ -89,6 +91,7 @@ struct node_options {
 /* Starts from what log and store hold. A member whose configuration has it as the one voter campaigns
  * at once. On failure store and wal are closed too. Errors:
  *   CORRUPT   the store's applied index is outside of the log: text has both numbers
+ *   INVALID   a hint names no member
  *   IO, NO_MEMORY */
 enum err_code node_open(struct node **ret, const struct node_options *options,
                         struct err *err) MUST_USE;
@@ -215,6 +218,8 @@ bool node_lacks_store(const struct node *node);
 bool node_arrival(const struct node *node, uint64_t *ret_done, uint64_t *ret_whole);
 /* Returns true if this member and that one are connected encrypted. */
 bool node_is_encrypted(const struct node *node, raft_id id);
+/* Returns true if that member is this one, or is connected with it. */
+bool node_hears(const struct node *node, raft_id id);
 /* The key that this member proves to others; zeros: none. */
 const struct member_key *node_own_key(const struct node *node);
 raft_id node_id(const struct node *node);

@@ -4,6 +4,7 @@
 #define CLUSTER_NODE_INTERNAL_H
 
 #include "cluster/backup/backups.h"
+#include "cluster/contact/contact.h"
 #include "cluster/member/ask.h"
 #include "cluster/member/change.h"
 #include "cluster/member/flow.h"
@@ -66,6 +67,7 @@ struct node {
     struct retainer retainer;
     struct reclaimer reclaimer;
     struct comparer comparer;
+    struct contact contact;
     struct space space;
     struct space_quota space_quota;
     struct backups backups;

@@ -142,6 +142,7 @@ static void wire_common(struct common *common, const struct node_options *option
         .data_path = options->data_path ? mem_xstrdup(options->data_path) : NULL,
         .client_url = options->client_url ? mem_xstrdup(options->client_url) : NULL,
         .timeo_ns = (options->timeo_ms ? options->timeo_ms : TIMEO_DEFAULT_MS) * NS_PER_MS,
+        .election_ns = ELECTION_DEFAULT_MS * NS_PER_MS,
         .wake = options->wake,
         .wake_context = options->wake_context,
         .say = options->say,
@@ -169,6 +170,7 @@ static void wire_upper_parts(struct node *node, const struct node_options *optio
         .trust = &node->trust, .frame = on_frame};
     node->forming = (struct forming){
         .common = common, .ticks = &node->ticks, .generations = options->generations};
+    node->contact = (struct contact){.common = common};
     node->removal = (struct removal){.common = common};
     node->trust = (struct trust){
         .common = common, .proposer = &node->proposer, .is_founder = options->is_founder,
@@ -378,10 +380,13 @@ static enum err_code open_parts(struct node *node, const struct node_options *op
         return code;
     wire_stations(node, options);
     logwriter_begin(&node->writer, options->recovery);
-    code = links_open(&node->links, options, err);
+    code = contact_check_hints(&node->contact, options->hints, options->hint_count, err);
+    if (code == ERR_OK)
+        code = links_open(&node->links, options, err);
     if (code != ERR_OK)
         return code;
     node_membership_changed(node, 0);
+    contact_take_hints(&node->contact, options->hints, options->hint_count);
     snapshotter_open(&node->snapshotter, options->recovery->mark.index);
     node->flow.term = raft_current_term(common->raft);
     if (common->is_alone && !forming_is_on(&node->forming))

@@ -17,6 +17,7 @@ static const struct {
     PART(forming),      /* of the cluster */
     PART(removal),      /* of this member */
     PART(trust),        /* keys, and encrypted connections */
+    PART(contact),      /* with all other members */
     PART(leases),
     PART(asks),         /* for changes of the membership */
     PART(changes),      /* of the membership */

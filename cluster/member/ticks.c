@@ -16,11 +16,28 @@ static bool is_needed(const struct ticks *ticks)
            !forming_is_on(ticks->forming);
 }
 
+/* Gives the core the settings heartbeat and election, and returns the time of a tick. A cluster that cannot elect cannot
+ * take a setting back, so the election timeout is at least the default, and has six heartbeats. A tick is never longer than
+ * by default: leases.h counts on these turns. */
+static int64_t follow_settings(struct common *common)
+{
+    struct store_settings settings;
+    store_settings_get(common->store, &settings);
+    uint64_t election = settings.election_ms > ELECTION_DEFAULT_MS ? settings.election_ms : ELECTION_DEFAULT_MS;
+    uint64_t heartbeat = settings.heartbeat_ms < election / 6 ? settings.heartbeat_ms : election / 6;
+    uint64_t period = heartbeat < HEARTBEAT_DEFAULT_MS ? heartbeat : HEARTBEAT_DEFAULT_MS;
+    raft_set_timeouts(common->raft, (uint32_t)(heartbeat / period), (uint32_t)((election + period - 1) / period));
+    common->election_ns = (int64_t)election * NS_PER_MS;
+    return (int64_t)period * NS_PER_MS;
+}
+
 static void tick(struct ticks *ticks, int64_t now)
 {
     struct common *common = ticks->common;
-    int64_t period = HEARTBEAT_DEFAULT_MS * NS_PER_MS;
-    if (now - ticks->next_ns > ELECTION_DEFAULT_MS * NS_PER_MS / 2)
+    if (now < ticks->next_ns)
+        return;
+    int64_t period = follow_settings(common);
+    if (now - ticks->next_ns > common->election_ns / 2)
         common_failed(common, raft_step_down(common->raft));
     for (int i = 0; i < TICKS_AT_ONCE_MAX && ticks->next_ns <= now; i++) {
         ticks->next_ns += period;
@@ -52,7 +69,6 @@ static void begin(void *part)
     tick(ticks, now);
     campaign(ticks, now);
     links_forget_leader(ticks->links, now);
-    links_call(ticks->links, now);
 }
 
 static int64_t next_wake_ns(const void *part)

@@ -2,11 +2,13 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "cluster/host/net_address.h"
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
+#include "proto/units.h"
 
 #define CLUSTER_SEED UINT64_C(0x636f6e636f726401)   /* of ids made from a list: never another */
 #define NAME_CHARACTERS                                                                            \
@@ -23,6 +25,22 @@ enum err_code member_name_check(const char *name, struct err *err)
                        "not a name of a member: \"%.80s\" (letters, digits, '.', '-' and '_', a "
                        "letter or digit first, %d at most)", name, MEMBER_NAME_SIZE - 1);
     return ERR_OK;
+}
+
+const char *member_address_tidy(const char *typed, char room[MEMBER_ADDRESS_SIZE])
+{
+    static const char scheme[] = "http://";
+    if (!typed)
+        return NULL;
+    struct bytes address = units_trim(bytes_of_text(typed));
+    if (address.size >= sizeof(scheme) && strncasecmp((const char *)address.data, scheme, sizeof(scheme) - 1) == 0) {
+        address = bytes_skip(address, sizeof(scheme) - 1);
+        address.size -= address.data[address.size - 1] == '/';
+    }
+    if (address.size >= MEMBER_ADDRESS_SIZE)
+        return typed;
+    snprintf(room, MEMBER_ADDRESS_SIZE, "%.*s", (int)address.size, (const char *)address.data);
+    return room;
 }
 
 bool member_address_is_wildcard(const char *address)
@@ -62,14 +80,15 @@ static enum err_code take_word(const char *word, struct membership_member *ret, 
     const char *equals = strchr(word, '=');
     if (!equals || equals == word || !equals[1])
         return err_set(err, ERR_INVALID, "not NAME=HOST:PORT: \"%.80s\"", word);
-    char *name = mem_xformat("%.*s", (int)(equals - word), word);
+    char *name = bytes_to_text(units_trim(bytes_of(word, (size_t)(equals - word)))), room[MEMBER_ADDRESS_SIZE];
+    const char *address = member_address_tidy(equals + 1, room);
     enum err_code code = member_name_check(name, err);
     if (code == ERR_OK)
-        code = member_address_check(equals + 1, err);
+        code = member_address_check(address, err);
     if (code == ERR_OK) {
         *ret = (struct membership_member){0};
         snprintf(ret->name, sizeof ret->name, "%s", name);
-        snprintf(ret->address, sizeof ret->address, "%s", equals + 1);
+        snprintf(ret->address, sizeof ret->address, "%s", address);
     }
     free(name);
     return code;
@@ -100,7 +119,7 @@ static void insert(struct first_members *first, const struct membership_member *
 }
 
 /* An id of raft's: not nobody's, none of its local threads', and of 63 bits as those that are drawn. */
-static raft_id member_id(uint64_t cluster_id, const char *name)
+raft_id first_members_id(uint64_t cluster_id, const char *name)
 {
     raft_id id = hash_bytes(cluster_id, bytes_of_text(name)) >> 1;
     return id ? id : 1;
@@ -114,7 +133,7 @@ static enum err_code make_ids(struct first_members *first, struct err *err)
     first->cluster_id = hash_bytes(CLUSTER_SEED, buf_bytes(&whole));
     buf_release(&whole);
     for (size_t i = 0; i < first->count; i++) {
-        first->members[i].id = member_id(first->cluster_id, first->members[i].name);
+        first->members[i].id = first_members_id(first->cluster_id, first->members[i].name);
         for (size_t k = 0; k < i; k++)
             if (first->members[k].id == first->members[i].id)
                 return err_set(err, ERR_INVALID,
@@ -131,10 +150,12 @@ enum err_code first_members_parse(const char *text, struct first_members *ret, s
     enum err_code code = ERR_OK;
     while (code == ERR_OK && next) {
         struct membership_member member;
-        char *word = next, *comma = strchr(word, ',');
+        char *word = next, *comma = strpbrk(word, ",\n");
         next = comma ? comma + 1 : NULL;
         if (comma)
             *comma = '\0';
+        if (!units_trim(bytes_of_text(word)).size && (next || first->count))
+            continue;
         code = first->count == RAFT_MEMBERS_MAX
                    ? err_set(err, ERR_INVALID, "more than %d members", RAFT_MEMBERS_MAX)
                    : take_word(word, &member, err);

@@ -23,6 +23,8 @@ struct first_members {
  * cannot be one, one that stands there twice, more than RAFT_MEMBERS_MAX. */
 enum err_code first_members_parse(const char *text, struct first_members *ret,
                                   struct err *err) MUST_USE;
+/* Returns the id that the member of this name has in a cluster that began from a list of several. */
+raft_id first_members_id(uint64_t cluster_id, const char *name);
 /* NULL: it is not among them. */
 const struct membership_member *first_members_find(const struct first_members *first,
                                                    const char *name);
@@ -34,6 +36,8 @@ const struct membership_member *first_members_find(const struct first_members *f
 enum err_code member_name_check(const char *name, struct err *err) MUST_USE;
 /* HOST:PORT that others can connect to: no port 0, no wildcard. INVALID says why. */
 enum err_code member_address_check(const char *address, struct err *err) MUST_USE;
+/* Returns typed without spaces around it and without "http://", in room; typed itself if it is NULL or too long. */
+const char *member_address_tidy(const char *typed, char room[MEMBER_ADDRESS_SIZE]);
 /* Whether that is an address of every interface ("0.0.0.0:80", "[::]:80"). */
 bool member_address_is_wildcard(const char *address);
 

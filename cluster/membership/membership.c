@@ -101,9 +101,20 @@ static const struct membership_member *record_in(const struct membership_context
     return NULL;
 }
 
-/* M4. */
-static enum err_code check_taken(const struct membership *membership,
-                                 const struct membership_member *record, struct err *err)
+/* Returns the member that changes addresses with the one that is updated (M10); NULL: none does. */
+static const struct membership_member *swapped_in(const struct membership *membership, const struct raft_conf_change *change,
+                                                  const struct membership_context *context)
+{
+    if (membership->level < LEVEL_FILES || change->count != 1 || change->changes[0].type != RAFT_CHANGE_UPDATE ||
+        context->count != 2 || context->members[0].id != change->changes[0].id)
+        return NULL;
+    const struct membership_member *other = membership_find(membership, context->members[1].id);
+    return other && other->id != change->changes[0].id && strcmp(other->address, context->members[0].address) == 0 ? other : NULL;
+}
+
+/* M4. The address of swapped, which may be NULL, is free. */
+static enum err_code check_taken(const struct membership *membership, const struct membership_member *record,
+                                 const struct membership_member *swapped, struct err *err)
 {
     for (size_t i = 0; i < membership->count; i++) {
         const struct membership_member *other = &membership->members[i];
@@ -113,7 +124,7 @@ static enum err_code check_taken(const struct membership *membership,
             return err_set(err, ERR_EXISTS,
                            "the name \"%s\" is that of member %016" PRIx64 ": remove that one "
                            "first, or choose another name", record->name, other->id);
-        if (record->address[0] && strcmp(other->address, record->address) == 0)
+        if (record->address[0] && other != swapped && strcmp(other->address, record->address) == 0)
             return err_set(err, ERR_EXISTS,
                            "the address \"%s\" is that of member \"%s\" (%016" PRIx64 "): remove "
                            "that one first, or choose another address", record->address,
@@ -126,7 +137,7 @@ static enum err_code check_taken(const struct membership *membership,
 static enum err_code check_update(const struct membership *membership,
                                   const struct membership_member *member,
                                   const struct membership_member *record, bool replaces_key,
-                                  struct err *err)
+                                  const struct membership_member *swapped, struct err *err)
 {
     if (record->generation != member->generation && member->generation != MEMBER_RESERVED)
         return err_set(err, ERR_EXISTS,
@@ -134,12 +145,12 @@ static enum err_code check_update(const struct membership *membership,
                        member->name);
     if (member_key_is_set(&member->key) && !member_key_equal(&member->key, &record->key) && !replaces_key)
         return err_set(err, ERR_EXISTS, "member \"%s\" has another key already", member->name);
-    return check_taken(membership, record, err);
+    return check_taken(membership, record, swapped, err);
 }
 
 static enum err_code check_one(const struct membership *membership,
-                               const struct raft_change *change,
-                               const struct membership_context *context, struct err *err)
+                               const struct raft_change *change, const struct membership_context *context,
+                               const struct membership_member *swapped, struct err *err)
 {
     const struct membership_member *member = membership_find(membership, change->id);
     const struct membership_member *record = record_in(context, change->id);
@@ -156,9 +167,9 @@ static enum err_code check_one(const struct membership *membership,
     if (!adds && !is_member)
         return err_set(err, ERR_NOT_FOUND, "there is no member %016" PRIx64, change->id);
     if (adds && !is_member)
-        return check_taken(membership, record, err);
+        return check_taken(membership, record, NULL, err);
     if (change->type == RAFT_CHANGE_UPDATE && record)
-        return check_update(membership, member, record, context->replaces_key, err);
+        return check_update(membership, member, record, context->replaces_key, swapped, err);
     return ERR_OK;
 }
 
@@ -182,7 +193,7 @@ enum err_code membership_check(const struct membership *membership,
     if (code == ERR_OK)
         code = invitations_check(&membership->invitations, &context->invitation, err);
     for (size_t i = 0; code == ERR_OK && i < change->count; i++)
-        code = check_one(membership, &change->changes[i], context, err);
+        code = check_one(membership, &change->changes[i], context, swapped_in(membership, change, context), err);
     return code;
 }
 
@@ -231,6 +242,10 @@ static void drop_those_gone(struct membership *membership)
 void membership_update(struct membership *membership, const struct raft_conf_change *change,
                        const struct membership_context *context)
 {
+    const struct membership_member *swapped = swapped_in(membership, change, context);
+    if (swapped)
+        memcpy(membership->members[place_of(membership, swapped->id)].address,
+               membership->members[place_of(membership, change->changes[0].id)].address, MEMBER_ADDRESS_SIZE);
     for (size_t i = 0; i < change->count; i++) {
         raft_id id = change->changes[i].id;
         const struct membership_member *record = record_in(context, id);

@@ -22,6 +22,7 @@
  *       (M6), so nobody who joins meanwhile is left out.
  *   M8  a member's key is replaced only where the change says so: an operator did (context.replaces_key).
  *   M9  an invitation admits one member, once, within INVITATION_MAX_NS (invitation.h).
+ *   M10 from LEVEL_FILES on, an update may take the address of the member in its second record, which gets the old one.
  *
  * Threads: none of its own; a struct belongs to whoever holds it.
  */

@@ -47,7 +47,8 @@ struct store_options common_store_options(const struct common *common)
 
 bool common_hears(const struct common *common, raft_id id, struct peer_status *ret)
 {
-    int64_t silent_ns = common_now(common) - MEMBER_SILENT_MS * NS_PER_MS;
+    int64_t patience_ns = MEMBER_SILENT_MS * NS_PER_MS;
+    int64_t silent_ns = common_now(common) - (common->election_ns > patience_ns ? common->election_ns : patience_ns);
     return common->peers && peers_find(common->peers, id, ret) && ret->connected && ret->heard &&
            ret->last_contact_ns > silent_ns;
 }

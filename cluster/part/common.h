@@ -38,6 +38,7 @@ struct common {
     char *data_path;                /* for messages to the operator; may be NULL */
     char *client_url;               /* where clients of etcd reach it; NULL: nowhere */
     int64_t timeo_ns;               /* of requests without a timeout of their own */
+    int64_t election_ns;            /* the shortest election timeout; written by ticks.c */
     struct rand rand;
 
     struct mem mem;                 /* the core's */
@@ -114,7 +115,8 @@ static inline bool common_has_peers(const struct common *common)
     return common->peers && !common->peers_closing;
 }
 
-/* Returns true if the peer with this id is connected in both directions and was heard within MEMBER_SILENT_MS.
+/* Returns true if the peer with this id is connected in both directions and was heard within MEMBER_SILENT_MS, or
+ * within the election timeout.
  * ret: what is known of it. */
 bool common_hears(const struct common *common, raft_id id, struct peer_status *ret);
 

@@ -143,6 +143,43 @@ static void alarm_turn(struct space *space)
     common_wake(common);
 }
 
+/* Returns the voter with room that has most of the log; RAFT_NOBODY: those that answer are no majority. */
+static raft_id find_successor(const struct space *space)
+{
+    const struct common *common = space->common;
+    struct raft_status status;
+    struct peer_status peer;
+    raft_id best = RAFT_NOBODY;
+    raft_index most = 0;
+    size_t with_room = 0;
+    raft_status(common->raft, &status);
+    for (size_t i = 0; i < status.progress_count; i++) {
+        raft_id id = status.progress[i].id;
+        if (space_is_low(space, id) || !membership_is_voter(&common->membership, id) || !common_hears(common, id, &peer))
+            continue;
+        with_room++;
+        best = status.progress[i].match > most ? id : best;
+        most = best == id ? status.progress[i].match : most;
+    }
+    return with_room > common->membership.configuration.voters.count / 2 ? best : RAFT_NOBODY;
+}
+
+/* Hands the leadership over if a majority can store without this member. The next leader clears the alarm. */
+static void hand_over(struct space *space, int64_t now)
+{
+    struct common *common = space->common;
+    if (!space->is_low || raft_role(common->raft) != RAFT_LEADER || now < space->hand_over_ns)
+        return;
+    raft_id to = find_successor(space);
+    if (to == RAFT_NOBODY)
+        return;
+    space->hand_over_ns = now + 4 * common->election_ns;    /* a leader takes no entries while it tries */
+    common_say(common, LOG_LEVEL_NOTICE, "handing the leadership to %s, which has room on its disk",
+               membership_find(&common->membership, to)->name);
+    common_failed(common, raft_transfer_leader(common->raft, to));
+    common_wake(common);
+}
+
 /* ---- turns ---- */
 
 static bool end(void *part)
@@ -159,6 +196,7 @@ static bool end(void *part)
     reserve_turn(space);
     say(space, now);
     alarm_turn(space);
+    hand_over(space, now);
     return false;
 }
 

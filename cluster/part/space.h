@@ -7,7 +7,8 @@
  *
  * While the leader is low, or a majority of the voters is, the leader proposes to raise the alarm in the store
  * (store_alarm): writes that need room are refused everywhere, those that free it go on. A single low member of
- * several is left behind by the others: it stops when it is refused, stays, and catches up.
+ * several is left behind by the others: it stops when it is refused, stays, and catches up. So a low leader hands over
+ * if a majority has room.
  *
  * The snapshotter measures, once a second while anything is applied or space_is_watched.
  *
@@ -40,6 +41,7 @@ struct space {
 
     bool is_low, said_low;
     int64_t said_ns;
+    int64_t hand_over_ns;               /* not tried again before */
     struct space_word {
         raft_id id;
         int64_t heard_ns;

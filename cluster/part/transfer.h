@@ -84,6 +84,8 @@ struct transfer_out {
     struct home_copy *copy;
     struct blob *configuration, *manifest;      /* of the snapshot */
     raft_id to;
+    uint32_t failures;                          /* copies in a row that could not be made */
+    int64_t again_ns;                           /* no copy is begun before */
     int64_t since_ns;                           /* of the state; in SENDING: last heard of */
     raft_id wanted_by;                          /* a member without a store: it is offered the copy */
     bool offered;                               /* by this part, not by the core */

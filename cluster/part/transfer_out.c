@@ -71,6 +71,17 @@ static void copy_run(struct worker_job *job)
         home_copy_open(common->home, store_backend(common->store), &out->copy, &out->work.err);
 }
 
+/* Waits longer after each failure, up to 1.6 s, and logs the first, second, fourth and so on. */
+static void back_off(struct transfer *transfer)
+{
+    struct transfer_out *out = &transfer->out;
+    out->again_ns = common_now(transfer->common) + (50 * NS_PER_MS << (out->failures < 5 ? out->failures : 5));
+    if (!(out->failures & (out->failures + 1)))
+        common_say(transfer->common, LOG_LEVEL_WARNING, "the store cannot be sent to a member that needs it: %s",
+                   out->work.err.text);
+    out->failures++;
+}
+
 /* Forgets a copy that failed (disk full, or files removed meanwhile) or is wanted no more; the core asks again. Returns
  * false if it is good. */
 static bool copy_failed(struct transfer *transfer)
@@ -82,6 +93,8 @@ static bool copy_failed(struct transfer *transfer)
     TRACE(common->trace, "transfer copy code=%s: %s", err_name(out->work.code), out->work.err.text);
     if (out->work.code == ERR_CORRUPT)
         common_fail(common, out->work.code, &out->work.err);
+    else if (out->work.code != ERR_OK)
+        back_off(transfer);
     forget_copy(transfer);
     return true;
 }
@@ -114,6 +127,7 @@ static void copy_done(struct worker_job *job)
     if (out->work.code == ERR_OK)
         out->work.code = describe(out, &out->work.err);
     if (!copy_failed(transfer)) {
+        out->failures = 0;
         raftlog_hold(&common->raftlog, out->copy->mark.applied);
         to_state(transfer, OUT_READY);
         TRACE(common->trace, "transfer copy index=%" PRIu64 " bytes=%" PRIu64,
@@ -147,7 +161,7 @@ static void checkpoint_done(struct worker_job *job)
 static void begin(struct transfer *transfer)
 {
     struct common *common = transfer->common;
-    if (transfer->out.state != OUT_IDLE || !common->home || common->stopping)
+    if (transfer->out.state != OUT_IDLE || !common->home || common->stopping || common_now(common) < transfer->out.again_ns)
         return;
     to_state(transfer, OUT_CHECKPOINT);
     common_wake(common);

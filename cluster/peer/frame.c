@@ -231,7 +231,7 @@ void frame_hello_encode(const struct frame_hello *hello, struct buf *buf)
     frame_end(buf, begin, &header);
 }
 
-static bool is_address(struct bytes text)
+bool frame_is_address(struct bytes text)
 {
     for (size_t i = 0; i < text.size; i++)
         if (text.data[i] <= ' ' || text.data[i] > '~')
@@ -257,7 +257,7 @@ enum err_code frame_hello_decode(struct bytes body, struct frame_hello *ret)
         case 9: hello.client_url = wire_bytes(c, f); break;
         }
     }
-    if (cursor.failed || !is_address(hello.address) || !is_address(hello.client_url))
+    if (cursor.failed || !frame_is_address(hello.address) || !frame_is_address(hello.client_url))
         return ERR_INVALID;
     *ret = hello;
     return ERR_OK;

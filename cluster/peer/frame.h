@@ -93,6 +93,9 @@ void frame_reader_release(struct frame_reader *reader);
 
 #define FRAME_ADDRESS_MAX 255
 
+/* Returns true for up to FRAME_ADDRESS_MAX printable characters. */
+bool frame_is_address(struct bytes text);
+
 struct frame_hello {
     uint32_t version;
     uint64_t level;             /* the highest one that the sender knows (proto/level.h) */

@@ -12,6 +12,7 @@
 #include "proto/base/mem.h"
 
 #define BACKLOG 128
+#define AWAIT_MS 1000                   /* between two tries of an address that is not there yet */
 #define ACCEPTS_AT_ONCE 16              /* then others have their turn */
 
 struct place {
@@ -28,7 +29,9 @@ struct net_listener {
     size_t count;
     uv_timer_t pause;
     size_t handle_count;                /* not yet closed */
-    uint16_t port;
+    struct net_address address;
+    struct net_lookup_wait lookup;      /* while count is 0, in turn with pause */
+    int said_error;
     bool is_closing;
 };
 
@@ -158,24 +161,54 @@ static int listen_at_all(union net_sockaddr *places, size_t count, uint16_t *por
     return done ? 0 : error;
 }
 
-static struct net_listener *listener_new(struct net_uv *net, const struct net_acceptor *acceptor,
-                                         const int *fds, size_t count)
+/* Listens on those of places that this host has. Returns 0 or an error of libuv. */
+static int take_places(struct net_listener *listener, const union net_sockaddr *found, size_t count)
 {
-    struct net_listener *listener = mem_xzalloc(sizeof(*listener));
-    listener->net = net;
-    listener->acceptor = *acceptor;
+    union net_sockaddr places[NET_PLACES_MAX];
+    int fds[NET_PLACES_MAX];
+    memcpy(places, found, count * sizeof(*found));
+    int error = listen_at_all(places, count, &listener->address.port, fds, &count);
+    if (error)
+        return uv_translate_sys_error(error);
     listener->count = count;
-    list_push_back(&net->listeners, &listener->link);
-    net->open_count++;
-    CHECK(uv_timer_init(net->loop, &listener->pause) == 0);
-    listener->handle_count = count + 1;
+    listener->handle_count += count;
     for (size_t i = 0; i < count; i++) {
         listener->places[i].listener = listener;
         listener->places[i].fd = fds[i];
-        CHECK(uv_poll_init(net->loop, &listener->places[i].poll, fds[i]) == 0);
+        CHECK(uv_poll_init(listener->net->loop, &listener->places[i].poll, fds[i]) == 0);
     }
     polls_start(listener);
-    return listener;
+    return 0;
+}
+
+static void try_again(uv_timer_t *timer);
+
+/* Tells the operator what has changed, and goes on waiting after an error. */
+static void note_try(struct net_listener *listener, int error)
+{
+    const struct net_uv_options *options = &listener->net->options;
+    char *line = error ? mem_xformat("waiting for this host's address \"%s\": %s", listener->address.host, uv_strerror(error))
+                       : mem_xformat("this host has the address \"%s\" now", listener->address.host);
+    if (error != listener->said_error)
+        options->say_waiting(options->context, line);
+    free(line);
+    listener->said_error = error;
+    if (error)
+        CHECK(uv_timer_start(&listener->pause, try_again, AWAIT_MS, 0) == 0);
+}
+
+static void on_looked_up(struct net_lookup_wait *wait, int error, const union net_sockaddr *places, size_t count)
+{
+    struct net_listener *listener = container_of(wait, struct net_listener, lookup);
+    note_try(listener, error ? error : take_places(listener, places, count));
+}
+
+static void try_again(uv_timer_t *timer)
+{
+    struct net_listener *listener = container_of(timer, struct net_listener, pause);
+    int error = net_lookup(listener->net, listener->address.host, &listener->lookup);
+    if (error)
+        note_try(listener, error);
 }
 
 enum err_code net_listener_open(struct net *net, const char *address,
@@ -185,29 +218,32 @@ enum err_code net_listener_open(struct net *net, const char *address,
     struct net_uv *own = net_uv_of(net);
     struct net_address parsed;
     union net_sockaddr places[NET_PLACES_MAX];
-    int fds[NET_PLACES_MAX];
     size_t count = 1;
     if (own->is_closing)
         return err_set(err, ERR_CLOSING, "cannot listen on \"%s\": the net is closing", address);
     enum err_code code = net_address_parse(address, &parsed, err);
     if (code != ERR_OK)
         return code;
-    if (!net_address_number(&parsed, &places[0])) {
-        int error = net_lookup_now(own, parsed.host, places, &count);
-        if (error)
-            return err_set(err, ERR_IO, "cannot listen on \"%s\": the name does not resolve: %s",
-                           address, uv_strerror(error));
+    struct net_listener *listener = mem_xalloc(sizeof(*listener));
+    *listener = (struct net_listener){
+        .net = own, .acceptor = *acceptor, .address = parsed, .lookup.done = on_looked_up, .handle_count = 1};
+    int unresolved = net_address_number(&parsed, &places[0]) ? 0 : net_lookup_now(own, parsed.host, places, &count);
+    int error = unresolved ? unresolved : take_places(listener, places, count);
+    if (error && !(own->options.say_waiting && (unresolved || error == UV_EADDRNOTAVAIL))) {
+        free(listener);
+        return err_set(err, ERR_IO, "cannot listen on \"%s\": %s%s", address, unresolved ? "the name does not resolve: " : "",
+                       uv_strerror(error));
     }
-    int error = listen_at_all(places, count, &parsed.port, fds, &count);
+    list_push_back(&own->listeners, &listener->link);
+    own->open_count++;
+    CHECK(uv_timer_init(own->loop, &listener->pause) == 0);
     if (error)
-        return err_set(err, ERR_IO, "cannot listen on \"%s\": %s", address,
-                       uv_strerror(uv_translate_sys_error(error)));
-    *ret_listener = listener_new(own, acceptor, fds, count);
-    (*ret_listener)->port = parsed.port;
+        note_try(listener, error);
+    *ret_listener = listener;
     return ERR_OK;
 }
 
-uint16_t net_uv_port(const struct net_listener *listener) { return listener->port; }
+uint16_t net_uv_port(const struct net_listener *listener) { return listener->address.port; }
 
 /* ---- the end ---- */
 
@@ -236,6 +272,7 @@ void net_listener_end(struct net *net, struct net_listener *listener)
     CHECK(!listener->is_closing);
     listener->is_closing = true;
     list_remove(&listener->link);
+    net_lookup_cancel(&listener->lookup);
     for (size_t i = 0; i < listener->count; i++) {
         uv_close((uv_handle_t *)&listener->places[i].poll, on_poll_closed);
         close(listener->places[i].fd);

@@ -35,6 +35,10 @@ struct uv_loop_s;
 struct net_uv_options {
     int silence_ms;             /* 0: NET_SILENCE_MAX_MS. Keep-alive counts in whole seconds */
     int linger_ms;              /* 0: NET_LINGER_MAX_MS */
+    /* Gets lines for the log. If it is set, listening on an address that the host does not have yet, or on a name that does
+     * not resolve, succeeds, and is tried again every second. */
+    void (*say_waiting)(void *context, const char *line);
+    void *context;
 };
 
 /* The loop is borrowed until closed; its thread is the calling one. options may be NULL. A process

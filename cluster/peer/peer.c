@@ -67,6 +67,8 @@ static void peer_free(struct peer *peer)
     peer_queue_release(&peer->messages);
     for (int i = 0; i < PEER_CHANNEL_COUNT; i++)
         lane_clear(&peer->lanes[i]);
+    for (int i = 0; i < PEER_SOURCE_COUNT; i++)
+        free(peer->hints[i]);
     free(peer->address);
     free(peer);
 }
@@ -92,6 +94,14 @@ static void lanes_end(struct peer *peer)
     }
 }
 
+static void connect_anew(struct peer *peer, enum peer_source source)
+{
+    lanes_end(peer);
+    peer->tried = source;
+    for (int i = 0; i < PEER_CHANNEL_COUNT; i++)
+        lane_hope(&peer->lanes[i]);
+}
+
 static bool is_heard(const struct peer *peer)
 {
     bool heard = false;
@@ -115,9 +125,31 @@ void peers_drop_unknown(struct peers *peers, struct peer *peer)
         peer_take_out(peers, peer);
 }
 
+void peers_hint(struct peers *peers, raft_id id, enum peer_source source, struct bytes address)
+{
+    struct peer *peer = peers_get(peers, id);
+    if (!peer || !peer->address || peer->learned || !address.size || !frame_is_address(address))
+        return;
+    for (int i = 0; i < PEER_SOURCE_COUNT; i++) {
+        const char *known = i == PEER_BY_MEMBERSHIP ? peer->address : peer->hints[i];
+        if (known && bytes_equal(bytes_of_text(known), address))
+            return;
+    }
+    const struct connection *connection = peer->lanes[PEER_RAFT].connection;
+    bool is_connected = connection && connection->state == CONNECTION_OPEN;
+    if (is_connected && source == peer->tried)
+        return;
+    free(peer->hints[source]);
+    peer->hints[source] = bytes_to_text(address);
+    TRACE(peers->options.trace, "peer hint id=" ID " address=%s", id, peer->hints[source]);
+    if (!is_connected)
+        connect_anew(peer, source);
+}
+
 void peers_learn(struct peers *peers, struct peer *peer, struct bytes address)
 {
     bool is_known = peer->address && !peer->learned;
+    peers_hint(peers, peer->id, PEER_BY_ITSELF, address);
     if (is_known || address.size == 0 ||
         (peer->address && bytes_equal(bytes_of_text(peer->address), address)))
         return;
@@ -139,11 +171,12 @@ enum err_code peers_set(struct peers *peers, raft_id id, const char *address)
     peer->learned = false;
     if (peer->address && strcmp(peer->address, address) == 0)
         return ERR_OK;
+    bool is_there = peer->tried && strcmp(peer_place(peer), address) == 0;
     free(peer->address);
     peer->address = mem_xstrdup(address);
-    lanes_end(peer);
-    for (int i = 0; i < PEER_CHANNEL_COUNT; i++)
-        lane_hope(&peer->lanes[i]);
+    peer->tried = PEER_BY_MEMBERSHIP;
+    if (!is_there)
+        connect_anew(peer, PEER_BY_MEMBERSHIP);
     TRACE(peers->options.trace, "peer set id=" ID " address=%s", id, address);
     return ERR_OK;
 }
@@ -297,7 +330,7 @@ void peers_status(const struct peers *peers, size_t place, struct peer_status *r
     bool connected = outgoing && outgoing->state == CONNECTION_OPEN;
     *ret = (struct peer_status){
         .id = peer->id,
-        .address = peer->address ? peer->address : "",
+        .address = peer->address ? peer_place(peer) : "",
         .connected = connected,
         .heard = incoming,
         .encrypted = connected && incoming && !outgoing->plain && !incoming->plain,

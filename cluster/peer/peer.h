@@ -105,7 +105,7 @@ struct peers_handler {
     /* Somebody asks to become a member: answered by peers_join_answer, which may come at once. Borrowed for
      * the call. Optional: such a connection is then refused. */
     void (*join)(void *context, const struct join_request *request);
-    /* Somebody at that address was refused for what it proved, or did not. Repeated with each attempt. Optional. */
+    /* Somebody at that address was refused for what it proved, or did not, or as of another cluster. Repeated with each attempt. Optional. */
     void (*stranger)(void *context, const char *address, const char *text);
 };
 
@@ -142,6 +142,11 @@ void peers_abandon(struct peers *peers);
  * connections. This member's own id and removed ones are passed over.
  * BUSY: more than RAFT_MEMBERS_MAX peers. */
 enum err_code peers_set(struct peers *peers, raft_id id, const char *address) MUST_USE;
+/* Who says where a peer is. */
+enum peer_source { PEER_BY_MEMBERSHIP, PEER_BY_ITSELF, PEER_BY_OPERATOR, PEER_BY_OTHERS, PEER_SOURCE_COUNT };
+/* Notes another address of a peer that was set. While the peer is not connected, its addresses are tried in turn; the hello
+ * shows whether it is there. A connection that works is never given up for one. */
+void peers_hint(struct peers *peers, raft_id id, enum peer_source source, struct bytes address);
 /* The key of a peer that was set; zeros: it is not known, and the first one that it proves counts. Connections with
  * another key end. */
 void peers_set_key(struct peers *peers, raft_id id, const struct member_key *key);
@@ -183,7 +188,7 @@ int64_t peers_next_wake_ns(const struct peers *peers);
 
 struct peer_status {
     raft_id id;
-    const char *address;        /* borrowed until the next call; "": it only connects to us */
+    const char *address;        /* that is tried; borrowed until the next call; "": it only connects to us */
     bool connected;             /* ours to it, on RAFT: messages leave */
     bool heard;                 /* its to us, on RAFT, is open */
     bool encrypted;             /* both of them are */

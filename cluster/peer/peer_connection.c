@@ -170,7 +170,7 @@ void connection_expired(struct connection *connection)
         connection_end(connection, false);
         return;
     }
-    snprintf(text, sizeof(text), "no answer from '%s' within %d ms", connection->peer->address,
+    snprintf(text, sizeof(text), "no answer from '%s' within %d ms", peer_place(connection->peer),
              PEER_HELLO_MAX_MS);
     connection_give_up(connection, 0, text);
 }
@@ -194,7 +194,7 @@ void connection_open(struct peers *peers, struct peer *peer, enum peer_channel c
     connection->id = peer->id;
     connection->channel = channel;
     connection->plain = way.is_plain;
-    if (net_connect_way(peers->options.net, peer->address, &way, &handler, &connection->stream, &err)) {
+    if (net_connect_way(peers->options.net, peer_place(peer), &way, &handler, &connection->stream, &err)) {
         after_failure(connection, peer, err.text);
         connection_free(connection);
         return;

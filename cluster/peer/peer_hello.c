@@ -179,7 +179,7 @@ static void take_place(struct connection *connection, struct peer *peer)
 static void tell_stranger(const struct connection *connection, enum peer_refusal why, const char *text)
 {
     const struct peers_options *options = &connection->peers->options;
-    if ((why == PEER_REFUSED_KEY || why == PEER_REFUSED_PLAIN) && options->handler.stranger)
+    if ((why == PEER_REFUSED_KEY || why == PEER_REFUSED_PLAIN || why == PEER_REFUSED_CLUSTER) && options->handler.stranger)
         options->handler.stranger(options->handler.context, net_address(options->net, connection->stream), text);
 }
 
@@ -246,7 +246,7 @@ static void outgoing_hello(struct connection *connection, const struct frame_hea
         return;
     if (!why && hello->from != connection->id)
         why = refuse(PEER_REFUSED_FROM, &err, "'%s' is member " ID ", not " ID,
-                     connection->peer->address, hello->from, connection->id);
+                     peer_place(connection->peer), hello->from, connection->id);
     if (!why && hello->channel != connection->channel)
         why = refuse(PEER_REFUSED_FRAME, &err, "a hello of another channel");
     if (why) {

@@ -72,6 +72,8 @@ struct lane {
 struct peer {
     raft_id id;
     char *address;                  /* NULL: only heard of */
+    char *hints[PEER_SOURCE_COUNT]; /* other addresses; NULL: none, as always for PEER_BY_MEMBERSHIP */
+    enum peer_source tried;
     char client_url[FRAME_ADDRESS_MAX + 1];     /* of its last good hello; "": none */
     bool learned;                   /* address is that of its hello: gone with its connections */
     struct lane lanes[PEER_CHANNEL_COUNT];
@@ -105,6 +107,9 @@ struct peers {
     void (*closed)(void *context);
     void *closed_context;
 };
+
+/* Returns where the peer is connected to, or is tried next. */
+static inline const char *peer_place(const struct peer *peer) { return peer->tried ? peer->hints[peer->tried] : peer->address; }
 
 static inline int64_t peers_now(struct peers *peers)
 {

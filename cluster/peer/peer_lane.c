@@ -82,6 +82,13 @@ void lane_clear(struct lane *lane)
     lane->frames_bytes = 0;
 }
 
+static void try_next_address(struct peer *peer)
+{
+    do
+        peer->tried = (peer->tried + 1) % PEER_SOURCE_COUNT;
+    while (peer->tried && !peer->hints[peer->tried]);
+}
+
 void lane_failed(struct peers *peers, struct peer *peer, enum peer_channel channel,
                  int64_t opened_ns, const char *text)
 {
@@ -94,6 +101,8 @@ void lane_failed(struct peers *peers, struct peer *peer, enum peer_channel chann
           peer_channel_name(channel), text);
     if (channel != PEER_RAFT)
         return;
+    if (opened_ns == NEVER_NS)
+        try_next_address(peer);
     bool snapshot;
     size_t dropped = peer_queue_clear(&peer->messages, &snapshot);
     peer->dropped += dropped;

@@ -308,6 +308,8 @@ enum err_code raft_step(struct raft *raft, const struct raft_message *message) M
 
 /* One tick of the member's timer. */
 enum err_code raft_tick(struct raft *raft) MUST_USE;
+/* Replaces these two values of the config, within their bounds there. */
+void raft_set_timeouts(struct raft *raft, uint32_t heartbeat_tick, uint32_t election_tick);
 
 /* Start an election now (with pre_vote, a pre-vote). Nothing happens when this member leads, may
  * not campaign (learner, removed, snapshot pending), or has unapplied configuration changes. */

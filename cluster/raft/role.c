@@ -16,6 +16,15 @@ void raft_draw_timeout(struct raft *raft)
     raft->randomized_timeout = base + (uint32_t)rand_below(&raft->rand, base);
 }
 
+void raft_set_timeouts(struct raft *raft, uint32_t heartbeat_tick, uint32_t election_tick)
+{
+    raft->config.heartbeat_tick = heartbeat_tick;
+    if (raft->config.election_tick == election_tick)
+        return;
+    raft->config.election_tick = election_tick;
+    raft_draw_timeout(raft);
+}
+
 static void reset_progress(struct raft *raft, struct progress *progress)
 {
     struct progress fresh = {

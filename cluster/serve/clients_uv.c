@@ -95,7 +95,9 @@ static void answer_http(void *context, struct rpc *rpc, uint64_t token, const st
 
 static enum err_code listen_for(struct clients *clients, const struct start *start, struct err *err)
 {
-    clients->net = net_uv_new(clients->options.loop, &(struct net_uv_options){.silence_ms = CLIENTS_SILENCE_MAX_MS});
+    struct net_uv_options of_net = {.silence_ms = CLIENTS_SILENCE_MAX_MS, .context = clients->options.context,
+                                    .say_waiting = start_waits_for_addresses(start) ? clients->options.say : NULL};
+    clients->net = net_uv_new(clients->options.loop, &of_net);
     enum err_code code = start->certificate[0] ? encrypt(clients, start, err) : ERR_OK;
     struct rpc_server_options options = {
         .net = clients->encrypted ? clients->encrypted : clients->net,

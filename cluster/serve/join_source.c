@@ -12,9 +12,11 @@
 
 /* ---- the text ---- */
 
-static bool is_address(const char *word)
+static bool is_address(const char *typed)
 {
     struct net_address address;
+    char room[MEMBER_ADDRESS_SIZE];
+    const char *word = member_address_tidy(typed, room);
     return !strchr(word, '/') && net_address_parse(word, &address, NULL) == ERR_OK;
 }
 

@@ -166,6 +166,22 @@ static enum err_code make_new(struct socket_member_call *call, struct node_ask *
     return ERR_OK;
 }
 
+/* Refuses a member that runs: it would announce its own address again at once. */
+static enum err_code make_update(struct node *node, struct socket_member_call *call, struct node_ask *ask)
+{
+    enum err_code code = member_address_check(call->request.address, &call->err);
+    if (code == ERR_OK)
+        code = find(node, call, ask);
+    if (code != ERR_OK)
+        return code;
+    memcpy(ask->member.address, call->request.address, strlen(call->request.address));     /* it was checked to fit */
+    const struct membership_member *member = membership_find(node_membership(node), ask->member.id);
+    if (strcmp(member->address, ask->member.address) != 0 && node_hears(node, member->id))
+        return err_set(&call->err, ERR_INVALID, "\"%s\" runs at %s: stop it, and start it with --listen %s", member->name,
+                       member->address, ask->member.address);
+    return ERR_OK;
+}
+
 static enum err_code make_ask(struct node *node, struct socket_member_call *call,
                               struct work *work)
 {
@@ -175,6 +191,7 @@ static enum err_code make_ask(struct node *node, struct socket_member_call *call
     ask->force = call->request.force;
     switch (call->request.action) {
     case SOCKET_MEMBER_ADD: ask->kind = NODE_ASK_ADD; return make_new(call, ask);
+    case SOCKET_MEMBER_UPDATE: ask->kind = NODE_ASK_UPDATE; return make_update(node, call, ask);
     case SOCKET_MEMBER_REMOVE: ask->kind = NODE_ASK_REMOVE; break;
     case SOCKET_MEMBER_PROMOTE: ask->kind = NODE_ASK_PROMOTE; break;
     case SOCKET_MEMBER_TRANSFER: ask->kind = NODE_ASK_TRANSFER; break;

@@ -157,7 +157,7 @@ static void client_settle(void *context, void (*settled)(void *argument), void *
     member->settle.kernel(member->settle.context, settled, argument);
 }
 
-static void say_of_clients(void *context, const char *line) { loop_say(context, LOG_LEVEL_WARNING, line); }
+static void say_warning(void *context, const char *line) { loop_say(context, LOG_LEVEL_WARNING, line); }
 
 /* Who may come in: for the log. */
 static const char *who_may(const struct start *start, bool is_guarded)
@@ -181,7 +181,7 @@ static enum err_code open_clients(struct member *member, struct err *err)
         .access = member->access,
         .worker = worker_threads_door(member->workers),
         .want_flush = loop_want_flush,
-        .say = say_of_clients,
+        .say = say_warning,
         .is_told = client_is_told,
         .settle = client_settle,
         .context = member,
@@ -229,11 +229,12 @@ static enum err_code open_net(struct member *member, struct err *err)
     enum err_code code = open_key(member, &has_key, err);
     if (code != ERR_OK || !member->opening.start.listen[0])
         return code;
-    member->net = member->tcp = net_uv_new(&member->loop, NULL);
+    struct net_uv_options options = {.say_waiting = start_waits_for_addresses(start) ? say_warning : NULL, .context = member};
+    member->net = member->tcp = net_uv_new(&member->loop, &options);
     if (!has_key && !is_certified)
         return ERR_OK;
     code = net_tls_new(&member->encrypted, &(struct net_tls_options){.below = member->tcp, .member = &own,
-                                                                     .say = say_of_clients, .say_context = member,
+                                                                     .say = say_warning, .say_context = member,
                                                                      .refused = on_refused}, err);
     if (code != ERR_OK)
         return err_wrap(err, code, "--peer-cert");
@@ -273,6 +274,8 @@ enum err_code open_member(struct member *member, const struct member_options *op
     snprintf(line, sizeof line, "listening for other members on %s", start->listen);
     if (member->net)
         loop_say(member, LOG_LEVEL_NOTICE, line);
+    if (options->start.join && start->kind == START_AGAIN && node_membership(member->node)->count == 1)
+        loop_say(member, LOG_LEVEL_WARNING, "--join has no effect: this data folder is a cluster of its own");
     if (options->socket || start->listen_client[0])
         code = open_clients(member, err);
     return code == ERR_OK && options->socket ? open_socket(member, err) : code;

@@ -316,6 +316,8 @@ static enum err_code open_node(struct opening *opening, const struct node_option
     options.address = start->advertise;
     options.known = opening->joined.members;
     options.known_count = opening->joined.count;
+    options.hints = start->peers.members;
+    options.hint_count = start->peers.count;
     options.recovery = &recovery;
     options.data_path = opening->options.folder->path;
     options.trace = opening->options.trace;

@@ -89,6 +89,7 @@ static enum err_code read_options(struct start *start, const struct datadir *fol
 {
     char *text = NULL;
     enum err_code code = read_text(folder, "options", &text, err);
+    start->has_options = text != NULL;
     if (text) {
         take_line(text, "listen", start->listen, sizeof start->listen);
         take_line(text, "advertise", start->advertise, sizeof start->advertise);
@@ -219,7 +220,8 @@ static enum err_code take_addresses(struct start *start, const struct start_opti
         code = check_listen("--listen", options->listen, err);
         if (code != ERR_OK)
             return code;
-        if (strcmp(options->listen, start->listen) != 0)
+        start->has_new_address = strcmp(options->listen, start->listen) != 0;
+        if (start->has_new_address)
             start->advertise[0] = '\0';
         snprintf(start->listen, sizeof start->listen, "%s", options->listen);
     }
@@ -250,6 +252,7 @@ static enum err_code take_client_address(struct start *start, const struct start
     if (!listen)
         return ERR_OK;
     bool is_none = strcmp(listen, "none") == 0;
+    start->has_new_address |= !is_none && strcmp(listen, start->listen_client) != 0;
     enum err_code code = is_none ? ERR_OK : check_listen("--listen-client", listen, err);
     if (code == ERR_OK)
         snprintf(start->listen_client, sizeof start->listen_client, "%s", is_none ? "" : listen);
@@ -462,7 +465,8 @@ static enum err_code decide_first(struct start *start, const struct start_option
 static bool is_of_another(const struct first_members *first, const struct identity *identity)
 {
     return first->count > 1 ? first->cluster_id != identity->cluster_id
-                            : !first_members_find(first, identity->name);
+                            : !first_members_find(first, identity->name) ||
+                                  identity->member_id == first_members_id(identity->cluster_id, identity->name);
 }
 
 static enum err_code decide_again(struct start *start, const struct start_options *options,
@@ -479,18 +483,42 @@ static enum err_code decide_again(struct start *start, const struct start_option
     if (options->cluster && is_of_another(&start->first, identity))
         return err_set(err, ERR_INVALID,
                        "\"%s\" is a member of cluster %016" PRIx64 ", and --cluster names another "
-                       "one, %016" PRIx64, folder->path, identity->cluster_id,
+                       "one, %016" PRIx64 ": start it without --cluster; --peer tells new addresses",
+                       folder->path, identity->cluster_id,
                        start->first.cluster_id);
     if ((options->cluster || options->join) && options->name &&
         strcmp(options->name, identity->name) != 0)
         return err_set(err, ERR_INVALID, "\"%s\" is the folder of member \"%s\", not of \"%s\"",
                        folder->path, identity->name, options->name);
+    if (options->join && !start->listen[0] && start->has_options)
+        return err_set(err, ERR_INVALID, "\"%s\" is a cluster of its own, so --join would have no effect: join with a new "
+                       "folder (--data), and copy the files that you want to keep", folder->path);
     return take_addresses(start, options, err);
 }
 
-enum err_code start_decide(struct start *ret, const struct start_options *options,
+static enum err_code take_peers(struct start *start, const struct start_options *options, struct err *err)
+{
+    struct buf all = {0};
+    if (!options->peer_count)
+        return ERR_OK;
+    if (start->kind != START_AGAIN || !start->listen[0])
+        return err_set(err, ERR_INVALID, "--peer is for a member whose cluster has moved; a new one needs --cluster or --join");
+    for (size_t i = 0; i < options->peer_count; i++)
+        buf_append_format(&all, "%s,", options->peers[i]);
+    buf_append_u8(&all, 0);
+    enum err_code code = first_members_parse((const char *)all.data, &start->peers, err);
+    buf_release(&all);
+    return code == ERR_OK ? code : err_wrap(err, code, "--peer");
+}
+
+enum err_code start_decide(struct start *ret, const struct start_options *typed,
                            const struct datadir *folder, struct err *err)
 {
+    struct start_options tidy = *typed, *options = &tidy;
+    const char **addresses[] = {&tidy.listen, &tidy.advertise, &tidy.join, &tidy.listen_client};
+    char rooms[ARRAY_COUNT(addresses)][MEMBER_ADDRESS_SIZE];
+    for (size_t i = 0; i < ARRAY_COUNT(addresses); i++)
+        *addresses[i] = member_address_tidy(*addresses[i], rooms[i]);
     struct start *start = mem_xzalloc(sizeof *start);
     enum err_code code = read_options(start, folder, err);
     if (code == ERR_OK)
@@ -504,6 +532,8 @@ enum err_code start_decide(struct start *ret, const struct start_options *option
         code = take_peer_certificates(start, options, err);
     if (code == ERR_OK)
         code = take_access(start, options, err);
+    if (code == ERR_OK)
+        code = take_peers(start, options, err);
     if (code == ERR_OK)
         *ret = *start;
     free(start);

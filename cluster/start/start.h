@@ -24,6 +24,8 @@ struct start_options {              /* of the command line; NULL: not said */
     const char *advertise;          /* where the others connect to */
     const char *cluster;            /* NAME=HOST:PORT,... of a cluster that begins */
     const char *join;               /* HOST:PORT of any member of a cluster that is, or an invitation (ticket.h) */
+    const char *peers[RAFT_MEMBERS_MAX];    /* each NAME=HOST:PORT,...: where other members may be now */
+    size_t peer_count;
     const char *listen_default;     /* of a joiner that is invited, where listen says nothing */
     bool learner;                   /* of a joiner: it stays one */
     const char *listen_client;      /* where clients of etcd's API connect to; "none": nowhere any more */
@@ -53,7 +55,10 @@ struct start {
     unsigned password_cost;
     int64_t token_ttl_s;
     bool learner;
+    bool has_options;                       /* an earlier start has kept some */
+    bool has_new_address;                   /* to listen on: one that they do not have */
     struct first_members first;             /* FORM */
+    struct first_members peers;             /* AGAIN: names and addresses of --peer */
     struct {                                /* JOIN */
         char at[MEMBER_ADDRESS_SIZE];
         struct ticket ticket;               /* count 0: it is not invited */
@@ -64,8 +69,8 @@ struct start {
 
 /* What the options and the folder make of it; reads DATA/options and DATA/joining, writes nothing. Errors:
  *   INVALID   options that cannot be, do not go together, or contradict what the folder is (each with its
- *             sentence): another --cluster, --name of another member. --join is passed over on a folder
- *             that is a member's, and so is the same --cluster: a unit file may keep them
+ *             sentence): another --cluster, --name of another member, --join on a folder that never had peers. On
+ *             others --join is passed over, and so is the same --cluster: a unit file may keep them
  *   CORRUPT, IO   a file of the folder */
 enum err_code start_decide(struct start *ret, const struct start_options *options,
                            const struct datadir *folder, struct err *err) MUST_USE;
@@ -78,6 +83,12 @@ enum err_code start_keep(const struct start *start, const struct datadir *folder
 /* The identity stands: nobody joins any more. */
 enum err_code start_joined(const struct datadir *folder, struct err *err) MUST_USE;
 
+/* Returns true if an address that this host does not have is waited for: the network may not be up yet. A new one may be a
+ * mistake, and is refused. */
+static inline bool start_waits_for_addresses(const struct start *start)
+{
+    return start->kind == START_AGAIN && !start->has_new_address;
+}
 /* What there is of it in start; borrowed. */
 struct access_options start_access(const struct start *start);
 /* Where clients of etcd reach the member: "http://HOST:PORT", to be freed; NULL: nowhere. */

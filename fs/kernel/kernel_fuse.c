@@ -578,6 +578,10 @@ static char *mount_options(const struct kernel_options *options)
         buf_append(&out, BYTES_LITERAL(",allow_other"));
     if (options->read_only)
         buf_append(&out, BYTES_LITERAL(",ro"));
+    if (options->no_exec)
+        buf_append(&out, BYTES_LITERAL(",noexec"));
+    if (options->is_sync)
+        buf_append(&out, BYTES_LITERAL(",sync"));
     if (!options->allow_dev_suid)
         buf_append(&out, BYTES_LITERAL(",nosuid,nodev"));
     else

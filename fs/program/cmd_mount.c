@@ -245,7 +245,8 @@ static enum err_code open_kernel(struct mount *mount, struct err *err)
         /* what is replayed for watchers passes the kernel; the filesystem refuses everybody else */
         .read_only = options->fs.read_only && !options->fs.inotify, .allow_dev_suid = options->allow_dev_suid,
         .readdirplus = options->fs.reads == FS_READS_LOCAL || fs_status(mount->fs)->alone,
-        .cache_symlinks = options->fs.read_only, .debug = options->debug};
+        .cache_symlinks = options->fs.read_only, .no_exec = options->no_exec, .is_sync = options->is_sync,
+        .debug = options->debug};
     enum err_code code = kernel_open(&mount->kernel, &kernel_options, mount->fs, err);
     free(fsname);
     struct err unnoted;
@@ -335,7 +336,7 @@ static void mount_help(void)
            "  -f, --foreground   stay in the foreground, write messages to standard error\n"
            "  -o OPTION,...      prefix=KEY/ timeo=5s reads=strict|local locks=cluster|local ro\n"
            "                     uid=N gid=N fmask=022 dmask=022 max_file_size=1M allow_other\n"
-           "                     noallow_other inotify=on|off data=DATA name=NAME\n"
+           "                     noallow_other noexec sync inotify=on|off data=DATA name=NAME\n"
            "                     listen=H:P advertise=H:P join=H:P learner listen_client=H:P\n"
            "                     cert=FILE key=FILE client_ca=FILE\n"
            "                     peer_cert=FILE peer_key=FILE peer_ca=FILE\n"
@@ -390,7 +391,6 @@ static int parse(struct mount *mount, int argc, char **argv, bool *ret_done)
     }
     if (argc - optind != 1)
         return cmd_usage("mount", "one DIR is needed");
-    take_member_options(&mount->options, &mount->start);
     *ret_done = false;
     return CMD_OK;
 }
@@ -408,14 +408,44 @@ static enum err_code choose_paths(struct mount *mount, const char *directory, st
     return code;
 }
 
-int cmd_mount(int argc, char **argv)
+/* Reads the arguments of mount(8)'s helper: SOURCE DIR [-sfnv] [-o OPTIONS] [-t TYPE]. The source says nothing here. */
+static int parse_for_helper(struct mount *mount, int argc, char **argv, bool *ret_done)
+{
+    struct err err;
+    const char *text = "";
+    bool is_fake = false, is_verbose = false;
+    *ret_done = true;
+    for (int option; (option = getopt(argc, argv, ":sfnvo:t:")) != -1;) {
+        switch (option) {
+        case 's': mount->options.is_sloppy = true; break;
+        case 'f': is_fake = true; break;
+        case 'v': is_verbose = true; break;
+        case 'o': text = optarg; break;
+        case 'n': case 't': break;
+        default: return cmd_bad_option("mount", option, argv);
+        }
+    }
+    if (argc - optind != 2)
+        return cmd_usage("mount", "SOURCE and DIR are needed");
+    if (mount_options_parse(&mount->options, text, &err) != ERR_OK)
+        return cmd_usage("mount", "%s", err.text);
+    optind++;
+    if (is_verbose)
+        fprintf(stderr, "concordfs: %s \"%s\" with %s\n", is_fake ? "would mount" : "mounting", argv[optind], text);
+    mount->daemon.keeps_group = true;
+    *ret_done = is_fake;
+    return CMD_OK;
+}
+
+static int mount_with(int (*read_arguments)(struct mount *mount, int argc, char **argv, bool *ret_done), int argc, char **argv)
 {
     struct mount mount = {.daemon = {.command = "mount", .ready_fd = -1}};
     struct err err = {0};
     bool done;
     mount_options_init(&mount.options, getuid(), getgid(), geteuid() == 0);
-    int status = parse(&mount, argc, argv, &done);
+    int status = read_arguments(&mount, argc, argv, &done);
     if (!done) {
+        take_member_options(&mount.options, &mount.start);
         enum err_code code = choose_paths(&mount, argv[optind], &err);
         if (code == ERR_OK)
             code = daemon_try_folder(mount.data_path, &mount.start, &err);
@@ -430,6 +460,9 @@ int cmd_mount(int argc, char **argv)
     free(mount.data_path);
     return status;
 }
+
+int cmd_mount(int argc, char **argv) { return mount_with(parse, argc, argv); }
+int cmd_mount_helper(int argc, char **argv) { return mount_with(parse_for_helper, argc, argv); }
 
 /* ---- umount ---- */
 

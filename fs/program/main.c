@@ -26,30 +26,11 @@ static int print_help(void)
     return cmd_finish("help", CMD_OK);
 }
 
-/* mount.concordfs SOURCE DIR [-sfnv] [-o OPTIONS]: the source says nothing here. */
-static int run_mount_helper(int argc, char **argv)
-{
-    char name[] = "mount", option[] = "-o", end[] = "--";
-    char *words[6] = {name};
-    int count = 1;
-    for (int i = 3; i + 1 < argc; i++)
-        if (strcmp(argv[i], "-o") == 0) {
-            words[count++] = option;
-            words[count++] = argv[i + 1];
-            break;
-        }
-    if (argc < 3)
-        return cmd_usage("mount", "SOURCE and DIR are needed");
-    words[count++] = end;
-    words[count++] = argv[2];
-    return cmd_mount(count, words);
-}
-
 int main(int argc, char **argv)
 {
     const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;
     if (argc > 0 && strcmp(slash ? slash + 1 : argv[0], "mount.concordfs") == 0)
-        return run_mount_helper(argc, argv);
+        return cmd_mount_helper(argc, argv);
     if (argc < 2 || !strcmp(argv[1], "--help") || !strcmp(argv[1], "-h") || !strcmp(argv[1], "help"))
         return argc < 2 ? (print_help(), CMD_USAGE) : print_help();
     if (!strcmp(argv[1], "--version") || !strcmp(argv[1], "version")) {

@@ -6,6 +6,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
+#include "proto/units.h"
 
 enum kind { FLAG, SWITCH, TEXT, NUMBER, OCTAL, DURATION, SIZE, CHOICE, PASSED_OVER };
 
@@ -53,6 +54,10 @@ static const struct option options_table[] = {
     {"noallow_other", FLAG, AT(allow_other), 0, NULL},
     {"dev_suid", FLAG, AT(allow_dev_suid), 1, NULL},
     {"debug", FLAG, AT(debug), 1, NULL},
+    {"noexec", FLAG, AT(no_exec), 1, NULL},
+    {"exec", FLAG, AT(no_exec), 0, NULL},
+    {"sync", FLAG, AT(is_sync), 1, NULL},
+    {"async", FLAG, AT(is_sync), 0, NULL},
     /* fstab's and mount's own words */
     {"defaults", PASSED_OVER, 0, 0, NULL},
     {"auto", PASSED_OVER, 0, 0, NULL},
@@ -64,6 +69,14 @@ static const struct option options_table[] = {
     {"nosuid", PASSED_OVER, 0, 0, NULL},
     {"nodev", PASSED_OVER, 0, 0, NULL},
     {"noatime", PASSED_OVER, 0, 0, NULL},
+    {"relatime", PASSED_OVER, 0, 0, NULL},
+    {"nodiratime", PASSED_OVER, 0, 0, NULL},
+    {"lazytime", PASSED_OVER, 0, 0, NULL},
+    {"dirsync", PASSED_OVER, 0, 0, NULL},
+    {"nouser", PASSED_OVER, 0, 0, NULL},
+    {"owner", PASSED_OVER, 0, 0, NULL},
+    {"group", PASSED_OVER, 0, 0, NULL},
+    {"comment", PASSED_OVER, 0, 0, NULL},
     {"default_permissions", PASSED_OVER, 0, 0, NULL},
 };
 
@@ -95,34 +108,15 @@ static bool parse_number(const char *text, int base, uint64_t max, char **ret_re
     return errno == 0 && *ret <= max;
 }
 
-/* "5", "5s", "500ms". */
 static bool parse_duration(const char *text, int64_t *ret_ms)
 {
-    char *rest;
-    uint64_t number;
-    if (!parse_number(text, 10, 86400000, &rest, &number) || number == 0)
-        return false;
-    bool is_ms = strcmp(rest, "ms") == 0;
-    if (!is_ms && *rest && strcmp(rest, "s") != 0)
-        return false;
-    *ret_ms = (int64_t)number * (is_ms ? 1 : 1000);
-    return *ret_ms <= 86400000;
+    uint64_t ms;
+    bool is_good = units_ms(bytes_of_text(text), 1000, &ms) && ms > 0 && ms <= 86400000;
+    *ret_ms = (int64_t)ms;
+    return is_good;
 }
 
-/* "4096", "512k", "1M". */
-static bool parse_size(const char *text, uint64_t *ret)
-{
-    char *rest;
-    if (!parse_number(text, 10, UINT32_MAX, &rest, ret) || *ret == 0)
-        return false;
-    if (*rest == 'k' || *rest == 'K')
-        *ret *= KIB;
-    else if (*rest == 'm' || *rest == 'M')
-        *ret *= MIB;
-    else
-        return *rest == 0;
-    return rest[1] == 0;
-}
+static bool parse_size(const char *text, uint64_t *ret) { return units_bytes(bytes_of_text(text), ret) && *ret > 0; }
 
 static bool parse_choice(const char *text, const char *words, void *to)
 {
@@ -190,11 +184,14 @@ static const struct option *option_find(const char *name, size_t size)
 
 static enum err_code take_word(struct mount_options *options, char *word, struct err *err)
 {
+    word += strspn(word, " \t");
     char *equals = strchr(word, '=');
     size_t size = equals ? (size_t)(equals - word) : strlen(word);
     if (strncmp(word, "x-", 2) == 0 || size == 0)
         return ERR_OK;                          /* another program's, such as x-systemd.automount */
     const struct option *option = option_find(word, size);
+    if (!option && options->is_sloppy)
+        return ERR_OK;
     if (!option)
         return err_set(err, ERR_INVALID, "unknown mount option: \"%s\"", word);
     if (!take_value(option, equals ? equals + 1 : NULL, (char *)options + option->offset))

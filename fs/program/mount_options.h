@@ -6,7 +6,8 @@
 
 struct mount_options {
     struct fs_options fs;
-    bool allow_other, allow_dev_suid, debug;
+    bool allow_other, allow_dev_suid, no_exec, is_sync, debug;
+    bool is_sloppy;             /* unknown options are passed over */
     const char *data_path;      /* data=; NULL: the default */
     const char *member_name;    /* name= */
     /* of the member; NULL: not said */

@@ -151,7 +151,7 @@ struct fs;
 struct kernel_options {
     const char *mountpoint;
     const char *fsname;
-    bool allow_other, read_only, allow_dev_suid;
+    bool allow_other, read_only, allow_dev_suid, no_exec, is_sync;
     bool readdirplus;               /* entries of listings carry attributes where that saves lookups */
     bool cache_symlinks;            /* read-only trees alone */
     bool debug;

@@ -19,7 +19,7 @@ static void the_order_means_nothing(void **state)
     struct first_members one, other;
     (void)state;
     assert_ok(first_members_parse("a=h1:1,b=h2:2,c=h3:3", &one, NULL));
-    assert_ok(first_members_parse("c=h3:3,a=h1:1,b=h2:2", &other, NULL));
+    assert_ok(first_members_parse("c=h3:3, a = http://h1:1/\r\nb=h2:2,", &other, NULL));
     assert_int_equal(one.count, 3);
     assert_int_equal(one.cluster_id, other.cluster_id);
     for (size_t i = 0; i < 3; i++) {
@@ -63,7 +63,7 @@ static void what_is_no_list(void **state)
 {
     (void)state;
     assert_string_equal(refusal(""), "not NAME=HOST:PORT: \"\"");
-    assert_string_equal(refusal("a=h:1,"), "not NAME=HOST:PORT: \"\"");
+    assert_string_equal(refusal(","), "not NAME=HOST:PORT: \"\"");
     assert_non_null(strstr(refusal("=h:1"), "not NAME=HOST:PORT"));
     assert_non_null(strstr(refusal("a="), "not NAME=HOST:PORT"));
     assert_non_null(strstr(refusal("h:1"), "\"h:1\""));

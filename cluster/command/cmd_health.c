@@ -1,0 +1,125 @@
+/* concordfs health: one line and an exit status, in time. A child does the asking: a frozen mount blocks whoever looks at it. */
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "cluster/client/client.h"
+#include "cluster/command/flags.h"
+#include "proto/status.h"
+
+#define TIMEOUT_DEFAULT_MS 3000
+#define HEALTHY "healthy: "
+#define UNHEALTHY "unhealthy: "
+
+static const char help[] =
+    "usage: concordfs health [--timeout TIME] [DIR]\n"
+    "\n"
+    "Prints one line that begins with \"healthy\" or \"unhealthy\". A member is healthy if it answers a read\n"
+    "that a quorum has confirmed, and has no alarm and no error. Missing members are named either way.\n"
+    "\n"
+    "  --timeout TIME      unhealthy after this time without an answer; default: 3s\n"
+    FLAGS_HELP
+    "\n"
+    "Examples:\n"
+    "  concordfs health ~/cfg || concordfs status ~/cfg\n"
+    "\n"
+    "Exit status: 0 healthy, 1 unhealthy, 2 usage.\n";
+
+enum { OPTION_TIMEOUT = 256 };
+
+static const struct option options[] = {{"timeout", required_argument, NULL, OPTION_TIMEOUT}, FLAGS, {0}};
+
+/* Appends the line of status with that name, if it says anything. Returns whether it does. */
+static bool add_fact(struct buf *facts, struct bytes status, const char *name)
+{
+    struct bytes value = status_find(status, name);
+    if (!value.size || bytes_equal(value, BYTES_LITERAL("none")))
+        return false;
+    buf_append_format(facts, "%s%s: %.*s", facts->size ? "; " : "", name, (int)value.size, (const char *)value.data);
+    return true;
+}
+
+static bool judge(struct bytes status, struct buf *ret_facts)
+{
+    add_fact(ret_facts, status, "quorum");
+    add_fact(ret_facts, status, "missing");
+    bool has_alarm = add_fact(ret_facts, status, "alarm"), has_error = add_fact(ret_facts, status, "last error");
+    return !has_alarm && !has_error && bytes_starts_with(status_find(status, "quorum"), BYTES_LITERAL("yes"));
+}
+
+/* Asks the member, and writes the line to standard output in one piece. */
+static void probe(const struct remote_options *where)
+{
+    struct client client = {0};
+    struct socket_response response;
+    struct socket_request read = {.kind = SOCKET_RANGE, .range = {.key = BYTES_LITERAL("health"), .count_only = true}};
+    struct err err = {0};
+    struct buf facts = {0};
+    enum err_code code = client_open_at(&client, where, &err);
+    if (code == ERR_OK)
+        code = client_call(&client, &(struct socket_request){.kind = SOCKET_STATUS}, &response, &err);
+    bool is_healthy = code == ERR_OK && judge(response.status, &facts);
+    if (is_healthy)
+        code = client_call(&client, &read, &response, &err);
+    if (code == ERR_OK)
+        dprintf(STDOUT_FILENO, "%s%.*s", is_healthy ? HEALTHY : UNHEALTHY, (int)facts.size, (const char *)facts.data);
+    else
+        dprintf(STDOUT_FILENO, UNHEALTHY "%s", err.text);
+    buf_release(&facts);
+    client_close(&client);
+}
+
+static int check(const struct remote_options *where, int timeout_ms)
+{
+    char line[1024] = "";
+    int ends[2];
+    struct err err;
+    pid_t child = pipe2(ends, O_CLOEXEC) == 0 ? fork() : -1;
+    if (child < 0)
+        return cmd_fail_reading("health", err_set_errno(&err, errno, "cannot start the check"), &err);
+    if (child == 0) {                   /* if it hangs, it must not keep the caller's pipes open */
+        dup2(ends[1], STDOUT_FILENO);
+        dup2(ends[1], STDERR_FILENO);
+        probe(where);
+        _exit(0);
+    }
+    close(ends[1]);
+    if (poll(&(struct pollfd){.fd = ends[0], .events = POLLIN}, 1, timeout_ms) != 1 || read(ends[0], line, sizeof(line) - 1) <= 0)
+        snprintf(line, sizeof(line), UNHEALTHY "no answer within %d ms", timeout_ms);
+    close(ends[0]);
+    kill(child, SIGKILL);
+    for (char *at = line; *at; at++)
+        if ((unsigned char)*at < ' ')
+            *at = '?';
+    puts(line);
+    return cmd_finish("health", strncmp(line, HEALTHY, strlen(HEALTHY)) == 0 ? CMD_OK : CMD_FAILED);
+}
+
+int cmd_health(int argc, char **argv)
+{
+    struct flags flags;
+    int option, status = CMD_OK, timeout_ms = TIMEOUT_DEFAULT_MS;
+    flags_init(&flags, "health");
+    optind = 0;
+    while (status == CMD_OK && (option = getopt_long(argc, argv, ":h", options, NULL)) != -1) {
+        if (option == 'h') {
+            fputs(help, stdout);
+            return cmd_finish("health", CMD_OK);
+        }
+        if (option != OPTION_TIMEOUT)
+            status = flags_take(&flags, option, argv);
+        else if (flags_parse_time(optarg, &timeout_ms) != ERR_OK || !timeout_ms)
+            status = cmd_usage("health", "--timeout is no time such as 3s: \"%s\"", optarg);
+    }
+    if (optind < argc && !flags.remote.data)
+        flags.remote.data = argv[optind++];
+    if (status == CMD_OK)
+        status = optind < argc ? cmd_usage("health", "too many arguments") : flags_complete(&flags);
+    if (status == CMD_OK)
+        status = check(&flags.remote, timeout_ms);
+    flags_release(&flags);
+    return status;
+}

@@ -1,0 +1,71 @@
+#!/bin/sh
+# A part of a table cannot be read. The data folder's disk runs full, on each kind of filesystem that this host can make.
+. "$(dirname "$0")/lib.sh"
+need_command python3
+
+fill_table() {
+    for number in 1 2 3 4 5 6; do head -c 500000 /dev/urandom | tee "$work/$number" >"$mnt/$number"; done
+    stop_mount
+    table=$(find "$data" -name '*.ldb' -size +2M)
+}
+
+# btrfs has checksums, so a changed byte in its image is a sector that cannot be read.
+serves_around_a_bad_sector() {
+    fill_table
+    cp "$table" "$work/table"
+    umount "$work/disk"
+    python3 -c "
+import mmap, sys
+table, content = (open(path, 'rb').read() for path in sys.argv[2:])
+page = table.index(content[250000:250064]) // 4096 * 4096
+with open(sys.argv[1], 'r+b') as file, mmap.mmap(file.fileno(), 0) as image:
+    for at in range(0, len(image), 4096):
+        if image[at:at + 64] == table[page:page + 64]:
+            image[at] ^= 1" "$work/image" "$work/table" "$work/3"
+    mount -o loop "$work/image" "$work/disk"
+    start_mount
+    refuses "input/output error" cat "$mnt/3"
+    grep -q "\"$table\"; the rest is served.*concordfs rebuild" "$log" || wrong "the log does not name the table"
+    silent "a file in the rest of the table" cmp "$work/6" "$mnt/6"
+    silent "a save" cp "$work/1" "$mnt/new"
+}
+
+# Beyond the end of a mapped file, a read is a SIGBUS too. This takes the filter away.
+start_mount
+fill_table
+start_mount
+truncate -s 1500K "$table"
+refuses "connect" cat "$mnt/6"
+wait "$daemon" || true
+grep -q "\"$table\", so this member ends" "$log" || wrong "the log does not say why it ends"
+
+mkdir "$work/disk"
+data=$work/disk/data
+# shellcheck disable=SC2154
+trap 'status=$?; umount -l "$work/disk" 2>/dev/null || true; clean_up $status' EXIT
+for kind in ext4 btrfs xfs; do
+    rm -f "$work/image"
+    truncate -s 700M "$work/image"
+    if ! { "mkfs.$kind" -q "$work/image" && mount -o loop "$work/image" "$work/disk"; } >/dev/null 2>&1; then
+        figure "$kind: cannot be made here"
+        continue
+    fi
+    start_mount
+    echo before >"$mnt/file"
+    while fallocate -l 16M "$(mktemp "$work/disk/filler-XXXXXX")"; do :; done 2>/dev/null
+    dd if=/dev/zero of="$work/disk/filler-rest" bs=4k 2>/dev/null || true
+    sync -f "$work/disk"
+    for number in 1 2 3; do cp "$work/1" "$mnt/$number" 2>/dev/null || true; done
+    is before "$(cat "$mnt/file")" "a file on full $kind"
+    rm "$work"/disk/filler-*
+    sync -f "$work/disk"
+    until cp "$work/1" "$mnt/file" 2>/dev/null; do sleep 0.2; done
+    kill_mount
+    start_mount
+    silent "a save after $kind was full" cmp "$work/1" "$mnt/file"
+    [ "$kind" != btrfs ] || serves_around_a_bad_sector
+    stop_mount
+    umount -l "$work/disk"
+    figure "$kind: fine"
+done
+finish
