@@ -29,7 +29,7 @@ libproto_a_SOURCES = \
 	proto/kv.c proto/kv.h \
 	proto/kv_pb.c proto/kv_pb.h \
 	proto/level.h \
-	proto/meta.c proto/meta.h proto/units.c proto/units.h proto/pieces.c proto/pieces.h \
+	proto/meta.c proto/meta.h proto/pieces.c proto/pieces.h \
 	proto/request.h proto/request_pb.h \
 	proto/socket_pb.c \
 	proto/status.c proto/status.h
@@ -63,3 +63,6 @@ proto/libproto_a-kv_pb.$(OBJEXT) proto/libproto_a-socket_pb.$(OBJEXT): $(SCHEMA_
 
 EXTRA_DIST += proto/README.md proto/base/README.md
 
+
+# These need nothing but base, and so do some of their users.
+libbase_a_SOURCES += proto/units.c proto/units.h

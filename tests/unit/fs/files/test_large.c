@@ -64,7 +64,8 @@ static void pieces_go_ahead_and_appear_at_close(void **state)
     assert_int_equal(sim_close(mount, &file), 0);
     assert_int_equal(writes(mount), before + 1);
     kv_direct_expire(&mount->direct, lease);
-    struct kv_op all = {.kind = KV_OP_DELETE, .del = {BYTES_LITERAL(KV_PIECE_PREFIX), BYTES_LITERAL(KV_PIECE_PREFIX "g")}};
+    struct kv_op all = {.kind = KV_OP_DELETE,
+                        .del = {.key = BYTES_LITERAL(KV_PIECE_PREFIX), .range_end = BYTES_LITERAL(KV_PIECE_PREFIX "g")}};
     kv_direct_other_txn(&mount->direct, &(struct kv_txn){.success = &all, .success_count = 1});
     assert_saved(mount);
 }
