@@ -7,6 +7,7 @@ mkdir "$work/local"
 "$posix" "$work/local" >"$work/out" || die "on the local filesystem: $(cat "$work/out")"
 start_mount
 ends 0 concordfs put .concordfs/config/max_file_size 1048576
+sleep 0.2       # a mount keeps the settings for 50 ms
 mkdir "$mnt/there"
 "$posix" --mount "$mnt/there" >"$work/out" || wrong "$(cat "$work/out")"
 silent "what is left" ls -A "$mnt/there"

@@ -40,6 +40,7 @@ refuses 'too large' truncate -s $((1024 * 1024 * 1024 + 1)) whole
 ends 0 concordfs put .concordfs/config/max_file_size 8589934592
 ends 1 concordfs put .concordfs/config/max_file_size 8589934593
 ends 0 concordfs put .concordfs/config/max_file_size 1048576
+sleep 0.2       # a mount keeps the settings for 50 ms
 letters 1048576 >whole
 refuses 'too large' sh -c 'head -c 1048577 /dev/zero >more'
 ends 0 concordfs put /put - <whole

@@ -44,6 +44,7 @@ truncate -s 1G "$a/sparse"
 is 1073741824 "$(stat -c %s "$b/sparse")" "the largest file"
 ends 1 truncate -s +1 "$a/sparse"
 ends 0 at_c put .concordfs/config/quota 30000000
+sleep 0.2       # a mount keeps the settings for 50 ms
 ends 1 dd if=/dev/zero of="$a/medium" bs=1M count=40
 grep -q 'error writing.*No space' "$work/err" || wrong "the write above the quota: $(cat "$work/err")"
 is 1500000 "$(stat -c %s "$b/medium")" "the file that was not replaced"
