@@ -69,6 +69,12 @@ libcluster_a_SOURCES += \
 # contact: who is there, and where
 libcluster_a_SOURCES += cluster/contact/contact.c cluster/contact/contact.h
 
+# witness: older disks, clones, replaced clusters
+libcluster_a_SOURCES += cluster/witness/lineage.c cluster/witness/lineage.h cluster/witness/witness.c \
+	cluster/witness/witness.h cluster/witness/witness_internal.h cluster/witness/witness_gate.c \
+	cluster/witness/witness_texts.c cluster/witness/former.c cluster/witness/former.h cluster/witness/herald.c \
+	cluster/witness/herald.h
+
 # trust: keys, encrypted connections, who may join
 libcluster_a_SOURCES += cluster/trust/trust.c cluster/trust/trust.h
 
@@ -117,6 +123,7 @@ libcluster_a_SOURCES += \
 # start: from a data folder to a member
 libcluster_a_SOURCES += \
 	cluster/start/arrival.c cluster/start/arrival.h cluster/start/join.c cluster/start/join.h \
+	cluster/start/opening_internal.h cluster/start/recovery.c cluster/start/recovery.h \
 	cluster/start/opening.c cluster/start/opening.h cluster/start/own_key.c cluster/start/own_key.h \
 	cluster/start/start.c cluster/start/start.h
 
@@ -146,7 +153,9 @@ libcluster_a_SOURCES += \
 	cluster/command/flags.c cluster/command/flags.h \
 	cluster/command/cmd_del.c cluster/command/cmd_get.c cluster/command/cmd_health.c cluster/command/cmd_ls.c \
 	cluster/command/cmd_member.c cluster/command/cmd_print.c cluster/command/cmd_print.h \
-	cluster/command/cmd_put.c cluster/command/cmd_rebuild.c cluster/command/cmd_serve.c \
+	cluster/command/cmd_put.c cluster/command/cmd_serve.c \
+	cluster/repair/cmd_rebuild.c cluster/repair/cmd_recover.c cluster/repair/cmd_rejoin.c \
+	cluster/repair/probe_uv.c cluster/repair/repair.c cluster/repair/repair.h \
 	cluster/command/cmd_snapshot.c cluster/command/cmd_status.c cluster/command/cmd_wal.c \
 	cluster/command/daemon.c cluster/command/daemon.h
 # What a membership looks like on the wire; written and read by membership.c.
@@ -155,7 +164,8 @@ libcluster_a_CFLAGS = $(AM_CFLAGS) $(UV_CFLAGS) $(NGHTTP2_CFLAGS) $(JANSSON_CFLA
 dist_man_MANS += cluster/concordfs.8
 EXTRA_DIST += cluster/README.md cluster/host/README.md cluster/membership/README.md cluster/peer/README.md cluster/rpc/README.md cluster/access/README.md cluster/answer/README.md cluster/api/README.md cluster/gateway/README.md \
 	cluster/write/README.md cluster/part/README.md cluster/member/README.md cluster/start/README.md \
-	cluster/backup/README.md cluster/trust/README.md cluster/contact/README.md cluster/serve/README.md cluster/client/README.md cluster/command/README.md
+	cluster/backup/README.md cluster/trust/README.md cluster/contact/README.md cluster/witness/README.md \
+	cluster/repair/README.md cluster/serve/README.md cluster/client/README.md cluster/command/README.md
 
 # libraft.a: the pure core. It knows proto/base and nothing else.
 noinst_LIBRARIES += libraft.a

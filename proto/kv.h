@@ -378,8 +378,13 @@ struct kv_member_status {
 #define KV_STATUS_AGE_MS 50
 #define KV_ADMIT_MS (KV_ALONE_MS + 2 * KV_STATUS_AGE_MS)
 
+/* What an operator must know, beside the log. Of each kind the last one is shown. */
+enum kv_notice { KV_NOTICE_OLDER, KV_NOTICE_WAITING, KV_NOTICE_REFUSED, KV_NOTICE_TRANSFER, KV_NOTICE_COUNT };
+
 struct kv_status {
     uint64_t cluster_id, member_id, leader_id;
+    uint64_t origin_id;                         /* the seed of inode numbers: the cluster's id before any recovery */
+    const char *notices[KV_NOTICE_COUNT];       /* NULL: none; borrowed from the kv, on its thread */
     uint64_t raft_term, raft_index, applied_index;
     kv_rev revision, compact_revision;
     uint64_t quota_used, quota_limit;           /* logical bytes */

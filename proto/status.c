@@ -111,6 +111,15 @@ static void format_missing(struct buf *ret, const struct kv_status *status)
         buf_append_u8(ret, '\n');
 }
 
+static void format_notices(struct buf *ret, const struct kv_status *status)
+{
+    static const char *const names[KV_NOTICE_COUNT] = {[KV_NOTICE_OLDER] = "older disk", [KV_NOTICE_WAITING] = "waiting",
+                                                       [KV_NOTICE_REFUSED] = "refused", [KV_NOTICE_TRANSFER] = "transfer"};
+    for (size_t i = 0; i < KV_NOTICE_COUNT; i++)
+        if (status->notices[i])
+            format_line_text(ret, names[i], status->notices[i]);
+}
+
 /* "history: since 2026-11-20T09:00:00.000Z, shortened: quota nearly full" */
 static void format_history(struct buf *ret, const struct kv_status *status)
 {
@@ -189,6 +198,7 @@ void status_format(struct buf *ret, const struct kv_status *status, const char *
     format_quorum(ret, status);
     format_missing(ret, status);
     format_alarm(ret, status);
+    format_notices(ret, status);
     format_store(ret, status);
     format_log(ret, status);
     buf_append_format(ret, "clock: ");

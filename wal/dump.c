@@ -117,7 +117,7 @@ static const char *chain_text(const struct dump *dump, const struct record *reco
 static void print_record(struct dump *dump, const struct record *record)
 {
     buf_append_format(&dump->line, "%" PRIu64 " %" PRIu64 " %s opening=%" PRIu32,
-                      record->segment, record->offset, record_type_name(record->type),
+                      record->segment, record->offset, record_is_note(record) ? "note" : record_type_name(record->type),
                       record->opening);
     describe_payload(&dump->line, record);
     buf_append_format(&dump->line, " checksum=%08" PRIx32 " ok, chain: %s", record->checksum,

@@ -17,6 +17,8 @@ struct wal_flush_job {
     uint64_t (*now_ns)(void);
     struct disk_file *first;            /* the log's own; closed by wal_flush_end when left behind */
     struct disk_file *file;             /* written to last */
+    size_t done;                        /* pieces that are durable */
+    bool lacks_room;
     uint64_t elapsed_ns;
     enum err_code code;
     struct err err;
@@ -42,7 +44,10 @@ static enum err_code begin_segment(struct wal_flush_job *job, const struct piece
     char from[FOLDER_NAME_SIZE], to[FOLDER_NAME_SIZE];
     folder_spare_name(from, job->folder, piece->spare);
     folder_name(to, job->folder, FOLDER_SEGMENT, piece->segment);
-    enum err_code code = folder_move(job->disk, job->folder, from, to, &job->err);
+    enum err_code code = disk_rename(job->disk, from, to, &job->err);
+    job->lacks_room = code == ERR_NO_SPACE;
+    if (!code)      /* a failed sync is final: a second one would not write what the first has lost */
+        code = disk_sync_folder(job->disk, job->folder, &job->err);
     if (code)
         return code;
     if (job->file != job->first)
@@ -55,23 +60,34 @@ static enum err_code begin_segment(struct wal_flush_job *job, const struct piece
     return code;
 }
 
-static enum err_code run_piece(struct wal_flush_job *job, const struct piece *piece)
+static enum err_code run_piece(struct wal_flush_job *job, struct piece *piece)
 {
     if (piece->size == 0)
         return ERR_OK;
     enum err_code code = piece->begins_segment ? begin_segment(job, piece) : ERR_OK;
     if (code)
         return code;
-    return disk_write(job->disk, job->file, piece->offset,
+    piece->begins_segment = false;
+    code = disk_write(job->disk, job->file, piece->offset,
                       job->batch->bytes.data + piece->start, piece->size,
                       !MUTANT(LOG_NOT_SYNCED), &job->err);
+    job->lacks_room = code == ERR_NO_SPACE;
+    return code;
 }
+
+bool wal_flush_lacks_room(const struct wal_flush_job *job) { return job->lacks_room; }
 
 void wal_flush_run(struct wal_flush_job *job)
 {
     uint64_t start = job->now_ns ? job->now_ns() : 0;
-    for (size_t i = 0; i < job->batch->piece_count && !job->code; i++)
-        job->code = run_piece(job, &job->batch->pieces[i]);
+    CHECK(!job->code || job->lacks_room);
+    job->done += job->lacks_room && MUTANT(REFUSED_FLUSH_SKIPPED);
+    job->code = ERR_OK;
+    job->lacks_room = false;
+    while (job->done < job->batch->piece_count && !job->code) {
+        job->code = run_piece(job, &job->batch->pieces[job->done]);
+        job->done += !job->code;
+    }
     job->elapsed_ns = job->now_ns ? job->now_ns() - start : 0;
 }
 

@@ -151,6 +151,7 @@ static void take_over(struct wal *wal, const struct recover *recover)
     wal->state = replay->state;
     wal->mark = replay->mark;
     blob_ref(wal->mark.configuration);
+    buf_assign(&wal->note, buf_bytes(&replay->note));
     wal->durable_mark = replay->mark.index;
     wal->last_index = replay->mark.index;
     for (size_t i = 0; i < replay->count; i++)
@@ -209,6 +210,7 @@ static void hand_out(struct recover *recover, struct wal *wal, struct wal_recove
         .opening = wal->place.opening,
     };
     describe_drop(recover, &recovery);
+    buf_release(&replay->note);
     *replay = (struct replay){0};
     *ret_recovery = recovery;
     TRACE(wal->trace, "wal open opening=%" PRIu32 " segment=%" PRIu64 " offset=%" PRIu64
@@ -361,6 +363,7 @@ void wal_abandon(struct wal *wal)
     release_batch(&wal->batches[0]);
     release_batch(&wal->batches[1]);
     blob_unref(wal->mark.configuration);
+    buf_release(&wal->note);
     free(wal->runs);
     free(wal->segments);
     free(wal->spares);

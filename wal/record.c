@@ -214,7 +214,7 @@ bool record_get_mark(const struct record *record, struct snapshot_mark *ret_mark
 
 bool record_get_open(const struct record *record, uint64_t *ret_dropped)
 {
-    if (record->type != RECORD_OPEN || record->payload.size != 8)
+    if (record->type != RECORD_OPEN || record_is_note(record) || record->payload.size != 8)
         return false;
     *ret_dropped = get_le64(record->payload.data);
     return true;

@@ -34,7 +34,7 @@
 
 enum record_type {
     RECORD_HEAD = 1,    /* the first of every segment: struct record_head; seed 0 */
-    RECORD_OPEN = 2,    /* the log was opened: le64 bytes cut from the tail */
+    RECORD_OPEN = 2,    /* the log was opened: le64 bytes cut from the tail; or a note: RECORD_OPEN_NOTE */
     RECORD_FLUSH = 3,   /* a flush begins: empty */
     RECORD_STATE = 4,   /* le64 term, vote, commit */
     RECORD_ENTRY = 5,   /* le64 term, index, then the payload; kind: enum entry_type */
@@ -42,6 +42,9 @@ enum record_type {
     RECORD_SEAL = 7,    /* a clean stop: empty */
     RECORD_END = 8,     /* the segment ends: zeros up to its size */
 };
+
+/* The kind of an OPEN that holds a note (wal_note). The first release passes over every OPEN, and refuses new types. */
+#define RECORD_OPEN_NOTE 1
 
 enum record_mark_kind {
     RECORD_MARK_REPLACE = 1,        /* bits: no entry from before stands */
@@ -139,6 +142,10 @@ bool record_get_entry(const struct record *record, struct entry *ret_entry,
                       struct bytes *ret_payload);
 bool record_get_mark(const struct record *record, struct snapshot_mark *ret_mark,
                      struct bytes *ret_configuration);
+static inline bool record_is_note(const struct record *record)
+{
+    return record->type == RECORD_OPEN && record->kind == RECORD_OPEN_NOTE;
+}
 bool record_get_open(const struct record *record, uint64_t *ret_dropped);
 
 #endif

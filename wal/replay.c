@@ -25,6 +25,7 @@ void replay_release(struct replay *replay)
 {
     drop_from(replay, 0);
     free(replay->entries);
+    buf_release(&replay->note);
     blob_unref(replay->mark.configuration);
     *replay = (struct replay){0};
 }
@@ -103,6 +104,8 @@ const char *replay_record(struct replay *replay, const struct record *record)
     case RECORD_MARK:
         return on_mark(replay, record);
     default:
+        if (record_is_note(record))
+            buf_assign(&replay->note, record->payload);
         return NULL;
     }
 }

@@ -17,11 +17,12 @@ struct replay {
     size_t count, capacity;
     raft_index last;            /* of the last entry, or the mark's */
     bool seen_entry;
+    struct buf note;            /* the last one */
 };
 
 void replay_release(struct replay *replay);
 
-/* Takes in one STATE, ENTRY or MARK record (others are nothing to it); NULL, or why it cannot follow
+/* Takes in one STATE, ENTRY, MARK or note (others are nothing to it); NULL, or why it cannot follow
  * what came before (a static text). */
 const char *replay_record(struct replay *replay, const struct record *record);
 

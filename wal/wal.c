@@ -1,6 +1,6 @@
 /* Appending: records are framed into the active batch, in memory, exactly as they will stand on
  * disk. A record that does not fit the rest of its segment ends it (END, zeros to the last byte) and
- * begins the next one (HEAD, then state and mark again, so that what lies before can go).
+ * begins the next one (HEAD, then state, mark and note again, so that what lies before can go).
  *
  *     | HEAD OPEN | FLUSH STATE ENTRY ENTRY | FLUSH ENTRY | FLUSH MARK END 0000 |
  *     '- a flush -'------- a flush ---------'-- a flush --'- a part of a flush -'
@@ -136,6 +136,8 @@ static size_t heading_size(const struct wal *wal)
         size += record_size_of(24);
     if (wal->mark.index > 0)
         size += record_size_of(mark_payload_size(&wal->mark));
+    if (wal->note.size)
+        size += record_size_of(wal->note.size);
     return size;
 }
 
@@ -182,6 +184,8 @@ static void emit_heading(struct wal *wal, bool fresh)
     }
     if (wal->mark.index > 0)
         emit_mark(wal, &wal->mark, 0);
+    if (wal->note.size)
+        emit(wal, RECORD_OPEN, RECORD_OPEN_NOTE, buf_bytes(&wal->note), BYTES_EMPTY);
 }
 
 static void cut(struct wal *wal)
@@ -359,6 +363,22 @@ enum err_code wal_mark(struct wal *wal, const struct snapshot_mark *mark, struct
         wal->durable_mark = mark->index;
     return ERR_OK;
 }
+
+enum err_code wal_note(struct wal *wal, struct bytes note, bool is_urgent, struct err *err)
+{
+    CHECK(note.size > 0 && note.size <= WAL_NOTE_SIZE_MAX);
+    size_t size = record_size_of(note.size);
+    enum err_code code = wal_reserve(wal, &size, 1, is_urgent ? 0 : 1, err);
+    if (code)
+        return code;
+    wal_frame(wal, RECORD_OPEN, RECORD_OPEN_NOTE, note, BYTES_EMPTY);
+    buf_assign(&wal->note, note);
+    return ERR_OK;
+}
+
+struct bytes wal_get_note(const struct wal *wal) { return buf_bytes(&wal->note); }
+
+uint64_t wal_position(const struct wal *wal) { return wal->place.segment << 32 | wal->place.offset; }
 
 uint64_t wal_pending_bytes(const struct wal *wal)
 {

@@ -2,7 +2,7 @@
  * they were given. The bytes are wal/FORMAT.
  *
  * It never looks into a payload or a configuration, never decides what is committed, never repeats
- * a failed write, and never starts a thread.
+ * a failed write by itself, and never starts a thread.
  *
  * Invariants:
  *  - What was appended before a wal_flush_begin is on disk when its wal_flush_end returned ERR_OK,
@@ -11,7 +11,7 @@
  *  - A bad byte below the durable end is refused with file and offset; above it the tail is cut, and
  *    the recovery says how many bytes.
  *  - No segment is taken out of the log before a mark that covers it is on disk.
- *  - After an error of a write or sync the log is dead: every later call answers IO, and the member
+ *  - After a flush has ended with an error the log is dead: every later call answers IO, and the member
  *    must stop. There is no way back but wal_abandon and, in a new process, wal_open.
  *
  * Threads: all calls belong to the owner's thread, except wal_flush_run and wal_prepare_run, which
@@ -117,6 +117,15 @@ MUST_USE enum err_code wal_append(struct wal *wal, const struct hard_state *stat
 MUST_USE enum err_code wal_mark(struct wal *wal, const struct snapshot_mark *mark,
                                 struct err *err);
 
+#define WAL_NOTE_SIZE_MAX 4096
+/* Appends a note: bytes of the owner, which replace the last note. It needs no new disk space, as a file would. Only an urgent
+ * one takes the last spare segment. Errors: as wal_append. */
+MUST_USE enum err_code wal_note(struct wal *wal, struct bytes note, bool is_urgent, struct err *err);
+/* Returns the last note, also that of an earlier opening; empty: none. Borrowed until the next one. */
+struct bytes wal_get_note(const struct wal *wal);
+/* Returns where the next record goes. That of a flushed record is below all later ones, in every later opening too. */
+uint64_t wal_position(const struct wal *wal);
+
 /* Framed and not yet handed to a flush. */
 uint64_t wal_pending_bytes(const struct wal *wal);
 
@@ -126,6 +135,9 @@ uint64_t wal_pending_bytes(const struct wal *wal);
 struct wal_flush_job *wal_flush_begin(struct wal *wal);
 /* Writes and syncs. Touches nothing but the job. */
 void wal_flush_run(struct wal_flush_job *job);
+/* Returns true if the last run was refused room, as on a filesystem that copies on write. The job may then be run again: it
+ * writes all bytes again that are not known to be durable. */
+bool wal_flush_lacks_room(const struct wal_flush_job *job);
 /* Ends the job and frees it. ERR_OK: it is on disk. IO (also for a disk that was full): the log is
  * dead and nothing is known about what the job carried. */
 MUST_USE enum err_code wal_flush_end(struct wal *wal, struct wal_flush_job *job, struct err *err);

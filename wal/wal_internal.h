@@ -47,6 +47,7 @@ struct wal {
     /* what the log says so far, restated at each cut */
     struct hard_state state;
     struct snapshot_mark mark;
+    struct buf note;
     raft_index last_index;
     struct term_run *runs;          /* ascending; of the entries above the mark */
     size_t run_count, run_capacity;

@@ -39,6 +39,8 @@ int cmd_health(int argc, char **argv);
 int cmd_stop(int argc, char **argv);
 int cmd_member(int argc, char **argv);
 int cmd_rebuild(int argc, char **argv);
+int cmd_recover(int argc, char **argv);
+int cmd_rejoin(int argc, char **argv);
 int cmd_snapshot(int argc, char **argv);
 int cmd_serve(int argc, char **argv);
 int cmd_wal(int argc, char **argv);
@@ -76,6 +78,8 @@ int cmd_role(int argc, char **argv);
     X("snapshot", cmd_snapshot, "save|status|restore FILE", "save, check or restore a backup")     \
     X("rebuild", cmd_rebuild, "[--keep] [--data DIR]",                                             \
       "replace the store of a stopped member by a copy from the leader")                           \
+    X("rejoin", cmd_rejoin, "[--data DIR] [FILE]", "set a member's data aside, and join as a new one") \
+    X("recover", cmd_recover, "[--yes] [--data DIR]", "go on with one member when the majority is lost") \
     X("serve", cmd_serve, "[-f] [OPTION..]", "run a member without a mount")                       \
     X("stop", cmd_stop, "[DIR]", "stop a member")                                                  \
     X("wal", cmd_wal, "dump [DIR]", "print the records of a member's log")                         \

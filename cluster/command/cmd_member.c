@@ -8,7 +8,7 @@
 
 static const char help[] =
     "usage: concordfs member [OPTION..] list [--json]\n"
-    "       concordfs member [OPTION..] invite [NAME]\n"
+    "       concordfs member [OPTION..] invite [[--replace] NAME]\n"
     "       concordfs member [OPTION..] add NAME HOST:PORT\n"
     "       concordfs member [OPTION..] update [--force] MEMBER HOST:PORT\n"
     "       concordfs member [OPTION..] remove [--force] MEMBER\n"
@@ -33,6 +33,7 @@ static const char help[] =
     "                      (accept), encrypted if the other one can (prefer), only encrypted (require)\n"
     "  key                 print the key of this member, or replace the one that the others know of MEMBER\n"
     "\n"
+    "  --replace           with invite: remove the stopped member NAME first, if there is one\n"
     "  --force             remove even if the remaining voters have no quorum; the cluster\n"
     "                      then waits until enough of them are reachable\n"
     FLAGS_HELP
@@ -44,10 +45,11 @@ static const char help[] =
     "\n"
     "Exit status: 0 done, 1 failed or refused, 2 usage, 3 no such member.\n";
 
-enum { OPTION_FORCE = 256, OPTION_JSON };
+enum { OPTION_FORCE = 256, OPTION_JSON, OPTION_REPLACE };
 
 static const struct option options[] = {
     {"force", no_argument, NULL, OPTION_FORCE},
+    {"replace", no_argument, NULL, OPTION_REPLACE},
     {"json", no_argument, NULL, OPTION_JSON},
     FLAGS,
     {0},
@@ -107,10 +109,10 @@ static const struct action *action_find(const char *name)
     return NULL;
 }
 
-static int run(const struct remote_options *where, bool force, bool is_json, int count, char **words)
+static int run(const struct remote_options *where, bool force, bool replaces, bool is_json, int count, char **words)
 {
     const struct action *action = count ? action_find(words[0]) : NULL;
-    struct socket_member member = {.force = force};
+    struct socket_member member = {.force = force || replaces};
     char room[MEMBER_ADDRESS_SIZE];
     int status = CMD_OK;
     if (!action)
@@ -124,6 +126,8 @@ static int run(const struct remote_options *where, bool force, bool is_json, int
                                                              : "MEMBER is missing");
     if (force && action->action != SOCKET_MEMBER_REMOVE && action->action != SOCKET_MEMBER_UPDATE)
         return cmd_usage("member", "--force goes with remove and update");
+    if (replaces && (action->action != SOCKET_MEMBER_INVITE || !has_words))
+        return cmd_usage("member", "--replace goes with invite NAME");
     if (is_json && action->action != SOCKET_MEMBER_LIST)
         return cmd_usage("member", "--json goes with list");
     member.action = action->action;
@@ -137,13 +141,14 @@ static int run(const struct remote_options *where, bool force, bool is_json, int
 int cmd_member(int argc, char **argv)
 {
     struct flags flags;
-    bool force = false, is_json = false;
+    bool force = false, replaces = false, is_json = false;
     int option, status = CMD_OK;
     flags_init(&flags, "member");
     optind = 0;
     while (status == CMD_OK && (option = getopt_long(argc, argv, ":h", options, NULL)) != -1) {
         switch (option) {
         case OPTION_FORCE: force = true; break;
+        case OPTION_REPLACE: replaces = true; break;
         case OPTION_JSON: is_json = true; break;
         case 'h': fputs(help, stdout); return cmd_finish("member", CMD_OK);
         default: status = flags_take(&flags, option, argv);
@@ -152,7 +157,7 @@ int cmd_member(int argc, char **argv)
     if (status == CMD_OK)
         status = flags_complete(&flags);
     if (status == CMD_OK)
-        status = run(&flags.remote, force, is_json, argc - optind, argv + optind);
+        status = run(&flags.remote, force, replaces, is_json, argc - optind, argv + optind);
     flags_release(&flags);
     return status;
 }

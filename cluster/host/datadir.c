@@ -166,12 +166,14 @@ struct names {
     size_t count;
 };
 
-static void note_name(void *context, const char *name)
+/* Adds a name, which it takes. */
+static void add_name(struct names *found, char *name)
 {
-    struct names *found = context;
     found->names = mem_xrealloc(found->names, (found->count + 1) * sizeof found->names[0]);
-    found->names[found->count++] = mem_xformat("%s/%s", WAL, name);
+    found->names[found->count++] = name;
 }
+
+static void note_name(void *context, const char *name) { add_name(context, mem_xformat("%s/%s", WAL, name)); }
 
 enum err_code datadir_clear(struct datadir *dir, struct err *err)
 {
@@ -244,5 +246,49 @@ enum err_code datadir_drop_identity(struct datadir *dir, struct err *err)
     enum err_code code = textfile_remove(dir->disk, IDENTITY, err);
     if (code == ERR_OK)
         dir->has_identity = false;
+    return code;
+}
+
+/* ---- setting aside ---- */
+
+static void note_store(void *context, const char *name)
+{
+    if (strcmp(name, "store") == 0 || strncmp(name, "store-", 6) == 0)
+        add_name(context, mem_xstrdup(name));
+}
+
+static enum err_code move_into(struct disk *disk, const char *folder, const char *name, struct err *err)
+{
+    char *to = mem_xformat("%s/%s", folder, name);
+    enum err_code code = disk_rename(disk, name, to, err);
+    free(to);
+    if (code == ERR_OK)
+        code = disk_sync_folder(disk, folder, err);
+    if (code == ERR_OK)
+        code = disk_sync_folder(disk, "", err);
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
+/* The stores go before the files that name them: a start removes a store that nothing names. */
+enum err_code datadir_set_aside(struct datadir *dir, char **ret_path, struct err *err)
+{
+    static const char *const rest[] = {"current", "arrival", "verdict", "generations", "former", "key", IDENTITY};
+    struct names found = {0};
+    char aside[32];
+    snprintf(aside, sizeof aside, "aside-%016" PRIx64, dir->identity.member_id);
+    *ret_path = datadir_path(dir, aside);
+    add_name(&found, mem_xstrdup(WAL));
+    enum err_code code = make_folders(*ret_path, err);
+    if (code == ERR_OK)
+        code = disk_list(dir->disk, "", note_store, &found, err);
+    for (size_t i = 0; i < ARRAY_COUNT(rest); i++)
+        add_name(&found, mem_xstrdup(rest[i]));
+    for (size_t i = 0; i < found.count; i++) {
+        if (code == ERR_OK)
+            code = move_into(dir->disk, aside, found.names[i], err);
+        free(found.names[i]);
+    }
+    free(found.names);
+    dir->has_identity &= code != ERR_OK;
     return code;
 }

@@ -6,6 +6,8 @@
  *   DATA/generations  which folder each other member has (cluster/membership/generations.h)
  *   DATA/options    text: where it listens and is reached, whether it stays a learner (cluster/start/start.h)
  *   DATA/joining    text: what a member that is yet to join asks for, until its identity stands
+ *   DATA/former     text: the cluster that a recovery has replaced (cluster/witness/former.h)
+ *   DATA/aside-ID/  the data folder of the member that this host was before it joined again
  *   DATA/wal/       the log
  *   DATA/store/     the store: LevelDB's folder, until a store arrives from another member; that one has
  *                   a folder store-N, which the file DATA/current names then (mvcc/home/home.h, which also
@@ -67,6 +69,9 @@ enum err_code datadir_set_identity(struct datadir *dir, const struct identity *i
 /* The folder is nobody's again, durably. Only where nothing was promised under the identity: a cluster that
  * never formed, with a log and store that are not open. */
 enum err_code datadir_drop_identity(struct datadir *dir, struct err *err) MUST_USE;
+/* Moves all that belongs to the member into a new folder inside, durably, the identity last. Options and conflicts stay. After
+ * a crash the same call goes on. *ret_path: that folder, to be freed, also on failure. Errors: IO, NO_SPACE. */
+enum err_code datadir_set_aside(struct datadir *dir, char **ret_path, struct err *err) MUST_USE;
 /* DATA/name; the caller frees it. */
 char *datadir_path(const struct datadir *dir, const char *name);
 

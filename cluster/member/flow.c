@@ -142,8 +142,7 @@ void flow_gather_faults(struct flow *flow)
 static int64_t next_wake_ns(const void *part)
 {
     const struct flow *flow = part;
-    int64_t due = flow->writer->prepare_not_before_ns;
-    return due ? due : INT64_MAX;
+    return logwriter_next_wake_ns(flow->writer);
 }
 
 /* ---- the end ---- */
@@ -151,7 +150,7 @@ static int64_t next_wake_ns(const void *part)
 bool flow_is_done(const struct flow *flow)
 {
     bool applies = !flow->applier->no_space && !common_store_is_held(flow->common);
-    bool flushes = !flow->writer->installing;
+    bool flushes = !flow->writer->installing && !logwriter_is_stuck(flow->writer);
     return !proposer_is_waited_for(flow->proposer) && !(flow->writer->must_flush && flushes) &&
            (applier_is_idle(flow->applier) || !applies);
 }

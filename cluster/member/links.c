@@ -9,6 +9,8 @@
 #include "cluster/member/ticks.h"
 #include "cluster/trust/trust.h"
 #include "cluster/part/transfer.h"
+#include "cluster/witness/former.h"
+#include "cluster/witness/witness.h"
 #include "proto/base/mem.h"
 #include "proto/kv_pb.h"
 
@@ -69,15 +71,6 @@ static bool is_from_leader(const struct links *links, const struct raft_message 
             message->type == RAFT_MSG_SNAP);
 }
 
-static void fail_as_older(struct common *common, raft_index acknowledged)
-{
-    struct err err;
-    common_fail(common, err_set(&err, ERR_CORRUPT, "the disk of \"%s\" is older than what it has acknowledged (entry %" PRIu64
-                                "): it was rolled back or copied. Run \"concordfs member remove %s\" on another host, move this "
-                                "data folder aside, and --join again", common->identity.name, acknowledged,
-                                common->identity.name), &err);
-}
-
 static void step(struct links *links, const struct raft_message *message)
 {
     struct common *common = links->common;
@@ -89,7 +82,7 @@ static void step(struct links *links, const struct raft_message *message)
     else
         code = raft_step(common->raft, message);
     if (code == ERR_CORRUPT && message->type == RAFT_MSG_HEARTBEAT)
-        fail_as_older(common, message->commit);
+        witness_fail_as_older(links->witness, message->from);
     common_failed(common, code);
     if (is_from_leader(links, message))
         links->led_ns = common_now(common);
@@ -99,7 +92,7 @@ static void on_message(void *context, const struct raft_message *message)
 {
     struct links *links = context;
     struct common *common = links->common;
-    if (common->fault_code != ERR_OK || forming_is_on(links->forming) ||
+    if (common->fault_code != ERR_OK || forming_is_on(links->forming) || witness_has_retired(links->witness) ||
         membership_was_removed(&common->membership, message->from))
         return;
     step(links, message);
@@ -182,6 +175,7 @@ static void on_refused(void *context, raft_id id, enum peer_refusal why, const c
     TRACE(links->common->trace, "refused by=%" PRIu64 " why=%d: %s", id, (int)why, text);
     if (why == PEER_REFUSED_REMOVED)
         removal_told(links->removal, id);
+    witness_refused(links->witness, id, why);
     forming_refused(links->forming, why, text);
 }
 
@@ -240,6 +234,9 @@ enum err_code links_open(struct links *links, const struct node_options *options
         .address = options->address ? options->address : options->listen_address,
         .client_url = options->client_url,
         .trace = common->trace,
+        .witness = witness_door(links->witness),
+        .former_ids = options->former ? options->former->cluster_ids : NULL,
+        .former_count = options->former && !MUTANT(FORMER_NOT_TOLD) ? options->former->cluster_count : 0,
         .handler = {.message = on_message, .frame = on_frame, .unreachable = on_unreachable,
                     .connection_lost = on_connection_lost, .refused = on_refused,
                     .hello = on_hello, .join = on_join, .stranger = on_stranger, .context = links},
@@ -257,7 +254,7 @@ enum err_code links_open(struct links *links, const struct node_options *options
 void links_send(struct links *links, const struct raft_message *message)
 {
     struct common *common = links->common;
-    if (!common_has_peers(common)) {
+    if (!common_has_peers(common) || witness_has_retired(links->witness)) {
         TRACE(common->trace, "drop message type=%d to=%" PRIu64, (int)message->type, message->to);
         return;
     }

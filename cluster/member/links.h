@@ -21,18 +21,20 @@ struct removal;
 struct ticks;
 struct transfer;
 struct trust;
+struct witness;
 
 struct links {
     struct common *common;
     struct proposer *proposer;          /* stamps */
     const struct pending *pending;
     struct logwriter *writer;
-    struct transfer *transfer;          /* these five hear what peers say of their business */
+    struct transfer *transfer;          /* these hear what peers say of their business */
     struct asks *asks;
     struct forming *forming;
     struct removal *removal;
     struct ticks *ticks;
     struct trust *trust;
+    struct witness *witness;
     /* Passes a frame to the part that takes its kind. */
     void (*frame)(struct links *links, raft_id from, uint32_t kind, struct bytes bytes);
 

@@ -64,10 +64,11 @@ void node_transfer_leader(struct node *node, raft_id to)
 }
 
 static void first_membership(const struct membership_member *members, size_t count, raft_index index,
-                             struct membership *ret)
+                             enum encryption encryption, struct membership *ret)
 {
     struct raft_conf_state configuration = {0};
-    struct membership_context context = {.count = count, .level = index > 1 ? LEVEL_KNOWN : LEVEL_FIRST};
+    struct membership_context context = {.count = count, .level = index > 1 ? LEVEL_KNOWN : LEVEL_FIRST,
+                                         .encryption = encryption};
     for (size_t i = 0; i < count; i++) {
         context.members[i] = members[i];
         CHECK(raft_id_set_add(&configuration.voters, members[i].id));
@@ -77,13 +78,13 @@ static void first_membership(const struct membership_member *members, size_t cou
 
 enum err_code node_bootstrap(struct store *store, struct wal *wal,
                              const struct membership_member *members, size_t count,
-                             struct err *err)
+                             enum encryption encryption, struct err *err)
 {
     struct membership membership = {0};
     struct buf encoded = {0};
     struct entry entry = {
         .term = store_applied_term(store) + 1, .index = store_applied(store) + 1, .type = ENTRY_CONF_CHANGE_V2};
-    first_membership(members, count, entry.index, &membership);
+    first_membership(members, count, entry.index, encryption, &membership);
     membership_encode(&membership, &encoded);
     store_begin(store);
     enum err_code code = store_apply_configuration(store, &entry, buf_bytes(&encoded), err);
@@ -136,11 +137,14 @@ enum err_code node_close(struct node *node, struct err *err)
     node_fail_parts(node);
     node_deliver(node);
     enum err_code code = common->fault_code;
-    if (code == ERR_OK)
+    bool is_stuck = logwriter_is_stuck(&node->writer);      /* then it ends as if it were killed */
+    if (code == ERR_OK && !is_stuck) {
+        witness_before_close(&node->witness);
         code = snapshotter_finish(&node->snapshotter, err);
-    else if (err)
+    } else if (err) {
         *err = common->fault;
-    if (code == ERR_OK)
+    }
+    if (code == ERR_OK && !is_stuck)
         code = wal_close(common->wal, err);
     else
         wal_abandon(common->wal);

@@ -47,6 +47,7 @@
 #include "wal/wal.h"
 
 struct node;
+struct former;
 
 struct node_options {
     struct identity identity;
@@ -64,6 +65,7 @@ struct node_options {
     const char *address;                /* where they reach it; NULL: listen_address */
     const char *client_url;             /* where clients of etcd reach it; NULL: nowhere. Borrowed for the call */
     struct generations *generations;    /* borrowed; NULL: every data folder is accepted */
+    const struct former *former;        /* the cluster that a recovery has replaced; borrowed; NULL: none */
     /* A line to the operator; may be NULL. */
     void (*say)(void *context, enum log_level level, const char *line);
     void *say_context;
@@ -92,6 +94,7 @@ struct node_options {
  * at once. On failure store and wal are closed too. Errors:
  *   CORRUPT   the store's applied index is outside of the log: text has both numbers
  *   INVALID   a hint names no member
+ *   RETIRED   the folder was found older, a clone, or of a replaced cluster (cluster/witness/witness.h)
  *   IO, NO_MEMORY */
 enum err_code node_open(struct node **ret, const struct node_options *options,
                         struct err *err) MUST_USE;
@@ -126,7 +129,7 @@ void node_abandon(struct node *node);
  * last entry, at LEVEL_KNOWN. */
 enum err_code node_bootstrap(struct store *store, struct wal *wal,
                              const struct membership_member *members, size_t count,
-                             struct err *err) MUST_USE;
+                             enum encryption encryption, struct err *err) MUST_USE;
 
 /* ---- the membership ---- */
 

@@ -5,6 +5,8 @@
 
 #include "cluster/backup/backups.h"
 #include "cluster/contact/contact.h"
+#include "cluster/witness/herald.h"
+#include "cluster/witness/witness.h"
 #include "cluster/member/ask.h"
 #include "cluster/member/change.h"
 #include "cluster/member/flow.h"
@@ -34,7 +36,7 @@ struct part_calls {
     struct part_call {
         bool (*run)(void *part);
         void *part;
-    } calls[24];
+    } calls[32];
     size_t count;
 };
 
@@ -68,6 +70,8 @@ struct node {
     struct reclaimer reclaimer;
     struct comparer comparer;
     struct contact contact;
+    struct witness witness;
+    struct herald herald;
     struct space space;
     struct space_quota space_quota;
     struct backups backups;

@@ -67,6 +67,9 @@ static void error_status(const struct node *node, struct kv_status *ret)
         text = "the disk is full: only deleting works";
     if (text)
         snprintf(ret->last_error, sizeof ret->last_error, "%s", text);
+    for (size_t i = 0; i < KV_NOTICE_COUNT; i++)
+        if (common->notices[i].until_ns && common_now(common) < common->notices[i].until_ns)
+            ret->notices[i] = common->notices[i].text;
 }
 
 static int64_t clock_behind_ns(const struct common *common)
@@ -94,6 +97,7 @@ static void status(struct kv *kv, struct kv_status *ret)
     store_settings_get(common->store, &settings);
     *ret = (struct kv_status){
         .cluster_id = common->identity.cluster_id,
+        .origin_id = store_origin(common->store),
         .member_id = common->identity.member_id,
         .leader_id = raft_leader(common->raft),
         .raft_term = raft_current_term(common->raft),

@@ -47,6 +47,16 @@ static void on_install(struct logwriter *writer, const struct raft_snapshot *sna
     transfer_install(&container_of(writer, struct node, writer)->transfer);
 }
 
+static void before_flush(struct logwriter *writer, bool has_promises)
+{
+    witness_before_flush(&container_of(writer, struct node, writer)->witness, has_promises);
+}
+
+static void after_flush(struct logwriter *writer)
+{
+    witness_after_flush(&container_of(writer, struct node, writer)->witness);
+}
+
 static void on_change_applied(struct applier *applier, const uint64_t token[2], enum err_code code,
                               const struct err *err)
 {
@@ -167,10 +177,12 @@ static void wire_upper_parts(struct node *node, const struct node_options *optio
         .common = common, .proposer = &node->proposer, .pending = &node->pending,
         .writer = &node->writer, .transfer = &node->transfer, .asks = &node->asks,
         .forming = &node->forming, .removal = &node->removal, .ticks = &node->ticks,
-        .trust = &node->trust, .frame = on_frame};
+        .trust = &node->trust, .witness = &node->witness, .frame = on_frame};
     node->forming = (struct forming){
         .common = common, .ticks = &node->ticks, .generations = options->generations};
     node->contact = (struct contact){.common = common};
+    node->witness = (struct witness){.common = common, .writer = &node->writer, .generations = options->generations};
+    node->herald = (struct herald){.common = common, .former = options->former};
     node->removal = (struct removal){.common = common};
     node->trust = (struct trust){
         .common = common, .proposer = &node->proposer, .is_founder = options->is_founder,
@@ -227,6 +239,7 @@ static void wire_stations(struct node *node, const struct node_options *options)
         .wal = common->wal, .raft = common->raft, .raftlog = &common->raftlog, .mem = &common->mem,
         .worker = common->worker, .clock = common->clock, .trace = common->trace,
         .progressed = on_writer_progress, .send = send_to_peer, .install = on_install,
+        .before_flush = before_flush, .after_flush = after_flush,
     };
     node->applier = (struct applier){
         .store = common->store, .raft = common->raft, .mem = &common->mem,
@@ -380,13 +393,17 @@ static enum err_code open_parts(struct node *node, const struct node_options *op
         return code;
     wire_stations(node, options);
     logwriter_begin(&node->writer, options->recovery);
-    code = contact_check_hints(&node->contact, options->hints, options->hint_count, err);
+    const char *address = options->address ? options->address : options->listen_address;
+    code = witness_open(&node->witness, address, err);
+    if (code == ERR_OK)
+        code = contact_check_hints(&node->contact, options->hints, options->hint_count, err);
     if (code == ERR_OK)
         code = links_open(&node->links, options, err);
     if (code != ERR_OK)
         return code;
     node_membership_changed(node, 0);
     contact_take_hints(&node->contact, options->hints, options->hint_count);
+    herald_open(&node->herald, options->net, address);
     snapshotter_open(&node->snapshotter, options->recovery->mark.index);
     node->flow.term = raft_current_term(common->raft);
     if (common->is_alone && !forming_is_on(&node->forming))

@@ -18,6 +18,8 @@ static const struct {
     PART(removal),      /* of this member */
     PART(trust),        /* keys, and encrypted connections */
     PART(contact),      /* with all other members */
+    PART(witness),      /* of older disks and clones */
+    PART(herald),       /* of a recovery */
     PART(leases),
     PART(asks),         /* for changes of the membership */
     PART(changes),      /* of the membership */

@@ -15,6 +15,25 @@ void common_say(const struct common *common, enum log_level level, const char *f
     common->say(common->say_context, level, line);
 }
 
+void common_notice(struct common *common, enum kv_notice kind, const char *format, ...)
+{
+    int64_t now = common_now(common);
+    struct notice notice = {.until_ns = now + NOTICE_NS}, *last = &common->notices[kind];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(notice.text, sizeof notice.text, format, arguments);
+    va_end(arguments);
+    if (now >= last->until_ns || strcmp(last->text, notice.text) != 0)
+        common_say(common, LOG_LEVEL_WARNING, "%s", notice.text);
+    *last = notice;
+}
+
+const char *common_name_of(const struct common *common, raft_id id)
+{
+    const struct membership_member *member = membership_find(&common->membership, id);
+    return member && member->name[0] ? member->name : "?";
+}
+
 void common_fail(struct common *common, enum err_code code, const struct err *err)
 {
     if (common->fault_code != ERR_OK)

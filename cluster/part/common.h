@@ -56,6 +56,10 @@ struct common {
     bool stopping;                  /* written by node_stop */
     enum err_code fault_code;       /* written by common_fail */
     struct err fault;
+    struct notice {
+        char text[ERR_TEXT_SIZE];
+        int64_t until_ns;
+    } notices[KV_NOTICE_COUNT];     /* written by common_notice */
 
     void (*wake)(void *context);
     void *wake_context;
@@ -77,6 +81,13 @@ static inline void common_wake(const struct common *common) { common->wake(commo
 /* Sends one line to the operator. */
 void common_say(const struct common *common, enum log_level level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* Sends a warning to the operator, unless status shows that very text, and lets status show it for NOTICE_NS. */
+#define NOTICE_NS (900 * NS_PER_S)
+void common_notice(struct common *common, enum kv_notice kind, const char *format, ...) __attribute__((format(printf, 3, 4)));
+static inline void common_end_notice(struct common *common, enum kv_notice kind) { common->notices[kind].until_ns = 0; }
+/* Returns the name of a member for messages; "?": it is not known. */
+const char *common_name_of(const struct common *common, raft_id id);
 
 /* Ends the member with a fault. Only the first one counts. err: its text; empty: the text of code. */
 void common_fail(struct common *common, enum err_code code, const struct err *err);

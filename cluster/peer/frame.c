@@ -75,6 +75,15 @@ enum err_code frame_header_decode(const uint8_t *from, struct frame_header *ret,
     return ERR_OK;
 }
 
+void frame_report_append(struct buf *buf, struct bytes report) { wire_put_some_bytes(buf, 2, report); }
+
+struct bytes frame_report_of(struct bytes body)
+{
+    struct cursor cursor = cursor_of(body);
+    struct wire_field field;
+    return wire_next(&cursor, &field) && field.number == 2 ? wire_bytes(&cursor, &field) : BYTES_EMPTY;
+}
+
 bool frame_message_next(struct cursor *cursor, struct bytes *ret_message)
 {
     struct wire_field field;
@@ -228,6 +237,7 @@ void frame_hello_encode(const struct frame_hello *hello, struct buf *buf)
     wire_put_some_u64(buf, 7, hello->channel);
     wire_put_some_bytes(buf, 8, hello->address);
     wire_put_some_bytes(buf, 9, hello->client_url);
+    wire_put_some_bytes(buf, 10, hello->report);
     frame_end(buf, begin, &header);
 }
 
@@ -255,6 +265,7 @@ enum err_code frame_hello_decode(struct bytes body, struct frame_hello *ret)
         case 7: hello.channel = wire_below(c, f, UINT32_MAX); break;
         case 8: hello.address = wire_bytes(c, f); break;
         case 9: hello.client_url = wire_bytes(c, f); break;
+        case 10: hello.report = wire_bytes(c, f); break;
         }
     }
     if (cursor.failed || !frame_is_address(hello.address) || !frame_is_address(hello.client_url))

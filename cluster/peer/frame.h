@@ -52,6 +52,9 @@ void frame_end(struct buf *buf, size_t begin, const struct frame_header *header)
 /* Appends one message to the body of a MESSAGES frame, and how many bytes that takes. */
 void frame_message_append(struct buf *buf, const struct raft_message *message);
 size_t frame_message_size(const struct raft_message *message);
+/* Begins such a body with a report; returns the report that a body begins with, or nothing. */
+void frame_report_append(struct buf *buf, struct bytes report);
+struct bytes frame_report_of(struct bytes body);
 
 /* ---- reading ---- */
 
@@ -106,6 +109,7 @@ struct frame_hello {
     struct bytes address;       /* where the sender listens; empty: nowhere. Borrowed; from a decode,
                                  * up to FRAME_ADDRESS_MAX printable characters */
     struct bytes client_url;    /* where clients of etcd reach the sender; empty: nowhere. Likewise */
+    struct bytes report;        /* see peers_witness; empty: none. Borrowed */
 };
 
 /* Each appends a whole frame. */

@@ -232,6 +232,28 @@ void peers_forget(struct peers *peers, raft_id id)
         peer_end(peers, peer, false);
 }
 
+void peers_release(struct peers *peers)
+{
+    LIST_FOR_EACH (link, &peers->connections)
+        container_of(link, struct connection, link)->is_held = false;
+}
+
+void peers_reconnect(struct peers *peers, raft_id id)
+{
+    struct peer *peer = peers_get(peers, id);
+    if (!peer || !peer->address)
+        return;
+    peer->unreachable = true;       /* what was on its way may not arrive */
+    connect_anew(peer, PEER_BY_MEMBERSHIP);
+}
+
+void peers_try_now(struct peers *peers, raft_id id)
+{
+    struct peer *peer = peers_get(peers, id);
+    if (peer)
+        peer->lanes[PEER_RAFT].retry_ns = 0;
+}
+
 /* --- turns
  * ------------------------------------------------------------------------------------- */
 
@@ -259,7 +281,8 @@ static void tell_unreachable(struct peers *peers)
         if (peer->unreachable || peer->snapshot_lost) {
             bool snapshot = peer->snapshot_lost;
             peer->unreachable = peer->snapshot_lost = false;
-            handler->unreachable(handler->context, peer->id, snapshot);
+            if (handler->unreachable)
+                handler->unreachable(handler->context, peer->id, snapshot);
         }
     }
 }
@@ -332,6 +355,9 @@ void peers_status(const struct peers *peers, size_t place, struct peer_status *r
         .id = peer->id,
         .address = peer->address ? peer_place(peer) : "",
         .connected = connected,
+        .is_held = connected && outgoing->is_held,
+        .tried_ns = peer->tried_ns,
+        .refusal = peer->refusal,
         .heard = incoming,
         .encrypted = connected && incoming && !outgoing->plain && !incoming->plain,
         .key = peer->proved,
@@ -396,7 +422,7 @@ void peers_validate(const struct peers *peers)
 
 struct peers *peers_new(const struct peers_options *options)
 {
-    CHECK(options->handler.message && options->handler.unreachable && options->member_id);
+    CHECK(options->member_id);
     struct peers *peers = mem_xzalloc(sizeof(*peers));
     peers->options = *options;
     peers->address = options->address ? mem_xstrdup(options->address) : NULL;
@@ -412,7 +438,7 @@ struct peers *peers_new(const struct peers_options *options)
 enum err_code peers_listen(struct peers *peers, const char *address, struct err *err)
 {
     const struct net_acceptor acceptor = {connection_accepted, peers};
-    CHECK(!peers->listener);
+    CHECK(!peers->listener && peers->options.handler.message);
     return net_listen(peers->options.net, address, &acceptor, &peers->listener, err);
 }
 

@@ -72,13 +72,16 @@ enum peer_refusal {
     PEER_REFUSED_NOT_NOW,       /* handler.hello cannot say yes: its disk fails, ... It says nothing of the sender */
     PEER_REFUSED_PLAIN,         /* only encrypted connections are accepted */
     PEER_REFUSED_KEY,           /* the sender has another key than is known of it, or none is known */
+    PEER_REFUSED_DOUBT,         /* another process of the sender's member was connected, and is being asked */
+    PEER_REFUSED_CLONE,         /* and it has answered */
+    PEER_REFUSED_RECOVERED,     /* the sender's cluster was replaced by this one */
 };
 
 /* Kinds of the member's own frames: numbers from here on, up to UINT16_MAX. */
 #define PEER_KIND_OWN 64
 
 /* Each is called on the loop, from the net's callbacks or from peers_turn. It may call everything
- * here but peers_close and peers_abandon. Those marked optional may be NULL. */
+ * here but peers_close and peers_abandon. Those marked optional may be NULL; all, if it does not listen. */
 struct join_request;
 struct join_answer;
 
@@ -109,6 +112,19 @@ struct peers_handler {
     void (*stranger)(void *context, const char *address, const char *text);
 };
 
+/* Who checks that members are what they were (cluster/witness). Hellos and frames of messages carry its reports, which are
+ * opaque here. With a witness, no message leaves on a new connection before peers_release; own frames do. */
+struct peers_witness {
+    /* Returns the report for that peer; borrowed until the next call. */
+    struct bytes (*report)(struct peers_witness *witness, raft_id to);
+    /* Takes the report of a hello on RAFT that is right in all else. Returns why it is refused, with err; 0: it is not. An
+     * incoming one may call peers_reconnect. Optional. */
+    enum peer_refusal (*hello)(struct peers_witness *witness, raft_id from, bool is_outgoing, struct bytes report,
+                               struct err *err);
+    /* Takes the report of a frame, before its messages. Optional. */
+    void (*heard)(struct peers_witness *witness, raft_id from, struct bytes report);
+};
+
 struct peers_options {
     struct net *net;            /* borrowed until closed */
     struct clock *clock;        /* likewise; monotonic alone */
@@ -121,6 +137,9 @@ struct peers_options {
     const char *client_url;     /* where clients of etcd reach it; likewise */
     struct trace *trace;        /* may be NULL */
     struct peers_handler handler;
+    struct peers_witness *witness;      /* borrowed; may be NULL */
+    const uint64_t *former_ids;         /* of the clusters that this one has replaced: their members are told. Borrowed */
+    size_t former_count;
 };
 
 /* ---- life ---- */
@@ -176,6 +195,12 @@ enum err_code peers_send_frame(struct peers *peers, raft_id to, enum peer_channe
  * for that reason with the sentence. Nobody waits any more: fine, they ask again. */
 void peers_join_answer(struct peers *peers, raft_id drawn, const struct join_answer *answer,
                        enum peer_refusal why, const char *text);
+/* Lets messages leave on all connections that are open now. */
+void peers_release(struct peers *peers);
+/* Ends the connections to a peer and connects again, first at the address of the membership. */
+void peers_reconnect(struct peers *peers, raft_id id);
+/* Makes the next try to connect to a peer due now. */
+void peers_try_now(struct peers *peers, raft_id id);
 /* Hands what is queued to the net: to be called at the end of a turn. One MESSAGES frame per peer
  * as long as its messages fit FRAME_MESSAGES_BYTES. */
 void peers_flush(struct peers *peers);
@@ -190,6 +215,9 @@ struct peer_status {
     raft_id id;
     const char *address;        /* that is tried; borrowed until the next call; "": it only connects to us */
     bool connected;             /* ours to it, on RAFT: messages leave */
+    bool is_held;               /* but not before peers_release */
+    int64_t tried_ns;           /* monotonic; the last try to connect on RAFT succeeded or failed then; 0: none has */
+    enum peer_refusal refusal;  /* of that try; 0: none */
     bool heard;                 /* its to us, on RAFT, is open */
     bool encrypted;             /* both of them are */
     struct member_key key;      /* that it has proved last; zeros: none yet */

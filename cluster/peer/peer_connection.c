@@ -152,6 +152,8 @@ void connection_give_up(struct connection *connection, enum peer_refusal why, co
     trust_learn(peer, ERR_OK, why);
     connection_end(connection, false);
     after_failure(connection, peer, text);
+    if (connection->channel == PEER_RAFT)
+        peer->refusal = why;
 }
 
 /* What came is not what may come. */
@@ -270,7 +272,10 @@ static void deliver(struct connection *connection, struct bytes from)
 static void on_messages(struct connection *connection, struct bytes body)
 {
     struct cursor cursor = cursor_of(body);
+    struct peers_witness *witness = connection->peers->options.witness;
     struct bytes message;
+    if (witness && witness->heard)
+        witness->heard(witness, connection->id, frame_report_of(body));
     while (connection->state == CONNECTION_OPEN && frame_message_next(&cursor, &message))
         deliver(connection, message);
     if (cursor.failed)

@@ -70,6 +70,7 @@ void hello_write(struct connection *connection)
                                              .to = connection->id,
                                              .generation = options->generation,
                                              .channel = connection->channel,
+                                             .report = peers_report(connection->peers, connection->id),
                                              .address = bytes_of_text(
                                                  options->address ? options->address : ""),
                                              .client_url = bytes_of_text(
@@ -103,6 +104,25 @@ static enum peer_refusal check_level(const struct peers *peers, raft_id from, ui
                   peers->required_level, from, level);
 }
 
+/* Tells the member of a replaced cluster to stop. The first release knows no better reason than a removal. */
+static enum peer_refusal check_former(const struct peers_options *own, const struct frame_hello *hello, struct err *err)
+{
+    for (size_t i = 0; i < own->former_count; i++)
+        if (hello->cluster_id == own->former_ids[i])
+            return refuse(hello->report.size ? PEER_REFUSED_RECOVERED : PEER_REFUSED_REMOVED, err,
+                          "member " ID " belongs to the cluster that \"concordfs recover\" has replaced, and is told to stop",
+                          hello->from);
+    return 0;
+}
+
+static enum peer_refusal ask_witness(const struct connection *connection, const struct frame_hello *hello, struct err *err)
+{
+    struct peers_witness *witness = connection->peers->options.witness;
+    if (!witness || !witness->hello || hello->channel != PEER_RAFT)
+        return 0;
+    return witness->hello(witness, hello->from, connection->outgoing, hello->report, err);
+}
+
 /* What both sides ask of the other's hello; 0: nothing is wrong. */
 static enum peer_refusal hello_check(struct connection *connection,
                                      const struct frame_header *header,
@@ -111,7 +131,9 @@ static enum peer_refusal hello_check(struct connection *connection,
     struct peers *peers = connection->peers;
     const struct peers_options *own = &peers->options;
     bool was_removed = hello->cluster_id == own->cluster_id && peers_is_removed(peers, hello->from);
-    enum peer_refusal why = was_removed ? 0 : trust_check(connection, hello->from, err);
+    enum peer_refusal why = check_former(own, hello, err);
+    if (!why && !was_removed)
+        why = trust_check(connection, hello->from, err);
     if (why)
         return why;
     if (hello->version != FRAME_VERSION)
@@ -179,7 +201,9 @@ static void take_place(struct connection *connection, struct peer *peer)
 static void tell_stranger(const struct connection *connection, enum peer_refusal why, const char *text)
 {
     const struct peers_options *options = &connection->peers->options;
-    if ((why == PEER_REFUSED_KEY || why == PEER_REFUSED_PLAIN || why == PEER_REFUSED_CLUSTER) && options->handler.stranger)
+    bool is_stranger = why == PEER_REFUSED_KEY || why == PEER_REFUSED_PLAIN || why == PEER_REFUSED_CLUSTER ||
+                       why == PEER_REFUSED_RECOVERED || why == PEER_REFUSED_CLONE;
+    if (is_stranger && options->handler.stranger)
         options->handler.stranger(options->handler.context, net_address(options->net, connection->stream), text);
 }
 
@@ -192,6 +216,8 @@ static void incoming_hello(struct connection *connection, const struct frame_hea
     enum peer_refusal why = hello_check(connection, header, hello, &err);
     if (connection->state == CONNECTION_ENDING)
         return;
+    if (!why)
+        why = ask_witness(connection, hello, &err);
     if (why) {
         tell_stranger(connection, why, err.text);
         connection_refuse(connection, why, false, "%s", err.text);
@@ -249,6 +275,8 @@ static void outgoing_hello(struct connection *connection, const struct frame_hea
                      peer_place(connection->peer), hello->from, connection->id);
     if (!why && hello->channel != connection->channel)
         why = refuse(PEER_REFUSED_FRAME, &err, "a hello of another channel");
+    if (!why)
+        why = ask_witness(connection, hello, &err);
     if (why) {
         connection_give_up(connection, 0, err.text);
         return;
@@ -257,6 +285,11 @@ static void outgoing_hello(struct connection *connection, const struct frame_hea
     take_over(connection, &peer->lanes[connection->channel]);
     connection_move(connection, CONNECTION_OPEN);
     connection->opened_ns = peers_now(peers);
+    connection->is_held = peers->options.witness != NULL;
+    if (connection->channel == PEER_RAFT) {
+        peer->tried_ns = connection->opened_ns;
+        peer->refusal = 0;
+    }
     peer->lanes[connection->channel].patience_ns = PEER_LOST_MS * NS_PER_MS;
     note_hello(connection, peer, hello);
     peer->last_contact_ns = connection->opened_ns;

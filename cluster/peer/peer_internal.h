@@ -43,6 +43,7 @@ struct connection {
     enum connection_state state;
     bool outgoing;
     bool plain;                     /* not encrypted, on a net that could */
+    bool is_held;                   /* outgoing: messages wait for peers_release */
     bool news;                      /* incoming: its end is to be told */
     raft_id id;                     /* 0: an incoming one before its hello */
     enum peer_channel channel;
@@ -84,7 +85,8 @@ struct peer {
     struct member_key key;          /* zeros: not known */
     struct member_key proved;       /* of its last good hello */
     bool cannot_encrypt, must_encrypt;      /* it has shown so */
-    int64_t last_contact_ns;
+    int64_t last_contact_ns, tried_ns;
+    enum peer_refusal refusal;
     char last_error[ERR_TEXT_SIZE];
 };
 
@@ -114,6 +116,11 @@ static inline const char *peer_place(const struct peer *peer) { return peer->tri
 static inline int64_t peers_now(struct peers *peers)
 {
     return clock_monotonic_ns(peers->options.clock);
+}
+static inline struct bytes peers_report(const struct peers *peers, raft_id to)
+{
+    struct peers_witness *witness = peers->options.witness;
+    return witness ? witness->report(witness, to) : BYTES_EMPTY;
 }
 bool peers_is_removed(const struct peers *peers, raft_id id);
 struct peer *peers_get(const struct peers *peers, raft_id id);      /* NULL: none */

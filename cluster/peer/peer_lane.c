@@ -101,8 +101,11 @@ void lane_failed(struct peers *peers, struct peer *peer, enum peer_channel chann
           peer_channel_name(channel), text);
     if (channel != PEER_RAFT)
         return;
-    if (opened_ns == NEVER_NS)
+    peer->refusal = 0;
+    if (opened_ns == NEVER_NS) {
+        peer->tried_ns = peers_now(peers);
         try_next_address(peer);
+    }
     bool snapshot;
     size_t dropped = peer_queue_clear(&peer->messages, &snapshot);
     peer->dropped += dropped;
@@ -123,8 +126,10 @@ static bool messages_encode(struct peers *peers, struct peer *peer, struct buf *
     };
     size_t count;
     bool snapshot = false;
-    buf_reserve(ret, FRAME_HEADER_SIZE + peer_queue_batch(&peer->messages, &count));
+    struct bytes report = peers_report(peers, peer->id);
+    buf_reserve(ret, FRAME_HEADER_SIZE + 2 * report.size + peer_queue_batch(&peer->messages, &count));
     frame_begin(ret);
+    frame_report_append(ret, report);
     while (count--) {
         const struct raft_message *message = peer_queue_front(&peer->messages)->message;
         snapshot |= message->type == RAFT_MSG_SNAP;
@@ -141,7 +146,7 @@ static bool lane_write(struct peers *peers, struct peer *peer, enum peer_channel
     struct lane *lane = &peer->lanes[channel];
     struct buf buf = {0};
     bool snapshot = false;
-    if (channel == PEER_RAFT && peer->messages.count) {
+    if (channel == PEER_RAFT && peer->messages.count && !lane->connection->is_held) {
         snapshot = messages_encode(peers, peer, &buf);
     } else if (!list_is_empty(&lane->frames)) {
         struct list *link = list_pop_front(&lane->frames);

@@ -83,8 +83,6 @@ void loop_want_turn(void *context);
 /* Something is to be sent to clients at the end of this turn, or of the next one. */
 void loop_want_flush(void *context);
 void loop_say(void *context, enum log_level level, const char *line);
-/* Ends what was opened, in order, and returns when the node is stopped. */
-void loop_stop(struct member *member);
 
 /* ---- open_uv.c ---- */
 

@@ -301,7 +301,7 @@ enum err_code member_open(struct member **ret, const struct member_options *opti
     enum err_code code = open_member(member, options, err);
     if (code != ERR_OK) {
         if (member->node) {
-            loop_stop(member);
+            member_stop_now(member);
             worker_threads_free(member->workers);
             member->workers = NULL;
             node_abandon(member->node);
@@ -323,7 +323,7 @@ bool member_is_behind(const struct member *member)
     return arrival_is_behind(&member->arrival);
 }
 
-void loop_stop(struct member *member)
+void member_stop_now(struct member *member)
 {
     begin_stop(member);
     loop_want_turn(member);

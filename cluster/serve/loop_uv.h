@@ -50,6 +50,8 @@ bool member_is_behind(const struct member *member);
 enum err_code member_run(struct member *member, struct err *err) MUST_USE;
 /* Makes member_run return soon: open requests are finished first. Any thread; not a signal handler. */
 void member_stop(struct member *member);
+/* Ends what was opened, in order, and returns when the node is stopped: in place of member_run. */
+void member_stop_now(struct member *member);
 /* Stops cleanly: checkpoint, seal. Then everything is freed, also on error (IO: as after a kill). */
 enum err_code member_close(struct member *member, struct err *err) MUST_USE;
 

@@ -92,6 +92,20 @@ static enum err_code make_encrypt(struct socket_member_call *call, struct node_a
                                      call->request.target);
 }
 
+/* Asks for the removal of the member that an invitation replaces; on_done goes on with the invitation. */
+static enum err_code remove_first(struct work *work, struct socket_member_call *call)
+{
+    const struct membership_member *old = membership_find_word(node_membership(work->node), call->request.target);
+    work->ask.force = false;
+    if (!old)
+        return ERR_OK;
+    if (node_hears(work->node, old->id))
+        return err_set(&call->err, ERR_INVALID, "\"%s\" runs at %s: stop it first, or invite another name", old->name, old->address);
+    work->ask.kind = NODE_ASK_REMOVE;
+    work->ask.member.id = old->id;
+    return ERR_OK;
+}
+
 static enum err_code make_invitation(struct work *work, struct socket_member_call *call)
 {
     const char *name = call->request.target;
@@ -108,7 +122,7 @@ static enum err_code make_invitation(struct work *work, struct socket_member_cal
     invitation->act = INVITATION_MAKE;
     memcpy(invitation->name, ticket->name, sizeof invitation->name);
     key_hash(bytes_of(ticket->secret, sizeof ticket->secret), invitation->hash);
-    return ERR_OK;
+    return call->request.force ? remove_first(work, call) : ERR_OK;
 }
 
 /* ---- asks ---- */
@@ -128,6 +142,12 @@ static void on_done(struct node_ask *ask, enum err_code code)
 {
     struct work *work = container_of(ask, struct work, ask);
     struct socket_member_call *call = work->call;
+    if (code == ERR_OK && ask->kind == NODE_ASK_REMOVE && call->request.action == SOCKET_MEMBER_INVITE) {
+        *ask = (struct node_ask){
+            .kind = NODE_ASK_INVITE, .member.id = node_id(work->node), .invitation = ask->invitation, .done = on_done};
+        node_ask(work->node, ask);
+        return;
+    }
     if (code == ERR_OK && ask->kind == NODE_ASK_INVITE)
         code = print_ticket(work, call);
     else if (code == ERR_OK)

@@ -223,8 +223,7 @@ static enum err_code open_net(struct member *member, struct err *err)
 {
     const struct start *start = &member->opening.start;
     const bool is_certified = start->peer_certificate[0] != '\0';
-    const struct tls_files files = {start->peer_certificate, start->peer_key, start->peer_authority};
-    const struct tls_member own = {&member->key.secret, is_certified ? files : (struct tls_files){0}};
+    const struct tls_member own = own_key_shown(&member->key, start);
     bool has_key;
     enum err_code code = open_key(member, &has_key, err);
     if (code != ERR_OK || !member->opening.start.listen[0])

@@ -1,4 +1,4 @@
-#include "cluster/start/opening.h"
+#include "cluster/start/opening_internal.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -44,6 +44,8 @@ enum err_code opening_begin(struct opening *opening, const struct opening_option
     enum err_code code = start_decide(&opening->start, &options->start, folder, err);
     if (code == ERR_OK && opening_is_first(opening))
         code = datadir_clear(folder, err);
+    else if (code == ERR_OK)
+        code = former_read(folder, &opening->former, err);
     if (code != ERR_OK)
         return code;
     start_draw(&opening->start, &opening->rand);
@@ -120,12 +122,12 @@ static bool may_be_fetched(const struct opening *opening, const struct wal_recov
            configuration.voters.count + configuration.learners.count > 1 && opening->start.listen[0];
 }
 
-static struct store_options store_options_of(struct opening *opening)
+struct store_options opening_store_options(const struct opening *opening, const struct identity *identity)
 {
     return (struct store_options){
-        .cluster_id = identity_of(opening)->cluster_id,
-        .member_id = identity_of(opening)->member_id,
-        .generation = identity_of(opening)->generation,
+        .cluster_id = identity->cluster_id,
+        .member_id = identity->member_id,
+        .generation = identity->generation,
         .level = opening->options.level,
         .trace = opening->options.trace,
     };
@@ -136,7 +138,7 @@ static enum err_code open_store(struct opening *opening, struct home *home,
                                 bool *ret_lacks, struct err *err)
 {
     const char *path = opening->options.folder->path;
-    struct store_options options = store_options_of(opening);
+    struct store_options options = opening_store_options(opening, identity_of(opening));
     options.create = !recovery;
     enum err_code code = transfer_open_store(home, &options, recovery, ret, ret_lacks, err);
     if ((code == ERR_CORRUPT || code == ERR_IO) && may_be_fetched(opening, recovery) &&
@@ -191,7 +193,7 @@ static enum err_code make_log_and_store(struct opening *opening, struct home *ho
     if (code == ERR_OK)
         code = open_wal(opening, true, &wal, &recovery, err);
     if (code == ERR_OK && count)
-        code = node_bootstrap(store, wal, members, count, err);
+        code = node_bootstrap(store, wal, members, count, opening->former.encryption, err);
     store_close(store);
     wal_recovery_release(&recovery);
     if (wal && code == ERR_OK)
@@ -203,16 +205,17 @@ static enum err_code make_log_and_store(struct opening *opening, struct home *ho
 
 /* ---- first starts ---- */
 
-static void draw_identity(struct opening *opening)
+struct identity opening_draw_identity(struct opening *opening)
 {
-    struct identity *identity = identity_of(opening);
-    identity->cluster_id = rand_u64(&opening->rand);
-    identity->member_id = rand_u64(&opening->rand) >> 1 | 1;
-    identity->generation = rand_u64(&opening->rand) | 2;
-    memcpy(identity->name, opening->start.name, sizeof identity->name);
+    struct identity identity;
+    identity.cluster_id = rand_u64(&opening->rand);
+    identity.member_id = rand_u64(&opening->rand) >> 1 | 1;
+    identity.generation = rand_u64(&opening->rand) | 2;
+    memcpy(identity.name, opening->start.name, sizeof identity.name);
+    return identity;
 }
 
-static enum err_code first_alone(struct opening *opening, struct home *home, struct err *err)
+enum err_code opening_first_alone(struct opening *opening, struct home *home, struct err *err)
 {
     struct membership_member first = {.id = identity_of(opening)->member_id};
     memcpy(first.name, opening->start.name, sizeof first.name);
@@ -253,9 +256,9 @@ static enum err_code first_start(struct opening *opening, struct home *home, str
     enum err_code code = ERR_OK;
     if (opening->start.kind == START_AGAIN)
         return ERR_OK;
-    draw_identity(opening);
+    *identity_of(opening) = opening_draw_identity(opening);
     switch (opening->start.kind) {
-    case START_ALONE: code = first_alone(opening, home, err); break;
+    case START_ALONE: code = opening_first_alone(opening, home, err); break;
     case START_FORM: code = first_of_several(opening, home, err); break;
     case START_JOIN: code = first_of_joiner(opening, home, err); break;
     case START_AGAIN: break;
@@ -267,14 +270,14 @@ static enum err_code first_start(struct opening *opening, struct home *home, str
 enum err_code opening_restore(struct opening *opening, struct home *home, struct backend *backend, struct err *err)
 {
     CHECK(opening->start.kind == START_ALONE);
-    draw_identity(opening);
+    *identity_of(opening) = opening_draw_identity(opening);
     struct identity identity = *identity_of(opening);
-    struct store_options options = store_options_of(opening);
+    struct store_options options = opening_store_options(opening, identity_of(opening));
     options.backend = backend;
     enum err_code code = restore_finish(&options, err);
     backend_close(backend);
     if (code == ERR_OK)
-        code = first_alone(opening, home, err);
+        code = opening_first_alone(opening, home, err);
     return code == ERR_OK ? datadir_set_identity(opening->options.folder, &identity, err) : code;
 }
 
@@ -288,8 +291,8 @@ static enum err_code open_generations(struct opening *opening, struct err *err)
     return code == ERR_OK ? code : err_wrap(err, code, "open \"%s\"", folder->path);
 }
 
-static enum err_code open_log_and_store(struct opening *opening, struct wal_recovery *ret_recovery,
-                                        struct node_options *options, struct err *err)
+enum err_code opening_log_and_store(struct opening *opening, struct wal_recovery *ret_recovery,
+                                    struct node_options *options, struct err *err)
 {
     enum err_code code = open_wal(opening, false, &options->wal, ret_recovery, err);
     if (code != ERR_OK)
@@ -312,6 +315,7 @@ static enum err_code open_node(struct opening *opening, const struct node_option
     options.identity = *identity_of(opening);
     options.level = opening->options.level;
     options.generations = &opening->generations;
+    options.former = opening->former.cluster_count ? &opening->former : NULL;
     options.listen_address = options.net ? start->listen : NULL;
     options.address = start->advertise;
     options.known = opening->joined.members;
@@ -321,7 +325,7 @@ static enum err_code open_node(struct opening *opening, const struct node_option
     options.recovery = &recovery;
     options.data_path = opening->options.folder->path;
     options.trace = opening->options.trace;
-    enum err_code code = open_log_and_store(opening, &recovery, &options, err);
+    enum err_code code = opening_log_and_store(opening, &recovery, &options, err);
     if (code == ERR_OK) {
         if (recovery.dropped_bytes)
             say(opening, LOG_LEVEL_WARNING, "%s", recovery.dropped_text);
@@ -339,6 +343,9 @@ enum err_code opening_finish(struct opening *opening, const struct node_options 
                              struct node **ret, struct err *err)
 {
     CHECK(!opening_is_asking(opening));
+    if (former_is_unfinished(&opening->former, opening->options.folder))
+        return err_set(err, ERR_INVALID, "a recovery was interrupted: run \"concordfs recover --data %s\" again",
+                       opening->options.folder->path);
     enum err_code code =
         MUTANT(JOINING_FORGOTTEN_EARLY) ? start_joined(opening->options.folder, err) : ERR_OK;
     if (code == ERR_OK)

@@ -19,6 +19,7 @@
 #include "cluster/start/arrival.h"
 #include "cluster/start/join.h"
 #include "cluster/start/start.h"
+#include "cluster/witness/former.h"
 #include "proto/base/log.h"
 
 struct opening_options {
@@ -47,6 +48,7 @@ struct opening {
     enum err_code asked_code;
     struct err asked_err;
     struct generations generations;     /* the node's */
+    struct former former;               /* likewise */
 };
 
 /* ret is the caller's, and stays where it is while the node lives. Errors as start_decide; IO, NO_SPACE. */

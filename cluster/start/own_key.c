@@ -50,3 +50,9 @@ enum err_code own_key_open(struct own_key *ret, const struct start *start, const
     ret->is_founder = is_founder;
     return write_key(ret, folder, err);
 }
+
+struct tls_member own_key_shown(const struct own_key *key, const struct start *start)
+{
+    const struct tls_files files = {start->peer_certificate, start->peer_key, start->peer_authority};
+    return (struct tls_member){&key->secret, start->peer_certificate[0] ? files : (struct tls_files){0}};
+}

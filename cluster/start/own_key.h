@@ -9,6 +9,7 @@
 #define CLUSTER_OWN_KEY_H
 
 #include "cluster/peer/key_tls.h"
+#include "cluster/peer/tls_context.h"
 #include "cluster/start/start.h"
 
 struct own_key {
@@ -21,5 +22,7 @@ struct own_key {
  *   IO, NO_SPACE */
 enum err_code own_key_open(struct own_key *ret, const struct start *start, const struct datadir *folder,
                            struct err *err) MUST_USE;
+/* Returns what the member shows to others. It borrows from both. */
+struct tls_member own_key_shown(const struct own_key *key, const struct start *start);
 
 #endif

@@ -103,6 +103,7 @@ static enum err_code read_options(struct start *start, const struct datadir *fol
         take_line(text, "auth-token", start->token, sizeof start->token);
         start->password_cost = (unsigned)number_of(text, "bcrypt-cost");
         start->token_ttl_s = (int64_t)number_of(text, "auth-token-ttl");
+        start->first_cluster_id = number_of(text, "first-cluster");
         start->learner = has_line(text, "learner");
     }
     free(text);
@@ -166,6 +167,8 @@ enum err_code start_keep(const struct start *start, const struct datadir *folder
         buf_append_format(&text, "bcrypt-cost %u\n", start->password_cost);
     if (start->token_ttl_s)
         buf_append_format(&text, "auth-token-ttl %" PRId64 "\n", start->token_ttl_s);
+    if (start->first_cluster_id)
+        buf_append_format(&text, "first-cluster %" PRIu64 "\n", start->first_cluster_id);
     if (start->learner)
         buf_append_format(&text, "learner\n");
     enum err_code code = write_text(folder, "options", &text, err);
@@ -480,7 +483,7 @@ static enum err_code decide_again(struct start *start, const struct start_option
         code = first_members_parse(options->cluster, &start->first, err);
     if (code != ERR_OK)
         return err_wrap(err, code, "--cluster");
-    if (options->cluster && is_of_another(&start->first, identity))
+    if (options->cluster && start->first.cluster_id != start->first_cluster_id && is_of_another(&start->first, identity))
         return err_set(err, ERR_INVALID,
                        "\"%s\" is a member of cluster %016" PRIx64 ", and --cluster names another "
                        "one, %016" PRIx64 ": start it without --cluster; --peer tells new addresses",

@@ -3,7 +3,8 @@
  *
  *   DATA/options   text: "listen HOST:PORT", "advertise HOST:PORT", "listen-client HOST:PORT",
  *                  "cert FILE", "key FILE", "client-ca FILE", "auth-token KIND", "bcrypt-cost N",
- *                  "auth-token-ttl SECONDS", "peer-cert FILE", "peer-key FILE", "peer-ca FILE", "learner"; lines that do not hold are left out
+ *                  "auth-token-ttl SECONDS", "peer-cert FILE", "peer-key FILE", "peer-ca FILE", "learner",
+ *                  "first-cluster ID"; lines that do not hold are left out
  *   DATA/joining   text: what a joiner drew and whom it asks, from before it asks until its identity stands
  *
  * Never: the network, chance but by start_draw. Any thread, no state kept.
@@ -55,6 +56,7 @@ struct start {
     unsigned password_cost;
     int64_t token_ttl_s;
     bool learner;
+    uint64_t first_cluster_id;              /* of a folder that was recovered or has joined again; else 0 */
     bool has_options;                       /* an earlier start has kept some */
     bool has_new_address;                   /* to listen on: one that they do not have */
     struct first_members first;             /* FORM */
@@ -80,6 +82,12 @@ void start_draw(struct start *start, struct rand *rand);
  * there already is not written again: a start that changes nothing needs no room. */
 enum err_code start_keep(const struct start *start, const struct datadir *folder,
                          struct err *err) MUST_USE;
+/* Notes that the folder leaves its cluster, so that a unit file may keep that cluster's --cluster. */
+static inline void start_leave(struct start *start, const struct identity *identity)
+{
+    if (!start->first_cluster_id)
+        start->first_cluster_id = identity->cluster_id;
+}
 /* The identity stands: nobody joins any more. */
 enum err_code start_joined(const struct datadir *folder, struct err *err) MUST_USE;
 

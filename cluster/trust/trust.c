@@ -341,5 +341,5 @@ void trust_say_refused(struct trust *trust, const char *address, const char *tex
     }
     snprintf(place->host, sizeof place->host, "%.63s", parsed.host);
     place->said_ns = now;
-    common_say(trust->common, LOG_LEVEL_WARNING, "a connection from %s was refused: %s", address, text);
+    common_notice(trust->common, KV_NOTICE_REFUSED, "a connection from %s was refused: %s", address, text);
 }

@@ -354,6 +354,28 @@ static void apply_configuration(struct applier *applier)
     applier->configuring = NULL;
 }
 
+static enum err_code configure_alone(struct applier *applier, const struct entry *entry, struct err *err)
+{
+    struct configuring *configuring = mem_xzalloc(sizeof *configuring);
+    enum err_code code = configure(applier, entry, configuring);
+    *err = configuring->err;
+    free(configuring);
+    return err_kind(code) == ERR_KIND_FAULT ? code : keep_membership(applier, entry, err);
+}
+
+enum err_code applier_apply_alone(struct applier *applier, const struct entry *entry, struct err *err)
+{
+    struct store_result result;
+    if (is_configuration(entry))
+        return configure_alone(applier, entry, err);
+    store_begin(applier->store);
+    enum err_code code = store_apply(applier->store, entry, false, &result, err);
+    enum err_code end = store_commit(applier->store, code == ERR_OK ? err : NULL);
+    if (code == ERR_OK)
+        arena_release(&result.arena);
+    return code == ERR_OK ? end : code;
+}
+
 /* What the store has already. */
 static void pass_over(struct applier *applier)
 {

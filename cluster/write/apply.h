@@ -116,6 +116,9 @@ static inline raft_index applier_take_configuration(struct applier *applier)
 static inline void applier_refused(struct applier *applier) { applier->no_space = true; }
 /* The store can be written again, and holds what was applied. */
 void applier_resume(struct applier *applier);
+/* Applies one entry at once and tells nobody: for a member that does not run. Of applier it needs store, raft, membership and
+ * level. Errors: FAULT kinds, NO_SPACE. */
+enum err_code applier_apply_alone(struct applier *applier, const struct entry *entry, struct err *err) MUST_USE;
 /* Whether observers have heard of all changes up to revision. */
 bool applier_has_told(const struct applier *applier, kv_rev revision);
 static inline bool applier_is_idle(const struct applier *applier)

@@ -7,6 +7,7 @@
 #include "proto/base/mutant.h"
 
 #define PREPARE_RETRY_NS (5 * NS_PER_S)     /* after a full disk */
+#define FLUSH_RETRY_NS (100 * NS_PER_MS)
 
 static void fault(struct logwriter *writer, enum err_code code, const struct err *err)
 {
@@ -229,6 +230,14 @@ void logwriter_installed(struct logwriter *writer)
 static void flushed(struct logwriter *writer)
 {
     struct err err = {0};
+    if (wal_flush_lacks_room(writer->flush)) {
+        TRACE(writer->trace, "flush refused room");
+        writer->flush_again_ns = clock_monotonic_ns(writer->clock) + FLUSH_RETRY_NS;
+        if (MUTANT(REFUSED_FLUSH_TOLD))
+            settle(writer);
+        return;
+    }
+    writer->flush_again_ns = 0;
     histogram_add(&writer->flushes, clock_monotonic_ns(writer->clock) - writer->flush_began_ns);
     enum err_code code = wal_flush_end(writer->wal, writer->flush, &err);
     writer->flush = NULL;
@@ -236,6 +245,8 @@ static void flushed(struct logwriter *writer)
         fault(writer, code, &err);
     else
         writer->commit_durable = writer->commit_flushing;
+    if (code == ERR_OK && writer->after_flush)
+        writer->after_flush(writer);
     if (code == ERR_OK && writer->flushing_count)
         TRACE(writer->trace, "flush messages=%zu", writer->flushing_count);
     settle(writer);
@@ -309,14 +320,36 @@ static void swap_lists(struct logwriter *writer)
     writer->commit_flushing = writer->commit_appended;
 }
 
+static void flush_on_thread(struct logwriter *writer)
+{
+    token_take(&writer->token);
+    writer->job = (struct worker_job){.run = flush_run, .done = flush_done};
+    worker_submit(writer->worker, WORKER_DISK, &writer->job);
+}
+
+static bool waits_for_room(const struct logwriter *writer) { return logwriter_is_stuck(writer) && !writer->token.held; }
+
+int64_t logwriter_next_wake_ns(const struct logwriter *writer)
+{
+    if (logwriter_is_stuck(writer))
+        return waits_for_room(writer) ? writer->flush_again_ns : INT64_MAX;
+    return writer->prepare_not_before_ns ? writer->prepare_not_before_ns : INT64_MAX;
+}
+
 bool logwriter_turn(struct logwriter *writer, size_t waiting)
 {
     if (writer->code != ERR_OK)
+        return false;
+    if (waits_for_room(writer) && clock_monotonic_ns(writer->clock) >= writer->flush_again_ns)
+        flush_on_thread(writer);
+    if (logwriter_is_stuck(writer))
         return false;
     if (!writer->must_flush || writer->token.held || writer->installing) {
         prepare_turn(writer);
         return false;
     }
+    if (writer->before_flush)
+        writer->before_flush(writer, writer->gathering_count > 0);
     size_t bytes = (size_t)wal_pending_bytes(writer->wal);
     writer->flush = wal_flush_begin(writer->wal);
     swap_lists(writer);
@@ -333,12 +366,11 @@ bool logwriter_turn(struct logwriter *writer, size_t waiting)
     int64_t now = clock_monotonic_ns(writer->clock);
     bool may_inline = token_may_inline(&writer->token, now, waiting, bytes);
     writer->flush_began_ns = now;
-    token_take(&writer->token);
     if (!may_inline) {
-        writer->job = (struct worker_job){.run = flush_run, .done = flush_done};
-        worker_submit(writer->worker, WORKER_DISK, &writer->job);
+        flush_on_thread(writer);
         return false;
     }
+    token_take(&writer->token);
     wal_flush_run(writer->flush);
     int64_t end = clock_monotonic_ns(writer->clock);
     token_took(&writer->token, end, end - now);

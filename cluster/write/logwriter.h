@@ -9,7 +9,8 @@
  * state, flush; then the store is replaced, and only then anything behind it is told (I3, I7). While
  * that goes on nothing is flushed: what comes gathers.
  *
- * A failed write or flush is a fault: the member stops, nothing is retried (I17).
+ * A failed write or flush is a fault: the member stops, nothing is retried (I17). A flush
+ * that is refused room waits, with all that depends on it, and is run again.
  *
  * Loop thread, except the run of the job.
  */
@@ -56,6 +57,7 @@ struct logwriter {
 
     struct worker_job job;
     struct wal_flush_job *flush;
+    int64_t flush_again_ns;                 /* it was refused room, and is run again then; 0: it was not */
     struct worker_job prepare_job;          /* zeroing and recycling of segments */
     struct wal_prepare_job *prepare;
     int64_t prepare_not_before_ns;          /* after NO_SPACE */
@@ -64,6 +66,9 @@ struct logwriter {
     void (*send)(struct logwriter *writer, const struct raft_message *message);     /* to a peer */
     /* The snapshot's mark is durable: put its store in place, then call logwriter_installed. */
     void (*install)(struct logwriter *writer, const struct raft_snapshot *snapshot);
+    /* A flush begins, and may get a note (wal_note); it is durable. has_promises: answers wait for it. Both may be NULL. */
+    void (*before_flush)(struct logwriter *writer, bool has_promises);
+    void (*after_flush)(struct logwriter *writer);
     enum err_code code;                     /* of a fault */
     struct err err;
 };
@@ -86,8 +91,14 @@ bool logwriter_turn(struct logwriter *writer, size_t waiting);
 void logwriter_installed(struct logwriter *writer);
 static inline bool logwriter_is_idle(const struct logwriter *writer)
 {
-    return !writer->token.held && !writer->must_flush && !writer->prepare && !writer->installing;
+    return !writer->flush && !writer->must_flush && !writer->prepare && !writer->installing;
 }
+/* Asks for a flush, although nothing may wait for one. */
+static inline void logwriter_want_flush(struct logwriter *writer) { writer->must_flush = true; }
+/* Returns true while a flush waits for room. */
+static inline bool logwriter_is_stuck(const struct logwriter *writer) { return writer->flush_again_ns != 0; }
+/* Returns when a turn is due although nothing happens; INT64_MAX: never. */
+int64_t logwriter_next_wake_ns(const struct logwriter *writer);
 /* Asks for the next segment again at once, after NO_SPACE: there may be room. */
 static inline void logwriter_retry_prepare(struct logwriter *writer)
 {

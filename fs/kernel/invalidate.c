@@ -220,6 +220,7 @@ static void on_reset(struct kv_observer *observer)
     kv_status_get(fs->kv, &status);
     fs->changed_revision = status.revision;
     fs->layout.is_guarded = status.is_guarded;
+    fs->layout.cluster_id = status.origin_id;       /* a joiner learns it with its first store */
     fs->lock_changed(fs, BYTES_EMPTY);
     notify_everything(fs);
 }

@@ -48,7 +48,7 @@ enum err_code fs_open(struct fs **ret, const struct fs_options *options, struct 
     list_init(&fs->texts);
     nodes_init(&fs->nodes);
     fs->layout = (struct layout){
-        .prefix = bytes_of_text(options->prefix), .cluster_id = fs_status(fs)->cluster_id,
+        .prefix = bytes_of_text(options->prefix), .cluster_id = fs_status(fs)->origin_id,
         .uid = options->uid, .gid = options->gid,
         .file_mode = 0666 & ~options->fmask, .directory_mode = 0777 & ~options->dmask,
         .start = fs->status.clock,

@@ -27,7 +27,7 @@ bool restore_keeps_row(struct bytes key)
 
 static enum err_code rewrite(struct store *store, const struct store_options *options, struct err *err)
 {
-    history_skip(store, RESTORE_REVISION_GAP);
+    history_skip(store, MUTANT(RECOVERY_WITHOUT_GAP) ? 1 : RESTORE_REVISION_GAP);
     store_identity_put(store, options);
     store_state_put(store);
     enum err_code code = clients_compact(store, store->state.revision, err);
@@ -35,6 +35,13 @@ static enum err_code rewrite(struct store *store, const struct store_options *op
         code = batch_write(store->batch, err);
     batch_clear(store->batch);
     return code ? code : store_checkpoint(store, err);
+}
+
+enum err_code restore_succeed(struct store *store, const struct store_options *options, struct err *err)
+{
+    batch_clear(store->batch);
+    put_le64(batch_put_place(store->batch, BYTES_LITERAL(META_ORIGIN), 8), store->origin);
+    return rewrite(store, options, err);
 }
 
 enum err_code restore_finish(const struct store_options *options, struct err *err)

@@ -26,5 +26,7 @@ bool restore_keeps_row(struct bytes key);
  * membership yet. Its revision is RESTORE_REVISION_GAP higher, and etcd's clients are refused all older ones. Errors:
  * CORRUPT (rows are missing), IO, NO_SPACE. */
 enum err_code restore_finish(const struct store_options *options, struct err *err) MUST_USE;
+/* Does the same to an open store, in one durable step, and keeps its file ids. The store is to be closed then. */
+enum err_code restore_succeed(struct store *store, const struct store_options *options, struct err *err) MUST_USE;
 
 #endif

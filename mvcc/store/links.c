@@ -203,7 +203,7 @@ static enum err_code detach(struct txn *txn, struct bytes key, struct err *err)
     struct meta meta;
     enum err_code code = name_describe(txn, &name, &meta, err);
     meta.links = 0;
-    meta.file_id = meta_file_id(txn->store->cluster_id, key, txn->main, NULL);
+    meta.file_id = meta_file_id(txn->store->origin, key, txn->main, NULL);
     return code ? code : name_put_record(txn, &name, meta, err);
 }
 

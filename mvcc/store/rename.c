@@ -355,7 +355,7 @@ static enum err_code record_read(struct txn *txn, struct bytes record_key, const
 static void keep_identity(struct txn *txn, struct meta *meta, struct bytes key,
                           kv_rev create_revision, kv_time create_time)
 {
-    meta->file_id = meta_file_id(txn->store->cluster_id, key, create_revision, meta);
+    meta->file_id = meta_file_id(txn->store->origin, key, create_revision, meta);
     if (!meta->has_birth)
         meta->birth = create_time;
     meta->has_birth = true;

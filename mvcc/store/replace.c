@@ -127,7 +127,6 @@ enum err_code store_reattach(struct store *store, const struct store_options *op
     CHECK(!store->backend);
     raft_index durable = 0;
     struct store *again = store_new(options->backend);
-    again->cluster_id = options->cluster_id;
     enum err_code code = replay_into(again, options, replay, store, &durable, err);
     if (!code)
         again->backend = NULL;          /* store has it from here on */

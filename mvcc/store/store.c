@@ -210,6 +210,18 @@ enum err_code store_load(struct store *store, struct err *err)
     return code;
 }
 
+static enum err_code origin_load(struct store *store, uint64_t cluster_id, struct err *err)
+{
+    struct bytes found;
+    enum err_code code = batch_get(store->batch, BYTES_LITERAL(META_ORIGIN), &found, err);
+    if (!code && found.size != 8)
+        return row_missing(META_ORIGIN, err);
+    store->origin = code ? cluster_id : get_le64(found.data);
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
+uint64_t store_origin(struct store *store) { return store->origin; }
+
 /* Whose it is is checked first. */
 enum err_code store_load_own(struct store *store, const struct store_options *options,
                           struct err *err)
@@ -220,6 +232,8 @@ enum err_code store_load_own(struct store *store, const struct store_options *op
         code = create(store, options, err);
     else if (!code)
         code = identity_check(&identity, options, err);
+    if (!code)
+        code = origin_load(store, options->cluster_id, err);
     if (!code)
         code = store_load(store, err);
     return code ? code : level_check(store->level, options->level, err);
@@ -270,7 +284,6 @@ enum err_code store_open(struct store **ret, const struct store_options *options
 {
     struct store *store = store_new(options->backend);
     store->trace = options->trace;
-    store->cluster_id = options->cluster_id;
     enum err_code code = store_load_own(store, options, err);
     batch_clear(store->batch);
     if (code) {

@@ -111,6 +111,7 @@ enum err_code store_reattach(struct store *store, const struct store_options *op
 /* The state a core starts from. Any thread. */
 raft_index store_applied(struct store *store);          /* published */
 raft_term store_applied_term(struct store *store);
+uint64_t store_origin(struct store *store);             /* see kv_status.origin_id */
 kv_rev store_revision(struct store *store);
 kv_rev store_compact_revision(struct store *store);
 /* The lowest revision that etcd's clients can read: what they compacted last

@@ -28,6 +28,7 @@
 #define META_CLIENTS                                                                               \
     "mclients" /* floor of etcd's clients: 8 bytes; no row: they have none of their own */
 #define META_GAPS "mgaps"               /* revisions that restores skipped */
+#define META_ORIGIN "morigin"           /* 8 bytes; no row: the cluster id */
 #define META_IDENTITY "m_identity"
 #define META_DUE "mdue"                 /* + C: compaction C is not credited to the quota yet */
 #define META_WALK "m_walk"              /* + C: its walk on this member is not done: its place */
@@ -67,7 +68,7 @@ struct store {
     struct config *config;
     struct auth *auth;
     struct trace *trace;
-    uint64_t cluster_id;
+    _Atomic uint64_t origin;            /* see store_origin */
 
     /* the writer's */
     struct store_state state;

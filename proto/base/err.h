@@ -62,7 +62,9 @@ enum grpc_status {
     X(DIVERGED,      FAULT,   EIO,          DATA_LOSS,                                             \
       "the state of this member is not the others'")                                               \
     X(OUTDATED,      FAULT,   EIO,          FAILED_PRECONDITION,                                   \
-      "this program is too old for its cluster")
+      "this program is too old for its cluster")                                                   \
+    X(RETIRED,       FAULT,   EIO,          FAILED_PRECONDITION,                                   \
+      "this data folder must not serve any more")
 
 enum err_code {
 #define ERR_ENUM(name, kind, posix, grpc, text) ERR_##name,

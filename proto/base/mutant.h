@@ -54,6 +54,19 @@
     X(JOINER_DRAWS_AGAIN, "a joiner draws another id at each start")                               \
     X(JOINING_FORGOTTEN_EARLY, "what a joiner drew goes before its identity stands")               \
     X(IDENTITY_BEFORE_LOG, "a joiner's identity stands before its log and store do")               \
+    /* rollbacks, clones, recoveries */                                                            \
+    X(NO_WITNESS, "no member looks for older disks, as in the first release")                      \
+    X(START_NOT_COMPARED, "a start that the disk does not know is accepted")                       \
+    X(POSITION_NOT_COMPARED, "every position of a known start is accepted")                        \
+    X(POSITION_TOLD_EARLY, "a log position is told before it is flushed")                          \
+    X(SIGHTINGS_NOT_READ, "what was seen of the others is forgotten at a start")                   \
+    X(LINEAGE_NOT_READ, "the earlier starts are forgotten at a start")                             \
+    X(RETIREMENT_NOT_KEPT, "a folder that was found older starts again")                           \
+    X(CONFIRMED_BY_ONE, "the first peer that confirms the disk is enough")                         \
+    X(CLONE_ACCEPTED, "a second process of a member takes the place of the first")                 \
+    X(RECOVERY_DROPS_TAIL, "recover drops entries that are not known as committed")                \
+    X(RECOVERY_WITHOUT_GAP, "a recovered cluster uses the next revision")                          \
+    X(FORMER_NOT_TOLD, "old members are not told of a recovery")                                   \
     /* reads */                                                                                    \
     X(READ_BEFORE_OWN_COMMIT, "a leader answers reads before it commits in its term")              \
     X(READ_WITHOUT_QUORUM, "a leader answers reads without asking whether it leads")               \
@@ -61,6 +74,8 @@
     /* log and recovery */                                                                         \
     X(LOG_NOT_SYNCED, "writes to the log are not synced")                                          \
     X(FLUSH_TOLD_EARLY, "a flush is said to have ended when it begins")                            \
+    X(REFUSED_FLUSH_SKIPPED, "a write that was refused room is not made again")                    \
+    X(REFUSED_FLUSH_TOLD, "a flush that was refused room is said to have ended")                   \
     X(TORN_RECORD_TAKEN, "a record's checksum is not looked at")                                   \
     X(TAIL_NOT_CUT, "recovery keeps entries that a later record replaced")                         \
     X(DAMAGE_CUT_OFF, "damage below a durable flush is cut off as if it were a tear")              \

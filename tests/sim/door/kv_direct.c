@@ -273,7 +273,7 @@ static void direct_status(struct kv *kv, struct kv_status *ret)
 {
     struct kv_direct *direct = direct_of(kv);
     *ret = direct->status;
-    ret->cluster_id = CLUSTER_ID;
+    ret->cluster_id = ret->origin_id = CLUSTER_ID;
     ret->member_id = ret->leader_id = 1;
     ret->revision = store_revision(direct->store);
     ret->compact_revision = store_compact_revision(direct->store);

@@ -458,7 +458,7 @@ void sim_host_format(struct sim_host *host, const struct membership_member *memb
     if (code == ERR_OK && count && host->forms)
         code = generations_begin(&host->own_generations, sim_disk_door(host->disk), &err);
     if (code == ERR_OK && count)
-        code = node_bootstrap(store, wal, members, count, &err);
+        code = node_bootstrap(store, wal, members, count, ENCRYPTION_UNDECIDED, &err);
     if (code == ERR_OK)
         code = wal_close(wal, &err);
     if (code != ERR_OK) {

@@ -3,9 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/client/client.h"
 #include "cluster/command/cmd.h"
-#include "cluster/host/datadir.h"
+#include "cluster/repair/repair.h"
 #include "mvcc/home/home.h"
 
 static const char help[] =
@@ -39,8 +38,6 @@ static enum err_code judge(const struct datadir *folder, enum home_verdict verdi
                            struct err *err)
 {
     struct home *home = NULL;
-    if (!folder->has_identity)
-        return err_set(err, ERR_NOT_FOUND, "\"%s\" is not the data folder of a member", folder->path);
     enum err_code code = home_leveldb_new(folder->path, &home, err);
     if (code == ERR_OK)
         code = home_judge(home, verdict, err);
@@ -61,20 +58,14 @@ static int rebuild(const char *place, enum home_verdict verdict)
 {
     struct datadir folder = {.lock_fd = -1};
     struct err err = {0};
-    char *path = NULL;
-    enum err_code code = ERR_OK;
-    if (place)
-        code = client_find(place, &path, &err);
-    else if (!(path = datadir_default()))
-        code = err_set(&err, ERR_INVALID, "no home folder; name the data folder with --data");
+    enum err_code code = repair_open(place, &folder, &err);
     if (code == ERR_OK)
-        code = datadir_open(&folder, path, &err);
+        code = repair_become_owner(&folder, &err);
     if (code == ERR_OK)
         code = judge(&folder, verdict, &err);
     if (code == ERR_OK)
         say_done(&folder, verdict);
     datadir_close(&folder);
-    free(path);
     return code == ERR_OK ? cmd_finish("rebuild", CMD_OK) : cmd_fail("rebuild", code, &err);
 }
 
