@@ -564,6 +564,8 @@ static void save_adopt(struct image *image)
     save_set_newest(save, &save->task.file);
     image_set_file(image, &save->task.file);
     image->store_revision = save->task.kv.revision;
+    buf_assign(&image->key, task_looked_key(&save->task));     /* its folder may have been renamed */
+    moves_forget(&image->moves, image->store_revision);
     content_unref(image->handles, image->content);
     image->content = NULL;
     staging_on_other_base(&image->staging);

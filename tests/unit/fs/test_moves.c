@@ -438,6 +438,23 @@ static void test_looked_for_before_the_answer(void **state)
     sim_release(mount, &file);
 }
 
+/* Another host renames the folder of a new file, and makes that name first. */
+static void test_pending_moved_and_made_elsewhere(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file;
+    uint64_t directory;
+    kv_direct_other_put(&mount->direct, "/d/a", "1");
+    assert_int_equal(sim_lookup(mount, NODE_ROOT, "d", &directory), 0);
+    assert_int_equal(sim_create_below(mount, directory, "new", O_RDWR | O_CREAT | O_APPEND, 0644, P1, &file), 0);
+    other_move(mount, "/d", "/e", false);
+    kv_direct_other_put(&mount->direct, "/e/new", "theirs,");
+    assert_int_equal(sim_fsync(mount, &file), 0);
+    assert_int_equal(sim_write(mount, &file, 0, "mine"), 0);
+    assert_int_equal(sim_close(mount, &file), 0);
+    assert_value(mount, "/e/new", "theirs,mine");
+}
+
 /* A name that nobody else knows yet, in a folder that is renamed. */
 static void test_pending_below(void **state)
 {
@@ -601,6 +618,7 @@ int main(void)
         WITH_MOUNT(test_save_behind_the_rename),
         WITH_MOUNT(test_looked_for_before_the_answer),
         WITH_MOUNT(test_pending_below),
+        WITH_MOUNT(test_pending_moved_and_made_elsewhere),
         WITH_MOUNT(test_unknown_and_moved),
         cmocka_unit_test(test_drawn_moves),
     };
