@@ -153,11 +153,25 @@ static void check_waits(struct locked *file)
 
 /* ---- answering ---- */
 
+static void grant_one(struct lock_set *held, struct fs_op *op)
+{
+    struct locking *locking = op->locking;
+    struct lock part;
+    size_t count = 0;
+    for (size_t i = 0; i < held->count; i++)
+        count += lock_is_replaced(&held->items[i], &locking->lock, &part);
+    locking->replaced = count ? ARENA_NEW_ARRAY(&op->task.arena, struct lock, count) : NULL;
+    for (size_t i = 0; locking->replaced_count < count; i++)
+        if (lock_is_replaced(&held->items[i], &locking->lock, &part))
+            locking->replaced[locking->replaced_count++] = part;
+    lock_set_grant(held, &locking->lock);
+}
+
 static void grant(struct locked *file)
 {
     file->table->count -= file->held.count;
     LIST_FOR_EACH(link, &file->granting)
-        lock_set_grant(&file->held, &op_at(link)->locking->lock);
+        grant_one(&file->held, op_at(link));
     file->table->count += file->held.count;
     file->is_due |= !list_is_empty(&file->granting) && !list_is_empty(&file->asking);   /* a writer may be a reader now */
     go_on_all(&file->granting);

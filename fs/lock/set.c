@@ -144,3 +144,12 @@ void lock_set_decode(struct lock_set *set, struct bytes from, uint64_t ino, int6
             lock_set_add(set, &lock);
     }
 }
+
+bool lock_is_replaced(const struct lock *held, const struct lock *wanted, struct lock *ret)
+{
+    *ret = *held;
+    ret->start = held->start > wanted->start ? held->start : wanted->start;
+    ret->end = held->end < wanted->end ? held->end : wanted->end;
+    ret->is_write &= wanted->is_write;
+    return held->kind == wanted->kind && held->owner == wanted->owner && ret->start <= ret->end;
+}

@@ -44,6 +44,8 @@ void lock_set_cut(struct lock_set *set, const struct lock *range);
 /* Returns true if lock_set_cut would change something; if it would leave nothing. */
 bool lock_set_meets(const struct lock_set *set, const struct lock *range);
 bool lock_set_is_within(const struct lock_set *set, const struct lock *range);
+/* Returns true if a grant of wanted replaces a part of held. ret: that part, no stronger than wanted. */
+bool lock_is_replaced(const struct lock *held, const struct lock *wanted, struct lock *ret);
 /* Returns a lock of another owner that stands in the way of wanted; NULL: none does. */
 const struct lock *lock_set_blocker(const struct lock_set *set, const struct lock *wanted);
 /* Returns true if who blocks wanted waits for its owner, through any others. set has held and awaited locks of all files. */

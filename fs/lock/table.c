@@ -146,8 +146,13 @@ void table_release(struct fs_op *op)
     struct fs_locks_table *table = op->task.fs->locks;
     struct locked *file = table_find(table, op->node);
     uint64_t ino = file->ino;
+    const struct locking *locking = op->locking;
+    bool is_held = lock_set_meets(&file->held, &locking->lock);     /* another thread may have closed the file */
     table->count -= file->held.count;
-    lock_set_cut(&file->held, &op->locking->lock);
+    lock_set_cut(&file->held, &locking->lock);
+    for (size_t i = 0; is_held && i < locking->replaced_count; i++)
+        if (!lock_set_blocker(&file->held, &locking->replaced[i]))
+            lock_set_grant(&file->held, &locking->replaced[i]);
     table->count += file->held.count;
     file->is_lost = file->is_lost && file->held.count;
     op_park(op, &file->released, release_cancel);

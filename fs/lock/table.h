@@ -33,6 +33,8 @@
 /* What a request keeps; in its arena. */
 struct locking {
     struct lock lock;                   /* that it wants, or gives up */
+    struct lock *replaced;              /* by its grant; the owner gets them back if that is taken back */
+    size_t replaced_count;
     bool sleeps;
     bool was_blocked, is_checked;       /* it has waited; a deadlock was looked for since */
     bool may_deadlock;                  /* its owner holds other locks */

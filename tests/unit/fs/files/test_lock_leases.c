@@ -185,6 +185,26 @@ static void the_users_of_a_database_share_its_nodes(void **state)
     assert_int_equal(sim_close(mount, &early_memory) + sim_close(mount, &late_memory) + sim_close(mount, &late), 0);
 }
 
+static void a_failed_upgrade_keeps_the_read_lock(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = open_file(mount);
+    assert_int_equal(lock_bytes(mount, &file, F_RDLCK), 0);
+    const struct locked *locked = table_find(mount->fs->locks, node_by_id(&mount->fs->nodes, file.node));
+    kv_direct_other_put(&mount->direct, "/f", "theirs");
+    struct sim_call *call = sim_mount_send(mount, &(struct kernel_request){
+        .kind = KERNEL_SETLK, .node = file.node, .has_handle = true, .handle = file.handle,
+        .lock_owner = locked->held.items[0].owner, .lock.l_type = F_WRLCK});
+    while (!locked->held.items[0].is_write)
+        assert_true(kv_direct_turn(&mount->direct));
+    mount->direct.refuse_reads = ERR_TIMEOUT;
+    assert_int_equal(sim_mount_wait(mount, call), -ENOLCK);
+    mount->direct.refuse_reads = ERR_OK;
+    assert_int_equal(mount->fs->locks->count, 1);
+    assert_false(locked->held.items[0].is_write);
+    assert_int_equal(sim_close(mount, &file), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -192,6 +212,7 @@ int main(void)
         WITH_FILES(of_two_that_found_it_free_one_gets_it),
         WITH_FILES(a_database_is_taken_over_with_all_its_files),
         WITH_FILES(the_users_of_a_database_share_its_nodes),
+        WITH_FILES(a_failed_upgrade_keeps_the_read_lock),
         WITH_FILES(a_lost_lock_overwrites_nothing),
         WITH_FILES(a_lock_that_was_refused_does_not_stay_published),
         WITH_FILES(locks_are_published_when_a_second_member_comes),
