@@ -35,3 +35,10 @@ include cluster/local.mk
 include fs/local.mk
 include tests/local.mk
 include contrib/local.mk
+
+# The helper of mount(8), which looks for it in /sbin.
+install-exec-hook:
+	$(MKDIR_P) '$(DESTDIR)$(sbindir)'
+	ln -sf '$(bindir)/concordfs' '$(DESTDIR)$(sbindir)/mount.concordfs'
+uninstall-hook:
+	rm -f '$(DESTDIR)$(sbindir)/mount.concordfs'

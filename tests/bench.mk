@@ -59,3 +59,8 @@ EXTRA_DIST += tests/bench/bench_etcd.sh tests/bench/device.sh
 .PHONY: bench-etcd
 bench-etcd: concordfs
 	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' bash $(srcdir)/tests/bench/bench_etcd.sh $(WORKLOADS)
+
+EXTRA_DIST += tests/bench/bench_backup.sh
+.PHONY: bench-backup
+bench-backup: concordfs tests/script/many
+	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' bash $(srcdir)/tests/bench/bench_backup.sh

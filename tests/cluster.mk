@@ -98,10 +98,10 @@ tests_unit_cluster_test_start_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_start_LDADD = libsimdisk.a $(BEGINNING_LDADD)
 dist_check_SCRIPTS += tests/script/members tests/script/recovery tests/script/full-disk \
 	tests/script/log-levels tests/script/socket tests/script/commands tests/script/gateway tests/script/trust tests/script/restore \
-	tests/script/addresses tests/script/health tests/script/package
+	tests/script/addresses tests/script/health tests/script/package tests/script/rollback tests/script/install
 TESTS += tests/script/members tests/script/recovery tests/script/full-disk \
 	tests/script/log-levels tests/script/socket tests/script/commands tests/script/gateway tests/script/trust tests/script/restore \
-	tests/script/addresses tests/script/health tests/script/package
+	tests/script/addresses tests/script/health tests/script/package tests/script/rollback tests/script/install
 EXTRA_DIST += tests/script/lib.sh tests/script/upgrade
 check_PROGRAMS += tests/script/many
 tests_script_many_SOURCES = tests/script/many.c

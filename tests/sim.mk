@@ -7,7 +7,7 @@ SIM_SOURCES = \
 	tests/sim/check/checks.c tests/sim/check/checks.h tests/sim/check/checks_internal.h \
 	tests/sim/world/clients.c tests/sim/world/clients.h tests/sim/world/clients_internal.h tests/sim/world/watchers.c \
 	tests/sim/fault/faults.c tests/sim/fault/faults_internal.h tests/sim/fault/damage.c tests/sim/fault/silent.c tests/sim/fault/operator.c tests/sim/fault/joiners.c \
-	tests/sim/fault/stops.c \
+	tests/sim/fault/stops.c tests/sim/fault/disaster.c tests/sim/door/sim_home.c tests/sim/door/sim_home.h \
 	tests/sim/fault/mutants.c tests/sim/fault/mutants.h \
 	tests/sim/door/sim_folder.c tests/sim/door/sim_folder.h \
 	tests/sim/world/sim_host.c tests/sim/world/sim_host.h tests/sim/world/sim_join.c tests/sim/world/sim_join.h \
@@ -56,7 +56,7 @@ soak: tests/sim/simulate
 
 # Whole members, a few at a time: how a cluster begins, and who joins it.
 UNIT += tests/unit/cluster/test_forming
-tests_unit_cluster_test_forming_SOURCES = tests/unit/cluster/test_forming.c tests/sim/door/sim_folder.c \
+tests_unit_cluster_test_forming_SOURCES = tests/unit/cluster/test_forming.c tests/sim/door/sim_home.c tests/sim/door/sim_folder.c \
 	tests/sim/door/sim_folder.h tests/sim/world/sim_host.c tests/sim/world/sim_host.h tests/sim/world/sim_join.c tests/sim/world/sim_join.h
 tests_unit_cluster_test_forming_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_forming_LDADD = libsimnet.a libsimdisk.a $(CLUSTER_LDADD)

@@ -7,6 +7,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <linux/fs.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -64,6 +65,20 @@ static int reserve(int descriptor, uint64_t size)
     return ftruncate(descriptor, (off_t)size) < 0 ? errno : 0;
 }
 
+/* Lets new files beside that one be overwritten in place. On btrfs a write into a prepared segment needs room otherwise; other
+ * filesystems refuse the flag. */
+static void forbid_copying(struct disk *disk, const char *name)
+{
+    char *copy = mem_xstrdup(name);
+    int flags = 0, folder = openat(posix_of(disk)->folder, dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    free(copy);
+    if (folder < 0)
+        return;
+    if (ioctl(folder, FS_IOC_GETFLAGS, &flags) == 0 && !(flags & FS_NOCOW_FL))
+        (void)ioctl(folder, FS_IOC_SETFLAGS, &(int){flags | FS_NOCOW_FL});
+    close(folder);
+}
+
 static enum err_code posix_open(struct disk *disk, const char *name, enum disk_open_flags flags,
                                 uint64_t size, struct disk_file **ret_file, uint64_t *ret_size,
                                 struct err *err)
@@ -71,6 +86,8 @@ static enum err_code posix_open(struct disk *disk, const char *name, enum disk_o
     struct disk_posix *posix = posix_of(disk);
     int mode = flags == DISK_CREATE ? O_RDWR | O_CREAT | O_EXCL
                : flags == DISK_WRITE ? O_RDWR : O_RDONLY;
+    if (flags == DISK_CREATE && size > 0)
+        forbid_copying(disk, name);
     int descriptor = openat(posix->folder, name, mode | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (descriptor < 0)
         return posix_error(disk, err, errno, flags == DISK_CREATE ? "create" : "open", name);
@@ -218,23 +235,10 @@ static enum err_code posix_sync_folder(struct disk *disk, const char *name, stru
     return errnum ? posix_error(disk, err, errnum, "sync", name) : ERR_OK;
 }
 
-/* Lets new files of the folder be overwritten in place. On btrfs a write into a prepared segment needs room otherwise; other
- * filesystems refuse the flag. */
-static void forbid_copying(struct disk *disk, const char *name)
-{
-    int flags = 0, folder = openat(posix_of(disk)->folder, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (folder < 0)
-        return;
-    if (ioctl(folder, FS_IOC_GETFLAGS, &flags) == 0 && !(flags & FS_NOCOW_FL))
-        (void)ioctl(folder, FS_IOC_SETFLAGS, &(int){flags | FS_NOCOW_FL});
-    close(folder);
-}
-
 static enum err_code posix_make_folder(struct disk *disk, const char *name, struct err *err)
 {
     if (mkdirat(posix_of(disk)->folder, name, 0700) < 0 && errno != EEXIST)
         return posix_error(disk, err, errno, "make", name);
-    forbid_copying(disk, name);
     return posix_sync_folder(disk, "", err);
 }
 

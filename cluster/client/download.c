@@ -10,11 +10,14 @@
 
 #include "cluster/backup/archive.h"
 #include "cluster/host/clock.h"
+#include "cluster/host/datadir.h"
 #include "proto/base/check.h"
+#include "proto/base/mem.h"
 #include "proto/base/wire.h"
 
 struct download {
     struct remote *remote;
+    struct backend *rows;               /* the source in place of remote; may be NULL */
     const char *path;
     void (*progress)(uint64_t size);
     int fd;
@@ -47,6 +50,8 @@ static enum err_code take(struct download *download, struct bytes bytes)
             return fail_file(download);
         bytes = bytes_skip(bytes, (size_t)written);
     }
+    /* The disk works meanwhile, and no log's flush waits behind one large one. It does not wait, so fsync gets the errors. */
+    (void)sync_file_range(download->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
     return ERR_OK;
 }
 
@@ -71,8 +76,25 @@ static enum err_code take_all(struct download *download, struct remote_stream *s
     return code;
 }
 
+static enum err_code take_rows(struct download *download)
+{
+    struct archive_writer *writer = archive_writer_new(download->rows);
+    struct buf chunk = {0};
+    enum err_code code = ERR_OK;
+    for (uint64_t left = 1; !code && left; buf_clear(&chunk)) {
+        code = archive_write(writer, TRANSFER_CHUNK_BYTES, &chunk, &left, download->err);
+        if (!code)
+            code = take(download, buf_bytes(&chunk));
+    }
+    buf_release(&chunk);
+    archive_writer_free(writer);
+    return code;
+}
+
 static enum err_code receive(struct download *download)
 {
+    if (download->rows)
+        return take_rows(download);
     struct remote_stream stream = {0};
     uint8_t digest[ARCHIVE_DIGEST_SIZE];
     enum err_code code = remote_stream_open(download->remote, &stream, "/etcdserverpb.Maintenance/Snapshot", download->err);
@@ -122,16 +144,65 @@ static enum err_code save_atomically(struct download *download)
     return code;
 }
 
-enum err_code download_backup(struct remote *remote, const char *path, void (*progress)(uint64_t size), struct err *err)
+static bool is_stream(const char *path)
 {
-    struct download download = {.remote = remote, .path = path, .progress = progress, .digest = EVP_MD_CTX_new(), .err = err};
     struct stat status;
+    return strcmp(path, "-") == 0 || (stat(path, &status) == 0 && !S_ISREG(status.st_mode));
+}
+
+static enum err_code save(struct download download)
+{
+    download.digest = EVP_MD_CTX_new();
     CHECK(download.digest && EVP_DigestInit_ex(download.digest, EVP_sha256(), NULL));
-    bool is_stream = strcmp(path, "-") == 0 || (stat(path, &status) == 0 && !S_ISREG(status.st_mode));
-    enum err_code code = is_stream ? save_directly(&download) : save_atomically(&download);
+    enum err_code code = is_stream(download.path) ? save_directly(&download) : save_atomically(&download);
     if (download.fd >= 0)
         close(download.fd);
     EVP_MD_CTX_free(download.digest);
     buf_release(&download.tail);
     return code;
+}
+
+/* Loads the whole backup into a store in folder, and compacts it there. The caller closes *ret. */
+static enum err_code load_present(struct download whole, const char *folder, struct backend **ret)
+{
+    struct archive_summary summary;
+    char *path = mem_xformat("%s/whole", folder);
+    whole.path = path;
+    enum err_code code = save(whole);
+    FILE *file = code ? NULL : fopen(path, "re");
+    if (!code)
+        code = file ? backend_leveldb_open(ret, &(struct backend_leveldb_options){.folder = folder, .create = true}, whole.err)
+                    : fail_file(&whole);
+    if (!code)
+        code = archive_read(file, *ret, &summary, whole.err);
+    if (file)
+        fclose(file);
+    unlink(path);
+    free(path);
+    return code ? code : restore_drop_history(*ret, summary.state.level, whole.err);
+}
+
+static enum err_code save_present(struct download download)
+{
+    const char *temporary = getenv("TMPDIR");
+    char *folder = is_stream(download.path) ? mem_xformat("%s/concordfs-XXXXXX", temporary ? temporary : "/var/tmp")
+                                            : mem_xformat("%s.part-XXXXXX", download.path);
+    struct err ignored;
+    bool is_made = mkdtemp(folder);
+    enum err_code code = is_made ? load_present(download, folder, &download.rows)
+                                 : fail_file(&(struct download){.path = folder, .err = download.err});
+    if (!code)
+        code = save(download);
+    backend_close(download.rows);
+    if (is_made)
+        (void)!datadir_remove_tree(folder, &ignored);
+    free(folder);
+    return code;
+}
+
+enum err_code download_backup(struct remote *remote, const char *path, bool has_history, void (*progress)(uint64_t size),
+                              struct err *err)
+{
+    struct download download = {.remote = remote, .path = path, .progress = progress, .err = err};
+    return has_history ? save(download) : save_present(download);
 }

@@ -19,6 +19,7 @@ static const char help[] =
     "users, at one revision. status checks a backup. restore makes a new cluster of one member from\n"
     "it, in a new data folder. FILE \"-\" is standard output or input.\n"
     "\n"
+    "  --no-history        save only the newest version of each key\n"
     "  --name NAME         the name of the restored member (default: the host name)\n"
     FLAGS_HELP
     "\n"
@@ -28,9 +29,10 @@ static const char help[] =
     "\n"
     "Exit status: 0 done, 1 failed, 2 usage.\n";
 
-enum { OPTION_NAME = 256 };
+enum { OPTION_NAME = 256, OPTION_NO_HISTORY };
 
-static const struct option options[] = {{"name", required_argument, NULL, OPTION_NAME}, FLAGS, {0}};
+static const struct option options[] = {
+    {"name", required_argument, NULL, OPTION_NAME}, {"no-history", no_argument, NULL, OPTION_NO_HISTORY}, FLAGS, {0}};
 
 static void show_progress(uint64_t size)
 {
@@ -38,7 +40,7 @@ static void show_progress(uint64_t size)
         fprintf(stderr, "%" PRIu64 " MiB\r", size / MIB);
 }
 
-static int save(struct flags *flags, const char *path)
+static int save(struct flags *flags, const char *path, bool has_history)
 {
     struct remote *remote = NULL;
     struct err err = {0};
@@ -50,7 +52,7 @@ static int save(struct flags *flags, const char *path)
         return status;
     enum err_code code = remote_open(&remote, &flags->remote, &err);
     if (!code)
-        code = download_backup(remote, path, show_progress, &err);
+        code = download_backup(remote, path, has_history, show_progress, &err);
     remote_close(remote);
     if (code)
         return cmd_fail_reading("snapshot", code, &err);
@@ -92,7 +94,7 @@ static int read_backup(const char *path, const char *data, const char *name)
     return CMD_OK;
 }
 
-static int run(struct flags *flags, const char *name, int count, char **words)
+static int run(struct flags *flags, const char *name, bool has_history, int count, char **words)
 {
     if (count == 0)
         return cmd_usage("snapshot", "one of these is missing: save, status, restore");
@@ -103,28 +105,33 @@ static int run(struct flags *flags, const char *name, int count, char **words)
         return cmd_usage("snapshot", "%s needs one FILE", words[0]);
     if (name && !is_restore)
         return cmd_usage("snapshot", "--name is an option of restore");
+    if (!has_history && !is_save)
+        return cmd_usage("snapshot", "--no-history is an option of save");
     if (is_restore && !flags->remote.data)
         return cmd_usage("snapshot", "restore needs --data with a new folder");
-    return is_save ? save(flags, words[1]) : read_backup(words[1], is_restore ? flags->remote.data : NULL, name);
+    return is_save ? save(flags, words[1], has_history) : read_backup(words[1], is_restore ? flags->remote.data : NULL, name);
 }
 
 int cmd_snapshot(int argc, char **argv)
 {
     struct flags flags;
     const char *name = NULL;
+    bool has_history = true;
     int option = 0, status = CMD_OK;
     flags_init(&flags, "snapshot");
     optind = 0;
     while (status == CMD_OK && (option = getopt_long(argc, argv, ":h", options, NULL)) != -1 && option != 'h') {
         if (option == OPTION_NAME)
             name = optarg;
+        else if (option == OPTION_NO_HISTORY)
+            has_history = false;
         else
             status = flags_take(&flags, option, argv);
     }
     if (option == 'h')
         fputs(help, stdout);
     else if (status == CMD_OK)
-        status = run(&flags, name, argc - optind, argv + optind);
+        status = run(&flags, name, has_history, argc - optind, argv + optind);
     flags_release(&flags);
     return cmd_finish("snapshot", status);
 }

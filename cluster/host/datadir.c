@@ -191,7 +191,7 @@ enum err_code datadir_clear(struct datadir *dir, struct err *err)
     return code == ERR_OK ? textfile_remove(dir->disk, "generations", err) : code;
 }
 
-static enum err_code remove_tree(const char *path, struct err *err)
+enum err_code datadir_remove_tree(const char *path, struct err *err)
 {
     if (unlink(path) == 0 || errno == ENOENT)
         return ERR_OK;
@@ -204,7 +204,7 @@ static enum err_code remove_tree(const char *path, struct err *err)
         if (!strcmp(entry->d_name, ".") || !strcmp(entry->d_name, ".."))
             continue;
         char *file = mem_xformat("%s/%s", path, entry->d_name);
-        code = remove_tree(file, err);
+        code = datadir_remove_tree(file, err);
         free(file);
     }
     closedir(folder);
@@ -221,7 +221,7 @@ enum err_code datadir_clear_stores(struct datadir *dir, struct err *err)
     enum err_code code = ERR_OK;
     for (size_t i = 0; code == ERR_OK && i < ARRAY_COUNT(names); i++) {
         char *path = datadir_path(dir, names[i]);
-        code = remove_tree(path, err);
+        code = datadir_remove_tree(path, err);
         free(path);
     }
     return code;

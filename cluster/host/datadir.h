@@ -72,6 +72,8 @@ enum err_code datadir_drop_identity(struct datadir *dir, struct err *err) MUST_U
 /* Moves all that belongs to the member into a new folder inside, durably, the identity last. Options and conflicts stay. After
  * a crash the same call goes on. *ret_path: that folder, to be freed, also on failure. Errors: IO, NO_SPACE. */
 enum err_code datadir_set_aside(struct datadir *dir, char **ret_path, struct err *err) MUST_USE;
+/* Removes a file, or a folder with all in it; none there is fine. */
+enum err_code datadir_remove_tree(const char *path, struct err *err) MUST_USE;
 /* DATA/name; the caller frees it. */
 char *datadir_path(const struct datadir *dir, const char *name);
 

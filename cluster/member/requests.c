@@ -26,7 +26,7 @@ static enum err_code check_room(struct requests *requests, struct kv_request *re
     if (!needs_room(request))
         return ERR_OK;
     if (store_alarm(requests->common->store))
-        return err_set(&request->err, ERR_NO_SPACE, "%s", STORE_NO_SPACE);
+        return space_refuse(requests->space, &request->err);
     if (space_was_refused(requests->space))
         return err_set(&request->err, ERR_NO_SPACE, "the disk of this member is full");
     return ERR_OK;

@@ -76,6 +76,9 @@ static void on_frame(void *part, raft_id from, uint32_t kind, struct bytes bytes
     (void)kind;
     if (bytes.size != 1 || bytes.data[0] > 1)
         return;
+    if (bytes.data[0] != space_is_low(space, from))
+        common_say(common, bytes.data[0] ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, "the disk of member %s %s",
+                   common_name_of(common, from), bytes.data[0] ? "is nearly full" : "has room again");
     for (size_t i = space->low_count; i-- > 0;)
         if (space->low[i].id == from)
             forget(space, i);
@@ -106,6 +109,19 @@ bool space_is_low(const struct space *space, raft_id id)
 }
 
 /* ---- the alarm ---- */
+
+enum err_code space_refuse(const struct space *space, struct err *err)
+{
+    const struct membership *membership = &space->common->membership;
+    struct buf names = {0};
+    for (size_t i = 0; i < membership->count; i++)
+        if (space_is_low(space, membership->members[i].id) && membership->members[i].name[0])
+            buf_append_format(&names, "%s%s", names.size ? ", " : ": disk nearly full: ", membership->members[i].name);
+    buf_append_u8(&names, 0);
+    (void)err_set(err, ERR_NO_SPACE, STORE_NO_SPACE "%s", (const char *)names.data);
+    buf_release(&names);
+    return ERR_NO_SPACE;
+}
 
 static bool majority_is_low(const struct space *space, const struct raft_id_set *voters)
 {

@@ -69,6 +69,8 @@ bool space_lacks_room(const struct space *space);
 bool space_is_watched(const struct space *space);
 /* Returns true if the member id, this one or another, is low. */
 bool space_is_low(const struct space *space, raft_id id);
+/* Refuses a write while the alarm is raised, and says whose disk it is. Returns NO_SPACE. */
+enum err_code space_refuse(const struct space *space, struct err *err);
 
 /* ---- space_quota.c: the default of the quota ----
  *

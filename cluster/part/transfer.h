@@ -72,7 +72,7 @@ struct transfer_job {
 
 enum transfer_out_state {
     OUT_IDLE,
-    OUT_CHECKPOINT,     /* the store makes everything applied durable */
+    OUT_CHECKPOINT,     /* the store makes everything applied durable, beside the applier if it can */
     OUT_COPYING,
     OUT_READY,          /* the core may have it */
     OUT_SENDING,        /* to `to` */
@@ -84,7 +84,8 @@ struct transfer_out {
     struct home_copy *copy;
     struct blob *configuration, *manifest;      /* of the snapshot */
     raft_id to;
-    uint32_t failures;                          /* copies in a row that could not be made */
+    uint32_t failures;                          /* copies in a row that could not be made or stored */
+    bool needs_token;                           /* the checkpoint did not come about without it */
     int64_t again_ns;                           /* no copy is begun before */
     int64_t since_ns;                           /* of the state; in SENDING: last heard of */
     raft_id wanted_by;                          /* a member without a store: it is offered the copy */

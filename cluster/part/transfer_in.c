@@ -45,12 +45,19 @@ void transfer_in_forget(struct transfer *transfer)
     *in = (struct transfer_in){.work = in->work};
 }
 
-void transfer_in_say_done(struct transfer *transfer, bool arrived)
+void transfer_in_say_done(struct transfer *transfer, const char *failure)
 {
     struct transfer_in *in = &transfer->in;
     struct buf frame = {0};
     buf_append_le64(&frame, in->manifest.id);
-    buf_append_u8(&frame, arrived);
+    buf_append_u8(&frame, !failure);
+    if (failure) {
+        buf_append(&frame, bytes_of_text(failure));
+        common_notice(transfer->common, KV_NOTICE_TRANSFER, "the store of %s did not arrive: %s",
+                      common_name_of(transfer->common, in->message->from), failure);
+    } else {
+        common_end_notice(transfer->common, KV_NOTICE_TRANSFER);
+    }
     (void)transfer_say(transfer, in->message->from, TRANSFER_KIND_DONE, buf_bytes(&frame));
     buf_release(&frame);
 }
@@ -86,7 +93,7 @@ void transfer_in_discard(struct transfer *transfer)
 void transfer_in_give_up(struct transfer *transfer, const char *why)
 {
     TRACE(transfer->common->trace, "arrival ends: %s", why);
-    transfer_in_say_done(transfer, false);
+    transfer_in_say_done(transfer, why);
     transfer_in_discard(transfer);
 }
 

@@ -39,7 +39,7 @@ static void finish_done(struct worker_job *job)
     } else if (!fits(in)) {
         transfer_in_give_up(transfer, "the state that arrived is of another index than its snapshot");
     } else {
-        transfer_in_say_done(transfer, true);
+        transfer_in_say_done(transfer, NULL);
         in->state = IN_FINISHED;
     }
     common_wake(transfer->common);

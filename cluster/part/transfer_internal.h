@@ -17,7 +17,7 @@ static_assert(TRANSFER_REQUESTS_MAX >= 4 * TRANSFER_WINDOW, "windows that were a
 enum transfer_kind {
     TRANSFER_KIND_ASK = PEER_KIND_OWN,  /* copy id 8, file 4, offset 8, size 4; size 0: a sign of life */
     TRANSFER_KIND_CHUNK,                /* copy id 8, file 4, offset 8, the bytes */
-    TRANSFER_KIND_DONE,                 /* copy id 8, 1 byte: 1 it is all there and durable, 0 it ended */
+    TRANSFER_KIND_DONE,                 /* copy id 8, 1 byte: 1 it is all there and durable, 0 it ended; then why, as text */
     TRANSFER_KIND_WANTED,               /* nothing: the sender lacks a store */
     TRANSFER_KIND_OFFER,                /* its answer: index 8, term 8, manifest */
 };
@@ -51,8 +51,8 @@ void transfer_in_fetch(struct transfer *transfer);
 void transfer_in_discard(struct transfer *transfer);
 /* Frees the state of the arrival and returns to IDLE. */
 void transfer_in_forget(struct transfer *transfer);
-/* Tells the sender the end: the state arrived, or is wanted no more. */
-void transfer_in_say_done(struct transfer *transfer, bool arrived);
+/* Tells the sender the end: the state arrived (NULL), or why it is wanted no more. */
+void transfer_in_say_done(struct transfer *transfer, const char *failure);
 /* Ends an arrival; why is for the trace. */
 void transfer_in_give_up(struct transfer *transfer, const char *why);
 static inline struct transfer *transfer_of_in(struct worker_job *job)

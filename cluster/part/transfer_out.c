@@ -30,7 +30,7 @@ static void forget_copy(struct transfer *transfer)
     out->copy = NULL;
     out->configuration = out->manifest = NULL;
     out->request_count = 0;
-    out->handed = out->offered = out->ending = false;
+    out->handed = out->offered = out->ending = out->needs_token = false;
     out->wanted_by = RAFT_NOBODY;
     raftlog_hold(&transfer->common->raftlog, 0);
     to_state(transfer, OUT_IDLE);
@@ -71,14 +71,14 @@ static void copy_run(struct worker_job *job)
         home_copy_open(common->home, store_backend(common->store), &out->copy, &out->work.err);
 }
 
-/* Waits longer after each failure, up to 1.6 s, and logs the first, second, fourth and so on. */
-static void back_off(struct transfer *transfer)
+/* Waits longer after each failure, up to 1.6 s, and tells of the first, second, fourth and so on. */
+static void back_off(struct transfer *transfer, const char *whom, struct bytes why)
 {
     struct transfer_out *out = &transfer->out;
     out->again_ns = common_now(transfer->common) + (50 * NS_PER_MS << (out->failures < 5 ? out->failures : 5));
-    if (!(out->failures & (out->failures + 1)))
-        common_say(transfer->common, LOG_LEVEL_WARNING, "the store cannot be sent to a member that needs it: %s",
-                   out->work.err.text);
+    if (!(out->failures & (out->failures + 1)) || out->failures % 256 == 255)
+        common_notice(transfer->common, KV_NOTICE_TRANSFER, "the store cannot be sent to %s: %.*s", whom, (int)why.size,
+                      (const char *)why.data);
     out->failures++;
 }
 
@@ -94,7 +94,7 @@ static bool copy_failed(struct transfer *transfer)
     if (out->work.code == ERR_CORRUPT)
         common_fail(common, out->work.code, &out->work.err);
     else if (out->work.code != ERR_OK)
-        back_off(transfer);
+        back_off(transfer, "a member that needs it", bytes_of_text(out->work.err.text));
     forget_copy(transfer);
     return true;
 }
@@ -127,13 +127,37 @@ static void copy_done(struct worker_job *job)
     if (out->work.code == ERR_OK)
         out->work.code = describe(out, &out->work.err);
     if (!copy_failed(transfer)) {
-        out->failures = 0;
         raftlog_hold(&common->raftlog, out->copy->mark.applied);
         to_state(transfer, OUT_READY);
         TRACE(common->trace, "transfer copy index=%" PRIu64 " bytes=%" PRIu64,
               out->copy->mark.applied, home_manifest_bytes(&out->copy->manifest));
     }
     common_wake(common);
+}
+
+static void begin_copy(struct transfer *transfer)
+{
+    to_state(transfer, OUT_COPYING);
+    transfer_job_start(transfer, &transfer->out.work, WORKER_WORK, copy_run, copy_done);
+}
+
+static void beside_run(struct worker_job *job)
+{
+    struct transfer *transfer = of_out(job);
+    transfer->out.work.code = store_checkpoint_beside(transfer->common->store) ? ERR_OK : ERR_BUSY;
+}
+
+static void beside_done(struct worker_job *job)
+{
+    struct transfer *transfer = of_out(job);
+    struct transfer_out *out = &transfer->out;
+    out->work.in_flight = false;
+    out->needs_token = out->work.code != ERR_OK;
+    if (out->ending)
+        forget_copy(transfer);
+    else if (!out->needs_token)
+        begin_copy(transfer);
+    common_wake(transfer->common);
 }
 
 static void checkpoint_run(struct worker_job *job)
@@ -151,10 +175,8 @@ static void checkpoint_done(struct worker_job *job)
     token_give(&transfer->applier->token);
     if (out->work.code == ERR_NO_SPACE)
         applier_refused(transfer->applier);
-    if (!copy_failed(transfer)) {
-        to_state(transfer, OUT_COPYING);
-        transfer_job_start(transfer, &out->work, WORKER_WORK, copy_run, copy_done);
-    }
+    if (!copy_failed(transfer))
+        begin_copy(transfer);
     common_wake(transfer->common);
 }
 
@@ -312,9 +334,15 @@ void transfer_on_done(struct transfer *transfer, raft_id from, struct cursor *cu
     struct transfer_out *out = &transfer->out;
     uint64_t id = cursor_le64(cursor);
     bool arrived = cursor_u8(cursor) == 1;
-    if (!cursor->failed && out->state == OUT_SENDING && from == out->to && out->copy &&
-        id == out->copy->manifest.id)
-        out_report(transfer, !arrived);
+    if (cursor->failed || out->state != OUT_SENDING || from != out->to || !out->copy || id != out->copy->manifest.id)
+        return;
+    if (arrived) {
+        out->failures = 0;
+        common_end_notice(transfer->common, KV_NOTICE_TRANSFER);
+    } else {
+        back_off(transfer, common_name_of(transfer->common, from), cursor->rest.size ? cursor->rest : BYTES_LITERAL("see its log"));
+    }
+    out_report(transfer, !arrived);
 }
 
 /* ---- turns ---- */
@@ -332,8 +360,10 @@ void transfer_out_turn(struct transfer *transfer)
 {
     struct common *common = transfer->common;
     struct transfer_out *out = &transfer->out;
-    if (out->state == OUT_CHECKPOINT && !out->work.in_flight && !transfer->applier->token.held &&
-        !common_store_is_held(common)) {
+    bool may_begin = out->state == OUT_CHECKPOINT && !out->work.in_flight && !common_store_is_held(common);
+    if (may_begin && !out->needs_token) {
+        transfer_job_start(transfer, &out->work, WORKER_WORK, beside_run, beside_done);
+    } else if (may_begin && !transfer->applier->token.held) {
         token_take(&transfer->applier->token);
         transfer_job_start(transfer, &out->work, WORKER_APPLY, checkpoint_run, checkpoint_done);
     }

@@ -56,7 +56,7 @@ bool net_lookup_take(struct net_uv *net, const char *host, union net_sockaddr re
                      size_t *ret_count);
 void net_lookup_forget_all(struct net_uv *net);
 /* Waits for the answer. Errors as done's. */
-int net_lookup_now(struct net_uv *net, const char *host, union net_sockaddr ret[NET_PLACES_MAX],
+int net_lookup_now(const char *host, union net_sockaddr ret[NET_PLACES_MAX],
                    size_t *ret_count);
 
 /* ---- streams ---- */

@@ -227,7 +227,7 @@ enum err_code net_listener_open(struct net *net, const char *address,
     struct net_listener *listener = mem_xalloc(sizeof(*listener));
     *listener = (struct net_listener){
         .net = own, .acceptor = *acceptor, .address = parsed, .lookup.done = on_looked_up, .handle_count = 1};
-    int unresolved = net_address_number(&parsed, &places[0]) ? 0 : net_lookup_now(own, parsed.host, places, &count);
+    int unresolved = net_address_number(&parsed, &places[0]) ? 0 : net_lookup_now(parsed.host, places, &count);
     int error = unresolved ? unresolved : take_places(listener, places, count);
     if (error && !(own->options.say_waiting && (unresolved || error == UV_EADDRNOTAVAIL))) {
         free(listener);

@@ -1,10 +1,12 @@
-/* Names. A look-up cannot be ended once a thread of the pool is at it, and a resolver that does not
+/* Names. A look-up cannot be ended, and a resolver that does not
  * answer takes many times what a stream waits. So a look-up outlives those who wait for it, and
  * whoever asks for the same name meanwhile joins it: names that hang hold one thread each, however
- * often they are asked for.
+ * often they are asked for. That thread is the look-up's own: libuv's pool resolves two names at a
+ * time, and is waited for when the process ends.
  *
  * A resolver that first asks a dead server answers after 5 s, each time. An answer that nobody
  * waits for is therefore kept for the next who asks. */
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -21,7 +23,13 @@ struct answer {
 };
 
 struct net_lookup {
-    uv_getaddrinfo_t request;
+    uv_async_t finished;
+    pthread_mutex_t mutex;              /* of the next two */
+    bool is_abandoned;                  /* finished is closed */
+    int owners;                         /* loop and thread; the last one frees */
+    int error;                          /* these three are the thread's until it has finished */
+    union net_sockaddr places[NET_PLACES_MAX];
+    size_t count;
     struct net_uv *net;
     struct list link;
     struct list waiting;                /* net_lookup_wait */
@@ -62,12 +70,6 @@ static void forget_old(struct net_uv *net)
     }
 }
 
-void net_lookup_forget_all(struct net_uv *net)
-{
-    LIST_FOR_EACH_SAFE(link, &net->answers)
-        answer_free(container_of(link, struct answer, link));
-}
-
 static void keep(const struct net_lookup *lookup, const union net_sockaddr *places, size_t count)
 {
     struct answer *answer = mem_xzalloc(sizeof(*answer));
@@ -96,26 +98,107 @@ bool net_lookup_take(struct net_uv *net, const char *host, union net_sockaddr re
 
 /* ---- asking ---- */
 
-static void on_done(uv_getaddrinfo_t *request, int error, struct addrinfo *found)
+/* Any thread: libuv wants a loop for it, and does not run it. */
+int net_lookup_now(const char *host, union net_sockaddr ret[NET_PLACES_MAX], size_t *ret_count)
 {
-    struct net_lookup *lookup = container_of(request, struct net_lookup, request);
-    struct net_uv *net = lookup->net;
-    union net_sockaddr places[NET_PLACES_MAX];
-    size_t count = 0;
+    uv_loop_t loop;
+    uv_getaddrinfo_t request = {0};
+    int error = uv_loop_init(&loop);
+    if (error)
+        return error;
+    error = uv_getaddrinfo(&loop, &request, NULL, host, NULL, &hints);
     if (!error)
-        error = collect(found, places, &count);
-    uv_freeaddrinfo(found);
+        error = collect(request.addrinfo, ret, ret_count);
+    uv_freeaddrinfo(request.addrinfo);
+    CHECK(uv_loop_close(&loop) == 0);
+    return error;
+}
+
+/* Gives up one of the two shares. The thread's wakes the loop. */
+static void let_go(struct net_lookup *lookup)
+{
+    pthread_mutex_lock(&lookup->mutex);
+    if (!lookup->is_abandoned)
+        uv_async_send(&lookup->finished);
+    bool is_last = --lookup->owners == 0;
+    pthread_mutex_unlock(&lookup->mutex);
+    if (!is_last)
+        return;
+    pthread_mutex_destroy(&lookup->mutex);
+    free(lookup);
+}
+
+static void *run(void *context)
+{
+    struct net_lookup *lookup = context;
+    lookup->error = net_lookup_now(lookup->host, lookup->places, &lookup->count);
+    let_go(lookup);
+    return NULL;
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+    struct net_lookup *lookup = container_of((uv_async_t *)handle, struct net_lookup, finished);
+    struct net_uv *net = lookup->net;
+    let_go(lookup);
+    net_uv_drop(net);
+}
+
+static void abandon(struct net_lookup *lookup)
+{
+    pthread_mutex_lock(&lookup->mutex);
+    lookup->is_abandoned = true;
+    pthread_mutex_unlock(&lookup->mutex);
     list_remove(&lookup->link);
-    forget_old(net);
-    if (!error && list_is_empty(&lookup->waiting) && !net->is_closing)
-        keep(lookup, places, count);
+    uv_close((uv_handle_t *)&lookup->finished, on_closed);
+}
+
+static void tell(struct net_lookup *lookup, int error)
+{
     for (struct list *link; (link = list_pop_front(&lookup->waiting));) {
         struct net_lookup_wait *wait = container_of(link, struct net_lookup_wait, link);
         wait->lookup = NULL;
-        wait->done(wait, error, places, count);
+        wait->done(wait, error, lookup->places, error ? 0 : lookup->count);
     }
-    free(lookup);
-    net_uv_drop(net);
+}
+
+static void on_finished(uv_async_t *finished)
+{
+    struct net_lookup *lookup = container_of(finished, struct net_lookup, finished);
+    abandon(lookup);
+    forget_old(lookup->net);
+    if (!lookup->error && list_is_empty(&lookup->waiting))
+        keep(lookup, lookup->places, lookup->count);
+    tell(lookup, lookup->error);
+}
+
+void net_lookup_forget_all(struct net_uv *net)
+{
+    LIST_FOR_EACH_SAFE(link, &net->answers)
+        answer_free(container_of(link, struct answer, link));
+    while (!list_is_empty(&net->lookups)) {
+        struct net_lookup *lookup = container_of(net->lookups.next, struct net_lookup, link);
+        abandon(lookup);
+        tell(lookup, UV_ECANCELED);
+    }
+}
+
+/* Starts a thread that takes no signals. Without one the look-up fails. */
+static void start_thread(struct net_lookup *lookup)
+{
+    pthread_t thread;
+    sigset_t all, before;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    int error = pthread_create(&thread, NULL, run, lookup);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    if (error) {
+        lookup->error = uv_translate_sys_error(error);
+        lookup->owners--;
+        uv_async_send(&lookup->finished);
+    } else {
+        pthread_detach(thread);
+    }
 }
 
 static struct net_lookup *find(struct net_uv *net, const char *host)
@@ -134,7 +217,7 @@ int net_lookup(struct net_uv *net, const char *host, struct net_lookup_wait *wai
     if (!lookup) {
         lookup = mem_xzalloc(sizeof(*lookup));
         memcpy(lookup->host, host, strlen(host) + 1);
-        int error = uv_getaddrinfo(net->loop, &lookup->request, on_done, host, NULL, &hints);
+        int error = uv_async_init(net->loop, &lookup->finished, on_finished);
         if (error) {
             free(lookup);
             return error;
@@ -143,6 +226,9 @@ int net_lookup(struct net_uv *net, const char *host, struct net_lookup_wait *wai
         list_init(&lookup->waiting);
         list_push_back(&net->lookups, &lookup->link);
         net->open_count++;
+        pthread_mutex_init(&lookup->mutex, NULL);
+        lookup->owners = 2;
+        start_thread(lookup);
     }
     wait->lookup = lookup;
     list_push_back(&lookup->waiting, &wait->link);
@@ -156,21 +242,4 @@ void net_lookup_cancel(struct net_lookup_wait *wait)
         return;
     wait->lookup = NULL;
     list_remove(&wait->link);
-    if (!list_is_empty(&lookup->waiting))
-        return;
-    /* Nobody may join one that ends without an answer. */
-    if (uv_cancel((uv_req_t *)&lookup->request) == 0)
-        list_remove(&lookup->link);
-}
-
-int net_lookup_now(struct net_uv *net, const char *host, union net_sockaddr ret[NET_PLACES_MAX],
-                   size_t *ret_count)
-{
-    uv_getaddrinfo_t request;
-    int error = uv_getaddrinfo(net->loop, &request, NULL, host, NULL, &hints);
-    if (error)
-        return error;
-    error = collect(request.addrinfo, ret, ret_count);
-    uv_freeaddrinfo(request.addrinfo);
-    return error;
 }

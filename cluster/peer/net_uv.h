@@ -6,8 +6,8 @@
  * free: net_uv_port. Nobody is accepted into the last NET_DESCRIPTORS_RESERVED descriptors of the
  * process: who comes then is closed, and the others wait NET_ACCEPT_PAUSE_MS in the kernel.
  *
- * Connecting: numbers at once; names are resolved on libuv's thread pool (which has no threads
- * before the first name), no more than one look-up per name at a time; an answer that comes when
+ * Connecting: numbers at once; each name is resolved on a thread that ends with
+ * the answer, no more than one look-up per name at a time; an answer that comes when
  * nobody waits any more is for the next who asks. The addresses are tried in the order of the
  * answer: the last has NET_SILENCE_MAX_MS, those before it share NET_CONNECT_TURNS_MS, so that a
  * silent one does not hide the next.
@@ -45,7 +45,7 @@ struct net_uv_options {
  * that has not said what to do on SIGPIPE ignores it from here on. */
 struct net *net_uv_new(struct uv_loop_s *loop, const struct net_uv_options *options);
 /* Closes every listener, and every stream as net_close does. closed runs once, on the loop, when
- * the last stream had its own closed and no look-up of a name is under way; the net is freed
+ * the last stream had its own closed, whatever names still hang; the net is freed
  * before it. Until then net_listen and net_connect answer CLOSING. May be called from inside a
  * callback. */
 void net_uv_close(struct net *net, void (*closed)(void *context), void *context);

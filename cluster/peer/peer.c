@@ -168,9 +168,14 @@ enum err_code peers_set(struct peers *peers, raft_id id, const char *address)
     struct peer *peer = peers_get(peers, id);
     if (!peer && !(peer = peers_add(peers, id)))
         return ERR_BUSY;
+    bool was_learned = peer->learned;
     peer->learned = false;
     if (peer->address && strcmp(peer->address, address) == 0)
         return ERR_OK;
+    if (was_learned) {      /* it may have moved since, and says no second hello */
+        free(peer->hints[PEER_BY_ITSELF]);
+        peer->hints[PEER_BY_ITSELF] = mem_xstrdup(peer->address);
+    }
     bool is_there = peer->tried && strcmp(peer_place(peer), address) == 0;
     free(peer->address);
     peer->address = mem_xstrdup(address);

@@ -26,6 +26,7 @@ static const char help[] =
     "\n"
     "Examples:\n"
     "  ssh a concordfs member invite --replace b | concordfs rejoin && concordfs mount /cfg\n"
+    "  concordfs rejoin --data /var/lib/concordfs invitation.txt\n"
     "\n"
     "Exit status: 0 done, 1 failed or refused, 2 usage, 3 not a data folder of a member.\n";
 

@@ -3,7 +3,7 @@
  *
  * Never: what a row means.
  *
- * Threads: write, log_current and flush belong to the one writer; everything else may be called from
+ * Threads: write and flush belong to the one writer; everything else may be called from
  * any thread at any time, beside the writer. A snapshot or an iterator belongs to one thread at a time.
  *
  * Durability is not promised by write. The backend has numbered logs; what was written while log N was
@@ -50,6 +50,8 @@ struct backend_ops {
     /* Asks for the current log to be replaced and its rows to be made durable. It may return without
      * having done so, and without an error: look at log_exists and ask again. */
     enum err_code (*flush)(struct backend *backend, struct err *err);
+    /* Asks the same beside the writer. What fails is an error of the next write. May be NULL. */
+    void (*hasten)(struct backend *backend);
     /* Deletes the logs that opening moved aside. */
     enum err_code (*forget_logs)(struct backend *backend, struct err *err);
     /* Frees the disk space of deleted rows from one key to another; may take seconds, and may do nothing. What fails is
@@ -102,6 +104,10 @@ struct backend_leveldb_options {
 enum err_code backend_leveldb_open(struct backend **ret,
                                    const struct backend_leveldb_options *options,
                                    struct err *err) MUST_USE;
+
+/* Returns true if the library was built without snappy, by a trial in a new folder, which is removed. Such a one cannot read
+ * the tables of other builds. */
+bool backend_leveldb_lacks_snappy(const char *folder);
 
 /* ---- memory ---- */
 

@@ -279,13 +279,17 @@ static bool leveldb_door_log_exists(struct backend *backend, uint64_t number)
     return !gone;
 }
 
-/* Compacting an interval without rows replaces the memtable and its log; an empty batch brings out an
- * error that this left behind. */
+/* Compacting an interval without rows replaces the memtable and its log. */
+static void leveldb_door_hasten(struct backend *backend)
+{
+    leveldb_compact_range(self_of(backend)->db, "\xff", 1, "\xff\xff", 2);
+}
+
+/* An empty batch brings out an error that this left behind. */
 static enum err_code leveldb_door_flush(struct backend *backend, struct err *err)
 {
-    struct leveldb_backend *self = self_of(backend);
-    leveldb_compact_range(self->db, "\xff", 1, "\xff\xff", 2);
-    return batch_hand_over(self, err);
+    leveldb_door_hasten(backend);
+    return batch_hand_over(self_of(backend), err);
 }
 
 static void leveldb_door_reclaim(struct backend *backend, struct bytes from, struct bytes to)
@@ -439,6 +443,7 @@ static const struct backend_ops leveldb_ops = {
     .log_current = leveldb_door_log_current,
     .log_exists = leveldb_door_log_exists,
     .flush = leveldb_door_flush,
+    .hasten = leveldb_door_hasten,
     .forget_logs = leveldb_door_forget_logs,
     .reclaim = leveldb_door_reclaim,
     .disk_size = leveldb_door_disk_size,
@@ -514,4 +519,25 @@ enum err_code backend_leveldb_open(struct backend **ret,
     else
         *ret = &self->backend;
     return code;
+}
+
+bool backend_leveldb_lacks_snappy(const char *folder)
+{
+    static const char zeros[16 * KIB];
+    struct leveldb_backend trial = {.options = leveldb_options_create(), .write = leveldb_writeoptions_create()};
+    char *text = NULL;
+    uint64_t size = 0;
+    leveldb_options_set_create_if_missing(trial.options, 1);
+    trial.db = leveldb_open(trial.options, folder, &text);
+    if (trial.db) {
+        leveldb_put(trial.db, trial.write, "k", 1, zeros, sizeof zeros, &text);
+        leveldb_door_hasten(&trial.backend);
+        size = leveldb_door_disk_size(&trial.backend, BYTES_LITERAL("a"), BYTES_LITERAL("z"));
+        leveldb_close(trial.db);
+    }
+    leveldb_destroy_db(trial.options, folder, &text);
+    leveldb_free(text);
+    leveldb_writeoptions_destroy(trial.write);
+    leveldb_options_destroy(trial.options);
+    return size >= sizeof zeros;
 }

@@ -23,9 +23,11 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <pthread.h>
+#include <linux/btrfs.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/ioctl.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -275,10 +277,25 @@ static enum err_code door_incoming_discard(struct home *home, struct err *err)
     return code;
 }
 
+/* Makes btrfs commit now. It counts the space of deleted files as free only then, by default after 30 s. Other filesystems
+ * refuse the call. */
+static void reveal_room(const char *path)
+{
+    int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (folder < 0)
+        return;
+    uint64_t transaction;
+    if (ioctl(folder, BTRFS_IOC_START_SYNC, &transaction) == 0)
+        (void)ioctl(folder, BTRFS_IOC_WAIT_SYNC, &transaction);
+    close(folder);
+}
+
 static enum err_code door_room(struct home *home, uint64_t *ret_total, uint64_t *ret_free,
                                struct err *err)
 {
     struct statvfs disk;
+    if (statvfs(self_of(home)->path, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < 2 * (uint64_t)SPACE_LOW)
+        reveal_room(self_of(home)->path);
     if (statvfs(self_of(home)->path, &disk) != 0)
         return files_failed(err, "ask for the room of", self_of(home)->path);
     *ret_total = (uint64_t)disk.f_blocks * disk.f_frsize;

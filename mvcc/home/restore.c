@@ -1,6 +1,8 @@
 #include "mvcc/home/restore.h"
 
 #include "mvcc/store/store_internal.h"
+#include "proto/base/wire.h"
+#include "proto/level.h"
 
 enum err_code restore_describe(const struct view *view, struct restore_summary *ret, struct err *err)
 {
@@ -50,6 +52,33 @@ enum err_code restore_finish(const struct store_options *options, struct err *er
     enum err_code code = store_load(store, err);
     if (!code)
         code = rewrite(store, options, err);
+    store->backend = NULL;              /* borrowed */
+    store_close(store);
+    return code;
+}
+
+static enum err_code compact_all(struct store *store, unsigned level, struct err *err)
+{
+    struct store_figure figure;
+    wire_put_some_u64(&store->configuration, LEVEL_FIELD, level);       /* for restore_describe */
+    batch_put(store->batch, BYTES_LITERAL(META_CONFIGURATION), buf_bytes(&store->configuration));
+    enum err_code code = store->state.floor < store->state.revision ? compact_announce(store, store->state.revision, err) : ERR_OK;
+    history_cut(store, KV_HISTORY_ASKED);
+    store_state_put(store);
+    if (!code)
+        code = batch_write(store->batch, err);
+    batch_clear(store->batch);
+    for (bool is_done = false; !code && !is_done;)      /* the restored cluster credits its quota */
+        code = store_compact_step(store, &is_done, &figure.revision, &figure.bytes, err);
+    return code;
+}
+
+enum err_code restore_drop_history(struct backend *backend, unsigned level, struct err *err)
+{
+    struct store *store = store_new(backend);
+    enum err_code code = store_load(store, err);
+    if (!code)
+        code = compact_all(store, level, err);
     store->backend = NULL;              /* borrowed */
     store_close(store);
     return code;

@@ -28,5 +28,8 @@ bool restore_keeps_row(struct bytes key);
 enum err_code restore_finish(const struct store_options *options, struct err *err) MUST_USE;
 /* Does the same to an open store, in one durable step, and keeps its file ids. The store is to be closed then. */
 enum err_code restore_succeed(struct store *store, const struct store_options *options, struct err *err) MUST_USE;
+/* Compacts the rows of a backup in backend at their revision, so that another backup of them has no history. level: of the
+ * backup. Errors as above. */
+enum err_code restore_drop_history(struct backend *backend, unsigned level, struct err *err) MUST_USE;
 
 #endif

@@ -12,6 +12,7 @@
 
 #define NOTE_BYTES (1 * MIB)
 #define FLUSH_TRIES_MAX 200
+#define BESIDE_TRIES_MAX 8              /* one in five does nothing beside a busy writer */
 #define FLUSH_PAUSE_NS 20000000L        /* between tries; with the pauses, 4 s */
 
 void checkpoint_init(struct store *store)
@@ -111,6 +112,17 @@ enum err_code store_checkpoint(struct store *store, struct err *err)
     TRACE(store->trace, "store checkpoint applied=%llu",
           (unsigned long long)store->state.applied);
     return ERR_OK;
+}
+
+bool store_checkpoint_beside(struct store *store)
+{
+    struct backend *backend = store->backend;
+    uint64_t log;
+    if (!backend->ops->hasten || backend->ops->log_current(backend, &log, NULL) != ERR_OK)
+        return false;
+    for (int i = 0; i < BESIDE_TRIES_MAX && backend->ops->log_exists(backend, log); i++)
+        backend->ops->hasten(backend);
+    return !backend->ops->log_exists(backend, log);
 }
 
 enum err_code store_forget_logs(struct store *store, struct err *err)

@@ -114,6 +114,8 @@ raft_term store_applied_term(struct store *store);
 uint64_t store_origin(struct store *store);             /* see kv_status.origin_id */
 kv_rev store_revision(struct store *store);
 kv_rev store_compact_revision(struct store *store);
+/* The lowest revision that a watch can start at. Who resumes below a restore or recovery may have seen changes that are lost. */
+kv_rev store_watch_floor(struct store *store);
 /* The lowest revision that etcd's clients can read: what they compacted last
  * (kv_compact.for_clients), or the store's own. */
 kv_rev store_client_floor(struct store *store);
@@ -301,6 +303,9 @@ enum err_code store_revision_at(struct store *store, kv_time time, kv_rev most, 
 raft_index store_durable_index(struct store *store);
 /* Makes it so for everything applied now; blocks up to seconds. Holder of the apply token. */
 enum err_code store_checkpoint(struct store *store, struct err *err) MUST_USE;
+/* Tries the same without the token, beside the writer; any thread. Returns false if it did not come about: store_checkpoint
+ * does it then, or says what is wrong. */
+bool store_checkpoint_beside(struct store *store);
 /* The log holds what the tables lack: what opening moved aside may be deleted. Once, after replay was
  * found possible (the log holds entry applied+1 or ends at applied). */
 enum err_code store_forget_logs(struct store *store, struct err *err) MUST_USE;

@@ -142,7 +142,7 @@ static void end(struct watch_hub *hub, struct watcher *watcher, enum err_code co
     watcher->code = code;
     if (code == ERR_COMPACTED) {
         watcher->compact_revision =
-            store_compact_revision(hub->store) + MUTANT(WATCH_FLOOR_TOO_HIGH);
+            store_watch_floor(hub->store) + MUTANT(WATCH_FLOOR_TOO_HIGH);
         err_set(&watcher->watch->err, code, "mvcc: required revision has been compacted");
     } else if (watcher->watch->err.code != code) {
         err_set(&watcher->watch->err, code, "%s", err_text(code));
@@ -156,7 +156,7 @@ static void sort_in(struct watch_hub *hub, struct watcher *watcher)
 {
     bool is_synced = watcher->place > hub->told;
     bool hears_now = is_synced && !watcher->is_paused;
-    if (!hears_now && watcher->place < store_compact_revision(hub->store)) {
+    if (!hears_now && watcher->place < store_watch_floor(hub->store)) {
         end(hub, watcher, ERR_COMPACTED);
     } else if (watcher->is_paused) {
         enter(hub, watcher, SLOW);

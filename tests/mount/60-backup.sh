@@ -12,6 +12,8 @@ echo old >"$mnt/tree/file"
 old=$(revision)
 echo new >"$mnt/tree/file"
 chown 12:34 "$mnt/tree/file"
+echo forgotten >"$mnt/gone"
+rm "$mnt/gone"
 ln -s file "$mnt/tree/link"
 for i in $(seq 24); do head -c 1000000 /dev/urandom >"$mnt/tree/$i"; done
 cp -a "$mnt/tree" "$work/tree"
@@ -33,6 +35,9 @@ is "revision: $last" "$(head -n 1 "$work/out")" "the revision of etcdctl's backu
 is "revision: $last" "$(concordfs snapshot save - | "$program" snapshot status - | head -n 1)" "a backup through a pipe"
 ends 1 concordfs snapshot save "$work/missing/backup"
 says "No such file or directory"
+ends 0 concordfs snapshot save --no-history "$work/present"
+! grep -qa forgotten "$work/present" || wrong "a backup without history has an old version"
+grep -qa forgotten "$work/backup" || wrong "a backup lacks an old version"
 ends 1 concordfs snapshot save /dev/full
 says "No space left"
 
@@ -82,4 +87,14 @@ before=$(($(revision) - 1))
 ends 0 concordfs put .concordfs/config/history 1
 while [ -e "$mnt/.snapshot/$before" ]; do sleep 0.1; done
 same "$work/tree" "$mnt/tree" "the tree after a compaction"
+
+stop_mount
+data=$work/without-history
+ends 0 "$program" snapshot restore --data "$data" "$work/present"
+start_mount
+same "$work/tree" "$mnt/tree" "the tree of a backup without history"
+[ ! -e "$mnt/.snapshot/$old" ] || wrong "a backup without history has revision $old"
+echo after >"$mnt/after"
+ends 0 concordfs compact "$(revision)"
+silent "temporary files" find "$work" -maxdepth 1 -name '*.part-*'
 finish

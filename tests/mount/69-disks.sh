@@ -44,21 +44,19 @@ data=$work/disk/data
 # shellcheck disable=SC2154
 trap 'status=$?; umount -l "$work/disk" 2>/dev/null || true; clean_up $status' EXIT
 for kind in ext4 btrfs xfs; do
-    rm -f "$work/image"
-    truncate -s 700M "$work/image"
-    if ! { "mkfs.$kind" -q "$work/image" && mount -o loop "$work/image" "$work/disk"; } >/dev/null 2>&1; then
-        figure "$kind: cannot be made here"
-        continue
-    fi
+    mount_image "$kind" || continue
     start_mount
     echo before >"$mnt/file"
+    for segment in "$data"/wal/*.seg; do    # from here on a write to the log needs room
+        cp --reflink=auto "$segment" "$data/wal/shared"
+        mv "$data/wal/shared" "$work/disk/filler-log"
+    done
     while fallocate -l 16M "$(mktemp "$work/disk/filler-XXXXXX")"; do :; done 2>/dev/null
     dd if=/dev/zero of="$work/disk/filler-rest" bs=4k 2>/dev/null || true
     sync -f "$work/disk"
     for number in 1 2 3; do cp "$work/1" "$mnt/$number" 2>/dev/null || true; done
     is before "$(cat "$mnt/file")" "a file on full $kind"
     rm "$work"/disk/filler-*
-    sync -f "$work/disk"
     until cp "$work/1" "$mnt/file" 2>/dev/null; do sleep 0.2; done
     kill_mount
     start_mount

@@ -22,6 +22,7 @@
 #   revision                the mount's revision
 #   status_of WORD          the number behind that word in the mount's status
 #   figure TEXT             a line that "make mount-full" repeats
+#   mount_image KIND        a new filesystem in $work/image, at $work/disk; fails if this host cannot
 #   optional COMMAND        whether it is there; in CI it must be
 #
 # The test ends with "finish", which fails if anything was wrong.
@@ -56,6 +57,13 @@ wrong() {
 die() {
     say "wrong: $*"
     exit 1
+}
+mount_image() {
+    rm -f "$work/image"
+    truncate -s 700M "$work/image"
+    { "mkfs.$1" -q "$work/image" && mount -o loop "$work/image" "$work/disk"; } >/dev/null 2>&1 && return
+    figure "$1: cannot be made here"
+    return 1
 }
 skip() {
     [ "$CI" != true ] || die "cannot run here, and CI wants it to: $*"

@@ -8,7 +8,8 @@
 #
 #   pick_ports NAME..       ${at[NAME]} is an address that nobody listens on
 #   serve NAME OPTION..     a member in the background;  c COMMAND..  the program
-#   pid_of, voters, leader NAME;  log_has, get_is, first_is, has_ended  conditions for until_true
+#   pid_of, voters, leader NAME;  log_has, status_has, get_is, first_is, has_ended  conditions for until_true
+#   killed NAME..           kill -9; they are gone when it returns
 #   say, bad TEXT           what comes now; what is wrong
 #   is WHAT GOT WANTED      holds WHAT TEXT PART      until_true WHAT COMMAND..      refused PART ARGUMENT..
 #   all_stop NAME..         in order; says how many checks failed and ends
@@ -101,6 +102,15 @@ has_ended() {
     [ -e "/proc/$1" ] || return 0
     grep -qs '^State:.Z' "/proc/$1/status" && [ "$(ls "/proc/$1/task" 2>/dev/null | wc -l)" -le 1 ]
 }
+killed() { # names
+    local name pid
+    for name in "$@"; do
+        pid=$(pid_of "$name")
+        kill -9 "$pid" || bad "$name does not run"
+        until_true "$name is gone" has_ended "$pid"
+    done
+}
+status_has() { c status "$(data "$1")" | grep -- "$2"; }
 first_is() { [ "$(voters "$1")" = "$2" ]; }
 all_stop() {
     local name

@@ -1,6 +1,6 @@
 /* many DATA COUNT SIZE PREFIX [CLIENTS]: COUNT puts of SIZE bytes each, an entry of the log each, through the
  * socket of DATA's member by CLIENTS at once (32), to keys PREFIX/CLIENT/NUMBER, which come again after
- * KEYS_EACH of them. What a key holds at the end depends on the arguments alone. Ends at the first put that is
+ * $KEYS_EACH (100) of them. What a key holds at the end depends on the arguments alone. Ends at the first put that is
  * refused, and says so; status 1 then.
  */
 #include <stdio.h>
@@ -12,7 +12,7 @@
 #include "cluster/client/client.h"
 #include "proto/base/mem.h"
 
-#define KEYS_EACH 100
+static long keys_each = 100;
 
 static enum err_code put(struct client *client, struct bytes key, struct bytes value, struct err *err)
 {
@@ -35,7 +35,7 @@ static int work(const char *place, long client_number, long count, size_t size, 
             state = state * 6364136223846793005u + 1442695040888963407u;
             value[at] = (char)(state >> 56);
         }
-        snprintf(key, sizeof key, "%s/%ld/%ld", prefix, client_number, i % KEYS_EACH);
+        snprintf(key, sizeof key, "%s/%ld/%ld", prefix, client_number, i % keys_each);
         code = put(&client, bytes_of_text(key), bytes_of(value, size), &err);
     }
     client_close(&client);
@@ -47,6 +47,8 @@ static int work(const char *place, long client_number, long count, size_t size, 
 
 int main(int argc, char **argv)
 {
+    if (getenv("KEYS_EACH"))
+        keys_each = atol(getenv("KEYS_EACH"));
     if (argc < 5)
         return 2;
     long count = atol(argv[2]), clients = argc > 5 ? atol(argv[5]) : 32;

@@ -73,10 +73,10 @@ static bool print_counter(const char *name, uint64_t value, bool must)
     return must && value == 0;
 }
 
-/* Rows change in memory alone: LevelDB has checksums. */
+/* Rows change in memory alone: LevelDB has checksums. Disasters copy stores in memory. */
 static bool needs_memory(enum world_fault fault)
 {
-    return fault == WORLD_silent_flips || fault == WORLD_fenced || fault == WORLD_rebuilt_stores;
+    return fault == WORLD_silent_flips || fault == WORLD_fenced || fault == WORLD_rebuilt_stores || fault >= WORLD_rollbacks;
 }
 
 /* And folders are there of LevelDB alone. */

@@ -174,7 +174,10 @@ static bool keeps_configuration(const struct entry *entry)
  * change keeps it. */
 static bool is_made_below(const struct sim_host *host, const struct entry *entry)
 {
-    return node_membership(host->node)->index <= entry->index && keeps_configuration(entry);
+    for (raft_index index = entry->index + 1; index <= node_membership(host->node)->index; index++)
+        if (!keeps_configuration(raftlog_get(&host->node->common.raftlog, index)))
+            return false;
+    return keeps_configuration(entry);
 }
 
 static void check_majority(struct world *world, struct sim_host *host, const struct entry *entry)

@@ -55,6 +55,7 @@ struct sim_disk {
     uint64_t next_inode, calls, writes, fail_at, stop_at, limit;
     uint64_t next_to_fail;      /* the last of so many calls of a kind is to fail; 0: none is */
     bool next_is_flush;
+    bool copies;
     bool has_limited;           /* the limit has refused something */
     struct sim_disk_met met;
     uint64_t calls_of[SIM_DISK_KIND_COUNT];
@@ -412,6 +413,13 @@ static enum err_code sim_write(struct disk *disk, struct disk_file *file, uint64
             sectors_forget(sim, inode);
         return refuse(sim, outcome, "write", file->name, err);
     }
+    if (durable && sim->copies && sim->limit) {
+        inode_write(inode, offset, from, (size_t)rand_below(&sim->rand, size + 1));
+        sectors_forget(sim, inode);
+        sim->has_limited = true;
+        sim->met.refused_writes++;
+        return err_set(err, ERR_NO_SPACE, "no room to write again");
+    }
     inode_write(inode, offset, from, size);
     sim->writes += size > 0;
     if (durable && size > 0)
@@ -595,6 +603,8 @@ void sim_disk_limit(struct sim_disk *sim, uint64_t size)
     sim->limit = size;
     sim->has_limited = false;
 }
+
+void sim_disk_copy_on_write(struct sim_disk *sim, bool copies) { sim->copies = copies; }
 
 bool sim_disk_has_limited(const struct sim_disk *sim) { return sim->has_limited; }
 

@@ -49,7 +49,9 @@ void sim_disk_fail_next(struct sim_disk *sim, bool flush, uint64_t number, enum 
 void sim_disk_stop(struct sim_disk *sim, uint64_t call);
 /* Bytes that every creation together may reserve; more answers NO_SPACE. 0 is no limit. */
 void sim_disk_limit(struct sim_disk *sim, uint64_t size);
-/* And has done so. */
+/* While there is a limit, durable writes are refused too, and done in part: the filesystem copies on write. */
+void sim_disk_copy_on_write(struct sim_disk *sim, bool copies);
+/* The limit has refused something. */
 bool sim_disk_has_limited(const struct sim_disk *sim);
 /* Reads of this sector answer IO. */
 void sim_disk_fail_sector(struct sim_disk *sim, const char *name, uint64_t offset);
@@ -60,6 +62,7 @@ struct sim_disk_met {
     uint64_t flush_errors;      /* answered by a flush */
     uint64_t io_errors;         /* by another call */
     uint64_t stops, bad_sectors;
+    uint64_t refused_writes;    /* each one */
 };
 /* Since this was called last. */
 struct sim_disk_met sim_disk_take_met(struct sim_disk *sim);

@@ -280,6 +280,7 @@ static void fill_disk(struct world *world)
         return;
     world->was_full |= bit(host->number);
     sim_host_fill(host, true);
+    sim_disk_copy_on_write(host->disk, faults_below(world, 2));
     faults_timers(world, host)->room_ns = world->now_ns + faults_ms(world, 100, 5000);
 }
 
@@ -292,6 +293,36 @@ static void slow_disk(struct world *world)
     make_quick(world, host);
     sim_host_slow(host, faults_ms(world, 50, 900));
     faults_timers(world, host)->quick_ns = world->now_ns + faults_ms(world, 100, 5000);
+}
+
+static void fail_store(struct world *world)
+{
+    struct sim_host *host = faults_draw_host(world, faults_runs);
+    for (size_t i = 0; host && i < SIM_HOME_FAULT_COUNT; i++)
+        host->home_faults.due[i] = (unsigned)faults_below(world, 2);
+}
+
+/* ---- addresses ---- */
+
+/* One that does not know the members yet needs "member update". */
+static void move_one(struct world *world)
+{
+    struct sim_host *host = faults_draw_host(world, faults_is_up);
+    if (!host || !membership_find(node_membership(host->node), host->number) || sim_host_is_changing(host))
+        return;
+    faults_count(world, WORLD_moves);
+    faults_go_down(world, host, faults_below(world, 2));
+    snprintf(host->address, sizeof host->address, "h:%" PRIu64, 100 + world->totals.faults[WORLD_moves]);
+    world->moved |= bit(host->number);
+}
+
+/* A host that has stayed is found by those that have moved. */
+void faults_hint(struct world *world, struct sim_host *host)
+{
+    if (!host->node || !common_has_peers(&host->node->common) || !(world->moved & bit(host->number)))
+        return;
+    for (size_t i = 0; i < world->host_count; i++)
+        peers_hint(host->node->common.peers, world->hosts[i].number, PEER_BY_OPERATOR, bytes_of_text(world->hosts[i].address));
 }
 
 /* ---- one after the other ---- */
@@ -312,7 +343,7 @@ static const struct {
     {SIM_silent_flip, silent_damage},
     {SIM_add, operator_add}, {SIM_remove, operator_remove}, {SIM_promote, operator_promote},
     {SIM_joint, operator_change_two}, {SIM_transfer, operator_transfer},
-    {SIM_stop, stops_ask},
+    {SIM_stop, stops_ask}, {SIM_move, move_one}, {SIM_store_error, fail_store},
 };
 
 static void next_fault(struct world *world)
@@ -447,6 +478,8 @@ static void begin_to_heal(struct world *world, struct sim_host *host)
     make_room(world, host);
     sim_disk_fail(host->disk, 0, ERR_OK, false);
     sim_disk_stop(host->disk, 0);
+    memset(host->home_faults.due, 0, sizeof host->home_faults.due);
+    faults_hint(world, host);
     silent_heal(world, host);
     if (host->state == HOST_DOWN && !(world->damaged & bit(host->number)))
         world_start_host(world, host);

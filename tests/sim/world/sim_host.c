@@ -95,6 +95,7 @@ void sim_host_count_met(struct sim_host *host)
     struct sim_disk_met met = sim_disk_take_met(host->disk), *sum = &host->counters.disk;
     sum->flush_errors += met.flush_errors;
     sum->io_errors += met.io_errors;
+    sum->refused_writes += met.refused_writes;
     sum->stops += met.stops;
     sum->bad_sectors += met.bad_sectors;
 }
@@ -215,7 +216,9 @@ static void step_job(struct sim_host *host, size_t place)
     if (!job->ran) {
         int64_t spent = host->spent_ns;
         host->spent_ns = 0;
+        host->home_faults.is_applying = host->node && job->job == &host->node->applier.job;
         job->job->run(job->job);
+        host->home_faults.is_applying = false;
         job->ran = true;
         job->due_ns = *host->world_now_ns + host->spent_ns +
                       draw(&host->rand, host->costs.job_min, host->costs.job_max) / 4;
@@ -266,6 +269,7 @@ static void new_home(struct sim_host *host)
         fprintf(stderr, "simulate: %s\n", err.text);
         abort();
     }
+    sim_home_wrap(&host->home_faults, host->home);
 }
 
 static void free_home(struct sim_host *host)
@@ -354,6 +358,32 @@ void sim_host_empty(struct sim_host *host, const struct membership_member *membe
     host->identity.generation = rand_u64(&host->rand) | 2;
     sim_host_fill(host, false);
     sim_host_format(host, members, count);
+}
+
+static void copy_rows(struct backend *to, struct backend *from)
+{
+    struct backend_iterator *rows = from->ops->iterator_new(from, NULL);
+    for (rows->ops->seek(rows, BYTES_EMPTY); rows->ops->valid(rows); rows->ops->next(rows)) {
+        struct backend_op op = {.key = rows->ops->key(rows), .value = rows->ops->value(rows)};
+        CHECK(to->ops->write(to, &op, 1, NULL) == ERR_OK);
+    }
+    rows->ops->free(rows);
+    CHECK(to->ops->flush(to, NULL) == ERR_OK);
+}
+
+void sim_host_copy(struct sim_host *host, struct sim_host *from)
+{
+    struct backend *to, *rows = from->node ? store_backend(node_store(from->node)) : NULL;
+    sim_host_lose_store(host);
+    sim_disk_free(host->disk);
+    host->disk = sim_disk_clone(from->disk, rand_u64(&host->rand));
+    host->identity = from->identity;
+    host->forms = from->forms;
+    CHECK(home_open(host->home, true, &to, NULL) == ERR_OK && (rows || home_open(from->home, false, &rows, NULL) == ERR_OK));
+    copy_rows(to, rows);
+    backend_close(to);
+    if (!from->node)
+        backend_close(rows);
 }
 
 void sim_host_fill(struct sim_host *host, bool is_full)
@@ -483,7 +513,7 @@ bool sim_host_began(struct sim_host *host, enum sim_host_state state)
 bool sim_host_refused(struct sim_host *host, enum err_code code, const struct err *err)
 {
     host->counters.refusals++;
-    host->state = code == ERR_CORRUPT ? HOST_REFUSED : HOST_DOWN;
+    host->state = code == ERR_CORRUPT || code == ERR_RETIRED ? HOST_REFUSED : HOST_DOWN;
     snprintf(host->last_refusal, sizeof host->last_refusal, "%s", err->text);
     TRACE(host->trace, "host=%" PRIu64 " refused: %s", host->number, err->text);
     return false;
@@ -507,6 +537,7 @@ bool sim_host_start(struct sim_host *host, const struct membership_member *known
         .net = sim_net_host(host->net, host->number),
         .listen_address = host->address,
         .generations = host->generations,
+        .former = host->former,
         .known = known,
         .known_count = count,
         .log_keep_entries = log_keep_entries,

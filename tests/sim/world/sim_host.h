@@ -18,6 +18,7 @@
 #include "cluster/member/node.h"
 #include "tests/sim/door/sim_disk.h"
 #include "tests/sim/door/sim_folder.h"
+#include "tests/sim/door/sim_home.h"
 #include "tests/sim/door/sim_net.h"
 
 enum sim_host_state {
@@ -60,6 +61,8 @@ struct sim_host {
     struct sim_disk *disk;
     struct disk slow_disk;      /* the door in front of it, which costs time */
     struct home *home;
+    struct sim_home home_faults;
+    const struct former *former;        /* of its owner, if it was recovered */
     unsigned level;             /* the highest one that its program knows (proto/level.h) */
     bool was_old;               /* it began without levels, and no other one is in use yet */
     struct home_memory *memory; /* NULL: LevelDB in folder */
@@ -166,6 +169,9 @@ void sim_host_disks_crash(struct sim_host *host, bool power, unsigned keep, unsi
 void sim_host_empty(struct sim_host *host, const struct membership_member *members, size_t count);
 /* It waits for the other first members, or will when it is started. */
 bool sim_host_is_forming(const struct sim_host *host);
+
+/* Gives host, whose process does not run, a snapshot of the data folder of another one. Both have their stores in memory. */
+void sim_host_copy(struct sim_host *host, struct sim_host *from);
 
 /* Its process does not run. The store is gone, the log is not. */
 void sim_host_lose_store(struct sim_host *host);

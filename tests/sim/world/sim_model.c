@@ -262,6 +262,8 @@ static enum err_code lease_grant(struct sim_model *model, int64_t id, int64_t tt
 {
     if (lease_find(model, id))
         return ERR_EXISTS;
+    if (model->used + LEASE_BYTES > model->quota)
+        return ERR_NO_SPACE;
     size_t place = lease_place(model, id);
     GROW(model->leases, model->lease_count, model->lease_capacity);
     memmove(&model->leases[place + 1], &model->leases[place],

@@ -78,7 +78,10 @@
     X(io_error, 0, 40, "of a call that is no flush")                                               \
     X(stop, 0, 100, "one is asked to end")                                                         \
     X(old, 0, 1000, "of 1000 first members, those whose program knows no levels, until a restart") \
-    X(large_bytes, 0, 24000, "at most, of values where the quota is 1 MiB; 0: the default quota")
+    X(large_bytes, 0, 24000, "at most, of values where the quota is 1 MiB; 0: the default quota") \
+    X(move, 0, 30, "a host starts at a new address")                                               \
+    X(store_error, 0, 100, "of the disk under a store")                                            \
+    X(disaster, 0, 3000, "chance, of 1000, of a rollback, clone or recovery in the end")
 
 /* With a small quota one key has values of this size: some written at once need more than is free. */
 #define SIM_HUGE_BYTES 100000

@@ -23,6 +23,7 @@
 #define STEPS_MAX 30000000
 #define ARRIVAL_NS (10 * NS_PER_S)      /* a round in which it fails and one in which it does not */
 #define FORMING_NS (20 * NS_PER_S)      /* connections that back off, both ways, of the last pair */
+#define MOVED_NS (8 * NS_PER_S)         /* a silent old connection ends, and each old address is tried */
 #define FULL_DISK_NS (6 * NS_PER_S)     /* the log's writer looks again every five seconds; slow clocks */
 static_assert(FULL_DISK_NS > SPACE_MEMORY_NS, "what others said of their disks is forgotten by then");
 
@@ -116,6 +117,7 @@ static bool core_is_changing(const struct world *world)
  *     its write; and 1 for a frame that was on its way when all was mended;
  *   2 for each round of appends that bring up who is behind, so that the leader can commit: an entry in each
  *     append at worst, as many at a time as may be unanswered;
+ *   one try to connect to a voter that stays away: it might know that a disk is older;
  *   the pause of a client between the two;
  *   what a member waits that sees nothing of what it sent on, twice, where a leader may have to refuse some;
  *   what a writer waits that has found a disk full; meanwhile a leader forgets what it was told of one.
@@ -139,7 +141,7 @@ static int64_t progress_bound_ns(struct world *world)
            (STEPS_TO_PROGRESS + 2 * rounds) * (message + flush) + PARAM(params, think_us) * 1000 +
            (entry * PARAM(params, clients) > (int64_t)sim_uncommitted_bytes(params) ? 2 * PROPOSAL_PATIENCE_NS : 0) +
            (has_full_disk(world) ? FULL_DISK_NS : 0) + (world->silent ? ARRIVAL_NS : 0) +
-           (damage_is_forming(world) ? FORMING_NS : 0);
+           (damage_is_forming(world) ? FORMING_NS : 0) + (world->moved ? MOVED_NS : 0) + PEER_HELLO_MAX_MS * NS_PER_MS;
 }
 
 static bool is_settled(struct world *world)
@@ -263,6 +265,8 @@ static void end_in_progress(struct world *world)
     settle(world);
     if (!world->has_failed)
         checks_end(world);
+    if (!world->has_failed && (int64_t)rand_below(&world->rand, 1000) < PARAM(world->params, disaster))
+        disaster_run(world);
     end_as(world, WORLD_ended_progress);
 }
 
@@ -310,6 +314,11 @@ static void count_host(struct world_totals *totals, struct sim_host *host)
     totals->faults[WORLD_io_errors] += counters->disk.io_errors;
     totals->faults[WORLD_latent_errors] += counters->disk.bad_sectors;
     totals->faults[WORLD_full_disks] += counters->full_disks;
+    totals->faults[WORLD_refused_flushes] += counters->disk.refused_writes;
+    totals->faults[WORLD_bad_tables] += host->home_faults.met[SIM_HOME_BAD_TABLE];
+    totals->faults[WORLD_failed_links] += host->home_faults.met[SIM_HOME_NO_LINKS];
+    totals->faults[WORLD_lost_writes] += host->home_faults.met[SIM_HOME_LOST_WRITE];
+    totals->faults[WORLD_unreadable_arrivals] += host->home_faults.met[SIM_HOME_NO_SNAPPY];
     totals->faults[WORLD_slow_disks] += counters->slow_disks;
 }
 

@@ -163,6 +163,7 @@ bool world_start_host(struct world *world, struct sim_host *host)
     world_note(world, host->number, started);
     world->timers[host->number - 1].restart_ns = INT64_MAX;
     damage_check_start(world, host);
+    faults_hint(world, host);
     if (started && host->join) {
         joiners_started(world, host);
         checks_join_started(world, host);
@@ -323,7 +324,7 @@ bool world_ruin(struct world *world)
 
 /* ---- time ---- */
 
-static struct sim_host *next_host(struct world *world, int64_t *ret_ns)
+struct sim_host *world_next_host(struct world *world, int64_t *ret_ns)
 {
     struct sim_host *next = NULL;
     *ret_ns = INT64_MAX;
@@ -385,6 +386,8 @@ static void step_host(struct world *world, struct sim_host *host)
         TRACE(world->trace, "host=%" PRIu64 " fails: %s", host->number, err.text);
         if (err.code == ERR_OUTDATED)
             world_fail(world, "host %" PRIu64 " was left behind: %s", host->number, err.text);
+        if (err.code == ERR_RETIRED)
+            world_fail(world, "host %" PRIu64 " has lost nothing, and retires: %s", host->number, err.text);
         if (err.code == ERR_DIVERGED)
             silent_fenced(world, host, &err);
         world_crash_host(world, host, rand_below(&world->rand, 2));
@@ -406,7 +409,7 @@ static int64_t earliest(int64_t a, int64_t b) { return a < b ? a : b; }
 bool world_step(struct world *world)
 {
     int64_t host_ns;
-    struct sim_host *host = next_host(world, &host_ns);
+    struct sim_host *host = world_next_host(world, &host_ns);
     int64_t net_ns = sim_net_next_ns(world->net), client_ns = clients_next_ns(world->clients);
     int64_t fault_ns = faults_next_ns(world);
     int64_t next = earliest(earliest(host_ns, net_ns), earliest(client_ns, fault_ns));

@@ -29,7 +29,9 @@
     X(transfers) X(replaced_hosts) X(installs) X(reopenings) X(restored_folders) X(alarms)         \
     X(formings) X(emptied_voters) X(asks_granted) X(asks_refused) X(silent_flips) X(fenced)        \
     X(rebuilt_stores) X(elections) X(lease_renewals) X(lease_expiries)         \
-    X(upgrades) X(shortened_histories) X(crowded_writes)
+    X(upgrades) X(shortened_histories) X(crowded_writes) X(moves) X(refused_flushes) X(bad_tables)   \
+    X(failed_links) X(lost_writes) X(unreadable_arrivals) X(rollbacks) X(resumed_machines) X(clones)  \
+    X(moved_disks) X(recoveries) X(deaths_recovering)
 
 enum world_fault {
 #define X(name) WORLD_##name,
@@ -96,6 +98,7 @@ struct world {
                                  * change may still be applied. A bit each, for the rest of the run */
         uint64_t coming;        /* likewise hosts that were to vote */
     } operator;
+    uint64_t moved;             /* hosts that have left their first address, a bit each */
     uint64_t was_full;          /* hosts whose disk has been full, a bit each */
     struct fault_change *change;    /* of the membership, under way; NULL: none */
     uint64_t added, promoted, removed;  /* whom an answered ask told of, a bit each */
@@ -137,6 +140,8 @@ void world_note(struct world *world, uint64_t what, uint64_t value);
 
 struct sim_host *world_host(struct world *world, uint64_t number);      /* NULL: there is none */
 struct sim_host *world_leader(struct world *world);     /* of the highest term, that is up; or NULL */
+/* Returns the host that is due first, and when; NULL and INT64_MAX: none is. */
+struct sim_host *world_next_host(struct world *world, int64_t *ret_ns);
 /* The newest membership that any host has applied; borrowed until the next step. */
 const struct membership *world_membership(struct world *world);
 /* A new host that knows the others and waits to be added. NULL: no number is left. */
@@ -174,6 +179,10 @@ bool joiners_is_pending(struct world *world, const struct sim_host *host);
 const struct sim_host *joiners_missing(struct world *world);
 /* damage.c: an emptied host was told so (true), or (false) it is none. */
 bool damage_told_emptied(struct world *world, struct sim_host *host);
+/* faults.c: tells a host where the others have moved, as --peer does. */
+void faults_hint(struct world *world, struct sim_host *host);
+/* disaster.c: the last phase of a run that has made progress. All hosts are down after it. */
+void disaster_run(struct world *world);
 /* silent.c */
 void silent_fenced(struct world *world, struct sim_host *host, const struct err *err);
 void silent_after(struct world *world, struct sim_host *host);

@@ -106,7 +106,7 @@ static inline int setup_member_of(void **state, size_t count)
     struct wal_recovery recovery;
     struct store *store = open_store(fixture, true);
     assert_ok(open_wal(fixture, true, &wal, &recovery));
-    assert_ok(node_bootstrap(store, wal, members, count, &err));
+    assert_ok(node_bootstrap(store, wal, members, count, ENCRYPTION_UNDECIDED, &err));
     store_close(store);
     wal_recovery_release(&recovery);
     assert_ok(wal_close(wal, &err));

@@ -754,6 +754,7 @@ static void what_would_lose_the_quorum_is_refused(void **state)
     struct membership_member self, dead, other;
     (void)state;
     three_that_serve(9);
+    run_for(NS_PER_S);          /* nobody takes over while the level is being raised */
     uint64_t first = leader(), second = first % 3 + 1, third = second % 3 + 1;
     self = record_of(first);
     other = record_of(second);

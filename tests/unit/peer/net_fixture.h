@@ -346,10 +346,12 @@ static inline void gate_set(bool is_open)
     pthread_mutex_lock(&gate_mutex);
     gate_is_open = is_open;
     pthread_cond_broadcast(&gate_changed);
+    while (is_open && gate_waiting)
+        pthread_cond_wait(&gate_changed, &gate_mutex);
     pthread_mutex_unlock(&gate_mutex);
 }
 
-/* Until so many threads of the pool wait. */
+/* Until so many look-ups wait. */
 static inline void gate_await(unsigned count)
 {
     pthread_mutex_lock(&gate_mutex);
@@ -368,6 +370,7 @@ static inline void gate_pass(const char *node)
         while (!gate_is_open)
             pthread_cond_wait(&gate_changed, &gate_mutex);
         gate_waiting--;
+        pthread_cond_broadcast(&gate_changed);
     }
     pthread_mutex_unlock(&gate_mutex);
 }

@@ -303,7 +303,7 @@ static void test_hello(void **state)
 {
     (void)state;
     const struct frame_hello hello = {FRAME_VERSION, 5, 0xc1, 0xa1, 0xb1, UINT64_MAX, 1,
-                                      BYTES_LITERAL("h:1"), BYTES_LITERAL("http://h:2")};
+                                      BYTES_LITERAL("h:1"), BYTES_LITERAL("http://h:2"), BYTES_LITERAL("report")};
     struct frame_hello again;
     struct frame_header header;
     struct buf buf = {0};

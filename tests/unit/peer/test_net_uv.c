@@ -582,9 +582,7 @@ static void test_the_net_is_closed_with_streams_in_every_state(void **state)
         RUN_UNTIL(fixture, ends[i].closed);
         assert_int_equal(ends[i].why, ERR_OK);
     }
-    assert_false(fixture->is_closed);           /* the resolver is still at it */
-    gate_set(true);
-    RUN_UNTIL(fixture, fixture->is_closed);
+    RUN_UNTIL(fixture, fixture->is_closed);     /* though the resolver is still at it */
     fixture->net = NULL;
     close(fds[OPEN]);
     close(fds[FULL]);
@@ -725,6 +723,5 @@ int main(void)
         TEST(test_a_host_that_vanished_is_noticed_by_writing),
         TEST(test_a_host_that_vanished_is_noticed_without_writing),
     };
-    setenv("UV_THREADPOOL_SIZE", "1", 1);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* The net on TCP over libuv: addresses, names, connecting and listening. */
 #include <sys/resource.h>
 
+#include "cluster/peer/net_internal_uv.h"
 #include "tests/unit/peer/net_fixture.h"
 
 #include "cluster/host/net_address.h"
@@ -50,7 +51,6 @@ static void test_what_cannot_be_a_name_is_not_asked_for(void **state)
     struct fixture *fixture = *state;
     struct end end = {0};
     end_connect(&end, fixture->net, "\xff\xfe.test:80");
-    assert_err(end_send(&end, "hello"), CLOSING);
     assert_int_equal(end.closed, 0);
     RUN_UNTIL(fixture, end.closed);
     assert_int_equal(end.why, ERR_IO);
@@ -218,7 +218,7 @@ static void test_a_late_answer_is_for_the_next_who_asks(void **state)
     gate_await(1);
     gate_set(true);
     end_connect(&other, fixture->net, "none.test:1");
-    RUN_UNTIL(fixture, other.closed);
+    RUN_UNTIL(fixture, other.closed && list_is_empty(&net_uv_of(fixture->net)->lookups));
     assert_int_equal(names_asked, 2);
     end_connect(&end, fixture->net, address);
     RUN_UNTIL(fixture, end.connected);
@@ -245,22 +245,19 @@ static void test_a_late_answer_that_nobody_asks_for(void **state)
     assert_int_equal(names_asked, 2);
 }
 
-/* With the pool's thread at the gate, a look-up that nobody waits for any more is not made. */
-static void test_a_lookup_that_has_not_begun_is_taken_back(void **state)
+static void test_names_that_hang_delay_no_other(void **state)
 {
     struct fixture *fixture = *state;
-    struct end held = {0}, end = {0}, again = {0};
-    end_connect(&held, fixture->net, "gate.none:80");
-    gate_await(1);
-    end_connect(&end, fixture->net, "one.test:80");
-    end_close(&end);
-    end_connect(&again, fixture->net, "none.test:80");
-    RUN_UNTIL(fixture, end.closed);
-    gate_set(true);
-    RUN_UNTIL(fixture, held.closed && again.closed);
-    assert_int_equal(held.why, ERR_IO);
-    assert_int_equal(again.why, ERR_IO);
-    assert_int_equal(names_asked, 2);
+    struct end held[6] = {{0}};
+    char address[64];
+    for (int i = 0; i < 6; i++) {
+        snprintf(address, sizeof(address), "gate.none%d:80", i);
+        end_connect(&held[i], fixture->net, address);
+    }
+    gate_await(6);
+    assert_fails(fixture, "none.test:80", "unknown node");
+    for (int i = 0; i < 6; i++)
+        end_finish(fixture, &held[i]);
 }
 
 /* ---- accepting ---- */
@@ -486,7 +483,7 @@ int main(void)
         TEST(test_a_name_is_looked_up_once_for_all_who_ask),
         HASTY(test_a_late_answer_is_for_the_next_who_asks),
         TEST(test_a_late_answer_that_nobody_asks_for),
-        TEST(test_a_lookup_that_has_not_begun_is_taken_back),
+        TEST(test_names_that_hang_delay_no_other),
         TEST(test_whoever_is_not_accepted_is_told),
         TEST(test_a_refusal_may_be_said_and_a_stream_closed_while_it_is_accepted),
         TEST(test_streams_go_on_when_their_listener_is_closed),
@@ -496,6 +493,5 @@ int main(void)
         TEST(test_strangers_do_not_take_the_last_descriptors),
         TEST(test_out_of_descriptors_those_who_come_wait),
     };
-    setenv("UV_THREADPOOL_SIZE", "1", 1);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

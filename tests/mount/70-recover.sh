@@ -1,0 +1,72 @@
+#!/bin/sh
+# A cluster with mounts is recovered, and an old host joins again: files keep their inode numbers, history and unsaved content.
+# The survivor's data folder is on each kind of filesystem that this host can make, and loses its power.
+. "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/three.sh"
+numbers() { (cd "$(at "$1")" && stat -c '%n %i' . serves by-a file link); }
+comes_up() {
+    start "$1"
+    until_serves "$1" "$(now_ms)"
+}
+comes_back() {
+    "$program" member invite --data "$(data_of a)" --replace b | "$program" rejoin --data "$(data_of b)" || fail "b does not rejoin"
+    comes_up b
+}
+# A copy of the image has what has reached the device.
+cut_power() {
+    cp --sparse=always "$work/image" "$work/cut"
+    umount "$work/disk"
+    mv "$work/cut" "$work/image"
+    mount -o loop "$work/image" "$work/disk"
+}
+recover() {
+    ends 0 "$program" recover --yes --data "$(data_of a)"
+    "$@"
+    comes_up a
+    comes_back
+    for host in a b; do
+        is "$before" "$(numbers $host)" "the inode numbers on $host"
+        is old "$(cat "$(at $host)/.snapshot/$old/file")" "the history on $host"
+    done
+    is unsaved "$(cat "$(at b)"/.fs/conflicts/*)" "what b could not save"
+}
+
+form
+echo old >"$(at a)/file"
+old=$(cat "$(at a)/.fs/revision")
+ln "$(at a)/file" "$(at a)/link"
+echo old >"$(at a)/other"
+python3 -c "
+import os, sys
+mine = os.open(sys.argv[1], os.O_WRONLY)
+os.write(mine, b'unsaved')
+open(sys.argv[2], 'w').write('theirs')
+os.close(mine)" "$(at b)/other" "$(at a)/other" 2>/dev/null && fail "there was no conflict"
+before=$(numbers a)
+kill_hosts a b c
+recover true
+
+mkdir "$work/disk"
+# shellcheck disable=SC2154
+trap 'status=$?; umount -l "$work/disk" 2>/dev/null || true; end $status' EXIT
+kill_hosts a b
+for kind in ext4 btrfs xfs; do
+    mount_image "$kind" || continue
+    rm -rf "$(data_of a)/reserve" "$(data_of a)/sock" "$(data_of b)"/aside-*
+    mv "$(data_of a)" "$work/disk/data"
+    ln -s "$work/disk/data" "$(data_of a)"
+    sync -f "$work/disk"
+    start b
+    comes_up a
+    echo "$kind" >"$(at a)/file"
+    kill_hosts a b
+    cut_power
+    recover cut_power
+    is "$kind" "$(cat "$(at b)/link")" "the last save on $kind"
+    kill_hosts a b
+    rm -f "$(data_of a)" "$work/disk/data/reserve"
+    mv "$work/disk/data" "$(data_of a)"
+    umount "$work/disk"
+    figure "$kind: fine"
+done
+finish
