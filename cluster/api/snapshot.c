@@ -34,7 +34,7 @@ static void on_chunk(struct backup_receiver *receiver, struct bytes bytes, uint6
         backup_close(sending->backup);
         sending->backup = NULL;
         rpc_finish(sending->call, GRPC_OK, NULL);
-    } else if (rpc_unsent(sending->call) <= TRANSFER_CHUNK_BYTES + REPLY_UNSENT_MAX) {
+    } else if (rpc_unsent(sending->call) <= 2 * bytes.size + REPLY_UNSENT_MAX) {
         backup_next(sending->backup);
     }
     reply_flush(sending->api);

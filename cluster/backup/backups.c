@@ -5,14 +5,22 @@
 #include "cluster/backup/archive.h"
 #include "proto/base/mem.h"
 
+/* Large chunks save hand-offs. Small ones leave cores and disk to the writes of a member that has some. */
+#define CHUNK_BYTES (1 * MIB)
+#define CHUNK_BUSY_BYTES (16 * KIB)
+#define BUSY_NS (20 * NS_PER_MS)        /* after a write */
+
 struct backup {
     struct common *common;
     struct backup_receiver *receiver;   /* NULL: closed; the next turn frees it */
     bool in_flight;
+    raft_index applied;
+    int64_t busy_until_ns;
     /* the job's while it is in flight */
     struct worker_job job;
     struct archive_writer *writer;
     struct buf chunk;
+    size_t size;
     uint64_t left;
     enum err_code code;
     struct err err;
@@ -63,7 +71,7 @@ static void chunk_read(struct worker_job *job)
 {
     struct backup *backup = container_of(job, struct backup, job);
     buf_clear(&backup->chunk);
-    backup->code = archive_write(backup->writer, TRANSFER_CHUNK_BYTES, &backup->chunk, &backup->left, &backup->err);
+    backup->code = archive_write(backup->writer, backup->size, &backup->chunk, &backup->left, &backup->err);
 }
 
 static void on_chunk_read(struct worker_job *job)
@@ -82,6 +90,12 @@ void backup_next(struct backup *backup)
 {
     if (backup->in_flight)
         return;
+    int64_t now = common_now(backup->common);
+    raft_index applied = store_applied(backup->common->store);
+    if (applied != backup->applied)
+        backup->busy_until_ns = now + BUSY_NS;
+    backup->applied = applied;
+    backup->size = now < backup->busy_until_ns ? CHUNK_BUSY_BYTES : CHUNK_BYTES;
     backup->in_flight = true;
     backup->job = (struct worker_job){.run = chunk_read, .done = on_chunk_read};
     worker_submit(backup->common->worker, WORKER_WORK, &backup->job);

@@ -15,13 +15,15 @@
 #include "proto/base/mem.h"
 #include "proto/base/wire.h"
 
+#define WRITE_BEHIND_BYTES (96 * KIB)
+
 struct download {
     struct remote *remote;
     struct backend *rows;               /* the source in place of remote; may be NULL */
     const char *path;
     void (*progress)(uint64_t size);
     int fd;
-    uint64_t size;
+    uint64_t size, started;             /* the latter: on their way to the disk */
     EVP_MD_CTX *digest;
     struct buf tail;                    /* not hashed yet: the last bytes are the checksum, also of etcd's snapshots */
     struct err *err;
@@ -51,7 +53,10 @@ static enum err_code take(struct download *download, struct bytes bytes)
         bytes = bytes_skip(bytes, (size_t)written);
     }
     /* The disk works meanwhile, and no log's flush waits behind one large one. It does not wait, so fsync gets the errors. */
-    (void)sync_file_range(download->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+    if (download->size - download->started >= WRITE_BEHIND_BYTES) {
+        (void)sync_file_range(download->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+        download->started = download->size;
+    }
     return ERR_OK;
 }
 

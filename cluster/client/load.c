@@ -284,9 +284,10 @@ static enum err_code connection_read(struct load *load, long number, struct err 
 /* Starts those whose time has come. Returns how long to wait for the next, in ms; negative: for answers alone. */
 static int start_due(struct load *load)
 {
-    while (load->idle && due_ns(load) <= now_ns())
+    int64_t now = now_ns();         /* once: a later reading could make the wait negative */
+    while (load->idle && due_ns(load) <= now)
         worker_next(load->waiting[--load->idle]);
-    return load->idle ? (int)((due_ns(load) - now_ns()) / NS_PER_MS) : -1;
+    return load->idle ? (int)((due_ns(load) - now) / NS_PER_MS) : -1;
 }
 
 static bool is_done(const struct load *load)

@@ -20,6 +20,8 @@
  * way goes on until the one that takes its place is open. Where encryption is required, whoever proves no known key is
  * refused before anything else of its hello is looked at, and is told no ids.
  *
+ * With a witness (peers_witness), messages also wait until it releases the connection.
+ *
  * It never decides anything about membership, never reorders messages of a peer, never repeats one,
  * and never sends to or accepts from an id that was removed. It does not read clocks but
  * options.clock, and draws chance from options.seed alone.

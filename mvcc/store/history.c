@@ -87,7 +87,7 @@ static void gap_find(struct store *store, struct store_history *history)
 kv_rev store_watch_floor(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
-    kv_rev gap_end = store->gaps.size ? (kv_rev)get_le64(store->gaps.data + store->gaps.size - 8) : 0;
+    kv_rev gap_end = store->gaps.size >= 8 ? (kv_rev)get_le64(store->gaps.data + store->gaps.size - 8) : 0;
     pthread_mutex_unlock(&store->lock);
     kv_rev floor = store->floor;
     return gap_end > floor ? gap_end : floor;

@@ -14,7 +14,7 @@ took_ms() {
     "$@" >/dev/null || echo "failed: $*" >&2
     echo $(($(date +%s%3N) - began))
 }
-p99() { c bench put --endpoints "${at[clients]}" --total 5000 --rate 1000 | awk '/^p50/ { print $5 }'; }
+p99() { c bench put --endpoints "${at[clients]}" --total 10000 | awk '/^p50/ { print $5 }'; }
 for _ in 1 2 3; do
     rm -rf "$work/backup" "$work/copy" "$(data b)"
     save=$(took_ms c snapshot save --data "$(data a)" "$work/backup")

@@ -6,6 +6,7 @@
 #include "cluster/membership/first_members.h"
 #include "cluster/membership/generations.h"
 #include "cluster/peer/join_frame.h"
+#include "cluster/witness/lineage.h"
 #include "proto/base/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -96,8 +97,22 @@ static void texts(struct bytes from)
     free(text);
 }
 
+static void lineages(struct bytes from)
+{
+    struct lineage lineage;
+    struct buf again = {0};
+    CHECK(lineage_report_decode(from).retirement < RETIRED_COUNT);
+    if (!lineage_decode(from, &lineage))
+        return;
+    lineage_encode(&lineage, &again);
+    CHECK(bytes_equal(buf_bytes(&again), from));
+    lineage_advance(&lineage, 1, 1);
+    buf_release(&again);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    lineages(bytes_of(data, size));
     if (size == 0)
         return 0;
     struct bytes from = bytes_of(data + 1, size - 1);

@@ -43,6 +43,51 @@ static void crash(struct world *world)
     sim_disk_crash(world->sim, 0, 0);
 }
 
+static void test_the_last_note_outlives_its_segment(void **state)
+{
+    struct world *world = *state;
+    struct wal_stats stats;
+    open_log(world);
+    assert_ok(wal_note(world->wal, BYTES_LITERAL("first"), false, &world->err));
+    assert_ok(wal_note(world->wal, BYTES_LITERAL("second"), false, &world->err));
+    append(world, 1, 1, 12, 60000);
+    assert_ok(fixture_mark(world->wal, 12, 1, &world->err));
+    flush_log(world);
+    wal_release(world->wal, 12);
+    assert_ok(fixture_prepare(world->wal, &world->err));
+    uint64_t position = wal_position(world->wal);
+    assert_ok(wal_note(world->wal, BYTES_LITERAL("not flushed"), false, &world->err));
+    crash(world);
+    open_log(world);
+    wal_get_stats(world->wal, &stats);
+    assert_true(stats.segment_first > 1);
+    assert_bytes_equal(wal_get_note(world->wal), BYTES_LITERAL("second"));
+    assert_true(wal_position(world->wal) > position);
+}
+
+/* It reaches into a new segment, and each of its calls is refused once. */
+static void test_a_flush_without_room_is_run_again(void **state)
+{
+    struct world *world = *state;
+    raft_index last = 0;
+    size_t again = 0;
+    for (uint64_t call = 1; call <= 5; call++) {
+        open_log(world);
+        assert_true(world->recovery.entry_count >= last);
+        raft_index first = world->recovery.entry_count + 1;
+        append(world, first, 1, 5, 60000);
+        sim_disk_fail(world->sim, sim_disk_calls(world->sim) + call, ERR_NO_SPACE, false);
+        struct wal_flush_job *job = wal_flush_begin(world->wal);
+        for (wal_flush_run(job); wal_flush_lacks_room(job); again++)
+            wal_flush_run(job);
+        last = wal_flush_end(world->wal, job, &world->err) == ERR_OK ? first + 4 : last;
+        crash(world);
+    }
+    assert_int_equal(again, 3);         /* two writes and the rename */
+    open_log(world);
+    assert_int_equal(world->recovery.entry_count, last);
+}
+
 static int setup(void **state)
 {
     struct world *world = calloc(1, sizeof *world);
@@ -662,6 +707,8 @@ static const struct CMUnitTest tests[] = {
     cmocka_unit_test_setup_teardown(test_a_tail_without_a_header_is_cut_too, setup, teardown),
     cmocka_unit_test_setup_teardown(test_a_forged_record_proves_nothing, setup, teardown),
     cmocka_unit_test_setup_teardown(test_small_segments_grow_with_the_option, setup, teardown),
+    cmocka_unit_test_setup_teardown(test_the_last_note_outlives_its_segment, setup, teardown),
+    cmocka_unit_test_setup_teardown(test_a_flush_without_room_is_run_again, setup, teardown),
 };
 
 int main(void) { return cmocka_run_group_tests(tests, NULL, NULL); }
