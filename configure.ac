@@ -24,6 +24,7 @@ PKG_CHECK_MODULES([UV], [libuv >= 1.40])
 PKG_CHECK_MODULES([NGHTTP2], [libnghttp2 >= 1.43])
 PKG_CHECK_MODULES([OPENSSL], [openssl >= 3.0])
 AC_CHECK_HEADER([crypt.h], [], [AC_MSG_ERROR([crypt.h was not found: install libcrypt-dev])])
+AC_SEARCH_LIBS([dlsym], [dl])
 AC_CHECK_LIB([crypt], [crypt_gensalt_rn], [CRYPT_LIBS=-lcrypt],
              [AC_MSG_ERROR([libcrypt has no crypt_gensalt_rn: install libxcrypt (libcrypt-dev)])])
 PKG_CHECK_MODULES([JANSSON], [jansson >= 2.13])

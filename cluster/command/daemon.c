@@ -208,6 +208,22 @@ static enum err_code try_access(const struct start *start, struct err *err)
     return code;
 }
 
+/* Adds the reason to DATA/log, if there is one: at a boot nobody reads standard error, and the manual says to look there. */
+static void log_refusal(const struct datadir *folder, const char *text)
+{
+    char *path = datadir_path(folder, "log");
+    int log = open(path, O_WRONLY | O_APPEND | O_NOFOLLOW | O_CLOEXEC), own = log < 0 ? -1 : dup(STDERR_FILENO);
+    if (own >= 0) {
+        dup2(log, STDERR_FILENO);
+        log_write(LOG_LEVEL_ERROR, true, text);
+        dup2(own, STDERR_FILENO);
+        close(own);
+    }
+    if (log >= 0)
+        close(log);
+    free(path);
+}
+
 enum err_code daemon_try_folder(const char *data_path, struct start_options *options,
                                 struct err *err)
 {
@@ -220,6 +236,8 @@ enum err_code daemon_try_folder(const char *data_path, struct start_options *opt
         code = start_decide(start, options, &folder, err);
     if (code == ERR_OK)
         code = try_access(start, err);
+    if (code != ERR_OK && folder.has_identity)
+        log_refusal(&folder, err->text);
     datadir_close(&folder);
     free(start);
     return code;

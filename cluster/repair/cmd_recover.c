@@ -50,11 +50,10 @@ static void show(const struct former *former, const struct recovery_summary *sum
     buf_release(&when);
 }
 
-/* A folder that was set aside has no address, and disturbs nobody. */
 static enum err_code check_silence(const struct opening *opening, struct err *err)
 {
     struct buf names = {0};
-    enum err_code code = opening->start.listen[0] ? repair_probe(opening, &names, err) : ERR_OK;
+    enum err_code code = opening->former.count ? repair_probe(opening, &names, err) : ERR_OK;
     if (!code && names.size)
         code = err_set(err, ERR_INVALID, "nothing was changed, because members still answer. Start this one if that makes a "
                        "majority; else stop them: %.*s", (int)names.size - 2, (const char *)names.data + 2);
@@ -82,6 +81,8 @@ static enum err_code decide(struct opening *opening, struct home *home, bool is_
     if (code || summary.is_resumed)
         return code;
     show(&opening->former, &summary);
+    if (!opening->start.listen[0])      /* a folder that was set aside: its cluster goes on, and is never called */
+        opening->former.count = 0;
     code = check_silence(opening, err);
     if (code || is_sure)
         return code;

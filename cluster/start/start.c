@@ -447,6 +447,8 @@ static enum err_code decide_first(struct start *start, const struct start_option
     if (options->cluster && options->join)
         return err_set(err, ERR_INVALID, "--cluster begins a cluster and --join enters one that "
                        "is there: one of them, not both");
+    if (options->cluster && is_retry && start->first_cluster_id)
+        return err_set(err, ERR_INVALID, "\"%s\" has not joined yet: run \"concordfs rejoin\" again", folder->path);
     if (options->cluster && is_retry)
         return err_set(err, ERR_INVALID,
                        "\"%s\" began to join the cluster of \"%s\": empty it first", folder->path,

@@ -38,9 +38,28 @@ void herald_open(struct herald *herald, struct net *net, const char *address)
     on_membership(herald, 0);
 }
 
+/* Gives up if the old member still runs: then a copy of its folder was recovered, and nothing was lost. */
+static void check_original(struct herald *herald)
+{
+    bool runs = false;
+    for (size_t i = 0; i < peers_count(herald->peers); i++) {
+        struct peer_status peer;
+        peers_status(herald->peers, i, &peer);
+        runs |= peer.refusal == PEER_REFUSED_CLONE;
+    }
+    if (!runs)
+        return;
+    common_say(herald->common, LOG_LEVEL_WARNING, "this member was recovered from a copy, and its original still runs: remove the "
+               "file \"former\" in this data folder, or a later start may stop that cluster");
+    for (size_t i = 0; i < herald->former->count; i++)
+        peers_forget(herald->peers, herald->former->members[i].id);
+}
+
 static void begin(void *part)
 {
     struct herald *herald = part;
+    if (herald->peers && !herald->is_closing)
+        check_original(herald);
     if (herald->peers)
         peers_turn(herald->peers, common_now(herald->common));
 }

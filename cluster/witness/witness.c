@@ -318,7 +318,11 @@ static void fail(struct witness *witness)
 
 void witness_fail_as_older(struct witness *witness, raft_id by)
 {
+    struct err ignored;
     retire(witness, RETIRED_OLDER, by, 0);
+    append_note(witness, false);
+    if (!witness->writer->flush)        /* the core has failed, so there is no further turn */
+        (void)!wal_flush(witness->common->wal, &ignored);
     fail(witness);
 }
 

@@ -210,7 +210,8 @@ static void clone_running(struct disaster *disaster)
     start(disaster, disaster->spare);
     start_voters(disaster, 1);
     run(disaster, CALM_NS, NULL);
-    put(disaster, disaster->voters[0]);
+    if (!disaster->outcasts)            /* else a write would hide it, by making the clone older */
+        put(disaster, disaster->voters[0]);
     faults_count(disaster->world, WORLD_clones);
 }
 

@@ -51,7 +51,7 @@ static void test_the_last_note_outlives_its_segment(void **state)
     assert_ok(wal_note(world->wal, BYTES_LITERAL("first"), false, &world->err));
     assert_ok(wal_note(world->wal, BYTES_LITERAL("second"), false, &world->err));
     append(world, 1, 1, 12, 60000);
-    assert_ok(fixture_mark(world->wal, 12, 1, &world->err));
+    assert_ok(wal_mark(world->wal, &(struct snapshot_mark){.index = 12, .term = 1}, &world->err));
     flush_log(world);
     wal_release(world->wal, 12);
     assert_ok(fixture_prepare(world->wal, &world->err));
