@@ -115,7 +115,9 @@ static size_t segments_of(const struct sim_host *host, char names[SEGMENTS_MAX][
     size_t found = 0;
     for (unsigned number = 1; number < SEGMENT_NUMBERS && found < SEGMENTS_MAX; number++) {
         snprintf(names[found], NAME_SIZE, "wal/%016x.seg", number);
-        found += sim_disk_has(host->disk, names[found]);
+        uint64_t size = 0;
+        const uint8_t *head = sim_disk_look(host->disk, names[found], &size);
+        found += head && record_claims_place(head, number, 0);      /* else its first write failed */
     }
     return found;
 }

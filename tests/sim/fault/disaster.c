@@ -125,19 +125,20 @@ static void await(struct disaster *disaster, const struct sim_host *host)
 {
     disaster->is_answered = false;
     run(disaster, PATIENCE_NS, &disaster->is_answered);
-    if (!disaster->is_answered || disaster->code)
+    if (!disaster->is_answered || (disaster->code && disaster->code != ERR_SESSION_LOST))
         world_stuck(disaster->world, "host %" PRIu64 " does not serve in a disaster: %s", host->number, err_name(disaster->code));
 }
 
+/* Asks again if a leader whose clock is far ahead has ended the session. */
 static void put(struct disaster *disaster, struct sim_host *host)
 {
-    if (disaster->world->has_failed)
-        return;
     disaster->op = (struct kv_op){.kind = KV_OP_PUT, .put.key = BYTES_LITERAL("/disaster")};
-    disaster->request = (struct kv_request){.kind = KV_TXN, .txn = {.success = &disaster->op, .success_count = 1},
-                                            .timeout_ms = PATIENCE_NS / NS_PER_MS / 2, .done = on_put};
-    kv_submit(node_kv(host->node), &disaster->request);
-    await(disaster, host);
+    for (disaster->code = ERR_SESSION_LOST; disaster->code && !disaster->world->has_failed;) {
+        disaster->request = (struct kv_request){.kind = KV_TXN, .txn = {.success = &disaster->op, .success_count = 1},
+                                                .timeout_ms = PATIENCE_NS / NS_PER_MS / 2, .done = on_put};
+        kv_submit(node_kv(host->node), &disaster->request);
+        await(disaster, host);
+    }
 }
 
 /* Does what the program does after a start at a new address. */
