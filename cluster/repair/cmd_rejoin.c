@@ -110,7 +110,7 @@ static enum err_code rejoin(const char *data, struct start_options *given, struc
 
 int cmd_rejoin(int argc, char **argv)
 {
-    static struct start_options given;      /* what join_source_read gives lives as long as the process */
+    struct start_options given = {0};
     struct err err = {0};
     const char *data = NULL;
     optind = 0;

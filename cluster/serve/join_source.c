@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "cluster/host/net_address.h"
-#include "proto/base/mem.h"
 
 /* ---- the text ---- */
 
@@ -85,23 +84,24 @@ static bool take_port(union net_sockaddr *address, uint16_t port)
     return is_free;
 }
 
-static char *choose_listen(const struct ticket *ticket)
+static const char *choose_listen(const struct ticket *ticket)
 {
     struct net_address member;
     union net_sockaddr own = {.v6 = {0}};
-    char text[NET_ADDRESS_TEXT_SIZE];
+    static char text[NET_ADDRESS_TEXT_SIZE];
     for (size_t i = 0; i < ticket->count; i++) {
         if (net_address_parse(ticket->doors[i].address, &member, NULL) != ERR_OK || !find_own(&member, &own) ||
             (!take_port(&own, member.port) && !take_port(&own, 0)))
             continue;
         net_sockaddr_format(&own, text);
-        return mem_xstrdup(text);
+        return text;
     }
     return NULL;
 }
 
 enum err_code join_source_read(struct start_options *options, struct err *err)
 {
+    static char invitation[TICKET_TEXT_MAX];
     struct ticket ticket;
     struct buf text = {0};
     if (ticket_is_meant(options->join))
@@ -115,7 +115,8 @@ enum err_code join_source_read(struct start_options *options, struct err *err)
     buf_clear(&text);
     if (code == ERR_OK) {
         ticket_format(&ticket, &text);
-        options->join = bytes_to_text(buf_bytes(&text));
+        snprintf(invitation, sizeof invitation, "%.*s", (int)text.size, (const char *)text.data);
+        options->join = invitation;
         options->listen_default = options->listen ? NULL : choose_listen(&ticket);
     }
     buf_release(&text);

@@ -9,7 +9,7 @@
 #include "cluster/start/start.h"
 
 /* Puts the invitation into options->join, if it names one, and chooses options->listen_default: the address of this host
- * from which it reaches the members, with their port if that is free. Both live as long as the process. INVALID: it is
+ * from which it reaches the members, with their port if that is free. Both live until the next call. INVALID: it is
  * neither; the text says why. */
 enum err_code join_source_read(struct start_options *options, struct err *err) MUST_USE;
 

@@ -3,7 +3,8 @@
 # has a limited memory meanwhile.
 . "$(dirname "$0")/lib.sh"
 
-limits() { "$(compiled limits)" "$@" >"$work/limits" 2>&1 || wrong "$*: $(cat "$work/limits")"; }
+# The helper leaves its clients to its exit.
+limits() { ASAN_OPTIONS=detect_leaks=0 "$(compiled limits)" "$@" >"$work/limits" 2>&1 || wrong "$*: $(cat "$work/limits")"; }
 gives() { # WANTED WHAT..: "limits WHAT.." ends with that word, or these
     wanted=$1
     shift
