@@ -310,6 +310,15 @@ void hello_read(struct connection *connection, const struct frame_header *header
         incoming_hello(connection, header, &hello);
 }
 
+/* Tell whether a refusal may be acted on. Those that make a member stop count only from who could send it messages. */
+static bool is_credible(const struct connection *connection, uint32_t why)
+{
+    struct err ignored;
+    bool stops = why == PEER_REFUSED_REMOVED || why == PEER_REFUSED_DOUBT || why == PEER_REFUSED_CLONE ||
+                 why == PEER_REFUSED_RECOVERED;
+    return !stops || !trust_check(connection, connection->id, &ignored);
+}
+
 void hello_refused(struct connection *connection, struct bytes body)
 {
     const struct peers_handler *handler = &connection->peers->options.handler;
@@ -320,6 +329,8 @@ void hello_refused(struct connection *connection, struct bytes body)
         connection_give_up(connection, 0, "a malformed refusal");
         return;
     }
+    if (!is_credible(connection, why))
+        why = PEER_REFUSED_NOT_NOW;
     connection_give_up(connection, (enum peer_refusal)why, text);
     if (handler->refused)
         handler->refused(handler->context, id, (enum peer_refusal)why, text);

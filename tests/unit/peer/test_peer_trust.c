@@ -2,6 +2,7 @@
 #include "tests/unit/peer/peer_fixture.h"
 
 #include "cluster/peer/net_tls.h"
+#include "cluster/peer/peer_internal.h"
 #include "proto/level.h"
 
 static struct member_key keys[MEMBERS + 1];
@@ -148,6 +149,39 @@ static void test_a_stranger_with_a_key(void **state)
     assert_talks(1, 2);
 }
 
+static struct bytes report_nothing(struct peers_witness *witness, raft_id to)
+{
+    (void)witness;
+    (void)to;
+    return BYTES_EMPTY;
+}
+
+static enum peer_refusal refuse_as_clone(struct peers_witness *witness, raft_id from, bool is_outgoing, struct bytes report,
+                                         struct err *err)
+{
+    (void)witness;
+    (void)from;
+    (void)is_outgoing;
+    (void)report;
+    (void)err_set(err, ERR_DENIED, "a clone");
+    return PEER_REFUSED_CLONE;
+}
+
+/* Check that listening at the address of a member whose key is not known yet is not enough to stop the caller. */
+static void test_a_stranger_cannot_retire_a_member(void **state)
+{
+    (void)state;
+    static struct peers_witness witness = {.report = report_nothing, .hello = refuse_as_clone};
+    members[3].peers->options.witness = &witness;
+    acquaint(1, 3);
+    peers_set_encryption(members[1].peers, ENCRYPTION_REQUIRE);
+    run_ms(2000);
+    assert_int_equal(members[1].why, PEER_REFUSED_NOT_NOW);
+    peers_set_key(members[1].peers, 3, &keys[3]);
+    run_ms(5000);
+    assert_int_equal(members[1].why, PEER_REFUSED_CLONE);
+}
+
 struct caller {
     struct net_stream *stream;
     struct buf got;
@@ -262,6 +296,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_replaced_key, setup_keys, teardown_keys),
         cmocka_unit_test_setup_teardown(test_a_removed_member, setup_keys, teardown_keys),
         cmocka_unit_test_setup_teardown(test_a_stranger_with_a_key, setup_keys, teardown_keys),
+        cmocka_unit_test_setup_teardown(test_a_stranger_cannot_retire_a_member, setup_keys, teardown_keys),
         cmocka_unit_test_setup_teardown(test_a_stranger_in_plain_text, setup_keys, teardown_keys),
         cmocka_unit_test_setup_teardown(test_connections_are_replaced_under_way, setup_keys, teardown_keys),
         cmocka_unit_test_setup_teardown(test_an_older_program, setup_keys, teardown_keys),
