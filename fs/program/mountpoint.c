@@ -165,10 +165,14 @@ static enum err_code unmount_one(const char *path, bool lazy, struct err *err)
 
 enum err_code mountpoint_clear(const char *path, struct err *err)
 {
-    enum err_code code = ERR_OK;
-    while (code == ERR_OK && remount_is_dead(path) && mountpoint_is_ours(path))
-        code = unmount_one(path, true, err);
-    return code;
+    unsigned before, after;
+    while (remount_is_dead(path) && mountpoint_device(path, &before)) {
+        enum err_code code = unmount_one(path, true, err);
+        /* A failure counts only if that mount is still there: a daemon that ends and `umount` both try. */
+        if (code != ERR_OK && mountpoint_device(path, &after) && after == before)
+            return code;
+    }
+    return ERR_OK;
 }
 
 enum err_code mountpoint_unmount(const char *path, bool lazy, struct err *err)

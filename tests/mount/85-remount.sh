@@ -70,6 +70,14 @@ wait "$daemon" || wrong "the daemon ended with $?"
 daemon=
 is "" "$(mounts)" "mounts after umount(8)"
 is "" "$(ls "$mnt")" "the folder below, by an older kernel"
+# The command and the daemon that ends both remove the dead mount. To come second is no error.
+start_mount
+kill_mount
+start_mount
+kill_mount
+# shellcheck disable=SC2086
+silent "umount that comes second" env $MOUNT_ENV DETACHED_BEFORE=1 "$program" umount "$mnt"
+is "" "$(mounts)" "mounts after it"
 MOUNT_ENV=
 
 # Unmounted, by either command, and mounted at once.

@@ -2,7 +2,9 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <stdarg.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/mount.h>
 #include <sys/syscall.h>
 
 #define MOVE_MOUNT_BENEATH 0x200
@@ -23,4 +25,12 @@ long syscall(long number, ...)
         return -1;
     }
     return real(number, arguments[0], arguments[1], arguments[2], arguments[3], arguments[4], arguments[5]);
+}
+
+/* Unmount. With DETACHED_BEFORE set, another process has just done each lazy unmount. */
+int umount2(const char *path, int flags)
+{
+    if ((flags & MNT_DETACH) && getenv("DETACHED_BEFORE"))
+        (void)syscall(SYS_umount2, path, (long)flags, 0L, 0L, 0L, 0L);
+    return (int)syscall(SYS_umount2, path, (long)flags, 0L, 0L, 0L, 0L);
 }
