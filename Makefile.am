@@ -23,10 +23,8 @@ EXTRA_DIST = LICENSE NEWS README.md .clang-format .clang-tidy .shellcheckrc .ci/
 AM_TESTS_ENVIRONMENT = \
 	SRCDIR='$(abs_top_srcdir)'; BUILDDIR='$(abs_top_builddir)'; export SRCDIR BUILDDIR;
 TEST_EXTENSIONS = .sh
-LOG_COMPILER = timeout
-AM_LOG_FLAGS = -k 5 900
-SH_LOG_COMPILER = timeout
-AM_SH_LOG_FLAGS = -k 5 900 $(SHELL)
+LOG_COMPILER = timeout -k 5 900 $(top_srcdir)/tests/isolate
+SH_LOG_COMPILER = $(LOG_COMPILER) $(SHELL)
 
 include proto/local.mk
 include wal/local.mk

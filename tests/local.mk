@@ -1,6 +1,7 @@
 # Tests. Each unit test links just the libraries its folder may use, so that a forbidden call does
 # not link.
 noinst_HEADERS += tests/test.h
+dist_check_SCRIPTS += tests/isolate
 
 UNIT =
 UNIT_CFLAGS = $(AM_CFLAGS) $(CMOCKA_CFLAGS)

@@ -12,9 +12,13 @@ comes_back() {
     "$program" member invite --data "$(data_of a)" --replace b | "$program" rejoin --data "$(data_of b)" || fail "b does not rejoin"
     comes_up b
 }
-# A copy of the image has what has reached the device.
+# A copy of the image has what has reached the device. One that was made during a write is no state of the device: repeat it.
 cut_power() {
-    cp --sparse=always "$work/image" "$work/cut"
+    counters=/sys/block/$(basename "$(findmnt -no SOURCE "$work/disk")")/stat counted=
+    until [ "$counted" = "$(cat "$counters")" ]; do
+        counted=$(cat "$counters")
+        cp --sparse=always "$work/image" "$work/cut"
+    done
     umount "$work/disk"
     mv "$work/cut" "$work/image"
     mount -o loop "$work/image" "$work/disk"
