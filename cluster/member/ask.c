@@ -136,7 +136,8 @@ static void work_end(struct ask_work *work, enum err_code code, const struct err
     asks->work_count--;
     TRACE(asks->common->trace, "ask done kind=%" PRIu32 " id=%" PRIu64 " code=%s", work->ask.kind,
           work->id, err_name(code));
-    if (code != ERR_CONFLICT)
+    bool is_left_to_next = code != ERR_OK && common_is_ending(asks->common);
+    if (code != ERR_CONFLICT && !is_left_to_next)
         answer(asks, work->from, work->ask.number, code, err ? err->text : "", work->id);
     free(work);
 }
@@ -178,13 +179,11 @@ static void work_begin(struct asks *asks, raft_id from, const struct ask_frame *
     changes_submit(asks->changes, &work->change);
 }
 
-/* Returns true if this member leads and has applied the current membership: an entry of its own term is committed and
- * applied. Before that it does not answer, and is asked again. */
+/* Returns true if this member leads and has applied the current membership. Before that it does not answer, and is asked
+ * again. Other entries may wait to be applied: under load some always do. */
 static bool is_sure(const struct asks *asks)
 {
-    struct common *common = asks->common;
-    return raft_role(common->raft) == RAFT_LEADER && raft_committed_in_term(common->raft) &&
-           store_applied(common->store) == raft_committed(common->raft) && !common_is_ending(common);
+    return raft_configuration_is_current(asks->common->raft) && !common_is_ending(asks->common);
 }
 
 static void asked(struct asks *asks, raft_id from, const struct ask_frame *ask)

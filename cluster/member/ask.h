@@ -7,8 +7,8 @@
  *        ◀──────────────────────────── ANSWER ───────────────────────┘
  *
  * A repeated ASK finds its work under way, or its request fulfilled: both are fine. When the leader goes, its work ends
- * with it or is finished by the change that it submitted; the asker asks the next leader. A change that another one
- * overtook was judged by an old membership: it is not answered, and the next ASK is judged anew.
+ * with it or is finished by the change that it submitted. It reports no failure: the asker asks the next leader. A change
+ * that another one overtook was judged by an old membership: it is not answered, and the next ASK is judged anew.
  */
 #ifndef CLUSTER_ASK_H
 #define CLUSTER_ASK_H

@@ -445,6 +445,8 @@ raft_index raft_applied(const struct raft *raft);
 void raft_configuration(const struct raft *raft, struct raft_conf_state *ret_state);
 /* A leader whose own term has a committed entry: what it applied is current (ReadIndex works). */
 bool raft_committed_in_term(const struct raft *raft);
+/* Returns true for such a leader if it has applied every committed configuration change. */
+bool raft_configuration_is_current(const struct raft *raft);
 
 /* CHECKs every invariant of the core. For tests, the simulator and --enable-debug. */
 void raft_validate(const struct raft *raft);

@@ -65,6 +65,13 @@ bool raft_committed_in_term(const struct raft *raft)
            raft_log_term_within(&raft->log, raft->log.committed) == raft->term;
 }
 
+bool raft_configuration_is_current(const struct raft *raft)
+{
+    /* A change enters the log only when all earlier ones are applied. */
+    return raft_committed_in_term(raft) && (raft->pending_conf_index <= raft->log.applied ||
+                                            raft->pending_conf_index > raft->log.committed);
+}
+
 void raft_set_randomized_election_timeout(struct raft *raft, uint32_t ticks)
 {
     raft->randomized_timeout = ticks;

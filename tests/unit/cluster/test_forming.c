@@ -831,6 +831,47 @@ static void whoever_is_removed_says_so_and_ends(void **state)
     end();
 }
 
+/* The third member is the fastest, so the leader hears of its removal before it or the asker has applied it. */
+static void a_leader_that_goes_leaves_the_answer_to_the_next(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 40; seed++) {
+        three_that_serve(seed);
+        run_for(NS_PER_S);
+        uint64_t gone = leader(), asker = gone % 3 + 1;
+        places[gone].host.costs = places[asker].host.costs =
+            (struct sim_host_costs){2 * NS_PER_MS, 40 * NS_PER_MS, 2 * NS_PER_MS, 40 * NS_PER_MS};
+        struct membership_member place = record_of(77);     /* after slow work, threads do the next */
+        place.generation = MEMBER_RESERVED;
+        assert_ok(ask(asker, NODE_ASK_ADD, place, false));
+        assert_ok(ask(asker, NODE_ASK_REMOVE, record_of(gone), false));
+        end();
+    }
+}
+
+/* Entries are committed faster than one is applied, so the leader never has applied all of them. */
+static void a_busy_leader_answers(void **state)
+{
+    (void)state;
+    three_that_serve(12);
+    run_for(NS_PER_S);
+    struct sim_host *busy = &places[leader()].host;
+    uint64_t asker = busy->number % 3 + 1;
+    busy->costs = (struct sim_host_costs){20 * NS_PER_MS, 30 * NS_PER_MS, 20 * NS_PER_MS, 30 * NS_PER_MS};
+    question = (struct question){
+        .code = ERR_CODE_COUNT,
+        .ask = {.kind = NODE_ASK_REMOVE, .member = record_of(asker % 3 + 1), .done = on_answered}};
+    for (int round = 0; !is_answered(); round++) {
+        assert_ok(raft_propose(busy->node->common.raft, &(struct entry){.type = ENTRY_NORMAL}, 1));
+        common_wake(&busy->node->common);
+        run_for(2 * NS_PER_MS);
+        if (round == 200)
+            node_ask(node_of(asker), &question.ask);
+    }
+    assert_ok(question.code);
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -850,6 +891,8 @@ int main(void)
         cmocka_unit_test(what_would_lose_the_quorum_is_refused),
         cmocka_unit_test(a_late_copy_of_a_change_demotes_nobody),
         cmocka_unit_test(whoever_is_removed_says_so_and_ends),
+        cmocka_unit_test(a_leader_that_goes_leaves_the_answer_to_the_next),
+        cmocka_unit_test(a_busy_leader_answers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -677,6 +677,25 @@ static size_t sent_to_follower(struct fixture *fixture, enum raft_message_type t
     return count;
 }
 
+static void test_configuration_is_current(void **state)
+{
+    struct fixture *fixture = *state;
+    struct raft_conf_change add = {.count = 1, .changes = {{RAFT_CHANGE_ADD_LEARNER, 4}}};
+    struct raft_message ack = {.type = RAFT_MSG_APP_RESP, .from = 2, .to = 1, .term = 1, .index = 1};
+    lead(fixture);
+    assert_false(raft_configuration_is_current(fixture->raft));
+    assert_ok(raft_step(fixture->raft, &ack));
+    assert_true(raft_configuration_is_current(fixture->raft));      /* a normal entry waits */
+    assert_ok(raft_propose_conf_change(fixture->raft, &add, false));
+    sent_to_follower(fixture, RAFT_MSG_APP);
+    assert_true(raft_configuration_is_current(fixture->raft));      /* the change is not committed */
+    ack.index = 2;
+    assert_ok(raft_step(fixture->raft, &ack));
+    assert_false(raft_configuration_is_current(fixture->raft));
+    sent_to_follower(fixture, RAFT_MSG_APP);
+    assert_true(raft_configuration_is_current(fixture->raft));
+}
+
 /* Member 2 needs entries from before the log. Without a snapshot at hand it waits; it is sent one
  * when it answers a heartbeat and there is one. */
 static void test_no_snapshot_now(void **state)
@@ -818,6 +837,7 @@ int main(void)
         TEST(test_reads_of_one_voter),
         TEST(test_clone),
         TEST(test_status),
+        TEST(test_configuration_is_current),
         TEST(test_no_snapshot_now),
         TEST(test_one_entry_at_a_time),
         TEST(test_long_appends),
