@@ -14,6 +14,7 @@
 #include <sys/file.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "fs/kernel/device.h"
@@ -37,7 +38,7 @@ struct kernel_fuse {
     struct kernel_options options;
     bool mounted;
     bool is_greeted;                /* INIT has been answered */
-    unsigned device_minor;          /* of the mount: its connection's number in /sys; 0: unknown */
+    dev_t device;                   /* of the mount; its minor names the connection in /sys; 0: unknown */
 };
 
 /* ---- arrival ---- */
@@ -624,12 +625,12 @@ static bool mount_session(struct kernel_fuse *door)
     return mount_at(door) == 0;
 }
 
-/* Without asking the mount itself, which nobody answers yet. */
-static unsigned device_minor_of(const char *path)
+/* Returns the device at path, or 0. Sends no request to a mount there: nobody would answer it. */
+static dev_t device_of(const char *path)
 {
     struct statx found;
     int flags = AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT;
-    return statx(AT_FDCWD, path, flags, STATX_TYPE, &found) == 0 ? found.stx_dev_minor : 0;
+    return statx(AT_FDCWD, path, flags, STATX_TYPE, &found) == 0 ? makedev(found.stx_dev_major, found.stx_dev_minor) : 0;
 }
 
 enum err_code kernel_open(struct kernel **ret, const struct kernel_options *options, struct fs *fs,
@@ -650,7 +651,7 @@ enum err_code kernel_open(struct kernel **ret, const struct kernel_options *opti
         return err_set(err, ERR_INVALID, "\"%s\" could not be mounted", options->mountpoint);
     }
     door->mounted = true;
-    door->device_minor = device_minor_of(options->mountpoint);
+    door->device = device_of(options->mountpoint);
     int fd = fuse_session_fd(door->session);
     int flags = fcntl(fd, F_GETFL);
     if (flags < 0 || fcntl(fd, F_SETFL, flags | O_NONBLOCK) != 0) {
@@ -694,12 +695,27 @@ bool kernel_readable(struct kernel *kernel)
     return !fuse_session_exited(door->session);
 }
 
+/* Ends the connection, and leaves a descriptor that polls as an error. libfuse then unmounts nothing. */
+static void disconnect(struct kernel *kernel)
+{
+    int ends[2];
+    if (pipe2(ends, O_CLOEXEC) != 0)
+        return;
+    close(ends[0]);
+    dup3(ends[1], kernel_fd(kernel), O_CLOEXEC);
+    close(ends[1]);
+}
+
 void kernel_unmount(struct kernel *kernel)
 {
     struct kernel_fuse *door = container_of(kernel, struct kernel_fuse, kernel);
     if (!door->mounted)
         return;
     door->mounted = false;
+    /* libfuse unmounts by path, and another filesystem may be there by now. */
+    dev_t there = device_of(door->options.mountpoint);
+    if (there != 0 && door->device != 0 && there != door->device)
+        disconnect(kernel);
     fuse_session_unmount(door->session);
 }
 
@@ -707,10 +723,10 @@ void kernel_unmount(struct kernel *kernel)
 void kernel_abort(struct kernel *kernel)
 {
     struct kernel_fuse *door = container_of(kernel, struct kernel_fuse, kernel);
-    if (!door->mounted || door->device_minor == 0)
+    if (!door->mounted || door->device == 0)
         return;
     char path[64];
-    snprintf(path, sizeof(path), "/sys/fs/fuse/connections/%u/abort", door->device_minor);
+    snprintf(path, sizeof(path), "/sys/fs/fuse/connections/%u/abort", minor(door->device));
     int fd = open(path, O_WRONLY | O_CLOEXEC);
     if (fd < 0)
         return;

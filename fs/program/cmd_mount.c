@@ -483,17 +483,19 @@ static char *data_of(const char *directory)
     return data;
 }
 
-/* Until the member has given its folder back, so that it may be mounted again at once. */
-static void wait_until_free(const char *data)
+/* Waits until the member has given its folder back, so that it may be mounted again at once. Returns false if it has not. */
+static bool wait_until_free(const char *data)
 {
     char *path = mem_xformat("%s/lock", data);
     int fd = open(path, O_RDWR | O_CLOEXEC);
     int64_t until = fs_now_ms() + UMOUNT_WAIT_MS;
-    while (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && fs_now_ms() < until)
+    bool is_held;
+    while ((is_held = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0) && fs_now_ms() < until)
         nanosleep(&(struct timespec){.tv_nsec = 10 * NS_PER_MS}, NULL);
     if (fd >= 0)
         close(fd);
     free(path);
+    return !is_held;
 }
 
 static const struct option umount_options[] = {
@@ -520,8 +522,9 @@ int cmd_umount(int argc, char **argv)
     struct err err = {0};
     char *data = data_of(argv[optind]);
     enum err_code code = mountpoint_unmount(argv[optind], lazy, &err);
-    if (code == ERR_OK && data)
-        wait_until_free(data);
+    if (code == ERR_OK && data && !wait_until_free(data) && !lazy)
+        fputs("concordfs umount: unmounted, but the member still runs. A bind mount or a container may hold the filesystem: "
+              "end that, or run \"concordfs stop --data DATA\"\n", stderr);
     free(data);
     return code == ERR_OK ? CMD_OK : cmd_fail("umount", code, &err);
 }

@@ -7,7 +7,7 @@ under=$work/under peer=$work/peer writer=''
 end() {
     set +e
     [ -z "$writer" ] || kill "$writer" 2>/dev/null
-    umount -l "$mnt" "$mnt" "$peer" "$under" 2>/dev/null
+    umount -l "$mnt" "$mnt" "$peer" "$under" "$work/second" 2>/dev/null
     clean_up "$1"
 }
 trap 'end $?' EXIT
@@ -79,6 +79,20 @@ kill_mount
 silent "umount that comes second" env $MOUNT_ENV DETACHED_BEFORE=1 "$program" umount "$mnt"
 is "" "$(mounts)" "mounts after it"
 MOUNT_ENV=
+
+# A second mount of the filesystem, as a container has one, keeps the member running. When it stops, it leaves alone
+# what has been mounted in its place.
+start_mount
+mkdir "$work/second"
+mount --bind "$mnt" "$work/second"
+ends 0 "$program" umount "$mnt"
+grep -q "still runs.*concordfs stop" "$work/err" || wrong "umount does not say that the member runs"
+mount -t tmpfs other "$mnt"
+ends 0 "$program" stop --data "$data"
+wait "$daemon" || wrong "the daemon ended with $?"
+daemon=
+is other "$(mounts | cut -d ' ' -f 1)" "what was mounted in its place"
+umount -l "$work/second" "$mnt"
 
 # Unmounted, by either command, and mounted at once.
 for round in 1 2 3 4 5 6; do
