@@ -20,12 +20,13 @@ static bool needs_room(const struct kv_request *request)
 
 /* Refuses what needs room while the alarm is raised or this member's disk is full: the log must not grow by entries
  * that will be refused. Renewals of leases pass: they are small, and without them a full disk would cost their
- * holders their locks. */
+ * holders their locks. While the log is replayed, the alarm may be one that a later entry clears: then apply decides. */
 static enum err_code check_room(struct requests *requests, struct kv_request *request)
 {
+    struct store *store = requests->common->store;
     if (!needs_room(request))
         return ERR_OK;
-    if (store_alarm(requests->common->store))
+    if (store_alarm(store) && store_applied(store) >= requests->replay_end)
         return space_refuse(requests->space, &request->err);
     if (space_was_refused(requests->space))
         return err_set(&request->err, ERR_NO_SPACE, "the disk of this member is full");

@@ -161,6 +161,23 @@ static void an_alarm_refuses_before_it_is_proposed(void **state)
     put_now(fixture, "/b", "1");
 }
 
+/* The store that a killed member starts with has the alarm. The entry that clears it is still to be replayed. */
+static void a_cleared_alarm_refuses_nothing_after_a_restart(void **state)
+{
+    struct fixture *fixture = *state;
+    leave(fixture, SPACE_LOW - 1, true);
+    assert_ok(store_checkpoint(node_store(fixture->node), NULL));
+    home_memory_set_free(fixture->home, 2 * (uint64_t)SPACE_LOW);
+    sleep_through(fixture, 3 * NS_PER_S);
+    node_abandon(fixture->node);
+    sim_worker_init(&fixture->worker);
+    lose_what_is_not_durable(fixture);
+    start_only(fixture);
+    assert_true(store_alarm(node_store(fixture->node)));
+    put_now(fixture, "/a", "1");
+    assert_value(fixture, "/a", "1");
+}
+
 /* What is applied stays readable; what was in the log is applied when there is room, once. */
 static void a_full_disk_is_waited_for(void **state)
 {
@@ -220,6 +237,7 @@ int main(void)
         MEMBER(whoever_believes_is_waited_for),
         MEMBER(nobody_is_waited_for_without_a_mount),
         MEMBER(an_alarm_refuses_before_it_is_proposed),
+        MEMBER(a_cleared_alarm_refuses_nothing_after_a_restart),
         MEMBER(a_full_disk_is_waited_for),
         MEMBER(a_member_on_a_full_disk_stops_and_starts),
     };
