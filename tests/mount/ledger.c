@@ -432,8 +432,10 @@ static bool start_from_folder(struct worker *worker)
             model->state = 'd';
         } else if (S_ISLNK(stat.st_mode)) {
             ssize_t size = readlink(path, target, sizeof(target));
+            if (size < 0)
+                return false;
             model->state = 'l';
-            buf_assign(&model->content, bytes_of(target, size > 0 ? (size_t)size : 0));
+            buf_assign(&model->content, bytes_of(target, (size_t)size));
         } else {
             model->state = 'f';
             if (!read_content(path, &model->content))
