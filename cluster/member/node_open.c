@@ -393,7 +393,7 @@ static enum err_code open_parts(struct node *node, const struct node_options *op
         return code;
     wire_stations(node, options);
     logwriter_begin(&node->writer, options->recovery);
-    node->requests.replay_end = common->raftlog.view.last_index(&common->raftlog.view);
+    node->requests.replay_end = raftlog_last(&common->raftlog);
     const char *address = options->address ? options->address : options->listen_address;
     code = witness_open(&node->witness, address, err);
     if (code == ERR_OK)
