@@ -100,15 +100,6 @@ wants ''
 echo 'int a;' >>"$folder/wal/a.c"
 wants 'too long: 901 lines'
 
-clean
-for i in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15; do
-    plant "wal/a$i.c" 'int a;'
-    plant "wal/a$i.h" 'int a;'
-done
-wants ''
-plant wal/one.c 'int a;'
-wants 'wal:1: crowded: 31 files'
-
 # An upward arrow that no include shows: a high room defines what a low one uses.
 if command -v nm >/dev/null && command -v cc >/dev/null; then
     mkdir -p "$folder/fs/tree" "$folder/fs/open"
@@ -131,6 +122,10 @@ clean
 plant tests/sim/door/a.c 'int a;'
 rm "$folder/tests/sim/door/README.md"
 wants 'tests/sim/door:1: readme'
+clean
+plant cluster/member/kv/a.c 'int a;'
+rm "$folder/cluster/member/kv/README.md"
+wants ''
 clean
 plant tests/unit/a.c 'int a;'
 rm "$folder/tests/unit/README.md"

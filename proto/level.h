@@ -5,7 +5,7 @@
  *
  *     each member     tells the highest level that its program knows when it connects (cluster/peer/frame.h)
  *     the leader      raises the cluster's level when every member, learners too, has told a higher one
- *                     (cluster/part/upgrade.h)
+ *                     (cluster/member/upgrade.h)
  *     the entry       that raises it is a change of the membership, in which the level is kept
  *                     (cluster/membership/membership.h, M7)
  *

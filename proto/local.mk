@@ -18,6 +18,7 @@ libbase_a_SOURCES = \
 	proto/base/note.c proto/base/note.h \
 	proto/base/rand.c proto/base/rand.h \
 	proto/base/trace.c proto/base/trace.h \
+	proto/base/units.c proto/base/units.h \
 	proto/base/varint.h \
 	proto/base/wire.h
 
@@ -62,7 +63,3 @@ proto/schema/record.pb-c.h: proto/schema/record.pb-c.c
 proto/libproto_a-kv_pb.$(OBJEXT) proto/libproto_a-socket_pb.$(OBJEXT): $(SCHEMA_H)
 
 EXTRA_DIST += proto/README.md proto/base/README.md
-
-
-# These need nothing but base, and so do some of their users.
-libbase_a_SOURCES += proto/units.c proto/units.h

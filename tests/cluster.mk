@@ -245,6 +245,6 @@ UNIT += tests/unit/gateway/test_json
 tests_unit_gateway_test_json_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_gateway_test_json_LDADD = libcluster.a libbase.a $(NET_LIBS) $(CMOCKA_LIBS)
 
-UNIT += tests/unit/operation/test_lineage
-tests_unit_operation_test_lineage_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_operation_test_lineage_LDADD = $(BEGINNING_LDADD)
+UNIT += tests/unit/cluster/test_lineage
+tests_unit_cluster_test_lineage_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_cluster_test_lineage_LDADD = $(BEGINNING_LDADD)

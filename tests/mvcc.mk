@@ -108,20 +108,20 @@ tests_unit_mvcc_test_home_load_LDADD = $(MVCC_LIBS)
 tests_unit_mvcc_test_home_writes_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_mvcc_test_home_writes_LDADD = $(MVCC_LIBS)
 # Watches.
-noinst_HEADERS += tests/unit/watch/watch_fixture.h
-UNIT += tests/unit/watch/test_watch tests/unit/watch/test_watch_index tests/unit/watch/test_watch_random
-tests_unit_watch_test_watch_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_watch_test_watch_LDADD = $(MVCC_LIBS)
-tests_unit_watch_test_watch_index_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_watch_test_watch_index_LDADD = $(MVCC_LIBS)
-tests_unit_watch_test_watch_random_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_watch_test_watch_random_LDADD = $(MVCC_LIBS)
+noinst_HEADERS += tests/unit/mvcc/watch_fixture.h
+UNIT += tests/unit/mvcc/test_watch tests/unit/mvcc/test_watch_index tests/unit/mvcc/test_watch_random
+tests_unit_mvcc_test_watch_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_mvcc_test_watch_LDADD = $(MVCC_LIBS)
+tests_unit_mvcc_test_watch_index_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_mvcc_test_watch_index_LDADD = $(MVCC_LIBS)
+tests_unit_mvcc_test_watch_random_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_mvcc_test_watch_random_LDADD = $(MVCC_LIBS)
 
 # Users, roles, permissions.
 UNIT += tests/unit/access/test_auth
 tests_unit_access_test_auth_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_access_test_auth_LDADD = $(TREE_TEST_LIBS)
 
-UNIT += tests/unit/operation/test_fitness_leveldb
-tests_unit_operation_test_fitness_leveldb_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_operation_test_fitness_leveldb_LDADD = $(MVCC_LIBS)
+UNIT += tests/unit/mvcc/test_fitness_leveldb
+tests_unit_mvcc_test_fitness_leveldb_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_mvcc_test_fitness_leveldb_LDADD = $(MVCC_LIBS)

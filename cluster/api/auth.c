@@ -2,7 +2,7 @@
  *
  * Passwords are hashed by the member that is asked, before there is an entry: the log has hashes alone. What is read is as
  * new as any answer given before. */
-#include "cluster/access/access.h"
+#include "cluster/api/auth/access.h"
 #include "cluster/api/services.h"
 #include "cluster/api/unary.h"
 #include "cluster/member/node.h"

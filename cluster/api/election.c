@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "cluster/api/contest.h"
-#include "cluster/answer/result.h"
+#include "cluster/api/result.h"
 #include "cluster/api/services.h"
 #include "cluster/api/unary.h"
 #include "proto/base/mem.h"

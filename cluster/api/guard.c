@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "cluster/access/access.h"
+#include "cluster/api/auth/access.h"
 #include "cluster/api/reply.h"
 #include "cluster/member/node.h"
 #include "proto/base/mem.h"

@@ -1,6 +1,6 @@
 /* etcdserverpb.KV. */
-#include "cluster/answer/recent.h"
-#include "cluster/answer/result.h"
+#include "cluster/api/recent.h"
+#include "cluster/api/result.h"
 #include "cluster/api/services.h"
 #include "cluster/api/unary.h"
 #include "proto/request.h"

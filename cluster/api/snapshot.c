@@ -1,4 +1,4 @@
-/* Snapshot of etcdserverpb.Maintenance: a stream of the bytes of a backup (cluster/backup/archive.h).
+/* Snapshot of etcdserverpb.Maintenance: a stream of the bytes of a backup (cluster/member/backup/archive.h).
  *
  * The member becomes current first, so the backup has every write that was answered before. Without a quorum it sends what
  * it has: that is when a backup is needed most. */
@@ -6,7 +6,7 @@
 
 #include "cluster/api/services.h"
 #include "cluster/api/unary.h"
-#include "cluster/backup/backups.h"
+#include "cluster/member/backup/backups.h"
 #include "cluster/member/node.h"
 #include "proto/base/mem.h"
 #include "proto/base/wire.h"

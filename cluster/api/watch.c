@@ -8,10 +8,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/answer/events.h"
+#include "cluster/api/events.h"
 #include "cluster/api/guard.h"
 #include "cluster/api/http.h"
-#include "cluster/answer/recent.h"
+#include "cluster/api/recent.h"
 #include "cluster/api/reply.h"
 #include "cluster/api/services.h"
 #include "proto/base/mem.h"

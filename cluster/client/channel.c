@@ -16,7 +16,7 @@
 #include "cluster/client/client.h"
 #include "cluster/host/clock.h"
 #include "cluster/host/net_address.h"
-#include "cluster/peer/tls_context.h"
+#include "cluster/net/tls_context.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 

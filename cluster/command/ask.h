@@ -12,7 +12,7 @@
 
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
-#include "cluster/gateway/json.h"
+#include "cluster/api/gateway/json.h"
 #include "proto/base/wire.h"
 
 /* Options that a command may have beside FLAGS; each lists its own. */

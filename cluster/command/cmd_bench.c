@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "cluster/command/cmd.h"
-#include "cluster/client/load.h"
+#include "cluster/command/load.h"
 #include "cluster/client/remote.h"
 
 static const char help[] =

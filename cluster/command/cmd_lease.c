@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "cluster/command/ask.h"
-#include "cluster/client/signals.h"
+#include "cluster/command/signals.h"
 
 #define LEASE(method) "/etcdserverpb.Lease/" method
 

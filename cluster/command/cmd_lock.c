@@ -7,9 +7,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/client/child.h"
-#include "cluster/client/session.h"
-#include "cluster/client/signals.h"
+#include "cluster/command/child.h"
+#include "cluster/command/session.h"
+#include "cluster/command/signals.h"
 #include "cluster/command/ask.h"
 #include "cluster/host/clock.h"
 #include "proto/base/limits.h"

@@ -1,7 +1,7 @@
 /* concordfs member: lists and changes the members of the cluster. */
 #include <stdio.h>
 
-#include "cluster/client/report.h"
+#include "cluster/command/report.h"
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
 #include "cluster/membership/first_members.h"

@@ -4,7 +4,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cluster/client/download.h"
+#include "cluster/command/download.h"
 #include "cluster/command/flags.h"
 #include "cluster/membership/member_key.h"
 #include "cluster/serve/restoring.h"

@@ -8,7 +8,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "cluster/client/report.h"
+#include "cluster/command/report.h"
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
 #include "proto/base/limits.h"

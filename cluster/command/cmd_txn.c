@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "cluster/command/ask.h"
-#include "cluster/client/txn_text.h"
+#include "cluster/command/txn_text.h"
 #include "proto/base/limits.h"
 
 static const char help[] =

@@ -9,8 +9,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "cluster/client/child.h"
-#include "cluster/client/signals.h"
+#include "cluster/command/child.h"
+#include "cluster/command/signals.h"
 #include "cluster/command/ask.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"

@@ -6,7 +6,7 @@
  *   DATA/generations  which folder each other member has (cluster/membership/generations.h)
  *   DATA/options    text: where it listens and is reached, whether it stays a learner (cluster/start/start.h)
  *   DATA/joining    text: what a member that is yet to join asks for, until its identity stands
- *   DATA/former     text: the cluster that a recovery has replaced (cluster/witness/former.h)
+ *   DATA/former     text: the cluster that a recovery has replaced (cluster/member/rollback/former.h)
  *   DATA/aside-ID/  the data folder of the member that this host was before it joined again
  *   DATA/wal/       the log
  *   DATA/store/     the store: LevelDB's folder, until a store arrives from another member; that one has

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "cluster/member/change.h"
-#include "cluster/trust/trust.h"
-#include "cluster/peer/key_tls.h"
+#include "cluster/member/trust.h"
+#include "cluster/net/key_tls.h"
 #include "proto/base/mem.h"
 
 enum ask_kind_of_frame {

@@ -14,8 +14,8 @@
 #define CLUSTER_ASK_H
 
 #include "cluster/member/node.h"
-#include "cluster/part/common.h"
-#include "cluster/part/part.h"
+#include "cluster/member/part/common.h"
+#include "cluster/member/part/part.h"
 #include "cluster/peer/join_frame.h"
 
 struct changes;

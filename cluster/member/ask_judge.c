@@ -4,7 +4,7 @@
 
 #include <inttypes.h>
 
-#include "cluster/trust/trust.h"
+#include "cluster/member/trust.h"
 #include "cluster/membership/change_check.h"
 #include "proto/level.h"
 

@@ -12,8 +12,8 @@
 #define CLUSTER_CHANGE_H
 
 #include "cluster/member/node.h"
-#include "cluster/part/common.h"
-#include "cluster/part/part.h"
+#include "cluster/member/part/common.h"
+#include "cluster/member/part/part.h"
 #include "cluster/write/apply.h"
 
 struct changes {

@@ -2,13 +2,13 @@
 
 #include <inttypes.h>
 
-#include "cluster/member/leases.h"
+#include "cluster/member/kv/leases.h"
 #include "cluster/member/links.h"
-#include "cluster/member/reads.h"
-#include "cluster/member/requests.h"
+#include "cluster/member/kv/reads.h"
+#include "cluster/member/kv/requests.h"
 #include "cluster/member/ticks.h"
-#include "cluster/part/snapshotter.h"
-#include "cluster/part/transfer.h"
+#include "cluster/member/storage/snapshotter.h"
+#include "cluster/member/storage/transfer.h"
 #include "proto/kv_pb.h"
 
 #define INLINE_TIMER_NS (10 * NS_PER_MS)        /* no inline work with a tick due so soon */

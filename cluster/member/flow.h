@@ -9,8 +9,8 @@
 #ifndef CLUSTER_FLOW_H
 #define CLUSTER_FLOW_H
 
-#include "cluster/part/common.h"
-#include "cluster/part/part.h"
+#include "cluster/member/part/common.h"
+#include "cluster/member/part/part.h"
 #include "cluster/write/apply.h"
 #include "cluster/write/logwriter.h"
 #include "cluster/write/propose.h"

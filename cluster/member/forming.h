@@ -9,8 +9,8 @@
 #define CLUSTER_FORMING_H
 
 #include "cluster/membership/generations.h"
-#include "cluster/part/common.h"
-#include "cluster/part/part.h"
+#include "cluster/member/part/common.h"
+#include "cluster/member/part/part.h"
 
 struct ticks;
 

@@ -10,8 +10,8 @@
 #define CLUSTER_LINKS_H
 
 #include "cluster/member/node.h"
-#include "cluster/part/common.h"
-#include "cluster/part/part.h"
+#include "cluster/member/part/common.h"
+#include "cluster/member/part/part.h"
 #include "cluster/write/logwriter.h"
 #include "cluster/write/propose.h"
 

@@ -38,7 +38,7 @@
 #include "cluster/host/worker.h"
 #include "cluster/membership/generations.h"
 #include "cluster/membership/membership.h"
-#include "cluster/peer/net.h"
+#include "cluster/net/net.h"
 #include "cluster/raft/raft.h"
 #include "mvcc/home/home.h"
 #include "mvcc/store/store.h"
@@ -94,7 +94,7 @@ struct node_options {
  * at once. On failure store and wal are closed too. Errors:
  *   CORRUPT   the store's applied index is outside of the log: text has both numbers
  *   INVALID   a hint names no member
- *   RETIRED   the folder was found older, a clone, or of a replaced cluster (cluster/witness/witness.h)
+ *   RETIRED   the folder was found older, a clone, or of a replaced cluster (cluster/member/rollback/witness.h)
  *   IO, NO_MEMORY */
 enum err_code node_open(struct node **ret, const struct node_options *options,
                         struct err *err) MUST_USE;

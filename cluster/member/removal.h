@@ -8,8 +8,8 @@
 #ifndef CLUSTER_REMOVAL_H
 #define CLUSTER_REMOVAL_H
 
-#include "cluster/part/common.h"
-#include "cluster/part/part.h"
+#include "cluster/member/part/common.h"
+#include "cluster/member/part/part.h"
 
 struct removal {
     struct common *common;

@@ -6,8 +6,8 @@
 #ifndef CLUSTER_TICKS_H
 #define CLUSTER_TICKS_H
 
-#include "cluster/part/common.h"
-#include "cluster/part/part.h"
+#include "cluster/member/part/common.h"
+#include "cluster/member/part/part.h"
 
 struct forming;
 struct links;

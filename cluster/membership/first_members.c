@@ -8,7 +8,7 @@
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
-#include "proto/units.h"
+#include "proto/base/units.h"
 
 #define CLUSTER_SEED UINT64_C(0x636f6e636f726401)   /* of ids made from a list: never another */
 #define NAME_CHARACTERS                                                                            \

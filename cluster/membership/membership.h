@@ -47,7 +47,7 @@ struct membership_member {
 
 /* Whether the members' connections are encrypted, and prove who is at the other end. */
 enum encryption {
-    ENCRYPTION_UNDECIDED,   /* nobody has chosen yet: cluster/trust/trust.h */
+    ENCRYPTION_UNDECIDED,   /* nobody has chosen yet: cluster/member/trust.h */
     ENCRYPTION_ACCEPT,      /* members connect in plain text, and accept both */
     ENCRYPTION_PREFER,      /* they connect encrypted where the other side can, and accept both */
     ENCRYPTION_REQUIRE,     /* they accept nothing else */

@@ -1,5 +1,5 @@
 /* The connections of one member: raft messages and the member's own frames to and from its peers,
- * in frames (cluster/peer/frame.h) over byte streams (cluster/peer/net.h).
+ * in frames (cluster/peer/frame.h) over byte streams (cluster/net/net.h).
  *
  *     peers_send        queues a message (payloads are referenced, not copied)
  *     peers_send_frame  queues bytes of the member's own
@@ -52,7 +52,7 @@
 
 #include "cluster/host/clock.h"
 #include "cluster/membership/membership.h"
-#include "cluster/peer/net.h"
+#include "cluster/net/net.h"
 #include "cluster/raft/raft.h"
 
 struct peers;
@@ -114,7 +114,7 @@ struct peers_handler {
     void (*stranger)(void *context, const char *address, const char *text);
 };
 
-/* Who checks that members are what they were (cluster/witness). Hellos and frames of messages carry its reports, which are
+/* Who checks that members are what they were (cluster/member/rollback). Hellos and frames of messages carry its reports, which are
  * opaque here. With a witness, no message leaves on a new connection before peers_release; own frames do. */
 struct peers_witness {
     /* Returns the report for that peer; borrowed until the next call. */

@@ -1,4 +1,4 @@
-/* Serves clients: a listener of a net (cluster/peer/net.h), and a connection (rpc.h) for each stream.
+/* Serves clients: a listener of a net (cluster/net/net.h), and a connection (rpc.h) for each stream.
  *
  * Nothing is written inside a callback: whatever a turn of the loop has brought leaves in one write for each client, in
  * rpc_server_flush. No more than RPC_STREAM_UNSENT_MAX waits in a stream. What calls want to send beyond that stays with
@@ -9,7 +9,7 @@
 #ifndef CLUSTER_RPC_SERVER_H
 #define CLUSTER_RPC_SERVER_H
 
-#include "cluster/peer/net.h"
+#include "cluster/net/net.h"
 #include "cluster/rpc/rpc.h"
 
 #define RPC_CONNECTIONS_MAX 10000       /* of one member; then the next is closed at once */

@@ -7,13 +7,13 @@
 #include <uv.h>
 
 #include "cluster/api/guard.h"
-#include "cluster/answer/recent.h"
-#include "cluster/gateway/gateway.h"
+#include "cluster/api/recent.h"
+#include "cluster/api/gateway/gateway.h"
 #include "cluster/host/clock.h"
 #include "cluster/host/net_address.h"
 #include "cluster/member/node.h"
-#include "cluster/peer/net_tls.h"
-#include "cluster/peer/net_uv.h"
+#include "cluster/net/net_tls.h"
+#include "cluster/net/net_uv.h"
 #include "cluster/rpc/server.h"
 #include "proto/base/mem.h"
 

@@ -5,7 +5,7 @@
 #include <pthread.h>
 #include <uv.h>
 
-#include "cluster/access/access.h"
+#include "cluster/api/auth/access.h"
 #include "cluster/host/worker.h"
 #include "cluster/serve/clients.h"
 #include "cluster/serve/loop_uv.h"

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "cluster/peer/net_tls.h"
-#include "cluster/peer/net_uv.h"
+#include "cluster/net/net_tls.h"
+#include "cluster/net/net_uv.h"
 #include "proto/base/mem.h"
 
 /* Spinning before sleep: a caller that was answered asks again within this, mostly, and waking an

@@ -6,7 +6,7 @@
 
 #include "cluster/membership/first_members.h"
 #include "cluster/membership/ticket.h"
-#include "cluster/peer/key_tls.h"
+#include "cluster/net/key_tls.h"
 #include "proto/base/mem.h"
 #include "proto/base/rand.h"
 

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "cluster/peer/net_tls.h"
-#include "cluster/peer/net_uv.h"
+#include "cluster/net/net_tls.h"
+#include "cluster/net/net_uv.h"
 #include "cluster/serve/member_call.h"
 #include "mvcc/home/fitness.h"
 #include "proto/base/mem.h"

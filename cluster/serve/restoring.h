@@ -2,7 +2,7 @@
 #ifndef CLUSTER_RESTORING_H
 #define CLUSTER_RESTORING_H
 
-#include "cluster/backup/archive.h"
+#include "cluster/member/backup/archive.h"
 
 /* Restores file into the folder at data_path. name: of the member; NULL: the host's. The folder becomes a member's last, so
  * a restore that failed or died can be repeated. Errors: EXISTS (it is a member's already); those of archive_read and

@@ -12,7 +12,7 @@
 
 #include "cluster/host/clock.h"
 #include "cluster/peer/join_frame.h"
-#include "cluster/peer/net.h"
+#include "cluster/net/net.h"
 
 struct join_options {
     struct net *net;                        /* borrowed until done */

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/part/transfer.h"
+#include "cluster/member/storage/transfer.h"
 #include "mvcc/home/restore.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"

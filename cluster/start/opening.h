@@ -19,7 +19,7 @@
 #include "cluster/start/arrival.h"
 #include "cluster/start/join.h"
 #include "cluster/start/start.h"
-#include "cluster/witness/former.h"
+#include "cluster/member/rollback/former.h"
 #include "proto/base/log.h"
 
 struct opening_options {

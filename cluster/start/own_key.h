@@ -8,8 +8,8 @@
 #ifndef CLUSTER_OWN_KEY_H
 #define CLUSTER_OWN_KEY_H
 
-#include "cluster/peer/key_tls.h"
-#include "cluster/peer/tls_context.h"
+#include "cluster/net/key_tls.h"
+#include "cluster/net/tls_context.h"
 #include "cluster/start/start.h"
 
 struct own_key {

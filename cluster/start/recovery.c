@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "cluster/start/opening_internal.h"
-#include "cluster/witness/lineage.h"
+#include "cluster/member/rollback/lineage.h"
 #include "cluster/write/apply.h"
 #include "cluster/write/raftlog.h"
 #include "mvcc/home/restore.h"

@@ -19,7 +19,7 @@ struct recovery_summary {
     kv_time time;                       /* of the last entry */
     raft_term term;                     /* likewise */
     raft_index index, undecided;        /* the latter: entries behind revision */
-    bool is_retired;                    /* cluster/witness/witness.h */
+    bool is_retired;                    /* cluster/member/rollback/witness.h */
 };
 
 /* Describes what the folder holds, and puts its members into opening->former. It changes no more than a start would. opening

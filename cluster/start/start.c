@@ -331,7 +331,7 @@ static bool has_relative_key(const char *token)
     return false;
 }
 
-/* What they are good for is looked at where they are used (cluster/access/access.h). */
+/* What they are good for is looked at where they are used (cluster/api/auth/access.h). */
 static enum err_code take_access(struct start *start, const struct start_options *options, struct err *err)
 {
     uint64_t cost = start->password_cost, ttl_s = (uint64_t)start->token_ttl_s;

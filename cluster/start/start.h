@@ -12,7 +12,7 @@
 #ifndef CLUSTER_START_H
 #define CLUSTER_START_H
 
-#include "cluster/access/access.h"
+#include "cluster/api/auth/access.h"
 #include "cluster/host/datadir.h"
 #include "cluster/membership/first_members.h"
 #include "cluster/membership/ticket.h"

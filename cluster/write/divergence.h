@@ -11,7 +11,7 @@
  *       with more it waits for the others' word, for DIVERGENCE_PATIENCE_NS; then likewise
  *       (that the wrong one leads cannot be told then: whoever runs them can, and may take a verdict back)
  *   - it is the leader, and no majority says otherwise: it goes on, the others are wrong
- * Learners compare and do not count. A member that is wrong fences itself (cluster/part/comparer.h).
+ * Learners compare and do not count. A member that is wrong fences itself (cluster/member/storage/comparer.h).
  *
  * A member that was wrong gets another store, and what it said of the one before may be all that was heard
  * of it. So one voice alone counts only while it leads, by what it said in the term that it leads in.

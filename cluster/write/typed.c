@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "proto/base/check.h"
-#include "proto/units.h"
+#include "proto/base/units.h"
 
 bool typed_time(struct bytes from, uint64_t *ret_seconds)
 {

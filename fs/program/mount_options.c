@@ -6,7 +6,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
-#include "proto/units.h"
+#include "proto/base/units.h"
 
 enum kind { FLAG, SWITCH, TEXT, NUMBER, OCTAL, DURATION, SIZE, CHOICE, PASSED_OVER };
 

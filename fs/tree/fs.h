@@ -135,7 +135,7 @@ int64_t fs_now_ms(void);                /* monotonic, coarse */
 /* The member's status, at most 50 ms old. */
 const struct kv_status *fs_status(struct fs *fs);
 /* Returns true if the file at key can be saved with that size: no disk is nearly full, and the quota has room beside the
- * live data. History does not count, because it is deleted for a save (cluster/part/retainer.h). is_new: the file has no
+ * live data. History does not count, because it is deleted for a save (cluster/member/history/retainer.h). is_new: the file has no
  * saved version. */
 bool fs_has_room(struct fs *fs, struct bytes key, uint64_t size, bool is_new);
 /* For as long as a request would wait: whoever begins to change something is told at once. */

@@ -6,7 +6,7 @@
  *   U1  the writer's table is what the rows say, after auth_load and after each auth_apply.
  *   U2  readers see the table of whole batches, as they do of everything else.
  *
- * Never: clocks, passwords in clear, tokens. Those of this member are in cluster/access.
+ * Never: clocks, passwords in clear, tokens. Those of this member are in cluster/api/auth.
  *
  * Threads: the writer, but for auth_get.
  */

@@ -1,6 +1,6 @@
 /* The rows of a store for a backup, and a new cluster's store from them.
  *
- * Never: files, checksums, the membership. cluster/backup has those.
+ * Never: files, checksums, the membership. cluster/member/backup has those.
  */
 #ifndef MVCC_RESTORE_H
 #define MVCC_RESTORE_H

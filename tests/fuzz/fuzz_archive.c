@@ -1,5 +1,5 @@
 /* Backups from anywhere: one that is accepted has the size of its file. */
-#include "cluster/backup/archive.h"
+#include "cluster/member/backup/archive.h"
 #include "proto/base/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

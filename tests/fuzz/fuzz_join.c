@@ -6,7 +6,7 @@
 #include "cluster/membership/first_members.h"
 #include "cluster/membership/generations.h"
 #include "cluster/peer/join_frame.h"
-#include "cluster/witness/lineage.h"
+#include "cluster/member/rollback/lineage.h"
 #include "proto/base/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

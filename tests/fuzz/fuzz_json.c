@@ -1,6 +1,6 @@
 /* What clients send to the gateway: any bytes are messages of JSON, or are refused. What was read can be written, and read again with
  * the same result. */
-#include "cluster/gateway/json.h"
+#include "cluster/api/gateway/json.h"
 #include "proto/base/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

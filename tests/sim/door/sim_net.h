@@ -1,4 +1,4 @@
-/* A net in memory behind the door cluster/peer/net.h: any number of hosts in one process, their streams,
+/* A net in memory behind the door cluster/net/net.h: any number of hosts in one process, their streams,
  * and everything that goes wrong between them. Time is a number that the caller moves; chance comes
  * from one seed. Equal seeds and equal calls give equal runs.
  *
@@ -28,7 +28,7 @@
 #ifndef TESTS_SIM_SIM_NET_H
 #define TESTS_SIM_SIM_NET_H
 
-#include "cluster/peer/net.h"
+#include "cluster/net/net.h"
 #include "proto/base/rand.h"
 
 struct sim_net;

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "cluster/member/node_internal.h"
-#include "cluster/part/transfer.h"
+#include "cluster/member/storage/transfer.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"

@@ -3,9 +3,9 @@
 
 #include <unistd.h>
 
-#include "cluster/access/access.h"
-#include "cluster/access/claims.h"
-#include "cluster/access/jwt.h"
+#include "cluster/api/auth/access.h"
+#include "cluster/api/auth/claims.h"
+#include "cluster/api/auth/jwt.h"
 #include "proto/base/limits.h"
 
 #define B(text) BYTES_LITERAL(text)

@@ -1,5 +1,5 @@
-/* cluster/answer/recent.h, and ranges that the KV service answers by it. */
-#include "cluster/answer/recent.h"
+/* cluster/api/recent.h, and ranges that the KV service answers by it. */
+#include "cluster/api/recent.h"
 
 #include "tests/unit/api/api_fixture.h"
 

@@ -1,5 +1,5 @@
 /* cluster/api/watch.c and events.c: etcd's Watch service. */
-#include "cluster/answer/events.h"
+#include "cluster/api/events.h"
 #include "tests/unit/api/api_fixture.h"
 
 static struct rpc_call *open_stream(struct fixture *fixture)

@@ -1,4 +1,4 @@
-/* cluster/member/requests.c: a txn that deletes ranges is proposed up to so many keys, and refused
+/* cluster/member/kv/requests.c: a txn that deletes ranges is proposed up to so many keys, and refused
  * above. */
 #include "cluster/member/node_internal.h"
 #include "tests/unit/cluster/node_fixture.h"

@@ -2,7 +2,7 @@
  * voters. The test is its clock, its log and its second peer; the third is silent. */
 #include "tests/test.h"
 
-#include "cluster/member/leases.h"
+#include "cluster/member/kv/leases.h"
 #include "cluster/write/raftlog.h"
 #include "proto/base/mem.h"
 #include "tests/sim/door/sim_worker.h"

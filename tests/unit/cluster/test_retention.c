@@ -1,6 +1,6 @@
 /* What is compacted when: the policy, and times as people type them. */
-#include "cluster/part/retention.h"
-#include "cluster/part/space.h"
+#include "cluster/member/history/retention.h"
+#include "cluster/member/storage/space.h"
 #include "cluster/write/typed.h"
 #include "proto/base/rand.h"
 #include "tests/test.h"

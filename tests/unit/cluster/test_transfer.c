@@ -1,6 +1,6 @@
 /* cluster/transfer: who is waited for, and for how long. That states arrive is the simulator's. */
 #include "cluster/member/node_internal.h"
-#include "cluster/part/transfer_internal.h"
+#include "cluster/member/storage/transfer_internal.h"
 #include "tests/unit/cluster/node_fixture.h"
 
 #define SENDER 8

@@ -1,5 +1,5 @@
 /* Messages of etcd's API as JSON, both ways. */
-#include "cluster/gateway/json.h"
+#include "cluster/api/gateway/json.h"
 #include "tests/test.h"
 
 /* Reads text as a message and writes it again. */

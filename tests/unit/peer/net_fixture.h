@@ -16,7 +16,7 @@
 
 #include <uv.h>
 
-#include "cluster/peer/net_uv.h"
+#include "cluster/net/net_uv.h"
 #include "proto/base/limits.h"
 #include "tests/test.h"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "cluster/peer/net_tls.h"
+#include "cluster/net/net_tls.h"
 #include "proto/base/mem.h"
 #include "tests/sim/door/sim_net.h"
 

@@ -1,4 +1,4 @@
-/* The net on TCP over libuv: what cluster/peer/net.h promises of streams, over loopback. Addresses,
+/* The net on TCP over libuv: what cluster/net/net.h promises of streams, over loopback. Addresses,
  * names and listeners: test_net_uv_addresses.c. */
 #include <net/if.h>
 #include <sched.h>

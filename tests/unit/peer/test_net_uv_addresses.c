@@ -1,7 +1,7 @@
 /* The net on TCP over libuv: addresses, names, connecting and listening. */
 #include <sys/resource.h>
 
-#include "cluster/peer/net_internal_uv.h"
+#include "cluster/net/net_internal_uv.h"
 #include "tests/unit/peer/net_fixture.h"
 
 #include "cluster/host/net_address.h"

@@ -1,7 +1,7 @@
 /* Members that know each other's keys, and others who come to their port. */
 #include "tests/unit/peer/peer_fixture.h"
 
-#include "cluster/peer/net_tls.h"
+#include "cluster/net/net_tls.h"
 #include "cluster/peer/peer_internal.h"
 #include "proto/level.h"
 

@@ -1,4 +1,4 @@
-/* The simulated net keeps the door's promises (cluster/peer/net.h), and its faults are those it says. */
+/* The simulated net keeps the door's promises (cluster/net/net.h), and its faults are those it says. */
 #include "tests/test.h"
 
 #include "cluster/host/clock.h"

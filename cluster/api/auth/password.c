@@ -1,0 +1,54 @@
+#include "cluster/api/auth/password.h"
+
+#include <crypt.h>
+#include <stdlib.h>
+
+#include "proto/base/mem.h"
+
+/* The hash of password by the method and salt of setting; NULL: there is none. Lives in data. */
+static const char *hash(struct bytes password, const char *setting, struct crypt_data *data)
+{
+    char text[PASSWORD_SIZE_MAX + 1] = {0};
+    if (password.size > PASSWORD_SIZE_MAX || (password.size && memchr(password.data, 0, password.size)))
+        return NULL;
+    if (password.size)
+        memcpy(text, password.data, password.size);
+    const char *ret = crypt_r(text, setting, data);
+    explicit_bzero(text, sizeof(text));
+    return ret && ret[0] == '$' ? ret : NULL;
+}
+
+static void data_free(struct crypt_data *data)
+{
+    explicit_bzero(data, sizeof(*data));
+    free(data);
+}
+
+enum err_code password_hash(struct bytes password, unsigned cost, struct buf *ret, struct err *err)
+{
+    char setting[CRYPT_GENSALT_OUTPUT_SIZE];
+    if (password.size > PASSWORD_SIZE_MAX)
+        return err_set(err, ERR_TOO_BIG, "bcrypt: password length exceeds %d bytes", PASSWORD_SIZE_MAX);
+    if (!crypt_gensalt_rn("$2b$", cost, NULL, 0, setting, sizeof(setting)))
+        return err_set(err, ERR_INVALID, "crypt(3) of this system has no bcrypt");
+    struct crypt_data *data = mem_xzalloc(sizeof(*data));
+    const char *text = hash(password, setting, data);
+    if (text)
+        buf_assign(ret, bytes_of_text(text));
+    data_free(data);
+    return text ? ERR_OK : err_set(err, ERR_INVALID, "the password has a NUL byte");
+}
+
+bool password_fits(struct bytes password, struct bytes with)
+{
+    struct crypt_data *data = mem_xzalloc(sizeof(*data));
+    char *setting = bytes_to_text(with);
+    const char *text = hash(password, setting, data);
+    size_t size = text ? strlen(text) : 0;
+    uint8_t difference = size != with.size || !size;
+    for (size_t i = 0; i < size && i < with.size; i++)
+        difference |= (uint8_t)text[i] ^ with.data[i];
+    free(setting);
+    data_free(data);
+    return difference == 0;
+}

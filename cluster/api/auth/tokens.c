@@ -1,0 +1,96 @@
+#include "cluster/api/auth/tokens.h"
+
+struct token {
+    struct hash_link by_digest;
+    struct list link;
+    int64_t end_ns;
+    uint64_t revision;
+    uint8_t digest[AUTH_DIGEST_SIZE];
+    size_t user_size;
+    uint8_t user[];
+};
+
+void tokens_init(struct tokens *tokens, int64_t ttl_ns)
+{
+    *tokens = (struct tokens){.ttl_ns = ttl_ns};
+    list_init(&tokens->used);
+}
+
+static void token_end(struct tokens *tokens, struct token *token)
+{
+    hash_table_remove(&tokens->table, &token->by_digest);
+    list_remove(&token->link);
+    free(token);
+}
+
+/* All of them live equally long after their last use, so the order of use is that of their ends. */
+static void end_old(struct tokens *tokens, int64_t now_ns)
+{
+    LIST_FOR_EACH_SAFE(link, &tokens->used) {
+        struct token *token = container_of(link, struct token, link);
+        if (token->end_ns > now_ns)
+            break;
+        token_end(tokens, token);
+    }
+}
+
+void tokens_release(struct tokens *tokens)
+{
+    end_old(tokens, INT64_MAX);
+    hash_table_release(&tokens->table);
+}
+
+/* Reads all bytes whatever they are: how long it takes says nothing about them. */
+static bool is_same(const uint8_t *left, const uint8_t *right)
+{
+    uint8_t difference = 0;
+    for (size_t i = 0; i < AUTH_DIGEST_SIZE; i++)
+        difference |= left[i] ^ right[i];
+    return difference == 0;
+}
+
+static struct token *find(const struct tokens *tokens, const uint8_t *digest)
+{
+    HASH_TABLE_FOR_HASH(link, &tokens->table, get_le64(digest)) {
+        struct token *token = container_of(link, struct token, by_digest);
+        if (is_same(token->digest, digest))
+            return token;
+    }
+    return NULL;
+}
+
+static void use(struct tokens *tokens, struct token *token, int64_t now_ns)
+{
+    token->end_ns = now_ns + tokens->ttl_ns;
+    list_push_back(&tokens->used, &token->link);
+}
+
+void tokens_add(struct tokens *tokens, const struct store_token *from, int64_t now_ns)
+{
+    struct bytes user = from->client.user;
+    end_old(tokens, now_ns);
+    if (from->digest.size != AUTH_DIGEST_SIZE || find(tokens, from->digest.data))
+        return;
+    if (tokens->table.count >= TOKENS_MAX)
+        token_end(tokens, container_of(tokens->used.next, struct token, link));
+    struct token *token = mem_xzalloc(sizeof(*token) + user.size);
+    token->revision = from->client.revision;
+    token->user_size = user.size;
+    memcpy(token->digest, from->digest.data, AUTH_DIGEST_SIZE);
+    memcpy(token->user, user.data, user.size);
+    hash_table_insert(&tokens->table, &token->by_digest, get_le64(token->digest));
+    use(tokens, token, now_ns);
+}
+
+bool tokens_find(struct tokens *tokens, const uint8_t digest[AUTH_DIGEST_SIZE], int64_t now_ns,
+                 struct auth_client *ret)
+{
+    end_old(tokens, now_ns);
+    struct token *token = find(tokens, digest);
+    if (!token)
+        return false;
+    list_remove(&token->link);
+    use(tokens, token, now_ns);
+    *ret = (struct auth_client){bytes_of(token->user, token->user_size), token->revision};
+    return true;
+}

@@ -1,0 +1,136 @@
+/* An event is told by key and revision: there is one of them at most (kv.h), so two lists with equal keys, revisions and
+ * previous versions are equal, whatever memory they lie in. */
+#include "cluster/api/events.h"
+
+#include <stdlib.h>
+
+#include "cluster/api/result.h"
+#include "proto/base/mem.h"
+#include "proto/base/wire.h"
+
+enum { EVENTS = 11 };                   /* field of WatchResponse */
+
+/* etcd's events have no times. */
+static struct kv_item plain(const struct kv_item *item)
+{
+    struct kv_item ret = *item;
+    ret.create_time = ret.mod_time = 0;
+    ret.size = 0;
+    return ret;
+}
+
+static size_t inner_size(const struct kv_event *event, const struct kv_item *item,
+                         const struct kv_item *previous)
+{
+    return wire_some_u64_size(1, event->kind) + wire_bytes_size(2, item_size(item)) +
+           (event->has_previous ? wire_bytes_size(3, item_size(previous)) : 0);
+}
+
+size_t event_size(const struct kv_event *event)
+{
+    struct kv_item item = plain(&event->item), previous = plain(&event->previous);
+    return wire_bytes_size(EVENTS, inner_size(event, &item, &previous));
+}
+
+/* The previous value is that of the revision before. */
+static bool is_below(const struct kv_event *event, kv_rev floor)
+{
+    return event->has_previous && event->item.mod_revision <= floor;
+}
+
+const struct kv_event *const *events_above(const struct kv_event *const *events, size_t count, kv_rev floor,
+                                           struct arena *arena)
+{
+    size_t below = 0;
+    for (size_t i = 0; i < count; i++)
+        below += is_below(events[i], floor);
+    if (!below)
+        return events;
+    const struct kv_event **ret = ARENA_NEW_ARRAY(arena, const struct kv_event *, count);
+    for (size_t i = 0; i < count; i++) {
+        ret[i] = events[i];
+        if (!is_below(events[i], floor))
+            continue;
+        struct kv_event *copy = ARENA_NEW(arena, struct kv_event);
+        *copy = *events[i];
+        copy->has_previous = false;
+        ret[i] = copy;
+    }
+    return ret;
+}
+
+/* What an event is known by; its key stands in the list's body. */
+struct event_identity {
+    kv_rev revision;
+    uint32_t key_place, key_size;
+    bool has_previous;
+};
+
+static uint8_t *event_write(uint8_t *to, const struct kv_event *event, const uint8_t *body,
+                            struct event_identity *ret)
+{
+    struct kv_item item = plain(&event->item), previous = plain(&event->previous);
+    to = wire_write_head(to, EVENTS, inner_size(event, &item, &previous));
+    to = wire_write_some_u64(to, 1, event->kind);
+    to = wire_write_head(to, 2, item_size(&item));
+    size_t key_head = wire_bytes_size(1, item.key.size) - item.key.size;    /* it is the first field */
+    *ret = (struct event_identity){item.mod_revision, (uint32_t)((size_t)(to - body) + key_head),
+                                   (uint32_t)item.key.size, event->has_previous};
+    to = item_write(to, &item);
+    if (!event->has_previous)
+        return to;
+    to = wire_write_head(to, 3, item_size(&previous));
+    return item_write(to, &previous);
+}
+
+static void list_write(struct events_list *list, const struct kv_event *const *events, size_t count)
+{
+    size_t size = 0;
+    for (size_t i = 0; i < count; i++)
+        size += event_size(events[i]);
+    *list = (struct events_list){blob_new(size), mem_xalloc(count * sizeof *list->identities), count};
+    uint8_t *to = list->body->data;
+    for (size_t i = 0; i < count; i++)
+        to = event_write(to, events[i], list->body->data, &list->identities[i]);
+    CHECK(to == list->body->data + size);
+}
+
+static bool list_is(const struct events_list *list, const struct kv_event *const *events, size_t count)
+{
+    if (!list->body || list->count != count)
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        const struct event_identity *known = &list->identities[i];
+        const struct kv_event *event = events[i];
+        if (known->revision != event->item.mod_revision || known->has_previous != event->has_previous ||
+            !bytes_equal(bytes_of(list->body->data + known->key_place, known->key_size), event->item.key))
+            return false;
+    }
+    return true;
+}
+
+static void list_release(struct events_list *list)
+{
+    blob_unref(list->body);
+    free(list->identities);
+    *list = (struct events_list){0};
+}
+
+struct blob *events_encode(struct events_cache *cache, const struct kv_event *const *events, size_t count)
+{
+    for (size_t i = 0; i < EVENTS_KEPT; i++)
+        if (list_is(&cache->lists[i], events, count)) {
+            cache->shared++;
+            return blob_ref(cache->lists[i].body);
+        }
+    struct events_list *list = &cache->lists[cache->next++ % EVENTS_KEPT];
+    list_release(list);
+    list_write(list, events, count);
+    return blob_ref(list->body);
+}
+
+void events_cache_release(struct events_cache *cache)
+{
+    for (size_t i = 0; i < EVENTS_KEPT; i++)
+        list_release(&cache->lists[i]);
+}

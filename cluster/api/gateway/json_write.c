@@ -1,0 +1,180 @@
+#include <ctype.h>
+#include <inttypes.h>
+
+#include "cluster/api/gateway/json.h"
+#include "proto/base/wire.h"
+
+static void put(struct buf *to, const char *text) { buf_append(to, bytes_of_text(text)); }
+
+/* ---- values ---- */
+
+void json_write_base64(struct bytes from, struct buf *to)
+{
+    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    uint8_t *at = buf_extend(to, (from.size + 2) / 3 * 4);
+    for (size_t i = 0; i < from.size; i += 3) {
+        size_t left = from.size - i;
+        uint32_t bits = (uint32_t)from.data[i] << 16;
+        bits |= left > 1 ? (uint32_t)from.data[i + 1] << 8 : 0;
+        bits |= left > 2 ? from.data[i + 2] : 0;
+        *at++ = (uint8_t)digits[bits >> 18];
+        *at++ = (uint8_t)digits[bits >> 12 & 63];
+        *at++ = left > 1 ? (uint8_t)digits[bits >> 6 & 63] : '=';
+        *at++ = left > 2 ? (uint8_t)digits[bits & 63] : '=';
+    }
+}
+
+void json_write_text(struct bytes from, struct buf *to)
+{
+    buf_append_u8(to, '"');
+    while (from.size) {
+        size_t size = bytes_utf8_size(from);
+        uint8_t first = from.data[0];
+        if (size == 0)
+            put(to, "\\ufffd");
+        else if (first == '"' || first == '\\')
+            buf_append_format(to, "\\%c", first);
+        else if (first < 0x20)
+            buf_append_format(to, "\\u%04x", first);
+        else
+            buf_append(to, bytes_of(from.data, size));
+        from = bytes_skip(from, size ? size : 1);
+    }
+    buf_append_u8(to, '"');
+}
+
+static void number_write(const struct schema_field *field, uint64_t value, enum json_style style, struct buf *to)
+{
+    const char *quote = style == JSON_GATEWAY && field->type != SCHEMA_UINT32 ? "\"" : "";
+    if (field->type == SCHEMA_INT64)
+        buf_append_format(to, "%s%" PRId64 "%s", quote, (int64_t)value, quote);
+    else
+        buf_append_format(to, "%s%" PRIu64 "%s", quote, value, quote);
+}
+
+static void enum_write(const struct schema_field *field, uint64_t value, enum json_style style, struct buf *to)
+{
+    size_t known = 0;
+    while (known <= value && field->values[known])
+        known++;
+    if (style == JSON_GATEWAY && value < known)
+        buf_append_format(to, "\"%s\"", field->values[value]);
+    else
+        buf_append_format(to, "%" PRIu64, value);
+}
+
+static void value_write(const struct schema_field *field, const struct wire_field *value, enum json_style style, struct buf *to)
+{
+    switch (field->type) {
+    case SCHEMA_BOOL: put(to, value->value ? "true" : "false"); break;
+    case SCHEMA_INT64:
+    case SCHEMA_UINT64:
+    case SCHEMA_UINT32: number_write(field, value->value, style, to); break;
+    case SCHEMA_ENUM: enum_write(field, value->value, style, to); break;
+    case SCHEMA_TEXT: json_write_text(value->bytes, to); break;
+    case SCHEMA_MESSAGE: json_write(field->message, value->bytes, style, to); break;
+    case SCHEMA_BYTES:
+        buf_append_u8(to, '"');
+        json_write_base64(value->bytes, to);
+        buf_append_u8(to, '"');
+        break;
+    }
+}
+
+/* ---- fields ---- */
+
+/* "response_delete_range" is ResponseDeleteRange in Go. */
+static void go_name_write(const char *name, struct buf *to)
+{
+    bool is_first = true;
+    for (; *name; name++) {
+        if (*name != '_')
+            buf_append_u8(to, is_first ? (uint8_t)toupper((unsigned char)*name) : (uint8_t)*name);
+        is_first = *name == '_';
+    }
+}
+
+static void name_write(const struct schema_field *field, enum json_style style, struct buf *to)
+{
+    if (field->choice && style == JSON_ETCDCTL) {
+        buf_append_format(to, "\"%s\":{\"", field->choice);
+        go_name_write(field->name, to);
+        put(to, "\":");
+    } else {
+        buf_append_format(to, "\"%s\":", field->name);
+    }
+}
+
+static bool is_written(const struct schema_field *field, const struct wire_field *value)
+{
+    bool has_bytes = field->type >= SCHEMA_BYTES;
+    if ((value->type == WIRE_BYTES) != has_bytes)
+        return false;
+    return field->is_repeated || field->type == SCHEMA_MESSAGE || (has_bytes ? value->bytes.size > 0 : value->value != 0);
+}
+
+/* Numbers of a repeated field may stand together in one. */
+static void packed_write(const struct schema_field *field, struct bytes from, enum json_style style, size_t *count,
+                         struct buf *to)
+{
+    struct cursor cursor = cursor_of(from);
+    while (cursor.rest.size && !cursor.failed) {
+        struct wire_field value = {.type = WIRE_VARINT, .value = cursor_varint(&cursor)};
+        put(to, (*count)++ ? "," : "");
+        value_write(field, &value, style, to);
+    }
+}
+
+static void repeated_write(const struct schema_field *field, struct bytes message, enum json_style style, struct buf *to)
+{
+    struct cursor cursor = cursor_of(message);
+    struct wire_field value;
+    size_t count = 0;
+    buf_append_u8(to, '[');
+    while (wire_next(&cursor, &value)) {
+        if (value.number != field->number)
+            continue;
+        if (value.type == WIRE_BYTES && field->type < SCHEMA_BYTES) {
+            packed_write(field, value.bytes, style, &count, to);
+        } else if (is_written(field, &value)) {
+            put(to, count++ ? "," : "");
+            value_write(field, &value, style, to);
+        }
+    }
+    buf_append_u8(to, ']');
+}
+
+/* The last one of a number counts. */
+static bool find(struct bytes message, uint32_t number, struct wire_field *ret)
+{
+    struct cursor cursor = cursor_of(message);
+    struct wire_field value;
+    bool is_found = false;
+    while (wire_next(&cursor, &value))
+        if (value.number == number) {
+            *ret = value;
+            is_found = true;
+        }
+    return is_found;
+}
+
+void json_write(const struct schema *schema, struct bytes message, enum json_style style, struct buf *to)
+{
+    bool is_first = true;
+    buf_append_u8(to, '{');
+    for (size_t i = 0; i < schema->count; i++) {
+        const struct schema_field *field = &schema->fields[i];
+        struct wire_field value;
+        if (!find(message, field->number, &value) || (!field->is_repeated && !is_written(field, &value)))
+            continue;
+        put(to, is_first ? "" : ",");
+        is_first = false;
+        name_write(field, style, to);
+        if (field->is_repeated)
+            repeated_write(field, message, style, to);
+        else
+            value_write(field, &value, style, to);
+        put(to, field->choice && style == JSON_ETCDCTL ? "}" : "");
+    }
+    buf_append_u8(to, '}');
+}

@@ -1,0 +1,93 @@
+/* concordfs rebuild: marks the store of a stopped member for replacement by a copy from the leader. */
+#include <getopt.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cluster/command/cmd.h"
+#include "cluster/command/repair.h"
+#include "mvcc/home/home.h"
+
+static const char help[] =
+    "usage: concordfs rebuild [--keep] [--data DIR]\n"
+    "\n"
+    "Replaces the store of a stopped member: its next start fetches a new store from the leader. The\n"
+    "member keeps its log, vote and identity. It can vote at once, and serves requests when the new\n"
+    "store is complete. Use this for a member whose store is damaged, or that stopped because its store\n"
+    "differs from the stores of the other members. The old store stays on the disk until then.\n"
+    "\n"
+    "  --keep              cancel the replacement and use the old store again\n"
+    "  --data DIR          the member's data folder\n"
+    "\n"
+    "A cluster of one member has no other copy: its next start reports this and keeps the old store.\n"
+    "\n"
+    "Examples:\n"
+    "  concordfs rebuild --data /var/lib/concordfs && concordfs mount /cfg\n"
+    "\n"
+    "Exit status: 0 done, 1 failed (for example: it runs), 2 usage, 3 not a data folder of a member.\n";
+
+enum { OPTION_DATA = 256, OPTION_KEEP };
+
+static const struct option options[] = {
+    {"data", required_argument, NULL, OPTION_DATA},
+    {"keep", no_argument, NULL, OPTION_KEEP},
+    {"help", no_argument, NULL, 'h'},
+    {0},
+};
+
+static enum err_code judge(const struct datadir *folder, enum home_verdict verdict,
+                           struct err *err)
+{
+    struct home *home = NULL;
+    enum err_code code = home_leveldb_new(folder->path, &home, err);
+    if (code == ERR_OK)
+        code = home_judge(home, verdict, err);
+    home_leveldb_free(home);
+    return code;
+}
+
+static void say_done(const struct datadir *folder, enum home_verdict verdict)
+{
+    if (verdict == HOME_SOUND)
+        printf("\"%s\" keeps its store\n", folder->identity.name);
+    else
+        printf("the next start of \"%s\" fetches its store from the other members\n",
+               folder->identity.name);
+}
+
+static int rebuild(const char *place, enum home_verdict verdict)
+{
+    struct datadir folder = {.lock_fd = -1};
+    struct err err = {0};
+    enum err_code code = repair_open(place, &folder, &err);
+    if (code == ERR_OK)
+        code = repair_become_owner(&folder, &err);
+    if (code == ERR_OK)
+        code = judge(&folder, verdict, &err);
+    if (code == ERR_OK)
+        say_done(&folder, verdict);
+    datadir_close(&folder);
+    return code == ERR_OK ? cmd_finish("rebuild", CMD_OK) : cmd_fail("rebuild", code, &err);
+}
+
+int cmd_rebuild(int argc, char **argv)
+{
+    enum home_verdict verdict = HOME_TO_FETCH;
+    const char *data = NULL;
+    int option;
+    optind = 0;
+    while ((option = getopt_long(argc, argv, ":h", options, NULL)) != -1) {
+        if (option == 'h') {
+            fputs(help, stdout);
+            return cmd_finish("rebuild", CMD_OK);
+        }
+        if (option == OPTION_KEEP)
+            verdict = HOME_SOUND;
+        else if (option == OPTION_DATA)
+            data = optarg;
+        else
+            return cmd_bad_option("rebuild", option, argv);
+    }
+    if (optind < argc)
+        return cmd_usage("rebuild", "too many arguments");
+    return rebuild(data, verdict);
+}

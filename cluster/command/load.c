@@ -1,0 +1,360 @@
+#include "cluster/command/load.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cluster/host/clock.h"
+#include "cluster/rpc/rpc_client.h"
+#include "proto/base/limits.h"
+#include "proto/base/mem.h"
+#include "proto/base/rand.h"
+#include "proto/base/wire.h"
+
+#define WATCH_FIELD_CREATED 3
+#define WATCH_FIELD_EVENTS 11
+
+struct load;
+
+struct connection {
+    struct channel *channel;
+    struct rpc_client *client;
+};
+
+/* One client: the next request follows the answer. */
+struct worker {
+    struct rpc_ask ask;
+    struct load *load;
+    struct connection *connection;
+    int64_t started_ns;
+};
+
+struct load {
+    const struct load_options *options;
+    struct load_result *result;
+    struct connection *connections;
+    struct worker *workers;
+    struct pollfd *polls;
+    struct buf request, value;
+    struct buf bytes;                   /* on their way from or to a server */
+    struct rand rand;
+    long started, ready;                /* ready: watches that were created */
+    int64_t began_ns;
+    long idle;                          /* workers that wait for their time, the first ones of waiting */
+    struct worker **waiting;
+    struct worker writer;               /* of WATCH: puts what the others hear of */
+    bool is_over;
+};
+
+static int64_t now_ns(void) { return clock_monotonic_ns(clock_system()); }
+
+/* ---- requests ---- */
+
+static const char *const paths[] = {
+    [LOAD_PUT] = "/etcdserverpb.KV/Put",     [LOAD_GET] = "/etcdserverpb.KV/Range",
+    [LOAD_RANGE] = "/etcdserverpb.KV/Range", [LOAD_TXN] = "/etcdserverpb.KV/Txn",
+    [LOAD_WATCH] = "/etcdserverpb.Watch/Watch", [LOAD_LEASE] = "/etcdserverpb.Lease/LeaseGrant",
+};
+
+static struct bytes key_of(const struct load *load, long number, char room[256])
+{
+    int size = snprintf(room, 256, "%s%08ld", load->options->prefix, number);
+    return bytes_of(room, (size_t)size);
+}
+
+static void make_put(struct load *load, struct buf *to)
+{
+    char room[256];
+    wire_put_bytes(to, 1, key_of(load, (long)rand_below(&load->rand, (uint64_t)load->options->keys), room));
+    wire_put_bytes(to, 2, buf_bytes(&load->value));
+}
+
+/* A put, if the key is there or not: what Kubernetes does, without its condition. */
+static void make_txn(struct load *load, struct buf *to)
+{
+    struct buf put = {0}, op = {0};
+    make_put(load, &put);
+    wire_put_bytes(&op, 2, buf_bytes(&put));
+    wire_put_bytes(to, 2, buf_bytes(&op));
+    buf_release(&put);
+    buf_release(&op);
+}
+
+static void make_watch(struct load *load, struct buf *to)
+{
+    struct buf create = {0};
+    char room[256];
+    wire_put_bytes(&create, 1, key_of(load, 0, room));
+    wire_put_bytes(to, 1, buf_bytes(&create));
+    buf_release(&create);
+}
+
+static void make_request(struct load *load, enum load_kind kind)
+{
+    char room[256];
+    struct buf *to = &load->request;
+    buf_clear(to);
+    switch (kind) {
+    case LOAD_PUT: make_put(load, to); break;
+    case LOAD_TXN: make_txn(load, to); break;
+    case LOAD_GET:
+        wire_put_bytes(to, 1, key_of(load, (long)rand_below(&load->rand, (uint64_t)load->options->keys), room));
+        break;
+    case LOAD_RANGE:
+        wire_put_bytes(to, 1, key_of(load, 0, room));
+        wire_put_bytes(to, 2, key_of(load, load->options->keys, room));
+        break;
+    case LOAD_WATCH: make_watch(load, to); break;
+    case LOAD_LEASE: wire_put_u64(to, 1, 60); break;
+    }
+}
+
+/* ---- clients ---- */
+
+static void worker_start(struct worker *worker, enum load_kind kind)
+{
+    struct load *load = worker->load;
+    make_request(load, kind);
+    worker->started_ns = now_ns();
+    rpc_client_call(worker->connection->client, &worker->ask, paths[kind]);
+    rpc_client_send(worker->connection->client, &worker->ask, buf_bytes(&load->request), kind != LOAD_WATCH);
+}
+
+/* When the next request is due by the rate. */
+static int64_t due_ns(const struct load *load)
+{
+    return load->options->rate ? load->began_ns + load->started * NS_PER_S / load->options->rate : 0;
+}
+
+static void worker_next(struct worker *worker)
+{
+    struct load *load = worker->load;
+    if (load->started >= load->options->total || load->is_over)
+        return;
+    if (due_ns(load) > now_ns()) {
+        load->waiting[load->idle++] = worker;
+        return;
+    }
+    load->started++;
+    worker_start(worker, load->options->kind);
+}
+
+static void note(struct load *load, int64_t started_ns)
+{
+    int64_t took = (now_ns() - started_ns) / 1000;
+    if (load->result->count < load->options->total)
+        load->result->latencies_us[load->result->count++] = took < UINT32_MAX ? (uint32_t)took : UINT32_MAX;
+}
+
+static void note_failure(struct load *load, enum grpc_status status, struct bytes text)
+{
+    if (load->result->failed++ == 0)
+        snprintf(load->result->first_failure, sizeof(load->result->first_failure), "status %d: %.*s", (int)status,
+                 (int)text.size, (const char *)text.data);
+}
+
+static void on_message(struct rpc_ask *ask, struct bytes message)
+{
+    (void)ask, (void)message;
+}
+
+static void on_ended(struct rpc_ask *ask, enum grpc_status status, struct bytes text)
+{
+    struct worker *worker = container_of(ask, struct worker, ask);
+    struct load *load = worker->load;
+    if (load->is_over)
+        return;
+    if (status == GRPC_OK)
+        note(load, worker->started_ns);
+    else
+        note_failure(load, status, text);
+    if (status == GRPC_UNAVAILABLE && !worker->connection->client)
+        return;
+    worker_next(worker);
+}
+
+/* ---- watchers: each event counts from the put that made it ---- */
+
+static void write_one(struct load *load)
+{
+    if (load->result->count + load->options->clients > load->options->total) {
+        load->is_over = true;
+        return;
+    }
+    load->ready = 0;
+    worker_start(&load->writer, LOAD_PUT);
+}
+
+static void on_written(struct rpc_ask *ask, enum grpc_status status, struct bytes text)
+{
+    struct load *load = container_of(ask, struct worker, ask)->load;
+    if (status != GRPC_OK && !load->is_over) {
+        note_failure(load, status, text);
+        load->is_over = true;
+    }
+}
+
+static void on_watched(struct rpc_ask *ask, struct bytes message)
+{
+    struct load *load = container_of(ask, struct worker, ask)->load;
+    struct cursor cursor = cursor_of(message);
+    struct wire_field field;
+    bool counts = false, is_event = false;
+    while (wire_next(&cursor, &field)) {
+        counts |= field.number == WATCH_FIELD_CREATED || field.number == WATCH_FIELD_EVENTS;
+        is_event |= field.number == WATCH_FIELD_EVENTS;
+    }
+    if (is_event)
+        note(load, load->writer.started_ns);
+    load->ready += counts;
+    if (load->ready == load->options->clients)
+        write_one(load);
+}
+
+static void workers_start(struct load *load)
+{
+    const struct load_options *options = load->options;
+    bool watches = options->kind == LOAD_WATCH;
+    for (long i = 0; i < options->clients; i++) {
+        struct worker *worker = &load->workers[i];
+        *worker = (struct worker){.ask = {.message = watches ? on_watched : on_message, .ended = on_ended},
+                                  .load = load, .connection = &load->connections[i % options->connections]};
+        if (watches)
+            worker_start(worker, LOAD_WATCH);
+        else
+            worker_next(worker);
+    }
+    load->writer = (struct worker){.ask = {.message = on_message, .ended = on_written}, .load = load,
+                                   .connection = &load->connections[0]};
+}
+
+/* ---- connections ---- */
+
+/* Writes the endpoint of that number to ret; behind the last one comes the first. */
+static void endpoint_at(const char *endpoints, long number, char ret[256])
+{
+    const char *place = endpoints;
+    for (; number > 0; number--) {
+        const char *comma = strchr(place, ',');
+        place = comma && comma[1] ? comma + 1 : endpoints;
+    }
+    snprintf(ret, 256, "%.*s", (int)strcspn(place, ","), place);
+}
+
+static enum err_code connections_open(struct load *load, struct err *err)
+{
+    char endpoint[256];
+    for (long i = 0; i < load->options->connections; i++) {
+        struct connection *connection = &load->connections[i];
+        endpoint_at(load->options->endpoints, i, endpoint);
+        enum err_code code = channel_open(&connection->channel, endpoint, &load->options->server, err);
+        if (code != ERR_OK)
+            return code;
+        connection->client = rpc_client_new(endpoint);
+        load->polls[i] = (struct pollfd){.fd = channel_fd(connection->channel), .events = POLLIN};
+    }
+    return ERR_OK;
+}
+
+static enum err_code connection_write(struct load *load, long number, struct err *err)
+{
+    struct connection *connection = &load->connections[number];
+    bool is_all = true;
+    buf_clear(&load->bytes);
+    if (rpc_client_take(connection->client, &load->bytes))
+        channel_put(connection->channel, buf_bytes(&load->bytes));
+    enum err_code code = channel_send(connection->channel, &is_all, err);
+    load->polls[number].events = is_all ? POLLIN : POLLIN | POLLOUT;
+    return code;
+}
+
+static enum err_code connection_read(struct load *load, long number, struct err *err)
+{
+    buf_clear(&load->bytes);
+    enum err_code code = channel_turn(load->connections[number].channel, 0, NULL, &load->bytes, err);
+    if (code == ERR_OK && load->bytes.size)
+        code = rpc_client_receive(load->connections[number].client, buf_bytes(&load->bytes), err);
+    return code;
+}
+
+/* ---- the whole ---- */
+
+/* Starts those whose time has come. Returns how long to wait for the next, in ms; negative: for answers alone. */
+static int start_due(struct load *load)
+{
+    int64_t now = now_ns();         /* once: a later reading could make the wait negative */
+    while (load->idle && due_ns(load) <= now)
+        worker_next(load->waiting[--load->idle]);
+    return load->idle ? (int)((due_ns(load) - now) / NS_PER_MS) : -1;
+}
+
+static bool is_done(const struct load *load)
+{
+    return load->is_over || load->result->count + load->result->failed >= load->options->total;
+}
+
+static enum err_code run(struct load *load, struct err *err)
+{
+    long count = load->options->connections;
+    enum err_code code = ERR_OK;
+    while (code == ERR_OK && !is_done(load)) {
+        int wait_ms = start_due(load);
+        for (long i = 0; i < count && code == ERR_OK; i++)
+            code = connection_write(load, i, err);
+        if (code == ERR_OK && poll(load->polls, (nfds_t)count, wait_ms) < 0 && errno != EINTR)
+            code = err_set_errno(err, errno, "poll");
+        for (long i = 0; i < count && code == ERR_OK; i++)
+            if (load->polls[i].revents & (POLLIN | POLLHUP | POLLERR))
+                code = connection_read(load, i, err);
+    }
+    return code;
+}
+
+static int compare_latency(const void *left, const void *right)
+{
+    uint32_t a = *(const uint32_t *)left, b = *(const uint32_t *)right;
+    return a < b ? -1 : a > b;
+}
+
+static void release(struct load *load)
+{
+    load->is_over = true;
+    for (long i = 0; i < load->options->connections; i++) {
+        struct connection *connection = &load->connections[i];
+        channel_close(connection->channel);
+        rpc_client_free(connection->client);
+    }
+    free(load->connections);
+    free(load->workers);
+    free(load->waiting);
+    free(load->polls);
+    buf_release(&load->request);
+    buf_release(&load->bytes);
+    buf_release(&load->value);
+}
+
+enum err_code load_run(const struct load_options *options, struct load_result *ret, struct err *err)
+{
+    struct load load = {.options = options, .result = ret};
+    size_t clients = (size_t)options->clients, connections = (size_t)options->connections;
+    *ret = (struct load_result){.latencies_us = mem_xzalloc((size_t)options->total * sizeof(uint32_t))};
+    load.connections = mem_xzalloc(connections * sizeof(*load.connections));
+    load.polls = mem_xzalloc(connections * sizeof(*load.polls));
+    load.workers = mem_xzalloc(clients * sizeof(*load.workers));
+    load.waiting = mem_xzalloc(clients * sizeof(struct worker *));
+    rand_init(&load.rand, 1);
+    for (long i = 0; i < options->value_size; i++)
+        buf_append_u8(&load.value, (uint8_t)('a' + i % 26));
+    enum err_code code = connections_open(&load, err);
+    load.began_ns = now_ns();
+    if (code == ERR_OK) {
+        workers_start(&load);
+        code = run(&load, err);
+    }
+    ret->seconds = (double)(now_ns() - load.began_ns) / 1e9;
+    release(&load);
+    qsort(ret->latencies_us, (size_t)ret->count, sizeof(uint32_t), compare_latency);
+    return code;
+}

@@ -1,0 +1,51 @@
+#include "cluster/command/signals.h"
+
+#include <poll.h>
+#include <stddef.h>
+#include <time.h>
+
+static volatile sig_atomic_t caught;
+static sigset_t before;
+
+static void on_signal(int number)
+{
+    if (number != SIGCHLD)
+        caught = number;
+}
+
+void signals_catch(void)
+{
+    static const int numbers[] = {SIGHUP, SIGINT, SIGTERM, SIGCHLD};
+    struct sigaction action = {.sa_handler = on_signal};
+    struct sigaction old;
+    sigset_t all;
+    sigemptyset(&all);
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+        if (numbers[i] == SIGHUP && sigaction(SIGHUP, NULL, &old) == 0 && old.sa_handler == SIG_IGN)
+            continue;                   /* nohup stays what it is; INT is ignored in every "COMMAND &" of a script */
+        sigaddset(&all, numbers[i]);
+        (void)sigaction(numbers[i], &action, NULL);
+    }
+    (void)sigprocmask(SIG_BLOCK, &all, &before);
+}
+
+const sigset_t *signals_mask(void) { return &before; }
+
+void signals_wait(int timeout_ms)
+{
+    struct timespec limit = {timeout_ms / 1000, timeout_ms % 1000 * 1000000L};
+    (void)ppoll(NULL, 0, timeout_ms < 0 ? NULL : &limit, &before);
+}
+
+int signals_end(void)
+{
+    int number = caught;
+    caught = 0;
+    return number;
+}
+
+void signals_keep(int number) { caught = number; }
+
+bool signals_are_kept(void) { return caught != 0; }
+
+void signals_restore(void) { (void)sigprocmask(SIG_SETMASK, &before, NULL); }

@@ -1,0 +1,132 @@
+#include "cluster/member/contact.h"
+
+#include <inttypes.h>
+
+#include "proto/base/limits.h"
+#include "proto/level.h"
+#include "proto/status.h"
+
+enum {
+    KIND_HERE = PEER_KIND_OWN + 48,     /* empty; or 1 byte: the sender asks where the others are */
+    KIND_WHERE,                         /* 8 bytes: an id; then the address at which the sender reaches that member */
+};
+
+#define PERIOD_NS (500 * NS_PER_MS)
+
+/* ---- where they are ---- */
+
+enum err_code contact_check_hints(const struct contact *contact, const struct membership_member *hints, size_t count,
+                                  struct err *err)
+{
+    for (size_t i = 0; i < count; i++)
+        if (!membership_find_word(&contact->common->membership, hints[i].name))
+            return err_set(err, ERR_INVALID, "--peer: this member knows none with the name \"%s\"", hints[i].name);
+    return ERR_OK;
+}
+
+void contact_take_hints(struct contact *contact, const struct membership_member *hints, size_t count)
+{
+    struct common *common = contact->common;
+    for (size_t i = 0; i < count && common->peers; i++) {
+        const struct membership_member *member = membership_find_word(&common->membership, hints[i].name);
+        peers_hint(common->peers, member->id, PEER_BY_OPERATOR, bytes_of_text(hints[i].address));
+    }
+}
+
+/* Tells where the voters are: they are enough for a leader, and the log has the rest. */
+static void tell_places(struct common *common, raft_id to)
+{
+    const struct raft_id_set *voters = &common->membership.configuration.voters;
+    struct buf frame = {0};
+    struct peer_status peer;
+    for (size_t i = 0; i < voters->count; i++) {
+        if (voters->ids[i] == to || !common_hears(common, voters->ids[i], &peer))
+            continue;
+        buf_clear(&frame);
+        put_le64(buf_extend(&frame, 8), peer.id);
+        buf_append(&frame, bytes_of_text(peer.address));
+        (void)!peers_send_frame(common->peers, to, PEER_RAFT, KIND_WHERE, buf_bytes(&frame));
+    }
+    buf_release(&frame);
+}
+
+static void on_frame(void *part, raft_id from, uint32_t kind, struct bytes bytes)
+{
+    struct common *common = ((struct contact *)part)->common;
+    if (kind == KIND_HERE && bytes.size)
+        tell_places(common, from);
+    else if (kind == KIND_WHERE && bytes.size > 8)
+        peers_hint(common->peers, get_le64(bytes.data), PEER_BY_OTHERS, bytes_skip(bytes, 8));
+}
+
+/* ---- the log ---- */
+
+/* Returns why the member does not answer; NULL: it does. Members of earlier versions are silent while they are led. */
+static const char *find_trouble(const struct contact *contact, const struct membership_member *member, int64_t now)
+{
+    const struct common *common = contact->common;
+    struct peer_status peer;
+    if (member->generation == MEMBER_RESERVED || !peers_find(common->peers, member->id, &peer))
+        return NULL;
+    if (now - (peer.last_contact_ns ? peer.last_contact_ns : contact->began_ns) <= STATUS_MISSING_NS)
+        return NULL;
+    if (peer.last_error[0])
+        return peer.last_error;
+    return peer.level >= LEVEL_FILES ? "it is silent" : NULL;
+}
+
+/* Logs the members that are gone or back. Appends ", NAME" for each that is missing. */
+static void say_members(struct contact *contact, int64_t now, struct buf *ret_names)
+{
+    const struct common *common = contact->common;
+    struct raft_id_set missing = {0};
+    for (size_t i = 0; i < common->membership.count; i++) {
+        const struct membership_member *member = &common->membership.members[i];
+        const char *trouble = find_trouble(contact, member, now);
+        bool was_said = raft_id_set_contains(&contact->said_missing, member->id);
+        if (trouble && !was_said)
+            common_say(common, LOG_LEVEL_WARNING, "member %s (%s) does not answer: %s", member->name, member->address, trouble);
+        else if (!trouble && was_said)
+            common_say(common, LOG_LEVEL_NOTICE, "member %s answers again", member->name);
+        if (trouble && raft_id_set_add(&missing, member->id))
+            buf_append_format(ret_names, ", %s", member->name);
+    }
+    contact->said_missing = missing;
+}
+
+static void say_changes(struct contact *contact, int64_t now)
+{
+    const struct common *common = contact->common;
+    struct buf names = {0};
+    say_members(contact, now, &names);
+    if (common->leader_lost_ns && !contact->said_lost_ns && now - common->leader_lost_ns > STATUS_MISSING_NS + PERIOD_NS) {
+        struct bytes list = names.size ? bytes_skip(buf_bytes(&names), 2) : BYTES_LITERAL("none");
+        common_say(common, LOG_LEVEL_WARNING, "quorum lost; members that do not answer: %.*s", (int)list.size,
+                   (const char *)list.data);
+        contact->said_lost_ns = common->leader_lost_ns;
+    } else if (!common->leader_lost_ns && contact->said_lost_ns) {
+        common_say(common, LOG_LEVEL_NOTICE, "quorum regained after %" PRId64 " s", (now - contact->said_lost_ns) / NS_PER_S);
+        contact->said_lost_ns = 0;
+    }
+    buf_release(&names);
+}
+
+/* Needs no wake-up of its own: a member among others has a turn for each tick. */
+static bool end(void *part)
+{
+    struct contact *contact = part;
+    struct common *common = contact->common;
+    if (!common_has_peers(common) || common->is_alone)
+        return false;
+    int64_t now = common_now(common);
+    if (now < contact->next_ns)
+        return false;
+    contact->next_ns = now + PERIOD_NS;
+    contact->began_ns = contact->began_ns ? contact->began_ns : now;
+    common_tell(common, KIND_HERE, common->leader_lost_ns ? BYTES_LITERAL("?") : BYTES_EMPTY);
+    if (raft_current_term(common->raft) > 1 && !common_is_ending(common))   /* before that, forming and joining tell */
+        say_changes(contact, now);
+    return false;
+}
+
+const struct part_ops contact_part = {.end = end, .on_frame = on_frame, .frame_first = KIND_HERE, .frame_last = KIND_WHERE};

@@ -1,0 +1,193 @@
+#include "cluster/member/history/retainer.h"
+
+/* ---- the age of the history ---- */
+
+static void look(struct worker_job *job)
+{
+    struct retainer *retainer = container_of(job, struct retainer, job);
+    retainer->code = store_revision_at(retainer->common->store, retainer->before, RETENTION_STEP_MAX,
+                                       &retainer->aged, &retainer->err);
+}
+
+static void looked(struct worker_job *job)
+{
+    struct retainer *retainer = container_of(job, struct retainer, job);
+    retainer->in_flight = false;
+    if (retainer->code != ERR_OK)
+        common_fail(retainer->common, retainer->code, &retainer->err);
+    common_wake(retainer->common);
+}
+
+/* Moves the time by which age is measured towards the leader's clock. */
+static void clock_advance(struct retainer *retainer, int64_t now)
+{
+    struct common *common = retainer->common;
+    kv_time wall = clock_wall_ns(common->clock), stamp = store_clock(common->store);
+    kv_time furthest = retainer->clock + (now - retainer->clock_ns) * RETAINER_CLOCK_RATE;
+    if (!retainer->clock_ns)
+        furthest = stamp ? stamp : wall;
+    retainer->clock = wall < furthest ? wall : furthest;
+    retainer->clock_ns = now;
+}
+
+static int64_t look_period_ns(uint64_t history_s)
+{
+    uint64_t period_s = history_s / RETAINER_LOOK_PARTS;
+    if (period_s >= RETAINER_LOOK_MAX_NS / NS_PER_S)
+        return RETAINER_LOOK_MAX_NS;
+    return period_s ? (int64_t)period_s * NS_PER_S : RETAINER_LOOK_MIN_NS;
+}
+
+static void look_turn(struct retainer *retainer, int64_t now)
+{
+    struct common *common = retainer->common;
+    struct store_settings settings;
+    store_settings_get(common->store, &settings);
+    if (settings.history_s == retainer->history_s && now < retainer->look_ns)
+        return;
+    retainer->history_s = settings.history_s;
+    retainer->look_ns = now + look_period_ns(settings.history_s);
+    clock_advance(retainer, now);
+    retainer->before = retainer->clock - (kv_time)settings.history_s * NS_PER_S;
+    retainer->in_flight = true;
+    retainer->job = (struct worker_job){.run = look, .done = looked};
+    worker_submit(common->worker, WORKER_WORK, &retainer->job);
+}
+
+/* ---- compactions ---- */
+
+/* Returns true while a compaction is proposed, walked, or not yet credited. */
+static bool is_compacting(const struct retainer *retainer, const struct store_history *history,
+                          int64_t now)
+{
+    struct common *common = retainer->common;
+    kv_rev owed;
+    uint64_t bytes;
+    bool is_on_its_way = retainer->proposed > history->floor && now < retainer->propose_again_ns &&
+                         retainer->proposed_term == raft_current_term(common->raft);
+    return is_on_its_way || store_compact_pending(common->store) ||
+           store_compact_owes(common->store, &owed, &bytes);
+}
+
+static void shorten(struct retainer *retainer, const struct store_history *history, int64_t now)
+{
+    struct common *common = retainer->common;
+    bool is_disk_low = space_lacks_room(retainer->space) && now >= retainer->disk_ns;
+    struct retention_step step = retention_decide(history, retainer->aged, is_disk_low);
+    struct entry_request request = {
+        .kind = ENTRY_COMPACT, .number = step.reason, .compact.revision = step.revision};
+    if (!step.revision || proposer_propose_own(retainer->proposer, common->raft, &request,
+                                               clock_wall_ns(common->clock)) != ERR_OK)
+        return;
+    TRACE(common->trace, "shorten history to=%lld reason=%d", (long long)step.revision,
+          (int)step.reason);
+    retainer->proposed = step.revision;
+    retainer->proposed_term = raft_current_term(common->raft);
+    retainer->propose_again_ns = now + RETAINER_PATIENCE_NS;
+    if (step.reason == KV_HISTORY_AGE)
+        retainer->look_ns = now;        /* there may be more than one look finds */
+    if (step.reason == KV_HISTORY_DISK)
+        retainer->disk_ns = now + RETAINER_DISK_NS;
+    common_wake(common);
+}
+
+/* ---- requests that wait for room ---- */
+
+static void crowd_turn(struct retainer *retainer, const struct store_history *history,
+                       bool is_compacting, int64_t now)
+{
+    struct proposer *proposer = retainer->proposer;
+    if (!proposer->crowded_count) {
+        retainer->crowded_ns = 0;
+        return;
+    }
+    if (!retainer->crowded_ns) {
+        retainer->crowded_ns = now;
+        retainer->retry_ns = now + RETAINER_PATIENCE_NS;
+    }
+    bool fits = history->refused_bytes <= history->limit &&
+                history->used <= history->limit - history->refused_bytes;
+    bool is_all_free = !is_compacting && history->floor >= history->revision;
+    if (!fits && !is_all_free && now < retainer->retry_ns)
+        return;
+    retainer->retry_ns = now + RETAINER_PATIENCE_NS;
+    proposer_retry_crowded(proposer);
+    common_wake(retainer->common);
+}
+
+/* ---- turns ---- */
+
+static void wake_at(struct retainer *retainer, int64_t at, int64_t now)
+{
+    if (at > now && at < retainer->next_ns)
+        retainer->next_ns = at;
+}
+
+static void retain(struct retainer *retainer, int64_t now)
+{
+    struct common *common = retainer->common;
+    struct store_history history;
+    bool leads = raft_role(common->raft) == RAFT_LEADER;
+    store_history_get(common->store, &history);
+    if (!leads)
+        retainer->clock_ns = 0;
+    bool compacts = is_compacting(retainer, &history, now);
+    crowd_turn(retainer, &history, compacts, now);
+    bool is_ignored = retainer->crowded_ns && now >= retainer->crowded_ns + RETAINER_PATIENCE_NS;
+    if (!compacts && leads)
+        look_turn(retainer, now);
+    if (!compacts && !retainer->in_flight && (leads || is_ignored))
+        shorten(retainer, &history, now);
+    if (leads && history.floor < history.revision) {
+        wake_at(retainer, retainer->look_ns, now);
+        wake_at(retainer, retainer->disk_ns, now);
+        wake_at(retainer, retainer->propose_again_ns, now);
+    }
+    if (retainer->crowded_ns)
+        wake_at(retainer, retainer->retry_ns, now);
+}
+
+static bool end(void *part)
+{
+    struct retainer *retainer = part;
+    struct common *common = retainer->common;
+    retainer->next_ns = INT64_MAX;
+    if (common->stopping && retainer->proposer->crowded_count)
+        proposer_refuse_waiting(retainer->proposer, ERR_CLOSING);
+    if (!common->stopping && !common_store_is_held(common) && !retainer->in_flight)
+        retain(retainer, common_now(common));
+    return false;
+}
+
+static int64_t next_wake_ns(const void *part)
+{
+    const struct retainer *retainer = part;
+    return retainer->next_ns;
+}
+
+static bool is_idle(const void *part)
+{
+    const struct retainer *retainer = part;
+    return !retainer->in_flight;
+}
+
+static bool uses_store(const void *part) { return !is_idle(part); }
+
+/* The revisions of another store are others' too. */
+static enum err_code on_installed(void *part, bool fetched, struct err *err)
+{
+    struct retainer *retainer = part;
+    (void)fetched;
+    (void)err;
+    retainer->aged = 0;
+    retainer->look_ns = 0;
+    return ERR_OK;
+}
+
+const struct part_ops retainer_part = {
+    .end = end,
+    .next_wake_ns = next_wake_ns,
+    .is_idle = is_idle,
+    .uses_store = uses_store,
+    .on_installed = on_installed,
+};

@@ -1,0 +1,56 @@
+#include "cluster/member/history/retention.h"
+
+static kv_rev smaller(kv_rev left, kv_rev right) { return left < right ? left : right; }
+
+/* Returns the bytes that the waiting write lacks; 0: none waits, or no compaction helps it. */
+static uint64_t lacking(const struct store_history *history)
+{
+    uint64_t wanted = history->refused_bytes;
+    bool fits = wanted <= history->limit && history->used <= history->limit - wanted;
+    bool fits_live = wanted <= history->limit && history->live <= history->limit - wanted;
+    return fits || !fits_live ? 0 : history->used - (history->limit - wanted);
+}
+
+static uint64_t history_bytes(const struct store_history *history)
+{
+    return history->used > history->live ? history->used - history->live : 0;
+}
+
+/* Returns how many bytes of history are above its share. A little is not worth a compaction after every write. */
+static uint64_t excess(const struct store_history *history)
+{
+    uint64_t bytes = history_bytes(history), least = history->limit / RETENTION_LEAST_PARTS;
+    uint64_t room = history->limit > history->live ? history->limit - history->live : 0;
+    uint64_t share = room / 4 * RETENTION_SHARE_NUMERATOR;
+    return bytes > share && bytes > least ? bytes - share : 0;
+}
+
+/* Returns the revisions of a step that frees about so many bytes, if all revisions are alike. */
+static kv_rev step_size(const struct store_history *history, uint64_t needed)
+{
+    kv_rev span = (history->gap_end ? history->gap_after : history->revision) - history->floor;
+    uint64_t bytes = history_bytes(history);
+    double part = bytes ? (double)needed / (double)bytes : 0;
+    kv_rev wanted = part < 1 ? (kv_rev)(part * (double)span) : span;
+    kv_rev least = span / RETENTION_STEPS;
+    return smaller(span, (wanted > least ? wanted : least) + 1);
+}
+
+struct retention_step retention_decide(const struct store_history *history, kv_rev aged,
+                                       bool is_disk_low)
+{
+    kv_rev floor = history->floor;
+    bool is_at_gap = history->gap_end && floor >= history->gap_after;       /* it is passed in one step */
+    kv_rev furthest = is_at_gap ? history->gap_end : floor + RETENTION_STEP_MAX;
+    uint64_t lacks = lacking(history), above = excess(history);
+    uint64_t needed = lacks > above ? lacks : above;
+    if (history->revision <= floor)
+        return (struct retention_step){0};
+    if (aged > floor)
+        return (struct retention_step){smaller(aged, furthest), KV_HISTORY_AGE};
+    bool helps_disk = is_disk_low && history_bytes(history) >= RETENTION_DISK_LEAST;
+    if (!needed && !helps_disk)
+        return (struct retention_step){0};
+    return (struct retention_step){is_at_gap ? furthest : smaller(floor + step_size(history, needed), furthest),
+                                   needed ? KV_HISTORY_QUOTA : KV_HISTORY_DISK};
+}

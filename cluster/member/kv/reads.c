@@ -1,0 +1,351 @@
+#include "cluster/member/kv/reads.h"
+
+#include <stdlib.h>
+
+#include "proto/base/mem.h"
+
+#define READ_ROUND_PATIENCE_NS (500 * NS_PER_MS)    /* then it is asked again, with a new id */
+
+static struct kv_request *request_of(struct list *link)
+{
+    return container_of(link, struct kv_request, link);
+}
+
+/* kv_request.stage of reads; the proposer has its own numbers below these. */
+enum { STAGE_READ = 16, STAGE_READ_JOB };
+
+void reads_init(struct reads *reads)
+{
+    list_init(&reads->waiting);
+    list_init(&reads->asking);
+    list_init(&reads->confirmed);
+    list_init(&reads->early);
+    list_init(&reads->lengthy);
+}
+
+static void release(void *part)
+{
+    struct reads *reads = part;
+    blob_unref(reads->context);
+}
+
+bool reads_are_idle(const struct reads *reads)
+{
+    return reads->jobs == 0 && list_is_empty(&reads->waiting) && list_is_empty(&reads->asking) &&
+           list_is_empty(&reads->confirmed) && list_is_empty(&reads->early) &&
+           list_is_empty(&reads->lengthy);
+}
+
+/* ---- reading ---- */
+
+/* Reads a lease. now: wall clock; the time left is an estimate, for people. */
+static enum err_code read_lease(struct store *store, struct kv_request *request, kv_time now)
+{
+    struct kv_lease_result *leased = &request->leased;
+    if (now < store_clock(store))
+        now = store_clock(store);
+    enum err_code code =
+        store_lease(store, request->lease.id, request->lease.want_keys, now, &request->arena,
+                    leased, &leased->ttl_s, &request->revision, &request->err);
+    if (code)
+        *leased = (struct kv_lease_result){.id = request->lease.id, .ttl_s = -1};
+    return code;
+}
+
+static enum err_code list_leases(struct store *store, struct kv_request *request)
+{
+    enum err_code code = store_lease_list(store, &request->arena, &request->leased, &request->revision, &request->err);
+    return code || !request->client ? code : store_lease_permit(store, request->client, &request->err);
+}
+
+/* steps: see store_read. */
+static enum err_code read_now(struct store *store, struct kv_request *request, kv_time now,
+                              size_t steps)
+{
+    switch (request->kind) {
+    case KV_RANGE:
+    case KV_LOOKUP:
+    case KV_LIST: return store_read(store, request, steps);
+    case KV_LEASE_TIME_TO_LIVE:
+        return read_lease(store, request, now);
+    case KV_LEASE_LIST:
+        return list_leases(store, request);
+    default:
+        request->revision = store_revision(store);
+        return ERR_OK;
+    }
+}
+
+struct read_job {
+    struct worker_job job;
+    struct reads *reads;
+    struct kv_request *request;
+    kv_time now;
+    size_t steps;                   /* 0: it is the long one */
+    enum err_code code;
+};
+
+static void read_run(struct worker_job *base)
+{
+    struct read_job *job = container_of(base, struct read_job, job);
+    job->code = read_now(job->reads->common->store, job->request, job->now, job->steps);
+}
+
+/* Ends a read, on the loop: the lessor belongs to it. Observers hear of a change before any answer that shows it: a read
+ * of what the apply thread has just written is served again when they have. */
+static void read_end(struct reads *reads, struct kv_request *request, enum err_code code)
+{
+    if (!applier_has_told(reads->applier, request->revision)) {
+        request->stage = STAGE_READ;
+        request->err = (struct err){0};
+        list_push_back(&reads->early, &request->link);
+        return;
+    }
+    if (request->kind == KV_LEASE_TIME_TO_LIVE && code == ERR_OK)
+        leases_fill(reads->leases, common_now(reads->common), &request->leased);
+    proposer_done(reads->proposer, request, code);
+}
+
+/* Lets a read wait for its turn among the long ones. The store may be opened again until then, with less in it. */
+static void read_is_lengthy(struct reads *reads, struct kv_request *request)
+{
+    raft_index applied = store_applied(reads->common->store);
+    if (applied > reads->lengthy_index)
+        reads->lengthy_index = applied;
+    request->stage = STAGE_READ;
+    list_push_back(&reads->lengthy, &request->link);
+}
+
+static void read_done(struct worker_job *base)
+{
+    struct read_job *job = container_of(base, struct read_job, job);
+    struct reads *reads = job->reads;
+    reads->jobs--;
+    if (!job->steps)
+        reads->has_lengthy = false;
+    if (job->code == ERR_BUSY)
+        read_is_lengthy(reads, job->request);
+    else
+        read_end(reads, job->request, job->code);
+    free(job);
+    common_wake(reads->common);
+}
+
+static void read_submit(struct reads *reads, struct kv_request *request, kv_time now, size_t steps)
+{
+    struct read_job *job = mem_xzalloc(sizeof *job);
+    *job = (struct read_job){{.run = read_run, .done = read_done}, reads, request, now, steps,
+                             ERR_OK};
+    request->stage = STAGE_READ_JOB;
+    reads->jobs++;
+    worker_submit(reads->common->worker, WORKER_READ, &job->job);
+}
+
+static void serve_lengthy(struct reads *reads)
+{
+    struct common *common = reads->common;
+    if (reads->has_lengthy || common_store_is_held(common) || list_is_empty(&reads->lengthy) ||
+        store_applied(common->store) < reads->lengthy_index)
+        return;
+    reads->has_lengthy = true;
+    read_submit(reads, request_of(list_pop_front(&reads->lengthy)), 0, 0);
+}
+
+/* Returns true if the loop need not try: many rows are asked for, and are not known already. */
+static bool is_long(struct store *store, const struct kv_request *request)
+{
+    if (request->kind == KV_RANGE && request->range.known_revision &&
+        store_revision(store) - request->range.known_revision < RANGE_CHUNK_ROWS)
+        return false;
+    if (request->kind == KV_LEASE_LIST || request->kind == KV_LEASE_TIME_TO_LIVE)
+        return request->kind == KV_LEASE_LIST || request->lease.want_keys;
+    if (request->kind != KV_RANGE || request->range.range_end.size == 0)
+        return request->kind == KV_LIST && request->list.limit > RANGE_CHUNK_ROWS;
+    return request->range.limit == 0 || request->range.limit > RANGE_CHUNK_ROWS ||
+           request->range.sort_order != KV_SORT_NONE;
+}
+
+static void serve(struct reads *reads, struct kv_request *request)
+{
+    struct common *common = reads->common;
+    int64_t now = request->kind == KV_CURRENT ? 0 : common_now(common);
+    kv_time wall = request->kind == KV_LEASE_TIME_TO_LIVE ? clock_wall_ns(common->clock) : 0;
+    bool point = request->kind != KV_LIST &&
+                 !(request->kind == KV_RANGE && request->range.range_end.size);
+    if (is_long(common->store, request) || (!point && now < reads->slow_until_ns)) {
+        read_submit(reads, request, wall, READ_SHORT_STEPS);
+        return;
+    }
+    enum err_code code = read_now(common->store, request, wall, READ_LOOP_STEPS);
+    if (now) {
+        int64_t end = common_now(common);
+        if (end - now > READ_SLOW_NS)
+            reads->slow_until_ns = end + NS_PER_S;
+    }
+    if (code == ERR_BUSY)
+        read_submit(reads, request, wall, READ_SHORT_STEPS);
+    else
+        read_end(reads, request, code);
+}
+
+/* Returns true if the local state is as new as any answer given before, without a round: this member is alone and leads,
+ * and has applied all that was committed with the first entry of its term. After a restart that is the end of the
+ * replay. */
+static bool is_current(struct reads *reads)
+{
+    struct common *common = reads->common;
+    if (!common->is_alone || raft_role(common->raft) != RAFT_LEADER)
+        return false;
+    raft_term term = raft_current_term(common->raft);
+    if (reads->current_term != term) {
+        if (!raft_committed_in_term(common->raft))
+            return false;
+        reads->current_term = term;
+        reads->current_from = raft_committed(common->raft);
+    }
+    return store_applied(common->store) >= reads->current_from;
+}
+
+static void serve_list(struct reads *reads, struct list *list)
+{
+    struct list *link;
+    while ((link = list_pop_front(list)))
+        serve(reads, request_of(link));
+}
+
+static void ask(struct reads *reads)
+{
+    struct common *common = reads->common;
+    blob_unref(reads->context);
+    reads->context = blob_new(16);
+    put_le64(reads->context->data, common->identity.generation ^ rand_u64(&common->rand));
+    put_le64(reads->context->data + 8, ++reads->context_count);
+    reads->asked_ns = common_now(common);
+    if (raft_read_index(common->raft, reads->context) != ERR_OK) {
+        blob_unref(reads->context);     /* no leader: the next turn tries again */
+        reads->context = NULL;
+        list_splice_back(&reads->waiting, &reads->asking);
+    }
+}
+
+void reads_state(struct reads *reads, const struct raft_read_state *state)
+{
+    if (!reads->context || !bytes_equal(blob_bytes(reads->context), blob_bytes(state->context)))
+        return;
+    blob_unref(reads->context);
+    reads->context = NULL;
+    if (list_is_empty(&reads->confirmed) || state->index > reads->index)
+        reads->index = state->index;
+    list_splice_back(&reads->confirmed, &reads->asking);
+}
+
+static bool answer(void *part)
+{
+    struct reads *reads = part;
+    struct common *common = reads->common;
+    bool served = false;
+    if (!reads->applier->is_writing)
+        list_splice_back(&reads->confirmed, &reads->early);
+    if (is_current(reads)) {
+        list_splice_back(&reads->confirmed, &reads->asking);
+        list_splice_back(&reads->confirmed, &reads->waiting);
+        reads->index = 0;
+    }
+    bool is_applied = store_applied(common->store) >= reads->index || MUTANT(READ_BEFORE_APPLIED);
+    if (!list_is_empty(&reads->confirmed) && is_applied && !common_store_is_held(common)) {
+        serve_list(reads, &reads->confirmed);
+        served = true;
+    }
+    serve_lengthy(reads);
+    bool stale = reads->context && common_now(common) - reads->asked_ns > READ_ROUND_PATIENCE_NS;
+    if (stale)
+        list_splice_back(&reads->waiting, &reads->asking);
+    /* A member that is alone never asks: raft would answer at once, with a commit index that a restart
+     * may have found too low; is_current knows better. */
+    if ((!reads->context || stale) && !list_is_empty(&reads->waiting) &&
+        raft_leader(common->raft) != RAFT_NOBODY && !common->is_alone) {
+        list_splice_back(&reads->asking, &reads->waiting);
+        ask(reads);
+    }
+    return served;
+}
+
+static int64_t expire_list(struct reads *reads, struct list *list, int64_t now_ns)
+{
+    int64_t next = INT64_MAX;
+    LIST_FOR_EACH_SAFE(link, list) {
+        struct kv_request *request = request_of(link);
+        if (request->deadline_ns <= now_ns) {
+            list_remove(link);
+            proposer_done(reads->proposer, request, ERR_TIMEOUT);
+        } else if (request->deadline_ns < next) {
+            next = request->deadline_ns;
+        }
+    }
+    return next;
+}
+
+int64_t reads_expire(struct reads *reads, int64_t now_ns)
+{
+    struct list *lists[] = {&reads->waiting, &reads->asking, &reads->confirmed, &reads->early};
+    int64_t next = INT64_MAX;
+    for (size_t i = 0; i < ARRAY_COUNT(lists); i++) {
+        int64_t due = expire_list(reads, lists[i], now_ns);
+        next = due < next ? due : next;
+    }
+    return next;
+}
+
+static void fail(void *part)
+{
+    struct reads *reads = part;
+    struct list *lists[] = {&reads->waiting, &reads->asking, &reads->confirmed, &reads->early,
+                            &reads->lengthy};
+    for (size_t i = 0; i < ARRAY_COUNT(lists); i++) {
+        struct list *link;
+        while ((link = list_pop_front(lists[i])))
+            proposer_done(reads->proposer, request_of(link), ERR_CLOSING);
+    }
+}
+
+void reads_submit(struct reads *reads, struct kv_request *request)
+{
+    bool is_held = common_store_is_held(reads->common);
+    struct list *list = &reads->waiting;
+    if (kv_is_serializable(request) && is_held) {
+        list = &reads->confirmed;
+    } else if (kv_is_serializable(request) ||
+               (!is_held && is_current(reads) && list_is_empty(&reads->confirmed))) {
+        serve(reads, request);
+        return;
+    }
+    request->stage = STAGE_READ;
+    list_push_back(list, &request->link);
+}
+
+bool reads_cancel(struct reads *reads, struct kv_request *request)
+{
+    if (request->stage != STAGE_READ)
+        return request->stage == STAGE_READ_JOB;
+    list_remove(&request->link);
+    proposer_done(reads->proposer, request, ERR_CANCELED);
+    common_wake(reads->common);
+    return true;
+}
+
+static bool is_idle(const void *part)
+{
+    const struct reads *reads = part;
+    return reads->jobs == 0;
+}
+
+static bool uses_store(const void *part) { return !is_idle(part); }
+
+const struct part_ops reads_part = {
+    .answer = answer,
+    .stop = fail,
+    .fail = fail,
+    .is_idle = is_idle,
+    .uses_store = uses_store,
+    .release = release,
+};

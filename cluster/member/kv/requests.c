@@ -1,0 +1,248 @@
+#include "cluster/member/kv/requests.h"
+
+#include "proto/level.h"
+
+#define PROPOSAL_REPEAT_NS (50 * NS_PER_MS)     /* between two looks for such */
+
+void requests_init(struct requests *requests)
+{
+    requests->next_expire_ns = INT64_MAX;
+    requests->delete_keys_max = DELETE_KEYS_MAX;
+}
+
+/* ---- submit ---- */
+
+static bool needs_room(const struct kv_request *request)
+{
+    return request->kind == KV_TXN ? kv_txn_needs_room(&request->txn)
+                                   : request->kind == KV_LEASE_GRANT;
+}
+
+/* Refuses what needs room while the alarm is raised or this member's disk is full: the log must not grow by entries
+ * that will be refused. Renewals of leases pass: they are small, and without them a full disk would cost their
+ * holders their locks. While the log is replayed, the alarm may be one that a later entry clears: then apply decides. */
+static enum err_code check_room(struct requests *requests, struct kv_request *request)
+{
+    struct store *store = requests->common->store;
+    if (!needs_room(request))
+        return ERR_OK;
+    if (store_alarm(store) && store_applied(store) >= requests->replay_end)
+        return space_refuse(requests->space, &request->err);
+    if (space_was_refused(requests->space))
+        return err_set(&request->err, ERR_NO_SPACE, "the disk of this member is full");
+    return ERR_OK;
+}
+
+/* Refuses entries that members of earlier versions do not know, and says which members those are. */
+static enum err_code check_level(const struct requests *requests, struct err *err)
+{
+    const struct common *common = requests->common;
+    const struct membership *membership = &common->membership;
+    struct buf names = {0};
+    if (requests->proposer->level >= LEVEL_ACCESS)
+        return ERR_OK;
+    for (size_t i = 0; i < membership->count; i++) {
+        const struct membership_member *member = &membership->members[i];
+        struct peer_status peer;
+        if (member->id == common->identity.member_id ||
+            (common->peers && peers_find(common->peers, member->id, &peer) && peer.level >= LEVEL_ACCESS))
+            continue;
+        buf_append_format(&names, "%s%s", names.size ? ", " : ": ", member->name);
+    }
+    buf_append_u8(&names, 0);
+    enum err_code code = err_set(err, ERR_NOT_CAPABLE, "this needs a newer version of concordfs on every member%s",
+                                 names.size > 1 ? (const char *)names.data : "; they agree on it shortly");
+    buf_release(&names);
+    return code;
+}
+
+static enum err_code refuse(struct requests *requests, struct kv_request *request)
+{
+    enum err_code code = ERR_OK;
+    if (common_is_ending(requests->common))
+        return ERR_CLOSING;
+    if (request->kind == KV_RANGE)
+        code = kv_validate_range(&request->range, &request->err);
+    else if (request->kind == KV_TXN)
+        code = kv_validate_txn(&request->txn, &request->err);
+    else if (request->kind == KV_AUTH || (request->kind == KV_COMPACT && request->compact.for_clients))
+        code = check_level(requests, &request->err);
+    return code ? code : check_room(requests, request);
+}
+
+/* Draws the id of a lease unless the request has one. It travels in the entry, because applying is deterministic. */
+static void lease_pick(struct requests *requests, struct kv_request *request)
+{
+    int64_t id = request->lease.id;
+    while (id == 0)
+        id = (int64_t)(rand_u64(&requests->common->rand) >> 1);
+    request->leased = (struct kv_lease_result){.id = id};
+}
+
+void requests_note_deadline(struct requests *requests, const struct kv_request *request)
+{
+    if (request->deadline_ns < requests->next_expire_ns)
+        requests->next_expire_ns = request->deadline_ns;
+}
+
+void requests_submit(struct requests *requests, struct kv *kv, struct kv_request *request)
+{
+    struct common *common = requests->common;
+    CHECK(!request->owner);
+    int64_t timeout_ns = request->timeout_ms ? request->timeout_ms * NS_PER_MS : common->timeo_ns;
+    request->owner = kv;
+    request->err.code = ERR_OK;
+    request->err.text[0] = 0;
+    request->submitted_ns = common_now(common);
+    request->deadline_ns = request->submitted_ns + timeout_ns;
+    arena_clear(&request->arena);
+    enum err_code code = refuse(requests, request);
+    if (code != ERR_OK) {
+        proposer_done(requests->proposer, request, code);
+    } else if (proposer_takes(request)) {
+        if (request->kind == KV_LEASE_GRANT)
+            lease_pick(requests, request);
+        if (!deletion_takes(requests, kv, request))
+            proposer_submit(requests->proposer, request);
+    } else {
+        reads_submit(requests->reads, request);
+    }
+    requests_note_deadline(requests, request);
+    common_wake(common);
+}
+
+void requests_cancel(struct requests *requests, struct kv_request *request)
+{
+    if (deletion_cancel(requests, request))
+        return;
+    if (reads_cancel(requests->reads, request))
+        return;
+    if (!compaction_cancel(requests->compaction, request))
+        proposer_cancel(requests->proposer, request);
+    common_wake(requests->common);
+}
+
+/* ---- turns ---- */
+
+static void repeat_before(struct requests *requests, int64_t now, int64_t before_ns)
+{
+    struct common *common = requests->common;
+    if (requests->proposer->open_count)
+        common_failed(common, proposer_repeat(requests->proposer, common->raft, now, before_ns,
+                                              clock_wall_ns(common->clock)));
+}
+
+void requests_repeat(struct requests *requests)
+{
+    repeat_before(requests, common_now(requests->common), 0);
+}
+
+static void repeat_lost(struct requests *requests, int64_t now)
+{
+    if (now < requests->repeat_ns)
+        return;
+    requests->repeat_ns = now + PROPOSAL_REPEAT_NS;
+    if (raft_leader(requests->common->raft) != RAFT_NOBODY)
+        repeat_before(requests, now, now - PROPOSAL_PATIENCE_NS);
+}
+
+static void expire(struct requests *requests, int64_t now)
+{
+    bool has_leader = requests->common->leader != RAFT_NOBODY;
+    int64_t writes = proposer_expire(requests->proposer, now, has_leader);
+    int64_t reads = reads_expire(requests->reads, now);
+    requests->next_expire_ns = writes < reads ? writes : reads;
+}
+
+static void begin(void *part)
+{
+    struct requests *requests = part;
+    int64_t now = common_now(requests->common);
+    repeat_lost(requests, now);
+    if (now >= requests->next_expire_ns)
+        expire(requests, now);
+}
+
+/* Returns true if so much is committed and not applied that proposals have to wait. */
+static bool is_behind(const struct requests *requests)
+{
+    struct common *common = requests->common;
+    raft_index committed = raft_committed(common->raft), applied = store_applied(common->store);
+    return (committed > applied && committed - applied > APPLY_LAG_ENTRIES_MAX) ||
+           requests->applier->bytes > APPLY_LAG_BYTES_MAX;
+}
+
+static bool work(void *part)
+{
+    struct requests *requests = part;
+    struct common *common = requests->common;
+    requests->may_propose =
+        !is_behind(requests) && !common->stopping && !common_store_is_held(common);
+    if (requests->may_propose)
+        common_failed(common, proposer_fill(requests->proposer, common->raft, common_now(common),
+                                            clock_wall_ns(common->clock),
+                                            rand_u64(&common->rand) | 1));
+    return false;
+}
+
+bool requests_deliver(struct requests *requests)
+{
+    LIST_HEAD(answered);
+    bool any = deletions_deliver(requests);
+    list_splice_back(&answered, &requests->proposer->answered);
+    any |= !list_is_empty(&answered);
+    struct list *link;
+    while ((link = list_pop_front(&answered))) {
+        struct kv_request *request = container_of(link, struct kv_request, link);
+        if (compaction_takes(requests->compaction, request))
+            continue;
+        request->owner = NULL;
+        request->done(request, request->err.code);
+    }
+    return any;
+}
+
+static int64_t next_wake_ns(const void *part)
+{
+    const struct requests *requests = part;
+    int64_t next = requests->next_expire_ns;
+    return requests->proposer->open_count && requests->repeat_ns < next ? requests->repeat_ns : next;
+}
+
+/* ---- the end ---- */
+
+static void stop(void *part)
+{
+    struct requests *requests = part;
+    requests->is_over = true;
+    proposer_refuse_waiting(requests->proposer, ERR_CLOSING);
+}
+
+static void fail(void *part)
+{
+    struct requests *requests = part;
+    requests->is_over = true;
+    proposer_fail(requests->proposer, ERR_CLOSING);
+}
+
+static bool is_idle(const void *part)
+{
+    const struct requests *requests = part;
+    return list_is_empty(&requests->proposer->answered);
+}
+
+static void release(void *part)
+{
+    struct requests *requests = part;
+    proposer_release(requests->proposer);
+}
+
+const struct part_ops requests_part = {
+    .begin = begin,
+    .work = work,
+    .next_wake_ns = next_wake_ns,
+    .stop = stop,
+    .fail = fail,
+    .is_idle = is_idle,
+    .release = release,
+};

@@ -1,0 +1,25 @@
+/* Drives the watches of this member (mvcc/watch/watch.h).
+ *
+ * The applier tells each batch to the hub, on the loop, before the answers of the batch. Late watches catch up in
+ * turns: the loop reads one chunk for them at the end of a turn while reading is quick; longer readings go to a
+ * worker, one at a time.
+ */
+#ifndef CLUSTER_WATCHES_H
+#define CLUSTER_WATCHES_H
+
+#include "cluster/member/part/common.h"
+#include "cluster/member/part/part.h"
+#include "mvcc/watch/watch.h"
+
+struct watches {
+    struct common *common;
+    struct watch_hub *hub;
+    struct worker_job job;
+    int64_t slow_until_ns;          /* the loop reads nothing for them until then */
+};
+
+extern const struct part_ops watches_part;
+
+void watches_open(struct watches *watches, uint64_t seed);
+
+#endif

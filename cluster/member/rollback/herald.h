@@ -1,0 +1,29 @@
+/* Tells the members of a replaced cluster to stop, if the survivor has left its old address. At that address they would come
+ * by themselves, and be refused (peers_options.former_ids).
+ *
+ * It calls each old address until a member of the new cluster has that name or address.
+ */
+#ifndef CLUSTER_HERALD_H
+#define CLUSTER_HERALD_H
+
+#include "cluster/member/part/common.h"
+#include "cluster/member/part/part.h"
+#include "cluster/member/rollback/former.h"
+#include "cluster/member/rollback/lineage.h"
+
+struct herald {
+    struct common *common;
+    const struct former *former;        /* NULL: there was no recovery */
+
+    struct peers *peers;                /* NULL: nobody is called */
+    bool is_closing;
+    struct peers_witness door;
+    uint8_t report[LINEAGE_REPORT_SIZE];
+};
+
+extern const struct part_ops herald_part;
+
+/* Begins to call, if that is needed. net and address are the member's; NULL: it has no peers. */
+void herald_open(struct herald *herald, struct net *net, const char *address);
+
+#endif

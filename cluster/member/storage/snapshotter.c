@@ -1,0 +1,258 @@
+#include "cluster/member/storage/snapshotter.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "cluster/member/storage/reopen.h"
+#include "cluster/member/storage/space.h"
+#include "cluster/member/storage/transfer.h"
+#include "proto/base/mem.h"
+
+#define SNAPSHOTTER_PERIOD_NS NS_PER_S
+#define SNAPSHOTTER_PERIOD_BYTES (2 * MIB)      /* of entries: a large file brings hundreds of MiB in a second */
+#define HEAP_FREE_MAX (64 * MIB)        /* the write buffers of LevelDB come and go in it */
+
+static void find_space(struct snapshotter *snapshotter)
+{
+    struct common *common = snapshotter->common;
+    struct err err;
+    uint64_t total, free;
+    if (!common->home || home_room(common->home, &total, &free, &err) != ERR_OK)
+        return;
+    snapshotter->found.disk_total = total;
+    snapshotter->found.disk_free = free;
+}
+
+static void take_found(struct snapshotter *snapshotter)
+{
+    snapshotter->durable = snapshotter->found.durable;
+    snapshotter->disk_total = snapshotter->found.disk_total;
+    snapshotter->disk_free = snapshotter->found.disk_free;
+}
+
+void snapshotter_note_configuration(struct snapshotter *snapshotter, raft_index index)
+{
+    struct common *common = snapshotter->common;
+    struct buf encoded = {0}, membership = {0};
+    raft_conf_state_encode(&common->membership.configuration, &encoded);
+    membership_encode(&common->membership, &membership);
+    if (snapshotter->configuration_count == snapshotter->configuration_capacity) {
+        snapshotter->configuration_capacity = 2 * snapshotter->configuration_capacity + 8;
+        snapshotter->configurations =
+            mem_xrealloc(snapshotter->configurations, snapshotter->configuration_capacity *
+                                                          sizeof *snapshotter->configurations);
+    }
+    snapshotter->configurations[snapshotter->configuration_count++] =
+        (struct snapshotter_configuration){index, blob_copy(buf_bytes(&encoded)),
+                                           blob_copy(buf_bytes(&membership))};
+    buf_release(&encoded);
+    buf_release(&membership);
+}
+
+/* Forgets the first count configurations. */
+static void forget_configurations(struct snapshotter *snapshotter, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        blob_unref(snapshotter->configurations[i].encoded);
+        blob_unref(snapshotter->configurations[i].membership);
+    }
+    snapshotter->configuration_count -= count;
+    memmove(&snapshotter->configurations[0], &snapshotter->configurations[count],
+            snapshotter->configuration_count * sizeof snapshotter->configurations[0]);
+}
+
+/* Forgets the configurations that no mark at index or above refers to. */
+static void forget_configurations_before(struct snapshotter *snapshotter, raft_index index)
+{
+    size_t count = 0;
+    while (count + 1 < snapshotter->configuration_count &&
+           snapshotter->configurations[count + 1].index <= index)
+        count++;
+    forget_configurations(snapshotter, count);
+}
+
+static enum err_code on_installed(void *part, bool fetched, struct err *err)
+{
+    struct snapshotter *snapshotter = part;
+    raft_index applied = store_applied(snapshotter->common->store);
+    (void)err;
+    CHECK(!snapshotter->in_flight);
+    forget_configurations(snapshotter, snapshotter->configuration_count);
+    snapshotter_note_configuration(snapshotter, applied);
+    snapshotter->durable = applied;
+    if (!fetched)
+        snapshotter->marked = applied;
+    snapshotter->checked_applied = applied;
+    return ERR_OK;
+}
+
+/* Returns the configuration that holds at index; NULL: it is too old. */
+static const struct snapshotter_configuration *configuration_at(
+    const struct snapshotter *snapshotter, raft_index index)
+{
+    for (size_t i = snapshotter->configuration_count; i-- > 0;)
+        if (snapshotter->configurations[i].index <= index)
+            return &snapshotter->configurations[i];
+    return NULL;
+}
+
+struct bytes snapshotter_membership_at(const struct snapshotter *snapshotter, raft_index index)
+{
+    const struct snapshotter_configuration *found = configuration_at(snapshotter, index);
+    return found ? blob_bytes(found->membership) : BYTES_EMPTY;
+}
+
+void snapshotter_open(struct snapshotter *snapshotter, raft_index marked)
+{
+    snapshotter_note_configuration(snapshotter, store_applied(snapshotter->common->store));
+    snapshotter->marked = snapshotter->released = marked;
+    find_space(snapshotter);
+    take_found(snapshotter);
+}
+
+static void release(void *part)
+{
+    struct snapshotter *snapshotter = part;
+    CHECK(!snapshotter->in_flight);
+    forget_configurations(snapshotter, snapshotter->configuration_count);
+    free(snapshotter->configurations);
+}
+
+/* Marks index in the log, unless a later mark is there: that of a snapshot whose store is not in place yet. */
+static enum err_code mark(struct snapshotter *snapshotter, raft_index index)
+{
+    struct common *common = snapshotter->common;
+    const struct snapshotter_configuration *configuration = configuration_at(snapshotter, index);
+    struct snapshot_mark mark = {
+        .index = index,
+        .term = raftlog_term(&common->raftlog, index),
+        .configuration = configuration ? configuration->encoded : NULL,
+    };
+    if (index <= snapshotter->marked || index <= snapshotter->writer->mark_appended ||
+        mark.term == 0 || !mark.configuration)
+        return ERR_OK;
+    enum err_code code = logwriter_mark(snapshotter->writer, &mark);
+    if (code == ERR_OK) {
+        snapshotter->marked = index;
+        TRACE(common->trace, "mark index=%" PRIu64, index);
+        forget_configurations_before(snapshotter, index);
+    }
+    return code == ERR_NO_SPACE ? ERR_OK : code;
+}
+
+static void run(struct worker_job *job)
+{
+    struct snapshotter *snapshotter = container_of(job, struct snapshotter, job);
+    struct common *common = snapshotter->common;
+    raft_index before = snapshotter->found.durable;
+    if (store_backend(common->store))
+        snapshotter->found.durable = MUTANT(MARK_BEFORE_DURABLE) ? store_applied(common->store)
+                                                                 : store_durable_index(common->store);
+    if (snapshotter->found.durable != before)       /* LevelDB has freed what it wrote to its tables */
+        mem_trim(HEAP_FREE_MAX);
+    find_space(snapshotter);
+}
+
+static void done(struct worker_job *job)
+{
+    struct snapshotter *snapshotter = container_of(job, struct snapshotter, job);
+    struct common *common = snapshotter->common;
+    snapshotter->in_flight = false;
+    take_found(snapshotter);
+    if (common->fault_code == ERR_OK && !common->stopping &&
+        mark(snapshotter, snapshotter->durable) != ERR_OK)
+        common_fail(common, snapshotter->writer->code, &snapshotter->writer->err);
+    common_wake(common);
+}
+
+static bool wants_look(const struct snapshotter *snapshotter)
+{
+    struct common *common = snapshotter->common;
+    const struct reopen *reopen = snapshotter->reopen;
+    bool waits_for_room = reopen->state == REOPEN_WAITING;
+    if (snapshotter->in_flight || common->stopping || transfer_holds_store(snapshotter->transfer) ||
+        (reopen_holds_store(reopen) && !waits_for_room))
+        return false;
+    return space_is_watched(snapshotter->space) ||
+           store_applied(common->store) != snapshotter->checked_applied ||
+           snapshotter->durable > snapshotter->marked;
+}
+
+static bool end(void *part)
+{
+    struct snapshotter *snapshotter = part;
+    struct common *common = snapshotter->common;
+    int64_t now = common_now(common);
+    snapshotter_release_log(snapshotter);
+    if (common->raftlog.bytes < snapshotter->checked_bytes)
+        snapshotter->checked_bytes = common->raftlog.bytes;
+    bool has_grown = common->raftlog.bytes - snapshotter->checked_bytes >= SNAPSHOTTER_PERIOD_BYTES;
+    if ((now < snapshotter->due_ns && !has_grown) || !wants_look(snapshotter))
+        return false;
+    snapshotter->checked_bytes = common->raftlog.bytes;
+    snapshotter->checked_applied = store_applied(common->store);
+    snapshotter->due_ns = now + SNAPSHOTTER_PERIOD_NS;
+    snapshotter->in_flight = true;
+    snapshotter->job = (struct worker_job){.run = run, .done = done};
+    worker_submit(common->worker, WORKER_WORK, &snapshotter->job);
+    return false;
+}
+
+void snapshotter_release_log(struct snapshotter *snapshotter)
+{
+    struct common *common = snapshotter->common;
+    struct wal_stats stats;
+    wal_get_stats(common->wal, &stats);
+    if (stats.mark_index <= snapshotter->released || snapshotter->writer->installing)
+        return;         /* an installed snapshot's mark counts once its store is in place */
+    struct raft_status status;
+    raft_status(common->raft, &status);
+    snapshotter->released = stats.mark_index;
+    raftlog_set_alone(&common->raftlog, common->is_alone);
+    raftlog_compact(&common->raftlog, raftlog_spare(&common->raftlog, &status, stats.mark_index));
+    wal_release(common->wal, stats.mark_index);
+}
+
+enum err_code snapshotter_finish(struct snapshotter *snapshotter, struct err *err)
+{
+    struct common *common = snapshotter->common;
+    if (snapshotter->transfer->lacks_store || snapshotter->applier->no_space ||
+        !store_backend(common->store))
+        return wal_flush(common->wal, err);
+    enum err_code code = store_checkpoint(common->store, err);
+    if (code != ERR_OK)
+        return code;
+    code = mark(snapshotter, store_durable_index(common->store));
+    return code == ERR_OK ? wal_flush(common->wal, err) : code;
+}
+
+void snapshotter_look_soon(struct snapshotter *snapshotter) { snapshotter->due_ns = 0; }
+
+void snapshotter_was_refused(struct snapshotter *snapshotter)
+{
+    snapshotter->disk_free = 0;
+    snapshotter->due_ns = 0;
+}
+
+static int64_t next_wake_ns(const void *part)
+{
+    const struct snapshotter *snapshotter = part;
+    return wants_look(snapshotter) ? snapshotter->due_ns : INT64_MAX;
+}
+
+static bool is_idle(const void *part)
+{
+    const struct snapshotter *snapshotter = part;
+    return !snapshotter->in_flight;
+}
+
+static bool uses_store(const void *part) { return !is_idle(part); }
+
+const struct part_ops snapshotter_part = {
+    .end = end,
+    .next_wake_ns = next_wake_ns,
+    .is_idle = is_idle,
+    .uses_store = uses_store,
+    .on_installed = on_installed,
+    .release = release,
+};

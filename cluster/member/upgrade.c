@@ -1,0 +1,112 @@
+#include "cluster/member/upgrade.h"
+
+#include "proto/level.h"
+
+#define RAISE_AGAIN_NS (500 * NS_PER_MS)
+
+/* ---- the leader ---- */
+
+/* Returns the highest level that every member has told. */
+static unsigned told_by_all(const struct common *common)
+{
+    const struct membership *membership = &common->membership;
+    unsigned lowest = common->level;
+    for (size_t i = 0; i < membership->count && !MUTANT(LEVEL_RAISED_EARLY); i++) {
+        const struct membership_member *member = &membership->members[i];
+        struct peer_status peer;
+        if (member->id == common->identity.member_id || member->generation == MEMBER_RESERVED)
+            continue;
+        if (!common_hears(common, member->id, &peer))
+            return LEVEL_FIRST;
+        lowest = peer.level < lowest ? (unsigned)peer.level : lowest;
+    }
+    return lowest;
+}
+
+static bool is_to_raise(const struct common *common)
+{
+    return raft_role(common->raft) == RAFT_LEADER && raft_committed_in_term(common->raft) && !common->stopping &&
+           common->membership.level < common->level && told_by_all(common) > common->membership.level;
+}
+
+/* Proposes an update of this member that changes nothing but the level. */
+static void raise_level(struct upgrade *upgrade)
+{
+    struct common *common = upgrade->common;
+    struct membership_context context = {.level = told_by_all(common)};
+    common_update_membership(common, common->identity.member_id, &context);
+    upgrade->again_ns = common_now(common) + RAISE_AGAIN_NS;
+}
+
+/* ---- every member ---- */
+
+static void run(struct worker_job *job)
+{
+    struct upgrade *upgrade = container_of(job, struct upgrade, job);
+    upgrade->code = store_checkpoint(upgrade->common->store, &upgrade->err);
+}
+
+static void done(struct worker_job *job)
+{
+    struct upgrade *upgrade = container_of(job, struct upgrade, job);
+    struct common *common = upgrade->common;
+    upgrade->in_flight = false;
+    token_give(&upgrade->applier->token);
+    if (upgrade->code == ERR_OK)
+        upgrade->proposer->level = upgrade->level;
+    else if (upgrade->code == ERR_NO_SPACE)
+        applier_refused(upgrade->applier);
+    else
+        common_fail(common, upgrade->code, &upgrade->err);
+    TRACE(common->trace, "level=%u durable code=%s", upgrade->level, err_name(upgrade->code));
+    common_wake(common);
+}
+
+static bool is_to_keep(const struct upgrade *upgrade)
+{
+    const struct common *common = upgrade->common;
+    const struct applier *applier = upgrade->applier;
+    return common->membership.level > upgrade->proposer->level && !upgrade->in_flight && !applier->token.held &&
+           !applier->no_space && !common->stopping && !common_store_is_held(common);
+}
+
+static void keep_level(struct upgrade *upgrade)
+{
+    upgrade->in_flight = true;
+    upgrade->level = upgrade->common->membership.level;
+    upgrade->job = (struct worker_job){.run = run, .done = done};
+    token_take(&upgrade->applier->token);
+    worker_submit(upgrade->common->worker, WORKER_APPLY, &upgrade->job);
+}
+
+static bool end(void *part)
+{
+    struct upgrade *upgrade = part;
+    struct common *common = upgrade->common;
+    if (common_now(common) >= upgrade->again_ns && is_to_raise(common))
+        raise_level(upgrade);
+    if (is_to_keep(upgrade))
+        keep_level(upgrade);
+    return false;
+}
+
+static int64_t next_wake_ns(const void *part)
+{
+    const struct upgrade *upgrade = part;
+    return is_to_raise(upgrade->common) ? upgrade->again_ns : INT64_MAX;
+}
+
+static bool is_idle(const void *part)
+{
+    const struct upgrade *upgrade = part;
+    return !upgrade->in_flight;
+}
+
+static bool uses_store(const void *part) { return !is_idle(part); }
+
+const struct part_ops upgrade_part = {
+    .end = end,
+    .next_wake_ns = next_wake_ns,
+    .is_idle = is_idle,
+    .uses_store = uses_store,
+};

@@ -1,0 +1,39 @@
+#include "cluster/net/key_tls.h"
+
+#include <openssl/evp.h>
+#include <openssl/rand.h>
+#include <openssl/x509.h>
+
+#include "proto/base/check.h"
+
+void key_draw(uint8_t *to, size_t size) { CHECK(RAND_priv_bytes(to, (int)size) == 1); }
+
+void key_hash(struct bytes secret, uint8_t ret[INVITATION_HASH_SIZE])
+{
+    CHECK(EVP_Digest(secret.data, secret.size, ret, NULL, EVP_sha256(), NULL) == 1);
+}
+
+void key_of_public(EVP_PKEY *public, struct member_key *ret)
+{
+    uint8_t *encoded = NULL, hash[INVITATION_HASH_SIZE];
+    int size = i2d_PUBKEY(public, &encoded);
+    CHECK(size > 0);
+    key_hash(bytes_of(encoded, (size_t)size), hash);
+    OPENSSL_free(encoded);
+    memcpy(ret->bytes, hash, sizeof ret->bytes);
+}
+
+void key_certify(const struct key_secret *secret, EVP_PKEY **ret_key, X509 **ret_certificate)
+{
+    EVP_PKEY *key = EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, secret->bytes, sizeof secret->bytes);
+    X509 *certificate = X509_new();
+    CHECK(key && certificate);
+    CHECK(X509_set_version(certificate, X509_VERSION_3) == 1);
+    CHECK(ASN1_INTEGER_set(X509_get_serialNumber(certificate), 1) == 1);
+    CHECK(ASN1_TIME_set_string(X509_getm_notBefore(certificate), "19700101000000Z") == 1);
+    CHECK(ASN1_TIME_set_string(X509_getm_notAfter(certificate), "99991231235959Z") == 1);
+    CHECK(X509_set_pubkey(certificate, key) == 1);
+    CHECK(X509_sign(certificate, key, NULL) > 0);
+    *ret_key = key;
+    *ret_certificate = certificate;
+}

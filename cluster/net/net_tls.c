@@ -1,0 +1,580 @@
+#include "cluster/net/net_tls.h"
+
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cluster/host/net_address.h"
+#include "cluster/net/tls_pipe.h"
+#include "proto/base/check.h"
+#include "proto/base/list.h"
+#include "proto/base/mem.h"
+
+#define RECORD_SIZE (16 * KIB)              /* of TLS, at most */
+#define RECORDS_MAX (1u << 24)              /* with one key: AES-GCM's bound is 2^24.5 (RFC 8446, 5.5) */
+#define FIRST_SIZE 3                        /* bytes that tell TLS from plain text */
+
+struct tls {
+    struct net net;
+    struct net *below;
+    struct tls_context *server, *client;
+    struct list greeting;                   /* accepted streams whose handshake is under way, oldest first */
+    size_t greeting_count;
+    void (*say)(void *context, const char *line);
+    void *say_context;
+    void (*refused)(void *context, const char *address, const char *why);
+};
+
+struct tls_listener {
+    struct tls *tls;
+    struct net_acceptor acceptor;
+    struct net_listener *below;
+    uint32_t references;                    /* itself, and streams that greet */
+    bool is_closed;
+};
+
+struct tls_stream {
+    struct tls *tls;
+    struct net_stream *below;
+    SSL *ssl;                               /* NULL: plain text, or not known yet */
+    struct tls_pipe pipe;                   /* of ssl. out: encrypted, and not taken by the net below yet */
+    struct buf first;                       /* what came first, until FIRST_SIZE bytes are there */
+    struct member_key key;                  /* that the other side must prove; then, that it has proved */
+    struct net_handler owner;               /* events NULL: nobody yet */
+    struct tls_listener *listener;          /* while it greets */
+    struct list link;                       /* in greeting */
+    struct buf early;                       /* written before the handshake was done */
+    struct err why;                         /* why it ends, where the net below cannot know */
+    time_t expires;
+    uint32_t record_count;                  /* sent with the present key */
+    bool is_plain, is_sorted;               /* is_sorted: it is known which */
+    bool is_open;                           /* the handshake is done */
+    bool is_closing;
+};
+
+static struct tls *tls_of(struct net *net) { return container_of(net, struct tls, net); }
+static struct tls_stream *stream_of(const struct net_stream *stream) { return (struct tls_stream *)(uintptr_t)stream; }
+static struct net_stream *door_of(struct tls_stream *stream) { return (struct net_stream *)stream; }
+
+/* ---- life ---- */
+
+static void listener_unref(struct tls_listener *listener)
+{
+    if (--listener->references == 0)
+        free(listener);
+}
+
+static void leave_greeting(struct tls_stream *stream)
+{
+    if (!stream->listener)
+        return;
+    list_remove(&stream->link);
+    stream->tls->greeting_count--;
+    listener_unref(stream->listener);
+    stream->listener = NULL;
+}
+
+static struct tls_stream *stream_new(struct tls *tls)
+{
+    struct tls_stream *stream = mem_xzalloc(sizeof(*stream));
+    stream->tls = tls;
+    stream->expires = INT64_MAX;
+    list_init(&stream->link);
+    return stream;
+}
+
+static void begin_tls(struct tls_stream *stream, struct tls_context *context)
+{
+    stream->ssl = SSL_new(tls_context_get(context));
+    CHECK(stream->ssl);
+    tls_pipe_connect(&stream->pipe, stream->ssl);
+}
+
+static void stream_free(struct tls_stream *stream)
+{
+    leave_greeting(stream);
+    SSL_free(stream->ssl);
+    buf_release(&stream->early);
+    buf_release(&stream->pipe.out);
+    buf_release(&stream->first);
+    free(stream);
+}
+
+/* ---- to the net below ---- */
+
+/* Hands over what was encrypted. What the net below does not take now waits until it has room. */
+static void flush(struct tls_stream *stream)
+{
+    struct buf *out = &stream->pipe.out;
+    if (out->size && net_write(stream->tls->below, stream->below, out) == ERR_OK)
+        *out = (struct buf){0};
+}
+
+/* Ends the stream; code and text: why, for its owner. */
+static void give_up_for(struct tls_stream *stream, enum err_code code, const char *text)
+{
+    if (stream->is_closing)
+        return;
+    stream->is_closing = true;
+    leave_greeting(stream);
+    (void)err_set(&stream->why, code, "%s: %s", net_address(stream->tls->below, stream->below), text);
+    flush(stream);                          /* TLS tells the other side, too */
+    net_close(stream->tls->below, stream->below);
+}
+
+static void give_up(struct tls_stream *stream, const char *text) { give_up_for(stream, ERR_IO, text); }
+
+/* Encrypts and sends. */
+static void put(struct tls_stream *stream, struct bytes from)
+{
+    buf_reserve(&stream->pipe.out, from.size + (from.size / RECORD_SIZE + 1) * SSL3_RT_MAX_ENCRYPTED_OVERHEAD);
+    while (from.size) {
+        size_t some = from.size < RECORD_SIZE ? from.size : RECORD_SIZE, written = 0;
+        if (++stream->record_count == RECORDS_MAX && SSL_version(stream->ssl) == TLS1_3_VERSION) {
+            stream->record_count = 0;
+            SSL_key_update(stream->ssl, SSL_KEY_UPDATE_NOT_REQUESTED);
+        }
+        if (SSL_write_ex(stream->ssl, from.data, some, &written) != 1) {
+            give_up(stream, "it cannot be encrypted");
+            return;
+        }
+        from = bytes_skip(from, written);
+    }
+    flush(stream);
+}
+
+/* ---- the handshake ---- */
+
+static void refuse(struct tls_stream *stream)
+{
+    char why[256], line[512];
+    tls_explain(stream->ssl, why, sizeof(why));
+    if (stream->listener && stream->tls->refused) {
+        stream->tls->refused(stream->tls->say_context, net_address(stream->tls->below, stream->below), why);
+    } else if (stream->listener && stream->tls->say) {
+        snprintf(line, sizeof(line), "%s is refused: %s", net_address(stream->tls->below, stream->below), why);
+        stream->tls->say(stream->tls->say_context, line);
+    }
+    give_up(stream, why);
+}
+
+/* Shows a client that has proved itself to the acceptor. Returns false if it is not wanted. */
+static bool welcome(struct tls_stream *stream)
+{
+    struct tls_listener *listener = stream->listener;
+    if (!listener)
+        return true;
+    struct net_handler handler = {0};
+    struct net_acceptor acceptor = listener->acceptor;
+    bool is_wanted = !listener->is_closed && acceptor.accepted(acceptor.context, door_of(stream), &handler);
+    if (is_wanted)
+        stream->owner = handler;
+    else
+        give_up(stream, "it is not wanted");
+    leave_greeting(stream);
+    return is_wanted;
+}
+
+/* Keeps the key that the other side has proved. Returns false, and ends the stream, if another one was expected. */
+static bool take_key(struct tls_stream *stream)
+{
+    struct member_key proved = {0};
+    if (!stream->tls->net.key_calls)
+        return true;
+    bool is_known = member_key_is_set(&stream->key), is_there = tls_peer_key(stream->ssl, &proved);
+    CHECK(is_there);
+    if (is_known && !member_key_equal(&proved, &stream->key)) {
+        give_up_for(stream, ERR_DENIED, "it has another key than the member that was expected there");
+        return false;
+    }
+    stream->key = proved;
+    return true;
+}
+
+static void open_stream(struct tls_stream *stream)
+{
+    bool is_client = stream->listener == NULL;
+    struct buf early = stream->early;
+    stream->early = (struct buf){0};
+    stream->is_open = true;
+    if (stream->ssl && take_key(stream)) {
+        stream->expires = tls_peer_expires(stream->ssl);
+        put(stream, buf_bytes(&early));
+    }
+    buf_release(&early);
+    if (!stream->is_closing && welcome(stream) && is_client)
+        stream->owner.events->connected(stream->owner.context);
+}
+
+/* Goes on with the handshake. Returns true once it is done. */
+static bool greet(struct tls_stream *stream)
+{
+    if (stream->is_open)
+        return true;
+    ERR_clear_error();
+    int result = SSL_do_handshake(stream->ssl);
+    int why = SSL_get_error(stream->ssl, result);
+    flush(stream);
+    if (result == 1)
+        open_stream(stream);
+    else if (why != SSL_ERROR_WANT_READ)
+        refuse(stream);
+    return result == 1;
+}
+
+/* ---- events of the net below ---- */
+
+/* Where the next bytes go: the owner's place for them, or spare. */
+static uint8_t *room_of(const struct tls_stream *stream, uint8_t spare[RECORD_SIZE], size_t *ret_size)
+{
+    const struct net_handler *owner = &stream->owner;
+    uint8_t *room = owner->events->room ? owner->events->room(owner->context, ret_size) : NULL;
+    if (!room)
+        *ret_size = RECORD_SIZE;
+    return room ? room : spare;
+}
+
+/* Gives the owner what can be read. */
+static void deliver(struct tls_stream *stream)
+{
+    uint8_t spare[RECORD_SIZE];
+    bool is_more = true;
+    ERR_clear_error();
+    while (is_more && !stream->is_closing) {
+        size_t size = 0;
+        uint8_t *room = room_of(stream, spare, &size);
+        is_more = SSL_read_ex(stream->ssl, room, size, &size) == 1;
+        if (is_more)
+            stream->owner.events->read(stream->owner.context, bytes_of(room, size));
+    }
+    if (stream->is_closing)
+        return;
+    int why = SSL_get_error(stream->ssl, 0);
+    flush(stream);                          /* new keys, and what else TLS answers by itself */
+    if (why == SSL_ERROR_ZERO_RETURN) {
+        stream->is_closing = true;
+        (void)err_set(&stream->why, ERR_CLOSING, "%s has ended it", net_address(stream->tls->below, stream->below));
+        net_close(stream->tls->below, stream->below);
+    } else if (why != SSL_ERROR_WANT_READ) {
+        give_up(stream, "what came is not what was sent");
+    }
+}
+
+static bool is_expired(struct tls_stream *stream)
+{
+    if (stream->expires == INT64_MAX || time(NULL) < stream->expires)
+        return false;
+    give_up(stream, "its certificate has expired");
+    return true;
+}
+
+/* A record of TLS, its version 3.x: a handshake or an alert. The first frame of a member would have a size of more than
+ * 64 KiB if it began like that, and first frames are small (cluster/peer/frame.h). */
+static bool is_tls(struct bytes from)
+{
+    return (from.data[0] == SSL3_RT_HANDSHAKE || from.data[0] == SSL3_RT_ALERT) && from.data[1] == 3 && from.data[2] != 0;
+}
+
+/* Finds out whether the other side speaks TLS. Returns false while too little of it has come, or if it ends here. */
+static bool sort(struct tls_stream *stream)
+{
+    if (stream->first.size < FIRST_SIZE)
+        return false;
+    bool is_encrypted = is_tls(buf_bytes(&stream->first));
+    stream->is_sorted = true;
+    if (stream->listener && is_encrypted) {
+        begin_tls(stream, stream->tls->server);
+        SSL_set_accept_state(stream->ssl);
+    } else if (stream->listener) {
+        stream->is_plain = true;
+        open_stream(stream);
+    } else if (!is_encrypted) {
+        give_up_for(stream, ERR_NOT_CAPABLE, "it does not encrypt connections");
+    }
+    return !stream->is_closing;
+}
+
+static void take(struct tls_stream *stream, struct bytes from)
+{
+    if (stream->is_plain) {
+        stream->owner.events->read(stream->owner.context, from);
+        return;
+    }
+    stream->pipe.in = from;
+    if (greet(stream) && !stream->is_closing)
+        deliver(stream);
+    stream->pipe.in = BYTES_EMPTY;
+}
+
+static void on_connected(void *context)
+{
+    struct tls_stream *stream = context;
+    if (stream->is_plain)
+        stream->owner.events->connected(stream->owner.context);
+    else
+        greet(stream);
+}
+
+static uint8_t *on_room(void *context, size_t *ret_size)
+{
+    struct tls_stream *stream = context;
+    bool is_passed_on = stream->is_plain && !stream->is_closing && stream->owner.events && stream->owner.events->room;
+    return is_passed_on ? stream->owner.events->room(stream->owner.context, ret_size) : NULL;
+}
+
+static void on_read(void *context, struct bytes from)
+{
+    struct tls_stream *stream = context;
+    if (stream->is_closing || is_expired(stream))
+        return;
+    if (stream->is_sorted) {
+        take(stream, from);
+        return;
+    }
+    buf_append(&stream->first, from);
+    if (!sort(stream))
+        return;
+    struct buf first = stream->first;
+    stream->first = (struct buf){0};
+    take(stream, buf_bytes(&first));
+    buf_release(&first);
+}
+
+static void on_drained(void *context)
+{
+    struct tls_stream *stream = context;
+    flush(stream);
+    bool is_empty = !stream->pipe.out.size && !net_unsent(stream->tls->below, stream->below);
+    if (is_empty && stream->is_open && !stream->is_closing && stream->owner.events && stream->owner.events->drained)
+        stream->owner.events->drained(stream->owner.context);
+}
+
+static void on_closed(void *context, const struct err *why)
+{
+    struct tls_stream *stream = context;
+    struct net_handler owner = stream->owner;
+    struct err own = stream->why;
+    if (owner.events)
+        owner.events->closed(owner.context, own.code != ERR_OK ? &own : why);
+    stream_free(stream);
+}
+
+static const struct net_events events = {
+    .connected = on_connected, .room = on_room, .read = on_read, .drained = on_drained, .closed = on_closed};
+
+/* ---- the door ---- */
+
+static bool on_accepted(void *context, struct net_stream *below, struct net_handler *ret_handler)
+{
+    struct tls_listener *listener = context;
+    struct tls *tls = listener->tls;
+    if (tls->greeting_count >= TLS_HANDSHAKES_MAX)
+        give_up(container_of(tls->greeting.next, struct tls_stream, link), "others wait");
+    struct tls_stream *stream = stream_new(tls);
+    stream->below = below;
+    if (!tls->net.key_calls) {
+        begin_tls(stream, tls->server);
+        SSL_set_accept_state(stream->ssl);
+        stream->is_sorted = true;
+    }
+    stream->listener = listener;
+    listener->references++;
+    list_push_back(&tls->greeting, &stream->link);
+    tls->greeting_count++;
+    *ret_handler = (struct net_handler){&events, stream};
+    return true;
+}
+
+static enum err_code tls_listen(struct net *net, const char *address, const struct net_acceptor *acceptor,
+                                struct net_listener **ret_listener, struct err *err)
+{
+    struct tls *tls = tls_of(net);
+    struct tls_listener *listener = mem_xzalloc(sizeof(*listener));
+    CHECK(tls->server);
+    *listener = (struct tls_listener){.tls = tls, .acceptor = *acceptor, .references = 1};
+    enum err_code code = net_listen(tls->below, address, &(struct net_acceptor){on_accepted, listener},
+                                    &listener->below, err);
+    if (code == ERR_OK)
+        *ret_listener = (struct net_listener *)listener;
+    else
+        free(listener);
+    return code;
+}
+
+static void tls_listener_close(struct net *net, struct net_listener *door)
+{
+    struct tls_listener *listener = (struct tls_listener *)door;
+    listener->is_closed = true;
+    net_listener_close(tls_of(net)->below, listener->below);
+    listener_unref(listener);
+}
+
+static enum err_code connect_below(struct tls_stream *stream, const char *address, const struct net_handler *handler,
+                                   struct net_stream **ret_stream, struct err *err)
+{
+    stream->owner = *handler;
+    enum err_code code = net_connect(stream->tls->below, address, &(struct net_handler){&events, stream}, &stream->below,
+                                     err);
+    if (code == ERR_OK)
+        *ret_stream = door_of(stream);
+    else
+        stream_free(stream);
+    return code;
+}
+
+static enum err_code tls_connect_way(struct net *net, const char *address, const struct net_way *way,
+                                     const struct net_handler *handler, struct net_stream **ret_stream, struct err *err)
+{
+    struct tls_stream *stream = stream_new(tls_of(net));
+    stream->is_plain = stream->is_sorted = stream->is_open = way->is_plain;
+    if (!way->is_plain) {
+        stream->key = way->key;
+        begin_tls(stream, stream->tls->client);
+        SSL_set_connect_state(stream->ssl);
+    }
+    return connect_below(stream, address, handler, ret_stream, err);
+}
+
+static enum err_code tls_connect(struct net *net, const char *address, const struct net_handler *handler,
+                                 struct net_stream **ret_stream, struct err *err)
+{
+    struct tls *tls = tls_of(net);
+    struct net_address parsed;
+    if (net->key_calls)
+        return tls_connect_way(net, address, &(struct net_way){0}, handler, ret_stream, err);
+    CHECK(tls->client);
+    enum err_code code = net_address_parse(address, &parsed, err);
+    if (code != ERR_OK)
+        return code;
+    struct tls_stream *stream = stream_new(tls);
+    begin_tls(stream, tls->client);
+    SSL_set_connect_state(stream->ssl);
+    tls_expect_host(stream->ssl, parsed.host);
+    stream->is_sorted = true;
+    return connect_below(stream, address, handler, ret_stream, err);
+}
+
+static bool tls_stream_key(const struct net *net, const struct net_stream *door, struct member_key *ret)
+{
+    const struct tls_stream *stream = stream_of(door);
+    (void)net;
+    if (stream->is_plain)
+        return false;
+    *ret = stream->key;
+    return true;
+}
+
+static size_t tls_unsent(const struct net *net, const struct net_stream *door)
+{
+    const struct tls_stream *stream = stream_of(door);
+    (void)net;
+    return stream->early.size + stream->pipe.out.size + net_unsent(stream->tls->below, stream->below);
+}
+
+static enum err_code tls_write(struct net *net, struct net_stream *door, struct buf *from)
+{
+    struct tls_stream *stream = stream_of(door);
+    size_t unsent = tls_unsent(net, door);
+    if (stream->is_closing || is_expired(stream))
+        return ERR_CLOSING;
+    if (unsent && unsent + from->size > NET_UNSENT_BYTES_MAX)
+        return ERR_BUSY;
+    if (stream->is_plain)
+        return net_write(stream->tls->below, stream->below, from);
+    if (stream->is_open)
+        put(stream, buf_bytes(from));
+    else
+        buf_append(&stream->early, buf_bytes(from));
+    buf_release(from);
+    return ERR_OK;
+}
+
+static void tls_close(struct net *net, struct net_stream *door)
+{
+    struct tls_stream *stream = stream_of(door);
+    (void)net;
+    if (stream->is_closing)
+        return;
+    stream->is_closing = true;
+    if (stream->is_open && stream->ssl)
+        SSL_shutdown(stream->ssl);
+    flush(stream);
+    net_close(stream->tls->below, stream->below);
+}
+
+static const char *tls_address(const struct net *net, const struct net_stream *door)
+{
+    const struct tls_stream *stream = stream_of(door);
+    (void)net;
+    return net_address(stream->tls->below, stream->below);
+}
+
+static const struct net_calls calls = {
+    .listen = tls_listen, .listener_close = tls_listener_close, .connect = tls_connect, .write = tls_write,
+    .unsent = tls_unsent, .close = tls_close, .address = tls_address,
+};
+
+static const struct net_key_calls key_calls = {.connect = tls_connect_way, .peer_key = tls_stream_key};
+
+static enum err_code open_member(struct tls *tls, const struct net_tls_options *options, struct err *err)
+{
+    enum err_code code = tls_context_new_member(&tls->server, options->member, true, options->say, options->say_context, err);
+    if (code == ERR_OK)
+        code = tls_context_new_member(&tls->client, options->member, false, options->say, options->say_context, err);
+    if (code == ERR_OK)
+        tls_context_key(tls->server, &tls->net.key);
+    tls->net.key_calls = &key_calls;
+    return code;
+}
+
+enum err_code net_tls_new(struct net **ret, const struct net_tls_options *options, struct err *err)
+{
+    struct tls *tls = mem_xzalloc(sizeof(*tls));
+    enum err_code code = ERR_OK;
+    tls->net.calls = &calls;
+    tls->below = options->below;
+    tls->say = options->say;
+    tls->say_context = options->say_context;
+    tls->refused = options->refused;
+    list_init(&tls->greeting);
+    if (options->member)
+        code = open_member(tls, options, err);
+    else if (options->server)
+        code = tls_context_new(&tls->server, options->server, true, options->say, options->say_context, err);
+    if (code == ERR_OK && options->client)
+        code = tls_context_new(&tls->client, options->client, false, options->say, options->say_context, err);
+    if (code == ERR_OK)
+        *ret = &tls->net;
+    else
+        net_tls_free(&tls->net);
+    return code;
+}
+
+void net_tls_free(struct net *net)
+{
+    if (!net)
+        return;
+    struct tls *tls = tls_of(net);
+    CHECK(list_is_empty(&tls->greeting));
+    tls_context_free(tls->server);
+    tls_context_free(tls->client);
+    free(tls);
+}
+
+struct net_listener *net_tls_below(const struct net_listener *listener)
+{
+    return ((const struct tls_listener *)listener)->below;
+}
+
+void net_tls_peer_name(const struct net_stream *door, struct buf *ret)
+{
+    X509 *certificate = SSL_get1_peer_certificate(stream_of(door)->ssl);
+    char name[256];
+    if (!certificate)
+        return;
+    int size = X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_commonName, name, sizeof(name));
+    if (size > 0)
+        buf_append(ret, bytes_of(name, (size_t)size));
+    X509_free(certificate);
+}

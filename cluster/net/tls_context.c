@@ -1,0 +1,259 @@
+#include "cluster/net/tls_context.h"
+
+#include <openssl/err.h>
+#include <openssl/x509_vfy.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "proto/base/bytes.h"
+#include "proto/base/check.h"
+#include "proto/base/mem.h"
+
+enum { FILE_CERTIFICATE, FILE_KEY, FILE_AUTHORITY, FILE_COUNT };
+
+/* What tells a file from the one before it. */
+struct stamp {
+    struct timespec changed;
+    off_t size;
+    ino_t inode;
+};
+
+struct tls_context {
+    char *paths[FILE_COUNT];                /* NULL: not given */
+    struct stamp stamps[FILE_COUNT];
+    bool is_server, is_member;
+    struct key_secret secret;               /* of a member */
+    SSL_CTX *openssl;
+    void (*say)(void *context, const char *line);
+    void *say_context;
+};
+
+/* ---- the files ---- */
+
+static void take_stamps(const struct tls_context *context, struct stamp *ret)
+{
+    struct stat found;
+    memset(ret, 0, FILE_COUNT * sizeof(*ret));
+    for (int i = 0; i < FILE_COUNT; i++)
+        if (context->paths[i] && stat(context->paths[i], &found) == 0) {
+            ret[i].changed = found.st_mtim;
+            ret[i].size = found.st_size;
+            ret[i].inode = found.st_ino;
+        }
+}
+
+static bool is_same(const struct stamp *a, const struct stamp *b)
+{
+    for (int i = 0; i < FILE_COUNT; i++)
+        if (a[i].changed.tv_sec != b[i].changed.tv_sec || a[i].changed.tv_nsec != b[i].changed.tv_nsec ||
+            a[i].size != b[i].size || a[i].inode != b[i].inode)
+            return false;
+    return true;
+}
+
+static const char *reason(void)
+{
+    const char *text = ERR_reason_error_string(ERR_peek_last_error());
+    return text ? text : "it cannot be used";
+}
+
+static enum err_code refuse(const struct tls_context *context, int file, const char *what, struct err *err)
+{
+    return err_set(err, access(context->paths[file], R_OK) == 0 ? ERR_INVALID : ERR_IO, "no %s in \"%s\": %s", what,
+                   context->paths[file], reason());
+}
+
+static void use_own_key(const struct tls_context *context, SSL_CTX *openssl)
+{
+    EVP_PKEY *key;
+    X509 *certificate;
+    key_certify(&context->secret, &key, &certificate);
+    CHECK(SSL_CTX_use_certificate(openssl, certificate) == 1 && SSL_CTX_use_PrivateKey(openssl, key) == 1);
+    EVP_PKEY_free(key);
+    X509_free(certificate);
+}
+
+static enum err_code load(const struct tls_context *context, SSL_CTX *openssl, struct err *err)
+{
+    const char *const *paths = (const char *const *)context->paths;
+    ERR_clear_error();
+    if (paths[FILE_CERTIFICATE] && SSL_CTX_use_certificate_chain_file(openssl, paths[FILE_CERTIFICATE]) != 1)
+        return refuse(context, FILE_CERTIFICATE, "certificate", err);
+    if (paths[FILE_KEY] && SSL_CTX_use_PrivateKey_file(openssl, paths[FILE_KEY], SSL_FILETYPE_PEM) != 1)
+        return refuse(context, FILE_KEY, "key for the certificate", err);
+    if (paths[FILE_AUTHORITY] && SSL_CTX_load_verify_locations(openssl, paths[FILE_AUTHORITY], NULL) != 1)
+        return refuse(context, FILE_AUTHORITY, "certificate of an authority", err);
+    if (context->is_member && !paths[FILE_CERTIFICATE])
+        use_own_key(context, openssl);
+    if (!paths[FILE_AUTHORITY] && !context->is_server && !context->is_member)
+        SSL_CTX_set_default_verify_paths(openssl);
+    return ERR_OK;
+}
+
+/* gRPC's clients know HTTP/2 alone; who knows both asks for what HTTP/1.1 is there for. */
+static int choose_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_size, const unsigned char *offered,
+                           unsigned offered_size, void *argument)
+{
+    static const unsigned char known[] = "\x08http/1.1\x02h2";
+    (void)ssl;
+    (void)argument;
+    int found = SSL_select_next_proto((unsigned char **)(uintptr_t)ret, ret_size, known, sizeof(known) - 1, offered,
+                                      offered_size);
+    return found == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
+}
+
+static int take_any(X509_STORE_CTX *store, void *argument)
+{
+    (void)store;
+    (void)argument;
+    return 1;
+}
+
+/* Both sides know TLS 1.3, whose fastest cipher is enough; nobody resumes a session. Members are few and always talk, so
+ * their buffers stay. */
+static void set_up_member(const struct tls_context *context, SSL_CTX *openssl)
+{
+    SSL_CTX_clear_mode(openssl, SSL_MODE_RELEASE_BUFFERS);
+    SSL_CTX_set_min_proto_version(openssl, TLS1_3_VERSION);
+    SSL_CTX_set_ciphersuites(openssl, "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256");
+    SSL_CTX_set_session_cache_mode(openssl, SSL_SESS_CACHE_OFF);
+    SSL_CTX_set_num_tickets(openssl, 0);
+    SSL_CTX_set_verify(openssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+    if (!context->paths[FILE_AUTHORITY])
+        SSL_CTX_set_cert_verify_callback(openssl, take_any, NULL);
+}
+
+static enum err_code make(const struct tls_context *context, SSL_CTX **ret, struct err *err)
+{
+    SSL_CTX *openssl = SSL_CTX_new(context->is_server ? TLS_server_method() : TLS_client_method());
+    if (!openssl)
+        return err_set(err, ERR_NO_MEMORY, "TLS cannot be set up: %s", reason());
+    SSL_CTX_set_min_proto_version(openssl, TLS1_2_VERSION);
+    SSL_CTX_set_mode(openssl, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE);
+    if (context->is_member)
+        set_up_member(context, openssl);
+    else if (!context->is_server)
+        SSL_CTX_set_verify(openssl, SSL_VERIFY_PEER, NULL);
+    else if (context->paths[FILE_AUTHORITY])
+        SSL_CTX_set_verify(openssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+    if (context->is_server && !context->is_member)
+        SSL_CTX_set_alpn_select_cb(openssl, choose_protocol, NULL);
+    enum err_code code = load(context, openssl, err);
+    if (code == ERR_OK)
+        *ret = openssl;
+    else
+        SSL_CTX_free(openssl);
+    return code;
+}
+
+/* ---- life ---- */
+
+static enum err_code open_context(struct tls_context **ret, const struct tls_context *with, const struct tls_files *files,
+                                  struct err *err)
+{
+    const char *const paths[] = {files->certificate, files->key, files->authority};
+    struct tls_context *context = mem_xzalloc(sizeof(*context));
+    *context = *with;
+    for (int i = 0; i < FILE_COUNT; i++)
+        context->paths[i] = paths[i] ? mem_xstrdup(paths[i]) : NULL;
+    take_stamps(context, context->stamps);
+    enum err_code code = !files->certificate == !files->key
+                             ? make(context, &context->openssl, err)
+                             : err_set(err, ERR_INVALID, "a certificate and its key go together");
+    if (code == ERR_OK)
+        *ret = context;
+    else
+        tls_context_free(context);
+    return code;
+}
+
+enum err_code tls_context_new(struct tls_context **ret, const struct tls_files *files, bool is_server,
+                              void (*say)(void *context, const char *line), void *say_context, struct err *err)
+{
+    const struct tls_context with = {.is_server = is_server, .say = say, .say_context = say_context};
+    return open_context(ret, &with, files, err);
+}
+
+enum err_code tls_context_new_member(struct tls_context **ret, const struct tls_member *member, bool is_server,
+                                     void (*say)(void *context, const char *line), void *say_context,
+                                     struct err *err)
+{
+    const struct tls_context with = {.is_server = is_server, .is_member = true, .secret = *member->secret, .say = say,
+                                     .say_context = say_context};
+    return open_context(ret, &with, &member->files, err);
+}
+
+void tls_context_free(struct tls_context *context)
+{
+    if (!context)
+        return;
+    for (int i = 0; i < FILE_COUNT; i++)
+        free(context->paths[i]);
+    SSL_CTX_free(context->openssl);
+    free(context);
+}
+
+SSL_CTX *tls_context_get(struct tls_context *context)
+{
+    struct stamp stamps[FILE_COUNT];
+    struct err err = {0};
+    SSL_CTX *fresh = NULL;
+    take_stamps(context, stamps);
+    if (is_same(stamps, context->stamps))
+        return context->openssl;
+    memcpy(context->stamps, stamps, sizeof(stamps));
+    if (make(context, &fresh, &err) == ERR_OK) {
+        SSL_CTX_free(context->openssl);
+        context->openssl = fresh;
+    } else if (context->say) {
+        char line[sizeof(err.text) + 64];
+        snprintf(line, sizeof(line), "the certificate before is still used: %s", err.text);
+        context->say(context->say_context, line);
+    }
+    return context->openssl;
+}
+
+/* ---- the other side ---- */
+
+void tls_expect_host(SSL *ssl, const char *host)
+{
+    X509_VERIFY_PARAM *wanted = SSL_get0_param(ssl);
+    if (X509_VERIFY_PARAM_set1_ip_asc(wanted, host) == 1)
+        return;
+    X509_VERIFY_PARAM_set1_host(wanted, host, 0);
+    SSL_set_tlsext_host_name(ssl, host);
+}
+
+void tls_explain(const SSL *ssl, char *to, size_t room)
+{
+    long verdict = SSL_get_verify_result(ssl);
+    snprintf(to, room, "%s", verdict == X509_V_OK ? reason() : X509_verify_cert_error_string(verdict));
+}
+
+bool tls_peer_key(const SSL *ssl, struct member_key *ret)
+{
+    X509 *certificate = SSL_get1_peer_certificate(ssl);
+    if (certificate)
+        key_of_public(X509_get0_pubkey(certificate), ret);
+    X509_free(certificate);
+    return certificate != NULL;
+}
+
+void tls_context_key(const struct tls_context *context, struct member_key *ret)
+{
+    key_of_public(X509_get0_pubkey(SSL_CTX_get0_certificate(context->openssl)), ret);
+}
+
+time_t tls_peer_expires(const SSL *ssl)
+{
+    X509 *certificate = SSL_get1_peer_certificate(ssl);
+    struct tm ends;
+    if (!certificate)
+        return INT64_MAX;
+    time_t expires = ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &ends) == 1 ? timegm(&ends) : 0;
+    X509_free(certificate);
+    return expires;
+}

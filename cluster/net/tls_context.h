@@ -1,0 +1,55 @@
+/* Certificates and keys as OpenSSL wants them. The files are read again when they have changed, so that a certificate is
+ * renewed by replacing its file; a new file that is no good is told once, and the one before stays in use.
+ *
+ * Loop thread only.
+ */
+#ifndef CLUSTER_TLS_CONTEXT_H
+#define CLUSTER_TLS_CONTEXT_H
+
+#include <openssl/ssl.h>
+#include <stdbool.h>
+#include <time.h>
+
+#include "cluster/net/key_tls.h"
+#include "proto/base/err.h"
+
+/* Paths; copied. */
+struct tls_files {
+    const char *certificate, *key;      /* who this side is; both NULL: nobody (clients may be) */
+    const char *authority;              /* whose certificates of the other side are trusted. Servers: NULL lets everybody
+                                         * in; clients: NULL means the system's authorities */
+};
+
+struct tls_context;
+
+/* What members show each other: the key pair alone, or a certificate from files and its key. Where files name an
+ * authority, it must have signed the other side's certificate; else any is taken, and the caller compares its key.
+ * Errors as tls_context_new. */
+struct tls_member {
+    const struct key_secret *secret;
+    struct tls_files files;             /* all NULL: none */
+};
+
+/* Errors: INVALID a file that is no certificate or key, or a key of another certificate; IO a file that cannot be read.
+ * The text names the file. */
+enum err_code tls_context_new(struct tls_context **ret, const struct tls_files *files, bool is_server,
+                              void (*say)(void *context, const char *line), void *say_context, struct err *err) MUST_USE;
+enum err_code tls_context_new_member(struct tls_context **ret, const struct tls_member *member, bool is_server,
+                                     void (*say)(void *context, const char *line), void *say_context,
+                                     struct err *err) MUST_USE;
+void tls_context_free(struct tls_context *context);             /* NULL is fine */
+/* The present one; borrowed until the next call. */
+SSL_CTX *tls_context_get(struct tls_context *context);
+
+/* Wants the server's certificate to be that of the host. */
+void tls_expect_host(SSL *ssl, const char *host);
+/* Appends what OpenSSL says of its last error, or of the certificate that was refused. */
+void tls_explain(const SSL *ssl, char *to, size_t room);
+/* Tells which key the other side has proved. False: it has no certificate. */
+bool tls_peer_key(const SSL *ssl, struct member_key *ret);
+/* The key that this side proves. */
+void tls_context_key(const struct tls_context *context, struct member_key *ret);
+/* When the other side's certificate ends; INT64_MAX: it has none. */
+time_t tls_peer_expires(const SSL *ssl);
+
+#endif

@@ -1,0 +1,68 @@
+/* What is in a disk's past, and the bytes of notes and reports. */
+#include "tests/test.h"
+
+#include "cluster/member/rollback/lineage.h"
+#include "wal/wal.h"
+
+static bool contains(const struct lineage *lineage, uint64_t start, uint64_t position, uint64_t beat)
+{
+    return lineage_contains(lineage, &(struct point){9, 900, 5}, &(struct point){start, position, beat});
+}
+
+static void only_the_own_past_is_contained(void **state)
+{
+    struct lineage lineage = {0};
+    (void)state;
+    for (uint64_t start = 1; start <= 9; start++) {
+        lineage_advance(&lineage, start, start * 100 - 50);
+        lineage_advance(&lineage, start, start * 100);
+    }
+    for (uint64_t start = 0; start <= 9; start++)
+        assert_true(contains(&lineage, start, start * 100, 5));
+    assert_true(contains(&lineage, 8, 800, 1000));
+    assert_false(contains(&lineage, 8, 801, 0));
+    assert_false(contains(&lineage, 77, 750, 0));
+    assert_false(contains(&lineage, 9, 901, 5));
+    assert_false(contains(&lineage, 9, 900, 6));
+}
+
+static void the_largest_note_fits_and_comes_back(void **state)
+{
+    struct lineage lineage = {.sighting_count = RAFT_MEMBERS_MAX, .retirement = RETIRED_CLONE, .retired_by = 3, .retired_time = 4};
+    struct lineage back;
+    struct buf note = {0};
+    (void)state;
+    for (uint64_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
+        lineage_advance(&lineage, i + 1, i + 100);
+        lineage.sightings[i] = (struct sighting){i + 1, {i + 2, i + 3, i + 4}, 5};
+    }
+    lineage_encode(&lineage, &note);
+    assert_true(note.size <= WAL_NOTE_SIZE_MAX);
+    assert_true(lineage_decode(buf_bytes(&note), &back));
+    assert_memory_equal(&back, &lineage, offsetof(struct lineage, retirement));
+    assert_true(back.retirement == RETIRED_CLONE && back.retired_by == 3 && back.retired_time == 4);
+    assert_false(lineage_decode(bytes_of(note.data, note.size - 1), &back));
+    buf_release(&note);
+}
+
+static void a_report_of_a_later_version_is_read(void **state)
+{
+    uint8_t room[LINEAGE_REPORT_SIZE + 8] = {0};
+    struct lineage_report report = {true, false, RETIRED_OLDER, 1, {2, 3, 4}, {5, 6, 7}, 8};
+    (void)state;
+    (void)lineage_report_encode(&report, room);
+    struct lineage_report back = lineage_report_decode(bytes_of(room, sizeof room));
+    assert_true(back.is_confirmed && !back.is_at_home && back.retirement == RETIRED_OLDER);
+    assert_true(back.voters == 1 && back.own.beat == 4 && back.seen.position == 6 && back.seen_time == 8);
+    assert_int_equal(lineage_report_decode(bytes_of(room, LINEAGE_REPORT_SIZE - 1)).own.start, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_the_own_past_is_contained),
+        cmocka_unit_test(the_largest_note_fits_and_comes_back),
+        cmocka_unit_test(a_report_of_a_later_version_is_read),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
