@@ -40,7 +40,7 @@ libcluster_a_SOURCES += \
 
 # rpc: gRPC and HTTP
 libcluster_a_SOURCES += \
-	cluster/rpc/calls.c cluster/rpc/calls.h \
+	cluster/rpc/call_metrics.c cluster/rpc/call_metrics.h \
 	cluster/rpc/percent.h \
 	cluster/rpc/rpc.c cluster/rpc/rpc.h \
 	cluster/rpc/rpc_call.c \
@@ -83,7 +83,7 @@ libcluster_a_SOURCES += \
 	cluster/write/propose.c cluster/write/propose.h \
 	cluster/write/raftlog.c cluster/write/raftlog.h \
 	cluster/write/token.h \
-	cluster/write/typed.c cluster/write/typed.h
+	cluster/write/setting_units.c cluster/write/setting_units.h
 
 # member/part: interface and shared state of parts
 libcluster_a_SOURCES += \
@@ -120,7 +120,7 @@ libcluster_a_SOURCES += \
 # member/rollback: detection of rollbacks, clones and replaced clusters
 libcluster_a_SOURCES += \
 	cluster/member/rollback/former.c cluster/member/rollback/former.h \
-	cluster/member/rollback/herald.c cluster/member/rollback/herald.h \
+	cluster/member/rollback/recovery_notifier.c cluster/member/rollback/recovery_notifier.h \
 	cluster/member/rollback/lineage.c cluster/member/rollback/lineage.h \
 	cluster/member/rollback/witness.c cluster/member/rollback/witness.h \
 	cluster/member/rollback/witness_gate.c \
@@ -140,10 +140,10 @@ libcluster_a_SOURCES += \
 	cluster/member/ask.c cluster/member/ask.h \
 	cluster/member/ask_judge.c \
 	cluster/member/change.c cluster/member/change.h \
-	cluster/member/contact.c cluster/member/contact.h \
+	cluster/member/prober.c cluster/member/prober.h \
 	cluster/member/flow.c cluster/member/flow.h \
 	cluster/member/forming.c cluster/member/forming.h \
-	cluster/member/links.c cluster/member/links.h \
+	cluster/member/transport.c cluster/member/transport.h \
 	cluster/member/node.c cluster/member/node.h \
 	cluster/member/node_internal.h \
 	cluster/member/node_kv.c \
@@ -165,14 +165,14 @@ libcluster_a_SOURCES += \
 # api: etcd's services
 libcluster_a_SOURCES += \
 	cluster/api/api.h \
-	cluster/api/ask_call.c cluster/api/ask_call.h \
-	cluster/api/asked.c cluster/api/asked.h \
+	cluster/api/membership_call.c cluster/api/membership_call.h \
+	cluster/api/request_info.c cluster/api/request_info.h \
 	cluster/api/auth.c \
 	cluster/api/cluster.c \
-	cluster/api/contest.c cluster/api/contest.h \
+	cluster/api/lock_contender.c cluster/api/lock_contender.h \
 	cluster/api/election.c \
-	cluster/api/events.c cluster/api/events.h \
-	cluster/api/find.c \
+	cluster/api/event_cache.c cluster/api/event_cache.h \
+	cluster/api/router.c \
 	cluster/api/guard.c cluster/api/guard.h \
 	cluster/api/hash.c \
 	cluster/api/health.c \
@@ -182,9 +182,9 @@ libcluster_a_SOURCES += \
 	cluster/api/lock.c \
 	cluster/api/maintenance.c \
 	cluster/api/metrics.c \
-	cluster/api/recent.c cluster/api/recent.h \
+	cluster/api/range_cache.c cluster/api/range_cache.h \
 	cluster/api/reply.c cluster/api/reply.h \
-	cluster/api/result.c cluster/api/result.h \
+	cluster/api/response.c cluster/api/response.h \
 	cluster/api/services.h \
 	cluster/api/snapshot.c \
 	cluster/api/unary.c cluster/api/unary.h \
@@ -225,7 +225,7 @@ libcluster_a_SOURCES += \
 
 # command: command line
 libcluster_a_SOURCES += \
-	cluster/command/ask.c cluster/command/ask.h \
+	cluster/command/rpc_command.c cluster/command/rpc_command.h \
 	cluster/command/child.c cluster/command/child.h \
 	cluster/command/cmd.c cluster/command/cmd.h \
 	cluster/command/cmd_alarm.c \

@@ -10,7 +10,7 @@ libfs_a_SOURCES += \
 	fs/tree/interrupt.h fs/tree/kernel.h \
 	fs/tree/layout.c fs/tree/layout.h fs/tree/nodes.c fs/tree/nodes.h fs/tree/op.c fs/tree/op.h \
 	fs/tree/process.c fs/tree/process.h fs/tree/tree.c fs/tree/tree.h \
-	fs/tree/acl.c fs/tree/acl.h fs/tree/tenure.c fs/tree/tenure.h fs/tree/xattr.c fs/tree/xattr.h
+	fs/tree/acl.c fs/tree/acl.h fs/tree/mount_lease.c fs/tree/mount_lease.h fs/tree/xattr.c fs/tree/xattr.h
 
 # kernel: the FUSE descriptor, invalidation, inotify
 libfs_a_SOURCES += \

@@ -122,6 +122,6 @@ UNIT += tests/unit/access/test_auth
 tests_unit_access_test_auth_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_access_test_auth_LDADD = $(TREE_TEST_LIBS)
 
-UNIT += tests/unit/mvcc/test_fitness_leveldb
-tests_unit_mvcc_test_fitness_leveldb_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_mvcc_test_fitness_leveldb_LDADD = $(MVCC_LIBS)
+UNIT += tests/unit/mvcc/test_preflight_leveldb
+tests_unit_mvcc_test_preflight_leveldb_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_mvcc_test_preflight_leveldb_LDADD = $(MVCC_LIBS)

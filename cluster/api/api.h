@@ -9,7 +9,7 @@
 #ifndef CLUSTER_API_H
 #define CLUSTER_API_H
 
-#include "cluster/rpc/calls.h"
+#include "cluster/rpc/call_metrics.h"
 #include "cluster/host/settler.h"
 #include "cluster/rpc/rpc.h"
 #include "proto/kv.h"
@@ -40,12 +40,12 @@ struct api {
      * settler_cancel comes before. NULL: they do. */
     bool (*settle)(void *context, struct settle_wait *wait);
     void *settle_context;
-    struct recent *recent;              /* answers that may be asked for again (recent.h); NULL: none is kept */
+    struct range_cache *range_cache;              /* answers that may be asked for again (range_cache.h); NULL: none is kept */
     /* its own; zeros at first */
     uint64_t cluster_id, member_id;
     struct watch_streams *watch_streams;
     struct api_counts counts;
-    struct calls calls;
+    struct call_metrics call_metrics;
 };
 
 /* For struct rpc_host, whose context is the struct api; with those of guard.h. */

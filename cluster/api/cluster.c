@@ -5,7 +5,7 @@
  * votes when it has caught up. */
 #include <stdio.h>
 
-#include "cluster/api/ask_call.h"
+#include "cluster/api/membership_call.h"
 #include "cluster/api/services.h"
 #include "cluster/api/unary.h"
 #include "cluster/membership/first_members.h"
@@ -59,16 +59,16 @@ static void members_send(struct rpc_call *call)
     buf_release(&answer);
 }
 
-static void changed_answer(struct ask_call *asking) { members_send(asking->call); }
+static void changed_answer(struct membership_call *change) { members_send(change->call); }
 
-static void added_answer(struct ask_call *asking)
+static void added_answer(struct membership_call *change)
 {
     struct buf answer = {0};
-    asking->ask.member.id = asking->ask.id;
-    reply_begin(asking->api, REPLY_NO_REVISION, &answer);
-    member_put(asking->api, 2, &asking->ask.member, &answer);
-    members_put(asking->api, 3, &answer);
-    reply_send(asking->call, &answer);
+    change->ask.member.id = change->ask.id;
+    reply_begin(change->api, REPLY_NO_REVISION, &answer);
+    member_put(change->api, 2, &change->ask.member, &answer);
+    members_put(change->api, 3, &answer);
+    reply_send(change->call, &answer);
     buf_release(&answer);
 }
 
@@ -151,7 +151,7 @@ static void add(struct rpc_call *call, struct bytes message)
     if (member_name_check(member.name, &err) != ERR_OK)
         reply_fail(call, ERR_INVALID, &err);
     else
-        ask_call_begin(call, NODE_ASK_ADD, &member, added_answer);
+        membership_call_begin(call, NODE_ASK_ADD, &member, added_answer);
 }
 
 static void change(struct rpc_call *call, struct bytes message, enum node_ask_kind kind)
@@ -168,7 +168,7 @@ static void change(struct rpc_call *call, struct bytes message, enum node_ask_ki
     else if (membership_was_removed(node_membership(api->node), member.id))
         rpc_finish(call, GRPC_NOT_FOUND, "etcdserver: member not found");
     else
-        ask_call_begin(call, kind, &member, changed_answer);
+        membership_call_begin(call, kind, &member, changed_answer);
 }
 
 static void remove_one(struct rpc_call *call, struct bytes message)
@@ -206,10 +206,10 @@ static void list(struct rpc_call *call, struct bytes message)
 
 static const struct rpc_method methods[] = {
     UNARY_METHOD("/etcdserverpb.Cluster/MemberList", list, GUARD_USER),
-    ASK_METHOD("/etcdserverpb.Cluster/MemberAdd", add),
-    ASK_METHOD("/etcdserverpb.Cluster/MemberRemove", remove_one),
-    ASK_METHOD("/etcdserverpb.Cluster/MemberUpdate", update),
-    ASK_METHOD("/etcdserverpb.Cluster/MemberPromote", promote),
+    MEMBERSHIP_METHOD("/etcdserverpb.Cluster/MemberAdd", add),
+    MEMBERSHIP_METHOD("/etcdserverpb.Cluster/MemberRemove", remove_one),
+    MEMBERSHIP_METHOD("/etcdserverpb.Cluster/MemberUpdate", update),
+    MEMBERSHIP_METHOD("/etcdserverpb.Cluster/MemberPromote", promote),
 };
 
 const struct service cluster_service = SERVICE(methods);

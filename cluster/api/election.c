@@ -1,8 +1,8 @@
-/* v3electionpb.Election: the leader is who has the name (contest.h), and its value is what it proclaims. */
+/* v3electionpb.Election: the leader is who has the name (lock_contender.h), and its value is what it proclaims. */
 #include <stdlib.h>
 
-#include "cluster/api/contest.h"
-#include "cluster/api/result.h"
+#include "cluster/api/lock_contender.h"
+#include "cluster/api/response.h"
 #include "cluster/api/services.h"
 #include "cluster/api/unary.h"
 #include "proto/base/mem.h"
@@ -72,16 +72,16 @@ static void leader_send(struct rpc_call *call, kv_rev revision, const struct kv_
 
 /* ---- campaign ---- */
 
-static void elected(struct contest *contest)
+static void elected(struct lock_contender *contender)
 {
     struct buf leader = {0}, answer = {0};
-    wire_put_some_bytes(&leader, 1, contest->name);
-    wire_put_bytes(&leader, 2, contest->key);
-    wire_put_some_u64(&leader, 3, (uint64_t)contest->created);
-    wire_put_some_u64(&leader, 4, (uint64_t)contest->lease);
-    reply_begin(contest->api, contest->revision, &answer);
+    wire_put_some_bytes(&leader, 1, contender->name);
+    wire_put_bytes(&leader, 2, contender->key);
+    wire_put_some_u64(&leader, 3, (uint64_t)contender->created);
+    wire_put_some_u64(&leader, 4, (uint64_t)contender->lease);
+    reply_begin(contender->api, contender->revision, &answer);
     wire_put_bytes(&answer, 2, buf_bytes(&leader));
-    reply_send(contest->call, &answer);
+    reply_send(contender->call, &answer);
     buf_release(&leader);
     buf_release(&answer);
 }
@@ -90,7 +90,7 @@ static void campaign(struct rpc_call *call, struct bytes message)
 {
     struct question question = {0};
     if (of_name_decode(message, &question))
-        contest_begin(call, question.name, question.value, question.lease, elected);
+        lock_contender_begin(call, question.name, question.value, question.lease, elected);
     else
         reply_malformed(call, "campaign");
 }
@@ -173,8 +173,8 @@ static void leader(struct rpc_call *call, struct bytes message)
         unary_malformed(unary, "leader");
         return;
     }
-    contest_prefix(&unary->arena, question.name, &prefix, &end);
-    contest_first(prefix, end, &unary->request.range);
+    lock_contender_prefix(&unary->arena, question.name, &prefix, &end);
+    lock_contender_first(prefix, end, &unary->request.range);
     unary_submit(unary);
 }
 
@@ -238,8 +238,8 @@ static void observer_read(struct observer *observer)
     observer->has_changed = false;
     kv_request_release(&observer->request);
     observer->request = (struct kv_request){.kind = KV_RANGE, .done = on_read};
-    contest_first(observer->prefix, observer->prefix_end, &observer->request.range);
-    guard_sign(observer->api, &observer->guard, &observer->request);
+    lock_contender_first(observer->prefix, observer->prefix_end, &observer->request.range);
+    guard_set_user(observer->api, &observer->guard, &observer->request);
     kv_submit(observer->api->kv, &observer->request);
 }
 
@@ -283,8 +283,8 @@ static void observe(struct rpc_call *call, struct bytes message)
     struct observer *observer = mem_xzalloc(sizeof *observer);
     observer->call = call;
     observer->api = rpc_context(call);
-    contest_prefix(&observer->arena, question.name, &observer->prefix, &observer->prefix_end);
-    enum auth_refusal refusal = guard_take(call, &observer->arena, &observer->guard);
+    lock_contender_prefix(&observer->arena, question.name, &observer->prefix, &observer->prefix_end);
+    enum auth_refusal refusal = guard_authenticate(call, &observer->arena, &observer->guard);
     if (!refusal)
         refusal = guard_check(observer->api, &observer->guard, AUTH_READ, observer->prefix, observer->prefix_end);
     if (refusal) {
@@ -320,7 +320,7 @@ static void observe_ended(struct rpc_call *call)
 #define ELECTION(name) "/v3electionpb.Election/" name
 
 static const struct rpc_method methods[] = {
-    {.path = ELECTION("Campaign"), .access = GUARD_USER, .begin = unary_begin, .message = campaign, .ended = contest_ended,
+    {.path = ELECTION("Campaign"), .access = GUARD_USER, .begin = unary_begin, .message = campaign, .ended = lock_contender_ended,
      .is_unary = true},
     UNARY_METHOD(ELECTION("Proclaim"), proclaim, GUARD_USER),
     UNARY_METHOD(ELECTION("Resign"), resign, GUARD_USER),

@@ -63,7 +63,7 @@ static enum auth_refusal identify(const struct api *api, struct rpc_call *call, 
     return refusal;
 }
 
-enum auth_refusal guard_take(struct rpc_call *call, struct arena *arena, struct guard *ret)
+enum auth_refusal guard_authenticate(struct rpc_call *call, struct arena *arena, struct guard *ret)
 {
     const struct api *api = rpc_context(call);
     bool is_unknown;
@@ -71,7 +71,7 @@ enum auth_refusal guard_take(struct rpc_call *call, struct arena *arena, struct 
     return ret->is_trusted || !is_guarded(api) ? AUTH_FINE : identify(api, call, arena, &ret->client, &is_unknown);
 }
 
-void guard_sign(const struct api *api, const struct guard *guard, struct kv_request *request)
+void guard_set_user(const struct api *api, const struct guard *guard, struct kv_request *request)
 {
     request->is_guest = true;           /* somebody else's change, for the files that are mounted here */
     request->client = guard->is_trusted || !api->node ? NULL : &guard->client;

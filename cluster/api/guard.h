@@ -1,7 +1,7 @@
 /* Who a client is, and whether it may do what it asks: the one place where that is decided before and after the store is
  * asked. What is written, the store judges itself where it applies the entry (mvcc/store/permit.c).
  *
- *     headers -> guard_admit -> begin of the method -> guard_take -> guard_sign -> kv -> guard_check_read -> answer
+ *     headers -> guard_admit -> begin of the method -> guard_authenticate -> guard_set_user -> kv -> guard_check_read -> answer
  *
  * A client shows a token in the header "token" or "authorization", or is the common name of its certificate. Those of the
  * local socket are trusted (rpc_is_trusted). While access is not enabled everybody may do everything outside of the system
@@ -34,9 +34,9 @@ struct guard {
 };
 
 /* Finds who the client of a call is; in arena. BAD_TOKEN; OLD_REVISION: with another token it may be fine. */
-enum auth_refusal guard_take(struct rpc_call *call, struct arena *arena, struct guard *ret);
+enum auth_refusal guard_authenticate(struct rpc_call *call, struct arena *arena, struct guard *ret);
 /* Makes a request the client's, who lives as long as it. */
-void guard_sign(const struct api *api, const struct guard *guard, struct kv_request *request);
+void guard_set_user(const struct api *api, const struct guard *guard, struct kv_request *request);
 
 /* The refusals of auth_check and auth_check_root (mvcc/auth/table.h). */
 enum auth_refusal guard_check(const struct api *api, const struct guard *guard, unsigned rights, struct bytes key,

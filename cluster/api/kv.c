@@ -1,6 +1,6 @@
 /* etcdserverpb.KV. */
-#include "cluster/api/recent.h"
-#include "cluster/api/result.h"
+#include "cluster/api/range_cache.h"
+#include "cluster/api/response.h"
 #include "cluster/api/services.h"
 #include "cluster/api/unary.h"
 #include "proto/request.h"
@@ -14,14 +14,14 @@
 /* In the arena of the call. */
 struct long_answer {
     struct reply_header header;
-    struct result_writer writer;
+    struct response_writer writer;
     size_t left;
 };
 
 static void send_part(struct unary *unary)
 {
     struct long_answer *answer = unary->user;
-    struct blob *part = result_next(&answer->writer, PART_SIZE);
+    struct blob *part = response_next(&answer->writer, PART_SIZE);
     answer->left -= part->size;
     rpc_send_part(unary->call, part);
     blob_unref(part);
@@ -37,7 +37,7 @@ static void send_long(struct unary *unary, const struct kv_op_result *result, co
     struct long_answer *answer = ARENA_NEW(&unary->arena, struct long_answer);
     answer->header = *header;
     answer->left = size;
-    result_begin(&answer->writer, result, reply_header_bytes(&answer->header), unary->request.revision);
+    response_begin(&answer->writer, result, reply_header_bytes(&answer->header), unary->request.revision);
     unary->user = answer;
     unary->more = send_part;
     rpc_send_long(unary->call, size);
@@ -47,10 +47,10 @@ static void send_long(struct unary *unary, const struct kv_op_result *result, co
 static void result_send(struct unary *unary, const struct kv_op_result *result)
 {
     struct reply_header header;
-    struct result_writer writer;
+    struct response_writer writer;
     kv_rev revision = unary->request.revision;
     reply_header(unary->api, revision, &header);
-    size_t size = result_size(result, reply_header_bytes(&header), revision);
+    size_t size = response_size(result, reply_header_bytes(&header), revision);
     if (size > ANSWER_SIZE_MAX) {
         rpc_finish(unary->call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: the answer is too large");
         return;
@@ -59,8 +59,8 @@ static void result_send(struct unary *unary, const struct kv_op_result *result)
         send_long(unary, result, &header, size);
         return;
     }
-    result_begin(&writer, result, reply_header_bytes(&header), revision);
-    struct blob *body = result_next(&writer, SIZE_MAX);
+    response_begin(&writer, result, reply_header_bytes(&header), revision);
+    struct blob *body = response_next(&writer, SIZE_MAX);
     rpc_send(unary->call, BYTES_EMPTY, body);
     rpc_finish(unary->call, GRPC_OK, NULL);
     blob_unref(body);
@@ -95,10 +95,10 @@ static void range_submit(struct unary *unary)
     struct err err;
     struct decoder decoder = decoder_of_client(&unary->arena, &err);
     struct kv_range *range = &unary->request.range;
-    struct recent *recent = unary->api->recent;
+    struct range_cache *cache = unary->api->range_cache;
     enum err_code code = range_decode(&decoder, unary->message, range);
-    if (code == ERR_OK && recent && range->range_end.size && !range->revision) {
-        const struct recent_answer *kept = recent_find(recent, unary->message);
+    if (code == ERR_OK && cache && range->range_end.size && !range->revision) {
+        const struct range_cache_entry *kept = range_cache_find(cache, unary->message);
         range->known_revision = kept ? kept->revision : 0;
     }
     unary_submit_decoded(unary, code, &err);
@@ -116,7 +116,7 @@ static void body_send(struct unary *unary, kv_rev revision, struct blob *body)
  * meanwhile. */
 static void unchanged_answer(struct unary *unary)
 {
-    struct recent_answer *kept = recent_find(unary->api->recent, unary->message);
+    struct range_cache_entry *kept = range_cache_find(unary->api->range_cache, unary->message);
     if (kept) {
         if (kept->revision < unary->request.revision)
             kept->revision = unary->request.revision;
@@ -130,19 +130,19 @@ static void unchanged_answer(struct unary *unary)
 static void range_answer(struct unary *unary)
 {
     const struct kv_op_result *result = &unary->request.result;
-    struct recent *recent = unary->api->recent;
+    struct range_cache *cache = unary->api->range_cache;
     kv_rev revision = unary->request.revision;
-    bool may_keep = recent && unary->request.range.range_end.size && !unary->request.range.revision;
+    bool may_keep = cache && unary->request.range.range_end.size && !unary->request.range.revision;
     if (!result->range.is_unchanged && unary->request.range.known_revision)
-        recent_forget(recent, unary->message);
+        range_cache_forget(cache, unary->message);
     if (result->range.is_unchanged) {
         unchanged_answer(unary);
-    } else if (may_keep && recent_is_wanted(recent, unary->message, &result->range,
-                                            result_size(result, BYTES_EMPTY, revision))) {
-        struct result_writer writer;
-        result_begin(&writer, result, BYTES_EMPTY, revision);
-        struct blob *body = result_next(&writer, SIZE_MAX);
-        recent_keep(recent, unary->message, revision, body);
+    } else if (may_keep && range_cache_is_wanted(cache, unary->message, &result->range,
+                                            response_size(result, BYTES_EMPTY, revision))) {
+        struct response_writer writer;
+        response_begin(&writer, result, BYTES_EMPTY, revision);
+        struct blob *body = response_next(&writer, SIZE_MAX);
+        range_cache_keep(cache, unary->message, revision, body);
         body_send(unary, revision, body);
         blob_unref(body);
     } else {

@@ -190,14 +190,14 @@ static void stream_message(struct rpc_call *call, struct bytes message)
     struct keep_alive *keep = mem_xalloc(sizeof *keep);
     *keep = (struct keep_alive){.stream = stream, .request = {.kind = KV_LEASE_KEEP_ALIVE, .lease = lease,
                                                               .done = on_kept}};
-    enum auth_refusal refusal = guard_take(call, &keep->arena, &keep->guard);
+    enum auth_refusal refusal = guard_authenticate(call, &keep->arena, &keep->guard);
     if (refusal) {
         guard_refuse(call, refusal);
         arena_release(&keep->arena);
         free(keep);
         return;
     }
-    guard_sign(stream->api, &keep->guard, &keep->request);
+    guard_set_user(stream->api, &keep->guard, &keep->request);
     list_push_back(&stream->waiting, &keep->link);
     stream->count++;
     kv_submit(stream->api->kv, &keep->request);

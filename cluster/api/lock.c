@@ -1,15 +1,15 @@
 /* v3lockpb.Lock. */
-#include "cluster/api/contest.h"
+#include "cluster/api/lock_contender.h"
 #include "cluster/api/services.h"
 #include "cluster/api/unary.h"
 #include "proto/base/wire.h"
 
-static void locked(struct contest *contest)
+static void locked(struct lock_contender *contender)
 {
     struct buf answer = {0};
-    reply_begin(contest->api, contest->revision, &answer);
-    wire_put_bytes(&answer, 2, contest->key);
-    reply_send(contest->call, &answer);
+    reply_begin(contender->api, contender->revision, &answer);
+    wire_put_bytes(&answer, 2, contender->key);
+    reply_send(contender->call, &answer);
     buf_release(&answer);
 }
 
@@ -27,7 +27,7 @@ static void lock(struct rpc_call *call, struct bytes message)
     if (cursor.failed)
         reply_malformed(call, "lock");
     else
-        contest_begin(call, name, BYTES_EMPTY, lease, locked);
+        lock_contender_begin(call, name, BYTES_EMPTY, lease, locked);
 }
 
 static void unlocked(struct unary *unary)
@@ -56,7 +56,7 @@ static void unlock(struct rpc_call *call, struct bytes message)
 }
 
 static const struct rpc_method methods[] = {
-    {.path = "/v3lockpb.Lock/Lock", .access = GUARD_USER, .begin = unary_begin, .message = lock, .ended = contest_ended,
+    {.path = "/v3lockpb.Lock/Lock", .access = GUARD_USER, .begin = unary_begin, .message = lock, .ended = lock_contender_ended,
      .is_unary = true},
     UNARY_METHOD("/v3lockpb.Lock/Unlock", unlock, GUARD_USER),
 };

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "cluster/api/ask_call.h"
+#include "cluster/api/membership_call.h"
 #include "cluster/api/services.h"
 #include "proto/base/wire.h"
 
@@ -57,7 +57,7 @@ static void alarm(struct rpc_call *call, struct bytes message)
     }
     struct arena arena = {0};
     struct guard guard;
-    enum auth_refusal refusal = action == ALARM_LIST ? AUTH_FINE : guard_take(call, &arena, &guard);
+    enum auth_refusal refusal = action == ALARM_LIST ? AUTH_FINE : guard_authenticate(call, &arena, &guard);
     if (action != ALARM_LIST && !refusal)
         refusal = guard_check_root(api, &guard);
     arena_release(&arena);
@@ -118,10 +118,10 @@ static void defragment(struct rpc_call *call, struct bytes message)
     buf_release(&answer);
 }
 
-static void moved_answer(struct ask_call *asking)
+static void moved_answer(struct membership_call *change)
 {
-    rpc_send(asking->call, BYTES_EMPTY, NULL);
-    rpc_finish(asking->call, GRPC_OK, NULL);
+    rpc_send(change->call, BYTES_EMPTY, NULL);
+    rpc_finish(change->call, GRPC_OK, NULL);
 }
 
 static void move_leader(struct rpc_call *call, struct bytes message)
@@ -140,7 +140,7 @@ static void move_leader(struct rpc_call *call, struct bytes message)
     else if (status.leader_id != status.member_id)
         rpc_finish(call, GRPC_FAILED_PRECONDITION, "etcdserver: not leader");
     else
-        ask_call_begin(call, NODE_ASK_TRANSFER, &member, moved_answer);
+        membership_call_begin(call, NODE_ASK_TRANSFER, &member, moved_answer);
 }
 
 /* Returns true for "MAJOR.MINOR" and "MAJOR.MINOR.PATCH". */
@@ -194,7 +194,7 @@ static const struct rpc_method methods[] = {
     UNARY_METHOD("/etcdserverpb.Maintenance/Status", status, GUARD_USER),
     UNARY_METHOD("/etcdserverpb.Maintenance/Alarm", alarm, GUARD_USER),
     UNARY_METHOD("/etcdserverpb.Maintenance/Defragment", defragment, GUARD_ROOT),
-    ASK_METHOD("/etcdserverpb.Maintenance/MoveLeader", move_leader),
+    MEMBERSHIP_METHOD("/etcdserverpb.Maintenance/MoveLeader", move_leader),
     UNARY_METHOD("/etcdserverpb.Maintenance/Downgrade", downgrade, GUARD_ROOT),
 };
 

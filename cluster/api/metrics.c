@@ -101,23 +101,23 @@ static void times_write(const struct node *node, struct buf *ret)
 {
     buf_append(ret, BYTES_LITERAL("# HELP etcd_disk_wal_fsync_duration_seconds Flushes of the log.\n"
                                   "# TYPE etcd_disk_wal_fsync_duration_seconds histogram\n"));
-    calls_write_histogram(ret, "etcd_disk_wal_fsync_duration_seconds", "", node_flushes(node));
+    call_metrics_write_histogram(ret, "etcd_disk_wal_fsync_duration_seconds", "", node_flushes(node));
     buf_append(ret, BYTES_LITERAL("# HELP etcd_disk_backend_commit_duration_seconds Batches of applied entries.\n"
                                   "# TYPE etcd_disk_backend_commit_duration_seconds histogram\n"));
-    calls_write_histogram(ret, "etcd_disk_backend_commit_duration_seconds", "", node_batches(node));
+    call_metrics_write_histogram(ret, "etcd_disk_backend_commit_duration_seconds", "", node_batches(node));
 }
 
 int64_t api_call_begun(void *context, const struct rpc_method *method)
 {
     struct api *api = context;
-    calls_begun(&api->calls, method);
+    call_metrics_begun(&api->call_metrics, method);
     return clock_monotonic_ns(clock_system());
 }
 
 void api_call_ended(void *context, const struct rpc_method *method, enum grpc_status status, int64_t begun_ns)
 {
     struct api *api = context;
-    calls_ended(&api->calls, method, status, clock_monotonic_ns(clock_system()) - begun_ns);
+    call_metrics_ended(&api->call_metrics, method, status, clock_monotonic_ns(clock_system()) - begun_ns);
 }
 
 void metrics_write(struct api *api, struct buf *ret)
@@ -129,6 +129,6 @@ void metrics_write(struct api *api, struct buf *ret)
     store_write(&status, ret);
     if (api->node)
         times_write(api->node, ret);
-    calls_write(&api->calls, ret);
+    call_metrics_write(&api->call_metrics, ret);
     process_write(ret);
 }

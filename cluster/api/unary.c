@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "cluster/api/auth/access.h"
-#include "cluster/api/asked.h"
+#include "cluster/api/request_info.h"
 #include "proto/base/mem.h"
 
 static void unary_free(struct unary *unary)
@@ -41,7 +41,7 @@ static void finish(struct unary *unary)
 static void on_settled(struct settle_wait *wait) { finish(container_of(wait, struct unary, settle)); }
 
 /* Leases take keys along. */
-static bool has_to_settle(struct unary *unary)
+static bool wait_for_invalidation(struct unary *unary)
 {
     struct api *api = unary->api;
     enum kv_kind kind = unary->request.kind;
@@ -51,16 +51,16 @@ static bool has_to_settle(struct unary *unary)
 }
 
 /* Users have changed since the client was found out: it is asked again who it is. */
-static bool is_to_repeat(struct unary *unary)
+static bool refresh_credentials(struct unary *unary)
 {
     struct kv_request *request = &unary->request;
     if (unary->code == ERR_OK || unary->was_old || auth_refusal_of(&request->err) != AUTH_REFUSED_OLD_REVISION)
         return false;
     unary->was_old = true;
     uint64_t revision = unary->guard.client.revision;
-    bool is_new = guard_take(unary->call, &unary->arena, &unary->guard) == AUTH_FINE &&
+    bool is_new = guard_authenticate(unary->call, &unary->arena, &unary->guard) == AUTH_FINE &&
                   unary->guard.client.revision > revision;
-    guard_sign(unary->api, &unary->guard, request);
+    guard_set_user(unary->api, &unary->guard, request);
     return is_new;
 }
 
@@ -72,9 +72,9 @@ static void on_done(struct kv_request *request, enum err_code code)
     unary->code = code;
     if (!unary->call)
         unary_free(unary);
-    else if (is_to_repeat(unary))
+    else if (refresh_credentials(unary))
         kv_submit(unary->api->kv, request);
-    else if (!has_to_settle(unary))
+    else if (!wait_for_invalidation(unary))
         finish(unary);
 }
 
@@ -105,21 +105,20 @@ static bool is_compacted(const struct unary *unary, kv_rev oldest)
            is_valid(&unary->request);
 }
 
-/* Refuses what a client may not ask, and what it does not want without a leader. Ranges pass over the system range unless
- * they begin inside, as those of trusted clients may. */
-static bool is_refused(struct unary *unary, const struct asked *asked)
+/* Authenticates the client and validates the request. Returns true after sending an error. Ranges
+ * skip the system range unless they begin inside it, which only trusted clients may do. */
+static bool try_reject(struct unary *unary, const struct request_info *info)
 {
-    enum auth_refusal refusal = guard_take(unary->call, &unary->arena, &unary->guard);
-    guard_sign(unary->api, &unary->guard, &unary->request);
+    enum auth_refusal refusal = guard_authenticate(unary->call, &unary->arena, &unary->guard);
+    guard_set_user(unary->api, &unary->guard, &unary->request);
     if (refusal && !unary->is_for_all)
         guard_refuse(unary->call, refusal);
-    else if (!unary->request.privileged && asked->is_inside)
+    else if (!unary->request.privileged && info->is_inside)
         reply_fail(unary->call, ERR_DENIED, NULL);
-    else if (is_compacted(unary, asked->oldest))
+    else if (is_compacted(unary, info->oldest))
         reply_fail(unary->call, ERR_COMPACTED, NULL);
     else if (!reply_require_leader(unary->call))
         return false;
-    unary_free(unary);
     return true;
 }
 
@@ -155,7 +154,7 @@ static void on_current(struct kv_request *request, enum err_code code)
 
 /* Returns true for a range that is not to be read before it is certain that its client may: whoever may not costs nothing.
  * Where the local state counts, it is read, and judged then. */
-static bool is_unread(struct unary *unary)
+static bool defer_denied_range(struct unary *unary)
 {
     struct kv_request *request = &unary->request;
     if (request->kind != KV_RANGE || request->range.serializable || guard_check_read(unary->api, request) == ERR_OK)
@@ -171,15 +170,17 @@ static bool is_unread(struct unary *unary)
 void unary_submit(struct unary *unary)
 {
     bool is_first = !unary->was_submitted;
-    struct asked asked = is_first ? asked_of(&unary->request) : (struct asked){0};
-    if (is_first && is_refused(unary, &asked))
+    struct request_info info = is_first ? request_info_of(&unary->request) : (struct request_info){0};
+    if (is_first && try_reject(unary, &info)) {
+        unary_free(unary);
         return;
+    }
     unary->was_submitted = true;
-    if (asked.is_large && !rpc_enter(unary->call))
+    if (info.is_large && !rpc_enter(unary->call))
         return;
     if (!unary->request.client)
-        guard_sign(unary->api, &unary->guard, &unary->request);
-    if (!is_unread(unary))
+        guard_set_user(unary->api, &unary->guard, &unary->request);
+    if (!defer_denied_range(unary))
         unary->request.done = on_done;
     kv_submit(unary->api->kv, &unary->request);
 }

@@ -8,10 +8,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/api/events.h"
+#include "cluster/api/event_cache.h"
 #include "cluster/api/guard.h"
 #include "cluster/api/http.h"
-#include "cluster/api/recent.h"
+#include "cluster/api/range_cache.h"
 #include "cluster/api/reply.h"
 #include "cluster/api/services.h"
 #include "proto/base/mem.h"
@@ -25,7 +25,7 @@
 /* Of one api: exists while there are streams. */
 struct watch_streams {
     struct list streams;
-    struct events_cache cache;
+    struct event_cache cache;
 };
 
 struct stream {
@@ -190,12 +190,12 @@ static void send_fragments(struct stream *stream, struct head *head, const struc
             if (size >= REQUEST_SIZE_MAX)
                 break;
         }
-        struct events_cache cache = {0};
-        struct blob *body = events_encode(&cache, events + begin, end - begin);
+        struct event_cache cache = {0};
+        struct blob *body = event_cache_encode(&cache, events + begin, end - begin);
         head->fragment = end < count;
         send(stream, head, body);
         blob_unref(body);
-        events_cache_release(&cache);
+        event_cache_release(&cache);
     }
 }
 
@@ -210,7 +210,7 @@ static void on_events(struct kv_watch *watch, const struct kv_event *const *even
     struct arena arena = {0};
     if (!rpc_is_trusted(stream->call))
         events = events_above(events, count, reply_floor(stream->api), &arena);
-    struct blob *body = events_encode(&stream->api->watch_streams->cache, events, count);
+    struct blob *body = event_cache_encode(&stream->api->watch_streams->cache, events, count);
     if (watching->wants_fragments && body->size >= REQUEST_SIZE_MAX && count > 1)
         send_fragments(stream, &head, events, count);
     else
@@ -382,7 +382,7 @@ static enum auth_refusal judge(struct stream *stream, struct creation *creation)
 {
     const struct api *api = stream->api;
     arena_clear(&stream->arena);
-    enum auth_refusal refusal = guard_take(stream->call, &stream->arena, &stream->guard);
+    enum auth_refusal refusal = guard_authenticate(stream->call, &stream->arena, &stream->guard);
     if (!refusal)
         refusal = guard_check(api, &stream->guard, AUTH_READ, creation->watch.key, creation->watch.range_end);
     creation->watch.privileged = stream->guard.is_trusted || (api->node && !refusal);
@@ -507,7 +507,7 @@ static void stream_ended(struct rpc_call *call)
     list_remove(&stream->link);
     arena_release(&stream->arena);
     if (list_is_empty(&all->streams)) {
-        events_cache_release(&all->cache);
+        event_cache_release(&all->cache);
         stream->api->watch_streams = NULL;
         free(all);
     }
@@ -557,11 +557,11 @@ void api_tick(struct api *api, int64_t now_ms)
     struct kv_status status;
     kv_status_get(api->kv, &status);
     metrics_note_leader(api, &status);
-    if (api->recent)
-        recent_tick(api->recent, now_ms);
+    if (api->range_cache)
+        range_cache_tick(api->range_cache, now_ms);
     if (!api->watch_streams)
         return;
-    events_cache_release(&api->watch_streams->cache);       /* it serves within moments */
+    event_cache_release(&api->watch_streams->cache);       /* it serves within moments */
     bool is_lost = !status.has_quorum && status.quorum_lost_ns > LEADER_LOST_MS * NS_PER_MS;
     LIST_FOR_EACH(link, &api->watch_streams->streams) {
         struct stream *stream = container_of(link, struct stream, link);

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "cluster/command/ask.h"
+#include "cluster/command/rpc_command.h"
 
 #define ALARM "/etcdserverpb.Maintenance/Alarm"
 #define DEACTIVATE 2
@@ -31,9 +31,9 @@ static void print_one(struct bytes alarm)
     printf("memberID:%" PRIu64 " alarm:%s \n", wire_find_u64(alarm, 1), kind < ARRAY_COUNT(names) ? names[kind] : "?");
 }
 
-static int print_list(struct ask *ask)
+static int print_list(struct rpc_command *command)
 {
-    struct cursor cursor = cursor_of(buf_bytes(&ask->answer));
+    struct cursor cursor = cursor_of(buf_bytes(&command->answer));
     struct wire_field field;
     while (wire_next(&cursor, &field))
         if (field.number == 2)
@@ -42,13 +42,13 @@ static int print_list(struct ask *ask)
 }
 
 /* Ends each one that there is: a request names one of them. */
-static int disarm(struct ask *ask)
+static int disarm(struct rpc_command *command)
 {
     struct buf answer = {0}, request = {0};
     struct err err = {0};
     struct wire_field field;
-    enum err_code code = ask_more(ask, ALARM, BYTES_EMPTY, &ask->answer, &err);
-    struct cursor cursor = cursor_of(buf_bytes(&ask->answer));
+    enum err_code code = rpc_command_more(command, ALARM, BYTES_EMPTY, &command->answer, &err);
+    struct cursor cursor = cursor_of(buf_bytes(&command->answer));
     while (code == ERR_OK && wire_next(&cursor, &field)) {
         if (field.number != 2)
             continue;
@@ -56,7 +56,7 @@ static int disarm(struct ask *ask)
         wire_put_u64(&request, 1, DEACTIVATE);
         wire_put_u64(&request, 2, wire_find_u64(field.bytes, 1));
         wire_put_u64(&request, 3, wire_find_u64(field.bytes, 2));
-        code = ask_more(ask, ALARM, buf_bytes(&request), &answer, &err);
+        code = rpc_command_more(command, ALARM, buf_bytes(&request), &answer, &err);
         if (code == ERR_OK)
             print_one(field.bytes);
     }
@@ -65,7 +65,7 @@ static int disarm(struct ask *ask)
     return code == ERR_OK ? CMD_OK : cmd_fail("alarm", code, &err);
 }
 
-static const struct ask_action actions[] = {
+static const struct rpc_command_action actions[] = {
     {"list", "", 0, 0, ALARM, &schema_alarm_response, NULL, print_list},
     {"disarm", "", 0, 0, NULL, NULL, NULL, disarm},
     {0},
@@ -73,6 +73,6 @@ static const struct ask_action actions[] = {
 
 int cmd_alarm(int argc, char **argv)
 {
-    static const struct ask_command command = {"alarm", help, options, actions};
-    return ask_run(&command, argc, argv);
+    static const struct rpc_command_spec spec = {"alarm", help, options, actions};
+    return rpc_command_run(&spec, argc, argv);
 }

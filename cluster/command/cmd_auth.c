@@ -3,14 +3,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/command/ask.h"
+#include "cluster/command/rpc_command.h"
 #include "proto/base/mem.h"
 
 #define AUTH(method) "/etcdserverpb.Auth/" method
 
-static void put_text(struct ask *ask, uint32_t number, const char *text)
+static void put_text(struct rpc_command *command, uint32_t number, const char *text)
 {
-    wire_put_some_bytes(&ask->request, number, bytes_of_text(text));
+    wire_put_some_bytes(&command->request, number, bytes_of_text(text));
 }
 
 /* ---- auth ---- */
@@ -36,27 +36,27 @@ static const char auth_help[] =
 static const struct option auth_options[] = {{"write-out", required_argument, NULL, 'w'}, FLAGS, {0}};
 
 /* Gives the user root the role root, which has to be there. */
-static enum err_code make_root(struct ask *ask, struct err *err)
+static enum err_code make_root(struct rpc_command *command, struct err *err)
 {
     struct buf request = {0}, answer = {0};
     wire_put_bytes(&request, 1, BYTES_LITERAL("root"));
-    enum err_code code = ask_more(ask, AUTH("RoleAdd"), buf_bytes(&request), &answer, err);
+    enum err_code code = rpc_command_more(command, AUTH("RoleAdd"), buf_bytes(&request), &answer, err);
     wire_put_bytes(&request, 2, BYTES_LITERAL("root"));
     if (code == ERR_OK || code == ERR_EXISTS)
-        code = ask_more(ask, AUTH("UserGrantRole"), buf_bytes(&request), &answer, err);
+        code = rpc_command_more(command, AUTH("UserGrantRole"), buf_bytes(&request), &answer, err);
     buf_release(&request);
     buf_release(&answer);
     return code;
 }
 
-static int enable(struct ask *ask)
+static int enable(struct rpc_command *command)
 {
     struct err err = {0};
-    enum err_code code = ask_more(ask, AUTH("AuthEnable"), BYTES_EMPTY, &ask->answer, &err);
+    enum err_code code = rpc_command_more(command, AUTH("AuthEnable"), BYTES_EMPTY, &command->answer, &err);
     if (code != ERR_OK && strstr(err.text, "root user does not have root role")) {
-        code = make_root(ask, &err);
+        code = make_root(command, &err);
         if (code == ERR_OK)
-            code = ask_more(ask, AUTH("AuthEnable"), BYTES_EMPTY, &ask->answer, &err);
+            code = rpc_command_more(command, AUTH("AuthEnable"), BYTES_EMPTY, &command->answer, &err);
     }
     if (code != ERR_OK)
         return cmd_fail("auth", code, &err);
@@ -66,22 +66,22 @@ static int enable(struct ask *ask)
     return CMD_OK;
 }
 
-static int print_disabled(struct ask *ask)
+static int print_disabled(struct rpc_command *command)
 {
-    (void)ask;
+    (void)command;
     puts("Authentication Disabled");
     return CMD_OK;
 }
 
-static int print_status(struct ask *ask)
+static int print_status(struct rpc_command *command)
 {
-    struct bytes answer = buf_bytes(&ask->answer);
+    struct bytes answer = buf_bytes(&command->answer);
     printf("Authentication Status: %s\nAuthRevision: %" PRIu64 "\n", wire_find_u64(answer, 2) ? "true" : "false",
            wire_find_u64(answer, 3));
     return CMD_OK;
 }
 
-static const struct ask_action auth_actions[] = {
+static const struct rpc_command_action auth_actions[] = {
     {"enable", "", 0, 0, NULL, NULL, NULL, enable},
     {"disable", "", 0, 0, AUTH("AuthDisable"), &schema_header_response, NULL, print_disabled},
     {"status", "", 0, 0, AUTH("AuthStatus"), &schema_auth_status_response, NULL, print_status},
@@ -90,8 +90,8 @@ static const struct ask_action auth_actions[] = {
 
 int cmd_auth(int argc, char **argv)
 {
-    static const struct ask_command command = {"auth", auth_help, auth_options, auth_actions};
-    return ask_run(&command, argc, argv);
+    static const struct rpc_command_spec spec = {"auth", auth_help, auth_options, auth_actions};
+    return rpc_command_run(&spec, argc, argv);
 }
 
 /* ---- user ---- */
@@ -120,21 +120,21 @@ static const char user_help[] =
     "Exit status: 0 done, 1 failed, 2 usage, 3 no such user or role.\n";
 
 static const struct option user_options[] = {
-    {"interactive", optional_argument, NULL, ASK_INTERACTIVE},
-    {"new-user-password", required_argument, NULL, ASK_NEW_PASSWORD},
-    {"no-password", no_argument, NULL, ASK_NO_PASSWORD},
-    {"detail", no_argument, NULL, ASK_DETAIL},
+    {"interactive", optional_argument, NULL, RPC_OPTION_INTERACTIVE},
+    {"new-user-password", required_argument, NULL, RPC_OPTION_NEW_PASSWORD},
+    {"no-password", no_argument, NULL, RPC_OPTION_NO_PASSWORD},
+    {"detail", no_argument, NULL, RPC_OPTION_DETAIL},
     {"write-out", required_argument, NULL, 'w'},
     FLAGS,
     {0},
 };
 
 /* Asks twice on a terminal. */
-static int read_new_password(const struct ask *ask, const char *name, char **ret)
+static int read_new_password(const struct rpc_command *command, const char *name, char **ret)
 {
     char *prompt = mem_xformat("Password of %s: ", name), *again = NULL;
     struct err err = {0};
-    bool is_typed = ask->is_interactive && flags_has_terminal();
+    bool is_typed = command->is_interactive && flags_has_terminal();
     enum err_code code = flags_ask_password(is_typed ? prompt : NULL, ret, &err);
     free(prompt);
     prompt = mem_xformat("Type password of %s again for confirmation: ", name);
@@ -149,82 +149,82 @@ static int read_new_password(const struct ask *ask, const char *name, char **ret
     return code == ERR_OK ? CMD_OK : cmd_fail_reading("user", code, &err);
 }
 
-static int fill_password(struct ask *ask, const char *name)
+static int fill_password(struct rpc_command *command, const char *name)
 {
     char *password = NULL;
-    int status = ask->new_password ? CMD_OK : read_new_password(ask, name, &password);
+    int status = command->new_password ? CMD_OK : read_new_password(command, name, &password);
     if (status == CMD_OK)
-        put_text(ask, 2, ask->new_password ? ask->new_password : password);
+        put_text(command, 2, command->new_password ? command->new_password : password);
     free(password);
     return status;
 }
 
 /* "NAME:PASSWORD" works as in etcdctl. */
-static int fill_add(struct ask *ask)
+static int fill_add(struct rpc_command *command)
 {
-    char *colon = strchr(ask->words[0], ':');
-    if (colon && !ask->has_no_password) {
+    char *colon = strchr(command->words[0], ':');
+    if (colon && !command->has_no_password) {
         *colon = '\0';
-        ask->new_password = colon + 1;
+        command->new_password = colon + 1;
     }
-    if (!*ask->words[0])
+    if (!*command->words[0])
         return cmd_usage("user", "the name is empty");
-    put_text(ask, 1, ask->words[0]);
-    int status = ask->has_no_password ? CMD_OK : fill_password(ask, ask->words[0]);
-    if (ask->has_no_password)
-        wire_put_bytes(&ask->request, 3, BYTES_LITERAL("\x08\x01"));
+    put_text(command, 1, command->words[0]);
+    int status = command->has_no_password ? CMD_OK : fill_password(command, command->words[0]);
+    if (command->has_no_password)
+        wire_put_bytes(&command->request, 3, BYTES_LITERAL("\x08\x01"));
     else
-        wire_put_bytes(&ask->request, 3, BYTES_EMPTY);
+        wire_put_bytes(&command->request, 3, BYTES_EMPTY);
     return status;
 }
 
-static int fill_passwd(struct ask *ask)
+static int fill_passwd(struct rpc_command *command)
 {
-    put_text(ask, 1, ask->words[0]);
-    return fill_password(ask, ask->words[0]);
+    put_text(command, 1, command->words[0]);
+    return fill_password(command, command->words[0]);
 }
 
-static int fill_words(struct ask *ask)
+static int fill_words(struct rpc_command *command)
 {
-    for (int i = 0; i < ask->count; i++)
-        put_text(ask, (uint32_t)i + 1, ask->words[i]);
+    for (int i = 0; i < command->count; i++)
+        put_text(command, (uint32_t)i + 1, command->words[i]);
     return CMD_OK;
 }
 
-static int print_added(struct ask *ask)
+static int print_added(struct rpc_command *command)
 {
-    printf("User %s created\n", ask->words[0]);
+    printf("User %s created\n", command->words[0]);
     return CMD_OK;
 }
 
-static int print_deleted(struct ask *ask)
+static int print_deleted(struct rpc_command *command)
 {
-    printf("User %s deleted\n", ask->words[0]);
+    printf("User %s deleted\n", command->words[0]);
     return CMD_OK;
 }
 
-static int print_changed(struct ask *ask)
+static int print_changed(struct rpc_command *command)
 {
-    (void)ask;
+    (void)command;
     puts("Password updated");
     return CMD_OK;
 }
 
-static int print_granted(struct ask *ask)
+static int print_granted(struct rpc_command *command)
 {
-    printf("Role %s is granted to user %s\n", ask->words[1], ask->words[0]);
+    printf("Role %s is granted to user %s\n", command->words[1], command->words[0]);
     return CMD_OK;
 }
 
-static int print_revoked(struct ask *ask)
+static int print_revoked(struct rpc_command *command)
 {
-    printf("Role %s is revoked from user %s\n", ask->words[1], ask->words[0]);
+    printf("Role %s is revoked from user %s\n", command->words[1], command->words[0]);
     return CMD_OK;
 }
 
-int ask_print_names(struct ask *ask)
+int rpc_command_print_names(struct rpc_command *command)
 {
-    struct cursor cursor = cursor_of(buf_bytes(&ask->answer));
+    struct cursor cursor = cursor_of(buf_bytes(&command->answer));
     struct wire_field field;
     while (wire_next(&cursor, &field))
         if (field.number == 2)
@@ -233,35 +233,35 @@ int ask_print_names(struct ask *ask)
 }
 
 /* The permissions of each role, in the order of the roles. */
-static int print_detail(struct ask *ask)
+static int print_detail(struct rpc_command *command)
 {
-    struct cursor cursor = cursor_of(buf_bytes(&ask->answer));
+    struct cursor cursor = cursor_of(buf_bytes(&command->answer));
     struct wire_field field;
     struct err err = {0};
     enum err_code code = ERR_OK;
-    printf("User: %s\n", ask->words[0]);
+    printf("User: %s\n", command->words[0]);
     while (code == ERR_OK && wire_next(&cursor, &field)) {
         struct buf request = {0}, answer = {0};
         if (field.number != 2)
             continue;
         wire_put_bytes(&request, 1, field.bytes);
-        code = ask_more(ask, AUTH("RoleGet"), buf_bytes(&request), &answer, &err);
+        code = rpc_command_more(command, AUTH("RoleGet"), buf_bytes(&request), &answer, &err);
         putchar('\n');
         if (code == ERR_OK)
-            ask_print_role(field.bytes, buf_bytes(&answer));
+            rpc_command_print_role(field.bytes, buf_bytes(&answer));
         buf_release(&request);
         buf_release(&answer);
     }
     return code == ERR_OK ? CMD_OK : cmd_fail("user", code, &err);
 }
 
-static int print_user(struct ask *ask)
+static int print_user(struct rpc_command *command)
 {
-    struct cursor cursor = cursor_of(buf_bytes(&ask->answer));
+    struct cursor cursor = cursor_of(buf_bytes(&command->answer));
     struct wire_field field;
-    if (ask->wants_detail)
-        return print_detail(ask);
-    printf("User: %s\nRoles:", ask->words[0]);
+    if (command->wants_detail)
+        return print_detail(command);
+    printf("User: %s\nRoles:", command->words[0]);
     while (wire_next(&cursor, &field))
         if (field.number == 2) {
             putchar(' ');
@@ -271,12 +271,12 @@ static int print_user(struct ask *ask)
     return CMD_OK;
 }
 
-static const struct ask_action user_actions[] = {
+static const struct rpc_command_action user_actions[] = {
     {"add", "NAME", 1, 1, AUTH("UserAdd"), &schema_header_response, fill_add, print_added},
     {"passwd", "NAME", 1, 1, AUTH("UserChangePassword"), &schema_header_response, fill_passwd, print_changed},
     {"get", "NAME", 1, 1, AUTH("UserGet"), &schema_roles_response, fill_words, print_user},
     {"delete", "NAME", 1, 1, AUTH("UserDelete"), &schema_header_response, fill_words, print_deleted},
-    {"list", "", 0, 0, AUTH("UserList"), &schema_users_response, NULL, ask_print_names},
+    {"list", "", 0, 0, AUTH("UserList"), &schema_users_response, NULL, rpc_command_print_names},
     {"grant-role", "NAME and ROLE", 2, 2, AUTH("UserGrantRole"), &schema_header_response, fill_words, print_granted},
     {"revoke-role", "NAME and ROLE", 2, 2, AUTH("UserRevokeRole"), &schema_header_response, fill_words, print_revoked},
     {0},
@@ -284,6 +284,6 @@ static const struct ask_action user_actions[] = {
 
 int cmd_user(int argc, char **argv)
 {
-    static const struct ask_command command = {"user", user_help, user_options, user_actions};
-    return ask_run(&command, argc, argv);
+    static const struct rpc_command_spec spec = {"user", user_help, user_options, user_actions};
+    return rpc_command_run(&spec, argc, argv);
 }

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "cluster/command/ask.h"
+#include "cluster/command/rpc_command.h"
 #include "cluster/command/signals.h"
 
 #define LEASE(method) "/etcdserverpb.Lease/" method
@@ -29,79 +29,79 @@ static const char help[] =
     "Exit status: 0 done, 1 failed, 2 usage, 3 no such lease.\n";
 
 static const struct option options[] = {
-    {"keys", no_argument, NULL, ASK_KEYS},
-    {"once", no_argument, NULL, ASK_ONCE},
+    {"keys", no_argument, NULL, RPC_OPTION_KEYS},
+    {"once", no_argument, NULL, RPC_OPTION_ONCE},
     {"write-out", required_argument, NULL, 'w'},
     FLAGS,
     {0},
 };
 
-static uint64_t id_of(const struct ask *ask) { return wire_find_u64(buf_bytes(&ask->answer), 2); }
-static int64_t ttl_of(const struct ask *ask) { return (int64_t)wire_find_u64(buf_bytes(&ask->answer), 3); }
+static uint64_t id_of(const struct rpc_command *command) { return wire_find_u64(buf_bytes(&command->answer), 2); }
+static int64_t ttl_of(const struct rpc_command *command) { return (int64_t)wire_find_u64(buf_bytes(&command->answer), 3); }
 
-static int fill_grant(struct ask *ask)
+static int fill_grant(struct rpc_command *command)
 {
     long long ttl;
-    if (cmd_parse_number(ask->words[0], 0, INT64_MAX, &ttl) != ERR_OK)
-        return cmd_usage("lease", "TTL is a number of seconds, not \"%s\"", ask->words[0]);
-    wire_put_some_u64(&ask->request, 1, (uint64_t)ttl);
+    if (cmd_parse_number(command->words[0], 0, INT64_MAX, &ttl) != ERR_OK)
+        return cmd_usage("lease", "TTL is a number of seconds, not \"%s\"", command->words[0]);
+    wire_put_some_u64(&command->request, 1, (uint64_t)ttl);
     return CMD_OK;
 }
 
-static int print_grant(struct ask *ask)
+static int print_grant(struct rpc_command *command)
 {
-    printf("lease %016" PRIx64 " granted with TTL(%" PRId64 "s)\n", id_of(ask), ttl_of(ask));
+    printf("lease %016" PRIx64 " granted with TTL(%" PRId64 "s)\n", id_of(command), ttl_of(command));
     return CMD_OK;
 }
 
-static int fill_id(struct ask *ask)
+static int fill_id(struct rpc_command *command)
 {
     int64_t id = 0;
-    int status = cmd_parse_lease("lease", ask->words[0], &id);
-    wire_put_u64(&ask->request, 1, (uint64_t)id);
+    int status = cmd_parse_lease("lease", command->words[0], &id);
+    wire_put_u64(&command->request, 1, (uint64_t)id);
     return status;
 }
 
-static int print_revoke(struct ask *ask)
+static int print_revoke(struct rpc_command *command)
 {
-    printf("lease %016" PRIx64 " revoked\n", wire_find_u64(buf_bytes(&ask->request), 1));
+    printf("lease %016" PRIx64 " revoked\n", wire_find_u64(buf_bytes(&command->request), 1));
     return CMD_OK;
 }
 
-static int fill_time(struct ask *ask)
+static int fill_time(struct rpc_command *command)
 {
-    int status = fill_id(ask);
-    wire_put_some_u64(&ask->request, 2, ask->wants_keys);
+    int status = fill_id(command);
+    wire_put_some_u64(&command->request, 2, command->wants_keys);
     return status;
 }
 
-static int print_time(struct ask *ask)
+static int print_time(struct rpc_command *command)
 {
-    struct bytes answer = buf_bytes(&ask->answer);
+    struct bytes answer = buf_bytes(&command->answer);
     struct cursor cursor = cursor_of(answer);
     struct wire_field field;
     const char *between = "";
-    if (ttl_of(ask) == -1) {
-        printf("lease %016" PRIx64 " already expired\n", id_of(ask));
+    if (ttl_of(command) == -1) {
+        printf("lease %016" PRIx64 " already expired\n", id_of(command));
         return CMD_OK;
     }
-    printf("lease %016" PRIx64 " granted with TTL(%" PRIu64 "s), remaining(%" PRId64 "s)", id_of(ask), wire_find_u64(answer, 4),
-           ttl_of(ask));
-    if (ask->wants_keys)
+    printf("lease %016" PRIx64 " granted with TTL(%" PRIu64 "s), remaining(%" PRId64 "s)", id_of(command), wire_find_u64(answer, 4),
+           ttl_of(command));
+    if (command->wants_keys)
         fputs(", attached keys([", stdout);
-    while (ask->wants_keys && wire_next(&cursor, &field))
+    while (command->wants_keys && wire_next(&cursor, &field))
         if (field.number == 5) {
             fputs(between, stdout);
             print_bytes(field.bytes);
             between = " ";
         }
-    puts(ask->wants_keys ? "])" : "");
+    puts(command->wants_keys ? "])" : "");
     return CMD_OK;
 }
 
-static int print_list(struct ask *ask)
+static int print_list(struct rpc_command *command)
 {
-    struct bytes answer = buf_bytes(&ask->answer);
+    struct bytes answer = buf_bytes(&command->answer);
     struct cursor cursor = cursor_of(answer);
     struct wire_field field;
     printf("found %zu leases\n", wire_count(answer, 2));
@@ -114,31 +114,31 @@ static int print_list(struct ask *ask)
 /* ---- keep-alive ---- */
 
 /* Prints one answer. Returns how long it lives now, in seconds; 0: it has ended. */
-static int64_t print_kept(struct ask *ask)
+static int64_t print_kept(struct rpc_command *command)
 {
-    int64_t ttl = ttl_of(ask);
-    if (ask->format != CMD_PLAIN && ttl)
-        answer_print(&schema_lease_keep_alive_response, buf_bytes(&ask->answer), ask->format);
+    int64_t ttl = ttl_of(command);
+    if (command->format != CMD_PLAIN && ttl)
+        answer_print(&schema_lease_keep_alive_response, buf_bytes(&command->answer), command->format);
     else if (ttl)
-        printf("lease %016" PRIx64 " keepalived with TTL(%" PRId64 ")\n", id_of(ask), ttl);
+        printf("lease %016" PRIx64 " keepalived with TTL(%" PRId64 ")\n", id_of(command), ttl);
     else
-        printf("lease %016" PRIx64 " expired or revoked.\n", wire_find_u64(buf_bytes(&ask->request), 1));
+        printf("lease %016" PRIx64 " expired or revoked.\n", wire_find_u64(buf_bytes(&command->request), 1));
     (void)fflush(stdout);
     return ttl;
 }
 
-static int keep_alive(struct ask *ask)
+static int keep_alive(struct rpc_command *command)
 {
     struct err err = {0};
     signals_catch();
-    remote_set_mask(ask->remote, signals_mask());
+    remote_set_mask(command->remote, signals_mask());
     for (;;) {
-        buf_clear(&ask->answer);
-        enum err_code code = ask_more(ask, LEASE("LeaseKeepAlive"), buf_bytes(&ask->request), &ask->answer, &err);
+        buf_clear(&command->answer);
+        enum err_code code = rpc_command_more(command, LEASE("LeaseKeepAlive"), buf_bytes(&command->request), &command->answer, &err);
         if (code != ERR_OK)
             return cmd_fail("lease", code, &err);
-        int64_t ttl = print_kept(ask);
-        if (!ttl || ask->is_once)
+        int64_t ttl = print_kept(command);
+        if (!ttl || command->is_once)
             return CMD_OK;
         signals_wait((int)(ttl > 3 * 3600 ? 3600 * 1000 : ttl * 1000 / 3));
         if (signals_end())
@@ -146,7 +146,7 @@ static int keep_alive(struct ask *ask)
     }
 }
 
-static const struct ask_action actions[] = {
+static const struct rpc_command_action actions[] = {
     {"grant", "TTL", 1, 1, LEASE("LeaseGrant"), &schema_lease_grant_response, fill_grant, print_grant},
     {"revoke", "LEASE", 1, 1, LEASE("LeaseRevoke"), &schema_header_response, fill_id, print_revoke},
     {"timetolive", "LEASE", 1, 1, LEASE("LeaseTimeToLive"), &schema_lease_time_response, fill_time, print_time},
@@ -157,6 +157,6 @@ static const struct ask_action actions[] = {
 
 int cmd_lease(int argc, char **argv)
 {
-    static const struct ask_command command = {"lease", help, options, actions};
-    return ask_run(&command, argc, argv);
+    static const struct rpc_command_spec spec = {"lease", help, options, actions};
+    return rpc_command_run(&spec, argc, argv);
 }

@@ -10,7 +10,7 @@
 #include "cluster/command/child.h"
 #include "cluster/command/session.h"
 #include "cluster/command/signals.h"
-#include "cluster/command/ask.h"
+#include "cluster/command/rpc_command.h"
 #include "cluster/host/clock.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"

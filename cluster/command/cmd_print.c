@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cluster/command/ask.h"
+#include "cluster/command/rpc_command.h"
 
 enum err_code cmd_parse_format(const char *text, enum cmd_format *ret)
 {

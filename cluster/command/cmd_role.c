@@ -1,7 +1,7 @@
 /* concordfs role: what users may read and write. */
 #include <stdio.h>
 
-#include "cluster/command/ask.h"
+#include "cluster/command/rpc_command.h"
 #include "proto/kv.h"
 
 #define AUTH(method) "/etcdserverpb.Auth/" method
@@ -26,8 +26,8 @@ static const char help[] =
     "Exit status: 0 done, 1 failed, 2 usage, 3 no such role or permission.\n";
 
 static const struct option options[] = {
-    {"prefix", no_argument, NULL, ASK_PREFIX},
-    {"from-key", no_argument, NULL, ASK_FROM_KEY},
+    {"prefix", no_argument, NULL, RPC_OPTION_PREFIX},
+    {"from-key", no_argument, NULL, RPC_OPTION_FROM_KEY},
     {"write-out", required_argument, NULL, 'w'},
     FLAGS,
     {0},
@@ -37,65 +37,65 @@ enum { READ, WRITE, READWRITE };
 
 /* ---- requests ---- */
 
-static int fill_role(struct ask *ask)
+static int fill_role(struct rpc_command *command)
 {
-    wire_put_some_bytes(&ask->request, 1, bytes_of_text(ask->words[0]));
+    wire_put_some_bytes(&command->request, 1, bytes_of_text(command->words[0]));
     return CMD_OK;
 }
 
 /* KEY and END as fields 2 and 3, from the words behind skip. */
-static int put_keys(const struct ask *ask, int skip, struct buf *to)
+static int put_keys(const struct rpc_command *command, int skip, struct buf *to)
 {
-    struct cmd_keys keys = {.is_prefix = ask->is_prefix, .is_from_key = ask->is_from_key};
+    struct cmd_keys keys = {.is_prefix = command->is_prefix, .is_from_key = command->is_from_key};
     struct bytes key = BYTES_EMPTY;
     struct buf end = {0};
-    int status = cmd_parse_keys("role", keys, ask->count - skip, ask->words + skip, &key, &end);
+    int status = cmd_parse_keys("role", keys, command->count - skip, command->words + skip, &key, &end);
     wire_put_some_bytes(to, 2, key);
     wire_put_some_bytes(to, 3, buf_bytes(&end));
     buf_release(&end);
     return status;
 }
 
-static int fill_grant(struct ask *ask)
+static int fill_grant(struct rpc_command *command)
 {
     static const char *const types[] = {[READ] = "read", [WRITE] = "write", [READWRITE] = "readwrite"};
     struct buf permission = {0};
     uint64_t type = 0;
-    while (type < ARRAY_COUNT(types) && strcmp(types[type], ask->words[1]) != 0)
+    while (type < ARRAY_COUNT(types) && strcmp(types[type], command->words[1]) != 0)
         type++;
     if (type == ARRAY_COUNT(types))
-        return cmd_usage("role", "a permission is read, write or readwrite, not \"%s\"", ask->words[1]);
+        return cmd_usage("role", "a permission is read, write or readwrite, not \"%s\"", command->words[1]);
     wire_put_some_u64(&permission, 1, type);
-    int status = put_keys(ask, 2, &permission);
-    (void)fill_role(ask);
-    wire_put_bytes(&ask->request, 2, buf_bytes(&permission));
+    int status = put_keys(command, 2, &permission);
+    (void)fill_role(command);
+    wire_put_bytes(&command->request, 2, buf_bytes(&permission));
     buf_release(&permission);
     return status;
 }
 
-static int fill_revoke(struct ask *ask)
+static int fill_revoke(struct rpc_command *command)
 {
-    (void)fill_role(ask);
-    return put_keys(ask, 1, &ask->request);
+    (void)fill_role(command);
+    return put_keys(command, 1, &command->request);
 }
 
 /* ---- answers ---- */
 
-static int print_added(struct ask *ask)
+static int print_added(struct rpc_command *command)
 {
-    printf("Role %s created\n", ask->words[0]);
+    printf("Role %s created\n", command->words[0]);
     return CMD_OK;
 }
 
-static int print_deleted(struct ask *ask)
+static int print_deleted(struct rpc_command *command)
 {
-    printf("Role %s deleted\n", ask->words[0]);
+    printf("Role %s deleted\n", command->words[0]);
     return CMD_OK;
 }
 
-static int print_updated(struct ask *ask)
+static int print_updated(struct rpc_command *command)
 {
-    printf("Role %s updated\n", ask->words[0]);
+    printf("Role %s updated\n", command->words[0]);
     return CMD_OK;
 }
 
@@ -114,12 +114,12 @@ static void print_range(struct bytes key, struct bytes end)
     }
 }
 
-static int print_revoked(struct ask *ask)
+static int print_revoked(struct rpc_command *command)
 {
-    struct bytes key = wire_find_bytes(buf_bytes(&ask->request), 2), end = wire_find_bytes(buf_bytes(&ask->request), 3);
+    struct bytes key = wire_find_bytes(buf_bytes(&command->request), 2), end = wire_find_bytes(buf_bytes(&command->request), 3);
     fputs(end.size ? "Permission of range [" : "Permission of key ", stdout);
     print_range(key, end);
-    printf(" is revoked from role %s\n", ask->words[0]);
+    printf(" is revoked from role %s\n", command->words[0]);
     return CMD_OK;
 }
 
@@ -148,7 +148,7 @@ static void print_permissions(struct bytes answer, uint64_t type)
             print_permission(field.bytes);
 }
 
-void ask_print_role(struct bytes name, struct bytes answer)
+void rpc_command_print_role(struct bytes name, struct bytes answer)
 {
     bool is_root = bytes_equal(name, BYTES_LITERAL("root")) && !wire_count(answer, 2);
     fputs("Role ", stdout);
@@ -159,17 +159,17 @@ void ask_print_role(struct bytes name, struct bytes answer)
     print_permissions(answer, WRITE);
 }
 
-static int print_role(struct ask *ask)
+static int print_role(struct rpc_command *command)
 {
-    ask_print_role(bytes_of_text(ask->words[0]), buf_bytes(&ask->answer));
+    rpc_command_print_role(bytes_of_text(command->words[0]), buf_bytes(&command->answer));
     return CMD_OK;
 }
 
-static const struct ask_action actions[] = {
+static const struct rpc_command_action actions[] = {
     {"add", "ROLE", 1, 1, AUTH("RoleAdd"), &schema_header_response, fill_role, print_added},
     {"get", "ROLE", 1, 1, AUTH("RoleGet"), &schema_role_get_response, fill_role, print_role},
     {"delete", "ROLE", 1, 1, AUTH("RoleDelete"), &schema_header_response, fill_role, print_deleted},
-    {"list", "", 0, 0, AUTH("RoleList"), &schema_roles_response, NULL, ask_print_names},
+    {"list", "", 0, 0, AUTH("RoleList"), &schema_roles_response, NULL, rpc_command_print_names},
     {"grant-permission", "ROLE, read|write|readwrite and KEY", 3, 4, AUTH("RoleGrantPermission"), &schema_header_response,
      fill_grant, print_updated},
     {"revoke-permission", "ROLE and KEY", 2, 3, AUTH("RoleRevokePermission"), &schema_header_response, fill_revoke,
@@ -179,6 +179,6 @@ static const struct ask_action actions[] = {
 
 int cmd_role(int argc, char **argv)
 {
-    static const struct ask_command command = {"role", help, options, actions};
-    return ask_run(&command, argc, argv);
+    static const struct rpc_command_spec spec = {"role", help, options, actions};
+    return rpc_command_run(&spec, argc, argv);
 }

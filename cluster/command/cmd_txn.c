@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "cluster/command/ask.h"
+#include "cluster/command/rpc_command.h"
 #include "cluster/command/txn_text.h"
 #include "proto/base/limits.h"
 

@@ -11,7 +11,7 @@
 
 #include "cluster/command/child.h"
 #include "cluster/command/signals.h"
-#include "cluster/command/ask.h"
+#include "cluster/command/rpc_command.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/kv.h"
@@ -64,7 +64,7 @@ struct watch {
     long long next_revision;            /* 0: the next change */
     struct bytes key;
     struct buf end;
-    char **command;                     /* NULL: none */
+    char **command;                   /* NULL: none */
 
     struct remote *remote;
     struct remote_stream stream;

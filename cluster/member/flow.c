@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "cluster/member/kv/leases.h"
-#include "cluster/member/links.h"
+#include "cluster/member/transport.h"
 #include "cluster/member/kv/reads.h"
 #include "cluster/member/kv/requests.h"
 #include "cluster/member/ticks.h"
@@ -52,7 +52,7 @@ static void on_message(struct flow *flow, const struct raft_message *message)
     } else if (message->to == RAFT_APPLY_THREAD) {
         common_failed(common, applier_queue(flow->applier, message));
     } else {
-        links_send(flow->links, message);
+        transport_send(flow->transport, message);
     }
 }
 
@@ -115,8 +115,8 @@ static bool work(void *part)
 {
     struct flow *flow = part;
     hand_out(flow);
-    links_flush(flow->links);
-    links_tell_removed(flow->links);
+    transport_flush(flow->transport);
+    transport_tell_removed(flow->transport);
     size_t waiting = inline_waiting(flow);
     bool done = !flow->hold_commit && logwriter_turn(flow->writer, waiting);
     if (done) {

@@ -16,7 +16,7 @@
 #include "cluster/write/propose.h"
 
 struct leases;
-struct links;
+struct transport;
 struct reads;
 struct requests;
 struct snapshotter;
@@ -29,7 +29,7 @@ struct flow {
     struct pending *pending;
     struct logwriter *writer;
     struct applier *applier;
-    struct links *links;
+    struct transport *transport;
     struct requests *requests;
     struct reads *reads;
     struct leases *leases;

@@ -4,15 +4,15 @@
 #define CLUSTER_NODE_INTERNAL_H
 
 #include "cluster/member/backup/backups.h"
-#include "cluster/member/contact.h"
-#include "cluster/member/rollback/herald.h"
+#include "cluster/member/prober.h"
+#include "cluster/member/rollback/recovery_notifier.h"
 #include "cluster/member/rollback/witness.h"
 #include "cluster/member/ask.h"
 #include "cluster/member/change.h"
 #include "cluster/member/flow.h"
 #include "cluster/member/forming.h"
 #include "cluster/member/kv/leases.h"
-#include "cluster/member/links.h"
+#include "cluster/member/transport.h"
 #include "cluster/member/node.h"
 #include "cluster/member/kv/reads.h"
 #include "cluster/member/removal.h"
@@ -52,7 +52,7 @@ struct node {
     struct part_calls work, answer, deliver, end;       /* from the table, by node_list_parts */
     struct ticks ticks;             /* the parts, in the order of the table in node_turn.c */
     struct requests requests;
-    struct links links;
+    struct transport transport;
     struct forming forming;
     struct removal removal;
     struct trust trust;
@@ -69,9 +69,9 @@ struct node {
     struct retainer retainer;
     struct reclaimer reclaimer;
     struct comparer comparer;
-    struct contact contact;
+    struct prober prober;
     struct witness witness;
-    struct herald herald;
+    struct recovery_notifier recovery_notifier;
     struct space space;
     struct space_quota space_quota;
     struct backups backups;

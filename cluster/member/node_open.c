@@ -38,7 +38,7 @@ static void on_applier_progress(struct applier *applier)
 
 static void send_to_peer(struct logwriter *writer, const struct raft_message *message)
 {
-    links_send(&container_of(writer, struct node, writer)->links, message);
+    transport_send(&container_of(writer, struct node, writer)->transport, message);
 }
 
 static void on_install(struct logwriter *writer, const struct raft_snapshot *snapshot)
@@ -68,9 +68,9 @@ static void on_configured(struct flow *flow, raft_index index)
     node_membership_changed(container_of(flow, struct node, flow), index);
 }
 
-static void on_frame(struct links *links, raft_id from, uint32_t kind, struct bytes bytes)
+static void on_frame(struct transport *transport, raft_id from, uint32_t kind, struct bytes bytes)
 {
-    node_pass_frame(container_of(links, struct node, links), from, kind, bytes);
+    node_pass_frame(container_of(transport, struct node, transport), from, kind, bytes);
 }
 
 /* ---- after an installation ---- */
@@ -169,20 +169,20 @@ static void wire_upper_parts(struct node *node, const struct node_options *optio
 {
     struct common *common = &node->common;
     node->ticks = (struct ticks){
-        .common = common, .forming = &node->forming, .links = &node->links};
+        .common = common, .forming = &node->forming, .transport = &node->transport};
     node->requests = (struct requests){
         .common = common, .proposer = &node->proposer, .applier = &node->applier,
         .reads = &node->reads, .compaction = &node->compaction, .space = &node->space};
-    node->links = (struct links){
+    node->transport = (struct transport){
         .common = common, .proposer = &node->proposer, .pending = &node->pending,
         .writer = &node->writer, .transfer = &node->transfer, .asks = &node->asks,
         .forming = &node->forming, .removal = &node->removal, .ticks = &node->ticks,
         .trust = &node->trust, .witness = &node->witness, .frame = on_frame};
     node->forming = (struct forming){
         .common = common, .ticks = &node->ticks, .generations = options->generations};
-    node->contact = (struct contact){.common = common};
+    node->prober = (struct prober){.common = common};
     node->witness = (struct witness){.common = common, .writer = &node->writer, .generations = options->generations};
-    node->herald = (struct herald){.common = common, .former = options->former};
+    node->recovery_notifier = (struct recovery_notifier){.common = common, .former = options->former};
     node->removal = (struct removal){.common = common};
     node->trust = (struct trust){
         .common = common, .proposer = &node->proposer, .is_founder = options->is_founder,
@@ -192,7 +192,7 @@ static void wire_upper_parts(struct node *node, const struct node_options *optio
     node->changes = (struct changes){.common = common, .applier = &node->applier};
     node->flow = (struct flow){
         .common = common, .proposer = &node->proposer, .pending = &node->pending,
-        .writer = &node->writer, .applier = &node->applier, .links = &node->links,
+        .writer = &node->writer, .applier = &node->applier, .transport = &node->transport,
         .requests = &node->requests, .reads = &node->reads, .leases = &node->leases,
         .snapshotter = &node->snapshotter, .transfer = &node->transfer, .ticks = &node->ticks,
         .configured = on_configured};
@@ -397,14 +397,14 @@ static enum err_code open_parts(struct node *node, const struct node_options *op
     const char *address = options->address ? options->address : options->listen_address;
     code = witness_open(&node->witness, address, err);
     if (code == ERR_OK)
-        code = contact_check_hints(&node->contact, options->hints, options->hint_count, err);
+        code = prober_check_hints(&node->prober, options->hints, options->hint_count, err);
     if (code == ERR_OK)
-        code = links_open(&node->links, options, err);
+        code = transport_open(&node->transport, options, err);
     if (code != ERR_OK)
         return code;
     node_membership_changed(node, 0);
-    contact_take_hints(&node->contact, options->hints, options->hint_count);
-    herald_open(&node->herald, options->net, address);
+    prober_take_hints(&node->prober, options->hints, options->hint_count);
+    recovery_notifier_open(&node->recovery_notifier, options->net, address);
     snapshotter_open(&node->snapshotter, options->recovery->mark.index);
     node->flow.term = raft_current_term(common->raft);
     if (common->is_alone && !forming_is_on(&node->forming))

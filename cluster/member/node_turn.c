@@ -13,13 +13,13 @@ static const struct {
 } parts[] = {
     PART(ticks),        /* time of the core */
     PART(requests),     /* of kv: deadlines, repeats, proposals */
-    PART(links),        /* peers */
+    PART(transport),        /* peers */
     PART(forming),      /* of the cluster */
     PART(removal),      /* of this member */
     PART(trust),        /* keys, and encrypted connections */
-    PART(contact),      /* with all other members */
+    PART(prober),      /* with all other members */
     PART(witness),      /* of older disks and clones */
-    PART(herald),       /* of a recovery */
+    PART(recovery_notifier),       /* of a recovery */
     PART(leases),
     PART(asks),         /* for changes of the membership */
     PART(changes),      /* of the membership */
@@ -113,7 +113,7 @@ bool node_turn(struct node *node)
     if (*fault == ERR_OK)
         begin(node);
     if (is_over(node))
-        links_end(&node->links);
+        transport_end(&node->transport);
     if (node->common.is_removed)
         node_fail_parts(node);
     bool more = true;
@@ -125,7 +125,7 @@ bool node_turn(struct node *node)
     }
     if (*fault == ERR_OK)
         more |= end(node, now);
-    links_flush(&node->links);
+    transport_flush(&node->transport);
     return more;
 }
 

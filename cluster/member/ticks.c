@@ -1,7 +1,7 @@
 #include "cluster/member/ticks.h"
 
 #include "cluster/member/forming.h"
-#include "cluster/member/links.h"
+#include "cluster/member/transport.h"
 
 #define TICKS_AT_ONCE_MAX 4         /* of a loop that was late */
 
@@ -68,7 +68,7 @@ static void begin(void *part)
     }
     tick(ticks, now);
     campaign(ticks, now);
-    links_forget_leader(ticks->links, now);
+    transport_forget_leader(ticks->transport, now);
 }
 
 static int64_t next_wake_ns(const void *part)

@@ -10,12 +10,12 @@
 #include "cluster/member/part/part.h"
 
 struct forming;
-struct links;
+struct transport;
 
 struct ticks {
     struct common *common;
     const struct forming *forming;
-    struct links *links;
+    struct transport *transport;
 
     int64_t next_ns;                /* of the next tick */
     int64_t campaign_ns;            /* of a pre-vote; 0: none */

@@ -7,7 +7,7 @@
 #include <uv.h>
 
 #include "cluster/api/guard.h"
-#include "cluster/api/recent.h"
+#include "cluster/api/range_cache.h"
 #include "cluster/api/gateway/gateway.h"
 #include "cluster/host/clock.h"
 #include "cluster/host/net_address.h"
@@ -129,7 +129,7 @@ enum err_code clients_open(struct clients **ret, const struct clients_options *o
         .client_address = clients->address ? clients->address : "",
         .settle = settle,
         .settle_context = clients,
-        .recent = recent_new(),
+        .range_cache = range_cache_new(),
     };
     clients->settler = settler_new(options->loop, options->settle, options->context);
     CHECK(uv_timer_init(options->loop, &clients->timer) == 0);
@@ -179,7 +179,7 @@ static void on_timer_closed(uv_handle_t *handle)
     struct clients *clients = container_of((uv_timer_t *)handle, struct clients, timer);
     void (*closed)(void *) = clients->closed;
     void *context = clients->options.context;
-    recent_free(clients->api.recent);
+    range_cache_free(clients->api.range_cache);
     gateway_free(clients->gateway);
     free(clients->address);
     free(clients);

@@ -12,7 +12,7 @@
 #include "cluster/net/net_tls.h"
 #include "cluster/net/net_uv.h"
 #include "cluster/serve/member_call.h"
-#include "mvcc/home/fitness.h"
+#include "mvcc/home/preflight.h"
 #include "proto/base/mem.h"
 #include "proto/base/rand.h"
 #include "proto/level.h"
@@ -258,7 +258,7 @@ enum err_code open_member(struct member *member, const struct member_options *op
         code = home_leveldb_new(member->folder.path, &member->home, err);
     if (code != ERR_OK)
         return code;
-    fitness_check(member->folder.path, say_warning, member);
+    preflight_check(member->folder.path, say_warning, member);
     code = open_net(member, err);
     if (code != ERR_OK)
         return code;

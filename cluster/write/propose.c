@@ -1,6 +1,6 @@
 #include "cluster/write/propose.h"
 
-#include "cluster/write/typed.h"
+#include "cluster/write/setting_units.h"
 #include "proto/base/limits.h"
 #include "proto/base/mutant.h"
 #include "proto/level.h"
@@ -143,7 +143,7 @@ static struct blob *encode(const struct proposer *proposer, const struct kv_requ
     switch (request->kind) {
     case KV_TXN:
         entry.kind = ENTRY_TXN;
-        entry.txn = typed_txn(&request->txn, &arena);
+        entry.txn = setting_units_convert_txn(&request->txn, &arena);
         break;
     case KV_COMPACT:
         entry.kind = ENTRY_COMPACT;

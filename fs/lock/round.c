@@ -37,7 +37,7 @@ static void add_others(const struct locked *file, struct lock_set *set)
     for (size_t i = 0; i < range->count; i++) {
         uint64_t ino;
         int64_t lease;
-        if (table_key_parse(range->items[i].key, &ino, &lease) && lease != file->table->tenure.id)
+        if (table_key_parse(range->items[i].key, &ino, &lease) && lease != file->table->lease.id)
             lock_set_decode(set, range->items[i].value, ino, lease);
     }
 }
@@ -197,7 +197,7 @@ static void on_published(struct fs_task *task, enum err_code code)
         file->is_due = true;
         finish(file);
     } else if (code == ERR_NOT_FOUND) { /* the lease has expired: the next round has a new one */
-        tenure_check(&file->table->tenure);
+        mount_lease_check(&file->table->lease);
         fs_timer_set(task->fs, &file->again, AGAIN_MS);
         take_back(file);
         finish(file);
@@ -246,15 +246,15 @@ static void submit(struct locked *file, struct bytes value, kv_rev read)
 
 static void publish(struct locked *file, kv_rev read)
 {
-    const struct tenure *tenure = &file->table->tenure;
+    const struct mount_lease *lease = &file->table->lease;
     struct buf value = {0};
     encode(file, &value);
-    bool is_trusted = file->is_certain && (list_is_empty(&file->granting) || fs_now_ms() < tenure->certain_ms);
+    bool is_trusted = file->is_certain && (list_is_empty(&file->granting) || fs_now_ms() < lease->certain_ms);
     if (is_trusted && bytes_equal(buf_bytes(&value), buf_bytes(&file->published))) {
         file->lease = value.size ? file->lease : 0;
         grant(file);
     } else {
-        file->lease = tenure->id;
+        file->lease = lease->id;
         submit(file, buf_bytes(&value), read);
     }
     buf_release(&value);
@@ -319,7 +319,7 @@ static void on_read(struct fs_task *task, enum err_code code)
     struct locked *file = file_of(task);
     if (code != ERR_OK) {
         fail(file);
-    } else if (file->is_lost || !file->table->tenure.id) {
+    } else if (file->is_lost || !file->table->lease.id) {
         file->is_due = true;
         finish(file);
     } else {
@@ -360,7 +360,7 @@ void round_start(struct locked *file)
     if (is_local || file->is_lost || table->fs->stopping || !fs_has_level(table->fs, LEVEL_FILES)) {
         decide_all(file, is_local || file->is_lost);
         grant(file);
-    } else if (!tenure_want(&table->tenure)) {
+    } else if (!mount_lease_want(&table->lease)) {
         finish(file);
     } else if (needs_no_others(file)) {
         decide_all(file, true);

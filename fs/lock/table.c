@@ -172,8 +172,8 @@ static void on_changed(struct fs *fs, struct bytes key)
         return;
     }
     struct locked *file = find(fs->locks, ino);
-    if (lease == fs->locks->tenure.id)
-        tenure_check(&fs->locks->tenure);
+    if (lease == fs->locks->lease.id)
+        mount_lease_check(&fs->locks->lease);
     if (file && lease == file->lease)
         file->is_certain = false;       /* a txn that had timed out */
     if (file)
@@ -193,12 +193,12 @@ static void lose(struct locked *file)
         loop->say(loop, LOG_LEVEL_WARNING, line);
 }
 
-static void on_lease(struct tenure *tenure, enum err_code code)
+static void on_lease(struct mount_lease *lease, enum err_code code)
 {
-    struct fs_locks_table *table = container_of(tenure, struct fs_locks_table, tenure);
+    struct fs_locks_table *table = container_of(lease, struct fs_locks_table, lease);
     LIST_FOR_EACH(link, &table->all) {
         struct locked *file = container_of(link, struct locked, all);
-        if (file->lease && file->lease != tenure->id)
+        if (file->lease && file->lease != lease->id)
             lose(file);
         if (code == ERR_OK)
             wake(file);
@@ -207,9 +207,9 @@ static void on_lease(struct tenure *tenure, enum err_code code)
     }
 }
 
-static bool needs_lease(struct tenure *tenure)
+static bool needs_lease(struct mount_lease *lease)
 {
-    const struct fs_locks_table *table = container_of(tenure, struct fs_locks_table, tenure);
+    const struct fs_locks_table *table = container_of(lease, struct fs_locks_table, lease);
     return table->fs->stopping ? table->fs->is_saving(table->fs) : table->files.count > 0;
 }
 
@@ -232,8 +232,8 @@ enum err_code locks_open(struct fs *fs, struct err *err)
     (void)err;
     struct fs_locks_table *table = fs->locks = mem_xzalloc(sizeof(*table));
     table->fs = fs;
-    table->tenure = (struct tenure){.ttl_s = LOCK_LEASE_S, .is_needed = needs_lease, .changed = on_lease};
-    tenure_init(&table->tenure, fs);
+    table->lease = (struct mount_lease){.ttl_s = LOCK_LEASE_S, .is_needed = needs_lease, .changed = on_lease};
+    mount_lease_init(&table->lease, fs);
     list_init(&table->all);
     list_init(&table->shared);
     fs_timer_init(&table->alone, on_alone);
@@ -242,9 +242,9 @@ enum err_code locks_open(struct fs *fs, struct err *err)
     return ERR_OK;
 }
 
-void locks_stop(struct fs *fs) { tenure_check(&fs->locks->tenure); }
+void locks_stop(struct fs *fs) { mount_lease_check(&fs->locks->lease); }
 
-bool locks_are_idle(const struct fs *fs) { return !fs->locks->busy_count && tenure_is_idle(&fs->locks->tenure); }
+bool locks_are_idle(const struct fs *fs) { return !fs->locks->busy_count && mount_lease_is_idle(&fs->locks->lease); }
 
 void locks_close(struct fs *fs)
 {
@@ -252,7 +252,7 @@ void locks_close(struct fs *fs)
     LIST_FOR_EACH_SAFE(link, &table->all)
         file_free(container_of(link, struct locked, all));
     fs_timer_cancel(&table->alone);
-    tenure_release(&table->tenure);
+    mount_lease_release(&table->lease);
     hash_table_release(&table->files);
     free(table);
     fs->locks = NULL;

@@ -25,7 +25,7 @@
 
 #include "fs/lock/set.h"
 #include "fs/tree/op.h"
-#include "fs/tree/tenure.h"
+#include "fs/tree/mount_lease.h"
 
 #define LOCKS_MAX 65536                 /* of a mount; then ENOLCK */
 #define LOCK_LEASE_S 10                 /* a dead host's locks end after it; twice timeo, so elections lose none */
@@ -71,7 +71,7 @@ struct locked {
 
 struct fs_locks_table {
     struct fs *fs;
-    struct tenure tenure;
+    struct mount_lease lease;
     struct hash_table files;
     struct list all, shared;
     size_t count;                       /* of held locks */

@@ -72,7 +72,7 @@ void handles_close(struct fs *fs)
 
 bool handles_are_idle(const struct fs *fs) { return !is_saving(fs) && uploads_are_idle(&fs->handles->uploads); }
 
-void handles_stop(struct fs *fs) { tenure_check(&fs->handles->uploads.tenure); }
+void handles_stop(struct fs *fs) { mount_lease_check(&fs->handles->uploads.lease); }
 
 uint32_t handles_saves(const struct fs *fs) { return fs->handles->saves; }
 

@@ -55,7 +55,7 @@ static void finish(struct uploads *uploads, struct list *pieces, enum err_code c
 static bool is_worth_repeating(struct uploads *uploads, enum err_code code)
 {
     if (code == ERR_NOT_FOUND)
-        tenure_check(&uploads->tenure);
+        mount_lease_check(&uploads->lease);
     if (!uploads->refused_ms)
         uploads->refused_ms = fs_now_ms();
     return (code == ERR_BUSY || code == ERR_NOT_FOUND) && fs_now_ms() - uploads->refused_ms < uploads->fs->options.timeo_ms;
@@ -115,7 +115,7 @@ static void load_puts(struct shipment *shipment)
         piece->id = ++uploads->next_id;
         shipment->ops[shipment->count++] = (struct kv_op){
             .kind = KV_OP_PUT,
-            .put = {.key = piece_key(piece->id, &shipment->task.arena), .value = piece_bytes(piece), .lease = uploads->tenure.id}};
+            .put = {.key = piece_key(piece->id, &shipment->task.arena), .value = piece_bytes(piece), .lease = uploads->lease.id}};
     }
 }
 
@@ -139,7 +139,7 @@ static void send_all(struct uploads *uploads)
 {
     while (uploads->txn_count < UPLOAD_TXNS_MAX && uploads->abandoned.size && !uploads->fs->stopping)
         ship(uploads, load_deletes);
-    while (uploads->txn_count < UPLOAD_TXNS_MAX && !list_is_empty(&uploads->queue) && tenure_want(&uploads->tenure))
+    while (uploads->txn_count < UPLOAD_TXNS_MAX && !list_is_empty(&uploads->queue) && mount_lease_want(&uploads->lease))
         ship(uploads, load_puts);
 }
 
@@ -163,15 +163,15 @@ void upload_await(struct uploads *uploads, struct upload_wait *wait) { list_push
 
 /* ---- life ---- */
 
-static bool needs_lease(struct tenure *tenure)
+static bool needs_lease(struct mount_lease *lease)
 {
-    const struct uploads *uploads = container_of(tenure, struct uploads, tenure);
+    const struct uploads *uploads = container_of(lease, struct uploads, lease);
     return uploads->queued_bytes || (uploads->pieces.sent_count && (!uploads->fs->stopping || uploads->fs->is_saving(uploads->fs)));
 }
 
-static void on_lease(struct tenure *tenure, enum err_code code)
+static void on_lease(struct mount_lease *lease, enum err_code code)
 {
-    struct uploads *uploads = container_of(tenure, struct uploads, tenure);
+    struct uploads *uploads = container_of(lease, struct uploads, lease);
     if (code == ERR_OK)
         send_all(uploads);
     else
@@ -184,12 +184,12 @@ void uploads_init(struct uploads *uploads, struct fs *fs)
 {
     *uploads = (struct uploads){.fs = fs,
                                 .pieces.abandoned = on_abandoned,
-                                .tenure = {.ttl_s = UPLOAD_LEASE_S, .is_needed = needs_lease, .changed = on_lease},
+                                .lease = {.ttl_s = UPLOAD_LEASE_S, .is_needed = needs_lease, .changed = on_lease},
                                 .next_id = rand_system_seed() >> 1};
     list_init(&uploads->pieces.cached);
     list_init(&uploads->queue);
     list_init(&uploads->waits);
-    tenure_init(&uploads->tenure, fs);
+    mount_lease_init(&uploads->lease, fs);
     fs_timer_init(&uploads->again, on_again);
 }
 
@@ -197,12 +197,12 @@ void uploads_release(struct uploads *uploads)
 {
     CHECK(uploads->pieces.by_id.count == 0);
     fs_timer_cancel(&uploads->again);
-    tenure_release(&uploads->tenure);
+    mount_lease_release(&uploads->lease);
     hash_table_release(&uploads->pieces.by_id);
     buf_release(&uploads->abandoned);
 }
 
 bool uploads_are_idle(const struct uploads *uploads)
 {
-    return !uploads->txn_count && !uploads->queued_bytes && tenure_is_idle(&uploads->tenure);
+    return !uploads->txn_count && !uploads->queued_bytes && mount_lease_is_idle(&uploads->lease);
 }

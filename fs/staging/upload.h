@@ -11,7 +11,7 @@
 #define FS_UPLOAD_H
 
 #include "fs/staging/rope.h"
-#include "fs/tree/tenure.h"
+#include "fs/tree/mount_lease.h"
 
 #define UPLOAD_LEASE_S 3600
 #define UPLOAD_TXN_BYTES (1ULL * MIB)
@@ -21,7 +21,7 @@
 struct uploads {
     struct fs *fs;
     struct pieces pieces;
-    struct tenure tenure;
+    struct mount_lease lease;
     struct list queue;                  /* pieces, each with a reference */
     uint64_t queued_bytes;              /* of those, and of the ones in flight */
     uint64_t next_id;

@@ -1,4 +1,4 @@
-/* cluster/api/cluster.c and ask_call.c: the members, asked for and changed by etcd's clients. */
+/* cluster/api/cluster.c and membership_call.c: the members, asked for and changed by etcd's clients. */
 #include "proto/schema/api.pb-c.h"
 #include "tests/unit/api/fake_rpc.h"
 #include "tests/unit/cluster/node_fixture.h"

@@ -1,5 +1,5 @@
 /* cluster/api/watch.c and events.c: etcd's Watch service. */
-#include "cluster/api/events.h"
+#include "cluster/api/event_cache.h"
 #include "tests/unit/api/api_fixture.h"
 
 static struct rpc_call *open_stream(struct fixture *fixture)
@@ -278,11 +278,11 @@ static struct kv_event event_of(const char *key, kv_rev revision, const char *va
 static void test_cache(void **state)
 {
     (void)state;
-    struct events_cache cache = {0};
+    struct event_cache cache = {0};
     struct kv_event event = event_of("a", 5, "x"), same = event;
     const struct kv_event *events[] = {&event}, *others[] = {&same};
-    struct blob *first = events_encode(&cache, events, 1);
-    struct blob *again = events_encode(&cache, others, 1);
+    struct blob *first = event_cache_encode(&cache, events, 1);
+    struct blob *again = event_cache_encode(&cache, others, 1);
     assert_ptr_equal(first, again);
     assert_int_equal(cache.shared, 1);
     blob_unref(again);
@@ -292,12 +292,12 @@ static void test_cache(void **state)
         event = event_of(keys[i], revisions[i], "x");
         event.has_previous = i == 2;
         event.previous = event.item;
-        struct blob *other = events_encode(&cache, events, 1);
+        struct blob *other = event_cache_encode(&cache, events, 1);
         assert_ptr_not_equal(first, other);
         blob_unref(other);
     }
     blob_unref(first);
-    events_cache_release(&cache);
+    event_cache_release(&cache);
 }
 
 /* A client that does not read: nothing is kept for it, others go on, and it misses nothing. */

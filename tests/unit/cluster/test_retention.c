@@ -1,7 +1,7 @@
 /* What is compacted when: the policy, and times as people type them. */
 #include "cluster/member/history/retention.h"
 #include "cluster/member/storage/space.h"
-#include "cluster/write/typed.h"
+#include "cluster/write/setting_units.h"
 #include "proto/base/rand.h"
 #include "tests/test.h"
 
@@ -122,7 +122,7 @@ static void steps_end_with_room(void **state)
 static void assert_time(const char *text, int64_t seconds)
 {
     uint64_t got = 0;
-    bool is_time = typed_time(bytes_of_text(text), &got);
+    bool is_time = setting_units_parse_time(bytes_of_text(text), &got);
     if (is_time != (seconds >= 0) || (is_time && got != (uint64_t)seconds))
         fail_msg("\"%s\": %d, %llu", text, is_time, (unsigned long long)got);
 }
@@ -156,14 +156,14 @@ static void a_txn_is_copied_where_a_time_is_put(void **state)
         {.kind = KV_OP_DELETE, .del = {.key = history, .range_end = BYTES_LITERAL("1h")}},
     };
     struct kv_txn txn = {.success = ops, .success_count = 4};
-    struct kv_txn typed = typed_txn(&txn, &arena);
+    struct kv_txn typed = setting_units_convert_txn(&txn, &arena);
     assert_bytes_equal(typed.success[0].put.value, BYTES_LITERAL("1h"));
     assert_bytes_equal(typed.success[1].put.value, BYTES_LITERAL("soon"));
     assert_bytes_equal(typed.success[2].txn.failure[0].put.value, BYTES_LITERAL("3600"));
     assert_bytes_equal(typed.success[3].del.range_end, BYTES_LITERAL("1h"));
     assert_bytes_equal(inner.put.value, BYTES_LITERAL("1h"));
     struct kv_txn plain = {.success = ops, .success_count = 1};
-    assert_ptr_equal(typed_txn(&plain, &arena).success, ops);
+    assert_ptr_equal(setting_units_convert_txn(&plain, &arena).success, ops);
     arena_release(&arena);
 }
 

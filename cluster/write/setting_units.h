@@ -1,16 +1,16 @@
 /* Settings as people type them: "30d" instead of seconds, "1 GiB" instead of bytes. The proposer turns them into the decimal
  * number that is stored, because every member, also one with an older program, checks the stored value. */
-#ifndef CLUSTER_TYPED_H
-#define CLUSTER_TYPED_H
+#ifndef CLUSTER_SETTING_UNITS_H
+#define CLUSTER_SETTING_UNITS_H
 
 #include "proto/base/arena.h"
 #include "proto/kv.h"
 
 /* Reads a time of whole seconds, as units_ms does; a number without a unit is seconds. */
-bool typed_time(struct bytes from, uint64_t *ret_seconds);
+bool setting_units_parse_time(struct bytes from, uint64_t *ret_seconds);
 
 /* Returns the txn with each put of a setting as its decimal number; values that cannot be read stay, and are
  * refused when they are applied. The copy lives in arena and borrows from txn. */
-struct kv_txn typed_txn(const struct kv_txn *txn, struct arena *arena);
+struct kv_txn setting_units_convert_txn(const struct kv_txn *txn, struct arena *arena);
 
 #endif

@@ -1,18 +1,18 @@
 /* A lease of a mount: granted when its owner needs one, kept alive while it does, and revoked after that. Loop thread
  * alone. */
-#ifndef FS_TENURE_H
-#define FS_TENURE_H
+#ifndef FS_MOUNT_LEASE_H
+#define FS_MOUNT_LEASE_H
 
 #include "fs/tree/task.h"
 
 /* Embedded in its owner's struct. */
-struct tenure {
+struct mount_lease {
     /* set by the owner */
     int64_t ttl_s;
     /* Returns true while the lease has to stay. Once the mount stops it must turn false soon. */
-    bool (*is_needed)(struct tenure *tenure);
+    bool (*is_needed)(struct mount_lease *lease);
     /* Reports that a lease was granted or has expired (OK; see id), or why none was granted. */
-    void (*changed)(struct tenure *tenure, enum err_code code);
+    void (*changed)(struct mount_lease *lease, enum err_code code);
 
     int64_t id;                         /* 0: there is none */
     int64_t certain_ms;                 /* it cannot expire before then */
@@ -23,15 +23,15 @@ struct tenure {
     struct fs_timer timer;
 };
 
-void tenure_init(struct tenure *tenure, struct fs *fs);
+void mount_lease_init(struct mount_lease *lease, struct fs *fs);
 /* Frees an idle one. */
-void tenure_release(struct tenure *tenure);
+void mount_lease_release(struct mount_lease *lease);
 
 /* Returns true if there is a lease. Else one is asked for, and changed follows. */
-bool tenure_want(struct tenure *tenure);
+bool mount_lease_want(struct mount_lease *lease);
 /* Renews or revokes the lease soon: it may have expired, or the mount stops. */
-void tenure_check(struct tenure *tenure);
+void mount_lease_check(struct mount_lease *lease);
 /* Returns true if no request is in flight, and a mount that stops has given the lease up. */
-bool tenure_is_idle(const struct tenure *tenure);
+bool mount_lease_is_idle(const struct mount_lease *lease);
 
 #endif

@@ -1,4 +1,4 @@
-#include "mvcc/home/fitness.h"
+#include "mvcc/home/preflight.h"
 
 #include <dlfcn.h>
 #include <errno.h>
@@ -27,7 +27,7 @@ static bool lacks_snappy(const char *folder)
     return lacks;
 }
 
-void fitness_check(const char *data_folder, void (*say)(void *context, const char *line), void *context)
+void preflight_check(const char *data_folder, void (*say)(void *context, const char *line), void *context)
 {
     if (lacks_links(data_folder))
         say(context, "the filesystem of the data folder has no hard links, so this member cannot send its store to another one: "

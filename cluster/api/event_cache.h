@@ -1,23 +1,23 @@
 /* Events in etcd's wire form, written once however many watches are told them: watches of one pattern get the same events
  * one after the other, so the last few lists are kept. Loop thread only. */
-#ifndef CLUSTER_API_EVENTS_H
-#define CLUSTER_API_EVENTS_H
+#ifndef CLUSTER_API_EVENT_CACHE_H
+#define CLUSTER_API_EVENT_CACHE_H
 
 #include "proto/kv.h"
 
-#define EVENTS_KEPT 8                   /* lists: patterns that are watched side by side */
+#define EVENT_CACHE_LISTS 8                   /* lists: patterns that are watched side by side */
 
 struct event_identity;
 
-struct events_list {
+struct event_cache_list {
     struct blob *body;                  /* NULL: none */
     struct event_identity *identities;
     size_t count;
 };
 
 /* Zeroed memory is an empty one. */
-struct events_cache {
-    struct events_list lists[EVENTS_KEPT];
+struct event_cache {
+    struct event_cache_list lists[EVENT_CACHE_LISTS];
     size_t next;                        /* the one that is replaced next */
     uint64_t shared;                    /* lists that were not written again */
 };
@@ -26,8 +26,8 @@ struct events_cache {
 const struct kv_event *const *events_above(const struct kv_event *const *events, size_t count, kv_rev floor,
                                            struct arena *arena);
 /* The repeated field "events" of a WatchResponse. The caller has a reference to what is returned. */
-struct blob *events_encode(struct events_cache *cache, const struct kv_event *const *events, size_t count);
-void events_cache_release(struct events_cache *cache);
+struct blob *event_cache_encode(struct event_cache *cache, const struct kv_event *const *events, size_t count);
+void event_cache_release(struct event_cache *cache);
 /* The size of one of them, with its tag. */
 size_t event_size(const struct kv_event *event);
 

@@ -1,14 +1,14 @@
 /* Commands that are one question to a server of etcd's API, and the print of its answer: "lease grant 60", "user add NAME".
  * They print what etcdctl prints.
  *
- *     static const struct ask_action actions[] = {
+ *     static const struct rpc_command_action actions[] = {
  *         {"grant", "TTL", 1, 1, "/etcdserverpb.Lease/LeaseGrant", &schema_lease_grant_response, grant_fill, grant_print},
  *         {0}};
- *     static const struct ask_command command = {"lease", help, options, actions};
- *     int cmd_lease(int argc, char **argv) { return ask_run(&command, argc, argv); }
+ *     static const struct rpc_command_spec command = {"lease", help, options, actions};
+ *     int cmd_lease(int argc, char **argv) { return rpc_command_run(&command, argc, argv); }
  */
-#ifndef CLUSTER_COMMAND_ASK_H
-#define CLUSTER_COMMAND_ASK_H
+#ifndef CLUSTER_COMMAND_RPC_COMMAND_H
+#define CLUSTER_COMMAND_RPC_COMMAND_H
 
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
@@ -16,9 +16,9 @@
 #include "proto/base/wire.h"
 
 /* Options that a command may have beside FLAGS; each lists its own. */
-enum { ASK_PREFIX = 256, ASK_FROM_KEY, ASK_KEYS, ASK_ONCE, ASK_DETAIL, ASK_NO_PASSWORD, ASK_NEW_PASSWORD, ASK_INTERACTIVE };
+enum { RPC_OPTION_PREFIX = 256, RPC_OPTION_FROM_KEY, RPC_OPTION_KEYS, RPC_OPTION_ONCE, RPC_OPTION_DETAIL, RPC_OPTION_NO_PASSWORD, RPC_OPTION_NEW_PASSWORD, RPC_OPTION_INTERACTIVE };
 
-struct ask {
+struct rpc_command {
     struct flags flags;
     enum cmd_format format;
     bool is_prefix, is_from_key, wants_keys, is_once, wants_detail, has_no_password, is_interactive;
@@ -29,31 +29,31 @@ struct ask {
     struct buf request, answer;
 };
 
-struct ask_action {
+struct rpc_command_action {
     const char *name, *words;           /* words: for the usage: "USER ROLE" */
     int least, most;                    /* how many of them */
     const char *path;                   /* NULL: print does all of it */
     const struct schema *schema;        /* of the answer */
-    int (*fill)(struct ask *ask);       /* the request; returns a status of cmd.h. NULL: it is empty */
-    int (*print)(struct ask *ask);      /* in the simple form; returns a status of cmd.h */
+    int (*fill)(struct rpc_command *command);       /* the request; returns a status of cmd.h. NULL: it is empty */
+    int (*print)(struct rpc_command *command);      /* in the simple form; returns a status of cmd.h */
 };
 
-struct ask_command {
+struct rpc_command_spec {
     const char *name, *help;
     const struct option *options;
-    const struct ask_action *actions;
+    const struct rpc_command_action *actions;
 };
 
-int ask_run(const struct ask_command *command, int argc, char **argv);
+int rpc_command_run(const struct rpc_command_spec *spec, int argc, char **argv);
 
 /* ---- for actions ---- */
 
 /* A further question within an action. */
-enum err_code ask_more(struct ask *ask, const char *path, struct bytes request, struct buf *ret, struct err *err) MUST_USE;
+enum err_code rpc_command_more(struct rpc_command *command, const char *path, struct bytes request, struct buf *ret, struct err *err) MUST_USE;
 
 /* Prints the names in an answer, one a line; a role with its permissions. */
-int ask_print_names(struct ask *ask);
-void ask_print_role(struct bytes name, struct bytes answer);
+int rpc_command_print_names(struct rpc_command *command);
+void rpc_command_print_role(struct bytes name, struct bytes answer);
 
 /* ---- cmd_print.c: answers in the forms of etcdctl ---- */
 

@@ -1,4 +1,4 @@
-#include "cluster/rpc/calls.h"
+#include "cluster/rpc/call_metrics.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -12,10 +12,10 @@ static const char *const codes[] = {
 };
 
 /* The most frequent ones are used first, mostly. NULL: the table is full. */
-static struct call_counts *counts_of(struct calls *calls, const struct rpc_method *method)
+static struct call_counts *counts_of(struct call_metrics *metrics, const struct rpc_method *method)
 {
-    for (size_t i = 0; i < CALLS_METHODS_MAX; i++) {
-        struct call_counts *counts = &calls->methods[i];
+    for (size_t i = 0; i < CALL_METRICS_METHODS_MAX; i++) {
+        struct call_counts *counts = &metrics->methods[i];
         if (!counts->method)
             counts->method = method;
         if (counts->method == method)
@@ -24,24 +24,24 @@ static struct call_counts *counts_of(struct calls *calls, const struct rpc_metho
     return NULL;
 }
 
-void calls_begun(struct calls *calls, const struct rpc_method *method)
+void call_metrics_begun(struct call_metrics *metrics, const struct rpc_method *method)
 {
-    struct call_counts *counts = counts_of(calls, method);
+    struct call_counts *counts = counts_of(metrics, method);
     if (counts)
         counts->started++;
 }
 
-void calls_ended(struct calls *calls, const struct rpc_method *method, enum grpc_status status,
+void call_metrics_ended(struct call_metrics *metrics, const struct rpc_method *method, enum grpc_status status,
                  int64_t took_ns)
 {
-    struct call_counts *counts = counts_of(calls, method);
+    struct call_counts *counts = counts_of(metrics, method);
     if (!counts || (size_t)status >= ARRAY_COUNT(codes))
         return;
     counts->handled[status]++;
     histogram_add(&counts->took, took_ns);
 }
 
-void calls_write_histogram(struct buf *ret, const char *name, const char *labels,
+void call_metrics_write_histogram(struct buf *ret, const char *name, const char *labels,
                            const struct histogram *histogram)
 {
     uint64_t sum = 0;
@@ -81,28 +81,28 @@ static void write_handled(const struct call_counts *counts, const char *labels, 
                               codes[code], (int)strlen(labels) - 1, labels, counts->handled[code]);
 }
 
-void calls_write(const struct calls *calls, struct buf *ret)
+void call_metrics_write(const struct call_metrics *metrics, struct buf *ret)
 {
     char labels[160];
-    if (!calls->methods[0].method)
+    if (!metrics->methods[0].method)
         return;
     head(ret, "grpc_server_started_total", "counter", "Calls that have begun.");
-    for (const struct call_counts *one = calls->methods;
-         one < calls->methods + CALLS_METHODS_MAX && one->method; one++) {
+    for (const struct call_counts *one = metrics->methods;
+         one < metrics->methods + CALL_METRICS_METHODS_MAX && one->method; one++) {
         labels_of(one->method, labels);
         buf_append_format(ret, "grpc_server_started_total{%.*s} %" PRIu64 "\n",
                           (int)strlen(labels) - 1, labels, one->started);
     }
     head(ret, "grpc_server_handled_total", "counter", "Calls that have ended.");
-    for (const struct call_counts *one = calls->methods;
-         one < calls->methods + CALLS_METHODS_MAX && one->method; one++) {
+    for (const struct call_counts *one = metrics->methods;
+         one < metrics->methods + CALL_METRICS_METHODS_MAX && one->method; one++) {
         labels_of(one->method, labels);
         write_handled(one, labels, ret);
     }
     head(ret, "grpc_server_handling_seconds", "histogram", "How long they took.");
-    for (const struct call_counts *one = calls->methods;
-         one < calls->methods + CALLS_METHODS_MAX && one->method; one++) {
+    for (const struct call_counts *one = metrics->methods;
+         one < metrics->methods + CALL_METRICS_METHODS_MAX && one->method; one++) {
         labels_of(one->method, labels);
-        calls_write_histogram(ret, "grpc_server_handling_seconds", labels, &one->took);
+        call_metrics_write_histogram(ret, "grpc_server_handling_seconds", labels, &one->took);
     }
 }

@@ -1,4 +1,4 @@
-/* cluster/api/contest.c, lock.c and election.c: locks and elections that etcd's servers do for their clients. */
+/* cluster/api/lock_contender.c, lock.c and election.c: locks and elections that etcd's servers do for their clients. */
 #include "proto/schema/api.pb-c.h"
 #include "tests/unit/api/api_fixture.h"
 

@@ -1,58 +1,58 @@
-/* cluster/api/recent.h, and ranges that the KV service answers by it. */
-#include "cluster/api/recent.h"
+/* cluster/api/range_cache.h, and ranges that the KV service answers by it. */
+#include "cluster/api/range_cache.h"
 
 #include "tests/unit/api/api_fixture.h"
 
-#define SOME (RECENT_SIZE_MIN + 1)
+#define SOME (RANGE_CACHE_SIZE_MIN + 1)
 
-static void keep(struct recent *recent, const char *request, kv_rev revision, size_t size)
+static void keep(struct range_cache *cache, const char *request, kv_rev revision, size_t size)
 {
     struct blob *body = blob_new(size);
-    recent_keep(recent, bytes_of_text(request), revision, body);
+    range_cache_keep(cache, bytes_of_text(request), revision, body);
     blob_unref(body);
 }
 
-static kv_rev kept(struct recent *recent, const char *request)
+static kv_rev kept(struct range_cache *cache, const char *request)
 {
-    const struct recent_answer *answer = recent_find(recent, bytes_of_text(request));
+    const struct range_cache_entry *answer = range_cache_find(cache, bytes_of_text(request));
     return answer ? answer->revision : 0;
 }
 
-static bool is_wanted(struct recent *recent, const char *request, kv_rev newest, size_t size)
+static bool is_wanted(struct range_cache *cache, const char *request, kv_rev newest, size_t size)
 {
     struct kv_item item = {.mod_revision = newest};
     struct kv_range_result answer = {.items = &item, .count = 1, .total = 1};
-    return recent_is_wanted(recent, bytes_of_text(request), &answer, size);
+    return range_cache_is_wanted(cache, bytes_of_text(request), &answer, size);
 }
 
 static void test_only_what_was_given_before_is_wanted(void **state)
 {
     (void)state;
-    struct recent *recent = recent_new();
-    assert_false(is_wanted(recent, "a", 2, SOME));
-    assert_false(is_wanted(recent, "b", 2, SOME));
-    assert_true(is_wanted(recent, "a", 2, SOME));
-    assert_false(is_wanted(recent, "a", 3, SOME));
-    assert_false(is_wanted(recent, "a", 2, RECENT_SIZE_MIN - 1));
-    assert_false(is_wanted(recent, "a", 2, RECENT_SIZE_MAX + 1));
-    recent_free(recent);
+    struct range_cache *cache = range_cache_new();
+    assert_false(is_wanted(cache, "a", 2, SOME));
+    assert_false(is_wanted(cache, "b", 2, SOME));
+    assert_true(is_wanted(cache, "a", 2, SOME));
+    assert_false(is_wanted(cache, "a", 3, SOME));
+    assert_false(is_wanted(cache, "a", 2, RANGE_CACHE_SIZE_MIN - 1));
+    assert_false(is_wanted(cache, "a", 2, RANGE_CACHE_SIZE_MAX + 1));
+    range_cache_free(cache);
 }
 
 static void test_the_last_used_ones_stay(void **state)
 {
     (void)state;
-    struct recent *recent = recent_new();
-    keep(recent, "a", 2, RECENT_SIZE_MAX);
-    keep(recent, "a", 3, RECENT_SIZE_MAX); /* in its place */
-    keep(recent, "b", 4, RECENT_SIZE_MAX);
-    keep(recent, "c", 5, RECENT_SIZE_MAX);
-    assert_int_equal(kept(recent, "a"), 3);
-    keep(recent, "d", 6, RECENT_SIZE_MAX);
-    assert_int_equal(kept(recent, "b"), 0);
-    assert_int_equal(kept(recent, "a"), 3);
-    recent_tick(recent, RECENT_UNUSED_MS + 1);
-    assert_int_equal(kept(recent, "a"), 0);
-    recent_free(recent);
+    struct range_cache *cache = range_cache_new();
+    keep(cache, "a", 2, RANGE_CACHE_SIZE_MAX);
+    keep(cache, "a", 3, RANGE_CACHE_SIZE_MAX); /* in its place */
+    keep(cache, "b", 4, RANGE_CACHE_SIZE_MAX);
+    keep(cache, "c", 5, RANGE_CACHE_SIZE_MAX);
+    assert_int_equal(kept(cache, "a"), 3);
+    keep(cache, "d", 6, RANGE_CACHE_SIZE_MAX);
+    assert_int_equal(kept(cache, "b"), 0);
+    assert_int_equal(kept(cache, "a"), 3);
+    range_cache_tick(cache, RANGE_CACHE_UNUSED_MS + 1);
+    assert_int_equal(kept(cache, "a"), 0);
+    range_cache_free(cache);
 }
 
 /* ---- the service ---- */
@@ -95,13 +95,13 @@ static int kept_ranges(struct fixture *fixture)
     request.key = binary_of("/a/");
     request.range_end = binary_of("/a0");
     size_t size = protobuf_c_message_pack(&request.base, packed);
-    return recent_find(fixture->api.recent, bytes_of(packed, size)) != NULL;
+    return range_cache_find(fixture->api.range_cache, bytes_of(packed, size)) != NULL;
 }
 
 static void test_a_kept_answer_is_always_the_right_one(void **state)
 {
     struct fixture *fixture = *state;
-    fixture->api.recent = recent_new();
+    fixture->api.range_cache = range_cache_new();
     put(fixture, "/a/1", 'x');
     put(fixture, "/a/2", 'y');
     for (int i = 0; i < 4; i++)
@@ -113,16 +113,16 @@ static void test_a_kept_answer_is_always_the_right_one(void **state)
     assert_int_equal(kept_ranges(fixture), 0);              /* the old one is of no use */
     assert_range(fixture, 'x', 'z', 5);
     assert_int_equal(kept_ranges(fixture), 1);
-    recent_tick(fixture->api.recent, RECENT_UNUSED_MS + 1);
+    range_cache_tick(fixture->api.range_cache, RANGE_CACHE_UNUSED_MS + 1);
     assert_range(fixture, 'x', 'z', 5);
-    recent_free(fixture->api.recent);
+    range_cache_free(fixture->api.range_cache);
 }
 
 /* It is thrown away while the member looks whether it still holds. */
 static void test_an_answer_that_goes_meanwhile_is_read_again(void **state)
 {
     struct fixture *fixture = *state;
-    fixture->api.recent = recent_new();
+    fixture->api.range_cache = range_cache_new();
     put(fixture, "/a/1", 'x');
     put(fixture, "/a/2", 'y');
     assert_range(fixture, 'x', 'y', 3);
@@ -132,7 +132,7 @@ static void test_an_answer_that_goes_meanwhile_is_read_again(void **state)
     request.range_end = binary_of("/a0");
     struct rpc_call *call = client_call(fixture, "/etcdserverpb.KV/Range");
     client_send(call, &request.base);
-    recent_tick(fixture->api.recent, RECENT_UNUSED_MS + 1);
+    range_cache_tick(fixture->api.range_cache, RANGE_CACHE_UNUSED_MS + 1);
     turn(fixture);
     client_take(call);
     assert_status(call, GRPC_OK, "");
@@ -140,7 +140,7 @@ static void test_an_answer_that_goes_meanwhile_is_read_again(void **state)
     assert_int_equal(found->n_kvs, 2);
     message_free(found);
     client_free(call);
-    recent_free(fixture->api.recent);
+    range_cache_free(fixture->api.range_cache);
 }
 
 int main(void)

@@ -1,4 +1,4 @@
-#include "cluster/api/ask_call.h"
+#include "cluster/api/membership_call.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -38,34 +38,34 @@ static void refuse(struct rpc_call *call, const struct node_ask *ask, enum err_c
 
 static void on_done(struct node_ask *ask, enum err_code code)
 {
-    struct ask_call *asking = container_of(ask, struct ask_call, ask);
-    struct api *api = asking->api;
-    if (asking->call) {
-        *rpc_user(asking->call) = NULL;
+    struct membership_call *change = container_of(ask, struct membership_call, ask);
+    struct api *api = change->api;
+    if (change->call) {
+        *rpc_user(change->call) = NULL;
         if (code == ERR_OK)
-            asking->answer(asking);
+            change->answer(change);
         else
-            refuse(asking->call, ask, code);
+            refuse(change->call, ask, code);
         reply_flush(api);
     }
-    free(asking);
+    free(change);
 }
 
-void ask_call_begin(struct rpc_call *call, enum node_ask_kind kind, const struct membership_member *member,
-                    void (*answer)(struct ask_call *asking))
+void membership_call_begin(struct rpc_call *call, enum node_ask_kind kind, const struct membership_member *member,
+                    void (*answer)(struct membership_call *change))
 {
-    struct ask_call *asking = mem_xalloc(sizeof *asking);
-    *asking = (struct ask_call){.call = call, .api = rpc_context(call), .answer = answer,
+    struct membership_call *change = mem_xalloc(sizeof *change);
+    *change = (struct membership_call){.call = call, .api = rpc_context(call), .answer = answer,
                                 .ask = {.kind = kind, .member = *member, .done = on_done}};
-    *rpc_user(call) = asking;
-    node_ask(asking->api->node, &asking->ask);
+    *rpc_user(call) = change;
+    node_ask(change->api->node, &change->ask);
 }
 
-void ask_call_ended(struct rpc_call *call)
+void membership_call_ended(struct rpc_call *call)
 {
-    struct ask_call *asking = *rpc_user(call);
-    if (!asking)
+    struct membership_call *change = *rpc_user(call);
+    if (!change)
         return;
-    asking->call = NULL;
-    node_ask_cancel(asking->api->node, &asking->ask);
+    change->call = NULL;
+    node_ask_cancel(change->api->node, &change->ask);
 }

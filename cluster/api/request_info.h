@@ -1,16 +1,16 @@
 /* What a request asks for, gathered in one pass over all its operations. Any thread. */
-#ifndef CLUSTER_API_ASKED_H
-#define CLUSTER_API_ASKED_H
+#ifndef CLUSTER_API_REQUEST_INFO_H
+#define CLUSTER_API_REQUEST_INFO_H
 
 #include "proto/kv.h"
 
-struct asked {
+struct request_info {
     kv_rev oldest;  /* the lowest revision that is read; INT64_MAX: the newest alone */
     bool is_large;  /* the answer may be long: it is kept until the client has taken it */
     bool is_inside; /* it reads, or compares, keys inside of the system range */
 };
 
 /* Of a range or a txn; of another request nothing holds. */
-struct asked asked_of(const struct kv_request *request);
+struct request_info request_info_of(const struct kv_request *request);
 
 #endif

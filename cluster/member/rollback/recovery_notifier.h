@@ -3,15 +3,15 @@
  *
  * It calls each old address until a member of the new cluster has that name or address.
  */
-#ifndef CLUSTER_HERALD_H
-#define CLUSTER_HERALD_H
+#ifndef CLUSTER_RECOVERY_NOTIFIER_H
+#define CLUSTER_RECOVERY_NOTIFIER_H
 
 #include "cluster/member/part/common.h"
 #include "cluster/member/part/part.h"
 #include "cluster/member/rollback/former.h"
 #include "cluster/member/rollback/lineage.h"
 
-struct herald {
+struct recovery_notifier {
     struct common *common;
     const struct former *former;        /* NULL: there was no recovery */
 
@@ -21,9 +21,9 @@ struct herald {
     uint8_t report[LINEAGE_REPORT_SIZE];
 };
 
-extern const struct part_ops herald_part;
+extern const struct part_ops recovery_notifier_part;
 
 /* Begins to call, if that is needed. net and address are the member's; NULL: it has no peers. */
-void herald_open(struct herald *herald, struct net *net, const char *address);
+void recovery_notifier_open(struct recovery_notifier *notifier, struct net *net, const char *address);
 
 #endif

@@ -1,4 +1,4 @@
-#include "cluster/member/contact.h"
+#include "cluster/member/prober.h"
 
 #include <inttypes.h>
 
@@ -15,18 +15,18 @@ enum {
 
 /* ---- where they are ---- */
 
-enum err_code contact_check_hints(const struct contact *contact, const struct membership_member *hints, size_t count,
+enum err_code prober_check_hints(const struct prober *prober, const struct membership_member *hints, size_t count,
                                   struct err *err)
 {
     for (size_t i = 0; i < count; i++)
-        if (!membership_find_word(&contact->common->membership, hints[i].name))
+        if (!membership_find_word(&prober->common->membership, hints[i].name))
             return err_set(err, ERR_INVALID, "--peer: this member knows none with the name \"%s\"", hints[i].name);
     return ERR_OK;
 }
 
-void contact_take_hints(struct contact *contact, const struct membership_member *hints, size_t count)
+void prober_take_hints(struct prober *prober, const struct membership_member *hints, size_t count)
 {
-    struct common *common = contact->common;
+    struct common *common = prober->common;
     for (size_t i = 0; i < count && common->peers; i++) {
         const struct membership_member *member = membership_find_word(&common->membership, hints[i].name);
         peers_hint(common->peers, member->id, PEER_BY_OPERATOR, bytes_of_text(hints[i].address));
@@ -52,7 +52,7 @@ static void tell_places(struct common *common, raft_id to)
 
 static void on_frame(void *part, raft_id from, uint32_t kind, struct bytes bytes)
 {
-    struct common *common = ((struct contact *)part)->common;
+    struct common *common = ((struct prober *)part)->common;
     if (kind == KIND_HERE && bytes.size)
         tell_places(common, from);
     else if (kind == KIND_WHERE && bytes.size > 8)
@@ -62,13 +62,13 @@ static void on_frame(void *part, raft_id from, uint32_t kind, struct bytes bytes
 /* ---- the log ---- */
 
 /* Returns why the member does not answer; NULL: it does. Members of earlier versions are silent while they are led. */
-static const char *find_trouble(const struct contact *contact, const struct membership_member *member, int64_t now)
+static const char *find_trouble(const struct prober *prober, const struct membership_member *member, int64_t now)
 {
-    const struct common *common = contact->common;
+    const struct common *common = prober->common;
     struct peer_status peer;
     if (member->generation == MEMBER_RESERVED || !peers_find(common->peers, member->id, &peer))
         return NULL;
-    if (now - (peer.last_contact_ns ? peer.last_contact_ns : contact->began_ns) <= STATUS_MISSING_NS)
+    if (now - (peer.last_contact_ns ? peer.last_contact_ns : prober->began_ns) <= STATUS_MISSING_NS)
         return NULL;
     if (peer.last_error[0])
         return peer.last_error;
@@ -76,14 +76,14 @@ static const char *find_trouble(const struct contact *contact, const struct memb
 }
 
 /* Logs the members that are gone or back. Appends ", NAME" for each that is missing. */
-static void say_members(struct contact *contact, int64_t now, struct buf *ret_names)
+static void say_members(struct prober *prober, int64_t now, struct buf *ret_names)
 {
-    const struct common *common = contact->common;
+    const struct common *common = prober->common;
     struct raft_id_set missing = {0};
     for (size_t i = 0; i < common->membership.count; i++) {
         const struct membership_member *member = &common->membership.members[i];
-        const char *trouble = find_trouble(contact, member, now);
-        bool was_said = raft_id_set_contains(&contact->said_missing, member->id);
+        const char *trouble = find_trouble(prober, member, now);
+        bool was_said = raft_id_set_contains(&prober->said_missing, member->id);
         if (trouble && !was_said)
             common_say(common, LOG_LEVEL_WARNING, "member %s (%s) does not answer: %s", member->name, member->address, trouble);
         else if (!trouble && was_said)
@@ -91,22 +91,22 @@ static void say_members(struct contact *contact, int64_t now, struct buf *ret_na
         if (trouble && raft_id_set_add(&missing, member->id))
             buf_append_format(ret_names, ", %s", member->name);
     }
-    contact->said_missing = missing;
+    prober->said_missing = missing;
 }
 
-static void say_changes(struct contact *contact, int64_t now)
+static void say_changes(struct prober *prober, int64_t now)
 {
-    const struct common *common = contact->common;
+    const struct common *common = prober->common;
     struct buf names = {0};
-    say_members(contact, now, &names);
-    if (common->leader_lost_ns && !contact->said_lost_ns && now - common->leader_lost_ns > STATUS_MISSING_NS + PERIOD_NS) {
+    say_members(prober, now, &names);
+    if (common->leader_lost_ns && !prober->said_lost_ns && now - common->leader_lost_ns > STATUS_MISSING_NS + PERIOD_NS) {
         struct bytes list = names.size ? bytes_skip(buf_bytes(&names), 2) : BYTES_LITERAL("none");
         common_say(common, LOG_LEVEL_WARNING, "quorum lost; members that do not answer: %.*s", (int)list.size,
                    (const char *)list.data);
-        contact->said_lost_ns = common->leader_lost_ns;
-    } else if (!common->leader_lost_ns && contact->said_lost_ns) {
-        common_say(common, LOG_LEVEL_NOTICE, "quorum regained after %" PRId64 " s", (now - contact->said_lost_ns) / NS_PER_S);
-        contact->said_lost_ns = 0;
+        prober->said_lost_ns = common->leader_lost_ns;
+    } else if (!common->leader_lost_ns && prober->said_lost_ns) {
+        common_say(common, LOG_LEVEL_NOTICE, "quorum regained after %" PRId64 " s", (now - prober->said_lost_ns) / NS_PER_S);
+        prober->said_lost_ns = 0;
     }
     buf_release(&names);
 }
@@ -114,19 +114,19 @@ static void say_changes(struct contact *contact, int64_t now)
 /* Needs no wake-up of its own: a member among others has a turn for each tick. */
 static bool end(void *part)
 {
-    struct contact *contact = part;
-    struct common *common = contact->common;
+    struct prober *prober = part;
+    struct common *common = prober->common;
     if (!common_has_peers(common) || common->is_alone)
         return false;
     int64_t now = common_now(common);
-    if (now < contact->next_ns)
+    if (now < prober->next_ns)
         return false;
-    contact->next_ns = now + PERIOD_NS;
-    contact->began_ns = contact->began_ns ? contact->began_ns : now;
+    prober->next_ns = now + PERIOD_NS;
+    prober->began_ns = prober->began_ns ? prober->began_ns : now;
     common_tell(common, KIND_HERE, common->leader_lost_ns ? BYTES_LITERAL("?") : BYTES_EMPTY);
     if (raft_current_term(common->raft) > 1 && !common_is_ending(common))   /* before that, forming and joining tell */
-        say_changes(contact, now);
+        say_changes(prober, now);
     return false;
 }
 
-const struct part_ops contact_part = {.end = end, .on_frame = on_frame, .frame_first = KIND_HERE, .frame_last = KIND_WHERE};
+const struct part_ops prober_part = {.end = end, .on_frame = on_frame, .frame_first = KIND_HERE, .frame_last = KIND_WHERE};

@@ -6,8 +6,8 @@
  * Removed members are told so only when a restart of this member would not forget it: it makes them end, and a member
  * that came back without knowing it might need their vote.
  */
-#ifndef CLUSTER_LINKS_H
-#define CLUSTER_LINKS_H
+#ifndef CLUSTER_TRANSPORT_H
+#define CLUSTER_TRANSPORT_H
 
 #include "cluster/member/node.h"
 #include "cluster/member/part/common.h"
@@ -23,7 +23,7 @@ struct transfer;
 struct trust;
 struct witness;
 
-struct links {
+struct transport {
     struct common *common;
     struct proposer *proposer;          /* stamps */
     const struct pending *pending;
@@ -36,33 +36,33 @@ struct links {
     struct trust *trust;
     struct witness *witness;
     /* Passes a frame to the part that takes its kind. */
-    void (*frame)(struct links *links, raft_id from, uint32_t kind, struct bytes bytes);
+    void (*frame)(struct transport *transport, raft_id from, uint32_t kind, struct bytes bytes);
 
     bool removals_wait;                 /* some removed members are not told yet */
     raft_index removals_since;          /* until the commit of this index is durable */
     int64_t led_ns;                     /* when the leader was last heard of, as such */
 };
 
-extern const struct part_ops links_part;
+extern const struct part_ops transport_part;
 
 /* Listens and connects as the options say; without options->net there are no peers. As peers_listen. */
-enum err_code links_open(struct links *links, const struct node_options *options,
+enum err_code transport_open(struct transport *transport, const struct node_options *options,
                          struct err *err) MUST_USE;
 /* Sends a message of the core, or drops it. */
-void links_send(struct links *links, const struct raft_message *message);
+void transport_send(struct transport *transport, const struct raft_message *message);
 /* Hands what is queued to the net. */
-static inline void links_flush(struct links *links)
+static inline void transport_flush(struct transport *transport)
 {
-    if (common_has_peers(links->common))
-        peers_flush(links->common->peers);
+    if (common_has_peers(transport->common))
+        peers_flush(transport->common->peers);
 }
 /* Tells the removed members, once that may be. */
-void links_tell_removed(struct links *links);
+void transport_tell_removed(struct transport *transport);
 /* Forgets a leader that is silent for longer than the longest election timeout, on a member that may not stand for
  * election and would never find out by itself. */
-void links_forget_leader(struct links *links, int64_t now);
+void transport_forget_leader(struct transport *transport, int64_t now);
 /* Sends what is queued and closes all connections; common->peers is NULL when they are closed. No last frame is
  * waited for: raft repeats. May be called again. */
-void links_end(struct links *links);
+void transport_end(struct transport *transport);
 
 #endif

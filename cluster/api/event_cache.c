@@ -1,10 +1,10 @@
 /* An event is told by key and revision: there is one of them at most (kv.h), so two lists with equal keys, revisions and
  * previous versions are equal, whatever memory they lie in. */
-#include "cluster/api/events.h"
+#include "cluster/api/event_cache.h"
 
 #include <stdlib.h>
 
-#include "cluster/api/result.h"
+#include "cluster/api/response.h"
 #include "proto/base/mem.h"
 #include "proto/base/wire.h"
 
@@ -83,19 +83,19 @@ static uint8_t *event_write(uint8_t *to, const struct kv_event *event, const uin
     return item_write(to, &previous);
 }
 
-static void list_write(struct events_list *list, const struct kv_event *const *events, size_t count)
+static void list_write(struct event_cache_list *list, const struct kv_event *const *events, size_t count)
 {
     size_t size = 0;
     for (size_t i = 0; i < count; i++)
         size += event_size(events[i]);
-    *list = (struct events_list){blob_new(size), mem_xalloc(count * sizeof *list->identities), count};
+    *list = (struct event_cache_list){blob_new(size), mem_xalloc(count * sizeof *list->identities), count};
     uint8_t *to = list->body->data;
     for (size_t i = 0; i < count; i++)
         to = event_write(to, events[i], list->body->data, &list->identities[i]);
     CHECK(to == list->body->data + size);
 }
 
-static bool list_is(const struct events_list *list, const struct kv_event *const *events, size_t count)
+static bool list_is(const struct event_cache_list *list, const struct kv_event *const *events, size_t count)
 {
     if (!list->body || list->count != count)
         return false;
@@ -109,28 +109,28 @@ static bool list_is(const struct events_list *list, const struct kv_event *const
     return true;
 }
 
-static void list_release(struct events_list *list)
+static void list_release(struct event_cache_list *list)
 {
     blob_unref(list->body);
     free(list->identities);
-    *list = (struct events_list){0};
+    *list = (struct event_cache_list){0};
 }
 
-struct blob *events_encode(struct events_cache *cache, const struct kv_event *const *events, size_t count)
+struct blob *event_cache_encode(struct event_cache *cache, const struct kv_event *const *events, size_t count)
 {
-    for (size_t i = 0; i < EVENTS_KEPT; i++)
+    for (size_t i = 0; i < EVENT_CACHE_LISTS; i++)
         if (list_is(&cache->lists[i], events, count)) {
             cache->shared++;
             return blob_ref(cache->lists[i].body);
         }
-    struct events_list *list = &cache->lists[cache->next++ % EVENTS_KEPT];
+    struct event_cache_list *list = &cache->lists[cache->next++ % EVENT_CACHE_LISTS];
     list_release(list);
     list_write(list, events, count);
     return blob_ref(list->body);
 }
 
-void events_cache_release(struct events_cache *cache)
+void event_cache_release(struct event_cache *cache)
 {
-    for (size_t i = 0; i < EVENTS_KEPT; i++)
+    for (size_t i = 0; i < EVENT_CACHE_LISTS; i++)
         list_release(&cache->lists[i]);
 }

@@ -1,4 +1,4 @@
-#include "cluster/write/typed.h"
+#include "cluster/write/setting_units.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -6,7 +6,7 @@
 #include "proto/base/check.h"
 #include "proto/base/units.h"
 
-bool typed_time(struct bytes from, uint64_t *ret_seconds)
+bool setting_units_parse_time(struct bytes from, uint64_t *ret_seconds)
 {
     uint64_t ms;
     bool is_time = units_ms(from, 1000, &ms) && ms % 1000 == 0;
@@ -23,7 +23,7 @@ static const struct {
     {KV_CONFIG_PREFIX "max_file_size", units_bytes}, {KV_CONFIG_PREFIX "quota", units_bytes},
     {KV_CONFIG_PREFIX "rename_bytes", units_bytes},  {KV_CONFIG_PREFIX "rename_keys", units_count},
     {KV_CONFIG_PREFIX "heartbeat", read_ms},         {KV_CONFIG_PREFIX "election", read_ms},
-    {KV_CONFIG_PREFIX "history", typed_time},
+    {KV_CONFIG_PREFIX "history", setting_units_parse_time},
 };
 
 /* ---- in a txn ---- */
@@ -65,12 +65,12 @@ static const struct kv_op *typed_ops(const struct kv_op *ops, size_t count, stru
         if (copy[i].kind == KV_OP_PUT && is_setting(copy[i].put.key))
             copy[i].put.value = decimal(&copy[i].put, arena);
         else if (copy[i].kind == KV_OP_TXN)
-            copy[i].txn = typed_txn(&copy[i].txn, arena);
+            copy[i].txn = setting_units_convert_txn(&copy[i].txn, arena);
     }
     return copy;
 }
 
-struct kv_txn typed_txn(const struct kv_txn *txn, struct arena *arena)
+struct kv_txn setting_units_convert_txn(const struct kv_txn *txn, struct arena *arena)
 {
     struct kv_txn typed = *txn;
     typed.success = typed_ops(txn->success, txn->success_count, arena);

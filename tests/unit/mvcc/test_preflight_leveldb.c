@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "mvcc/backend/backend.h"
-#include "mvcc/home/fitness.h"
+#include "mvcc/home/preflight.h"
 
 static int link_error, compression = leveldb_snappy_compression;
 
@@ -36,10 +36,10 @@ static void what_is_missing_is_found(void **state)
     (void)state;
     snprintf(trial, sizeof trial, "%s/trial", folder);
     link_error = ENOSPC;
-    fitness_check(folder, count_line, &said);
+    preflight_check(folder, count_line, &said);
     assert_int_equal(said, 0);
     link_error = EPERM;
-    fitness_check(folder, count_line, &said);
+    preflight_check(folder, count_line, &said);
     assert_int_equal(said, 1);
     assert_false(backend_leveldb_lacks_snappy(trial));
     compression = leveldb_no_compression;

@@ -1,9 +1,9 @@
 /* What the filesystem of a data folder, or the LevelDB of this host, cannot do. */
-#ifndef MVCC_FITNESS_H
-#define MVCC_FITNESS_H
+#ifndef MVCC_PREFLIGHT_H
+#define MVCC_PREFLIGHT_H
 
 /* Calls say with one line for each such thing. The folder is locked by the caller. A trial that fails for another reason, such
  * as a full disk, says nothing. Blocks; the process must not fork afterwards. */
-void fitness_check(const char *data_folder, void (*say)(void *context, const char *line), void *context);
+void preflight_check(const char *data_folder, void (*say)(void *context, const char *line), void *context);
 
 #endif

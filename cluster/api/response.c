@@ -1,5 +1,5 @@
 /* The size of what is nested is computed at each level: txns are nested TXN_DEPTH_MAX deep at most. */
-#include "cluster/api/result.h"
+#include "cluster/api/response.h"
 
 #include "proto/base/wire.h"
 
@@ -63,7 +63,7 @@ static bool changes(const struct kv_op_result *result)
 }
 
 /* Returns what the header of the next answer says. What is nested moves the place itself. */
-static uint64_t place_pass(struct result_place *place, const struct kv_op_result *result)
+static uint64_t place_pass(struct response_place *place, const struct kv_op_result *result)
 {
     if (result->kind == KV_OP_TXN)
         return 0;
@@ -79,15 +79,15 @@ static uint32_t field_of(enum kv_op_kind kind)
     return fields[kind];
 }
 
-static size_t body_size(const struct kv_op_result *result, struct result_place *place);
+static size_t body_size(const struct kv_op_result *result, struct response_place *place);
 
-static size_t answer_size(const struct kv_op_result *result, struct result_place *place)
+static size_t answer_size(const struct kv_op_result *result, struct response_place *place)
 {
     size_t header = wire_bytes_size(1, wire_some_u64_size(3, place_pass(place, result)));
     return header + body_size(result, place);
 }
 
-static size_t ops_size(const struct kv_txn_result *txn, struct result_place *place)
+static size_t ops_size(const struct kv_txn_result *txn, struct response_place *place)
 {
     size_t size = 0;
     for (size_t i = 0; i < txn->count; i++) {
@@ -97,7 +97,7 @@ static size_t ops_size(const struct kv_txn_result *txn, struct result_place *pla
     return size;
 }
 
-static size_t body_size(const struct kv_op_result *result, struct result_place *place)
+static size_t body_size(const struct kv_op_result *result, struct response_place *place)
 {
     switch (result->kind) {
     case KV_OP_RANGE:
@@ -114,14 +114,14 @@ static size_t body_size(const struct kv_op_result *result, struct result_place *
     return 0;
 }
 
-static struct result_place place_begin(const struct kv_op_result *result, kv_rev revision)
+static struct response_place place_begin(const struct kv_op_result *result, kv_rev revision)
 {
-    return (struct result_place){.before = revision - changes(result)};
+    return (struct response_place){.before = revision - changes(result)};
 }
 
-size_t result_size(const struct kv_op_result *result, struct bytes header, kv_rev revision)
+size_t response_size(const struct kv_op_result *result, struct bytes header, kv_rev revision)
 {
-    struct result_place place = place_begin(result, revision);
+    struct response_place place = place_begin(result, revision);
     return header.size + body_size(result, &place);
 }
 
@@ -157,7 +157,7 @@ static void out_item(struct out *out, uint32_t number, const struct kv_item *ite
 }
 
 /* Writes what stands before the items of an answer, and notes the rest of it. */
-static void body_open(struct result_writer *writer, struct out *out, const struct kv_op_result *result)
+static void body_open(struct response_writer *writer, struct out *out, const struct kv_op_result *result)
 {
     switch (result->kind) {
     case KV_OP_RANGE:
@@ -180,15 +180,15 @@ static void body_open(struct result_writer *writer, struct out *out, const struc
     case KV_OP_TXN:
         out_u64(out, 2, result->txn.succeeded);
         CHECK(writer->depth < TXN_DEPTH_MAX);
-        writer->frames[writer->depth++] = (struct result_frame){&result->txn, 0};
+        writer->frames[writer->depth++] = (struct response_frame){&result->txn, 0};
         break;
     case KV_OP_RENAME: out_u64(out, 2, (uint64_t)result->rename.moved); break;
     }
 }
 
-static void op_open(struct result_writer *writer, struct out *out, const struct kv_op_result *result)
+static void op_open(struct response_writer *writer, struct out *out, const struct kv_op_result *result)
 {
-    struct result_place ahead = writer->place;
+    struct response_place ahead = writer->place;
     size_t size = answer_size(result, &ahead);
     uint64_t revision = place_pass(&writer->place, result);
     out_head(out, 3, wire_bytes_size(field_of(result->kind), size));
@@ -199,9 +199,9 @@ static void op_open(struct result_writer *writer, struct out *out, const struct 
 }
 
 /* Returns false at the end. */
-static bool piece_write(struct result_writer *writer, struct out *out)
+static bool piece_write(struct response_writer *writer, struct out *out)
 {
-    struct result_frame *frame = writer->depth ? &writer->frames[writer->depth - 1] : NULL;
+    struct response_frame *frame = writer->depth ? &writer->frames[writer->depth - 1] : NULL;
     if (writer->result) {
         const struct kv_op_result *result = writer->result;
         writer->result = NULL;
@@ -226,16 +226,16 @@ static bool piece_write(struct result_writer *writer, struct out *out)
     return true;
 }
 
-void result_begin(struct result_writer *writer, const struct kv_op_result *result, struct bytes header,
+void response_begin(struct response_writer *writer, const struct kv_op_result *result, struct bytes header,
                   kv_rev revision)
 {
-    *writer = (struct result_writer){.result = result, .header = header,
+    *writer = (struct response_writer){.result = result, .header = header,
                                      .place = place_begin(result, revision)};
 }
 
-struct blob *result_next(struct result_writer *writer, size_t size)
+struct blob *response_next(struct response_writer *writer, size_t size)
 {
-    struct result_writer ahead = *writer;
+    struct response_writer ahead = *writer;
     struct out count = {0}, out = {0};
     while (count.size < size && piece_write(&ahead, &count))
         continue;

@@ -5,13 +5,13 @@
  *
  * It writes one line to the log when a member or the quorum is lost, and one when it is back.
  */
-#ifndef CLUSTER_CONTACT_H
-#define CLUSTER_CONTACT_H
+#ifndef CLUSTER_PROBER_H
+#define CLUSTER_PROBER_H
 
 #include "cluster/member/part/common.h"
 #include "cluster/member/part/part.h"
 
-struct contact {
+struct prober {
     struct common *common;
 
     int64_t began_ns, next_ns;
@@ -19,12 +19,12 @@ struct contact {
     int64_t said_lost_ns;               /* since when there is no quorum, as the log says; 0: it does not */
 };
 
-extern const struct part_ops contact_part;
+extern const struct part_ops prober_part;
 
 /* Checks that members have the names of the operator's hints. INVALID: one has not. */
-enum err_code contact_check_hints(const struct contact *contact, const struct membership_member *hints, size_t count,
+enum err_code prober_check_hints(const struct prober *prober, const struct membership_member *hints, size_t count,
                                   struct err *err) MUST_USE;
 /* Passes such hints on to the peers. */
-void contact_take_hints(struct contact *contact, const struct membership_member *hints, size_t count);
+void prober_take_hints(struct prober *prober, const struct membership_member *hints, size_t count);
 
 #endif
