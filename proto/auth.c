@@ -4,10 +4,9 @@ static const struct {
     enum err_code code;
     enum grpc_status status;
     const char *text;
-} refusals[] = {
-    {ERR_OK, GRPC_OK, ""},
+} refusals[] = {{ERR_OK, GRPC_OK, ""},
 #define AUTH_REFUSAL_ROW(name, code, status, text) {ERR_##code, GRPC_##status, text},
-    AUTH_REFUSALS(AUTH_REFUSAL_ROW)
+                AUTH_REFUSALS(AUTH_REFUSAL_ROW)
 #undef AUTH_REFUSAL_ROW
 };
 
@@ -26,4 +25,7 @@ enum auth_refusal auth_refusal_of(const struct err *err)
     return AUTH_FINE;
 }
 
-enum grpc_status auth_refusal_status(enum auth_refusal refusal) { return refusals[refusal].status; }
+enum grpc_status auth_refusal_status(enum auth_refusal refusal)
+{
+    return refusals[refusal].status;
+}

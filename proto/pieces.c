@@ -26,7 +26,8 @@ bool piece_cursor_next(struct piece_cursor *cursor, struct piece_extent *ret)
         return false;
     uint64_t step = cursor_varint(list), offset = cursor_varint(list), size = cursor_varint(list);
     cursor->last_id += step >> 1 ^ (0 - (step & 1));
-    *ret = (struct piece_extent){offset ? cursor->last_id : 0, offset ? offset - 1 : 0, size ? size : PIECE_SIZE};
+    *ret = (struct piece_extent){offset ? cursor->last_id : 0, offset ? offset - 1 : 0,
+                                 size ? size : PIECE_SIZE};
     if (ret->size > FILE_SIZE_LIMIT - cursor->end || ret->offset > PIECE_SIZE_MAX ||
         (offset && (!ret->id || ret->offset + ret->size > PIECE_SIZE_MAX)))
         list->failed = true;

@@ -1,11 +1,13 @@
-/* Large values. Their bytes stand in pieces, which are keys of the system range; the value's own key has a list of extents.
+/* Large values. Their bytes stand in pieces, which are keys of the system range; the value's own
+ * key has a list of extents.
  *
  *     .concordfs/piece/00000000000000a1 = 256 KiB     put with a lease while the file is written
  *     .concordfs/piece/00000000000000a7 = 4 KiB       a page that was changed later
  *     /db = a1[0, 8192) a7[0, 4096) a1[12288, 262144) zeros[1 MiB]
  *
- * A list has three varints for each extent: its piece's id less that of the last piece before it (zigzag), its offset in
- * the piece plus 1 (0: zeros, without a piece), its size (0: PIECE_SIZE). Pure.
+ * A list has three varints for each extent: its piece's id less that of the last piece before it
+ * (zigzag), its offset in the piece plus 1 (0: zeros, without a piece), its size (0: PIECE_SIZE).
+ * Pure.
  */
 #ifndef PROTO_PIECES_H
 #define PROTO_PIECES_H
@@ -16,24 +18,28 @@
 #define PIECE_KEY_SIZE (sizeof KV_PIECE_PREFIX - 1 + 16)
 
 struct piece_extent {
-    uint64_t id;                        /* 0: zeros */
+    uint64_t id; /* 0: zeros */
     uint64_t offset, size;
 };
 
 /* Returns the key of the piece with this id, in arena. */
 struct bytes piece_key(uint64_t id, struct arena *arena);
-static inline bool piece_is_key(struct bytes key) { return bytes_starts_with(key, BYTES_LITERAL(KV_PIECE_PREFIX)); }
+static inline bool piece_is_key(struct bytes key)
+{
+    return bytes_starts_with(key, BYTES_LITERAL(KV_PIECE_PREFIX));
+}
 
 /* Appends extent, which is not empty, to list. *last_id is 0 before the first one. */
 void piece_list_append(struct buf *list, uint64_t *last_id, const struct piece_extent *extent);
 
 struct piece_cursor {
-    struct cursor list;                 /* failed: it is malformed */
+    struct cursor list; /* failed: it is malformed */
     uint64_t last_id;
-    uint64_t end;                       /* in the value, of the extent that was read last */
+    uint64_t end; /* in the value, of the extent that was read last */
 };
 
-/* Reads the next extent. Returns false at the end, and for one that is malformed or ends above FILE_SIZE_LIMIT. */
+/* Reads the next extent. Returns false at the end, and for one that is malformed or ends above
+ * FILE_SIZE_LIMIT. */
 bool piece_cursor_next(struct piece_cursor *cursor, struct piece_extent *ret);
 /* Returns the size of the value that list describes; 0 if it is malformed. */
 uint64_t piece_list_size(struct bytes list);

@@ -1,6 +1,6 @@
-/* Reads requests from their wire form, which is etcd's, under bounds. Keys and values borrow from it, all else lives in
- * the decoder's arena. What is read into is zeroed before. CORRUPT is the one error: a wire error, a field that is not
- * known, or more than the bounds. */
+/* Reads requests from their wire form, which is etcd's, under bounds. Keys and values borrow from
+ * it, all else lives in the decoder's arena. What is read into is zeroed before. CORRUPT is the one
+ * error: a wire error, a field that is not known, or more than the bounds. */
 #ifndef PROTO_REQUEST_H
 #define PROTO_REQUEST_H
 
@@ -15,10 +15,11 @@ struct decoder {
     struct arena *arena;
     struct err *err;
     size_t ops_left, compares_left;
-    bool is_too_wide;           /* it failed by these */
-    bool is_entry;              /* of the log: it may have what only mounts ask for */
-    bool is_of_client;          /* unknown fields are passed over; an unknown sort option is left to
-                                   kv_validate_range, which says so */
+    bool is_too_wide; /* it failed by these */
+    bool is_entry;    /* of the log: it may have what only mounts ask for */
+    /* unknown fields are passed over; an unknown sort option is left to kv_validate_range, which
+     * says so */
+    bool is_of_client;
 };
 
 static inline struct decoder decoder_of(struct arena *arena, struct err *err)

@@ -10,19 +10,21 @@
 #include "proto/base/mem.h"
 
 /* Puts so many keys in one transaction: prefix and a number each, from number first on. */
-static inline enum err_code fill_at_once(struct client *client, const char *prefix, long first, long count,
-                                         struct err *err)
+static inline enum err_code fill_at_once(struct client *client, const char *prefix, long first,
+                                         long count, struct err *err)
 {
     struct socket_response response;
     struct kv_op *ops = mem_xzalloc((size_t)count * sizeof(*ops));
-    char (*texts)[2][64] = mem_xzalloc((size_t)count * sizeof(*texts));
+    char(*texts)[2][64] = mem_xzalloc((size_t)count * sizeof(*texts));
     for (long i = 0; i < count; i++) {
         snprintf(texts[i][0], sizeof(texts[i][0]), "%s%07ld", prefix, first + i);
         snprintf(texts[i][1], sizeof(texts[i][1]), "value %ld\n", first + i);
         ops[i].kind = KV_OP_PUT;
-        ops[i].put = (struct kv_put){.key = bytes_of_text(texts[i][0]), .value = bytes_of_text(texts[i][1])};
+        ops[i].put =
+            (struct kv_put){.key = bytes_of_text(texts[i][0]), .value = bytes_of_text(texts[i][1])};
     }
-    struct socket_request request = {.kind = SOCKET_TXN, .txn = {.success = ops, .success_count = (size_t)count}};
+    struct socket_request request = {.kind = SOCKET_TXN,
+                                     .txn = {.success = ops, .success_count = (size_t)count}};
     enum err_code code = client_call(client, &request, &response, err);
     free(ops);
     free(texts);
@@ -30,7 +32,8 @@ static inline enum err_code fill_at_once(struct client *client, const char *pref
 }
 
 /* Puts the keys 0 to count - 1, as many in one transaction as it may have. */
-static inline enum err_code fill(struct client *client, const char *prefix, long count, struct err *err)
+static inline enum err_code fill(struct client *client, const char *prefix, long count,
+                                 struct err *err)
 {
     enum err_code code = ERR_OK;
     for (long next = 0, some; code == ERR_OK && next < count; next += some) {

@@ -1,8 +1,9 @@
 /* etcd's API (version 3.6): its services as methods of rpc.h, done by a kv and a member.
  *
- * The meaning of keys, txns, watches and leases is the kv's, which has etcd's semantics and texts; here requests and
- * answers are translated, and errors become gRPC's status with the exact texts that clients compare. A file of the
- * filesystem is the key of its path, and what a client puts is a file.
+ * The meaning of keys, txns, watches and leases is the kv's, which has etcd's semantics and texts;
+ * here requests and answers are translated, and errors become gRPC's status with the exact texts
+ * that clients compare. A file of the filesystem is the key of its path, and what a client puts is
+ * a file.
  *
  * Loop thread only.
  */
@@ -23,24 +24,27 @@ struct worker;
 
 /* For /metrics. */
 struct api_counts {
-    uint64_t leader_id, leader_term;    /* seen last */
+    uint64_t leader_id, leader_term; /* seen last */
     uint64_t leader_changes;
-    uint64_t failed_writes;             /* of clients: there was no leader, no room in a queue, or no answer in time */
+    /* of clients: there was no leader, no room in a queue, or no answer in time */
+    uint64_t failed_writes;
 };
 
 struct api {
     struct kv *kv;
-    struct node *node;                  /* members and leadership; NULL in tests of what needs neither */
-    struct access *access;              /* passwords and tokens; NULL: there are none */
-    struct worker *worker;              /* hashes passwords; where there is access */
-    const char *client_address;         /* where this member's clients reach it: "http://HOST:PORT" */
-    void (*flush)(void *context);       /* something was sent outside of a method: rpc_server_flush soon */
+    struct node *node;          /* members and leadership; NULL in tests of what needs neither */
+    struct access *access;      /* passwords and tokens; NULL: there are none */
+    struct worker *worker;      /* hashes passwords; where there is access */
+    const char *client_address; /* where this member's clients reach it: "http://HOST:PORT" */
+    /* something was sent outside of a method: rpc_server_flush soon */
+    void (*flush)(void *context);
     void *flush_context;
-    /* Whether programs on this host do not see yet what was changed so far. True: wait->done runs once they do, unless
-     * settler_cancel comes before. NULL: they do. */
+    /* Whether programs on this host do not see yet what was changed so far. True: wait->done runs
+     * once they do, unless settler_cancel comes before. NULL: they do. */
     bool (*settle)(void *context, struct settle_wait *wait);
     void *settle_context;
-    struct range_cache *range_cache;              /* answers that may be asked for again (range_cache.h); NULL: none is kept */
+    /* answers that may be asked for again (range_cache.h); NULL: none is kept */
+    struct range_cache *range_cache;
     /* its own; zeros at first */
     uint64_t cluster_id, member_id;
     struct watch_streams *watch_streams;
@@ -52,9 +56,10 @@ struct api {
 const struct rpc_method *api_find(void *context, struct bytes path);
 /* Likewise: count calls. */
 int64_t api_call_begun(void *context, const struct rpc_method *method);
-void api_call_ended(void *context, const struct rpc_method *method, enum grpc_status status, int64_t begun_ns);
-/* Call about once a second, with a monotonic clock: notes the leader, tells watches of their progress where they want it,
- * and ends streams that want a leader while there is none. */
+void api_call_ended(void *context, const struct rpc_method *method, enum grpc_status status,
+                    int64_t begun_ns);
+/* Call about once a second, with a monotonic clock: notes the leader, tells watches of their
+ * progress where they want it, and ends streams that want a leader while there is none. */
 void api_tick(struct api *api, int64_t now_ms);
 /* /version, /health, /livez, /readyz and /metrics: answered before it returns. */
 void api_http(void *context, struct rpc *rpc, uint64_t token, const struct rpc_http *request);

@@ -1,20 +1,21 @@
-/* etcdserverpb.Auth: users, roles and permissions, which the store keeps, and passwords, for which clients get tokens.
+/* etcdserverpb.Auth: users, roles and permissions, which the store keeps, and passwords, for which
+ * clients get tokens.
  *
- * Passwords are hashed by the member that is asked, before there is an entry: the log has hashes alone. What is read is as
- * new as any answer given before. */
+ * Passwords are hashed by the member that is asked, before there is an entry: the log has hashes
+ * alone. What is read is as new as any answer given before. */
 #include "cluster/api/auth/access.h"
 #include "cluster/api/services.h"
 #include "cluster/api/unary.h"
 #include "cluster/member/node.h"
 #include "proto/base/wire.h"
 
-enum { PERMISSION_READ, PERMISSION_WRITE, PERMISSION_BOTH };    /* etcd's numbers */
+enum { PERMISSION_READ, PERMISSION_WRITE, PERMISSION_BOTH }; /* etcd's numbers */
 
 /* ---- messages ---- */
 
 struct question {
-    struct bytes first, second;         /* texts 1 and 2 */
-    struct bytes third;                 /* text or message 3 */
+    struct bytes first, second; /* texts 1 and 2 */
+    struct bytes third;         /* text or message 3 */
 };
 
 static bool question_decode(struct bytes from, struct question *ret)
@@ -31,10 +32,11 @@ static bool question_decode(struct bytes from, struct question *ret)
     return !cursor.failed;
 }
 
-/* Begins a call with the question in its message. what: it, where that cannot be read: then the call has ended, and NULL is
- * returned. */
+/* Begins a call with the question in its message. what: it, where that cannot be read: then the
+ * call has ended, and NULL is returned. */
 static struct unary *question_new(struct rpc_call *call, struct bytes message, enum kv_kind kind,
-                                  void (*answer)(struct unary *unary), const char *what, struct question *ret)
+                                  void (*answer)(struct unary *unary), const char *what,
+                                  struct question *ret)
 {
     struct unary *unary = unary_new(call, message, kind, answer);
     *ret = (struct question){0};
@@ -77,9 +79,10 @@ static void permission_put(const struct auth_permission *permission, struct buf 
 {
     struct buf inner = {0};
     unsigned both = AUTH_READ | AUTH_WRITE;
-    wire_put_some_u64(&inner, 1, permission->rights == both        ? PERMISSION_BOTH
-                                 : permission->rights == AUTH_WRITE ? PERMISSION_WRITE
-                                                                    : PERMISSION_READ);
+    wire_put_some_u64(&inner, 1,
+                      permission->rights == both         ? PERMISSION_BOTH
+                      : permission->rights == AUTH_WRITE ? PERMISSION_WRITE
+                                                         : PERMISSION_READ);
     wire_put_some_bytes(&inner, 2, permission->key);
     wire_put_some_bytes(&inner, 3, permission->range_end);
     wire_put_bytes(ret, 2, buf_bytes(&inner));
@@ -97,7 +100,8 @@ static void changed_answer(struct unary *unary)
 }
 
 /* The first text is a user, or a role; the second one is a role. */
-static void change(struct rpc_call *call, struct bytes message, enum auth_action action, bool is_of_role)
+static void change(struct rpc_call *call, struct bytes message, enum auth_action action,
+                   bool is_of_role)
 {
     struct question question;
     struct unary *unary = question_new(call, message, KV_AUTH, changed_answer, "auth", &question);
@@ -112,7 +116,10 @@ static void change(struct rpc_call *call, struct bytes message, enum auth_action
 }
 
 #define CHANGE(name, action, is_of_role)                                                           \
-    static void name(struct rpc_call *call, struct bytes message) { change(call, message, action, is_of_role); }
+    static void name(struct rpc_call *call, struct bytes message)                                  \
+    {                                                                                              \
+        change(call, message, action, is_of_role);                                                 \
+    }
 
 CHANGE(enable, AUTH_ENABLE, false)
 CHANGE(disable, AUTH_DISABLE, false)
@@ -125,7 +132,8 @@ CHANGE(role_delete, AUTH_ROLE_DELETE, true)
 static void role_grant(struct rpc_call *call, struct bytes message)
 {
     struct question question;
-    struct unary *unary = question_new(call, message, KV_AUTH, changed_answer, "permission", &question);
+    struct unary *unary =
+        question_new(call, message, KV_AUTH, changed_answer, "permission", &question);
     if (!unary)
         return;
     struct auth_change *change = &unary->request.auth;
@@ -141,7 +149,8 @@ static void role_grant(struct rpc_call *call, struct bytes message)
 static void role_revoke(struct rpc_call *call, struct bytes message)
 {
     struct question question;
-    struct unary *unary = question_new(call, message, KV_AUTH, changed_answer, "permission", &question);
+    struct unary *unary =
+        question_new(call, message, KV_AUTH, changed_answer, "permission", &question);
     if (!unary)
         return;
     unary->request.auth = (struct auth_change){
@@ -160,13 +169,16 @@ struct secret {
     struct buf hash;
     unsigned cost;
     bool fits;
-    uint64_t revision;                  /* of users and roles, when hash was read */
+    uint64_t revision; /* of users and roles, when hash was read */
     struct bytes token;
     enum err_code code;
     struct err err;
 };
 
-static struct secret *secret_of(struct unary *unary) { return unary->user; }
+static struct secret *secret_of(struct unary *unary)
+{
+    return unary->user;
+}
 
 static void hash_run(struct unary *unary)
 {
@@ -209,7 +221,10 @@ static void with_password(struct rpc_call *call, struct bytes message, enum auth
         unary_drop(unary);
 }
 
-static void user_add(struct rpc_call *call, struct bytes message) { with_password(call, message, AUTH_USER_ADD); }
+static void user_add(struct rpc_call *call, struct bytes message)
+{
+    with_password(call, message, AUTH_USER_ADD);
+}
 
 static void user_password(struct rpc_call *call, struct bytes message)
 {
@@ -256,7 +271,8 @@ static void compare_done(struct unary *unary)
         return;
     }
     unary_again(unary, KV_AUTH, token_answer);
-    unary->request.auth = (struct auth_change){.action = AUTH_TOKEN, .user = secret->name, .digest = digest};
+    unary->request.auth =
+        (struct auth_change){.action = AUTH_TOKEN, .user = secret->name, .digest = digest};
     unary->request.client = client;
     unary_submit(unary);
 }
@@ -288,7 +304,8 @@ static void authenticate_current(struct unary *unary)
 static void authenticate(struct rpc_call *call, struct bytes message)
 {
     struct question question;
-    struct unary *unary = question_new(call, message, KV_CURRENT, authenticate_current, "user", &question);
+    struct unary *unary =
+        question_new(call, message, KV_CURRENT, authenticate_current, "user", &question);
     if (!unary)
         return;
     (void)secret_new(unary, &question);
@@ -393,13 +410,17 @@ static enum auth_refusal role_write(const struct reading *reading)
         return AUTH_REFUSED_NO_ROLE;
     if (bytes_equal(reading->name, BYTES_LITERAL(AUTH_ROOT)))
         permission_put(&everything, reading->answer);
-    for (size_t i = 0; i < role->count && !bytes_equal(reading->name, BYTES_LITERAL(AUTH_ROOT)); i++)
+    for (size_t i = 0; i < role->count && !bytes_equal(reading->name, BYTES_LITERAL(AUTH_ROOT));
+         i++)
         permission_put(&role->permissions[i], reading->answer);
     return AUTH_FINE;
 }
 
 #define READING(name, write)                                                                       \
-    static void name(struct rpc_call *call, struct bytes message) { read_begin(call, message, write); }
+    static void name(struct rpc_call *call, struct bytes message)                                  \
+    {                                                                                              \
+        read_begin(call, message, write);                                                          \
+    }
 
 READING(status, status_write)
 READING(user_list, users_write)

@@ -1,8 +1,8 @@
 /* etcdserverpb.Cluster.
  *
- * A new member is a reserved place: the folder that joins with its name and address takes it, as after "concordfs member
- * add". etcd's clients send no name, so the host of the address becomes it. It learns first, whatever they ask for, and
- * votes when it has caught up. */
+ * A new member is a reserved place: the folder that joins with its name and address takes it, as
+ * after "concordfs member add". etcd's clients send no name, so the host of the address becomes it.
+ * It learns first, whatever they ask for, and votes when it has caught up. */
 #include <stdio.h>
 
 #include "cluster/api/membership_call.h"
@@ -24,8 +24,8 @@ static void url_put(const char *address, struct buf *ret)
 }
 
 /* A place that nobody has taken has no name for etcd. */
-static void member_put(const struct api *api, uint32_t number, const struct membership_member *member,
-                       struct buf *ret)
+static void member_put(const struct api *api, uint32_t number,
+                       const struct membership_member *member, struct buf *ret)
 {
     const struct membership *membership = node_membership(api->node);
     struct buf inner = {0};
@@ -34,9 +34,10 @@ static void member_put(const struct api *api, uint32_t number, const struct memb
     if (!is_reserved)
         wire_put_some_bytes(&inner, 2, bytes_of_text(member->name));
     url_put(member->address, &inner);
-    wire_put_some_bytes(&inner, 4, bytes_of_text(member->id == api->member_id
-                                                     ? api->client_address
-                                                     : node_client_url(api->node, member->id)));
+    wire_put_some_bytes(&inner, 4,
+                        bytes_of_text(member->id == api->member_id
+                                          ? api->client_address
+                                          : node_client_url(api->node, member->id)));
     wire_put_some_u64(&inner, 5, !membership_is_voter(membership, member->id));
     wire_put_bytes(ret, number, buf_bytes(&inner));
     buf_release(&inner);
@@ -59,7 +60,10 @@ static void members_send(struct rpc_call *call)
     buf_release(&answer);
 }
 
-static void changed_answer(struct membership_call *change) { members_send(change->call); }
+static void changed_answer(struct membership_call *change)
+{
+    members_send(change->call);
+}
 
 static void added_answer(struct membership_call *change)
 {
@@ -75,7 +79,7 @@ static void added_answer(struct membership_call *change)
 /* ---- requests ---- */
 
 struct question {
-    uint64_t id;                        /* or the flag of a list */
+    uint64_t id; /* or the flag of a list */
     struct bytes url;
     size_t url_count;
 };
@@ -98,7 +102,8 @@ static bool question_decode(struct bytes from, uint32_t url_number, struct quest
 /* Takes the address out of "http://HOST:PORT". */
 static bool address_take(const struct question *question, char to[MEMBER_ADDRESS_SIZE])
 {
-    struct bytes rest = question->url, plain = BYTES_LITERAL("http://"), tls = BYTES_LITERAL("https://");
+    struct bytes rest = question->url, plain = BYTES_LITERAL("http://"),
+                 tls = BYTES_LITERAL("https://");
     if (bytes_starts_with(rest, plain))
         rest = bytes_skip(rest, plain.size);
     else if (bytes_starts_with(rest, tls))
@@ -122,12 +127,14 @@ static void refuse_url(struct rpc_call *call)
 static void name_make(const struct membership *membership, struct membership_member *member)
 {
     size_t size = strlen(member->address);
-    snprintf(member->name, sizeof member->name, "%s", member->address + (member->address[0] == '['));
+    snprintf(member->name, sizeof member->name, "%s",
+             member->address + (member->address[0] == '['));
     char *port = strrchr(member->name, ':');
     if (port)
         *port = '\0';
     if (membership_find_word(membership, member->name) && size < sizeof member->name)
-        snprintf(member->name, sizeof member->name, "%s", member->address + (member->address[0] == '['));
+        snprintf(member->name, sizeof member->name, "%s",
+                 member->address + (member->address[0] == '['));
     for (char *place = member->name; *place; place++)
         if (strchr(":[]%", *place))
             *place = '-';
@@ -138,7 +145,8 @@ static void add(struct rpc_call *call, struct bytes message)
     struct api *api = rpc_context(call);
     struct question question = {0};
     struct err err;
-    struct membership_member member = {.id = rand_system_seed() >> 1 | 1, .generation = MEMBER_RESERVED};
+    struct membership_member member = {.id = rand_system_seed() >> 1 | 1,
+                                       .generation = MEMBER_RESERVED};
     if (!question_decode(message, 1, &question)) {
         reply_malformed(call, "member");
         return;
@@ -191,7 +199,10 @@ static void promote(struct rpc_call *call, struct bytes message)
         change(call, message, NODE_ASK_PROMOTE);
 }
 
-static void list_answer(struct unary *unary) { members_send(unary->call); }
+static void list_answer(struct unary *unary)
+{
+    members_send(unary->call);
+}
 
 static void list(struct rpc_call *call, struct bytes message)
 {

@@ -1,4 +1,5 @@
-/* v3electionpb.Election: the leader is who has the name (lock_contender.h), and its value is what it proclaims. */
+/* v3electionpb.Election: the leader is who has the name (lock_contender.h), and its value is what
+ * it proclaims. */
 #include <stdlib.h>
 
 #include "cluster/api/lock_contender.h"
@@ -24,10 +25,18 @@ static bool leader_decode(struct bytes from, struct question *ret)
     ret->has_leader = true;
     while (wire_next(c, f))
         switch (f->number) {
-        case 1: ret->name = wire_bytes(c, f); break;
-        case 2: ret->key = wire_bytes(c, f); break;
-        case 3: ret->revision = wire_i64(c, f); break;
-        case 4: ret->lease = wire_i64(c, f); break;
+        case 1:
+            ret->name = wire_bytes(c, f);
+            break;
+        case 2:
+            ret->key = wire_bytes(c, f);
+            break;
+        case 3:
+            ret->revision = wire_i64(c, f);
+            break;
+        case 4:
+            ret->lease = wire_i64(c, f);
+            break;
         }
     return !cursor.failed;
 }
@@ -129,15 +138,16 @@ static void as_leader(struct rpc_call *call, struct bytes message, enum kv_op_ki
     }
     struct kv_compare *compare = ARENA_NEW(&unary->arena, struct kv_compare);
     struct kv_op *op = ARENA_NEW(&unary->arena, struct kv_op);
-    *compare = (struct kv_compare){.key = question.key, .target = KV_COMPARE_CREATE,
-                                   .number = question.revision};
+    *compare = (struct kv_compare){
+        .key = question.key, .target = KV_COMPARE_CREATE, .number = question.revision};
     op->kind = kind;
     if (kind == KV_OP_PUT)
-        op->put = (struct kv_put){.key = question.key, .value = question.value, .lease = question.lease};
+        op->put =
+            (struct kv_put){.key = question.key, .value = question.value, .lease = question.lease};
     else
         op->del = (struct kv_delete){.key = question.key};
-    unary->request.txn = (struct kv_txn){.compares = compare, .compare_count = 1, .success = op,
-                                         .success_count = 1};
+    unary->request.txn =
+        (struct kv_txn){.compares = compare, .compare_count = 1, .success = op, .success_count = 1};
     unary_submit(unary);
 }
 
@@ -181,15 +191,15 @@ static void leader(struct rpc_call *call, struct bytes message)
 /* ---- observe: whoever leads is read again after each change, and told if that is news ---- */
 
 struct observer {
-    struct rpc_call *call;              /* NULL: it has ended */
+    struct rpc_call *call; /* NULL: it has ended */
     struct api *api;
     struct arena arena;
     struct guard guard;
     struct bytes prefix, prefix_end;
     struct kv_watch watch;
     struct kv_request request;
-    kv_rev told;                        /* mod revision of what was told last */
-    bool has_changed;                   /* since the last reading began */
+    kv_rev told;      /* mod revision of what was told last */
+    bool has_changed; /* since the last reading began */
 };
 
 /* One of watch and request is the last to end. */
@@ -233,7 +243,8 @@ static void on_read(struct kv_request *request, enum err_code code)
 /* Reads if there was a change, nothing is being read, and the client takes what it gets. */
 static void observer_read(struct observer *observer)
 {
-    if (!observer->has_changed || observer->request.owner || rpc_unsent(observer->call) > REPLY_UNSENT_MAX)
+    if (!observer->has_changed || observer->request.owner ||
+        rpc_unsent(observer->call) > REPLY_UNSENT_MAX)
         return;
     observer->has_changed = false;
     kv_request_release(&observer->request);
@@ -283,18 +294,23 @@ static void observe(struct rpc_call *call, struct bytes message)
     struct observer *observer = mem_xzalloc(sizeof *observer);
     observer->call = call;
     observer->api = rpc_context(call);
-    lock_contender_prefix(&observer->arena, question.name, &observer->prefix, &observer->prefix_end);
+    lock_contender_prefix(&observer->arena, question.name, &observer->prefix,
+                          &observer->prefix_end);
     enum auth_refusal refusal = guard_authenticate(call, &observer->arena, &observer->guard);
     if (!refusal)
-        refusal = guard_check(observer->api, &observer->guard, AUTH_READ, observer->prefix, observer->prefix_end);
+        refusal = guard_check(observer->api, &observer->guard, AUTH_READ, observer->prefix,
+                              observer->prefix_end);
     if (refusal) {
         guard_refuse(call, refusal);
         arena_release(&observer->arena);
         free(observer);
         return;
     }
-    observer->watch = (struct kv_watch){.key = observer->prefix, .range_end = observer->prefix_end,
-                                        .created = on_created, .events = on_events, .ended = on_ended};
+    observer->watch = (struct kv_watch){.key = observer->prefix,
+                                        .range_end = observer->prefix_end,
+                                        .created = on_created,
+                                        .events = on_events,
+                                        .ended = on_ended};
     *rpc_user(call) = observer;
     kv_watch(observer->api->kv, &observer->watch);
 }
@@ -320,13 +336,22 @@ static void observe_ended(struct rpc_call *call)
 #define ELECTION(name) "/v3electionpb.Election/" name
 
 static const struct rpc_method methods[] = {
-    {.path = ELECTION("Campaign"), .access = GUARD_USER, .begin = unary_begin, .message = campaign, .ended = lock_contender_ended,
+    {.path = ELECTION("Campaign"),
+     .access = GUARD_USER,
+     .begin = unary_begin,
+     .message = campaign,
+     .ended = lock_contender_ended,
      .is_unary = true},
     UNARY_METHOD(ELECTION("Proclaim"), proclaim, GUARD_USER),
     UNARY_METHOD(ELECTION("Resign"), resign, GUARD_USER),
     UNARY_METHOD(ELECTION("Leader"), leader, GUARD_USER),
-    {.path = ELECTION("Observe"), .access = GUARD_USER, .begin = unary_begin, .message = observe, .drained = observe_drained,
-     .ended = observe_ended, .is_unary = true},
+    {.path = ELECTION("Observe"),
+     .access = GUARD_USER,
+     .begin = unary_begin,
+     .message = observe,
+     .drained = observe_drained,
+     .ended = observe_ended,
+     .is_unary = true},
 };
 
 const struct service election_service = SERVICE(methods);

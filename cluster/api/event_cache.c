@@ -1,5 +1,5 @@
-/* An event is told by key and revision: there is one of them at most (kv.h), so two lists with equal keys, revisions and
- * previous versions are equal, whatever memory they lie in. */
+/* An event is told by key and revision: there is one of them at most (kv.h), so two lists with
+ * equal keys, revisions and previous versions are equal, whatever memory they lie in. */
 #include "cluster/api/event_cache.h"
 
 #include <stdlib.h>
@@ -8,7 +8,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/wire.h"
 
-enum { EVENTS = 11 };                   /* field of WatchResponse */
+enum { EVENTS = 11 }; /* field of WatchResponse */
 
 /* etcd's events have no times. */
 static struct kv_item plain(const struct kv_item *item)
@@ -38,8 +38,8 @@ static bool is_below(const struct kv_event *event, kv_rev floor)
     return event->has_previous && event->item.mod_revision <= floor;
 }
 
-const struct kv_event *const *events_above(const struct kv_event *const *events, size_t count, kv_rev floor,
-                                           struct arena *arena)
+const struct kv_event *const *events_above(const struct kv_event *const *events, size_t count,
+                                           kv_rev floor, struct arena *arena)
 {
     size_t below = 0;
     for (size_t i = 0; i < count; i++)
@@ -73,7 +73,7 @@ static uint8_t *event_write(uint8_t *to, const struct kv_event *event, const uin
     to = wire_write_head(to, EVENTS, inner_size(event, &item, &previous));
     to = wire_write_some_u64(to, 1, event->kind);
     to = wire_write_head(to, 2, item_size(&item));
-    size_t key_head = wire_bytes_size(1, item.key.size) - item.key.size;    /* it is the first field */
+    size_t key_head = wire_bytes_size(1, item.key.size) - item.key.size; /* it is the first field */
     *ret = (struct event_identity){item.mod_revision, (uint32_t)((size_t)(to - body) + key_head),
                                    (uint32_t)item.key.size, event->has_previous};
     to = item_write(to, &item);
@@ -83,27 +83,32 @@ static uint8_t *event_write(uint8_t *to, const struct kv_event *event, const uin
     return item_write(to, &previous);
 }
 
-static void list_write(struct event_cache_list *list, const struct kv_event *const *events, size_t count)
+static void list_write(struct event_cache_list *list, const struct kv_event *const *events,
+                       size_t count)
 {
     size_t size = 0;
     for (size_t i = 0; i < count; i++)
         size += event_size(events[i]);
-    *list = (struct event_cache_list){blob_new(size), mem_xalloc(count * sizeof *list->identities), count};
+    *list = (struct event_cache_list){blob_new(size), mem_xalloc(count * sizeof *list->identities),
+                                      count};
     uint8_t *to = list->body->data;
     for (size_t i = 0; i < count; i++)
         to = event_write(to, events[i], list->body->data, &list->identities[i]);
     CHECK(to == list->body->data + size);
 }
 
-static bool list_is(const struct event_cache_list *list, const struct kv_event *const *events, size_t count)
+static bool list_is(const struct event_cache_list *list, const struct kv_event *const *events,
+                    size_t count)
 {
     if (!list->body || list->count != count)
         return false;
     for (size_t i = 0; i < count; i++) {
         const struct event_identity *known = &list->identities[i];
         const struct kv_event *event = events[i];
-        if (known->revision != event->item.mod_revision || known->has_previous != event->has_previous ||
-            !bytes_equal(bytes_of(list->body->data + known->key_place, known->key_size), event->item.key))
+        if (known->revision != event->item.mod_revision ||
+            known->has_previous != event->has_previous ||
+            !bytes_equal(bytes_of(list->body->data + known->key_place, known->key_size),
+                         event->item.key))
             return false;
     }
     return true;
@@ -116,7 +121,8 @@ static void list_release(struct event_cache_list *list)
     *list = (struct event_cache_list){0};
 }
 
-struct blob *event_cache_encode(struct event_cache *cache, const struct kv_event *const *events, size_t count)
+struct blob *event_cache_encode(struct event_cache *cache, const struct kv_event *const *events,
+                                size_t count)
 {
     for (size_t i = 0; i < EVENT_CACHE_LISTS; i++)
         if (list_is(&cache->lists[i], events, count)) {

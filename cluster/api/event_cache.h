@@ -1,16 +1,17 @@
-/* Events in etcd's wire form, written once however many watches are told them: watches of one pattern get the same events
- * one after the other, so the last few lists are kept. Loop thread only. */
+/* Events in etcd's wire form, written once however many watches are told them: watches of one
+ * pattern get the same events one after the other, so the last few lists are kept. Loop thread
+ * only. */
 #ifndef CLUSTER_API_EVENT_CACHE_H
 #define CLUSTER_API_EVENT_CACHE_H
 
 #include "proto/kv.h"
 
-#define EVENT_CACHE_LISTS 8                   /* lists: patterns that are watched side by side */
+#define EVENT_CACHE_LISTS 8 /* lists: patterns that are watched side by side */
 
 struct event_identity;
 
 struct event_cache_list {
-    struct blob *body;                  /* NULL: none */
+    struct blob *body; /* NULL: none */
     struct event_identity *identities;
     size_t count;
 };
@@ -18,15 +19,18 @@ struct event_cache_list {
 /* Zeroed memory is an empty one. */
 struct event_cache {
     struct event_cache_list lists[EVENT_CACHE_LISTS];
-    size_t next;                        /* the one that is replaced next */
-    uint64_t shared;                    /* lists that were not written again */
+    size_t next;     /* the one that is replaced next */
+    uint64_t shared; /* lists that were not written again */
 };
 
-/* Returns the events without previous values below floor, which clients have compacted: these, or copies in arena. */
-const struct kv_event *const *events_above(const struct kv_event *const *events, size_t count, kv_rev floor,
-                                           struct arena *arena);
-/* The repeated field "events" of a WatchResponse. The caller has a reference to what is returned. */
-struct blob *event_cache_encode(struct event_cache *cache, const struct kv_event *const *events, size_t count);
+/* Returns the events without previous values below floor, which clients have compacted: these, or
+ * copies in arena. */
+const struct kv_event *const *events_above(const struct kv_event *const *events, size_t count,
+                                           kv_rev floor, struct arena *arena);
+/* The repeated field "events" of a WatchResponse. The caller has a reference to what is
+ * returned. */
+struct blob *event_cache_encode(struct event_cache *cache, const struct kv_event *const *events,
+                                size_t count);
 void event_cache_release(struct event_cache *cache);
 /* The size of one of them, with its tag. */
 size_t event_size(const struct kv_event *event);

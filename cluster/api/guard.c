@@ -7,7 +7,10 @@
 #include "cluster/member/node.h"
 #include "proto/base/mem.h"
 
-static bool is_guarded(const struct api *api) { return api->node && store_is_guarded(node_store(api->node)); }
+static bool is_guarded(const struct api *api)
+{
+    return api->node && store_is_guarded(node_store(api->node));
+}
 
 void guard_refuse(struct rpc_call *call, enum auth_refusal refusal)
 {
@@ -31,7 +34,8 @@ static bool has_certificate(const struct rpc_call *call)
     return rpc_certificate(call).size && !rpc_header(call, "grpcgateway-accept").size;
 }
 
-/* The password is another one since, or the user: whoever has a simple token gets no other answer than with a wrong one. */
+/* The password is another one since, or the user: whoever has a simple token gets no other answer
+ * than with a wrong one. */
 static enum auth_refusal token_check(const struct api *api, const struct auth_table *table,
                                      const struct auth_client *client)
 {
@@ -68,20 +72,23 @@ enum auth_refusal guard_authenticate(struct rpc_call *call, struct arena *arena,
     const struct api *api = rpc_context(call);
     bool is_unknown;
     *ret = (struct guard){.is_trusted = rpc_is_trusted(call)};
-    return ret->is_trusted || !is_guarded(api) ? AUTH_FINE : identify(api, call, arena, &ret->client, &is_unknown);
+    return ret->is_trusted || !is_guarded(api)
+               ? AUTH_FINE
+               : identify(api, call, arena, &ret->client, &is_unknown);
 }
 
 void guard_set_user(const struct api *api, const struct guard *guard, struct kv_request *request)
 {
-    request->is_guest = true;           /* somebody else's change, for the files that are mounted here */
+    request->is_guest = true; /* somebody else's change, for the files that are mounted here */
     request->client = guard->is_trusted || !api->node ? NULL : &guard->client;
-    request->privileged = guard->is_trusted || (is_guarded(api) && guard_check_root(api, guard) == AUTH_FINE);
+    request->privileged =
+        guard->is_trusted || (is_guarded(api) && guard_check_root(api, guard) == AUTH_FINE);
 }
 
 /* ---- what it may ---- */
 
-enum auth_refusal guard_check(const struct api *api, const struct guard *guard, unsigned rights, struct bytes key,
-                              struct bytes range_end)
+enum auth_refusal guard_check(const struct api *api, const struct guard *guard, unsigned rights,
+                              struct bytes key, struct bytes range_end)
 {
     if (guard->is_trusted || !api->node)
         return AUTH_FINE;
@@ -109,7 +116,8 @@ enum err_code guard_check_read(const struct api *api, struct kv_request *request
     const struct guard guard = {.client = *request->client};
     if (request->kind == KV_RANGE)
         refusal = guard_check(api, &guard, AUTH_READ, request->range.key, request->range.range_end);
-    for (size_t i = 0; request->kind == KV_LEASE_TIME_TO_LIVE && i < request->leased.key_count && !refusal; i++)
+    for (size_t i = 0;
+         request->kind == KV_LEASE_TIME_TO_LIVE && i < request->leased.key_count && !refusal; i++)
         refusal = guard_check(api, &guard, AUTH_READ, request->leased.keys[i], BYTES_EMPTY);
     return auth_refuse(refusal, &request->err);
 }
@@ -127,13 +135,14 @@ uint64_t guard_revision(const struct api *api)
 /* ---- whether a call begins ---- */
 
 struct held {
-    struct rpc_call *call;              /* NULL: it has ended */
+    struct rpc_call *call; /* NULL: it has ended */
     struct api *api;
     unsigned rule;
     struct kv_request request;
 };
 
-/* Finishes the call of a client that is not what it has to be. False: its token may be on its way. */
+/* Finishes the call of a client that is not what it has to be. False: its token may be on its
+ * way. */
 static bool judge(struct api *api, struct rpc_call *call, unsigned rule, bool may_wait)
 {
     struct arena arena = {0};
@@ -175,7 +184,9 @@ bool guard_admit(void *context, struct rpc_call *call, const struct rpc_method *
         judge(api, call, method->access, true))
         return true;
     struct held *held = mem_xzalloc(sizeof(*held));
-    *held = (struct held){.call = call, .api = api, .rule = method->access,
+    *held = (struct held){.call = call,
+                          .api = api,
+                          .rule = method->access,
                           .request = {.kind = KV_CURRENT, .done = on_current}};
     *rpc_user(call) = held;
     kv_submit(api->kv, &held->request);

@@ -1,5 +1,6 @@
-/* Hash and HashKV of etcdserverpb.Maintenance: a number for what can be read at a revision, so that members can be
- * compared. It is computed over keys, values and revisions, page by page, and is not etcd's own number. */
+/* Hash and HashKV of etcdserverpb.Maintenance: a number for what can be read at a revision, so that
+ * members can be compared. It is computed over keys, values and revisions, page by page, and is not
+ * etcd's own number. */
 #include "cluster/api/services.h"
 #include "cluster/api/unary.h"
 #include "proto/base/crc32c.h"
@@ -9,9 +10,9 @@
 
 struct hashing {
     uint32_t crc;
-    bool is_of_revision;                /* HashKV */
-    kv_rev revision;                    /* 0: that of the first page */
-    uint8_t next[KEY_SIZE_MAX + 1];     /* where the next page begins */
+    bool is_of_revision;            /* HashKV */
+    kv_rev revision;                /* 0: that of the first page */
+    uint8_t next[KEY_SIZE_MAX + 1]; /* where the next page begins */
     size_t next_size;
 };
 
@@ -47,8 +48,13 @@ static void page_read(struct unary *unary)
 {
     const struct hashing *hashing = unary->user;
     unary->request.range = (struct kv_range){
-        .key = bytes_of(hashing->next, hashing->next_size), .range_end = BYTES_LITERAL("\0"),
-        .revision = hashing->revision, .limit = PAGE_KEYS, .serializable = true, .any_total = true, .want_lists = true,
+        .key = bytes_of(hashing->next, hashing->next_size),
+        .range_end = BYTES_LITERAL("\0"),
+        .revision = hashing->revision,
+        .limit = PAGE_KEYS,
+        .serializable = true,
+        .any_total = true,
+        .want_lists = true,
     };
     unary_submit(unary);
 }
@@ -84,7 +90,7 @@ static void begin(struct rpc_call *call, struct bytes message, bool is_of_revisi
         if (field.number == 1)
             hashing->revision = wire_i64(&cursor, &field);
     hashing->is_of_revision = is_of_revision;
-    hashing->next_size = 1;                 /* "\0" is the first key */
+    hashing->next_size = 1; /* "\0" is the first key */
     unary->user = hashing;
     if (cursor.failed)
         unary_malformed(unary, "revision");
@@ -98,7 +104,10 @@ static void hash(struct rpc_call *call, struct bytes message)
     begin(call, BYTES_EMPTY, false);
 }
 
-static void hash_kv(struct rpc_call *call, struct bytes message) { begin(call, message, true); }
+static void hash_kv(struct rpc_call *call, struct bytes message)
+{
+    begin(call, message, true);
+}
 
 static const struct rpc_method methods[] = {
     UNARY_METHOD("/etcdserverpb.Maintenance/Hash", hash, GUARD_ROOT),

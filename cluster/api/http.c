@@ -1,7 +1,8 @@
 /* What monitoring asks over HTTP/1.1: etcd's paths, names and forms.
  *
- * A probe is answered from what the member knows: it has a leader for as long as a majority answers, so whoever has one can
- * read what is current. Nothing waits for a quorum that is not there. */
+ * A probe is answered from what the member knows: it has a leader for as long as a majority
+ * answers, so whoever has one can read what is current. Nothing waits for a quorum that is not
+ * there. */
 #include "cluster/api/http.h"
 
 #include "cluster/api/reply.h"
@@ -34,16 +35,25 @@ static bool reads(const struct kv_status *status)
     return true;
 }
 
-static bool is_sound(const struct kv_status *status) { return status->last_error[0] == '\0' || status->no_space; }
-static bool has_leader(const struct kv_status *status) { return status->has_quorum; }
+static bool is_sound(const struct kv_status *status)
+{
+    return status->last_error[0] == '\0' || status->no_space;
+}
+static bool has_leader(const struct kv_status *status)
+{
+    return status->has_quorum;
+}
 
-static bool is_voter(const struct kv_status *status) { return !reply_is_learner(status); }
+static bool is_voter(const struct kv_status *status)
+{
+    return !reply_is_learner(status);
+}
 
 static const struct check {
     const char *name;
     bool (*holds)(const struct kv_status *status);
     const char *failure;
-    bool is_of_life;                    /* /livez has it, too */
+    bool is_of_life; /* /livez has it, too */
 } checks[] = {
     {"data_corruption", is_sound, "alarm activated: CORRUPT", false},
     {"serializable_read", reads, "", true},
@@ -89,7 +99,8 @@ static int health_answer(struct api *api, struct bytes query, struct buf *ret)
         reason = "ALARM NOSPACE";
     else if (!status.has_quorum && !query_has(query, "serializable", "true"))
         reason = "RAFT NO LEADER";
-    buf_append_format(ret, "{\"health\":\"%s\",\"reason\":\"%s\"}", reason[0] ? "false" : "true", reason);
+    buf_append_format(ret, "{\"health\":\"%s\",\"reason\":\"%s\"}", reason[0] ? "false" : "true",
+                      reason);
     return reason[0] ? 503 : 200;
 }
 
@@ -106,7 +117,8 @@ static bool path_take(struct bytes *path, const char *root)
 }
 
 /* Returns the status; 404: there is nothing at that path. */
-static int answer(struct api *api, const struct rpc_http *request, const char **ret_type, struct buf *ret)
+static int answer(struct api *api, const struct rpc_http *request, const char **ret_type,
+                  struct buf *ret)
 {
     struct bytes path = request->path;
     int status = 200;
@@ -114,7 +126,8 @@ static int answer(struct api *api, const struct rpc_http *request, const char **
     if (bytes_equal(path, BYTES_LITERAL("/health")))
         return health_answer(api, request->query, ret);
     if (bytes_equal(path, BYTES_LITERAL("/version"))) {
-        buf_append(ret, BYTES_LITERAL("{\"etcdserver\":\"" API_VERSION "\",\"etcdcluster\":\"" API_VERSION
+        buf_append(ret, BYTES_LITERAL("{\"etcdserver\":\"" API_VERSION
+                                      "\",\"etcdcluster\":\"" API_VERSION
                                       "\",\"storage\":\"" API_VERSION "\"}"));
         return 200;
     }
@@ -127,7 +140,8 @@ static int answer(struct api *api, const struct rpc_http *request, const char **
     if (path_take(&path, "/livez") && checks_answer(api, path, request->query, true, &status, ret))
         return status;
     path = request->path;
-    if (path_take(&path, "/readyz") && checks_answer(api, path, request->query, false, &status, ret))
+    if (path_take(&path, "/readyz") &&
+        checks_answer(api, path, request->query, false, &status, ret))
         return status;
     return 404;
 }

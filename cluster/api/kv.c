@@ -5,9 +5,9 @@
 #include "cluster/api/unary.h"
 #include "proto/request.h"
 
-#define WHOLE_SIZE_MAX (512 * KIB)      /* an answer up to this is written at once, */
-#define PART_SIZE (256 * KIB)           /* a larger one in parts of about this */
-#define ANSWER_SIZE_MAX INT32_MAX       /* clients take no more */
+#define WHOLE_SIZE_MAX (512 * KIB) /* an answer up to this is written at once, */
+#define PART_SIZE (256 * KIB)      /* a larger one in parts of about this */
+#define ANSWER_SIZE_MAX INT32_MAX  /* clients take no more */
 
 /* ---- answers ---- */
 
@@ -31,13 +31,14 @@ static void send_part(struct unary *unary)
     rpc_finish(unary->call, GRPC_OK, NULL);
 }
 
-static void send_long(struct unary *unary, const struct kv_op_result *result, const struct reply_header *header,
-                      size_t size)
+static void send_long(struct unary *unary, const struct kv_op_result *result,
+                      const struct reply_header *header, size_t size)
 {
     struct long_answer *answer = ARENA_NEW(&unary->arena, struct long_answer);
     answer->header = *header;
     answer->left = size;
-    response_begin(&answer->writer, result, reply_header_bytes(&answer->header), unary->request.revision);
+    response_begin(&answer->writer, result, reply_header_bytes(&answer->header),
+                   unary->request.revision);
     unary->user = answer;
     unary->more = send_part;
     rpc_send_long(unary->call, size);
@@ -138,7 +139,7 @@ static void range_answer(struct unary *unary)
     if (result->range.is_unchanged) {
         unchanged_answer(unary);
     } else if (may_keep && range_cache_is_wanted(cache, unary->message, &result->range,
-                                            response_size(result, BYTES_EMPTY, revision))) {
+                                                 response_size(result, BYTES_EMPTY, revision))) {
         struct response_writer writer;
         response_begin(&writer, result, BYTES_EMPTY, revision);
         struct blob *body = response_next(&writer, SIZE_MAX);

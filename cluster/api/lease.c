@@ -7,7 +7,8 @@
 #include "proto/base/wire.h"
 #include "proto/request.h"
 
-#define KEEP_ALIVES_MAX 4096            /* of one stream, not answered yet: its client may have so many leases due at once */
+/* of one stream, not answered yet: its client may have so many leases due at once */
+#define KEEP_ALIVES_MAX 4096
 
 /* ---- unary ---- */
 
@@ -108,9 +109,9 @@ static void leases(struct rpc_call *call, struct bytes message)
 /* ---- keep-alive: a stream; each message is a request of its own ---- */
 
 struct stream {
-    struct rpc_call *call;              /* NULL: it has ended */
+    struct rpc_call *call; /* NULL: it has ended */
     struct api *api;
-    struct list waiting;                /* keep_alive */
+    struct list waiting; /* keep_alive */
     size_t count;
     bool is_half_closed;
 };
@@ -144,7 +145,8 @@ static void kept_send(struct stream *stream, const struct kv_request *request)
     buf_release(&answer);
 }
 
-/* Behind the end of its stream, which may be that of the whole api, nothing but the request is left. */
+/* Behind the end of its stream, which may be that of the whole api, nothing but the request is
+ * left. */
 static void on_kept(struct kv_request *request, enum err_code code)
 {
     struct keep_alive *keep = container_of(request, struct keep_alive, request);
@@ -188,8 +190,9 @@ static void stream_message(struct rpc_call *call, struct bytes message)
         return;
     }
     struct keep_alive *keep = mem_xalloc(sizeof *keep);
-    *keep = (struct keep_alive){.stream = stream, .request = {.kind = KV_LEASE_KEEP_ALIVE, .lease = lease,
-                                                              .done = on_kept}};
+    *keep = (struct keep_alive){
+        .stream = stream,
+        .request = {.kind = KV_LEASE_KEEP_ALIVE, .lease = lease, .done = on_kept}};
     enum auth_refusal refusal = guard_authenticate(call, &keep->arena, &keep->guard);
     if (refusal) {
         guard_refuse(call, refusal);
@@ -220,8 +223,12 @@ static void stream_ended(struct rpc_call *call)
 }
 
 static const struct rpc_method methods[] = {
-    {.path = "/etcdserverpb.Lease/LeaseKeepAlive", .access = GUARD_USER, .begin = stream_begin, .message = stream_message,
-     .half_closed = stream_half_closed, .ended = stream_ended},
+    {.path = "/etcdserverpb.Lease/LeaseKeepAlive",
+     .access = GUARD_USER,
+     .begin = stream_begin,
+     .message = stream_message,
+     .half_closed = stream_half_closed,
+     .ended = stream_ended},
     UNARY_METHOD("/etcdserverpb.Lease/LeaseGrant", grant, GUARD_USER),
     UNARY_METHOD("/etcdserverpb.Lease/LeaseRevoke", revoke, GUARD_USER),
     UNARY_METHOD("/etcdserverpb.Lease/LeaseTimeToLive", time_to_live, GUARD_USER),

@@ -56,7 +56,11 @@ static void unlock(struct rpc_call *call, struct bytes message)
 }
 
 static const struct rpc_method methods[] = {
-    {.path = "/v3lockpb.Lock/Lock", .access = GUARD_USER, .begin = unary_begin, .message = lock, .ended = lock_contender_ended,
+    {.path = "/v3lockpb.Lock/Lock",
+     .access = GUARD_USER,
+     .begin = unary_begin,
+     .message = lock,
+     .ended = lock_contender_ended,
      .is_unary = true},
     UNARY_METHOD("/v3lockpb.Lock/Unlock", unlock, GUARD_USER),
 };

@@ -6,7 +6,7 @@
 
 #include "proto/base/mem.h"
 
-#define LEASE_S 60                      /* etcd's, of a session */
+#define LEASE_S 60 /* etcd's, of a session */
 
 static void enter(struct lock_contender *contender);
 static void look(struct lock_contender *contender);
@@ -25,7 +25,7 @@ static void lock_contender_free(struct lock_contender *contender)
 
 static void on_left(struct kv_request *request, enum err_code code)
 {
-    (void)code;                         /* else the key goes with its lease */
+    (void)code; /* else the key goes with its lease */
     lock_contender_free(container_of(request, struct lock_contender, request));
 }
 
@@ -37,12 +37,17 @@ static void leave(struct lock_contender *contender)
         return;
     }
     kv_request_release(&contender->request);
-    contender->compare = (struct kv_compare){.key = contender->key, .target = KV_COMPARE_CREATE,
-                                           .number = contender->created};
+    contender->compare = (struct kv_compare){
+        .key = contender->key, .target = KV_COMPARE_CREATE, .number = contender->created};
     contender->ops[0] = (struct kv_op){.kind = KV_OP_DELETE, .del = {.key = contender->key}};
-    contender->request = (struct kv_request){.kind = KV_TXN, .is_guest = true, .done = on_left, .client = contender->client,
-                                           .txn = {.compares = &contender->compare, .compare_count = 1,
-                                                   .success = contender->ops, .success_count = 1}};
+    contender->request = (struct kv_request){.kind = KV_TXN,
+                                             .is_guest = true,
+                                             .done = on_left,
+                                             .client = contender->client,
+                                             .txn = {.compares = &contender->compare,
+                                                     .compare_count = 1,
+                                                     .success = contender->ops,
+                                                     .success_count = 1}};
     kv_submit(contender->kv, &contender->request);
 }
 
@@ -65,12 +70,14 @@ static void win(struct lock_contender *contender)
 
 /* ---- steps: each asks, and next goes on with the answer ---- */
 
-/* The key's create revision is known as soon as it is there, so that it can be deleted whoever leaves when. */
+/* The key's create revision is known as soon as it is there, so that it can be deleted whoever
+ * leaves when. */
 static void note_entered(struct lock_contender *contender)
 {
     const struct kv_txn_result *txn = &contender->request.result.txn;
     contender->revision = contender->request.revision;
-    contender->created = txn->succeeded ? contender->revision : txn->results[0].range.items[0].create_revision;
+    contender->created =
+        txn->succeeded ? contender->revision : txn->results[0].range.items[0].create_revision;
 }
 
 static void on_entered(struct lock_contender *contender);
@@ -97,7 +104,8 @@ static struct kv_request *prepare(struct lock_contender *contender, enum kv_kind
                                   void (*next)(struct lock_contender *contender))
 {
     kv_request_release(&contender->request);
-    contender->request = (struct kv_request){.kind = kind, .is_guest = true, .done = on_done, .client = contender->client};
+    contender->request = (struct kv_request){
+        .kind = kind, .is_guest = true, .done = on_done, .client = contender->client};
     contender->next = next;
     return &contender->request;
 }
@@ -112,24 +120,30 @@ static void on_granted(struct lock_contender *contender)
 static void enter(struct lock_contender *contender)
 {
     char id[24];
-    uint64_t number = contender->lease < 0 ? 0 - (uint64_t)contender->lease : (uint64_t)contender->lease;
+    uint64_t number =
+        contender->lease < 0 ? 0 - (uint64_t)contender->lease : (uint64_t)contender->lease;
     int size = snprintf(id, sizeof id, "%s%" PRIx64, contender->lease < 0 ? "-" : "", number);
     uint8_t *key = arena_alloc(&contender->arena, contender->prefix.size + (size_t)size);
     memcpy(key, contender->prefix.data, contender->prefix.size);
     memcpy(key + contender->prefix.size, id, (size_t)size);
     contender->key = bytes_of(key, contender->prefix.size + (size_t)size);
     contender->compare = (struct kv_compare){.key = contender->key, .target = KV_COMPARE_CREATE};
-    struct kv_op *ops = contender->ops;   /* put, first; or own, first */
+    struct kv_op *ops = contender->ops; /* put, first; or own, first */
     struct kv_request *request = prepare(contender, KV_TXN, on_entered);
-    ops[0] = (struct kv_op){.kind = KV_OP_PUT, .put = {.key = contender->key, .value = contender->value,
-                                                       .lease = contender->lease}};
+    ops[0] = (struct kv_op){
+        .kind = KV_OP_PUT,
+        .put = {.key = contender->key, .value = contender->value, .lease = contender->lease}};
     struct kv_op *failure = ARENA_NEW_ARRAY(&contender->arena, struct kv_op, 2);
     lock_contender_first(contender->prefix, contender->prefix_end, &ops[1].range);
     ops[1].kind = KV_OP_RANGE;
     failure[0] = (struct kv_op){.kind = KV_OP_RANGE, .range = {.key = contender->key}};
     failure[1] = ops[1];
-    request->txn = (struct kv_txn){.compares = &contender->compare, .compare_count = 1, .success = ops,
-                                   .success_count = 2, .failure = failure, .failure_count = 2};
+    request->txn = (struct kv_txn){.compares = &contender->compare,
+                                   .compare_count = 1,
+                                   .success = ops,
+                                   .success_count = 2,
+                                   .failure = failure,
+                                   .failure_count = 2};
     kv_submit(contender->kv, request);
 }
 
@@ -146,7 +160,9 @@ static void proclaim(struct lock_contender *contender)
 {
     struct kv_request *request = prepare(contender, KV_TXN, on_proclaimed);
     contender->compare.number = contender->created;
-    request->txn = (struct kv_txn){.compares = &contender->compare, .compare_count = 1, .success = contender->ops,
+    request->txn = (struct kv_txn){.compares = &contender->compare,
+                                   .compare_count = 1,
+                                   .success = contender->ops,
                                    .success_count = 1};
     kv_submit(contender->kv, request);
 }
@@ -177,7 +193,10 @@ static void on_own(struct lock_contender *contender)
 
 /* ---- waiting ---- */
 
-static void on_watch_created(struct kv_watch *watch, kv_rev revision) { (void)watch, (void)revision; }
+static void on_watch_created(struct kv_watch *watch, kv_rev revision)
+{
+    (void)watch, (void)revision;
+}
 
 static void on_deleted(struct kv_watch *watch, const struct kv_event *const *events, size_t count,
                        kv_rev revision)
@@ -206,16 +225,19 @@ static void on_watch_ended(struct kv_watch *watch, enum err_code code, kv_rev co
 static void on_looked(struct lock_contender *contender)
 {
     const struct kv_range_result *before = &contender->request.result.range;
-    if (before->count == 0) {           /* it is the first now, if it is still there */
+    if (before->count == 0) { /* it is the first now, if it is still there */
         struct kv_request *request = prepare(contender, KV_RANGE, on_own);
         request->range = (struct kv_range){.key = contender->key};
         kv_submit(contender->kv, request);
         return;
     }
     contender->watch = (struct kv_watch){
-        .key = before->items[0].key,    /* lives until the next request */
-        .start_revision = contender->request.revision + 1, .no_put = true, .created = on_watch_created,
-        .events = on_deleted, .ended = on_watch_ended,
+        .key = before->items[0].key, /* lives until the next request */
+        .start_revision = contender->request.revision + 1,
+        .no_put = true,
+        .created = on_watch_created,
+        .events = on_deleted,
+        .ended = on_watch_ended,
     };
     kv_watch(contender->kv, &contender->watch);
 }
@@ -225,8 +247,12 @@ static void look(struct lock_contender *contender)
 {
     struct kv_request *request = prepare(contender, KV_RANGE, on_looked);
     request->range = (struct kv_range){
-        .key = contender->prefix, .range_end = contender->prefix_end, .limit = 1, .keys_only = true,
-        .sort_target = KV_SORT_CREATE, .sort_order = KV_SORT_DESCEND,
+        .key = contender->prefix,
+        .range_end = contender->prefix_end,
+        .limit = 1,
+        .keys_only = true,
+        .sort_target = KV_SORT_CREATE,
+        .sort_order = KV_SORT_DESCEND,
         .max_create_revision = contender->created - 1,
     };
     kv_submit(contender->kv, request);
@@ -236,11 +262,15 @@ static void look(struct lock_contender *contender)
 
 void lock_contender_first(struct bytes prefix, struct bytes prefix_end, struct kv_range *ret)
 {
-    *ret = (struct kv_range){.key = prefix, .range_end = prefix_end, .limit = 1,
-                             .sort_target = KV_SORT_CREATE, .sort_order = KV_SORT_ASCEND};
+    *ret = (struct kv_range){.key = prefix,
+                             .range_end = prefix_end,
+                             .limit = 1,
+                             .sort_target = KV_SORT_CREATE,
+                             .sort_order = KV_SORT_ASCEND};
 }
 
-void lock_contender_prefix(struct arena *arena, struct bytes name, struct bytes *ret_prefix, struct bytes *ret_end)
+void lock_contender_prefix(struct arena *arena, struct bytes name, struct bytes *ret_prefix,
+                           struct bytes *ret_end)
 {
     struct buf text = {0};
     buf_assign(&text, name);
@@ -251,8 +281,8 @@ void lock_contender_prefix(struct arena *arena, struct bytes name, struct bytes 
     buf_release(&text);
 }
 
-void lock_contender_begin(struct rpc_call *call, struct bytes name, struct bytes value, int64_t lease,
-                   void (*won)(struct lock_contender *contender))
+void lock_contender_begin(struct rpc_call *call, struct bytes name, struct bytes value,
+                          int64_t lease, void (*won)(struct lock_contender *contender))
 {
     struct lock_contender *contender = mem_xzalloc(sizeof *contender);
     contender->call = call;

@@ -1,10 +1,11 @@
 /* One of several who want the same: etcd's recipe for locks and elections, done for a client.
  *
- *     name/LEASE is created by each who wants name. The one with the lowest create revision has it; every other one waits
- *     until the key that was created just before its own is deleted, and looks again.
+ *     name/LEASE is created by each who wants name. The one with the lowest create revision has it;
+ *     every other one waits until the key that was created just before its own is deleted, and
+ *     looks again.
  *
- * A key hangs on its owner's lease, so an owner that is gone loses it. The key of a client that leaves while it waits is
- * deleted. Loop thread only. */
+ * A key hangs on its owner's lease, so an owner that is gone loses it. The key of a client that
+ * leaves while it waits is deleted. Loop thread only. */
 #ifndef CLUSTER_API_LOCK_CONTENDER_H
 #define CLUSTER_API_LOCK_CONTENDER_H
 
@@ -12,18 +13,19 @@
 #include "cluster/api/reply.h"
 
 struct lock_contender {
-    struct rpc_call *call;              /* NULL: it has ended */
-    struct api *api;                    /* gone with call, perhaps */
+    struct rpc_call *call; /* NULL: it has ended */
+    struct api *api;       /* gone with call, perhaps */
     struct kv *kv;
-    struct bytes name, prefix, prefix_end, key, value;  /* in arena */
+    struct bytes name, prefix, prefix_end, key, value; /* in arena */
     int64_t lease;
-    kv_rev created;                     /* create revision of key; 0: it is not there yet */
-    kv_rev revision;                    /* of the answer */
-    void (*won)(struct lock_contender *contender);   /* sends the answer; the contest is gone when it returns */
+    kv_rev created;  /* create revision of key; 0: it is not there yet */
+    kv_rev revision; /* of the answer */
+    /* sends the answer; the contest is gone when it returns */
+    void (*won)(struct lock_contender *contender);
     /* its own */
     struct arena arena;
-    struct guard guard;                 /* who asks; */
-    const struct auth_client *client;   /* for requests */
+    struct guard guard;               /* who asks; */
+    const struct auth_client *client; /* for requests */
     struct kv_request request;
     void (*next)(struct lock_contender *contender);
     struct kv_compare compare;
@@ -31,15 +33,17 @@ struct lock_contender {
     struct kv_watch watch;
 };
 
-/* Takes part for the client of call; name and value are copied. lease 0: one of a minute is granted. */
-void lock_contender_begin(struct rpc_call *call, struct bytes name, struct bytes value, int64_t lease,
-                   void (*won)(struct lock_contender *contender));
+/* Takes part for the client of call; name and value are copied. lease 0: one of a minute is
+ * granted. */
+void lock_contender_begin(struct rpc_call *call, struct bytes name, struct bytes value,
+                          int64_t lease, void (*won)(struct lock_contender *contender));
 /* For struct rpc_method: the state of the call is the struct contest, or NULL. */
 void lock_contender_ended(struct rpc_call *call);
 
 /* Fills in a range for the key below prefix that was created first, which has it. */
 void lock_contender_first(struct bytes prefix, struct bytes prefix_end, struct kv_range *ret);
 /* "NAME/" and the end of what begins so, in the arena. */
-void lock_contender_prefix(struct arena *arena, struct bytes name, struct bytes *ret_prefix, struct bytes *ret_end);
+void lock_contender_prefix(struct arena *arena, struct bytes name, struct bytes *ret_prefix,
+                           struct bytes *ret_end);
 
 #endif

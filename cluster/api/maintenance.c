@@ -1,4 +1,5 @@
-/* etcdserverpb.Maintenance. LevelDB gives room back by itself, so there is nothing to defragment. */
+/* etcdserverpb.Maintenance. LevelDB gives room back by itself, so there is nothing to
+ * defragment. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -11,7 +12,8 @@ enum { ALARM_LIST, ALARM_RAISE, ALARM_END };
 
 /* ---- alarms ---- */
 
-/* Calls visit for each member whose disk is nearly full while the alarm is raised; for this one where none is known. */
+/* Calls visit for each member whose disk is nearly full while the alarm is raised; for this one
+ * where none is known. */
 static void alarms_visit(const struct kv_status *status, struct buf *ret,
                          void (*visit)(uint64_t member_id, struct buf *ret))
 {
@@ -39,7 +41,8 @@ static void alarm_error_put(uint64_t member_id, struct buf *ret)
     wire_put_bytes(ret, 8, bytes_of_text(text));
 }
 
-/* The members raise and end the alarm by themselves, so nothing is ended for whoever asks for that. */
+/* The members raise and end the alarm by themselves, so nothing is ended for whoever asks for
+ * that. */
 static void alarm(struct rpc_call *call, struct bytes message)
 {
     struct api *api = rpc_context(call);
@@ -57,7 +60,8 @@ static void alarm(struct rpc_call *call, struct bytes message)
     }
     struct arena arena = {0};
     struct guard guard;
-    enum auth_refusal refusal = action == ALARM_LIST ? AUTH_FINE : guard_authenticate(call, &arena, &guard);
+    enum auth_refusal refusal =
+        action == ALARM_LIST ? AUTH_FINE : guard_authenticate(call, &arena, &guard);
     if (action != ALARM_LIST && !refusal)
         refusal = guard_check_root(api, &guard);
     arena_release(&arena);
@@ -90,7 +94,7 @@ static void status(struct rpc_call *call, struct bytes message)
     kv_status_get(api->kv, &status);
     reply_begin(api, status.revision, &answer);
     wire_put_bytes(&answer, 2, BYTES_LITERAL(API_VERSION));
-    wire_put_u64(&answer, 3, status.quota_used ? status.quota_used : 1);     /* etcdctl divides by it */
+    wire_put_u64(&answer, 3, status.quota_used ? status.quota_used : 1); /* etcdctl divides by it */
     wire_put_some_u64(&answer, 4, status.leader_id);
     wire_put_some_u64(&answer, 5, status.raft_index);
     wire_put_some_u64(&answer, 6, status.raft_term);
@@ -102,7 +106,7 @@ static void status(struct rpc_call *call, struct bytes message)
     wire_put_some_u64(&answer, 10, reply_is_learner(&status));
     wire_put_bytes(&answer, 11, BYTES_LITERAL(API_VERSION));
     wire_put_some_u64(&answer, 12, status.quota_limit);
-    wire_put_bytes(&answer, 13, BYTES_EMPTY);       /* no downgrade */
+    wire_put_bytes(&answer, 13, BYTES_EMPTY); /* no downgrade */
     reply_send(call, &answer);
     buf_release(&answer);
 }
@@ -182,10 +186,11 @@ static void downgrade(struct rpc_call *call, struct bytes message)
             version = wire_bytes(&cursor, &field);
     if (cursor.failed)
         reply_malformed(call, "downgrade");
-    else if (action == CANCEL)          /* etcd, too, does not mind that there is none */
+    else if (action == CANCEL) /* etcd, too, does not mind that there is none */
         version_send(call);
     else if (!is_version(version))
-        rpc_finish(call, GRPC_INVALID_ARGUMENT, "etcdserver: wrong downgrade target version format");
+        rpc_finish(call, GRPC_INVALID_ARGUMENT,
+                   "etcdserver: wrong downgrade target version format");
     else
         rpc_finish(call, GRPC_INVALID_ARGUMENT, "etcdserver: invalid downgrade target version");
 }

@@ -1,4 +1,5 @@
-/* A unary call that asks the leader for a change of the membership (node_ask), whoever ends first. Loop thread only. */
+/* A unary call that asks the leader for a change of the membership (node_ask), whoever ends first.
+ * Loop thread only. */
 #ifndef CLUSTER_API_MEMBERSHIP_CALL_H
 #define CLUSTER_API_MEMBERSHIP_CALL_H
 
@@ -6,22 +7,23 @@
 #include "cluster/member/node.h"
 
 struct membership_call {
-    struct rpc_call *call;              /* NULL: the client has ended it */
+    struct rpc_call *call; /* NULL: the client has ended it */
     struct api *api;
     struct node_ask ask;
-    void (*answer)(struct membership_call *change);    /* after success, while there is a client */
+    void (*answer)(struct membership_call *change); /* after success, while there is a client */
 };
 
 /* Asks. member is copied. */
-void membership_call_begin(struct rpc_call *call, enum node_ask_kind kind, const struct membership_member *member,
-                    void (*answer)(struct membership_call *change));
+void membership_call_begin(struct rpc_call *call, enum node_ask_kind kind,
+                           const struct membership_member *member,
+                           void (*answer)(struct membership_call *change));
 /* For struct rpc_method: the state of the call is the struct membership_call, or NULL. */
 void membership_call_ended(struct rpc_call *call);
 
-#define MEMBERSHIP_METHOD(method_path, on_message)                                                        \
+#define MEMBERSHIP_METHOD(method_path, on_message)                                                 \
     {                                                                                              \
         .path = (method_path), .begin = unary_begin, .message = (on_message),                      \
-        .ended = membership_call_ended, .is_unary = true                                                  \
+        .ended = membership_call_ended, .is_unary = true                                           \
     }
 
 #endif

@@ -17,10 +17,11 @@ static void one(struct buf *ret, const char *name, enum kind kind, const char *h
 }
 
 /* A fact that is in the label; the value is 1. */
-static void fact(struct buf *ret, const char *name, const char *help, const char *label, const char *value)
+static void fact(struct buf *ret, const char *name, const char *help, const char *label,
+                 const char *value)
 {
-    buf_append_format(ret, "# HELP %s %s\n# TYPE %s gauge\n%s{%s=\"%s\"} 1\n", name, help, name, name, label,
-                      value);
+    buf_append_format(ret, "# HELP %s %s\n# TYPE %s gauge\n%s{%s=\"%s\"} 1\n", name, help, name,
+                      name, label, value);
 }
 
 void metrics_note_leader(struct api *api, const struct kv_status *status)
@@ -42,16 +43,18 @@ static void raft_write(struct api *api, const struct kv_status *status, struct b
     one(ret, "etcd_server_has_leader", GAUGE, "Whether a leader is known.", status->has_quorum);
     one(ret, "etcd_server_is_leader", GAUGE, "Whether this member leads.",
         status->leader_id == status->member_id);
-    one(ret, "etcd_server_is_learner", GAUGE, "Whether this member has no vote.", reply_is_learner(status));
+    one(ret, "etcd_server_is_learner", GAUGE, "Whether this member has no vote.",
+        reply_is_learner(status));
     one(ret, "etcd_server_leader_changes_seen_total", COUNTER, "Leaders that this member has seen.",
         (double)api->counts.leader_changes);
-    one(ret, "etcd_server_proposals_committed_total", GAUGE, "Entries that are committed.", (double)committed);
+    one(ret, "etcd_server_proposals_committed_total", GAUGE, "Entries that are committed.",
+        (double)committed);
     one(ret, "etcd_server_proposals_applied_total", GAUGE, "Entries that are applied.",
         (double)status->applied_index);
     one(ret, "etcd_server_proposals_pending", GAUGE, "Entries that are not committed yet.",
         status->raft_index > committed ? (double)(status->raft_index - committed) : 0);
-    one(ret, "etcd_server_proposals_failed_total", COUNTER, "Writes of clients that found no quorum in time.",
-        (double)api->counts.failed_writes);
+    one(ret, "etcd_server_proposals_failed_total", COUNTER,
+        "Writes of clients that found no quorum in time.", (double)api->counts.failed_writes);
     fact(ret, "etcd_server_id", "The member.", "server_id", id);
     fact(ret, "etcd_server_version", "The version of the API.", "server_version", API_VERSION);
     fact(ret, "etcd_cluster_version", "The version of the API.", "cluster_version", "3.6");
@@ -66,7 +69,8 @@ static void store_write(const struct kv_status *status, struct buf *ret)
         (double)status->quota_live);
     if (status->key_count != UINT64_MAX)
         one(ret, "etcd_debugging_mvcc_keys_total", GAUGE, "Keys.", (double)status->key_count);
-    one(ret, "etcd_debugging_mvcc_current_revision", GAUGE, "The newest revision.", (double)status->revision);
+    one(ret, "etcd_debugging_mvcc_current_revision", GAUGE, "The newest revision.",
+        (double)status->revision);
     one(ret, "etcd_debugging_mvcc_compact_revision", GAUGE, "The oldest revision that can be read.",
         (double)status->client_floor);
     one(ret, "etcd_disk_wal_write_bytes_total", GAUGE, "Bytes written to the log since the start.",
@@ -76,10 +80,14 @@ static void store_write(const struct kv_status *status, struct buf *ret)
     one(ret, "concordfs_disk_free_bytes", GAUGE, "Free bytes of the disk with the data folder.",
         (double)status->disk_free);
     one(ret, "concordfs_disk_size_bytes", GAUGE, "Size of that disk.", (double)status->disk_total);
-    one(ret, "concordfs_no_space", GAUGE, "Whether only what frees space is accepted.", status->no_space);
+    one(ret, "concordfs_no_space", GAUGE, "Whether only what frees space is accepted.",
+        status->no_space);
 }
 
-static double seconds_of(struct timeval time) { return (double)time.tv_sec + (double)time.tv_usec / 1e6; }
+static double seconds_of(struct timeval time)
+{
+    return (double)time.tv_sec + (double)time.tv_usec / 1e6;
+}
 
 static void process_write(struct buf *ret)
 {
@@ -99,12 +107,17 @@ static void process_write(struct buf *ret)
 
 static void times_write(const struct node *node, struct buf *ret)
 {
-    buf_append(ret, BYTES_LITERAL("# HELP etcd_disk_wal_fsync_duration_seconds Flushes of the log.\n"
-                                  "# TYPE etcd_disk_wal_fsync_duration_seconds histogram\n"));
-    call_metrics_write_histogram(ret, "etcd_disk_wal_fsync_duration_seconds", "", node_flushes(node));
-    buf_append(ret, BYTES_LITERAL("# HELP etcd_disk_backend_commit_duration_seconds Batches of applied entries.\n"
-                                  "# TYPE etcd_disk_backend_commit_duration_seconds histogram\n"));
-    call_metrics_write_histogram(ret, "etcd_disk_backend_commit_duration_seconds", "", node_batches(node));
+    buf_append(ret,
+               BYTES_LITERAL("# HELP etcd_disk_wal_fsync_duration_seconds Flushes of the log.\n"
+                             "# TYPE etcd_disk_wal_fsync_duration_seconds histogram\n"));
+    call_metrics_write_histogram(ret, "etcd_disk_wal_fsync_duration_seconds", "",
+                                 node_flushes(node));
+    buf_append(ret,
+               BYTES_LITERAL(
+                   "# HELP etcd_disk_backend_commit_duration_seconds Batches of applied entries.\n"
+                   "# TYPE etcd_disk_backend_commit_duration_seconds histogram\n"));
+    call_metrics_write_histogram(ret, "etcd_disk_backend_commit_duration_seconds", "",
+                                 node_batches(node));
 }
 
 int64_t api_call_begun(void *context, const struct rpc_method *method)
@@ -114,10 +127,12 @@ int64_t api_call_begun(void *context, const struct rpc_method *method)
     return clock_monotonic_ns(clock_system());
 }
 
-void api_call_ended(void *context, const struct rpc_method *method, enum grpc_status status, int64_t begun_ns)
+void api_call_ended(void *context, const struct rpc_method *method, enum grpc_status status,
+                    int64_t begun_ns)
 {
     struct api *api = context;
-    call_metrics_ended(&api->call_metrics, method, status, clock_monotonic_ns(clock_system()) - begun_ns);
+    call_metrics_ended(&api->call_metrics, method, status,
+                       clock_monotonic_ns(clock_system()) - begun_ns);
 }
 
 void metrics_write(struct api *api, struct buf *ret)

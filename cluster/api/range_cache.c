@@ -8,7 +8,7 @@
 #define GIVEN_COUNT 64 /* answers that are remembered by their hashes */
 
 struct range_cache {
-    struct list answers;                    /* the last used one is last */
+    struct list answers; /* the last used one is last */
     size_t bytes;
     uint64_t given[GIVEN_COUNT]; /* the oldest one is replaced */
     size_t next;
@@ -76,7 +76,7 @@ static uint64_t hash_of_answer(struct bytes request, const struct kv_range_resul
 }
 
 bool range_cache_is_wanted(struct range_cache *cache, struct bytes request,
-                      const struct kv_range_result *answer, size_t size)
+                           const struct kv_range_result *answer, size_t size)
 {
     if (size < RANGE_CACHE_SIZE_MIN || size > RANGE_CACHE_SIZE_MAX)
         return false;
@@ -102,7 +102,8 @@ static struct range_cache_entry *answer_new(struct range_cache *cache, struct by
     return answer;
 }
 
-void range_cache_keep(struct range_cache *cache, struct bytes request, kv_rev revision, struct blob *body)
+void range_cache_keep(struct range_cache *cache, struct bytes request, kv_rev revision,
+                      struct blob *body)
 {
     struct range_cache_entry *answer = range_cache_find(cache, request);
     if (!answer)
@@ -111,7 +112,8 @@ void range_cache_keep(struct range_cache *cache, struct bytes request, kv_rev re
     blob_unref(answer->body);
     answer->body = blob_ref(body);
     answer->revision = revision;
-    for (struct list *link; cache->bytes > RANGE_CACHE_BYTES_MAX && (link = list_pop_front(&cache->answers));)
+    for (struct list *link;
+         cache->bytes > RANGE_CACHE_BYTES_MAX && (link = list_pop_front(&cache->answers));)
         drop(cache, container_of(link, struct range_cache_entry, link));
 }
 

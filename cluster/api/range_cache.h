@@ -2,7 +2,8 @@
  * every few seconds, and seldom has one of them changed: then the kept answer is sent again, and
  * nothing is read or written anew.
  *
- *     range_cache_find           -> its revision goes along with the request (kv_range.known_revision)
+ *     range_cache_find           -> its revision goes along with the request
+ *                                (kv_range.known_revision)
  *     answer: is_unchanged  -> range_cache_find once more, and the body that was kept is sent
  *     another answer        -> range_cache_keep
  *
@@ -22,7 +23,8 @@
 #include "proto/base/limits.h"
 #include "proto/kv.h"
 
-#define RANGE_CACHE_SIZE_MIN (4 * KIB) /* reading a smaller one costs less than looking for changes */
+/* reading a smaller one costs less than looking for changes */
+#define RANGE_CACHE_SIZE_MIN (4 * KIB)
 #define RANGE_CACHE_SIZE_MAX (4 * MIB) /* of one; it is written at once, in a few milliseconds */
 #define RANGE_CACHE_BYTES_MAX (16 * MIB)
 #define RANGE_CACHE_UNUSED_MS 60000
@@ -46,10 +48,12 @@ struct range_cache_entry *range_cache_find(struct range_cache *cache, struct byt
 /* Whether an answer to request, of that size, is worth keeping. It notes the answer, to know it
  * again. */
 bool range_cache_is_wanted(struct range_cache *cache, struct bytes request,
-                      const struct kv_range_result *answer, size_t size);
+                           const struct kv_range_result *answer, size_t size);
 /* Keeps it, in the place of an older one. A reference is taken on body. */
-void range_cache_keep(struct range_cache *cache, struct bytes request, kv_rev revision, struct blob *body);
-/* Throws away what is kept for request: it does not hold any more, and nobody is to ask again whether it does. */
+void range_cache_keep(struct range_cache *cache, struct bytes request, kv_rev revision,
+                      struct blob *body);
+/* Throws away what is kept for request: it does not hold any more, and nobody is to ask again
+ * whether it does. */
 void range_cache_forget(struct range_cache *cache, struct bytes request);
 /* now_ms: monotonic; about once a second. */
 void range_cache_tick(struct range_cache *cache, int64_t now_ms);

@@ -31,8 +31,8 @@ void reply_header(struct api *api, kv_rev revision, struct reply_header *ret)
 {
     if (api->node && api->cluster_id) {
         uint64_t term = raft_current_term(node_raft(api->node));
-        header_write(api->cluster_id, api->member_id, revision ? revision : reply_revision(api), term,
-                     ret);
+        header_write(api->cluster_id, api->member_id, revision ? revision : reply_revision(api),
+                     term, ret);
         return;
     }
     struct kv_status status;
@@ -84,7 +84,8 @@ void reply_send(struct rpc_call *call, const struct buf *answer)
 
 /* ---- errors ---- */
 
-/* Where etcd's text or status is not what err.h has. text NULL: whatever the kv says. The first that fits counts. */
+/* Where etcd's text or status is not what err.h has. text NULL: whatever the kv says. The first
+ * that fits counts. */
 static const struct {
     enum err_code code;
     enum grpc_status status;
@@ -109,7 +110,8 @@ static const struct {
     {ERR_DIVERGED, GRPC_DATA_LOSS, NULL, "corrupt cluster"},
 };
 
-enum grpc_status reply_error(enum err_code code, const struct err *err, char ret_text[REPLY_TEXT_SIZE])
+enum grpc_status reply_error(enum err_code code, const struct err *err,
+                             char ret_text[REPLY_TEXT_SIZE])
 {
     const char *text = err && err->text[0] ? err->text : err_text(code);
     enum auth_refusal refusal = err ? auth_refusal_of(err) : AUTH_FINE;

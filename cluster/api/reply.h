@@ -1,5 +1,5 @@
-/* What the answers of all services share: the header, and errors with the status and the exact text that etcd's clients
- * compare. Loop thread only. */
+/* What the answers of all services share: the header, and errors with the status and the exact text
+ * that etcd's clients compare. Loop thread only. */
 #ifndef CLUSTER_API_REPLY_H
 #define CLUSTER_API_REPLY_H
 
@@ -11,7 +11,7 @@ struct reply_header {
     size_t size;
 };
 
-#define REPLY_NO_REVISION (-1)          /* an answer that is not about keys */
+#define REPLY_NO_REVISION (-1) /* an answer that is not about keys */
 
 /* revision: of the store; 0: as it is now. */
 void reply_header(struct api *api, kv_rev revision, struct reply_header *ret);
@@ -36,17 +36,20 @@ void reply_send(struct rpc_call *call, const struct buf *answer);
 #define REPLY_TEXT_SIZE (ERR_TEXT_SIZE + 16)
 
 /* What etcd says where a kv says code and err (which may be NULL); code is not OK. */
-enum grpc_status reply_error(enum err_code code, const struct err *err, char ret_text[REPLY_TEXT_SIZE]);
+enum grpc_status reply_error(enum err_code code, const struct err *err,
+                             char ret_text[REPLY_TEXT_SIZE]);
 /* Ends the call with it. */
 void reply_fail(struct rpc_call *call, enum err_code code, const struct err *err);
 /* Ends the call of a request that cannot be read. */
 void reply_malformed(struct rpc_call *call, const char *what);
-/* Ends the call with "no leader" if its client asked for a leader and there is none. Returns true if it did. */
+/* Ends the call with "no leader" if its client asked for a leader and there is none. Returns true
+ * if it did. */
 bool reply_require_leader(struct rpc_call *call);
 /* Returns true if the client of the call asked for that. */
 bool reply_wants_leader(const struct rpc_call *call);
 
-#define REPLY_UNSENT_MAX (4 * RPC_UNSENT_LOW)   /* of a stream; then it waits until its client has taken it */
+/* of a stream; then it waits until its client has taken it */
+#define REPLY_UNSENT_MAX (4 * RPC_UNSENT_LOW)
 
 /* Something was sent outside of a method. */
 static inline void reply_flush(const struct api *api)

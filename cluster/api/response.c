@@ -1,4 +1,5 @@
-/* The size of what is nested is computed at each level: txns are nested TXN_DEPTH_MAX deep at most. */
+/* The size of what is nested is computed at each level: txns are nested TXN_DEPTH_MAX deep at
+ * most. */
 #include "cluster/api/response.h"
 
 #include "proto/base/wire.h"
@@ -11,7 +12,8 @@ size_t item_size(const struct kv_item *item)
            wire_some_u64_size(2, (uint64_t)item->create_revision) +
            wire_some_u64_size(3, (uint64_t)item->mod_revision) +
            wire_some_u64_size(4, (uint64_t)item->version) +
-           wire_some_bytes_size(5, item->value.size) + wire_some_u64_size(6, (uint64_t)item->lease) +
+           wire_some_bytes_size(5, item->value.size) +
+           wire_some_u64_size(6, (uint64_t)item->lease) +
            wire_some_fixed64_size(101, (uint64_t)item->create_time) +
            wire_some_fixed64_size(102, (uint64_t)item->mod_time);
 }
@@ -38,8 +40,9 @@ static size_t items_size(uint32_t number, const struct kv_item *items, size_t co
 
 /* ---- any operation ----
  *
- * Inside of a txn each answer has a header with the revision as that operation saw it: the one before the txn until
- * something has changed, the txn's own from then on. The header of a nested txn is empty. */
+ * Inside of a txn each answer has a header with the revision as that operation saw it: the one
+ * before the txn until something has changed, the txn's own from then on. The header of a nested
+ * txn is empty. */
 
 static size_t previous_count(const struct kv_op_result *result)
 {
@@ -49,10 +52,14 @@ static size_t previous_count(const struct kv_op_result *result)
 static bool changes(const struct kv_op_result *result)
 {
     switch (result->kind) {
-    case KV_OP_RANGE: return false;
-    case KV_OP_PUT: return true;
-    case KV_OP_DELETE: return result->del.deleted > 0;
-    case KV_OP_RENAME: return result->rename.moved > 0;
+    case KV_OP_RANGE:
+        return false;
+    case KV_OP_PUT:
+        return true;
+    case KV_OP_DELETE:
+        return result->del.deleted > 0;
+    case KV_OP_RENAME:
+        return result->rename.moved > 0;
     case KV_OP_TXN:
         for (size_t i = 0; i < result->txn.count; i++)
             if (changes(&result->txn.results[i]))
@@ -74,8 +81,11 @@ static uint64_t place_pass(struct response_place *place, const struct kv_op_resu
 /* The field of a ResponseOp in which an answer of that kind stands. */
 static uint32_t field_of(enum kv_op_kind kind)
 {
-    static const uint32_t fields[] = {[KV_OP_RANGE] = 1, [KV_OP_PUT] = 2, [KV_OP_DELETE] = 3,
-                                      [KV_OP_TXN] = 4, [KV_OP_RENAME] = 100};
+    static const uint32_t fields[] = {[KV_OP_RANGE] = 1,
+                                      [KV_OP_PUT] = 2,
+                                      [KV_OP_DELETE] = 3,
+                                      [KV_OP_TXN] = 4,
+                                      [KV_OP_RENAME] = 100};
     return fields[kind];
 }
 
@@ -104,12 +114,15 @@ static size_t body_size(const struct kv_op_result *result, struct response_place
         return items_size(2, result->range.items, result->range.count) +
                wire_some_u64_size(3, result->range.more) +
                wire_some_u64_size(4, (uint64_t)result->range.total);
-    case KV_OP_PUT: return items_size(2, &result->put.previous, result->put.has_previous);
+    case KV_OP_PUT:
+        return items_size(2, &result->put.previous, result->put.has_previous);
     case KV_OP_DELETE:
         return wire_some_u64_size(2, (uint64_t)result->del.deleted) +
                items_size(3, result->del.previous, previous_count(result));
-    case KV_OP_TXN: return wire_some_u64_size(2, result->txn.succeeded) + ops_size(&result->txn, place);
-    case KV_OP_RENAME: return wire_some_u64_size(2, (uint64_t)result->rename.moved);
+    case KV_OP_TXN:
+        return wire_some_u64_size(2, result->txn.succeeded) + ops_size(&result->txn, place);
+    case KV_OP_RENAME:
+        return wire_some_u64_size(2, (uint64_t)result->rename.moved);
     }
     return 0;
 }
@@ -157,7 +170,8 @@ static void out_item(struct out *out, uint32_t number, const struct kv_item *ite
 }
 
 /* Writes what stands before the items of an answer, and notes the rest of it. */
-static void body_open(struct response_writer *writer, struct out *out, const struct kv_op_result *result)
+static void body_open(struct response_writer *writer, struct out *out,
+                      const struct kv_op_result *result)
 {
     switch (result->kind) {
     case KV_OP_RANGE:
@@ -182,11 +196,14 @@ static void body_open(struct response_writer *writer, struct out *out, const str
         CHECK(writer->depth < TXN_DEPTH_MAX);
         writer->frames[writer->depth++] = (struct response_frame){&result->txn, 0};
         break;
-    case KV_OP_RENAME: out_u64(out, 2, (uint64_t)result->rename.moved); break;
+    case KV_OP_RENAME:
+        out_u64(out, 2, (uint64_t)result->rename.moved);
+        break;
     }
 }
 
-static void op_open(struct response_writer *writer, struct out *out, const struct kv_op_result *result)
+static void op_open(struct response_writer *writer, struct out *out,
+                    const struct kv_op_result *result)
 {
     struct response_place ahead = writer->place;
     size_t size = answer_size(result, &ahead);
@@ -207,7 +224,8 @@ static bool piece_write(struct response_writer *writer, struct out *out)
         writer->result = NULL;
         out->size += writer->header.size;
         if (out->to)
-            out->to = (uint8_t *)memcpy(out->to, writer->header.data, writer->header.size) + writer->header.size;
+            out->to = (uint8_t *)memcpy(out->to, writer->header.data, writer->header.size) +
+                      writer->header.size;
         body_open(writer, out, result);
     } else if (writer->items_left) {
         out_item(out, writer->items_field, writer->items++);
@@ -226,11 +244,11 @@ static bool piece_write(struct response_writer *writer, struct out *out)
     return true;
 }
 
-void response_begin(struct response_writer *writer, const struct kv_op_result *result, struct bytes header,
-                  kv_rev revision)
+void response_begin(struct response_writer *writer, const struct kv_op_result *result,
+                    struct bytes header, kv_rev revision)
 {
-    *writer = (struct response_writer){.result = result, .header = header,
-                                     .place = place_begin(result, revision)};
+    *writer = (struct response_writer){
+        .result = result, .header = header, .place = place_begin(result, revision)};
 }
 
 struct blob *response_next(struct response_writer *writer, size_t size)

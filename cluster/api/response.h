@@ -1,4 +1,5 @@
-/* Writes what a kv answers in etcd's wire form: each byte once, into memory of the right size. Any thread. */
+/* Writes what a kv answers in etcd's wire form: each byte once, into memory of the right size. Any
+ * thread. */
 #ifndef CLUSTER_API_RESPONSE_H
 #define CLUSTER_API_RESPONSE_H
 
@@ -9,7 +10,8 @@
 size_t item_size(const struct kv_item *item);
 uint8_t *item_write(uint8_t *to, const struct kv_item *item);
 
-/* ---- the answer to a request: RangeResponse, PutResponse, DeleteRangeResponse, TxnResponse, RenameResponse ---- */
+/* ---- the answer to a request: RangeResponse, PutResponse, DeleteRangeResponse, TxnResponse,
+ * RenameResponse ---- */
 
 /* Behind its header. revision: of the store, after it. */
 size_t response_size(const struct kv_op_result *result, struct bytes header, kv_rev revision);
@@ -21,13 +23,13 @@ struct response_frame {
 
 /* What the header of an answer inside of a txn says. */
 struct response_place {
-    kv_rev before;                      /* revision of the store before the txn */
-    bool has_changed;                   /* something, up to here */
+    kv_rev before;    /* revision of the store before the txn */
+    bool has_changed; /* something, up to here */
 };
 
 /* Where writing stands. Borrows result and header. */
 struct response_writer {
-    const struct kv_op_result *result;  /* until it has begun */
+    const struct kv_op_result *result; /* until it has begun */
     struct bytes header;
     struct response_place place;
     struct response_frame frames[TXN_DEPTH_MAX];
@@ -38,9 +40,10 @@ struct response_writer {
     const struct kv_range_result *tail; /* behind the items */
 };
 
-void response_begin(struct response_writer *writer, const struct kv_op_result *result, struct bytes header,
-                  kv_rev revision);
-/* Writes the next part, which ends with the key and value that reaches size. The caller has the one reference. */
+void response_begin(struct response_writer *writer, const struct kv_op_result *result,
+                    struct bytes header, kv_rev revision);
+/* Writes the next part, which ends with the key and value that reaches size. The caller has the one
+ * reference. */
 struct blob *response_next(struct response_writer *writer, size_t size);
 
 #endif

@@ -2,8 +2,9 @@
 #include "cluster/api/services.h"
 
 static const struct service *const services[] = {
-    &kv_service,      &watch_service,  &lease_service, &lock_service, &election_service, &maintenance_service,
-    &cluster_service, &health_service, &hash_service,  &auth_service, &snapshot_service,
+    &kv_service,       &watch_service,       &lease_service,    &lock_service,
+    &election_service, &maintenance_service, &cluster_service,  &health_service,
+    &hash_service,     &auth_service,        &snapshot_service,
 };
 
 const struct rpc_method *api_find(void *context, struct bytes path)

@@ -9,9 +9,13 @@ struct service {
     size_t count;
 };
 
-#define SERVICE(methods) {(methods), ARRAY_COUNT(methods)}
+#define SERVICE(methods)                                                                           \
+    {                                                                                              \
+        (methods), ARRAY_COUNT(methods)                                                            \
+    }
 
-extern const struct service auth_service, cluster_service, election_service, hash_service, health_service,
-    kv_service, lease_service, lock_service, maintenance_service, snapshot_service, watch_service;
+extern const struct service auth_service, cluster_service, election_service, hash_service,
+    health_service, kv_service, lease_service, lock_service, maintenance_service, snapshot_service,
+    watch_service;
 
 #endif

@@ -1,7 +1,8 @@
-/* Snapshot of etcdserverpb.Maintenance: a stream of the bytes of a backup (cluster/member/backup/archive.h).
+/* Snapshot of etcdserverpb.Maintenance: a stream of the bytes of a backup
+ * (cluster/member/backup/archive.h).
  *
- * The member becomes current first, so the backup has every write that was answered before. Without a quorum it sends what
- * it has: that is when a backup is needed most. */
+ * The member becomes current first, so the backup has every write that was answered before. Without
+ * a quorum it sends what it has: that is when a backup is needed most. */
 #include <stdlib.h>
 
 #include "cluster/api/services.h"
@@ -13,10 +14,10 @@
 
 struct sending {
     struct api *api;
-    struct rpc_call *call;              /* NULL: it has ended */
+    struct rpc_call *call; /* NULL: it has ended */
     struct kv_request current;
     struct backup_receiver receiver;
-    struct backup *backup;              /* NULL: not open */
+    struct backup *backup; /* NULL: not open */
 };
 
 static void on_chunk(struct backup_receiver *receiver, struct bytes bytes, uint64_t left)
@@ -44,14 +45,16 @@ static void on_failed(struct backup_receiver *receiver, const struct err *err)
 {
     struct sending *sending = container_of(receiver, struct sending, receiver);
     sending->backup = NULL;
-    rpc_finish(sending->call, err_kind(err->code) == ERR_KIND_FAULT ? GRPC_DATA_LOSS : GRPC_ABORTED, err->text);
+    rpc_finish(sending->call, err_kind(err->code) == ERR_KIND_FAULT ? GRPC_DATA_LOSS : GRPC_ABORTED,
+               err->text);
     reply_flush(sending->api);
 }
 
 static void start(struct sending *sending)
 {
     struct err err = {0};
-    if (backup_open(node_backups(sending->api->node), &sending->receiver, &sending->backup, &err) == ERR_OK)
+    if (backup_open(node_backups(sending->api->node), &sending->receiver, &sending->backup, &err) ==
+        ERR_OK)
         backup_next(sending->backup);
     else
         on_failed(&sending->receiver, &err);
@@ -78,8 +81,10 @@ static void snapshot(struct rpc_call *call, struct bytes message)
         return;
     }
     struct sending *sending = *rpc_user(call) = mem_xzalloc(sizeof *sending);
-    *sending = (struct sending){
-        .api = api, .call = call, .current = {.kind = KV_CURRENT, .done = on_current}, .receiver = {on_chunk, on_failed}};
+    *sending = (struct sending){.api = api,
+                                .call = call,
+                                .current = {.kind = KV_CURRENT, .done = on_current},
+                                .receiver = {on_chunk, on_failed}};
     kv_status_get(api->kv, &status);
     if (status.quorum_lost_ns < TIMEO_DEFAULT_MS * NS_PER_MS)
         kv_submit(api->kv, &sending->current);
@@ -108,8 +113,13 @@ static void on_ended(struct rpc_call *call)
 }
 
 static const struct rpc_method methods[] = {
-    {.path = "/etcdserverpb.Maintenance/Snapshot", .access = GUARD_ROOT, .is_unary = true, .begin = unary_begin,
-     .message = snapshot, .drained = on_drained, .ended = on_ended},
+    {.path = "/etcdserverpb.Maintenance/Snapshot",
+     .access = GUARD_ROOT,
+     .is_unary = true,
+     .begin = unary_begin,
+     .message = snapshot,
+     .drained = on_drained,
+     .ended = on_ended},
 };
 
 const struct service snapshot_service = SERVICE(methods);

@@ -21,7 +21,8 @@ static void unary_free(struct unary *unary)
 static bool is_failed_write(const struct unary *unary)
 {
     enum kv_kind kind = unary->request.kind;
-    bool is_write = kind == KV_TXN || kind == KV_COMPACT || kind == KV_LEASE_GRANT || kind == KV_LEASE_REVOKE;
+    bool is_write =
+        kind == KV_TXN || kind == KV_COMPACT || kind == KV_LEASE_GRANT || kind == KV_LEASE_REVOKE;
     return is_write && err_kind(unary->code) > ERR_KIND_RESULT;
 }
 
@@ -38,7 +39,10 @@ static void finish(struct unary *unary)
     reply_flush(api);
 }
 
-static void on_settled(struct settle_wait *wait) { finish(container_of(wait, struct unary, settle)); }
+static void on_settled(struct settle_wait *wait)
+{
+    finish(container_of(wait, struct unary, settle));
+}
 
 /* Leases take keys along. */
 static bool wait_for_invalidation(struct unary *unary)
@@ -47,14 +51,16 @@ static bool wait_for_invalidation(struct unary *unary)
     enum kv_kind kind = unary->request.kind;
     bool is_write = kind == KV_TXN || kind == KV_LEASE_REVOKE || kind == KV_AUTH;
     unary->settle.done = on_settled;
-    return is_write && unary->code == ERR_OK && api->settle && api->settle(api->settle_context, &unary->settle);
+    return is_write && unary->code == ERR_OK && api->settle &&
+           api->settle(api->settle_context, &unary->settle);
 }
 
 /* Users have changed since the client was found out: it is asked again who it is. */
 static bool refresh_credentials(struct unary *unary)
 {
     struct kv_request *request = &unary->request;
-    if (unary->code == ERR_OK || unary->was_old || auth_refusal_of(&request->err) != AUTH_REFUSED_OLD_REVISION)
+    if (unary->code == ERR_OK || unary->was_old ||
+        auth_refusal_of(&request->err) != AUTH_REFUSED_OLD_REVISION)
         return false;
     unary->was_old = true;
     uint64_t revision = unary->guard.client.revision;
@@ -97,12 +103,12 @@ static bool is_valid(const struct kv_request *request)
                                       : kv_validate_txn(&request->txn, NULL)) == ERR_OK;
 }
 
-/* Returns whether a client has compacted what is read. The filesystem's snapshots, and root of this host, still have it.
- * What is wrong with a request itself is said first. */
+/* Returns whether a client has compacted what is read. The filesystem's snapshots, and root of this
+ * host, still have it. What is wrong with a request itself is said first. */
 static bool is_compacted(const struct unary *unary, kv_rev oldest)
 {
-    return oldest != INT64_MAX && !rpc_is_trusted(unary->call) && oldest < reply_floor(unary->api) &&
-           is_valid(&unary->request);
+    return oldest != INT64_MAX && !rpc_is_trusted(unary->call) &&
+           oldest < reply_floor(unary->api) && is_valid(&unary->request);
 }
 
 /* Authenticates the client and validates the request. Returns true after sending an error. Ranges
@@ -152,12 +158,13 @@ static void on_current(struct kv_request *request, enum err_code code)
     reply_flush(api);
 }
 
-/* Returns true for a range that is not to be read before it is certain that its client may: whoever may not costs nothing.
- * Where the local state counts, it is read, and judged then. */
+/* Returns true for a range that is not to be read before it is certain that its client may: whoever
+ * may not costs nothing. Where the local state counts, it is read, and judged then. */
 static bool defer_denied_range(struct unary *unary)
 {
     struct kv_request *request = &unary->request;
-    if (request->kind != KV_RANGE || request->range.serializable || guard_check_read(unary->api, request) == ERR_OK)
+    if (request->kind != KV_RANGE || request->range.serializable ||
+        guard_check_read(unary->api, request) == ERR_OK)
         return false;
     struct kv_range *range = ARENA_NEW(&unary->arena, struct kv_range);
     *range = request->range;
@@ -170,7 +177,8 @@ static bool defer_denied_range(struct unary *unary)
 void unary_submit(struct unary *unary)
 {
     bool is_first = !unary->was_submitted;
-    struct request_info info = is_first ? request_info_of(&unary->request) : (struct request_info){0};
+    struct request_info info =
+        is_first ? request_info_of(&unary->request) : (struct request_info){0};
     if (is_first && try_reject(unary, &info)) {
         unary_free(unary);
         return;
@@ -224,9 +232,13 @@ static void job_done(struct worker_job *job)
     reply_flush(api);
 }
 
-void unary_drop(struct unary *unary) { unary_free(unary); }
+void unary_drop(struct unary *unary)
+{
+    unary_free(unary);
+}
 
-bool unary_work(struct unary *unary, void (*work)(struct unary *unary), void (*worked)(struct unary *unary))
+bool unary_work(struct unary *unary, void (*work)(struct unary *unary),
+                void (*worked)(struct unary *unary))
 {
     struct api *api = unary->api;
     if (!api->access || !access_hash_begin(api->access)) {
@@ -259,7 +271,10 @@ void unary_malformed(struct unary *unary, const char *what)
     unary_free(unary);
 }
 
-void unary_begin(struct rpc_call *call) { (void)call; }
+void unary_begin(struct rpc_call *call)
+{
+    (void)call;
+}
 
 void unary_drained(struct rpc_call *call)
 {

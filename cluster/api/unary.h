@@ -1,5 +1,5 @@
-/* A unary call that a kv request answers: it keeps the message, the request and its answer for as long as they are
- * needed, whoever ends first.
+/* A unary call that a kv request answers: it keeps the message, the request and its answer for as
+ * long as they are needed, whoever ends first.
  *
  *     message -> unary_new -> (decode, fill in request) -> unary_submit -> answer
  *
@@ -12,28 +12,29 @@
 #include "cluster/host/worker.h"
 
 struct unary {
-    struct rpc_call *call;              /* NULL: the client or its deadline has ended it */
+    struct rpc_call *call; /* NULL: the client or its deadline has ended it */
     struct api *api;
-    struct bytes message;               /* a copy: what is decoded borrows from it */
-    struct arena arena;                 /* what the request lives in */
+    struct bytes message; /* a copy: what is decoded borrows from it */
+    struct arena arena;   /* what the request lives in */
     struct kv_request request;
-    /* Sends what request has answered. It runs while there is a client, after success and after accepted. */
+    /* Sends what request has answered. It runs while there is a client, after success and after
+     * accepted. */
     void (*answer)(struct unary *unary);
-    enum err_code accepted;             /* an error that is an answer; OK: none */
-    enum err_code code;                 /* how request ended */
-    struct settle_wait settle;          /* until programs on this host see what it has changed */
-    /* Set by answer when it sent only the beginning: sends the next part each time that the client has taken the one
-     * before, and is NULL again after the last. */
+    enum err_code accepted;    /* an error that is an answer; OK: none */
+    enum err_code code;        /* how request ended */
+    struct settle_wait settle; /* until programs on this host see what it has changed */
+    /* Set by answer when it sent only the beginning: sends the next part each time that the client
+     * has taken the one before, and is NULL again after the last. */
     void (*more)(struct unary *unary);
-    bool was_submitted;                 /* once: further requests are the service's own */
-    struct guard guard;                 /* who asks; */
-    bool is_for_all;                    /* whoever that is, and whatever token it shows */
-    const struct kv_range *unread;      /* see is_unread; in arena */
-    bool was_old;                       /* it was asked for again, as who the client is now */
-    struct worker_job job;              /* see unary_work */
+    bool was_submitted;            /* once: further requests are the service's own */
+    struct guard guard;            /* who asks; */
+    bool is_for_all;               /* whoever that is, and whatever token it shows */
+    const struct kv_range *unread; /* see is_unread; in arena */
+    bool was_old;                  /* it was asked for again, as who the client is now */
+    struct worker_job job;         /* see unary_work */
     void (*work)(struct unary *unary), (*worked)(struct unary *unary);
-    struct access *works_for;           /* while job is in flight */
-    void *user;                         /* the service's; in arena */
+    struct access *works_for; /* while job is in flight */
+    void *user;               /* the service's; in arena */
 };
 
 /* To be followed by unary_submit or one of those that end it. */
@@ -46,9 +47,10 @@ void unary_submit_decoded(struct unary *unary, enum err_code code, const struct 
 /* In answer: prepares another request, to be filled in and submitted; what the one before has
  * answered is gone. */
 void unary_again(struct unary *unary, enum kv_kind kind, void (*answer)(struct unary *unary));
-/* Runs work on a thread for passwords, then worked on the loop if the client is still there. False: too many wait for that;
- * the call was ended. */
-bool unary_work(struct unary *unary, void (*work)(struct unary *unary), void (*worked)(struct unary *unary));
+/* Runs work on a thread for passwords, then worked on the loop if the client is still there. False:
+ * too many wait for that; the call was ended. */
+bool unary_work(struct unary *unary, void (*work)(struct unary *unary),
+                void (*worked)(struct unary *unary));
 /* Not in answer: frees what belongs to a call that was ended. */
 void unary_drop(struct unary *unary);
 /* These end the call without a request. what: why the message cannot be read. */

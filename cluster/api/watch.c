@@ -1,10 +1,11 @@
 /* etcdserverpb.Watch: a stream has any number of watches, each of them one of the kv's.
  *
- * A client that does not take what it is sent has all its watches paused: they hold their places, and nothing is kept for
- * them. They go on where they stood when it has taken it.
+ * A client that does not take what it is sent has all its watches paused: they hold their places,
+ * and nothing is kept for them. They go on where they stood when it has taken it.
  *
- * Progress that a client asks for is about all its watches at once: each of them is asked, and the lowest revision is told
- * when the last one has answered. A watch that was created meanwhile is asked too. */
+ * Progress that a client asks for is about all its watches at once: each of them is asked, and the
+ * lowest revision is told when the last one has answered. A watch that was created meanwhile is
+ * asked too. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -17,10 +18,10 @@
 #include "proto/base/mem.h"
 #include "proto/base/wire.h"
 
-#define NO_WATCH (-1)                   /* id of an answer that is about none, or about all */
-#define PROGRESS_MS (10 * 60 * 1000)    /* etcd's interval of progress that is told unasked */
-#define LEADER_LOST_MS 2000             /* several elections */
-#define CONTROLS_MAX 65536              /* answers to requests that a client does not take */
+#define NO_WATCH (-1)                /* id of an answer that is about none, or about all */
+#define PROGRESS_MS (10 * 60 * 1000) /* etcd's interval of progress that is told unasked */
+#define LEADER_LOST_MS 2000          /* several elections */
+#define CONTROLS_MAX 65536           /* answers to requests that a client does not take */
 
 /* Of one api: exists while there are streams. */
 struct watch_streams {
@@ -35,10 +36,10 @@ struct stream {
     struct list watches;
     int64_t next_id, next_progress_ms;
     size_t controls;
-    bool has_chosen_ids;                /* the client picked some itself */
+    bool has_chosen_ids; /* the client picked some itself */
     bool is_paused, wants_leader;
     /* progress of all */
-    size_t unanswered;                  /* watches that were asked */
+    size_t unanswered; /* watches that were asked */
     kv_rev lowest;
     bool is_asked, is_asked_again;
     /* who has asked for its watches, and the users and roles by which they were judged last */
@@ -49,13 +50,13 @@ struct stream {
 
 struct watching {
     struct kv_watch watch;
-    struct stream *stream;              /* NULL: it has ended, or this watch is canceled */
+    struct stream *stream; /* NULL: it has ended, or this watch is canceled */
     struct list link;
     int64_t id;
     bool is_created, wants_fragments, wants_progress;
-    bool was_told;                      /* something since progress was due last */
-    bool is_due;                        /* progress of its own was asked for */
-    bool is_asked, has_answered;        /* about progress of all */
+    bool was_told;               /* something since progress was due last */
+    bool is_due;                 /* progress of its own was asked for */
+    bool is_asked, has_answered; /* about progress of all */
 };
 
 /* ---- answers ---- */
@@ -64,7 +65,7 @@ struct head {
     int64_t id;
     kv_rev revision, compact_revision;
     bool created, canceled, fragment;
-    const char *reason;                 /* NULL: none */
+    const char *reason; /* NULL: none */
 };
 
 static void send(struct stream *stream, const struct head *head, struct blob *events)
@@ -84,7 +85,8 @@ static void send(struct stream *stream, const struct head *head, struct blob *ev
 
 static void refuse(struct stream *stream, const char *reason)
 {
-    send(stream, &(struct head){.id = NO_WATCH, .created = true, .canceled = true, .reason = reason}, NULL);
+    send(stream,
+         &(struct head){.id = NO_WATCH, .created = true, .canceled = true, .reason = reason}, NULL);
 }
 
 /* ---- progress ---- */
@@ -168,7 +170,8 @@ static void on_created(struct kv_watch *watch, kv_rev revision)
     watching->is_created = true;
     if (!watching->stream)
         return;
-    send(watching->stream, &(struct head){.id = watching->id, .revision = revision, .created = true}, NULL);
+    send(watching->stream,
+         &(struct head){.id = watching->id, .revision = revision, .created = true}, NULL);
     reply_flush(watching->stream->api);
 }
 
@@ -180,8 +183,8 @@ static void pause_all(struct stream *stream)
 }
 
 /* Cuts what is larger than a client may take into messages; never an event. */
-static void send_fragments(struct stream *stream, struct head *head, const struct kv_event *const *events,
-                           size_t count)
+static void send_fragments(struct stream *stream, struct head *head,
+                           const struct kv_event *const *events, size_t count)
 {
     for (size_t begin = 0, end; begin < count; begin = end) {
         size_t size = event_size(events[begin]);
@@ -242,7 +245,7 @@ static void denial_write(enum auth_refusal refusal, char ret[DENIAL_SIZE])
     struct err err;
     char text[REPLY_TEXT_SIZE];
     enum grpc_status status = reply_error(auth_refuse(refusal, &err), &err, text);
-    const char *name = status == GRPC_PERMISSION_DENIED  ? "PermissionDenied"
+    const char *name = status == GRPC_PERMISSION_DENIED ? "PermissionDenied"
                        : status == GRPC_UNAUTHENTICATED ? "Unauthenticated"
                                                         : "InvalidArgument";
     snprintf(ret, DENIAL_SIZE, "rpc error: code = %s desc = %s", name, text);
@@ -259,7 +262,9 @@ static void end_tell(struct watching *watching, enum err_code code, kv_rev compa
     } else if (code == ERR_COMPACTED) {
         if (!watching->is_created)
             send(stream, &(struct head){.id = watching->id, .created = true}, NULL);
-        send(stream, &(struct head){.id = watching->id, .canceled = true, .compact_revision = compact_revision},
+        send(stream,
+             &(struct head){
+                 .id = watching->id, .canceled = true, .compact_revision = compact_revision},
              NULL);
     } else if (code == ERR_DENIED) {
         denial_write(AUTH_REFUSED_DENIED, reason);
@@ -297,7 +302,8 @@ static void filter_take(uint64_t filter, struct kv_watch *ret)
 }
 
 /* A repeated number comes packed, or one by one. */
-static void filters_take(struct cursor *cursor, const struct wire_field *field, struct kv_watch *ret)
+static void filters_take(struct cursor *cursor, const struct wire_field *field,
+                         struct kv_watch *ret)
 {
     if (field->type != WIRE_BYTES) {
         filter_take(wire_u64(cursor, field), ret);
@@ -318,14 +324,30 @@ static bool creation_decode(struct bytes from, struct creation *ret)
     struct wire_field field, *f = &field;
     while (wire_next(c, f))
         switch (f->number) {
-        case 1: ret->watch.key = wire_bytes(c, f); break;
-        case 2: ret->watch.range_end = wire_bytes(c, f); break;
-        case 3: ret->watch.start_revision = wire_i64(c, f); break;
-        case 4: ret->wants_progress = wire_bool(c, f); break;
-        case 5: filters_take(c, f, &ret->watch); break;
-        case 6: ret->watch.want_previous = wire_bool(c, f); break;
-        case 7: ret->id = wire_i64(c, f); break;
-        case 8: ret->wants_fragments = wire_bool(c, f); break;
+        case 1:
+            ret->watch.key = wire_bytes(c, f);
+            break;
+        case 2:
+            ret->watch.range_end = wire_bytes(c, f);
+            break;
+        case 3:
+            ret->watch.start_revision = wire_i64(c, f);
+            break;
+        case 4:
+            ret->wants_progress = wire_bool(c, f);
+            break;
+        case 5:
+            filters_take(c, f, &ret->watch);
+            break;
+        case 6:
+            ret->watch.want_previous = wire_bool(c, f);
+            break;
+        case 7:
+            ret->id = wire_i64(c, f);
+            break;
+        case 8:
+            ret->wants_fragments = wire_bool(c, f);
+            break;
         }
     if (ret->watch.key.size == 0)
         ret->watch.key = BYTES_LITERAL("\0");
@@ -360,7 +382,8 @@ static struct watching *watching_new(const struct creation *creation)
 {
     struct bytes key = creation->watch.key, end = creation->watch.range_end;
     struct watching *ret = mem_xalloc(sizeof *ret + key.size + end.size);
-    *ret = (struct watching){.watch = creation->watch, .id = creation->id,
+    *ret = (struct watching){.watch = creation->watch,
+                             .id = creation->id,
                              .wants_fragments = creation->wants_fragments,
                              .wants_progress = creation->wants_progress};
     uint8_t *place = (uint8_t *)(ret + 1);
@@ -376,15 +399,16 @@ static struct watching *watching_new(const struct creation *creation)
     return ret;
 }
 
-/* Whether the client may have this watch. It shows its token at the beginning of the stream, and is known by it from then
- * on, unless it has ended. */
+/* Whether the client may have this watch. It shows its token at the beginning of the stream, and is
+ * known by it from then on, unless it has ended. */
 static enum auth_refusal judge(struct stream *stream, struct creation *creation)
 {
     const struct api *api = stream->api;
     arena_clear(&stream->arena);
     enum auth_refusal refusal = guard_authenticate(stream->call, &stream->arena, &stream->guard);
     if (!refusal)
-        refusal = guard_check(api, &stream->guard, AUTH_READ, creation->watch.key, creation->watch.range_end);
+        refusal = guard_check(api, &stream->guard, AUTH_READ, creation->watch.key,
+                              creation->watch.range_end);
     creation->watch.privileged = stream->guard.is_trusted || (api->node && !refusal);
     return refusal;
 }
@@ -524,8 +548,8 @@ static void judge_again(struct stream *stream)
     stream->judged = revision;
     LIST_FOR_EACH_SAFE(link, &stream->watches) {
         struct watching *watching = container_of(link, struct watching, link);
-        enum auth_refusal refusal = guard_check(stream->api, &stream->guard, AUTH_READ, watching->watch.key,
-                                                watching->watch.range_end);
+        enum auth_refusal refusal = guard_check(stream->api, &stream->guard, AUTH_READ,
+                                                watching->watch.key, watching->watch.range_end);
         if (!refusal)
             continue;
         denial_write(refusal, reason);
@@ -561,7 +585,7 @@ void api_tick(struct api *api, int64_t now_ms)
         range_cache_tick(api->range_cache, now_ms);
     if (!api->watch_streams)
         return;
-    event_cache_release(&api->watch_streams->cache);       /* it serves within moments */
+    event_cache_release(&api->watch_streams->cache); /* it serves within moments */
     bool is_lost = !status.has_quorum && status.quorum_lost_ns > LEADER_LOST_MS * NS_PER_MS;
     LIST_FOR_EACH(link, &api->watch_streams->streams) {
         struct stream *stream = container_of(link, struct stream, link);
@@ -576,8 +600,12 @@ void api_tick(struct api *api, int64_t now_ms)
 }
 
 static const struct rpc_method methods[] = {
-    {.path = "/etcdserverpb.Watch/Watch", .access = GUARD_LATER, .begin = stream_begin, .message = stream_message,
-     .drained = stream_drained, .ended = stream_ended},
+    {.path = "/etcdserverpb.Watch/Watch",
+     .access = GUARD_LATER,
+     .begin = stream_begin,
+     .message = stream_message,
+     .drained = stream_drained,
+     .ended = stream_ended},
 };
 
 const struct service watch_service = SERVICE(methods);

@@ -1,5 +1,6 @@
-/* TLS stands between two buffers, not on the socket: what is queued is encrypted into out, and what was received is decrypted
- * from OpenSSL's own buffer. So the same loop serves both kinds, and sends without SIGPIPE. */
+/* TLS stands between two buffers, not on the socket: what is queued is encrypted into out, and what
+ * was received is decrypted from OpenSSL's own buffer. So the same loop serves both kinds, and
+ * sends without SIGPIPE. */
 #include "cluster/client/channel.h"
 
 #include <errno.h>
@@ -21,20 +22,23 @@
 #include "proto/base/mem.h"
 
 #define READ_SIZE (64 * KIB)
-#define SILENCE_MAX_MS 10000            /* unacknowledged bytes; then the server is gone */
+#define SILENCE_MAX_MS 10000 /* unacknowledged bytes; then the server is gone */
 
 struct channel {
     int fd;
     char *endpoint;
     struct buf out;
-    size_t sent;                        /* of out */
-    struct tls_context *context;        /* NULL: plain */
+    size_t sent;                 /* of out */
+    struct tls_context *context; /* NULL: plain */
     SSL *ssl;
-    BIO *from_net, *to_net;             /* ssl's */
+    BIO *from_net, *to_net; /* ssl's */
     uint8_t room[READ_SIZE];
 };
 
-static int64_t now_ms(void) { return clock_monotonic_ns(clock_system()) / NS_PER_MS; }
+static int64_t now_ms(void)
+{
+    return clock_monotonic_ns(clock_system()) / NS_PER_MS;
+}
 
 static int left_ms(int64_t until_ms)
 {
@@ -52,7 +56,10 @@ static enum scheme take_scheme(const char **endpoint)
     static const struct {
         const char *text;
         enum scheme scheme;
-    } schemes[] = {{"http://", SCHEME_HTTP}, {"https://", SCHEME_HTTPS}, {"unix://", SCHEME_UNIX}, {"unix:", SCHEME_UNIX}};
+    } schemes[] = {{"http://", SCHEME_HTTP},
+                   {"https://", SCHEME_HTTPS},
+                   {"unix://", SCHEME_UNIX},
+                   {"unix:", SCHEME_UNIX}};
     for (size_t i = 0; i < ARRAY_COUNT(schemes); i++)
         if (strncmp(*endpoint, schemes[i].text, strlen(schemes[i].text)) == 0) {
             *endpoint += strlen(schemes[i].text);
@@ -110,7 +117,9 @@ static int dial_one(const struct addrinfo *at, int64_t until_ms)
 /* A server that has gone without a word is noticed, also by who only listens. */
 static void set_options(int fd)
 {
-    static const int values[][2] = {{TCP_NODELAY, 1}, {TCP_USER_TIMEOUT, SILENCE_MAX_MS}, {TCP_KEEPIDLE, 3},
+    static const int values[][2] = {{TCP_NODELAY, 1},
+                                    {TCP_USER_TIMEOUT, SILENCE_MAX_MS},
+                                    {TCP_KEEPIDLE, 3},
                                     {TCP_KEEPINTVL, 3}};
     int yes = 1;
     for (size_t i = 0; i < ARRAY_COUNT(values); i++)
@@ -118,8 +127,8 @@ static void set_options(int fd)
     (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &yes, sizeof(yes));
 }
 
-static enum err_code dial(const char *endpoint, const struct net_address *address, int64_t until_ms, int *ret,
-                          struct err *err)
+static enum err_code dial(const char *endpoint, const struct net_address *address, int64_t until_ms,
+                          int *ret, struct err *err)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found = NULL;
     char port[8];
@@ -127,13 +136,15 @@ static enum err_code dial(const char *endpoint, const struct net_address *addres
     snprintf(port, sizeof(port), "%u", address->port);
     int failed = getaddrinfo(address->host, port, &hints, &found);
     if (failed)
-        return err_set(err, ERR_NO_LEADER, "cannot connect to \"%s\": %s", endpoint, gai_strerror(failed));
+        return err_set(err, ERR_NO_LEADER, "cannot connect to \"%s\": %s", endpoint,
+                       gai_strerror(failed));
     for (const struct addrinfo *at = found; at && fd < 0; at = at->ai_next)
         fd = dial_one(at, until_ms);
     int error = errno;
     freeaddrinfo(found);
     if (fd < 0)
-        return err_set(err, ERR_NO_LEADER, "cannot connect to \"%s\": %s", endpoint, strerror(error));
+        return err_set(err, ERR_NO_LEADER, "cannot connect to \"%s\": %s", endpoint,
+                       strerror(error));
     set_options(fd);
     *ret = fd;
     return ERR_OK;
@@ -143,8 +154,8 @@ static enum err_code dial_local(const char *endpoint, const char *path, int *ret
 {
     int fd = client_connect(path);
     if (fd < 0)
-        return err_set(err, errno == EACCES ? ERR_DENIED : ERR_NO_LEADER, "cannot connect to \"%s\": %s", endpoint,
-                       strerror(errno));
+        return err_set(err, errno == EACCES ? ERR_DENIED : ERR_NO_LEADER,
+                       "cannot connect to \"%s\": %s", endpoint, strerror(errno));
     (void)fcntl(fd, F_SETFL, O_NONBLOCK);
     *ret = fd;
     return ERR_OK;
@@ -172,7 +183,7 @@ void channel_put(struct channel *channel, struct bytes from)
         int part = from.size < READ_SIZE ? (int)from.size : READ_SIZE;
         int taken = SSL_write(channel->ssl, from.data, part);
         if (taken <= 0)
-            return;                     /* the stream is over, and channel_turn will say so */
+            return; /* the stream is over, and channel_turn will say so */
         from = bytes_skip(from, (size_t)taken);
     }
     encrypt_rest(channel);
@@ -186,12 +197,12 @@ static enum err_code broken(const struct channel *channel, const char *why, stru
 static enum err_code send_some(struct channel *channel, struct err *err)
 {
     while (channel->sent < channel->out.size) {
-        ssize_t size = send(channel->fd, channel->out.data + channel->sent, channel->out.size - channel->sent,
-                            MSG_NOSIGNAL);
+        ssize_t size = send(channel->fd, channel->out.data + channel->sent,
+                            channel->out.size - channel->sent, MSG_NOSIGNAL);
         if (size < 0 && errno == EAGAIN)
             return ERR_OK;
         if (size < 0 && (errno == EPIPE || errno == ECONNRESET))
-            break;                      /* what it has said before is still to be read */
+            break; /* what it has said before is still to be read */
         if (size < 0 && errno != EINTR)
             return broken(channel, strerror(errno), err);
         channel->sent += size > 0 ? (size_t)size : 0;
@@ -201,7 +212,10 @@ static enum err_code send_some(struct channel *channel, struct err *err)
     return ERR_OK;
 }
 
-int channel_fd(const struct channel *channel) { return channel->fd; }
+int channel_fd(const struct channel *channel)
+{
+    return channel->fd;
+}
 
 enum err_code channel_send(struct channel *channel, bool *ret_all, struct err *err)
 {
@@ -227,7 +241,8 @@ static enum err_code decrypt(struct channel *channel, struct buf *ret, struct er
 }
 
 /* *ret_any: something came. */
-static enum err_code receive_some(struct channel *channel, struct buf *ret, bool *ret_any, struct err *err)
+static enum err_code receive_some(struct channel *channel, struct buf *ret, bool *ret_any,
+                                  struct err *err)
 {
     ssize_t size = recv(channel->fd, channel->room, READ_SIZE, 0);
     if (size < 0 && (errno == EAGAIN || errno == EINTR))
@@ -248,10 +263,12 @@ static enum err_code receive_some(struct channel *channel, struct buf *ret, bool
 /* What a server has sent behind its last word of the handshake. */
 static bool has_early(const struct channel *channel)
 {
-    return channel->ssl && SSL_is_init_finished(channel->ssl) && BIO_ctrl_pending(channel->from_net);
+    return channel->ssl && SSL_is_init_finished(channel->ssl) &&
+           BIO_ctrl_pending(channel->from_net);
 }
 
-enum err_code channel_turn(struct channel *channel, int timeout_ms, const sigset_t *mask, struct buf *ret, struct err *err)
+enum err_code channel_turn(struct channel *channel, int timeout_ms, const sigset_t *mask,
+                           struct buf *ret, struct err *err)
 {
     struct timespec limit = {timeout_ms / 1000, timeout_ms % 1000 * NS_PER_MS};
     bool any = false;
@@ -273,7 +290,8 @@ enum err_code channel_turn(struct channel *channel, int timeout_ms, const sigset
 
 /* ---- TLS ---- */
 
-static void tls_begin(struct channel *channel, const char *host, const struct channel_options *options)
+static void tls_begin(struct channel *channel, const char *host,
+                      const struct channel_options *options)
 {
     channel->ssl = SSL_new(tls_context_get(channel->context));
     channel->from_net = BIO_new(BIO_s_mem());
@@ -301,21 +319,25 @@ static enum err_code greet(struct channel *channel, int64_t until_ms, struct err
         if (SSL_get_error(channel->ssl, result) != SSL_ERROR_WANT_READ) {
             tls_explain(channel->ssl, why, sizeof(why));
             (void)send_some(channel, NULL);
-            return err_set(err, ERR_DENIED, "no encrypted connection with \"%s\": %s", channel->endpoint, why);
+            return err_set(err, ERR_DENIED, "no encrypted connection with \"%s\": %s",
+                           channel->endpoint, why);
         }
         if (!left_ms(until_ms))
-            return err_set(err, ERR_NO_LEADER, "\"%s\" does not answer; it may not be encrypted", channel->endpoint);
+            return err_set(err, ERR_NO_LEADER, "\"%s\" does not answer; it may not be encrypted",
+                           channel->endpoint);
         code = channel_turn(channel, left_ms(until_ms), NULL, &none, err);
     }
     if (code == ERR_CLOSING)
-        err_set(err, code, "\"%s\" has closed the connection; it may not be encrypted", channel->endpoint);
+        err_set(err, code, "\"%s\" has closed the connection; it may not be encrypted",
+                channel->endpoint);
     return code;
 }
 
 /* ---- life ---- */
 
-static enum err_code open_tls(struct channel *channel, const char *host, const struct channel_options *options,
-                              int64_t until_ms, struct err *err)
+static enum err_code open_tls(struct channel *channel, const char *host,
+                              const struct channel_options *options, int64_t until_ms,
+                              struct err *err)
 {
     const struct tls_files files = {options->certificate, options->key, options->authority};
     enum err_code code = tls_context_new(&channel->context, &files, false, NULL, NULL, err);
@@ -325,8 +347,8 @@ static enum err_code open_tls(struct channel *channel, const char *host, const s
     return greet(channel, until_ms, err);
 }
 
-enum err_code channel_open(struct channel **ret, const char *endpoint, const struct channel_options *options,
-                           struct err *err)
+enum err_code channel_open(struct channel **ret, const char *endpoint,
+                           const struct channel_options *options, struct err *err)
 {
     int64_t until_ms = now_ms() + options->dial_timeout_ms;
     const char *place = endpoint;

@@ -1,5 +1,5 @@
-/* A stream of bytes to a server: over TCP or a local socket, encrypted or plain. Only channel_open waits for the server;
- * afterwards one call of channel_turn is one look at the socket.
+/* A stream of bytes to a server: over TCP or a local socket, encrypted or plain. Only channel_open
+ * waits for the server; afterwards one call of channel_turn is one look at the socket.
  *
  * One thread. It raises no SIGPIPE.
  */
@@ -14,20 +14,22 @@
 struct channel;
 
 struct channel_options {
-    const char *authority;              /* file: whose certificates of servers are trusted. NULL: the system's */
-    const char *certificate, *key;      /* files: who this side is. NULL: nobody */
-    bool skips_verification;            /* whoever answers is believed */
+    const char *authority; /* file: whose certificates of servers are trusted. NULL: the system's */
+    const char *certificate, *key; /* files: who this side is. NULL: nobody */
+    bool skips_verification;       /* whoever answers is believed */
     int dial_timeout_ms;
 };
 
-/* endpoint: "HOST:PORT", which is encrypted if one of options' files or skips_verification is set; "https://HOST:PORT", always
- * encrypted; "http://HOST:PORT", never; "unix:PATH" or "unix:///PATH", a local socket.
- * Errors, whose text names the endpoint: INVALID it is none, or has a bad certificate; NO_LEADER nobody answers there; IO a file
- * cannot be read. */
-enum err_code channel_open(struct channel **ret, const char *endpoint, const struct channel_options *options,
-                           struct err *err) MUST_USE;
-void channel_close(struct channel *channel);            /* NULL is fine */
-/* The place in an endpoint that a server wants to hear as its name: "HOST:PORT", or "localhost". Borrows from it. */
+/* endpoint: "HOST:PORT", which is encrypted if one of options' files or skips_verification is set;
+ * "https://HOST:PORT", always encrypted; "http://HOST:PORT", never; "unix:PATH" or "unix:///PATH",
+ * a local socket.
+ * Errors, whose text names the endpoint: INVALID it is none, or has a bad certificate; NO_LEADER
+ * nobody answers there; IO a file cannot be read. */
+enum err_code channel_open(struct channel **ret, const char *endpoint,
+                           const struct channel_options *options, struct err *err) MUST_USE;
+void channel_close(struct channel *channel); /* NULL is fine */
+/* The place in an endpoint that a server wants to hear as its name: "HOST:PORT", or "localhost".
+ * Borrows from it. */
 struct bytes channel_authority(const char *endpoint);
 
 /* The socket, for who polls many of them. */
@@ -37,10 +39,11 @@ int channel_fd(const struct channel *channel);
 void channel_put(struct channel *channel, struct bytes from);
 /* Sends what the socket takes of them now. *ret_all: nothing is left. IO: it broke. */
 enum err_code channel_send(struct channel *channel, bool *ret_all, struct err *err) MUST_USE;
-/* Sends what is queued and appends what has come to ret; if there is neither, waits up to timeout_ms (negative: without
- * limit), or until a signal comes that mask lets through (NULL: those of the thread).
+/* Sends what is queued and appends what has come to ret; if there is neither, waits up to
+ * timeout_ms (negative: without limit), or until a signal comes that mask lets through (NULL: those
+ * of the thread).
  * Errors: CLOSING the server has ended the stream; IO it broke. */
-enum err_code channel_turn(struct channel *channel, int timeout_ms, const sigset_t *mask, struct buf *ret,
-                           struct err *err) MUST_USE;
+enum err_code channel_turn(struct channel *channel, int timeout_ms, const sigset_t *mask,
+                           struct buf *ret, struct err *err) MUST_USE;
 
 #endif

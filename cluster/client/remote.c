@@ -12,35 +12,33 @@
 
 struct remote {
     struct remote_options options;
-    char *endpoints;                    /* separated by NULs */
-    size_t count, current;              /* of them; the one that is used */
-    struct channel *channel;            /* NULL: not connected */
+    char *endpoints;         /* separated by NULs */
+    size_t count, current;   /* of them; the one that is used */
+    struct channel *channel; /* NULL: not connected */
     struct rpc_client *client;
     struct buf came, going;
     const sigset_t *mask;
     bool is_patience_default, wants_leader;
-    bool has_heard;                     /* something has come on this connection */
-    struct err why;                     /* the connection ended */
+    bool has_heard; /* something has come on this connection */
+    struct err why; /* the connection ended */
 };
 
-static int64_t now_ms(void) { return clock_monotonic_ns(clock_system()) / NS_PER_MS; }
+static int64_t now_ms(void)
+{
+    return clock_monotonic_ns(clock_system()) / NS_PER_MS;
+}
 
 /* ---- errors ---- */
 
 static const struct {
-    const char *part;                   /* of etcd's text */
+    const char *part; /* of etcd's text */
     enum err_code code;
 } texts[] = {
-    {"not found", ERR_NOT_FOUND},
-    {"already exists", ERR_EXISTS},
-    {"already exist", ERR_EXISTS},
-    {"has been compacted", ERR_COMPACTED},
-    {"future revision", ERR_FUTURE},
-    {"database space exceeded", ERR_NO_SPACE},
-    {"no leader", ERR_NO_LEADER},
-    {"server stopped", ERR_NO_LEADER},
-    {"too many requests", ERR_BUSY},
-    {"invalid user ID or password", ERR_DENIED},
+    {"not found", ERR_NOT_FOUND},    {"already exists", ERR_EXISTS},
+    {"already exist", ERR_EXISTS},   {"has been compacted", ERR_COMPACTED},
+    {"future revision", ERR_FUTURE}, {"database space exceeded", ERR_NO_SPACE},
+    {"no leader", ERR_NO_LEADER},    {"server stopped", ERR_NO_LEADER},
+    {"too many requests", ERR_BUSY}, {"invalid user ID or password", ERR_DENIED},
 };
 
 static enum err_code code_of(enum grpc_status status, const char *text)
@@ -49,19 +47,27 @@ static enum err_code code_of(enum grpc_status status, const char *text)
         if (strstr(text, texts[i].part))
             return texts[i].code;
     switch (status) {
-    case GRPC_NOT_FOUND: return ERR_NOT_FOUND;
-    case GRPC_ALREADY_EXISTS: return ERR_EXISTS;
+    case GRPC_NOT_FOUND:
+        return ERR_NOT_FOUND;
+    case GRPC_ALREADY_EXISTS:
+        return ERR_EXISTS;
     case GRPC_PERMISSION_DENIED:
-    case GRPC_UNAUTHENTICATED: return ERR_DENIED;
+    case GRPC_UNAUTHENTICATED:
+        return ERR_DENIED;
     case GRPC_FAILED_PRECONDITION:
-    case GRPC_UNIMPLEMENTED: return ERR_NOT_CAPABLE;
-    case GRPC_RESOURCE_EXHAUSTED: return ERR_BUSY;
+    case GRPC_UNIMPLEMENTED:
+        return ERR_NOT_CAPABLE;
+    case GRPC_RESOURCE_EXHAUSTED:
+        return ERR_BUSY;
     case GRPC_INVALID_ARGUMENT:
-    case GRPC_OUT_OF_RANGE: return ERR_INVALID;
+    case GRPC_OUT_OF_RANGE:
+        return ERR_INVALID;
     case GRPC_CANCELLED:
     case GRPC_DEADLINE_EXCEEDED:
-    case GRPC_UNAVAILABLE: return ERR_TIMEOUT;
-    default: return ERR_IO;
+    case GRPC_UNAVAILABLE:
+        return ERR_TIMEOUT;
+    default:
+        return ERR_IO;
     }
 }
 
@@ -69,12 +75,15 @@ static enum err_code fail(enum grpc_status status, struct bytes said, struct err
 {
     static const char prefix[] = "etcdserver: ";
     char text[ERR_TEXT_SIZE];
-    snprintf(text, sizeof(text), "%.*s", (int)(said.size < sizeof(text) ? said.size : sizeof(text) - 1),
+    snprintf(text, sizeof(text), "%.*s",
+             (int)(said.size < sizeof(text) ? said.size : sizeof(text) - 1),
              said.size ? (const char *)said.data : "");
-    const char *rest = strncmp(text, prefix, sizeof(prefix) - 1) == 0 ? text + sizeof(prefix) - 1 : text;
+    const char *rest =
+        strncmp(text, prefix, sizeof(prefix) - 1) == 0 ? text + sizeof(prefix) - 1 : text;
     if (*rest)
         return err_set(err, code_of(status, rest), "%s", rest);
-    return err_set(err, code_of(status, rest), "the server answers with gRPC status %d", (int)status);
+    return err_set(err, code_of(status, rest), "the server answers with gRPC status %d",
+                   (int)status);
 }
 
 /* ---- the connection ---- */
@@ -103,14 +112,19 @@ static const char *endpoint_at(const struct remote *remote, size_t number)
     return at;
 }
 
-const char *remote_endpoint(const struct remote *remote) { return endpoint_at(remote, remote->current); }
+const char *remote_endpoint(const struct remote *remote)
+{
+    return endpoint_at(remote, remote->current);
+}
 
 static enum err_code connect_to(struct remote *remote, struct err *err)
 {
     const struct remote_options *options = &remote->options;
-    const struct channel_options how = {
-        .authority = options->authority, .certificate = options->certificate, .key = options->key,
-        .skips_verification = options->skips_verification, .dial_timeout_ms = options->dial_timeout_ms};
+    const struct channel_options how = {.authority = options->authority,
+                                        .certificate = options->certificate,
+                                        .key = options->key,
+                                        .skips_verification = options->skips_verification,
+                                        .dial_timeout_ms = options->dial_timeout_ms};
     enum err_code code = channel_open(&remote->channel, remote_endpoint(remote), &how, err);
     if (code != ERR_OK)
         return code;
@@ -131,7 +145,8 @@ static bool is_absent(enum err_code code)
     return code == ERR_NO_LEADER || code == ERR_TIMEOUT || code == ERR_CLOSING || code == ERR_IO;
 }
 
-/* Asks one after the other, beginning with the one that was used last. What the last one says is the error. */
+/* Asks one after the other, beginning with the one that was used last. What the last one says is
+ * the error. */
 static enum err_code reconnect(struct remote *remote, struct err *err)
 {
     enum err_code code = remote->client ? ERR_OK : ERR_NO_LEADER;
@@ -147,7 +162,10 @@ static enum err_code reconnect(struct remote *remote, struct err *err)
 }
 
 /* A server begins with its settings: a frame of type 4. */
-static bool is_http2(struct bytes first) { return first.size < 4 || first.data[3] == 4; }
+static bool is_http2(struct bytes first)
+{
+    return first.size < 4 || first.data[3] == 4;
+}
 
 void remote_turn(struct remote *remote, int timeout_ms)
 {
@@ -157,12 +175,16 @@ void remote_turn(struct remote *remote, int timeout_ms)
     buf_clear(&remote->came);
     if (rpc_client_take(remote->client, &remote->going))
         channel_put(remote->channel, buf_bytes(&remote->going));
-    enum err_code code = channel_turn(remote->channel, timeout_ms, remote->mask, &remote->came, &remote->why);
+    enum err_code code =
+        channel_turn(remote->channel, timeout_ms, remote->mask, &remote->came, &remote->why);
     if (remote->came.size) {
-        enum err_code received = rpc_client_receive(remote->client, buf_bytes(&remote->came), &remote->why);
+        enum err_code received =
+            rpc_client_receive(remote->client, buf_bytes(&remote->came), &remote->why);
         if (!remote->has_heard && !remote->options.endpoints && !is_http2(buf_bytes(&remote->came)))
-            code = received = err_set(&remote->why, ERR_NOT_CAPABLE, "the member is of an earlier version, whose socket does not know this "
-                               "command: upgrade it, or use --endpoints");
+            code = received =
+                err_set(&remote->why, ERR_NOT_CAPABLE,
+                        "the member is of an earlier version, whose socket does not know this "
+                        "command: upgrade it, or use --endpoints");
         remote->has_heard = true;
         code = code ? code : received;
     }
@@ -185,18 +207,21 @@ static void on_ended(struct rpc_ask *ask, enum grpc_status status, struct bytes 
     const struct remote *remote = stream->remote;
     stream->has_ended = true;
     if (!remote->client)
-        stream->code = err_set(&stream->err, remote->why.code == ERR_NOT_CAPABLE ? ERR_NOT_CAPABLE : ERR_TIMEOUT, "%s",
-                               remote->why.text);
+        stream->code = err_set(&stream->err,
+                               remote->why.code == ERR_NOT_CAPABLE ? ERR_NOT_CAPABLE : ERR_TIMEOUT,
+                               "%s", remote->why.text);
     else
         stream->code = status == GRPC_OK ? ERR_OK : fail(status, text, &stream->err);
 }
 
-enum err_code remote_stream_open(struct remote *remote, struct remote_stream *stream, const char *path, struct err *err)
+enum err_code remote_stream_open(struct remote *remote, struct remote_stream *stream,
+                                 const char *path, struct err *err)
 {
     enum err_code code = reconnect(remote, err);
     if (code != ERR_OK)
         return code;
-    *stream = (struct remote_stream){.ask = {.message = on_message, .ended = on_ended}, .remote = remote, .in = stream->in};
+    *stream = (struct remote_stream){
+        .ask = {.message = on_message, .ended = on_ended}, .remote = remote, .in = stream->in};
     buf_clear(&stream->in);
     rpc_client_call(remote->client, &stream->ask, path);
     return ERR_OK;
@@ -246,8 +271,8 @@ static int64_t deadline_ms(const struct remote *remote)
     return timeout_ms < 0 ? INT64_MAX : now_ms() + timeout_ms;
 }
 
-static enum err_code ask_once(struct remote *remote, const char *path, struct bytes request, int64_t until_ms, struct buf *ret,
-                              struct err *err)
+static enum err_code ask_once(struct remote *remote, const char *path, struct bytes request,
+                              int64_t until_ms, struct buf *ret, struct err *err)
 {
     struct remote_stream stream = {0};
     struct bytes answer;
@@ -274,9 +299,10 @@ static enum err_code log_in(struct remote *remote, struct err *err)
 {
     struct buf request = {0}, answer = {0};
     wire_put_some_bytes(&request, 1, bytes_of_text(remote->options.user));
-    wire_put_some_bytes(&request, 2, bytes_of_text(remote->options.password ? remote->options.password : ""));
-    enum err_code code = ask_once(remote, "/etcdserverpb.Auth/Authenticate", buf_bytes(&request), deadline_ms(remote), &answer,
-                                  err);
+    wire_put_some_bytes(&request, 2,
+                        bytes_of_text(remote->options.password ? remote->options.password : ""));
+    enum err_code code = ask_once(remote, "/etcdserverpb.Auth/Authenticate", buf_bytes(&request),
+                                  deadline_ms(remote), &answer, err);
     struct bytes token = wire_find_bytes(buf_bytes(&answer), 2);
     if (code == ERR_OK && token.size)
         rpc_client_set_header(remote->client, "token", token);
@@ -291,13 +317,15 @@ static bool may_repeat(enum err_code code, enum remote_repeat repeat)
     return code == ERR_NO_LEADER || (code == ERR_TIMEOUT && repeat == REMOTE_REPEATED);
 }
 
-/* Another endpoint may have what this one lacks. Each is asked twice at most: an election is over by then. */
-enum err_code remote_ask(struct remote *remote, const char *path, struct bytes request, enum remote_repeat repeat,
-                         struct buf *ret, struct err *err)
+/* Another endpoint may have what this one lacks. Each is asked twice at most: an election is over
+ * by then. */
+enum err_code remote_ask(struct remote *remote, const char *path, struct bytes request,
+                         enum remote_repeat repeat, struct buf *ret, struct err *err)
 {
     int64_t until_ms = deadline_ms(remote);
     enum err_code code = ask_once(remote, path, request, until_ms, ret, err);
-    for (size_t i = 1; i < 2 * remote->count && may_repeat(code, repeat) && left_ms(until_ms); i++) {
+    for (size_t i = 1; i < 2 * remote->count && may_repeat(code, repeat) && left_ms(until_ms);
+         i++) {
         remote_move_on(remote);
         code = ask_once(remote, path, request, until_ms, ret, err);
     }
@@ -342,7 +370,8 @@ static enum err_code find_endpoints(struct remote *remote, struct err *err)
     return code;
 }
 
-enum err_code remote_open(struct remote **ret, const struct remote_options *options, struct err *err)
+enum err_code remote_open(struct remote **ret, const struct remote_options *options,
+                          struct err *err)
 {
     struct remote *remote = mem_xzalloc(sizeof(*remote));
     remote->options = *options;
@@ -374,7 +403,10 @@ void remote_move_on(struct remote *remote)
         leave(remote);
 }
 
-bool remote_is_connected(const struct remote *remote) { return remote->client; }
+bool remote_is_connected(const struct remote *remote)
+{
+    return remote->client;
+}
 
 void remote_be_patient(struct remote *remote)
 {
@@ -382,7 +414,10 @@ void remote_be_patient(struct remote *remote)
         remote->options.command_timeout_ms = -1;
 }
 
-void remote_set_mask(struct remote *remote, const sigset_t *mask) { remote->mask = mask; }
+void remote_set_mask(struct remote *remote, const sigset_t *mask)
+{
+    remote->mask = mask;
+}
 
 void remote_close(struct remote *remote)
 {

@@ -1,18 +1,22 @@
-/* A server of etcd's API, as commands see it: one of our members, or plain etcd; over TCP, or on a local socket.
+/* A server of etcd's API, as commands see it: one of our members, or plain etcd; over TCP, or on a
+ * local socket.
  *
  *     remote_open(&remote, &options, &err);
  *     remote_ask(remote, "/etcdserverpb.KV/Range", request, REMOTE_REPEATED, &answer, &err);
  *
- * Of several endpoints the first that answers is used, and another one when its connection breaks. A request that may change
- * something is sent once: if the answer does not come, it may have happened.
+ * Of several endpoints the first that answers is used, and another one when its connection breaks.
+ * A request that may change something is sent once: if the answer does not come, it may have
+ * happened.
  *
- * A stream (watch, keep-alive) belongs to one connection. Its messages are read by remote_stream_take, after remote_turn has
- * been told to run the connection.
+ * A stream (watch, keep-alive) belongs to one connection. Its messages are read by
+ * remote_stream_take, after remote_turn has been told to run the connection.
  *
  * Errors have the server's text without "etcdserver: ", and these codes:
  *   NO_LEADER            nobody answers, or there is no leader: nothing has happened
  *   TIMEOUT              no answer came in time, or the connection broke: it may have happened
- *   NOT_FOUND, EXISTS, INVALID, DENIED, COMPACTED, FUTURE, NO_SPACE, BUSY, NOT_CAPABLE   what the server says
+ *   NOT_FOUND, EXISTS, INVALID, DENIED, COMPACTED, FUTURE, NO_SPACE, BUSY, NOT_CAPABLE   what the
+ *                                                                                        server
+ *                                                                                        says
  *
  * One thread.
  */
@@ -24,22 +28,26 @@
 #include "cluster/client/channel.h"
 #include "cluster/rpc/rpc_client.h"
 
-#define REMOTE_DIAL_MS 2000             /* etcdctl's patience */
+#define REMOTE_DIAL_MS 2000 /* etcdctl's patience */
 #define REMOTE_COMMAND_MS 5000
 
 struct remote;
 
 struct remote_options {
-    const char *endpoints;              /* separated by commas, as channel_open wants them. NULL: the socket of data */
-    const char *data;                   /* as client_find's place */
-    const char *authority, *certificate, *key;      /* files, as in struct channel_options */
+    /* separated by commas, as channel_open wants them. NULL: the socket of data */
+    const char *endpoints;
+    const char *data;                          /* as client_find's place */
+    const char *authority, *certificate, *key; /* files, as in struct channel_options */
     bool skips_verification;
-    const char *user, *password;        /* user NULL: nobody, or whoever the certificate or the socket says */
-    int dial_timeout_ms, command_timeout_ms;        /* 0: the defaults above; command: negative is without limit */
+    /* user NULL: nobody, or whoever the certificate or the socket says */
+    const char *user, *password;
+    /* 0: the defaults above; command: negative is without limit */
+    int dial_timeout_ms, command_timeout_ms;
 };
 
 /* Connects, and logs in if options have a user. options are borrowed until the close. */
-enum err_code remote_open(struct remote **ret, const struct remote_options *options, struct err *err) MUST_USE;
+enum err_code remote_open(struct remote **ret, const struct remote_options *options,
+                          struct err *err) MUST_USE;
 /* Ends all streams. NULL is fine. */
 void remote_close(struct remote *remote);
 /* Waits for answers without limit, unless options said how long. */
@@ -57,34 +65,35 @@ void remote_set_mask(struct remote *remote, const sigset_t *mask);
 
 enum remote_repeat {
     REMOTE_ONCE,
-    REMOTE_REPEATED,                    /* it changes nothing, or nothing more: another endpoint may be asked again */
+    REMOTE_REPEATED, /* it changes nothing, or nothing more: another endpoint may be asked again */
 };
 /* One question and its answer, which is appended to ret. */
-enum err_code remote_ask(struct remote *remote, const char *path, struct bytes request, enum remote_repeat repeat,
-                         struct buf *ret, struct err *err) MUST_USE;
+enum err_code remote_ask(struct remote *remote, const char *path, struct bytes request,
+                         enum remote_repeat repeat, struct buf *ret, struct err *err) MUST_USE;
 
 struct remote_stream {
     /* for the caller */
-    bool has_ended;                     /* no more messages come than those that wait; code and err say why */
+    bool has_ended; /* no more messages come than those that wait; code and err say why */
     enum err_code code;
     struct err err;
     /* its own */
     struct rpc_ask ask;
     struct remote *remote;
-    struct buf in;                      /* messages, each behind its size */
+    struct buf in; /* messages, each behind its size */
     size_t taken;
 };
 
-/* Begins a call of path on the connection there is; a new one is made if it broke. Not of a stream that is open. */
-enum err_code remote_stream_open(struct remote *remote, struct remote_stream *stream, const char *path,
-                                 struct err *err) MUST_USE;
+/* Begins a call of path on the connection there is; a new one is made if it broke. Not of a stream
+ * that is open. */
+enum err_code remote_stream_open(struct remote *remote, struct remote_stream *stream,
+                                 const char *path, struct err *err) MUST_USE;
 void remote_stream_send(struct remote_stream *stream, struct bytes message, bool is_last);
 /* The next message, if one has come; borrowed until the next call of this header. */
 bool remote_stream_take(struct remote_stream *stream, struct bytes *ret);
 /* Zeroed memory is fine. */
 void remote_stream_close(struct remote_stream *stream);
-/* Runs the connection until something has come, timeout_ms are over (negative: no limit) or a signal was caught. Streams that
- * end with the connection know it by has_ended. */
+/* Runs the connection until something has come, timeout_ms are over (negative: no limit) or a
+ * signal was caught. Streams that end with the connection know it by has_ended. */
 void remote_turn(struct remote *remote, int timeout_ms);
 
 #endif

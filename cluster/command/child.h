@@ -6,13 +6,14 @@
 #include <sys/types.h>
 
 struct child {
-    pid_t pid;                          /* 0: none runs */
-    int status;                         /* how it has ended, as a shell says it: 128 + signal for one that was killed */
+    pid_t pid;  /* 0: none runs */
+    int status; /* how it has ended, as a shell says it: 128 + signal for one that was killed */
 };
 
-/* Starts argv with the variables "NAME=VALUE" of environment (NULL behind the last) beside this process's own. input: its standard
- * input; -1: that of this process. It ends when this process does. False: there is no process for it; errno. A program that cannot
- * be run ends with 127, after a sentence. */
+/* Starts argv with the variables "NAME=VALUE" of environment (NULL behind the last) beside this
+ * process's own. input: its standard input; -1: that of this process. It ends when this process
+ * does. False: there is no process for it; errno. A program that cannot be run ends with 127, after
+ * a sentence. */
 bool child_start(struct child *child, char *const *argv, char *const *environment, int input);
 /* True once it has ended; does not wait. */
 bool child_has_ended(struct child *child);

@@ -11,12 +11,12 @@ static const char help[] =
     "usage: concordfs alarm [OPTION..] list\n"
     "       concordfs alarm [OPTION..] disarm\n"
     "\n"
-    "Lists the alarms of all members, or ends them. NOSPACE means that the quota is used up, or a disk: only\n"
-    "deletes and compactions work. Members of concordfs end it by themselves when there is room again.\n"
+    "Lists the alarms of all members, or ends them. NOSPACE means that the quota is used up, or a "
+    "disk: only\n"
+    "deletes and compactions work. Members of concordfs end it by themselves when there is room "
+    "again.\n"
     "\n"
-    "  -w, --write-out F   simple (default), json or fields\n"
-    FLAGS_HELP
-    "\n"
+    "  -w, --write-out F   simple (default), json or fields\n" FLAGS_HELP "\n"
     "Example:\n"
     "  concordfs alarm list\n"
     "\n"
@@ -28,7 +28,8 @@ static void print_one(struct bytes alarm)
 {
     static const char *const names[] = {"NONE", "NOSPACE", "CORRUPT"};
     uint64_t kind = wire_find_u64(alarm, 2);
-    printf("memberID:%" PRIu64 " alarm:%s \n", wire_find_u64(alarm, 1), kind < ARRAY_COUNT(names) ? names[kind] : "?");
+    printf("memberID:%" PRIu64 " alarm:%s \n", wire_find_u64(alarm, 1),
+           kind < ARRAY_COUNT(names) ? names[kind] : "?");
 }
 
 static int print_list(struct rpc_command *command)

@@ -18,14 +18,14 @@ static void put_text(struct rpc_command *command, uint32_t number, const char *t
 static const char auth_help[] =
     "usage: concordfs auth [OPTION..] enable|disable|status\n"
     "\n"
-    "Makes clients of etcd's API log in, or no longer. There must be a user \"root\", who may do everything;\n"
+    "Makes clients of etcd's API log in, or no longer. There must be a user \"root\", who may do "
+    "everything;\n"
     "see \"concordfs user --help\" and \"concordfs role --help\".\n"
     "\n"
-    "root on the host of any member, and the user that runs it, still read and change everything there.\n"
+    "root on the host of any member, and the user that runs it, still read and change everything "
+    "there.\n"
     "\n"
-    "  -w, --write-out F   simple (default), json or fields\n"
-    FLAGS_HELP
-    "\n"
+    "  -w, --write-out F   simple (default), json or fields\n" FLAGS_HELP "\n"
     "Examples:\n"
     "  concordfs user add root\n"
     "  concordfs auth enable\n"
@@ -33,14 +33,16 @@ static const char auth_help[] =
     "\n"
     "Exit status: 0 done, 1 failed, 2 usage.\n";
 
-static const struct option auth_options[] = {{"write-out", required_argument, NULL, 'w'}, FLAGS, {0}};
+static const struct option auth_options[] = {
+    {"write-out", required_argument, NULL, 'w'}, FLAGS, {0}};
 
 /* Gives the user root the role root, which has to be there. */
 static enum err_code make_root(struct rpc_command *command, struct err *err)
 {
     struct buf request = {0}, answer = {0};
     wire_put_bytes(&request, 1, BYTES_LITERAL("root"));
-    enum err_code code = rpc_command_more(command, AUTH("RoleAdd"), buf_bytes(&request), &answer, err);
+    enum err_code code =
+        rpc_command_more(command, AUTH("RoleAdd"), buf_bytes(&request), &answer, err);
     wire_put_bytes(&request, 2, BYTES_LITERAL("root"));
     if (code == ERR_OK || code == ERR_EXISTS)
         code = rpc_command_more(command, AUTH("UserGrantRole"), buf_bytes(&request), &answer, err);
@@ -52,17 +54,21 @@ static enum err_code make_root(struct rpc_command *command, struct err *err)
 static int enable(struct rpc_command *command)
 {
     struct err err = {0};
-    enum err_code code = rpc_command_more(command, AUTH("AuthEnable"), BYTES_EMPTY, &command->answer, &err);
+    enum err_code code =
+        rpc_command_more(command, AUTH("AuthEnable"), BYTES_EMPTY, &command->answer, &err);
     if (code != ERR_OK && strstr(err.text, "root user does not have root role")) {
         code = make_root(command, &err);
         if (code == ERR_OK)
-            code = rpc_command_more(command, AUTH("AuthEnable"), BYTES_EMPTY, &command->answer, &err);
+            code =
+                rpc_command_more(command, AUTH("AuthEnable"), BYTES_EMPTY, &command->answer, &err);
     }
     if (code != ERR_OK)
         return cmd_fail("auth", code, &err);
     puts("Authentication Enabled");
     fflush(stdout);
-    fputs("root on the host of any member, and the user that runs it, can still read and change everything\n", stderr);
+    fputs("root on the host of any member, and the user that runs it, can still read and change "
+          "everything\n",
+          stderr);
     return CMD_OK;
 }
 
@@ -76,8 +82,8 @@ static int print_disabled(struct rpc_command *command)
 static int print_status(struct rpc_command *command)
 {
     struct bytes answer = buf_bytes(&command->answer);
-    printf("Authentication Status: %s\nAuthRevision: %" PRIu64 "\n", wire_find_u64(answer, 2) ? "true" : "false",
-           wire_find_u64(answer, 3));
+    printf("Authentication Status: %s\nAuthRevision: %" PRIu64 "\n",
+           wire_find_u64(answer, 2) ? "true" : "false", wire_find_u64(answer, 3));
     return CMD_OK;
 }
 
@@ -103,16 +109,15 @@ static const char user_help[] =
     "       concordfs user [OPTION..] list\n"
     "       concordfs user [OPTION..] grant-role|revoke-role NAME ROLE\n"
     "\n"
-    "The users of etcd's API. add and passwd ask for the password twice, without echo. Where standard input is\n"
+    "The users of etcd's API. add and passwd ask for the password twice, without echo. Where "
+    "standard input is\n"
     "no terminal, they read it from there, once.\n"
     "\n"
     "  --interactive=false   read the password from standard input\n"
     "  --new-user-password P the password; other users of this host can see it\n"
     "  --no-password         the user logs in by a certificate alone\n"
     "  --detail              with get: also print the permissions of the roles\n"
-    "  -w, --write-out F     simple (default), json or fields\n"
-    FLAGS_HELP
-    "\n"
+    "  -w, --write-out F     simple (default), json or fields\n" FLAGS_HELP "\n"
     "Examples:\n"
     "  concordfs user add alice\n"
     "  concordfs user grant-role alice app\n"
@@ -273,12 +278,16 @@ static int print_user(struct rpc_command *command)
 
 static const struct rpc_command_action user_actions[] = {
     {"add", "NAME", 1, 1, AUTH("UserAdd"), &schema_header_response, fill_add, print_added},
-    {"passwd", "NAME", 1, 1, AUTH("UserChangePassword"), &schema_header_response, fill_passwd, print_changed},
+    {"passwd", "NAME", 1, 1, AUTH("UserChangePassword"), &schema_header_response, fill_passwd,
+     print_changed},
     {"get", "NAME", 1, 1, AUTH("UserGet"), &schema_roles_response, fill_words, print_user},
-    {"delete", "NAME", 1, 1, AUTH("UserDelete"), &schema_header_response, fill_words, print_deleted},
+    {"delete", "NAME", 1, 1, AUTH("UserDelete"), &schema_header_response, fill_words,
+     print_deleted},
     {"list", "", 0, 0, AUTH("UserList"), &schema_users_response, NULL, rpc_command_print_names},
-    {"grant-role", "NAME and ROLE", 2, 2, AUTH("UserGrantRole"), &schema_header_response, fill_words, print_granted},
-    {"revoke-role", "NAME and ROLE", 2, 2, AUTH("UserRevokeRole"), &schema_header_response, fill_words, print_revoked},
+    {"grant-role", "NAME and ROLE", 2, 2, AUTH("UserGrantRole"), &schema_header_response,
+     fill_words, print_granted},
+    {"revoke-role", "NAME and ROLE", 2, 2, AUTH("UserRevokeRole"), &schema_header_response,
+     fill_words, print_revoked},
     {0},
 };
 

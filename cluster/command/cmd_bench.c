@@ -11,11 +11,13 @@
 static const char help[] =
     "usage: concordfs bench put|get|range|txn|watch|lease [OPTION..]\n"
     "\n"
-    "Measures a server of etcd's API. Each client sends its next request when it has its answer. Writes keys below\n"
+    "Measures a server of etcd's API. Each client sends its next request when it has its answer. "
+    "Writes keys below\n"
     "/bench/ of that server.\n"
     "\n"
     "  --endpoints LIST    the servers, HOST:PORT,...; default: 127.0.0.1:2379\n"
-    "  --cacert FILE       encrypts: certificates of authorities that may have signed the servers'\n"
+    "  --cacert FILE       encrypts: certificates of authorities that may have signed the "
+    "servers'\n"
     "  --cert FILE, --key FILE     who the clients are\n"
     "  --clients N         clients at a time; default: 1. For watch: watchers of one key\n"
     "  --conns N           connections that they share; default: one for each client, at most 100\n"
@@ -30,8 +32,18 @@ static const char help[] =
     "\n"
     "Exit status: 0 all requests succeeded, 1 some failed, 2 usage.\n";
 
-enum { OPTION_ENDPOINTS = 256, OPTION_CLIENTS, OPTION_CONNECTIONS, OPTION_TOTAL, OPTION_KEYS, OPTION_SIZE,
-       OPTION_RATE, OPTION_CACERT, OPTION_CERT, OPTION_KEY };
+enum {
+    OPTION_ENDPOINTS = 256,
+    OPTION_CLIENTS,
+    OPTION_CONNECTIONS,
+    OPTION_TOTAL,
+    OPTION_KEYS,
+    OPTION_SIZE,
+    OPTION_RATE,
+    OPTION_CACERT,
+    OPTION_CERT,
+    OPTION_KEY
+};
 
 static const struct option options[] = {
     {"endpoints", required_argument, NULL, OPTION_ENDPOINTS},
@@ -60,17 +72,32 @@ static int take_number(const char *name, long most, long *ret)
 static int take_option(struct load_options *load, int option, char **argv)
 {
     switch (option) {
-    case OPTION_ENDPOINTS: load->endpoints = optarg; return CMD_OK;
-    case OPTION_CACERT: load->server.authority = optarg; return CMD_OK;
-    case OPTION_CERT: load->server.certificate = optarg; return CMD_OK;
-    case OPTION_KEY: load->server.key = optarg; return CMD_OK;
-    case OPTION_CLIENTS: return take_number("--clients", 100000, &load->clients);
-    case OPTION_CONNECTIONS: return take_number("--conns", 10000, &load->connections);
-    case OPTION_TOTAL: return take_number("--total", 100000000, &load->total);
-    case OPTION_KEYS: return take_number("--keys", 99999999, &load->keys);
-    case OPTION_SIZE: return take_number("--val-size", 1000000, &load->value_size);
-    case OPTION_RATE: return take_number("--rate", 10000000, &load->rate);
-    default: return cmd_bad_option("bench", option, argv);
+    case OPTION_ENDPOINTS:
+        load->endpoints = optarg;
+        return CMD_OK;
+    case OPTION_CACERT:
+        load->server.authority = optarg;
+        return CMD_OK;
+    case OPTION_CERT:
+        load->server.certificate = optarg;
+        return CMD_OK;
+    case OPTION_KEY:
+        load->server.key = optarg;
+        return CMD_OK;
+    case OPTION_CLIENTS:
+        return take_number("--clients", 100000, &load->clients);
+    case OPTION_CONNECTIONS:
+        return take_number("--conns", 10000, &load->connections);
+    case OPTION_TOTAL:
+        return take_number("--total", 100000000, &load->total);
+    case OPTION_KEYS:
+        return take_number("--keys", 99999999, &load->keys);
+    case OPTION_SIZE:
+        return take_number("--val-size", 1000000, &load->value_size);
+    case OPTION_RATE:
+        return take_number("--rate", 10000000, &load->rate);
+    default:
+        return cmd_bad_option("bench", option, argv);
     }
 }
 
@@ -82,7 +109,9 @@ static int take_kind(struct load_options *load, const char *word)
             load->kind = (enum load_kind)i;
             return CMD_OK;
         }
-    return cmd_usage("bench", word ? "unknown load: \"%s\"" : "put, get, range, txn, watch or lease is needed", word);
+    return cmd_usage(
+        "bench", word ? "unknown load: \"%s\"" : "put, get, range, txn, watch or lease is needed",
+        word);
 }
 
 /* ---- the result ---- */
@@ -90,7 +119,9 @@ static int take_kind(struct load_options *load, const char *word)
 static double at(const struct load_result *result, double part)
 {
     long place = (long)((double)result->count * part);
-    return result->count ? result->latencies_us[place < result->count ? place : result->count - 1] / 1000.0 : 0;
+    return result->count
+               ? result->latencies_us[place < result->count ? place : result->count - 1] / 1000.0
+               : 0;
 }
 
 /* A line for each doubling of the latency. */
@@ -113,7 +144,8 @@ static void print_result(const struct load_result *result)
 {
     printf("requests %ld, failed %ld, %.2f s\n", result->count, result->failed, result->seconds);
     printf("rate %.0f/s\n", result->seconds > 0 ? (double)result->count / result->seconds : 0);
-    printf("p50 %.3f ms, p99 %.3f ms, longest %.3f ms\n", at(result, 0.5), at(result, 0.99), at(result, 1));
+    printf("p50 %.3f ms, p99 %.3f ms, longest %.3f ms\n", at(result, 0.5), at(result, 0.99),
+           at(result, 1));
     print_histogram(result);
 }
 
@@ -128,7 +160,8 @@ static int run(const struct load_options *load)
     if (code != ERR_OK)
         return cmd_fail("bench", code, &err);
     if (result.failed) {
-        err_set(&err, ERR_IO, "%ld requests failed, the first with %s", result.failed, result.first_failure);
+        err_set(&err, ERR_IO, "%ld requests failed, the first with %s", result.failed,
+                result.first_failure);
         return cmd_fail("bench", ERR_IO, &err);
     }
     return cmd_finish("bench", CMD_OK);
@@ -136,8 +169,13 @@ static int run(const struct load_options *load)
 
 int cmd_bench(int argc, char **argv)
 {
-    struct load_options load = {.endpoints = "127.0.0.1:2379", .clients = 1, .total = 10000, .keys = 10000,
-                                .value_size = 256, .prefix = "/bench/", .server.dial_timeout_ms = REMOTE_DIAL_MS};
+    struct load_options load = {.endpoints = "127.0.0.1:2379",
+                                .clients = 1,
+                                .total = 10000,
+                                .keys = 10000,
+                                .value_size = 256,
+                                .prefix = "/bench/",
+                                .server.dial_timeout_ms = REMOTE_DIAL_MS};
     int status = CMD_OK, option;
     optind = 0;
     while (status == CMD_OK && (option = getopt_long(argc, argv, ":h", options, NULL)) != -1) {

@@ -1,4 +1,5 @@
-/* concordfs health: one line and an exit status, in time. A child does the asking: a frozen mount blocks whoever looks at it. */
+/* concordfs health: one line and an exit status, in time. A child does the asking: a frozen mount
+ * blocks whoever looks at it. */
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -17,11 +18,12 @@
 static const char help[] =
     "usage: concordfs health [--timeout TIME] [DIR]\n"
     "\n"
-    "Prints one line that begins with \"healthy\" or \"unhealthy\". A member is healthy if it answers a read\n"
-    "that a quorum has confirmed, and has no alarm and no error. Missing members are named either way.\n"
+    "Prints one line that begins with \"healthy\" or \"unhealthy\". A member is healthy if it "
+    "answers a read\n"
+    "that a quorum has confirmed, and has no alarm and no error. Missing members are named either "
+    "way.\n"
     "\n"
-    "  --timeout TIME      unhealthy after this time without an answer; default: 3s\n"
-    FLAGS_HELP
+    "  --timeout TIME      unhealthy after this time without an answer; default: 3s\n" FLAGS_HELP
     "\n"
     "Examples:\n"
     "  concordfs health ~/cfg || concordfs status ~/cfg\n"
@@ -30,7 +32,8 @@ static const char help[] =
 
 enum { OPTION_TIMEOUT = 256 };
 
-static const struct option options[] = {{"timeout", required_argument, NULL, OPTION_TIMEOUT}, FLAGS, {0}};
+static const struct option options[] = {
+    {"timeout", required_argument, NULL, OPTION_TIMEOUT}, FLAGS, {0}};
 
 /* Appends the line of status with that name, if it says anything. Returns whether it does. */
 static bool add_fact(struct buf *facts, struct bytes status, const char *name)
@@ -38,7 +41,8 @@ static bool add_fact(struct buf *facts, struct bytes status, const char *name)
     struct bytes value = status_find(status, name);
     if (!value.size || bytes_equal(value, BYTES_LITERAL("none")))
         return false;
-    buf_append_format(facts, "%s%s: %.*s", facts->size ? "; " : "", name, (int)value.size, (const char *)value.data);
+    buf_append_format(facts, "%s%s: %.*s", facts->size ? "; " : "", name, (int)value.size,
+                      (const char *)value.data);
     return true;
 }
 
@@ -46,8 +50,10 @@ static bool judge(struct bytes status, struct buf *ret_facts)
 {
     add_fact(ret_facts, status, "quorum");
     add_fact(ret_facts, status, "missing");
-    bool has_alarm = add_fact(ret_facts, status, "alarm"), has_error = add_fact(ret_facts, status, "last error");
-    return !has_alarm && !has_error && bytes_starts_with(status_find(status, "quorum"), BYTES_LITERAL("yes"));
+    bool has_alarm = add_fact(ret_facts, status, "alarm"),
+         has_error = add_fact(ret_facts, status, "last error");
+    return !has_alarm && !has_error &&
+           bytes_starts_with(status_find(status, "quorum"), BYTES_LITERAL("yes"));
 }
 
 /* Asks the member, and writes the line to standard output in one piece. */
@@ -55,17 +61,20 @@ static void probe(const struct remote_options *where)
 {
     struct client client = {0};
     struct socket_response response;
-    struct socket_request read = {.kind = SOCKET_RANGE, .range = {.key = BYTES_LITERAL("health"), .count_only = true}};
+    struct socket_request read = {.kind = SOCKET_RANGE,
+                                  .range = {.key = BYTES_LITERAL("health"), .count_only = true}};
     struct err err = {0};
     struct buf facts = {0};
     enum err_code code = client_open_at(&client, where, &err);
     if (code == ERR_OK)
-        code = client_call(&client, &(struct socket_request){.kind = SOCKET_STATUS}, &response, &err);
+        code =
+            client_call(&client, &(struct socket_request){.kind = SOCKET_STATUS}, &response, &err);
     bool is_healthy = code == ERR_OK && judge(response.status, &facts);
     if (is_healthy)
         code = client_call(&client, &read, &response, &err);
     if (code == ERR_OK)
-        dprintf(STDOUT_FILENO, "%s%.*s", is_healthy ? HEALTHY : UNHEALTHY, (int)facts.size, (const char *)facts.data);
+        dprintf(STDOUT_FILENO, "%s%.*s", is_healthy ? HEALTHY : UNHEALTHY, (int)facts.size,
+                (const char *)facts.data);
     else
         dprintf(STDOUT_FILENO, UNHEALTHY "%s", err.text);
     buf_release(&facts);
@@ -79,15 +88,17 @@ static int check(const struct remote_options *where, int timeout_ms)
     struct err err;
     pid_t child = pipe2(ends, O_CLOEXEC) == 0 ? fork() : -1;
     if (child < 0)
-        return cmd_fail_reading("health", err_set_errno(&err, errno, "cannot start the check"), &err);
-    if (child == 0) {                   /* if it hangs, it must not keep the caller's pipes open */
+        return cmd_fail_reading("health", err_set_errno(&err, errno, "cannot start the check"),
+                                &err);
+    if (child == 0) { /* if it hangs, it must not keep the caller's pipes open */
         dup2(ends[1], STDOUT_FILENO);
         dup2(ends[1], STDERR_FILENO);
         probe(where);
         _exit(0);
     }
     close(ends[1]);
-    if (poll(&(struct pollfd){.fd = ends[0], .events = POLLIN}, 1, timeout_ms) != 1 || read(ends[0], line, sizeof(line) - 1) <= 0)
+    if (poll(&(struct pollfd){.fd = ends[0], .events = POLLIN}, 1, timeout_ms) != 1 ||
+        read(ends[0], line, sizeof(line) - 1) <= 0)
         snprintf(line, sizeof(line), UNHEALTHY "no answer within %d ms", timeout_ms);
     close(ends[0]);
     kill(child, SIGKILL);

@@ -14,14 +14,13 @@ static const char help[] =
     "       concordfs lease [OPTION..] list\n"
     "       concordfs lease [OPTION..] keep-alive LEASE [--once]\n"
     "\n"
-    "A lease ends TTL seconds after it was granted or kept alive last, and its keys are deleted with it.\n"
+    "A lease ends TTL seconds after it was granted or kept alive last, and its keys are deleted "
+    "with it.\n"
     "\"concordfs put --lease LEASE\" attaches a key. LEASE is the number that grant prints.\n"
     "\n"
     "  --keys              also print the keys of the lease\n"
     "  --once              keep it alive once, not until it ends or Ctrl-C\n"
-    "  -w, --write-out F   simple (default), json or fields\n"
-    FLAGS_HELP
-    "\n"
+    "  -w, --write-out F   simple (default), json or fields\n" FLAGS_HELP "\n"
     "Examples:\n"
     "  concordfs lease grant 60\n"
     "  concordfs lease keep-alive 694d7550a8b19102\n"
@@ -36,8 +35,14 @@ static const struct option options[] = {
     {0},
 };
 
-static uint64_t id_of(const struct rpc_command *command) { return wire_find_u64(buf_bytes(&command->answer), 2); }
-static int64_t ttl_of(const struct rpc_command *command) { return (int64_t)wire_find_u64(buf_bytes(&command->answer), 3); }
+static uint64_t id_of(const struct rpc_command *command)
+{
+    return wire_find_u64(buf_bytes(&command->answer), 2);
+}
+static int64_t ttl_of(const struct rpc_command *command)
+{
+    return (int64_t)wire_find_u64(buf_bytes(&command->answer), 3);
+}
 
 static int fill_grant(struct rpc_command *command)
 {
@@ -50,7 +55,8 @@ static int fill_grant(struct rpc_command *command)
 
 static int print_grant(struct rpc_command *command)
 {
-    printf("lease %016" PRIx64 " granted with TTL(%" PRId64 "s)\n", id_of(command), ttl_of(command));
+    printf("lease %016" PRIx64 " granted with TTL(%" PRId64 "s)\n", id_of(command),
+           ttl_of(command));
     return CMD_OK;
 }
 
@@ -85,8 +91,8 @@ static int print_time(struct rpc_command *command)
         printf("lease %016" PRIx64 " already expired\n", id_of(command));
         return CMD_OK;
     }
-    printf("lease %016" PRIx64 " granted with TTL(%" PRIu64 "s), remaining(%" PRId64 "s)", id_of(command), wire_find_u64(answer, 4),
-           ttl_of(command));
+    printf("lease %016" PRIx64 " granted with TTL(%" PRIu64 "s), remaining(%" PRId64 "s)",
+           id_of(command), wire_find_u64(answer, 4), ttl_of(command));
     if (command->wants_keys)
         fputs(", attached keys([", stdout);
     while (command->wants_keys && wire_next(&cursor, &field))
@@ -118,11 +124,13 @@ static int64_t print_kept(struct rpc_command *command)
 {
     int64_t ttl = ttl_of(command);
     if (command->format != CMD_PLAIN && ttl)
-        answer_print(&schema_lease_keep_alive_response, buf_bytes(&command->answer), command->format);
+        answer_print(&schema_lease_keep_alive_response, buf_bytes(&command->answer),
+                     command->format);
     else if (ttl)
         printf("lease %016" PRIx64 " keepalived with TTL(%" PRId64 ")\n", id_of(command), ttl);
     else
-        printf("lease %016" PRIx64 " expired or revoked.\n", wire_find_u64(buf_bytes(&command->request), 1));
+        printf("lease %016" PRIx64 " expired or revoked.\n",
+               wire_find_u64(buf_bytes(&command->request), 1));
     (void)fflush(stdout);
     return ttl;
 }
@@ -134,7 +142,8 @@ static int keep_alive(struct rpc_command *command)
     remote_set_mask(command->remote, signals_mask());
     for (;;) {
         buf_clear(&command->answer);
-        enum err_code code = rpc_command_more(command, LEASE("LeaseKeepAlive"), buf_bytes(&command->request), &command->answer, &err);
+        enum err_code code = rpc_command_more(command, LEASE("LeaseKeepAlive"),
+                                              buf_bytes(&command->request), &command->answer, &err);
         if (code != ERR_OK)
             return cmd_fail("lease", code, &err);
         int64_t ttl = print_kept(command);
@@ -147,9 +156,11 @@ static int keep_alive(struct rpc_command *command)
 }
 
 static const struct rpc_command_action actions[] = {
-    {"grant", "TTL", 1, 1, LEASE("LeaseGrant"), &schema_lease_grant_response, fill_grant, print_grant},
+    {"grant", "TTL", 1, 1, LEASE("LeaseGrant"), &schema_lease_grant_response, fill_grant,
+     print_grant},
     {"revoke", "LEASE", 1, 1, LEASE("LeaseRevoke"), &schema_header_response, fill_id, print_revoke},
-    {"timetolive", "LEASE", 1, 1, LEASE("LeaseTimeToLive"), &schema_lease_time_response, fill_time, print_time},
+    {"timetolive", "LEASE", 1, 1, LEASE("LeaseTimeToLive"), &schema_lease_time_response, fill_time,
+     print_time},
     {"list", "", 0, 0, LEASE("LeaseLeases"), &schema_leases_response, NULL, print_list},
     {"keep-alive", "LEASE", 1, 1, NULL, NULL, fill_id, keep_alive},
     {0},

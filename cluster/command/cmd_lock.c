@@ -1,7 +1,8 @@
 /* concordfs lock, elect: one of several at a time.
  *
- * Both stand on a session, and on the server's services for locks and elections, which wait for the turn. Whoever waits or holds
- * has a key below the name, and the lease of the session takes it away on every way out, a kill and a lost host included. */
+ * Both stand on a session, and on the server's services for locks and elections, which wait for the
+ * turn. Whoever waits or holds has a key below the name, and the lease of the session takes it away
+ * on every way out, a kill and a lost host included. */
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -15,10 +16,10 @@
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 
-#define LOCK_TTL_S 10                   /* etcdctl's */
+#define LOCK_TTL_S 10 /* etcdctl's */
 #define ELECT_TTL_S 60
 #define TTL_MAX_S (24 * 3600)
-#define KILL_AFTER_MS 5000              /* a command that does not end when it has lost its lock */
+#define KILL_AFTER_MS 5000 /* a command that does not end when it has lost its lock */
 
 struct contest {
     struct flags flags;
@@ -26,17 +27,19 @@ struct contest {
     long long ttl_s;
     struct session session;
     struct remote *remote;
-    struct remote_stream turn;          /* answers when it is ours */
+    struct remote_stream turn; /* answers when it is ours */
     struct buf answer;
-    int number;                         /* the signal that ended it */
+    int number; /* the signal that ended it */
 };
 
 static int lost(struct contest *contest)
 {
     struct err err;
-    return cmd_fail_reading(contest->flags.command,
-                            err_set(&err, ERR_SESSION_LOST, "the lease of \"%s\" was lost: no server has renewed it in time",
-                                    contest->name), &err);
+    return cmd_fail_reading(
+        contest->flags.command,
+        err_set(&err, ERR_SESSION_LOST,
+                "the lease of \"%s\" was lost: no server has renewed it in time", contest->name),
+        &err);
 }
 
 /* ---- waiting ---- */
@@ -57,8 +60,12 @@ static void ask_for_turn(struct contest *contest, const char *path, const char *
     buf_release(&request);
 }
 
-/* The same lease asks again for the same place in the queue, so a broken connection costs nothing. */
-static bool may_ask_again(enum err_code code) { return code == ERR_TIMEOUT || code == ERR_NO_LEADER || code == ERR_BUSY; }
+/* The same lease asks again for the same place in the queue, so a broken connection costs
+ * nothing. */
+static bool may_ask_again(enum err_code code)
+{
+    return code == ERR_TIMEOUT || code == ERR_NO_LEADER || code == ERR_BUSY;
+}
 
 /* Returns CMD_OK with the answer, or with a signal in number. */
 static int wait_for_turn(struct contest *contest, const char *path, const char *value)
@@ -88,8 +95,8 @@ static int print_key(struct contest *contest, struct bytes key)
     struct buf request = {0}, answer = {0};
     struct err err = {0};
     wire_put_bytes(&request, 1, key);
-    enum err_code code = remote_ask(contest->remote, "/etcdserverpb.KV/Range", buf_bytes(&request), REMOTE_REPEATED, &answer,
-                                    &err);
+    enum err_code code = remote_ask(contest->remote, "/etcdserverpb.KV/Range", buf_bytes(&request),
+                                    REMOTE_REPEATED, &answer, &err);
     struct bytes pair = wire_find_bytes(buf_bytes(&answer), 2);
     if (code == ERR_OK && pair.size)
         answer_print_pair(pair);
@@ -130,12 +137,14 @@ static void end_child(struct child *child)
 static int run_locked(struct contest *contest, char **argv)
 {
     struct child child = {0};
-    struct bytes key = wire_find_bytes(buf_bytes(&contest->answer), 2), header = wire_find_bytes(buf_bytes(&contest->answer), 1);
+    struct bytes key = wire_find_bytes(buf_bytes(&contest->answer), 2),
+                 header = wire_find_bytes(buf_bytes(&contest->answer), 1);
     char *environment[] = {mem_xformat("ETCD_LOCK_KEY=%.*s", (int)key.size, (const char *)key.data),
                            mem_xformat("ETCD_LOCK_REV=%" PRIu64, wire_find_u64(header, 3)), NULL};
     struct err err = {0};
     if (!child_start(&child, argv, environment, -1))
-        return cmd_fail_reading("lock", err_set(&err, ERR_IO, "there is no process for \"%s\"", argv[0]), &err);
+        return cmd_fail_reading(
+            "lock", err_set(&err, ERR_IO, "there is no process for \"%s\"", argv[0]), &err);
     int status = CMD_OK;
     while (status == CMD_OK && !child_has_ended(&child)) {
         if (!session_turn(&contest->session, -1)) {
@@ -156,14 +165,16 @@ static int run_locked(struct contest *contest, char **argv)
 static const char lock_help[] =
     "usage: concordfs lock [OPTION..] NAME [-- COMMAND..]\n"
     "\n"
-    "Waits until nobody else has the lock NAME, and runs COMMAND under it. Without COMMAND it prints the key of\n"
-    "the lock and holds it until Ctrl-C. The lock is given up on every way out. If no server can be reached for\n"
+    "Waits until nobody else has the lock NAME, and runs COMMAND under it. Without COMMAND it "
+    "prints the key of\n"
+    "the lock and holds it until Ctrl-C. The lock is given up on every way out. If no server can "
+    "be reached for\n"
     "the time to live, the lock may be somebody else's: then COMMAND is ended.\n"
     "\n"
-    "  --ttl N             seconds that others wait when this host is lost; default: 10\n"
-    FLAGS_HELP
-    "\n"
-    "COMMAND has the key in ETCD_LOCK_KEY, and in ETCD_LOCK_REV a number that grows with each holder.\n"
+    "  --ttl N             seconds that others wait when this host is lost; default: "
+    "10\n" FLAGS_HELP "\n"
+    "COMMAND has the key in ETCD_LOCK_KEY, and in ETCD_LOCK_REV a number that grows with each "
+    "holder.\n"
     "\n"
     "Examples:\n"
     "  concordfs lock backup -- tar czf /backup/cfg.tgz ~/cfg\n"
@@ -172,7 +183,8 @@ static const char lock_help[] =
 
 enum { OPTION_TTL = 256 };
 
-static const struct option lock_options[] = {{"ttl", required_argument, NULL, OPTION_TTL}, FLAGS, {0}};
+static const struct option lock_options[] = {
+    {"ttl", required_argument, NULL, OPTION_TTL}, FLAGS, {0}};
 
 static int lock_run(struct contest *contest, char **argv)
 {
@@ -187,21 +199,19 @@ static int lock_run(struct contest *contest, char **argv)
 
 /* ---- elect ---- */
 
-static const char elect_help[] =
-    "usage: concordfs elect [OPTION..] NAME VALUE\n"
-    "       concordfs elect [OPTION..] -l NAME\n"
-    "\n"
-    "Stands for election: waits until it leads, prints its key and VALUE, and leads until Ctrl-C. With -l it\n"
-    "prints the key and the value of each leader.\n"
-    "\n"
-    "  -l, --listen        watch the election\n"
-    FLAGS_HELP
-    "\n"
-    "Examples:\n"
-    "  concordfs elect scheduler \"$(hostname)\"\n"
-    "  concordfs elect -l scheduler\n"
-    "\n"
-    "Exit status: 0 ended by a signal, 1 failed or lost, 2 usage.\n";
+static const char elect_help[] = "usage: concordfs elect [OPTION..] NAME VALUE\n"
+                                 "       concordfs elect [OPTION..] -l NAME\n"
+                                 "\n"
+                                 "Stands for election: waits until it leads, prints its key and "
+                                 "VALUE, and leads until Ctrl-C. With -l it\n"
+                                 "prints the key and the value of each leader.\n"
+                                 "\n"
+                                 "  -l, --listen        watch the election\n" FLAGS_HELP "\n"
+                                 "Examples:\n"
+                                 "  concordfs elect scheduler \"$(hostname)\"\n"
+                                 "  concordfs elect -l scheduler\n"
+                                 "\n"
+                                 "Exit status: 0 ended by a signal, 1 failed or lost, 2 usage.\n";
 
 static const struct option elect_options[] = {{"listen", no_argument, NULL, 'l'}, FLAGS, {0}};
 
@@ -210,7 +220,8 @@ static int elect_run(struct contest *contest, char **argv)
     int status = wait_for_turn(contest, "/v3electionpb.Election/Campaign", argv[0]);
     if (status != CMD_OK || contest->number)
         return status;
-    status = print_key(contest, wire_find_bytes(wire_find_bytes(buf_bytes(&contest->answer), 2), 2));
+    status =
+        print_key(contest, wire_find_bytes(wire_find_bytes(buf_bytes(&contest->answer), 2), 2));
     return status == CMD_OK ? hold(contest) : status;
 }
 
@@ -225,7 +236,8 @@ static int listen_run(struct contest *contest)
     stream->has_ended = true;
     while (!signals_end() && code == ERR_OK) {
         if (stream->has_ended) {
-            code = remote_stream_open(contest->remote, stream, "/v3electionpb.Election/Observe", &err);
+            code =
+                remote_stream_open(contest->remote, stream, "/v3electionpb.Election/Observe", &err);
             if (code == ERR_OK)
                 remote_stream_send(stream, buf_bytes(&request), true);
             else if (may_ask_again(code))
@@ -245,7 +257,8 @@ static int listen_run(struct contest *contest)
 
 /* ---- both ---- */
 
-static int contest_run(struct contest *contest, char **argv, int (*run)(struct contest *contest, char **argv))
+static int contest_run(struct contest *contest, char **argv,
+                       int (*run)(struct contest *contest, char **argv))
 {
     struct err err = {0};
     signals_catch();
@@ -278,7 +291,8 @@ int cmd_lock(int argc, char **argv)
         if (option != OPTION_TTL)
             status = flags_take(&contest.flags, option, argv);
         else if (cmd_parse_number(optarg, 1, TTL_MAX_S, &contest.ttl_s) != ERR_OK)
-            status = cmd_usage("lock", "--ttl is a number of seconds from 1 to %d, not \"%s\"", TTL_MAX_S, optarg);
+            status = cmd_usage("lock", "--ttl is a number of seconds from 1 to %d, not \"%s\"",
+                               TTL_MAX_S, optarg);
     }
     if (status == CMD_OK && optind == argc)
         status = cmd_usage("lock", "NAME is missing");
@@ -299,7 +313,8 @@ int cmd_elect(int argc, char **argv)
     int option, status = CMD_OK;
     flags_init(&contest.flags, "elect");
     optind = 0;
-    while (status == CMD_OK && (option = getopt_long(argc, argv, ":lh", elect_options, NULL)) != -1) {
+    while (status == CMD_OK &&
+           (option = getopt_long(argc, argv, ":lh", elect_options, NULL)) != -1) {
         if (option == 'h') {
             fputs(elect_help, stdout);
             return cmd_finish("elect", CMD_OK);
@@ -310,7 +325,8 @@ int cmd_elect(int argc, char **argv)
             status = flags_take(&contest.flags, option, argv);
     }
     if (status == CMD_OK && argc - optind != (listens ? 1 : 2))
-        status = cmd_usage("elect", listens ? "NAME alone goes with -l" : "NAME and VALUE are needed, or -l NAME");
+        status = cmd_usage("elect", listens ? "NAME alone goes with -l"
+                                            : "NAME and VALUE are needed, or -l NAME");
     if (status == CMD_OK)
         status = flags_complete(&contest.flags);
     if (status == CMD_OK) {

@@ -15,11 +15,14 @@
 static const char help[] =
     "usage: concordfs recover [--yes] [--data DIR]\n"
     "\n"
-    "Makes a stopped member a new cluster of one, when the majority of its cluster is lost for good. It\n"
-    "shows what the member holds, and asks. Changes that had not reached this member are lost. Old\n"
+    "Makes a stopped member a new cluster of one, when the majority of its cluster is lost for "
+    "good. It\n"
+    "shows what the member holds, and asks. Changes that had not reached this member are lost. "
+    "Old\n"
     "members are told to stop when they appear; \"concordfs rejoin\" brings their hosts back.\n"
     "\n"
-    "If several members are left, stop them all. Recover the one whose last entry has the highest term,\n"
+    "If several members are left, stop them all. Recover the one whose last entry has the highest "
+    "term,\n"
     "and among those the highest index.\n"
     "\n"
     "  -y, --yes           do not ask\n"
@@ -30,17 +33,20 @@ static const char help[] =
     "\n"
     "Exit status: 0 done, 1 failed or refused, 2 usage, 3 not a data folder of a member.\n";
 
-static const struct option options[] = {
-    {"data", required_argument, NULL, 'd'}, {"yes", no_argument, NULL, 'y'}, {"help", no_argument, NULL, 'h'}, {0}};
+static const struct option options[] = {{"data", required_argument, NULL, 'd'},
+                                        {"yes", no_argument, NULL, 'y'},
+                                        {"help", no_argument, NULL, 'h'},
+                                        {0}};
 
 static void show(const struct former *former, const struct recovery_summary *summary)
 {
     struct buf when = {0};
     status_format_time(&when, summary->time);
-    printf("cluster: %016" PRIx64 "\nrevision: %" PRId64 "\nlater entries: %" PRIu64 ", which are kept\n", former->cluster_ids[0],
-           summary->revision, summary->undecided);
-    printf("last entry: term %" PRIu64 ", index %" PRIu64 ", %.*s\n", summary->term, summary->index, (int)when.size,
-           (const char *)when.data);
+    printf("cluster: %016" PRIx64 "\nrevision: %" PRId64 "\nlater entries: %" PRIu64
+           ", which are kept\n",
+           former->cluster_ids[0], summary->revision, summary->undecided);
+    printf("last entry: term %" PRIu64 ", index %" PRIu64 ", %.*s\n", summary->term, summary->index,
+           (int)when.size, (const char *)when.data);
     for (size_t i = 0; i < former->count; i++)
         printf("member: %s %s%s\n", former->members[i].name, former->members[i].address,
                former->members[i].id == former->self ? " (this one)" : "");
@@ -55,8 +61,11 @@ static enum err_code check_silence(const struct opening *opening, struct err *er
     struct buf names = {0};
     enum err_code code = opening->former.count ? repair_probe(opening, &names, err) : ERR_OK;
     if (!code && names.size)
-        code = err_set(err, ERR_INVALID, "nothing was changed, because members still answer. Start this one if that makes a "
-                       "majority; else stop them: %.*s", (int)names.size - 2, (const char *)names.data + 2);
+        code = err_set(
+            err, ERR_INVALID,
+            "nothing was changed, because members still answer. Start this one if that makes a "
+            "majority; else stop them: %.*s",
+            (int)names.size - 2, (const char *)names.data + 2);
     buf_release(&names);
     return code;
 }
@@ -64,7 +73,8 @@ static enum err_code check_silence(const struct opening *opening, struct err *er
 static enum err_code ask(const char *name, struct err *err)
 {
     char line[64], word[8] = "";
-    fprintf(stderr, "Make \"%s\" a cluster of one? The other members can never serve again. [y/N] ", name);
+    fprintf(stderr, "Make \"%s\" a cluster of one? The other members can never serve again. [y/N] ",
+            name);
     if (fgets(line, sizeof line, stdin))
         (void)sscanf(line, "%7s", word);
     else
@@ -74,20 +84,22 @@ static enum err_code ask(const char *name, struct err *err)
     return err_set(err, ERR_INVALID, "nothing was changed; answer \"yes\", or use --yes");
 }
 
-static enum err_code decide(struct opening *opening, struct home *home, bool is_sure, struct err *err)
+static enum err_code decide(struct opening *opening, struct home *home, bool is_sure,
+                            struct err *err)
 {
     struct recovery_summary summary;
     enum err_code code = recovery_look(opening, home, &summary, err);
     if (code || summary.is_resumed)
         return code;
     show(&opening->former, &summary);
-    if (!opening->start.listen[0])      /* a folder that was set aside: its cluster goes on, and is never called */
+    /* a folder that was set aside: its cluster goes on, and is never called */
+    if (!opening->start.listen[0])
         opening->former.count = 0;
     code = check_silence(opening, err);
     if (code || is_sure)
         return code;
     code = ask(opening->start.name, err);
-    return code ? code : check_silence(opening, err);       /* the answer may have taken hours */
+    return code ? code : check_silence(opening, err); /* the answer may have taken hours */
 }
 
 static enum err_code recover(struct datadir *folder, bool is_sure, struct err *err)
@@ -96,16 +108,23 @@ static enum err_code recover(struct datadir *folder, bool is_sure, struct err *e
     struct home *home = NULL;
     enum err_code code = home_leveldb_new(folder->path, &home, err);
     if (!code)
-        code = opening_begin(opening, &(struct opening_options){.folder = folder, .clock = clock_system(),
-                                                                .seed = rand_system_seed(), .level = LEVEL_KNOWN}, err);
+        code = opening_begin(opening,
+                             &(struct opening_options){.folder = folder,
+                                                       .clock = clock_system(),
+                                                       .seed = rand_system_seed(),
+                                                       .level = LEVEL_KNOWN},
+                             err);
     if (!code)
         code = decide(opening, home, is_sure, err);
     if (!code)
         code = recovery_run(opening, home, err);
     if (!code)
-        printf("\"%s\" is the only member of the new cluster %016" PRIx64 "; revisions go on %d higher\n"
-               "start it as usual; then on each old host: ssh %s concordfs member invite | concordfs rejoin\n",
-               folder->identity.name, folder->identity.cluster_id, RESTORE_REVISION_GAP, folder->identity.name);
+        printf("\"%s\" is the only member of the new cluster %016" PRIx64
+               "; revisions go on %d higher\n"
+               "start it as usual; then on each old host: ssh %s concordfs member invite | "
+               "concordfs rejoin\n",
+               folder->identity.name, folder->identity.cluster_id, RESTORE_REVISION_GAP,
+               folder->identity.name);
     home_leveldb_free(home);
     free(opening);
     return code;
@@ -120,10 +139,17 @@ int cmd_recover(int argc, char **argv)
     optind = 0;
     for (int option; (option = getopt_long(argc, argv, ":d:yh", options, NULL)) != -1;) {
         switch (option) {
-        case 'd': data = optarg; break;
-        case 'y': is_sure = true; break;
-        case 'h': fputs(help, stdout); return cmd_finish("recover", CMD_OK);
-        default: return cmd_bad_option("recover", option, argv);
+        case 'd':
+            data = optarg;
+            break;
+        case 'y':
+            is_sure = true;
+            break;
+        case 'h':
+            fputs(help, stdout);
+            return cmd_finish("recover", CMD_OK);
+        default:
+            return cmd_bad_option("recover", option, argv);
         }
     }
     if (optind < argc)

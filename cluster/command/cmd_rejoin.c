@@ -13,12 +13,16 @@
 static const char help[] =
     "usage: concordfs rejoin [OPTION..] [FILE | HOST:PORT]\n"
     "\n"
-    "Brings the host of a stopped member back as a new member: after a rollback of its disk, a damaged\n"
-    "log, its removal, or \"concordfs recover\" on another host. The old data moves to DIR/aside-ID and is\n"
-    "never deleted. Name, options and unsaved files (\"concordfs conflicts\") stay. The next start fetches\n"
+    "Brings the host of a stopped member back as a new member: after a rollback of its disk, a "
+    "damaged\n"
+    "log, its removal, or \"concordfs recover\" on another host. The old data moves to "
+    "DIR/aside-ID and is\n"
+    "never deleted. Name, options and unsaved files (\"concordfs conflicts\") stay. The next start "
+    "fetches\n"
     "the data of the cluster.\n"
     "\n"
-    "The invitation is read from FILE, or from standard input. HOST:PORT asks that member without one.\n"
+    "The invitation is read from FILE, or from standard input. HOST:PORT asks that member without "
+    "one.\n"
     "\n"
     "  --data DIR          the member's data folder\n"
     "  --name NAME         another name\n"
@@ -50,18 +54,22 @@ static void say(void *context, enum log_level level, const char *line)
 static bool is_joining(const struct datadir *folder, struct start *start)
 {
     struct err ignored;
-    return folder->disk && start_decide(start, &(struct start_options){0}, folder, &ignored) == ERR_OK &&
+    return folder->disk &&
+           start_decide(start, &(struct start_options){0}, folder, &ignored) == ERR_OK &&
            start->kind == START_JOIN;
 }
 
-/* Notes whom to ask before the identity goes: a start in between would begin a cluster of its own. */
-static enum err_code leave(struct datadir *folder, struct start_options given, struct start *start, struct err *err)
+/* Notes whom to ask before the identity goes: a start in between would begin a cluster of its
+ * own. */
+static enum err_code leave(struct datadir *folder, struct start_options given, struct start *start,
+                           struct err *err)
 {
     struct datadir as_new = *folder;
     struct ticket ticket;
     char *aside = NULL;
     as_new.has_identity = false;
-    if (!given.name && !(ticket_parse(bytes_of_text(given.join), &ticket, NULL) == ERR_OK && ticket.name[0]))
+    if (!given.name &&
+        !(ticket_parse(bytes_of_text(given.join), &ticket, NULL) == ERR_OK && ticket.name[0]))
         given.name = folder->identity.name;
     enum err_code code = start_decide(start, &given, &as_new, err);
     start_leave(start, &folder->identity);
@@ -79,7 +87,8 @@ static enum err_code leave(struct datadir *folder, struct start_options given, s
 static enum err_code join(const char *path, const struct start_options *given, struct err *err)
 {
     struct member *member;
-    enum err_code code = member_open(&member, &(struct member_options){.data_path = path, .start = *given, .log = say}, err);
+    enum err_code code = member_open(
+        &member, &(struct member_options){.data_path = path, .start = *given, .log = say}, err);
     if (code)
         return code;
     member_stop_now(member);
@@ -127,7 +136,9 @@ int cmd_rejoin(int argc, char **argv)
     if (optind + 1 < argc)
         return cmd_usage("rejoin", "too many arguments");
     if (optind == argc && flags_has_terminal())
-        return cmd_usage("rejoin", "an invitation is needed: pipe \"concordfs member invite\" into this command");
+        return cmd_usage(
+            "rejoin",
+            "an invitation is needed: pipe \"concordfs member invite\" into this command");
     given.join = optind < argc ? argv[optind] : "-";
     enum err_code code = rejoin(data, &given, &err);
     return code ? cmd_fail("rejoin", code, &err) : cmd_finish("rejoin", CMD_OK);

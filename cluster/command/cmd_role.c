@@ -16,9 +16,7 @@ static const char help[] =
     "\n"
     "  --prefix            all keys that begin with KEY\n"
     "  --from-key          all keys from KEY on\n"
-    "  -w, --write-out F   simple (default), json or fields\n"
-    FLAGS_HELP
-    "\n"
+    "  -w, --write-out F   simple (default), json or fields\n" FLAGS_HELP "\n"
     "Examples:\n"
     "  concordfs role add app\n"
     "  concordfs role grant-permission app readwrite /app/ --prefix\n"
@@ -49,7 +47,8 @@ static int put_keys(const struct rpc_command *command, int skip, struct buf *to)
     struct cmd_keys keys = {.is_prefix = command->is_prefix, .is_from_key = command->is_from_key};
     struct bytes key = BYTES_EMPTY;
     struct buf end = {0};
-    int status = cmd_parse_keys("role", keys, command->count - skip, command->words + skip, &key, &end);
+    int status =
+        cmd_parse_keys("role", keys, command->count - skip, command->words + skip, &key, &end);
     wire_put_some_bytes(to, 2, key);
     wire_put_some_bytes(to, 3, buf_bytes(&end));
     buf_release(&end);
@@ -58,13 +57,15 @@ static int put_keys(const struct rpc_command *command, int skip, struct buf *to)
 
 static int fill_grant(struct rpc_command *command)
 {
-    static const char *const types[] = {[READ] = "read", [WRITE] = "write", [READWRITE] = "readwrite"};
+    static const char *const types[] = {
+        [READ] = "read", [WRITE] = "write", [READWRITE] = "readwrite"};
     struct buf permission = {0};
     uint64_t type = 0;
     while (type < ARRAY_COUNT(types) && strcmp(types[type], command->words[1]) != 0)
         type++;
     if (type == ARRAY_COUNT(types))
-        return cmd_usage("role", "a permission is read, write or readwrite, not \"%s\"", command->words[1]);
+        return cmd_usage("role", "a permission is read, write or readwrite, not \"%s\"",
+                         command->words[1]);
     wire_put_some_u64(&permission, 1, type);
     int status = put_keys(command, 2, &permission);
     (void)fill_role(command);
@@ -99,7 +100,10 @@ static int print_updated(struct rpc_command *command)
     return CMD_OK;
 }
 
-static bool is_open(struct bytes end) { return bytes_equal(end, BYTES_LITERAL("\0")); }
+static bool is_open(struct bytes end)
+{
+    return bytes_equal(end, BYTES_LITERAL("\0"));
+}
 
 /* Behind the word and the bracket that it begins with. */
 static void print_range(struct bytes key, struct bytes end)
@@ -116,7 +120,8 @@ static void print_range(struct bytes key, struct bytes end)
 
 static int print_revoked(struct rpc_command *command)
 {
-    struct bytes key = wire_find_bytes(buf_bytes(&command->request), 2), end = wire_find_bytes(buf_bytes(&command->request), 3);
+    struct bytes key = wire_find_bytes(buf_bytes(&command->request), 2),
+                 end = wire_find_bytes(buf_bytes(&command->request), 3);
     fputs(end.size ? "Permission of range [" : "Permission of key ", stdout);
     print_range(key, end);
     printf(" is revoked from role %s\n", command->words[0]);
@@ -144,7 +149,8 @@ static void print_permissions(struct bytes answer, uint64_t type)
     struct cursor cursor = cursor_of(answer);
     struct wire_field field;
     while (wire_next(&cursor, &field))
-        if (field.number == 2 && (wire_find_u64(field.bytes, 1) == type || wire_find_u64(field.bytes, 1) == READWRITE))
+        if (field.number == 2 &&
+            (wire_find_u64(field.bytes, 1) == type || wire_find_u64(field.bytes, 1) == READWRITE))
             print_permission(field.bytes);
 }
 
@@ -170,10 +176,10 @@ static const struct rpc_command_action actions[] = {
     {"get", "ROLE", 1, 1, AUTH("RoleGet"), &schema_role_get_response, fill_role, print_role},
     {"delete", "ROLE", 1, 1, AUTH("RoleDelete"), &schema_header_response, fill_role, print_deleted},
     {"list", "", 0, 0, AUTH("RoleList"), &schema_roles_response, NULL, rpc_command_print_names},
-    {"grant-permission", "ROLE, read|write|readwrite and KEY", 3, 4, AUTH("RoleGrantPermission"), &schema_header_response,
-     fill_grant, print_updated},
-    {"revoke-permission", "ROLE and KEY", 2, 3, AUTH("RoleRevokePermission"), &schema_header_response, fill_revoke,
-     print_revoked},
+    {"grant-permission", "ROLE, read|write|readwrite and KEY", 3, 4, AUTH("RoleGrantPermission"),
+     &schema_header_response, fill_grant, print_updated},
+    {"revoke-permission", "ROLE and KEY", 2, 3, AUTH("RoleRevokePermission"),
+     &schema_header_response, fill_revoke, print_revoked},
     {0},
 };
 

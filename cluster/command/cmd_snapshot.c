@@ -15,13 +15,14 @@ static const char help[] =
     "       concordfs snapshot status FILE\n"
     "       concordfs snapshot restore --data DIR [--name NAME] FILE\n"
     "\n"
-    "save writes a backup of a running member: all files and keys with their history, settings and\n"
-    "users, at one revision. status checks a backup. restore makes a new cluster of one member from\n"
+    "save writes a backup of a running member: all files and keys with their history, settings "
+    "and\n"
+    "users, at one revision. status checks a backup. restore makes a new cluster of one member "
+    "from\n"
     "it, in a new data folder. FILE \"-\" is standard output or input.\n"
     "\n"
     "  --no-history        save only the newest version of each key\n"
-    "  --name NAME         the name of the restored member (default: the host name)\n"
-    FLAGS_HELP
+    "  --name NAME         the name of the restored member (default: the host name)\n" FLAGS_HELP
     "\n"
     "Examples:\n"
     "  concordfs snapshot save /backup/cfg\n"
@@ -31,8 +32,10 @@ static const char help[] =
 
 enum { OPTION_NAME = 256, OPTION_NO_HISTORY };
 
-static const struct option options[] = {
-    {"name", required_argument, NULL, OPTION_NAME}, {"no-history", no_argument, NULL, OPTION_NO_HISTORY}, FLAGS, {0}};
+static const struct option options[] = {{"name", required_argument, NULL, OPTION_NAME},
+                                        {"no-history", no_argument, NULL, OPTION_NO_HISTORY},
+                                        FLAGS,
+                                        {0}};
 
 static void show_progress(uint64_t size)
 {
@@ -69,7 +72,8 @@ static void print_summary(const struct archive_summary *summary)
     if (gmtime_r(&seconds, &parts))
         strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%SZ", &parts);
     hex_format(bytes_of(summary->digest, ARCHIVE_DIGEST_SIZE), digest);
-    printf("revision: %" PRId64 "\ncompacted: %" PRId64 "\nchanged: %s\nbytes: %" PRIu64 "\nchecksum: %s\n",
+    printf("revision: %" PRId64 "\ncompacted: %" PRId64 "\nchanged: %s\nbytes: %" PRIu64
+           "\nchecksum: %s\n",
            summary->state.revision, summary->state.floor, when, summary->size, digest);
 }
 
@@ -80,11 +84,14 @@ static int read_backup(const char *path, const char *data, const char *name)
     struct err err = {0};
     FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
     if (!file)
-        return cmd_fail_reading("snapshot", err_set(&err, ERR_IO, "%s: \"%s\"", strerror(errno), path), &err);
-    enum err_code code = data ? restoring_run(file, data, name, &summary, &err) : archive_read(file, NULL, &summary, &err);
+        return cmd_fail_reading("snapshot",
+                                err_set(&err, ERR_IO, "%s: \"%s\"", strerror(errno), path), &err);
+    enum err_code code = data ? restoring_run(file, data, name, &summary, &err)
+                              : archive_read(file, NULL, &summary, &err);
     fclose(file);
     if (code)
-        return cmd_fail_reading("snapshot", err_wrap(&err, code, "%s \"%s\"", data ? "restore" : "check", path), &err);
+        return cmd_fail_reading(
+            "snapshot", err_wrap(&err, code, "%s \"%s\"", data ? "restore" : "check", path), &err);
     if (data)
         printf("restored revision %" PRId64 " as revision %" PRId64 " of a new cluster\n"
                "mount it with: concordfs mount --data %s DIR\n",
@@ -109,7 +116,8 @@ static int run(struct flags *flags, const char *name, bool has_history, int coun
         return cmd_usage("snapshot", "--no-history is an option of save");
     if (is_restore && !flags->remote.data)
         return cmd_usage("snapshot", "restore needs --data with a new folder");
-    return is_save ? save(flags, words[1], has_history) : read_backup(words[1], is_restore ? flags->remote.data : NULL, name);
+    return is_save ? save(flags, words[1], has_history)
+                   : read_backup(words[1], is_restore ? flags->remote.data : NULL, name);
 }
 
 int cmd_snapshot(int argc, char **argv)
@@ -120,7 +128,8 @@ int cmd_snapshot(int argc, char **argv)
     int option = 0, status = CMD_OK;
     flags_init(&flags, "snapshot");
     optind = 0;
-    while (status == CMD_OK && (option = getopt_long(argc, argv, ":h", options, NULL)) != -1 && option != 'h') {
+    while (status == CMD_OK && (option = getopt_long(argc, argv, ":h", options, NULL)) != -1 &&
+           option != 'h') {
         if (option == OPTION_NAME)
             name = optarg;
         else if (option == OPTION_NO_HISTORY)

@@ -10,16 +10,16 @@
 static const char help[] =
     "usage: concordfs txn [OPTION..] < TXN\n"
     "\n"
-    "Reads comparisons, operations for the case that all of them hold, and operations for the other case; an\n"
+    "Reads comparisons, operations for the case that all of them hold, and operations for the "
+    "other case; an\n"
     "empty line ends each part. All operations take effect in one revision, or none does.\n"
     "\n"
     "  comparisons   value|version|create|mod|lease(\"KEY\") =|!=|<|> \"VALUE\"\n"
-    "  operations    put KEY VALUE, get KEY [END], del KEY [END], with the options of these commands\n"
+    "  operations    put KEY VALUE, get KEY [END], del KEY [END], with the options of these "
+    "commands\n"
     "\n"
     "  -i, --interactive   say what comes next; also where standard input is a terminal\n"
-    "  -w, --write-out F   simple (default), json or fields\n"
-    FLAGS_HELP
-    "\n"
+    "  -w, --write-out F   simple (default), json or fields\n" FLAGS_HELP "\n"
     "Examples:\n"
     "  concordfs txn < change\n"
     "\n"
@@ -62,7 +62,8 @@ static int take_option(struct txn *txn, int option, char **argv)
 /* Reads up to an empty line, or the end. part: 1 comparisons, 2 and 3 operations. */
 static int read_part(struct txn *txn, uint32_t part)
 {
-    static const char *const prompts[] = {"compares:", "success requests (get, put, del):", "failure requests (get, put, del):"};
+    static const char *const prompts[] = {
+        "compares:", "success requests (get, put, del):", "failure requests (get, put, del):"};
     struct err err = {0};
     char *line = NULL;
     size_t capacity = 0;
@@ -75,7 +76,8 @@ static int read_part(struct txn *txn, uint32_t part)
             line[--size] = '\0';
         if (!line[strspn(line, " \t\r")])
             break;
-        code = part == 1 ? txn_text_compare(line, &txn->request, &err) : txn_text_operation(line, part, &txn->request, &err);
+        code = part == 1 ? txn_text_compare(line, &txn->request, &err)
+                         : txn_text_operation(line, part, &txn->request, &err);
         if (code == ERR_OK && txn->request.size > REQUEST_SIZE_MAX)
             code = err_set(&err, ERR_TOO_BIG, "the txn is larger than %d bytes", REQUEST_SIZE_MAX);
     }
@@ -100,7 +102,9 @@ static void print_pairs(struct bytes message, uint32_t number)
 static void print_operation(const struct wire_field *answer)
 {
     switch (answer->number) {
-    case 1: print_pairs(answer->bytes, 2); break;
+    case 1:
+        print_pairs(answer->bytes, 2);
+        break;
     case 2:
         puts("OK");
         print_pairs(answer->bytes, 2);
@@ -138,7 +142,8 @@ static int run(struct txn *txn)
         return status;
     enum err_code code = remote_open(&remote, &txn->flags.remote, &err);
     if (code == ERR_OK)
-        code = remote_ask(remote, "/etcdserverpb.KV/Txn", buf_bytes(&txn->request), REMOTE_ONCE, &txn->answer, &err);
+        code = remote_ask(remote, "/etcdserverpb.KV/Txn", buf_bytes(&txn->request), REMOTE_ONCE,
+                          &txn->answer, &err);
     remote_close(remote);
     if (code != ERR_OK)
         return cmd_fail("txn", code, &err);

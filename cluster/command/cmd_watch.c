@@ -1,7 +1,8 @@
 /* concordfs watch: changes as they happen.
  *
- * The watch knows which revision comes next. When a connection breaks, it begins there again on the next server, so no event is
- * left out and none comes twice. While a command runs, nothing is read: the server holds the place. */
+ * The watch knows which revision comes next. When a connection breaks, it begins there again on the
+ * next server, so no event is left out and none comes twice. While a command runs, nothing is read:
+ * the server holds the place. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,26 +17,28 @@
 #include "proto/base/mem.h"
 #include "proto/kv.h"
 
-#define AGAIN_MS 200                    /* between two attempts to reach a server */
-#define VARIABLE_SIZE_MAX (100 * KIB)   /* the system takes no more than 128 KiB of one */
+#define AGAIN_MS 200                  /* between two attempts to reach a server */
+#define VARIABLE_SIZE_MAX (100 * KIB) /* the system takes no more than 128 KiB of one */
 
 static const char help[] =
     "usage: concordfs watch [OPTION..] KEY [END] [-- COMMAND..]\n"
     "\n"
-    "Prints each change of a key, or of the keys from KEY up to END (exclusive), until Ctrl-C: PUT or DELETE, the\n"
+    "Prints each change of a key, or of the keys from KEY up to END (exclusive), until Ctrl-C: PUT "
+    "or DELETE, the\n"
     "key, and the value. With COMMAND it also runs that for each change, one after the other.\n"
     "\n"
     "  --prefix            every key that starts with KEY\n"
     "  --rev N             begin with revision N; without it with the next change\n"
     "  --prev-kv           also print the key and value before the change\n"
     "  --progress-notify   print the revision that was reached now and then when nothing changes\n"
-    "  --batch             run COMMAND once for all changes that have come, with one JSON object for each on its\n"
+    "  --batch             run COMMAND once for all changes that have come, with one JSON object "
+    "for each on its\n"
     "                      standard input\n"
-    "  -w, --write-out F   simple (default), json or fields\n"
-    FLAGS_HELP
-    "\n"
-    "COMMAND has the variables ETCD_WATCH_REVISION, and as quoted strings ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY\n"
-    "and ETCD_WATCH_VALUE. CONCORDFS_WATCH_KEY and CONCORDFS_WATCH_VALUE are the same without quotes.\n"
+    "  -w, --write-out F   simple (default), json or fields\n" FLAGS_HELP "\n"
+    "COMMAND has the variables ETCD_WATCH_REVISION, and as quoted strings ETCD_WATCH_EVENT_TYPE, "
+    "ETCD_WATCH_KEY\n"
+    "and ETCD_WATCH_VALUE. CONCORDFS_WATCH_KEY and CONCORDFS_WATCH_VALUE are the same without "
+    "quotes.\n"
     "\n"
     "Examples:\n"
     "  concordfs watch --prefix /app/\n"
@@ -61,10 +64,10 @@ struct watch {
     enum cmd_format format;
     struct cmd_keys keys;
     bool wants_previous, wants_progress, is_batch;
-    long long next_revision;            /* 0: the next change */
+    long long next_revision; /* 0: the next change */
     struct bytes key;
     struct buf end;
-    char **command;                   /* NULL: none */
+    char **command; /* NULL: none */
 
     struct remote *remote;
     struct remote_stream stream;
@@ -74,10 +77,18 @@ struct watch {
 static int take_option(struct watch *watch, int option, char **argv)
 {
     switch (option) {
-    case OPTION_PREFIX: watch->keys.is_prefix = true; break;
-    case OPTION_PREVIOUS: watch->wants_previous = true; break;
-    case OPTION_PROGRESS: watch->wants_progress = true; break;
-    case OPTION_BATCH: watch->is_batch = true; break;
+    case OPTION_PREFIX:
+        watch->keys.is_prefix = true;
+        break;
+    case OPTION_PREVIOUS:
+        watch->wants_previous = true;
+        break;
+    case OPTION_PROGRESS:
+        watch->wants_progress = true;
+        break;
+    case OPTION_BATCH:
+        watch->is_batch = true;
+        break;
     case OPTION_REV:
         if (cmd_parse_number(optarg, 0, INT64_MAX, &watch->next_revision) != ERR_OK)
             return cmd_usage("watch", "--rev is not a number: \"%s\"", optarg);
@@ -86,14 +97,18 @@ static int take_option(struct watch *watch, int option, char **argv)
         if (cmd_parse_format(optarg, &watch->format) != ERR_OK)
             return cmd_usage("watch", "unknown format: \"%s\"", optarg);
         break;
-    default: return flags_take(&watch->flags, option, argv);
+    default:
+        return flags_take(&watch->flags, option, argv);
     }
     return CMD_OK;
 }
 
 /* ---- printing ---- */
 
-static const char *type_of(struct bytes event) { return wire_find_u64(event, 1) == KV_EVENT_DELETE ? "DELETE" : "PUT"; }
+static const char *type_of(struct bytes event)
+{
+    return wire_find_u64(event, 1) == KV_EVENT_DELETE ? "DELETE" : "PUT";
+}
 
 static void print_event(const struct watch *watch, struct bytes event)
 {
@@ -124,8 +139,9 @@ static void print_json(struct bytes answer)
             json_write(&schema_event, field.bytes, JSON_ETCDCTL, &text);
             between = ",";
         }
-    buf_append_format(&text, "],\"CompactRevision\":%" PRIu64 ",\"Canceled\":%s,\"Created\":%s}\n", wire_find_u64(answer, 5),
-                      wire_find_u64(answer, 4) ? "true" : "false", wire_find_u64(answer, 3) ? "true" : "false");
+    buf_append_format(&text, "],\"CompactRevision\":%" PRIu64 ",\"Canceled\":%s,\"Created\":%s}\n",
+                      wire_find_u64(answer, 5), wire_find_u64(answer, 4) ? "true" : "false",
+                      wire_find_u64(answer, 3) ? "true" : "false");
     print_bytes(buf_bytes(&text));
     buf_release(&text);
 }
@@ -151,7 +167,8 @@ static int run_command(const struct watch *watch, char *const *environment, int 
     struct err err = {0};
     int number = 0;
     if (!child_start(&child, watch->command, environment, input))
-        return cmd_fail_reading("watch", err_set_errno(&err, errno, "no process for \"%s\"", watch->command[0]), &err);
+        return cmd_fail_reading(
+            "watch", err_set_errno(&err, errno, "no process for \"%s\"", watch->command[0]), &err);
     while (!child_has_ended(&child)) {
         signals_wait(-1);
         int next = signals_end();
@@ -169,11 +186,13 @@ static int run_command(const struct watch *watch, char *const *environment, int 
 
 static int run_for_event(const struct watch *watch, struct bytes event, uint64_t revision)
 {
-    struct bytes pair = wire_find_bytes(event, 2), key = wire_find_bytes(pair, 1), value = wire_find_bytes(pair, 5);
+    struct bytes pair = wire_find_bytes(event, 2), key = wire_find_bytes(pair, 1),
+                 value = wire_find_bytes(pair, 5);
     char *environment[7] = {mem_xformat("ETCD_WATCH_REVISION=%" PRIu64, revision),
                             variable("ETCD_WATCH_EVENT_TYPE", bytes_of_text(type_of(event)), true),
-                            variable("ETCD_WATCH_KEY", key, true), variable("CONCORDFS_WATCH_KEY", key, false)};
-    if (value.size <= VARIABLE_SIZE_MAX / 4) {      /* a byte may take four in quotes */
+                            variable("ETCD_WATCH_KEY", key, true),
+                            variable("CONCORDFS_WATCH_KEY", key, false)};
+    if (value.size <= VARIABLE_SIZE_MAX / 4) { /* a byte may take four in quotes */
         environment[4] = variable("ETCD_WATCH_VALUE", value, true);
         environment[5] = variable("CONCORDFS_WATCH_VALUE", value, false);
     }
@@ -199,7 +218,8 @@ static int run_for_batch(struct watch *watch)
     struct err err = {0};
     int fd = memfd_create("events", MFD_CLOEXEC), status;
     if (fd < 0 || !write_all(fd, buf_bytes(&watch->batch)) || lseek(fd, 0, SEEK_SET) != 0)
-        status = cmd_fail_reading("watch", err_set_errno(&err, errno, "the events cannot be handed over"), &err);
+        status = cmd_fail_reading(
+            "watch", err_set_errno(&err, errno, "the events cannot be handed over"), &err);
     else
         status = run_command(watch, NULL, fd);
     if (fd >= 0)
@@ -250,10 +270,12 @@ static int refused(struct bytes answer)
     struct err err = {0};
     uint64_t compacted = wire_find_u64(answer, 5);
     if (compacted)
-        err_set(&err, ERR_COMPACTED, "the revision has been compacted; the oldest that can be watched is %" PRIu64, compacted);
+        err_set(&err, ERR_COMPACTED,
+                "the revision has been compacted; the oldest that can be watched is %" PRIu64,
+                compacted);
     else
-        err_set(&err, ERR_INVALID, "the server has ended the watch%s%.*s", reason.size ? ": " : "", (int)reason.size,
-                reason.size ? (const char *)reason.data : "");
+        err_set(&err, ERR_INVALID, "the server has ended the watch%s%.*s", reason.size ? ": " : "",
+                (int)reason.size, reason.size ? (const char *)reason.data : "");
     return cmd_fail_reading("watch", err.code, &err);
 }
 
@@ -270,7 +292,8 @@ static int take_answer(struct watch *watch, struct bytes answer)
         (void)fflush(stdout);
     }
     if (!is_created || !watch->next_revision)
-        watch->next_revision = watch->next_revision > revision + 1 ? watch->next_revision : revision + 1;
+        watch->next_revision =
+            watch->next_revision > revision + 1 ? watch->next_revision : revision + 1;
     return CMD_OK;
 }
 
@@ -279,7 +302,8 @@ static int take_answer(struct watch *watch, struct bytes answer)
 static enum err_code begin(struct watch *watch, struct err *err)
 {
     struct buf create = {0}, request = {0};
-    enum err_code code = remote_stream_open(watch->remote, &watch->stream, "/etcdserverpb.Watch/Watch", err);
+    enum err_code code =
+        remote_stream_open(watch->remote, &watch->stream, "/etcdserverpb.Watch/Watch", err);
     if (code != ERR_OK)
         return code;
     wire_put_some_bytes(&create, 1, watch->key);
@@ -331,7 +355,7 @@ static int follow(struct watch *watch)
         if (status == CMD_OK && watch->batch.size)
             status = run_for_batch(watch);
         if (ferror(stdout))
-            break;                      /* cmd_finish says it */
+            break; /* cmd_finish says it */
     }
     return status;
 }
@@ -379,7 +403,8 @@ int cmd_watch(int argc, char **argv)
     if (status == CMD_OK && watch.is_batch && !watch.command)
         status = cmd_usage("watch", "--batch goes with \"-- COMMAND\"");
     if (status == CMD_OK)
-        status = cmd_parse_keys("watch", watch.keys, argc - optind - command_count, argv + optind, &watch.key, &watch.end);
+        status = cmd_parse_keys("watch", watch.keys, argc - optind - command_count, argv + optind,
+                                &watch.key, &watch.end);
     if (status == CMD_OK)
         status = flags_complete(&watch.flags);
     if (status == CMD_OK)

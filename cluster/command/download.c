@@ -19,19 +19,20 @@
 
 struct download {
     struct remote *remote;
-    struct backend *rows;               /* the source in place of remote; may be NULL */
+    struct backend *rows; /* the source in place of remote; may be NULL */
     const char *path;
     void (*progress)(uint64_t size);
     int fd;
-    uint64_t size, started;             /* the latter: on their way to the disk */
+    uint64_t size, started; /* the latter: on their way to the disk */
     EVP_MD_CTX *digest;
-    struct buf tail;                    /* not hashed yet: the last bytes are the checksum, also of etcd's snapshots */
+    struct buf tail; /* not hashed yet: the last bytes are the checksum, also of etcd's snapshots */
     struct err *err;
 };
 
 static enum err_code fail_file(const struct download *download)
 {
-    return err_set(download->err, errno == ENOSPC ? ERR_NO_SPACE : ERR_IO, "%s: \"%s\"", strerror(errno), download->path);
+    return err_set(download->err, errno == ENOSPC ? ERR_NO_SPACE : ERR_IO, "%s: \"%s\"",
+                   strerror(errno), download->path);
 }
 
 static enum err_code take(struct download *download, struct bytes bytes)
@@ -52,7 +53,8 @@ static enum err_code take(struct download *download, struct bytes bytes)
             return fail_file(download);
         bytes = bytes_skip(bytes, (size_t)written);
     }
-    /* The disk works meanwhile, and no log's flush waits behind one large one. It does not wait, so fsync gets the errors. */
+    /* The disk works meanwhile, and no log's flush waits behind one large one. It does not wait, so
+     * fsync gets the errors. */
     if (download->size - download->started >= WRITE_BEHIND_BYTES) {
         (void)sync_file_range(download->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
         download->started = download->size;
@@ -73,7 +75,8 @@ static enum err_code take_all(struct download *download, struct remote_stream *s
             *download->err = stream->err;
             return stream->code;
         } else if (clock_monotonic_ns(clock_system()) - heard_ns > SOCKET_ANSWER_MAX_S * NS_PER_S) {
-            code = err_set(download->err, ERR_TIMEOUT, "the server has sent nothing for %d s", SOCKET_ANSWER_MAX_S);
+            code = err_set(download->err, ERR_TIMEOUT, "the server has sent nothing for %d s",
+                           SOCKET_ANSWER_MAX_S);
         } else {
             remote_turn(download->remote, REMOTE_COMMAND_MS);
         }
@@ -102,7 +105,8 @@ static enum err_code receive(struct download *download)
         return take_rows(download);
     struct remote_stream stream = {0};
     uint8_t digest[ARCHIVE_DIGEST_SIZE];
-    enum err_code code = remote_stream_open(download->remote, &stream, "/etcdserverpb.Maintenance/Snapshot", download->err);
+    enum err_code code = remote_stream_open(download->remote, &stream,
+                                            "/etcdserverpb.Maintenance/Snapshot", download->err);
     if (code)
         return code;
     remote_stream_send(&stream, BYTES_EMPTY, true);
@@ -110,13 +114,15 @@ static enum err_code receive(struct download *download)
     remote_stream_close(&stream);
     CHECK(EVP_DigestFinal_ex(download->digest, digest, NULL));
     if (!code && !bytes_equal(buf_bytes(&download->tail), bytes_of(digest, sizeof digest)))
-        code = err_set(download->err, ERR_CORRUPT, "the backup arrived with a wrong checksum; save it again");
+        code = err_set(download->err, ERR_CORRUPT,
+                       "the backup arrived with a wrong checksum; save it again");
     return code;
 }
 
 static enum err_code save_directly(struct download *download)
 {
-    download->fd = strcmp(download->path, "-") == 0 ? dup(STDOUT_FILENO) : open(download->path, O_WRONLY | O_CLOEXEC);
+    download->fd = strcmp(download->path, "-") == 0 ? dup(STDOUT_FILENO)
+                                                    : open(download->path, O_WRONLY | O_CLOEXEC);
     return download->fd < 0 ? fail_file(download) : receive(download);
 }
 
@@ -159,7 +165,8 @@ static enum err_code save(struct download download)
 {
     download.digest = EVP_MD_CTX_new();
     CHECK(download.digest && EVP_DigestInit_ex(download.digest, EVP_sha256(), NULL));
-    enum err_code code = is_stream(download.path) ? save_directly(&download) : save_atomically(&download);
+    enum err_code code =
+        is_stream(download.path) ? save_directly(&download) : save_atomically(&download);
     if (download.fd >= 0)
         close(download.fd);
     EVP_MD_CTX_free(download.digest);
@@ -176,7 +183,9 @@ static enum err_code load_present(struct download whole, const char *folder, str
     enum err_code code = save(whole);
     FILE *file = code ? NULL : fopen(path, "re");
     if (!code)
-        code = file ? backend_leveldb_open(ret, &(struct backend_leveldb_options){.folder = folder, .create = true}, whole.err)
+        code = file ? backend_leveldb_open(
+                          ret, &(struct backend_leveldb_options){.folder = folder, .create = true},
+                          whole.err)
                     : fail_file(&whole);
     if (!code)
         code = archive_read(file, *ret, &summary, whole.err);
@@ -190,12 +199,14 @@ static enum err_code load_present(struct download whole, const char *folder, str
 static enum err_code save_present(struct download download)
 {
     const char *temporary = getenv("TMPDIR");
-    char *folder = is_stream(download.path) ? mem_xformat("%s/concordfs-XXXXXX", temporary ? temporary : "/var/tmp")
-                                            : mem_xformat("%s.part-XXXXXX", download.path);
+    char *folder = is_stream(download.path)
+                       ? mem_xformat("%s/concordfs-XXXXXX", temporary ? temporary : "/var/tmp")
+                       : mem_xformat("%s.part-XXXXXX", download.path);
     struct err ignored;
     bool is_made = mkdtemp(folder);
-    enum err_code code = is_made ? load_present(download, folder, &download.rows)
-                                 : fail_file(&(struct download){.path = folder, .err = download.err});
+    enum err_code code = is_made
+                             ? load_present(download, folder, &download.rows)
+                             : fail_file(&(struct download){.path = folder, .err = download.err});
     if (!code)
         code = save(download);
     backend_close(download.rows);
@@ -205,8 +216,8 @@ static enum err_code save_present(struct download download)
     return code;
 }
 
-enum err_code download_backup(struct remote *remote, const char *path, bool has_history, void (*progress)(uint64_t size),
-                              struct err *err)
+enum err_code download_backup(struct remote *remote, const char *path, bool has_history,
+                              void (*progress)(uint64_t size), struct err *err)
 {
     struct download download = {.remote = remote, .path = path, .progress = progress, .err = err};
     return has_history ? save(download) : save_present(download);

@@ -12,9 +12,12 @@
 
 #define TIME_MAX_MS (24 * 3600 * 1000)
 #define PASSWORD_SIZE_MAX 1024
-#define INTERRUPT 3                     /* what Ctrl-C types */
+#define INTERRUPT 3 /* what Ctrl-C types */
 
-void flags_init(struct flags *flags, const char *command) { *flags = (struct flags){.command = command}; }
+void flags_init(struct flags *flags, const char *command)
+{
+    *flags = (struct flags){.command = command};
+}
 
 void flags_release(struct flags *flags)
 {
@@ -68,7 +71,7 @@ static int take_time(const struct flags *flags, const char *name, const char *va
     if (flags_parse_time(value, ret_ms) != ERR_OK)
         return cmd_usage(flags->command, "%s is no time such as 5s: \"%s\"", name, value);
     if (!*ret_ms)
-        *ret_ms = -1;                   /* as in etcdctl, 0 is without limit */
+        *ret_ms = -1; /* as in etcdctl, 0 is without limit */
     return CMD_OK;
 }
 
@@ -92,17 +95,36 @@ static int take(struct flags *flags, int option, const char *value)
 {
     struct remote_options *remote = &flags->remote;
     switch (option) {
-    case FLAG_DATA: remote->data = value; break;
-    case FLAG_ENDPOINTS: remote->endpoints = value; break;
-    case FLAG_CACERT: remote->authority = value; break;
-    case FLAG_CERT: remote->certificate = value; break;
-    case FLAG_KEY: remote->key = value; break;
-    case FLAG_SKIP: remote->skips_verification = !value || !strcmp(value, "true") || !strcmp(value, "1"); break;
-    case FLAG_USER: take_user(flags, value); break;
-    case FLAG_PASSWORD: take_password(flags, value); break;
-    case FLAG_DIAL: return take_time(flags, "--dial-timeout", value, &remote->dial_timeout_ms);
-    case FLAG_COMMAND: return take_time(flags, "--command-timeout", value, &remote->command_timeout_ms);
-    default: return CMD_USAGE;
+    case FLAG_DATA:
+        remote->data = value;
+        break;
+    case FLAG_ENDPOINTS:
+        remote->endpoints = value;
+        break;
+    case FLAG_CACERT:
+        remote->authority = value;
+        break;
+    case FLAG_CERT:
+        remote->certificate = value;
+        break;
+    case FLAG_KEY:
+        remote->key = value;
+        break;
+    case FLAG_SKIP:
+        remote->skips_verification = !value || !strcmp(value, "true") || !strcmp(value, "1");
+        break;
+    case FLAG_USER:
+        take_user(flags, value);
+        break;
+    case FLAG_PASSWORD:
+        take_password(flags, value);
+        break;
+    case FLAG_DIAL:
+        return take_time(flags, "--dial-timeout", value, &remote->dial_timeout_ms);
+    case FLAG_COMMAND:
+        return take_time(flags, "--command-timeout", value, &remote->command_timeout_ms);
+    default:
+        return CMD_USAGE;
     }
     return CMD_OK;
 }
@@ -135,16 +157,26 @@ static bool is_given(const struct flags *flags, int option)
 {
     const struct remote_options *remote = &flags->remote;
     switch (option) {
-    case FLAG_ENDPOINTS: return remote->endpoints || remote->data;
-    case FLAG_CACERT: return remote->authority;
-    case FLAG_CERT: return remote->certificate;
-    case FLAG_KEY: return remote->key;
-    case FLAG_SKIP: return remote->skips_verification;
-    case FLAG_PASSWORD: return flags->password;
-    case FLAG_USER: return flags->user;
-    case FLAG_DIAL: return remote->dial_timeout_ms;
-    case FLAG_COMMAND: return remote->command_timeout_ms;
-    default: return true;
+    case FLAG_ENDPOINTS:
+        return remote->endpoints || remote->data;
+    case FLAG_CACERT:
+        return remote->authority;
+    case FLAG_CERT:
+        return remote->certificate;
+    case FLAG_KEY:
+        return remote->key;
+    case FLAG_SKIP:
+        return remote->skips_verification;
+    case FLAG_PASSWORD:
+        return flags->password;
+    case FLAG_USER:
+        return flags->user;
+    case FLAG_DIAL:
+        return remote->dial_timeout_ms;
+    case FLAG_COMMAND:
+        return remote->command_timeout_ms;
+    default:
+        return true;
     }
 }
 
@@ -187,7 +219,8 @@ static enum err_code read_silently(int fd, const char *prompt, char **ret, struc
     struct termios before, silent;
     bool is_set = tcgetattr(fd, &before) == 0;
     silent = before;
-    silent.c_lflag &= ~(tcflag_t)(ECHO | ISIG);     /* who is interrupted has to turn the echo on again */
+    /* who is interrupted has to turn the echo on again */
+    silent.c_lflag &= ~(tcflag_t)(ECHO | ISIG);
     dprintf(fd, "%s", prompt);
     is_set = is_set && tcsetattr(fd, TCSAFLUSH, &silent) == 0;
     enum err_code code = read_line(fd, ret, err);
@@ -197,7 +230,10 @@ static enum err_code read_silently(int fd, const char *prompt, char **ret, struc
     return code;
 }
 
-bool flags_has_terminal(void) { return isatty(STDIN_FILENO); }
+bool flags_has_terminal(void)
+{
+    return isatty(STDIN_FILENO);
+}
 
 enum err_code flags_ask_password(const char *prompt, char **ret, struct err *err)
 {
@@ -215,7 +251,9 @@ static int complete_user(struct flags *flags)
     enum err_code code = ERR_OK;
     if (flags->user && !flags->password) {
         if (!flags_has_terminal())
-            return cmd_usage(flags->command, "the password of \"%s\" is missing: set CONCORDFS_PASSWORD", flags->user);
+            return cmd_usage(flags->command,
+                             "the password of \"%s\" is missing: set CONCORDFS_PASSWORD",
+                             flags->user);
         code = flags_ask_password("Password: ", &flags->password, &err);
     }
     flags->remote.user = flags->user;

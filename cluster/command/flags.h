@@ -1,9 +1,10 @@
-/* The options that say which server a command talks to, and as whom. All commands that talk to one have them, with etcdctl's
- * names; each can also stand in the environment: CONCORDFS_ENDPOINTS for --endpoints, and so on. An option comes before the
- * environment, and --data before CONCORDFS_ENDPOINTS.
+/* The options that say which server a command talks to, and as whom. All commands that talk to one
+ * have them, with etcdctl's names; each can also stand in the environment: CONCORDFS_ENDPOINTS for
+ * --endpoints, and so on. An option comes before the environment, and --data before
+ * CONCORDFS_ENDPOINTS.
  *
- *     static const struct option options[] = {FLAGS, {"prefix", no_argument, NULL, OPTION_PREFIX}, {0}};
- *     struct flags flags;
+ *     static const struct option options[] = {FLAGS, {"prefix", no_argument, NULL, OPTION_PREFIX},
+ *     {0}}; struct flags flags;
  *     flags_init(&flags, "get");
  *     while (.. getopt_long ..)
  *         default: status = flags_take(&flags, option, argv);
@@ -19,44 +20,60 @@
 
 struct flags {
     const char *command;
-    struct remote_options remote;       /* endpoints NULL: a member on this host, over its socket */
-    char *user, *password;              /* what remote has of them */
+    struct remote_options remote; /* endpoints NULL: a member on this host, over its socket */
+    char *user, *password;        /* what remote has of them */
 };
 
-enum { FLAG_DATA = 0x4000, FLAG_ENDPOINTS, FLAG_CACERT, FLAG_CERT, FLAG_KEY, FLAG_SKIP, FLAG_USER, FLAG_PASSWORD, FLAG_DIAL,
-       FLAG_COMMAND };
+enum {
+    FLAG_DATA = 0x4000,
+    FLAG_ENDPOINTS,
+    FLAG_CACERT,
+    FLAG_CERT,
+    FLAG_KEY,
+    FLAG_SKIP,
+    FLAG_USER,
+    FLAG_PASSWORD,
+    FLAG_DIAL,
+    FLAG_COMMAND
+};
 
 #define FLAGS                                                                                      \
     {"data", required_argument, NULL, FLAG_DATA},                                                  \
-    {"endpoints", required_argument, NULL, FLAG_ENDPOINTS},                                        \
-    {"cacert", required_argument, NULL, FLAG_CACERT},                                              \
-    {"cert", required_argument, NULL, FLAG_CERT},                                                  \
-    {"key", required_argument, NULL, FLAG_KEY},                                                    \
-    {"insecure-skip-tls-verify", no_argument, NULL, FLAG_SKIP},                                    \
-    {"user", required_argument, NULL, FLAG_USER},                                                  \
-    {"password", required_argument, NULL, FLAG_PASSWORD},                                          \
-    {"dial-timeout", required_argument, NULL, FLAG_DIAL},                                          \
-    {"command-timeout", required_argument, NULL, FLAG_COMMAND},                                    \
-    {"help", no_argument, NULL, 'h'}
+        {"endpoints", required_argument, NULL, FLAG_ENDPOINTS},                                    \
+        {"cacert", required_argument, NULL, FLAG_CACERT},                                          \
+        {"cert", required_argument, NULL, FLAG_CERT}, {"key", required_argument, NULL, FLAG_KEY},  \
+        {"insecure-skip-tls-verify", no_argument, NULL, FLAG_SKIP},                                \
+        {"user", required_argument, NULL, FLAG_USER},                                              \
+        {"password", required_argument, NULL, FLAG_PASSWORD},                                      \
+        {"dial-timeout", required_argument, NULL, FLAG_DIAL},                                      \
+        {"command-timeout", required_argument, NULL, FLAG_COMMAND},                                \
+    {                                                                                              \
+        "help", no_argument, NULL, 'h'                                                             \
+    }
 
 /* For the command's help. */
 #define FLAGS_HELP                                                                                 \
     "  --data DIR          the member: its data folder, or a folder of its mount\n"                \
-    "  --endpoints LIST    servers to ask instead: HOST:PORT,...; members or etcd. concordfs(8) has\n" \
+    "  --endpoints LIST    servers to ask instead: HOST:PORT,...; members or etcd. concordfs(8) "  \
+    "has\n"                                                                                        \
     "                      the options for certificates, users and timeouts\n"
 
 void flags_init(struct flags *flags, const char *command);
-/* One option of getopt_long. CMD_USAGE with a sentence for one that is not of FLAGS, or has a bad value. */
+/* One option of getopt_long. CMD_USAGE with a sentence for one that is not of FLAGS, or has a bad
+ * value. */
 int flags_take(struct flags *flags, int option, char **argv);
-/* After the last: reads the environment, and asks for the password of a user who has none, on the terminal. */
+/* After the last: reads the environment, and asks for the password of a user who has none, on the
+ * terminal. */
 int flags_complete(struct flags *flags);
 void flags_release(struct flags *flags);
 
-/* A time such as "5s", "1m30s" or "500ms"; a number without unit is seconds. INVALID: none, or above a day. */
+/* A time such as "5s", "1m30s" or "500ms"; a number without unit is seconds. INVALID: none, or
+ * above a day. */
 enum err_code flags_parse_time(const char *text, int *ret_ms) MUST_USE;
 /* Whether somebody can be asked. */
 bool flags_has_terminal(void);
-/* Asks on the terminal, without echo; prompt NULL: reads one line of standard input. The caller frees it. */
+/* Asks on the terminal, without echo; prompt NULL: reads one line of standard input. The caller
+ * frees it. */
 enum err_code flags_ask_password(const char *prompt, char **ret, struct err *err) MUST_USE;
 
 #endif

@@ -38,23 +38,26 @@ struct load {
     struct worker *workers;
     struct pollfd *polls;
     struct buf request, value;
-    struct buf bytes;                   /* on their way from or to a server */
+    struct buf bytes; /* on their way from or to a server */
     struct rand rand;
-    long started, ready;                /* ready: watches that were created */
+    long started, ready; /* ready: watches that were created */
     int64_t began_ns;
-    long idle;                          /* workers that wait for their time, the first ones of waiting */
+    long idle; /* workers that wait for their time, the first ones of waiting */
     struct worker **waiting;
-    struct worker writer;               /* of WATCH: puts what the others hear of */
+    struct worker writer; /* of WATCH: puts what the others hear of */
     bool is_over;
 };
 
-static int64_t now_ns(void) { return clock_monotonic_ns(clock_system()); }
+static int64_t now_ns(void)
+{
+    return clock_monotonic_ns(clock_system());
+}
 
 /* ---- requests ---- */
 
 static const char *const paths[] = {
-    [LOAD_PUT] = "/etcdserverpb.KV/Put",     [LOAD_GET] = "/etcdserverpb.KV/Range",
-    [LOAD_RANGE] = "/etcdserverpb.KV/Range", [LOAD_TXN] = "/etcdserverpb.KV/Txn",
+    [LOAD_PUT] = "/etcdserverpb.KV/Put",        [LOAD_GET] = "/etcdserverpb.KV/Range",
+    [LOAD_RANGE] = "/etcdserverpb.KV/Range",    [LOAD_TXN] = "/etcdserverpb.KV/Txn",
     [LOAD_WATCH] = "/etcdserverpb.Watch/Watch", [LOAD_LEASE] = "/etcdserverpb.Lease/LeaseGrant",
 };
 
@@ -67,7 +70,8 @@ static struct bytes key_of(const struct load *load, long number, char room[256])
 static void make_put(struct load *load, struct buf *to)
 {
     char room[256];
-    wire_put_bytes(to, 1, key_of(load, (long)rand_below(&load->rand, (uint64_t)load->options->keys), room));
+    wire_put_bytes(
+        to, 1, key_of(load, (long)rand_below(&load->rand, (uint64_t)load->options->keys), room));
     wire_put_bytes(to, 2, buf_bytes(&load->value));
 }
 
@@ -97,17 +101,27 @@ static void make_request(struct load *load, enum load_kind kind)
     struct buf *to = &load->request;
     buf_clear(to);
     switch (kind) {
-    case LOAD_PUT: make_put(load, to); break;
-    case LOAD_TXN: make_txn(load, to); break;
+    case LOAD_PUT:
+        make_put(load, to);
+        break;
+    case LOAD_TXN:
+        make_txn(load, to);
+        break;
     case LOAD_GET:
-        wire_put_bytes(to, 1, key_of(load, (long)rand_below(&load->rand, (uint64_t)load->options->keys), room));
+        wire_put_bytes(
+            to, 1,
+            key_of(load, (long)rand_below(&load->rand, (uint64_t)load->options->keys), room));
         break;
     case LOAD_RANGE:
         wire_put_bytes(to, 1, key_of(load, 0, room));
         wire_put_bytes(to, 2, key_of(load, load->options->keys, room));
         break;
-    case LOAD_WATCH: make_watch(load, to); break;
-    case LOAD_LEASE: wire_put_u64(to, 1, 60); break;
+    case LOAD_WATCH:
+        make_watch(load, to);
+        break;
+    case LOAD_LEASE:
+        wire_put_u64(to, 1, 60);
+        break;
     }
 }
 
@@ -119,13 +133,15 @@ static void worker_start(struct worker *worker, enum load_kind kind)
     make_request(load, kind);
     worker->started_ns = now_ns();
     rpc_client_call(worker->connection->client, &worker->ask, paths[kind]);
-    rpc_client_send(worker->connection->client, &worker->ask, buf_bytes(&load->request), kind != LOAD_WATCH);
+    rpc_client_send(worker->connection->client, &worker->ask, buf_bytes(&load->request),
+                    kind != LOAD_WATCH);
 }
 
 /* When the next request is due by the rate. */
 static int64_t due_ns(const struct load *load)
 {
-    return load->options->rate ? load->began_ns + load->started * NS_PER_S / load->options->rate : 0;
+    return load->options->rate ? load->began_ns + load->started * NS_PER_S / load->options->rate
+                               : 0;
 }
 
 static void worker_next(struct worker *worker)
@@ -145,14 +161,15 @@ static void note(struct load *load, int64_t started_ns)
 {
     int64_t took = (now_ns() - started_ns) / 1000;
     if (load->result->count < load->options->total)
-        load->result->latencies_us[load->result->count++] = took < UINT32_MAX ? (uint32_t)took : UINT32_MAX;
+        load->result->latencies_us[load->result->count++] =
+            took < UINT32_MAX ? (uint32_t)took : UINT32_MAX;
 }
 
 static void note_failure(struct load *load, enum grpc_status status, struct bytes text)
 {
     if (load->result->failed++ == 0)
-        snprintf(load->result->first_failure, sizeof(load->result->first_failure), "status %d: %.*s", (int)status,
-                 (int)text.size, (const char *)text.data);
+        snprintf(load->result->first_failure, sizeof(load->result->first_failure),
+                 "status %d: %.*s", (int)status, (int)text.size, (const char *)text.data);
 }
 
 static void on_message(struct rpc_ask *ask, struct bytes message)
@@ -219,14 +236,17 @@ static void workers_start(struct load *load)
     bool watches = options->kind == LOAD_WATCH;
     for (long i = 0; i < options->clients; i++) {
         struct worker *worker = &load->workers[i];
-        *worker = (struct worker){.ask = {.message = watches ? on_watched : on_message, .ended = on_ended},
-                                  .load = load, .connection = &load->connections[i % options->connections]};
+        *worker = (struct worker){
+            .ask = {.message = watches ? on_watched : on_message, .ended = on_ended},
+            .load = load,
+            .connection = &load->connections[i % options->connections]};
         if (watches)
             worker_start(worker, LOAD_WATCH);
         else
             worker_next(worker);
     }
-    load->writer = (struct worker){.ask = {.message = on_message, .ended = on_written}, .load = load,
+    load->writer = (struct worker){.ask = {.message = on_message, .ended = on_written},
+                                   .load = load,
                                    .connection = &load->connections[0]};
 }
 
@@ -249,7 +269,8 @@ static enum err_code connections_open(struct load *load, struct err *err)
     for (long i = 0; i < load->options->connections; i++) {
         struct connection *connection = &load->connections[i];
         endpoint_at(load->options->endpoints, i, endpoint);
-        enum err_code code = channel_open(&connection->channel, endpoint, &load->options->server, err);
+        enum err_code code =
+            channel_open(&connection->channel, endpoint, &load->options->server, err);
         if (code != ERR_OK)
             return code;
         connection->client = rpc_client_new(endpoint);
@@ -273,7 +294,8 @@ static enum err_code connection_write(struct load *load, long number, struct err
 static enum err_code connection_read(struct load *load, long number, struct err *err)
 {
     buf_clear(&load->bytes);
-    enum err_code code = channel_turn(load->connections[number].channel, 0, NULL, &load->bytes, err);
+    enum err_code code =
+        channel_turn(load->connections[number].channel, 0, NULL, &load->bytes, err);
     if (code == ERR_OK && load->bytes.size)
         code = rpc_client_receive(load->connections[number].client, buf_bytes(&load->bytes), err);
     return code;
@@ -281,10 +303,11 @@ static enum err_code connection_read(struct load *load, long number, struct err 
 
 /* ---- the whole ---- */
 
-/* Starts those whose time has come. Returns how long to wait for the next, in ms; negative: for answers alone. */
+/* Starts those whose time has come. Returns how long to wait for the next, in ms; negative: for
+ * answers alone. */
 static int start_due(struct load *load)
 {
-    int64_t now = now_ns();         /* once: a later reading could make the wait negative */
+    int64_t now = now_ns(); /* once: a later reading could make the wait negative */
     while (load->idle && due_ns(load) <= now)
         worker_next(load->waiting[--load->idle]);
     return load->idle ? (int)((due_ns(load) - now) / NS_PER_MS) : -1;
@@ -339,7 +362,8 @@ enum err_code load_run(const struct load_options *options, struct load_result *r
 {
     struct load load = {.options = options, .result = ret};
     size_t clients = (size_t)options->clients, connections = (size_t)options->connections;
-    *ret = (struct load_result){.latencies_us = mem_xzalloc((size_t)options->total * sizeof(uint32_t))};
+    *ret = (struct load_result){.latencies_us =
+                                    mem_xzalloc((size_t)options->total * sizeof(uint32_t))};
     load.connections = mem_xzalloc(connections * sizeof(*load.connections));
     load.polls = mem_xzalloc(connections * sizeof(*load.polls));
     load.workers = mem_xzalloc(clients * sizeof(*load.workers));

@@ -1,4 +1,5 @@
-/* Load on a server of etcd's API: many clients on some connections, each with one request at a time.
+/* Load on a server of etcd's API: many clients on some connections, each with one request at a
+ * time.
  *
  * Runs in the calling thread, without libuv: the load is to cost little beside the server.
  */
@@ -13,22 +14,24 @@ enum load_kind { LOAD_PUT, LOAD_GET, LOAD_RANGE, LOAD_TXN, LOAD_WATCH, LOAD_LEAS
 
 struct load_options {
     enum load_kind kind;
-    struct channel_options server;      /* certificates, and how long to wait for a connection */
-    const char *endpoints;              /* "HOST:PORT,..."; connections take them in turn */
-    long clients, connections, total;   /* total: requests of all clients; of WATCH: events of all watchers */
-    long keys, value_size;              /* keys are drawn from so many */
-    long rate;                          /* requests a second of all clients; 0: as fast as they are answered */
-    const char *prefix;                 /* of the keys */
+    struct channel_options server; /* certificates, and how long to wait for a connection */
+    const char *endpoints;         /* "HOST:PORT,..."; connections take them in turn */
+    /* total: requests of all clients; of WATCH: events of all watchers */
+    long clients, connections, total;
+    long keys, value_size; /* keys are drawn from so many */
+    long rate;             /* requests a second of all clients; 0: as fast as they are answered */
+    const char *prefix;    /* of the keys */
 };
 
 struct load_result {
-    uint32_t *latencies_us;             /* of each request, in ascending order; freed by the caller */
+    uint32_t *latencies_us; /* of each request, in ascending order; freed by the caller */
     long count, failed;
     double seconds;
     char first_failure[256];
 };
 
 /* Runs the load to its end. INVALID, IO: an endpoint cannot be used; the text names it. */
-enum err_code load_run(const struct load_options *options, struct load_result *ret, struct err *err) MUST_USE;
+enum err_code load_run(const struct load_options *options, struct load_result *ret,
+                       struct err *err) MUST_USE;
 
 #endif

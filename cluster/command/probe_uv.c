@@ -7,12 +7,12 @@
 #include "cluster/start/own_key.h"
 #include "proto/base/check.h"
 
-#define PATIENCE_NS (PEER_HELLO_MAX_MS * NS_PER_MS * 2)     /* two tries at a silent host */
+#define PATIENCE_NS (PEER_HELLO_MAX_MS * NS_PER_MS * 2) /* two tries at a silent host */
 
 struct probe {
-    struct peers *peers;                /* NULL: closed */
+    struct peers *peers; /* NULL: closed */
     struct raft_id_set answered;
-    int64_t until_ns;                   /* 0: it is over */
+    int64_t until_ns; /* 0: it is over */
 };
 
 /* Returns true if a member is there that does not say that it belongs to another cluster. */
@@ -21,7 +21,10 @@ static bool answers(const struct peer_status *peer)
     return peer->connected || (peer->refusal && peer->refusal != PEER_REFUSED_CLUSTER);
 }
 
-static void on_closed(void *context) { ((struct probe *)context)->peers = NULL; }
+static void on_closed(void *context)
+{
+    ((struct probe *)context)->peers = NULL;
+}
 
 static void on_tick(uv_timer_t *timer)
 {
@@ -66,6 +69,7 @@ enum err_code repair_probe(const struct opening *opening, struct buf *ret, struc
     CHECK(uv_loop_close(&loop) == 0);
     for (size_t i = 0; i < former->count; i++)
         if (raft_id_set_contains(&probe.answered, former->members[i].id))
-            buf_append_format(ret, ", %s (%s)", former->members[i].name, former->members[i].address);
+            buf_append_format(ret, ", %s (%s)", former->members[i].name,
+                              former->members[i].address);
     return code;
 }

@@ -31,7 +31,9 @@ enum err_code repair_become_owner(const struct datadir *folder, struct err *err)
     if (geteuid() != 0 || fstat(folder->lock_fd, &lock) != 0 || lock.st_uid == 0)
         return ERR_OK;
     const struct passwd *user = getpwuid(lock.st_uid);
-    if ((user ? initgroups(user->pw_name, lock.st_gid) : setgroups(0, NULL)) || setgid(lock.st_gid) || setuid(lock.st_uid))
-        return err_set(err, ERR_DENIED, "\"%s\" belongs to user %u: run this command as that user", folder->path, lock.st_uid);
+    if ((user ? initgroups(user->pw_name, lock.st_gid) : setgroups(0, NULL)) ||
+        setgid(lock.st_gid) || setuid(lock.st_uid))
+        return err_set(err, ERR_DENIED, "\"%s\" belongs to user %u: run this command as that user",
+                       folder->path, lock.st_uid);
     return ERR_OK;
 }

@@ -4,13 +4,15 @@
 
 #include "cluster/start/opening.h"
 
-/* Opens and locks the data folder at place; NULL: the default one. The caller closes it in any case. Errors: NOT_FOUND (it is no
- * member's; it is open then); as client_find and datadir_open. */
+/* Opens and locks the data folder at place; NULL: the default one. The caller closes it in any
+ * case. Errors: NOT_FOUND (it is no member's; it is open then); as client_find and datadir_open. */
 enum err_code repair_open(const char *place, struct datadir *ret, struct err *err) MUST_USE;
-/* Gives up root for the user whose member it is, so that it can open the files that are made. DENIED. */
+/* Gives up root for the user whose member it is, so that it can open the files that are made.
+ * DENIED. */
 enum err_code repair_become_owner(const struct datadir *folder, struct err *err) MUST_USE;
-/* Says hello to the members of opening->former, for a few seconds at most, and appends ", NAME (ADDRESS)" for each that answers.
- * Errors: of the member's key and certificates. */
-enum err_code repair_probe(const struct opening *opening, struct buf *ret, struct err *err) MUST_USE;
+/* Says hello to the members of opening->former, for a few seconds at most, and appends ", NAME
+ * (ADDRESS)" for each that answers. Errors: of the member's key and certificates. */
+enum err_code repair_probe(const struct opening *opening, struct buf *ret,
+                           struct err *err) MUST_USE;
 
 #endif

@@ -43,12 +43,13 @@ static json_t *member_of(char *line)
         return json_null();
     *address++ = '\0';
     name[units_trim(bytes_of_text(name)).size] = '\0';
-    json_t *member = json_pack("{so so so ss sb sb sb sb}", "id", string_of(line),
-                               "name", strcmp(name, "-") != 0 ? string_of(name) : json_null(),
-                               "address", strcmp(address, "-") != 0 ? string_of(address) : json_null(),
-                               "role", *role == 'v' ? "voter" : "learner", "leader", strstr(role, " leader") != NULL,
-                               "self", strstr(role, " self") != NULL, "joined", strstr(role, " not-joined") == NULL,
-                               "encrypted", strstr(role, " encrypted") != NULL);
+    json_t *member = json_pack(
+        "{so so so ss sb sb sb sb}", "id", string_of(line), "name",
+        strcmp(name, "-") != 0 ? string_of(name) : json_null(), "address",
+        strcmp(address, "-") != 0 ? string_of(address) : json_null(), "role",
+        *role == 'v' ? "voter" : "learner", "leader", strstr(role, " leader") != NULL, "self",
+        strstr(role, " self") != NULL, "joined", strstr(role, " not-joined") == NULL, "encrypted",
+        strstr(role, " encrypted") != NULL);
     set_number(member, "match", role, " match=");
     set_number(member, "heard_ms", role, " heard=");
     return member;
@@ -70,9 +71,12 @@ static json_t *members_of(struct bytes members)
 static const struct {
     const char *line, *field, *before;
 } numbers[] = {
-    {"quota", "quota_used", ""},          {"quota", "quota_limit", " of "},
-    {"disk", "disk_free", ""},            {"disk", "disk_total", " of "},
-    {"quorum", "quorum_lost_s", "lost "}, {"clock_behind", "clock_behind_s", ""},
+    {"quota", "quota_used", ""},
+    {"quota", "quota_limit", " of "},
+    {"disk", "disk_free", ""},
+    {"disk", "disk_total", " of "},
+    {"quorum", "quorum_lost_s", "lost "},
+    {"clock_behind", "clock_behind_s", ""},
     {"conflicts", "conflicts", ""},
 };
 
@@ -83,7 +87,8 @@ static json_t *value_of(const char *name, char *value)
         return json_null();
     if (strcmp(name, "cluster") == 0 || strcmp(name, "member") == 0 || strcmp(name, "leader") == 0)
         return json_stringn(value, strcspn(value, " "));
-    return units_count(bytes_of_text(value), &number) ? json_integer((json_int_t)number) : string_of(value);
+    return units_count(bytes_of_text(value), &number) ? json_integer((json_int_t)number)
+                                                      : string_of(value);
 }
 
 static void add_line(json_t *object, char *name, char *value)
@@ -126,4 +131,7 @@ void report_status(struct bytes status, struct bytes members, FILE *to)
     print(object, to);
 }
 
-void report_members(struct bytes members, FILE *to) { print(members_of(members), to); }
+void report_members(struct bytes members, FILE *to)
+{
+    print(members_of(members), to);
+}

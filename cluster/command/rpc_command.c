@@ -8,19 +8,36 @@
 static int take_option(struct rpc_command *command, int option, char **argv)
 {
     switch (option) {
-    case RPC_OPTION_PREFIX: command->is_prefix = true; break;
-    case RPC_OPTION_FROM_KEY: command->is_from_key = true; break;
-    case RPC_OPTION_KEYS: command->wants_keys = true; break;
-    case RPC_OPTION_ONCE: command->is_once = true; break;
-    case RPC_OPTION_DETAIL: command->wants_detail = true; break;
-    case RPC_OPTION_NO_PASSWORD: command->has_no_password = true; break;
-    case RPC_OPTION_NEW_PASSWORD: command->new_password = optarg; break;
-    case RPC_OPTION_INTERACTIVE: command->is_interactive = !optarg || strcmp(optarg, "false") != 0; break;
+    case RPC_OPTION_PREFIX:
+        command->is_prefix = true;
+        break;
+    case RPC_OPTION_FROM_KEY:
+        command->is_from_key = true;
+        break;
+    case RPC_OPTION_KEYS:
+        command->wants_keys = true;
+        break;
+    case RPC_OPTION_ONCE:
+        command->is_once = true;
+        break;
+    case RPC_OPTION_DETAIL:
+        command->wants_detail = true;
+        break;
+    case RPC_OPTION_NO_PASSWORD:
+        command->has_no_password = true;
+        break;
+    case RPC_OPTION_NEW_PASSWORD:
+        command->new_password = optarg;
+        break;
+    case RPC_OPTION_INTERACTIVE:
+        command->is_interactive = !optarg || strcmp(optarg, "false") != 0;
+        break;
     case 'w':
         if (cmd_parse_format(optarg, &command->format) != ERR_OK)
             return cmd_usage(command->flags.command, "unknown format: \"%s\"", optarg);
         break;
-    default: return flags_take(&command->flags, option, argv);
+    default:
+        return flags_take(&command->flags, option, argv);
     }
     return CMD_OK;
 }
@@ -31,12 +48,14 @@ static int refuse_action(const struct rpc_command_spec *spec, const char *word)
     for (const struct rpc_command_action *action = spec->actions; action->name; action++)
         buf_append_format(&names, "%s%s", names.size ? ", " : "", action->name);
     int status = word ? cmd_usage(spec->name, "unknown action: \"%s\"", word)
-                      : cmd_usage(spec->name, "one of these is missing: %.*s", (int)names.size, (char *)names.data);
+                      : cmd_usage(spec->name, "one of these is missing: %.*s", (int)names.size,
+                                  (char *)names.data);
     buf_release(&names);
     return status;
 }
 
-static int find_action(const struct rpc_command_spec *spec, struct rpc_command *command, const struct rpc_command_action **ret)
+static int find_action(const struct rpc_command_spec *spec, struct rpc_command *command,
+                       const struct rpc_command_action **ret)
 {
     const struct rpc_command_action *action = spec->actions;
     while (command->count && action->name && strcmp(action->name, command->words[0]) != 0)
@@ -55,7 +74,8 @@ static int find_action(const struct rpc_command_spec *spec, struct rpc_command *
 
 /* ---- running ---- */
 
-enum err_code rpc_command_more(struct rpc_command *command, const char *path, struct bytes request, struct buf *ret, struct err *err)
+enum err_code rpc_command_more(struct rpc_command *command, const char *path, struct bytes request,
+                               struct buf *ret, struct err *err)
 {
     return remote_ask(command->remote, path, request, REMOTE_REPEATED, ret, err);
 }
@@ -70,7 +90,8 @@ static int run_action(const struct rpc_command_action *action, struct rpc_comman
         return status;
     enum err_code code = remote_open(&command->remote, &command->flags.remote, &err);
     if (code == ERR_OK && action->path)
-        code = remote_ask(command->remote, action->path, buf_bytes(&command->request), REMOTE_ONCE, &command->answer, &err);
+        code = remote_ask(command->remote, action->path, buf_bytes(&command->request), REMOTE_ONCE,
+                          &command->answer, &err);
     if (code != ERR_OK)
         return cmd_fail(name, code, &err);
     if (command->format == CMD_PLAIN || !action->schema)
@@ -86,7 +107,8 @@ int rpc_command_run(const struct rpc_command_spec *spec, int argc, char **argv)
     int option, status = CMD_OK;
     flags_init(&command.flags, spec->name);
     optind = 0;
-    while (status == CMD_OK && (option = getopt_long(argc, argv, ":w:h", spec->options, NULL)) != -1) {
+    while (status == CMD_OK &&
+           (option = getopt_long(argc, argv, ":w:h", spec->options, NULL)) != -1) {
         if (option == 'h') {
             fputs(spec->help, stdout);
             return cmd_finish(spec->name, CMD_OK);

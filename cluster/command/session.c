@@ -8,18 +8,24 @@
 #include "proto/base/wire.h"
 
 #define LEASE(method) "/etcdserverpb.Lease/" method
-#define AGAIN_MS 200                    /* after a connection broke */
+#define AGAIN_MS 200 /* after a connection broke */
 
-static int64_t now_ms(void) { return clock_monotonic_ns(clock_system()) / NS_PER_MS; }
+static int64_t now_ms(void)
+{
+    return clock_monotonic_ns(clock_system()) / NS_PER_MS;
+}
 
-enum err_code session_open(struct session *session, struct remote *remote, int64_t ttl_s, struct err *err)
+enum err_code session_open(struct session *session, struct remote *remote, int64_t ttl_s,
+                           struct err *err)
 {
     struct buf request = {0}, answer = {0};
     int64_t began_ms = now_ms();
     wire_put_some_u64(&request, 1, (uint64_t)ttl_s);
-    enum err_code code = remote_ask(remote, LEASE("LeaseGrant"), buf_bytes(&request), REMOTE_ONCE, &answer, err);
+    enum err_code code =
+        remote_ask(remote, LEASE("LeaseGrant"), buf_bytes(&request), REMOTE_ONCE, &answer, err);
     if (code == ERR_OK) {
-        *session = (struct session){.lease = (int64_t)wire_find_u64(buf_bytes(&answer), 2), .remote = remote,
+        *session = (struct session){.lease = (int64_t)wire_find_u64(buf_bytes(&answer), 2),
+                                    .remote = remote,
                                     .ttl_ms = (int64_t)wire_find_u64(buf_bytes(&answer), 3) * 1000};
         session->alive_until_ms = began_ms + session->ttl_ms;
         session->next_ms = began_ms + session->ttl_ms / 3;
@@ -49,14 +55,15 @@ static void renew(struct session *session)
     int64_t now = now_ms();
     if (now < session->next_ms || (is_open && session->sent_ms))
         return;
-    if (!is_open && remote_stream_open(session->remote, stream, LEASE("LeaseKeepAlive"), NULL) != ERR_OK) {
+    if (!is_open &&
+        remote_stream_open(session->remote, stream, LEASE("LeaseKeepAlive"), NULL) != ERR_OK) {
         session->next_ms = now + AGAIN_MS;
         return;
     }
     wire_put_u64(&request, 1, (uint64_t)session->lease);
     remote_stream_send(stream, buf_bytes(&request), false);
     session->sent_ms = now;
-    session->next_ms = now + AGAIN_MS;  /* if the stream ends without an answer */
+    session->next_ms = now + AGAIN_MS; /* if the stream ends without an answer */
     buf_release(&request);
 }
 
@@ -64,7 +71,8 @@ bool session_turn(struct session *session, int timeout_ms)
 {
     renew(session);
     int64_t now = now_ms();
-    int64_t until_ms = session->sent_ms && !session->stream.has_ended ? session->alive_until_ms : session->next_ms;
+    int64_t until_ms =
+        session->sent_ms && !session->stream.has_ended ? session->alive_until_ms : session->next_ms;
     until_ms = until_ms < session->alive_until_ms ? until_ms : session->alive_until_ms;
     int64_t wait_ms = until_ms > now ? until_ms - now : 0;
     int wait = timeout_ms >= 0 && timeout_ms < wait_ms ? timeout_ms : (int)wait_ms;
@@ -83,7 +91,8 @@ void session_close(struct session *session)
         return;
     remote_stream_close(&session->stream);
     wire_put_u64(&request, 1, (uint64_t)session->lease);
-    (void)!remote_ask(session->remote, LEASE("LeaseRevoke"), buf_bytes(&request), REMOTE_REPEATED, &answer, NULL);
+    (void)!remote_ask(session->remote, LEASE("LeaseRevoke"), buf_bytes(&request), REMOTE_REPEATED,
+                      &answer, NULL);
     buf_release(&request);
     buf_release(&answer);
     session->remote = NULL;

@@ -1,10 +1,12 @@
-/* A lease that is kept alive while something else goes on, for locks and elections: while it lives, a key of this process is there.
+/* A lease that is kept alive while something else goes on, for locks and elections: while it lives,
+ * a key of this process is there.
  *
  *     session_open(&session, remote, 10, &err);
  *     while (session_turn(&session, -1)) ...      streams of the same remote go on, too
  *     session_close(&session);                    the lease ends, and its keys go
  *
- * It is lost as soon as the server may have ended it: TTL after the last renewal that was answered had been sent.
+ * It is lost as soon as the server may have ended it: TTL after the last renewal that was answered
+ * had been sent.
  */
 #ifndef CLUSTER_SESSION_H
 #define CLUSTER_SESSION_H
@@ -16,15 +18,16 @@ struct session {
     /* its own */
     struct remote *remote;
     int64_t ttl_ms;
-    int64_t sent_ms, alive_until_ms;    /* the last renewal; 0: it was answered */
-    int64_t next_ms;                    /* when the next is due */
+    int64_t sent_ms, alive_until_ms; /* the last renewal; 0: it was answered */
+    int64_t next_ms;                 /* when the next is due */
     struct remote_stream stream;
 };
 
 /* Grants the lease. remote is borrowed until the close. */
-enum err_code session_open(struct session *session, struct remote *remote, int64_t ttl_s, struct err *err) MUST_USE;
-/* Renews it when that is due, and waits up to timeout_ms (negative: no limit of its own) for something to come, or for a signal.
- * False: the lease is lost. */
+enum err_code session_open(struct session *session, struct remote *remote, int64_t ttl_s,
+                           struct err *err) MUST_USE;
+/* Renews it when that is due, and waits up to timeout_ms (negative: no limit of its own) for
+ * something to come, or for a signal. False: the lease is lost. */
 bool session_turn(struct session *session, int timeout_ms);
 /* Ends the lease, if a server answers. Zeroed memory is fine. */
 void session_close(struct session *session);

@@ -22,14 +22,17 @@ void signals_catch(void)
     sigemptyset(&all);
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
         if (numbers[i] == SIGHUP && sigaction(SIGHUP, NULL, &old) == 0 && old.sa_handler == SIG_IGN)
-            continue;                   /* nohup stays what it is; INT is ignored in every "COMMAND &" of a script */
+            continue; /* nohup stays what it is; INT is ignored in every "COMMAND &" of a script */
         sigaddset(&all, numbers[i]);
         (void)sigaction(numbers[i], &action, NULL);
     }
     (void)sigprocmask(SIG_BLOCK, &all, &before);
 }
 
-const sigset_t *signals_mask(void) { return &before; }
+const sigset_t *signals_mask(void)
+{
+    return &before;
+}
 
 void signals_wait(int timeout_ms)
 {
@@ -44,8 +47,17 @@ int signals_end(void)
     return number;
 }
 
-void signals_keep(int number) { caught = number; }
+void signals_keep(int number)
+{
+    caught = number;
+}
 
-bool signals_are_kept(void) { return caught != 0; }
+bool signals_are_kept(void)
+{
+    return caught != 0;
+}
 
-void signals_restore(void) { (void)sigprocmask(SIG_SETMASK, &before, NULL); }
+void signals_restore(void)
+{
+    (void)sigprocmask(SIG_SETMASK, &before, NULL);
+}

@@ -1,5 +1,5 @@
-/* Signals for commands that run until somebody ends them: they are noted, and end what waits; the command then cleans up.
- * One thread.
+/* Signals for commands that run until somebody ends them: they are noted, and end what waits; the
+ * command then cleans up. One thread.
  */
 #ifndef CLUSTER_SIGNALS_H
 #define CLUSTER_SIGNALS_H

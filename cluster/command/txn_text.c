@@ -15,7 +15,10 @@ static enum err_code malformed(const char *what, const char *line, struct err *e
     return err_set(err, ERR_INVALID, "%s: %.200s", what, line);
 }
 
-static void skip_blanks(const char **at) { *at += strspn(*at, " \t"); }
+static void skip_blanks(const char **at)
+{
+    *at += strspn(*at, " \t");
+}
 
 /* ---- quoted strings, with Go's escapes ---- */
 
@@ -63,8 +66,8 @@ static bool take_quoted(const char **at, struct buf *to)
 static const struct target {
     const char *name, *short_name;
     enum kv_compare_target target;
-    uint32_t field;                     /* of Compare, with the value */
-    int base;                           /* 0: it is no number */
+    uint32_t field; /* of Compare, with the value */
+    int base;       /* 0: it is no number */
 } targets[] = {
     {"version", "ver", KV_COMPARE_VERSION, 4, 10}, {"create", "c", KV_COMPARE_CREATE, 5, 10},
     {"mod", "m", KV_COMPARE_MOD, 6, 10},           {"value", "val", KV_COMPARE_VALUE, 7, 0},
@@ -123,7 +126,8 @@ enum err_code txn_text_compare(const char *line, struct buf *request, struct err
     const char *at = line;
     skip_blanks(&at);
     const struct target *target = take_target(&at);
-    bool is_good = target && take_quoted(&at, &key) && *at++ == ')' && take_result(&at, &result) && take_quoted(&at, &value);
+    bool is_good = target && take_quoted(&at, &key) && *at++ == ')' && take_result(&at, &result) &&
+                   take_quoted(&at, &value);
     if (is_good) {
         skip_blanks(&at);
         wire_put_some_u64(&compare, 1, result);
@@ -143,7 +147,7 @@ enum err_code txn_text_compare(const char *line, struct buf *request, struct err
 
 struct words {
     struct buf text;
-    size_t begins[WORDS_MAX];           /* in text; each ends with a NUL */
+    size_t begins[WORDS_MAX]; /* in text; each ends with a NUL */
     size_t sizes[WORDS_MAX];
     size_t count, next;
 };
@@ -164,7 +168,7 @@ static bool take_word(struct words *words, const char **at)
             buf_append(&words->text, bytes_of(*at + 1, size));
             *at += size + 2;
         } else {
-            buf_append_u8(&words->text, (uint8_t)*(*at)++);
+            buf_append_u8(&words->text, (uint8_t) * (*at)++);
         }
     }
     words->sizes[words->count++] = words->text.size - begin;
@@ -189,16 +193,18 @@ static const char *word_at(const struct words *words, size_t number)
 }
 
 struct operation {
-    bool is_prefix, is_from_key, is_previous, is_keys_only, is_count_only, is_value_ignored, is_lease_ignored;
+    bool is_prefix, is_from_key, is_previous, is_keys_only, is_count_only, is_value_ignored,
+        is_lease_ignored;
     int64_t limit, revision, lease;
     int64_t order, target;
-    struct bytes places[2];             /* KEY and VALUE, or KEY and END */
+    struct bytes places[2]; /* KEY and VALUE, or KEY and END */
     size_t place_count;
 };
 
 enum verb { VERB_GET, VERB_PUT, VERB_DELETE };
 
-/* kind: 'b' a switch, 'd' a number, 'x' one in hexadecimal, else a list of words separated by '|', whose place counts. */
+/* kind: 'b' a switch, 'd' a number, 'x' one in hexadecimal, else a list of words separated by '|',
+ * whose place counts. */
 static const struct flag {
     const char *name;
     unsigned verbs;
@@ -252,7 +258,8 @@ static bool take_flag(struct words *words, enum verb verb, struct operation *ret
     size_t size = strcspn(word, "=");
     for (size_t i = 0; i < ARRAY_COUNT(known); i++) {
         const struct flag *flag = &known[i];
-        if (strlen(flag->name) != size || strncmp(flag->name, word, size) != 0 || !(flag->verbs & 1U << verb))
+        if (strlen(flag->name) != size || strncmp(flag->name, word, size) != 0 ||
+            !(flag->verbs & 1U << verb))
             continue;
         if (flag->kind[0] == 'b') {
             *(bool *)((char *)ret + flag->offset) = true;
@@ -309,7 +316,9 @@ static bool put_get(const struct operation *operation, struct buf *to)
     bool is_good = put_range(operation, to);
     wire_put_some_u64(to, 3, (uint64_t)operation->limit);
     wire_put_some_u64(to, 4, (uint64_t)operation->revision);
-    wire_put_some_u64(to, 5, operation->target && !operation->order ? KV_SORT_ASCEND : (uint64_t)operation->order);
+    wire_put_some_u64(to, 5,
+                      operation->target && !operation->order ? KV_SORT_ASCEND
+                                                             : (uint64_t)operation->order);
     wire_put_some_u64(to, 6, (uint64_t)operation->target);
     wire_put_some_u64(to, 8, operation->is_keys_only);
     wire_put_some_u64(to, 9, operation->is_count_only);
@@ -337,8 +346,10 @@ static bool put_delete(const struct operation *operation, struct buf *to)
 static const struct {
     const char *name;
     bool (*put)(const struct operation *operation, struct buf *to);
-    uint32_t field;                     /* of RequestOp */
-} verbs[] = {[VERB_GET] = {"get", put_get, 1}, [VERB_PUT] = {"put", put_put, 2}, [VERB_DELETE] = {"del", put_delete, 3}};
+    uint32_t field; /* of RequestOp */
+} verbs[] = {[VERB_GET] = {"get", put_get, 1},
+             [VERB_PUT] = {"put", put_put, 2},
+             [VERB_DELETE] = {"del", put_delete, 3}};
 
 static bool put_operation(struct words *words, uint32_t field, struct buf *request)
 {
@@ -348,8 +359,8 @@ static bool put_operation(struct words *words, uint32_t field, struct buf *reque
     while (verb < ARRAY_COUNT(verbs) && strcmp(verbs[verb].name, word_at(words, 0)) != 0)
         verb++;
     words->next = 1;
-    bool is_good = verb < ARRAY_COUNT(verbs) && take_words(words, (enum verb)verb, &operation) && operation.place_count &&
-                   verbs[verb].put(&operation, &inner);
+    bool is_good = verb < ARRAY_COUNT(verbs) && take_words(words, (enum verb)verb, &operation) &&
+                   operation.place_count && verbs[verb].put(&operation, &inner);
     if (is_good) {
         wire_put_bytes(&outer, verbs[verb].field, buf_bytes(&inner));
         wire_put_bytes(request, field, buf_bytes(&outer));
@@ -359,7 +370,8 @@ static bool put_operation(struct words *words, uint32_t field, struct buf *reque
     return is_good;
 }
 
-enum err_code txn_text_operation(const char *line, uint32_t field, struct buf *request, struct err *err)
+enum err_code txn_text_operation(const char *line, uint32_t field, struct buf *request,
+                                 struct err *err)
 {
     struct words words = {0};
     bool is_good = split(&words, line) && put_operation(&words, field, request);

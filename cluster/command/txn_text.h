@@ -1,5 +1,5 @@
-/* The text of a txn, as etcdctl reads it: comparisons, an empty line, what is done if they hold, an empty line, what is done
- * else.
+/* The text of a txn, as etcdctl reads it: comparisons, an empty line, what is done if they hold, an
+ * empty line, what is done else.
  *
  *     mod("/app/port") > "0"
  *
@@ -13,9 +13,11 @@
 #include "proto/base/bytes.h"
 #include "proto/base/err.h"
 
-/* Appends one line to a TxnRequest (proto/schema/kv.proto). INVALID, whose text has the line: it is none. */
+/* Appends one line to a TxnRequest (proto/schema/kv.proto). INVALID, whose text has the line: it is
+ * none. */
 enum err_code txn_text_compare(const char *line, struct buf *request, struct err *err) MUST_USE;
 /* field: 2 if the comparisons hold, 3 else. */
-enum err_code txn_text_operation(const char *line, uint32_t field, struct buf *request, struct err *err) MUST_USE;
+enum err_code txn_text_operation(const char *line, uint32_t field, struct buf *request,
+                                 struct err *err) MUST_USE;
 
 #endif

@@ -9,7 +9,8 @@
 #define HISTOGRAM_BOUNDS 14 /* 1, 2, 4 .. 8192 ms: the bounds of etcd's */
 
 struct histogram {
-    uint64_t counts[HISTOGRAM_BOUNDS + 1];      /* up to each bound, and above the last; not cumulative */
+    /* up to each bound, and above the last; not cumulative */
+    uint64_t counts[HISTOGRAM_BOUNDS + 1];
     uint64_t sum_us;
 };
 

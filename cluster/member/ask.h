@@ -1,4 +1,5 @@
-/* Requests of people and joiners to change the membership. The leader decides; each member passes them on.
+/* Requests of people and joiners to change the membership. The leader decides; each member passes
+ * them on.
  *
  *     asker (any member)                         leader
  *     asks_submit ── waiting                     ask_judge
@@ -6,9 +7,10 @@
  *        │                                          a change ─────────┤ when it is applied
  *        ◀──────────────────────────── ANSWER ───────────────────────┘
  *
- * A repeated ASK finds its work under way, or its request fulfilled: both are fine. When the leader goes, its work ends
- * with it or is finished by the change that it submitted. It reports no failure: the asker asks the next leader. A change
- * that another one overtook was judged by an old membership: it is not answered, and the next ASK is judged anew.
+ * A repeated ASK finds its work under way, or its request fulfilled: both are fine. When the leader
+ * goes, its work ends with it or is finished by the change that it submitted. It reports no
+ * failure: the asker asks the next leader. A change that another one overtook was judged by an old
+ * membership: it is not answered, and the next ASK is judged anew.
  */
 #ifndef CLUSTER_ASK_H
 #define CLUSTER_ASK_H
@@ -24,15 +26,15 @@ struct trust;
 struct asks {
     struct common *common;
     struct changes *changes;
-    struct trust *trust;            /* who may join */
+    struct trust *trust; /* who may join */
 
-    struct list waiting;            /* struct node_ask, of this member */
-    struct list finished;           /* those whose done is to be called */
-    struct list works;              /* of a leader: struct ask_work */
+    struct list waiting;  /* struct node_ask, of this member */
+    struct list finished; /* those whose done is to be called */
+    struct list works;    /* of a leader: struct ask_work */
     size_t work_count;
-    struct list joins;              /* struct join_work: joiners that asked this member */
-    uint64_t number;                /* of the last ask; begins by the clock, so that none is taken for one
-                                     * of the process before */
+    struct list joins; /* struct join_work: joiners that asked this member */
+    /* of the last ask; begins by the clock, so that none is taken for one of the process before */
+    uint64_t number;
 };
 
 extern const struct part_ops asks_part;
@@ -47,9 +49,10 @@ void asks_join(struct asks *asks, const struct join_request *request);
 /* ---- ask_judge.c ---- */
 
 struct ask_verdict {
-    struct raft_conf_change change;     /* count 0: nothing is to be done */
-    struct membership_context members;  /* the record of the member that it adds or updates, and all else it changes */
-    raft_id id;                         /* of the member that it is about */
+    struct raft_conf_change change; /* count 0: nothing is to be done */
+    /* the record of the member that it adds or updates, and all else it changes */
+    struct membership_context members;
+    raft_id id; /* of the member that it is about */
 };
 
 /* Decides on an ask, as the leader. Errors: see node_ask. */

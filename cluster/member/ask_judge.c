@@ -1,5 +1,5 @@
-/* Decides, on the leader, what is asked of the membership: by the membership as applied, and by which members it
- * reaches and how far they are (change_check.h). */
+/* Decides, on the leader, what is asked of the membership: by the membership as applied, and by
+ * which members it reaches and how far they are (change_check.h). */
 #include "cluster/member/ask.h"
 
 #include <inttypes.h>
@@ -9,14 +9,17 @@
 #include "proto/level.h"
 
 /* A folder that joins has a program behind it; a place that is reserved has none yet. */
-static enum err_code judge_level(const struct common *common, const struct ask_frame *ask, struct err *err)
+static enum err_code judge_level(const struct common *common, const struct ask_frame *ask,
+                                 struct err *err)
 {
     unsigned used = common->membership.level;
     if (ask->member.generation <= MEMBER_RESERVED || ask->level >= used)
         return ERR_OK;
     return err_set(err, ERR_DENIED,
-                   "the cluster uses level %u, and the program of \"%s\" knows levels up to %u: install the version of "
-                   "concordfs there that the members have, then join again", used, ask->member.name, ask->level);
+                   "the cluster uses level %u, and the program of \"%s\" knows levels up to %u: "
+                   "install the version of "
+                   "concordfs there that the members have, then join again",
+                   used, ask->member.name, ask->level);
 }
 
 static void view_make(const struct common *common, struct change_view *ret)
@@ -79,7 +82,7 @@ static enum err_code judge_add(const struct asks *asks, const struct ask_frame *
         record->key = (struct member_key){0};
     if (known && ask->member.generation > MEMBER_RESERVED &&
         known->generation == ask->member.generation) {
-        ret->id = known->id;            /* it took the reserved place already */
+        ret->id = known->id; /* it took the reserved place already */
         return ERR_OK;
     }
     if (known && known->generation == MEMBER_RESERVED && ask->member.generation > MEMBER_RESERVED &&
@@ -96,7 +99,8 @@ static enum err_code judge_add(const struct asks *asks, const struct ask_frame *
 }
 
 static enum err_code judge_remove(const struct common *common, const struct change_view *view,
-                                  const struct ask_frame *ask, struct ask_verdict *ret, struct err *err)
+                                  const struct ask_frame *ask, struct ask_verdict *ret,
+                                  struct err *err)
 {
     raft_id id = ask->member.id;
     const struct raft_id_set *voters = &common->membership.configuration.voters;
@@ -128,13 +132,17 @@ static bool is_proved(const struct common *common, raft_id id, const char *addre
     return common_hears(common, id, &peer) && strcmp(peer.address, address) == 0;
 }
 
-/* Returns true if the member of ask may take its address from other: it has proved itself there, or an operator says so. */
-static bool may_swap(const struct common *common, const struct ask_frame *ask, const struct membership_member *other)
+/* Returns true if the member of ask may take its address from other: it has proved itself there, or
+ * an operator says so. */
+static bool may_swap(const struct common *common, const struct ask_frame *ask,
+                     const struct membership_member *other)
 {
     const struct membership_member *member = &ask->member;
-    if (other->id == member->id || strcmp(other->address, member->address) != 0 || is_proved(common, other->id, other->address))
+    if (other->id == member->id || strcmp(other->address, member->address) != 0 ||
+        is_proved(common, other->id, other->address))
         return false;
-    return ask->force || member->id == common->identity.member_id || is_proved(common, member->id, member->address);
+    return ask->force || member->id == common->identity.member_id ||
+           is_proved(common, member->id, member->address);
 }
 
 static enum err_code judge_update(const struct common *common, const struct ask_frame *ask,
@@ -160,12 +168,13 @@ static enum err_code check_level(const struct asks *asks, struct err *err)
 {
     return trust_may_name_keys(asks->trust)
                ? ERR_OK
-               : err_set(err, ERR_NOT_CAPABLE, "some member has a version of concordfs that cannot encrypt: \"concordfs "
+               : err_set(err, ERR_NOT_CAPABLE,
+                         "some member has a version of concordfs that cannot encrypt: \"concordfs "
                          "member list\" shows which members there are");
 }
 
-static enum err_code judge_invite(const struct asks *asks, const struct ask_frame *ask, struct ask_verdict *ret,
-                                  struct err *err)
+static enum err_code judge_invite(const struct asks *asks, const struct ask_frame *ask,
+                                  struct ask_verdict *ret, struct err *err)
 {
     raft_id self = asks->common->identity.member_id;
     enum err_code code = check_level(asks, err);
@@ -174,8 +183,8 @@ static enum err_code judge_invite(const struct asks *asks, const struct ask_fram
     return code;
 }
 
-static enum err_code judge_encrypt(const struct asks *asks, const struct ask_frame *ask, struct ask_verdict *ret,
-                                   struct err *err)
+static enum err_code judge_encrypt(const struct asks *asks, const struct ask_frame *ask,
+                                   struct ask_verdict *ret, struct err *err)
 {
     struct buf missing = {0};
     enum err_code code = check_level(asks, err);
@@ -184,18 +193,19 @@ static enum err_code judge_encrypt(const struct asks *asks, const struct ask_fra
     if (ask->encryption == ENCRYPTION_REQUIRE)
         trust_missing(asks->trust, &missing);
     if (missing.size)
-        code = err_set(err, ERR_READ_ONLY, "not all members are connected encrypted yet: %.*s", (int)missing.size,
-                       (const char *)missing.data);
+        code = err_set(err, ERR_READ_ONLY, "not all members are connected encrypted yet: %.*s",
+                       (int)missing.size, (const char *)missing.data);
     buf_release(&missing);
     ret->members.encryption = ask->encryption;
     want(ret, RAFT_CHANGE_UPDATE, asks->common->identity.member_id);
     return code;
 }
 
-static enum err_code judge_key(const struct asks *asks, const struct ask_frame *ask, struct ask_verdict *ret,
-                               struct err *err)
+static enum err_code judge_key(const struct asks *asks, const struct ask_frame *ask,
+                               struct ask_verdict *ret, struct err *err)
 {
-    const struct membership_member *member = membership_find(&asks->common->membership, ask->member.id);
+    const struct membership_member *member =
+        membership_find(&asks->common->membership, ask->member.id);
     enum err_code code = check_level(asks, err);
     if (code != ERR_OK)
         return code;
@@ -212,7 +222,8 @@ static enum err_code judge_key(const struct asks *asks, const struct ask_frame *
 
 /* ---- all of them ---- */
 
-enum err_code ask_judge(const struct asks *asks, const struct ask_frame *from, struct ask_verdict *ret, struct err *err)
+enum err_code ask_judge(const struct asks *asks, const struct ask_frame *from,
+                        struct ask_verdict *ret, struct err *err)
 {
     const struct common *common = asks->common;
     struct change_view view;
@@ -222,15 +233,31 @@ enum err_code ask_judge(const struct asks *asks, const struct ask_frame *from, s
     ask->invitation.time_ns = (uint64_t)clock_wall_ns(common->clock);
     *ret = (struct ask_verdict){.id = ask->member.id};
     switch (ask->kind) {
-    case NODE_ASK_ADD: code = judge_add(asks, ask, ret, err); break;
-    case NODE_ASK_INVITE: code = judge_invite(asks, ask, ret, err); break;
-    case NODE_ASK_ENCRYPT: code = judge_encrypt(asks, ask, ret, err); break;
-    case NODE_ASK_KEY: code = judge_key(asks, ask, ret, err); break;
-    case NODE_ASK_REMOVE: code = judge_remove(common, &view, ask, ret, err); break;
-    case NODE_ASK_PROMOTE: code = judge_promote(common, &view, ask, ret, err); break;
-    case NODE_ASK_UPDATE: code = judge_update(common, ask, ret, err); break;
-    case NODE_ASK_TRANSFER: return change_check_transfer(&view, ask->member.id, err);
-    default: return err_set(err, ERR_INVALID, "the leader does not know what was asked");
+    case NODE_ASK_ADD:
+        code = judge_add(asks, ask, ret, err);
+        break;
+    case NODE_ASK_INVITE:
+        code = judge_invite(asks, ask, ret, err);
+        break;
+    case NODE_ASK_ENCRYPT:
+        code = judge_encrypt(asks, ask, ret, err);
+        break;
+    case NODE_ASK_KEY:
+        code = judge_key(asks, ask, ret, err);
+        break;
+    case NODE_ASK_REMOVE:
+        code = judge_remove(common, &view, ask, ret, err);
+        break;
+    case NODE_ASK_PROMOTE:
+        code = judge_promote(common, &view, ask, ret, err);
+        break;
+    case NODE_ASK_UPDATE:
+        code = judge_update(common, ask, ret, err);
+        break;
+    case NODE_ASK_TRANSFER:
+        return change_check_transfer(&view, ask->member.id, err);
+    default:
+        return err_set(err, ERR_INVALID, "the leader does not know what was asked");
     }
     if (code != ERR_OK || !ret->change.count)
         return code;

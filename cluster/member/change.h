@@ -1,12 +1,13 @@
 /* Changes of the membership: proposed until they are seen in the log.
  *
- * The leader may drop a change (one is pending) or put an empty entry in its place, and a forwarded one may be lost.
- * So it is proposed again every 500 ms, and the log may hold several copies, some of them late. Each copy names the
- * membership that the change was decided on: the first one applied changes it and ends the request, and every member
- * refuses the others (membership.h, M6).
+ * The leader may drop a change (one is pending) or put an empty entry in its place, and a forwarded
+ * one may be lost. So it is proposed again every 500 ms, and the log may hold several copies, some
+ * of them late. Each copy names the membership that the change was decided on: the first one
+ * applied changes it and ends the request, and every member refuses the others (membership.h, M6).
  *
- * A member that is alone ceases to say so (admits_ns) when a change is requested, and proposes it when the cache
- * timeouts that a mount was given for being alone have run out (proto/kv.h, KV_ALONE_MS).
+ * A member that is alone ceases to say so (admits_ns) when a change is requested, and proposes it
+ * when the cache timeouts that a mount was given for being alone have run out (proto/kv.h,
+ * KV_ALONE_MS).
  */
 #ifndef CLUSTER_CHANGE_H
 #define CLUSTER_CHANGE_H
@@ -18,12 +19,12 @@
 
 struct changes {
     struct common *common;
-    const struct applier *applier;  /* its observer: a mount */
+    const struct applier *applier; /* its observer: a mount */
 
-    struct list waiting;            /* struct node_change, oldest first */
-    struct list finished;           /* those whose done is to be called */
-    uint64_t count;                 /* tokens are never used again */
-    int64_t admits_ns;              /* then an alone member may admit another; 0: none is to be admitted */
+    struct list waiting;  /* struct node_change, oldest first */
+    struct list finished; /* those whose done is to be called */
+    uint64_t count;       /* tokens are never used again */
+    int64_t admits_ns;    /* then an alone member may admit another; 0: none is to be admitted */
 };
 
 extern const struct part_ops changes_part;

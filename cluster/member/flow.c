@@ -11,7 +11,7 @@
 #include "cluster/member/storage/transfer.h"
 #include "proto/kv_pb.h"
 
-#define INLINE_TIMER_NS (10 * NS_PER_MS)        /* no inline work with a tick due so soon */
+#define INLINE_TIMER_NS (10 * NS_PER_MS) /* no inline work with a tick due so soon */
 
 /* ---- what the core hands out ---- */
 
@@ -35,7 +35,7 @@ static void on_soft_state(struct flow *flow, const struct raft_soft_state *state
     flow->term = term;
     if (state->leader != RAFT_NOBODY)
         common->leader_lost_ns = 0;
-    else if (common->leader_lost_ns == 0)   /* a failed election changes the role once more */
+    else if (common->leader_lost_ns == 0) /* a failed election changes the role once more */
         common->leader_lost_ns = common_now(common);
     if (moved && state->leader != RAFT_NOBODY)
         requests_repeat(flow->requests);
@@ -92,8 +92,9 @@ static void hand_out(struct flow *flow)
 
 /* ---- turns ---- */
 
-/* Returns how many requests want the loop: with two or more it does not flush or apply by itself. Nor does a member
- * among others when one of raft's timers is near: a slow flush would make it late. */
+/* Returns how many requests want the loop: with two or more it does not flush or apply by itself.
+ * Nor does a member among others when one of raft's timers is near: a slow flush would make it
+ * late. */
 static size_t inline_waiting(const struct flow *flow)
 {
     struct common *common = flow->common;

@@ -1,8 +1,8 @@
 /* The way of an entry through this member: core -> log -> core -> store.
  *
- * Hands out what the core says in a raft_ready: entries and hard state to the logwriter, committed entries to the
- * applier, messages to the peers, read states to reads and leases. Then flushes and applies, on the loop if it is alone
- * with the work (token.h), and asks the core again.
+ * Hands out what the core says in a raft_ready: entries and hard state to the logwriter, committed
+ * entries to the applier, messages to the peers, read states to reads and leases. Then flushes and
+ * applies, on the loop if it is alone with the work (token.h), and asks the core again.
  *
  * Messages to peers are with the kernel before the loop flushes or applies by itself.
  */
@@ -39,19 +39,19 @@ struct flow {
     /* The entry at index changed the membership. */
     void (*configured)(struct flow *flow, raft_index index);
 
-    raft_term term;                 /* as last told by the core */
-    bool hold_commit;               /* for tests: nothing is flushed */
+    raft_term term;   /* as last told by the core */
+    bool hold_commit; /* for tests: nothing is flushed */
 };
 
 extern const struct part_ops flow_part;
 
-/* Notes entries that go into the log: their stamps are a floor for later ones, and their proposals need not be
- * repeated. */
+/* Notes entries that go into the log: their stamps are a floor for later ones, and their proposals
+ * need not be repeated. */
 void flow_note_entries(struct flow *flow, const struct entry *entries, size_t count);
 /* Ends the member if log or store has failed. */
 void flow_gather_faults(struct flow *flow);
-/* Returns true if a stopping member needs its peers no more. Entries that wait for a store, or for room, are in the
- * log. */
+/* Returns true if a stopping member needs its peers no more. Entries that wait for a store, or for
+ * room, are in the log. */
 bool flow_is_done(const struct flow *flow);
 
 #endif

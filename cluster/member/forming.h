@@ -1,9 +1,11 @@
-/* A cluster that begins from a list: no member promises anything before each knows the data folder of each other.
+/* A cluster that begins from a list: no member promises anything before each knows the data folder
+ * of each other.
  *
- * A hello in either direction tells a generation, which is kept before it is answered. So an answered connection of
- * this member means that the other has kept this one's generation, and this one the other's. When that holds for all
- * first members, no folder of the list can be emptied unnoticed, and this member may vote. It is then formed for ever,
- * whatever the others still wait for.
+ * A hello in either direction tells a generation, which is kept before it is answered. So an
+ * answered connection of this member means that the other has kept this one's generation, and this
+ * one the other's. When that holds for all first members, no folder of the list can be emptied
+ * unnoticed, and this member may vote. It is then formed for ever, whatever the others still wait
+ * for.
  */
 #ifndef CLUSTER_FORMING_H
 #define CLUSTER_FORMING_H
@@ -17,23 +19,25 @@ struct ticks;
 struct forming {
     struct common *common;
     struct ticks *ticks;
-    struct generations *generations;    /* NULL: not kept, and each hello is accepted */
+    struct generations *generations; /* NULL: not kept, and each hello is accepted */
 
-    struct raft_id_set met;             /* in this run */
-    int64_t say_ns;                     /* then the missing members are listed */
-    bool was_met_before;                /* a peer knows another data folder of this member */
+    struct raft_id_set met; /* in this run */
+    int64_t say_ns;         /* then the missing members are listed */
+    bool was_met_before;    /* a peer knows another data folder of this member */
 };
 
 extern const struct part_ops forming_part;
 
 /* Returns true while the first members have not all met. */
 bool forming_is_on(const struct forming *forming);
-/* Keeps or compares the generation in a hello; that of a member that joined later is in the membership. Errors:
+/* Keeps or compares the generation in a hello; that of a member that joined later is in the
+ * membership. Errors:
  *   EXISTS   another data folder than the one that is known: the text has the commands that help
  *   IO */
 enum err_code forming_hello(struct forming *forming, raft_id from, uint64_t generation,
                             struct err *err) MUST_USE;
-/* A peer refuses this member: a forming one that is taken for another data folder, or not known, fails with EXISTS. */
+/* A peer refuses this member: a forming one that is taken for another data folder, or not known,
+ * fails with EXISTS. */
 void forming_refused(struct forming *forming, enum peer_refusal why, const char *text);
 /* Forgets the generation of a removed member. */
 void forming_forget(struct forming *forming, raft_id id);

@@ -3,7 +3,10 @@
 
 #include "cluster/member/node_internal.h"
 
-static struct node *node_of(struct kv *kv) { return container_of(kv, struct node, kv); }
+static struct node *node_of(struct kv *kv)
+{
+    return container_of(kv, struct node, kv);
+}
 
 static void submit(struct kv *kv, struct kv_request *request)
 {
@@ -127,7 +130,8 @@ static void status(struct kv *kv, struct kv_status *ret)
     if (common->leader_lost_ns)
         ret->quorum_lost_ns = common_now(common) - common->leader_lost_ns;
     snprintf(ret->version, sizeof ret->version, "%s", PACKAGE_VERSION);
-    snprintf(ret->client_url, sizeof ret->client_url, "%s", common->client_url ? common->client_url : "");
+    snprintf(ret->client_url, sizeof ret->client_url, "%s",
+             common->client_url ? common->client_url : "");
     error_status(node, ret);
     for (size_t i = 0; i < common->membership.count && i < ARRAY_COUNT(ret->members); i++)
         member_status(node, &common->membership.members[i], &ret->members[ret->member_count++]);

@@ -112,8 +112,8 @@ static enum err_code load_store(struct node *node, bool fetched, struct err *err
     return code == ERR_OK ? node_tell_installed(node, fetched, err) : code;
 }
 
-/* Begins anew with all that was derived from the store (etcd I12). Requests that were decided by entries behind the
- * snapshot were not answered: they are repeated. */
+/* Begins anew with all that was derived from the store (etcd I12). Requests that were decided by
+ * entries behind the snapshot were not answered: they are repeated. */
 static void on_installed(struct transfer *transfer, bool fetched)
 {
     struct node *node = container_of(transfer, struct node, transfer);
@@ -168,36 +168,59 @@ static void wire_common(struct common *common, const struct node_options *option
 static void wire_upper_parts(struct node *node, const struct node_options *options)
 {
     struct common *common = &node->common;
-    node->ticks = (struct ticks){
-        .common = common, .forming = &node->forming, .transport = &node->transport};
-    node->requests = (struct requests){
-        .common = common, .proposer = &node->proposer, .applier = &node->applier,
-        .reads = &node->reads, .compaction = &node->compaction, .space = &node->space};
-    node->transport = (struct transport){
-        .common = common, .proposer = &node->proposer, .pending = &node->pending,
-        .writer = &node->writer, .transfer = &node->transfer, .asks = &node->asks,
-        .forming = &node->forming, .removal = &node->removal, .ticks = &node->ticks,
-        .trust = &node->trust, .witness = &node->witness, .frame = on_frame};
+    node->ticks =
+        (struct ticks){.common = common, .forming = &node->forming, .transport = &node->transport};
+    node->requests = (struct requests){.common = common,
+                                       .proposer = &node->proposer,
+                                       .applier = &node->applier,
+                                       .reads = &node->reads,
+                                       .compaction = &node->compaction,
+                                       .space = &node->space};
+    node->transport = (struct transport){.common = common,
+                                         .proposer = &node->proposer,
+                                         .pending = &node->pending,
+                                         .writer = &node->writer,
+                                         .transfer = &node->transfer,
+                                         .asks = &node->asks,
+                                         .forming = &node->forming,
+                                         .removal = &node->removal,
+                                         .ticks = &node->ticks,
+                                         .trust = &node->trust,
+                                         .witness = &node->witness,
+                                         .frame = on_frame};
     node->forming = (struct forming){
         .common = common, .ticks = &node->ticks, .generations = options->generations};
     node->prober = (struct prober){.common = common};
-    node->witness = (struct witness){.common = common, .writer = &node->writer, .generations = options->generations};
-    node->recovery_notifier = (struct recovery_notifier){.common = common, .former = options->former};
+    node->witness = (struct witness){
+        .common = common, .writer = &node->writer, .generations = options->generations};
+    node->recovery_notifier =
+        (struct recovery_notifier){.common = common, .former = options->former};
     node->removal = (struct removal){.common = common};
-    node->trust = (struct trust){
-        .common = common, .proposer = &node->proposer, .is_founder = options->is_founder,
-        .said = ENCRYPTION_COUNT,
-        .key = options->net ? options->net->key : (struct member_key){{0}}};
+    node->trust =
+        (struct trust){.common = common,
+                       .proposer = &node->proposer,
+                       .is_founder = options->is_founder,
+                       .said = ENCRYPTION_COUNT,
+                       .key = options->net ? options->net->key : (struct member_key){{0}}};
     node->asks = (struct asks){.common = common, .changes = &node->changes, .trust = &node->trust};
     node->changes = (struct changes){.common = common, .applier = &node->applier};
-    node->flow = (struct flow){
-        .common = common, .proposer = &node->proposer, .pending = &node->pending,
-        .writer = &node->writer, .applier = &node->applier, .transport = &node->transport,
-        .requests = &node->requests, .reads = &node->reads, .leases = &node->leases,
-        .snapshotter = &node->snapshotter, .transfer = &node->transfer, .ticks = &node->ticks,
-        .configured = on_configured};
-    node->reads = (struct reads){
-        .common = common, .proposer = &node->proposer, .leases = &node->leases, .applier = &node->applier};
+    node->flow = (struct flow){.common = common,
+                               .proposer = &node->proposer,
+                               .pending = &node->pending,
+                               .writer = &node->writer,
+                               .applier = &node->applier,
+                               .transport = &node->transport,
+                               .requests = &node->requests,
+                               .reads = &node->reads,
+                               .leases = &node->leases,
+                               .snapshotter = &node->snapshotter,
+                               .transfer = &node->transfer,
+                               .ticks = &node->ticks,
+                               .configured = on_configured};
+    node->reads = (struct reads){.common = common,
+                                 .proposer = &node->proposer,
+                                 .leases = &node->leases,
+                                 .applier = &node->applier};
     node->watches = (struct watches){.common = common};
 }
 
@@ -205,30 +228,40 @@ static void wire_upper_parts(struct node *node, const struct node_options *optio
 static void wire_lower_parts(struct node *node, const struct node_options *options)
 {
     struct common *common = &node->common;
-    node->transfer = (struct transfer){
-        .common = common, .applier = &node->applier, .writer = &node->writer,
-        .snapshotter = &node->snapshotter, .installed = on_installed,
-        .lacks_store = options->lacks_store, .wanted_ns = common_now(common) - NS_PER_S};
-    node->reopen = (struct reopen){
-        .common = common, .applier = &node->applier, .snapshotter = &node->snapshotter,
-        .transfer = &node->transfer};
-    node->snapshotter = (struct snapshotter){
-        .common = common, .writer = &node->writer, .applier = &node->applier,
-        .reopen = &node->reopen, .space = &node->space, .transfer = &node->transfer};
+    node->transfer = (struct transfer){.common = common,
+                                       .applier = &node->applier,
+                                       .writer = &node->writer,
+                                       .snapshotter = &node->snapshotter,
+                                       .installed = on_installed,
+                                       .lacks_store = options->lacks_store,
+                                       .wanted_ns = common_now(common) - NS_PER_S};
+    node->reopen = (struct reopen){.common = common,
+                                   .applier = &node->applier,
+                                   .snapshotter = &node->snapshotter,
+                                   .transfer = &node->transfer};
+    node->snapshotter = (struct snapshotter){.common = common,
+                                             .writer = &node->writer,
+                                             .applier = &node->applier,
+                                             .reopen = &node->reopen,
+                                             .space = &node->space,
+                                             .transfer = &node->transfer};
     node->compaction = (struct compaction){
         .common = common, .applier = &node->applier, .proposer = &node->proposer};
-    node->upgrade = (struct upgrade){
-        .common = common, .applier = &node->applier, .proposer = &node->proposer};
+    node->upgrade =
+        (struct upgrade){.common = common, .applier = &node->applier, .proposer = &node->proposer};
     node->retainer = (struct retainer){
-        .common = common, .proposer = &node->proposer, .space = &node->space,
-        .next_ns = INT64_MAX};
+        .common = common, .proposer = &node->proposer, .space = &node->space, .next_ns = INT64_MAX};
     node->reclaimer.common = node->comparer.common = node->backups.common = common;
-    node->space_quota = (struct space_quota){
-        .common = common, .snapshotter = &node->snapshotter, .proposer = &node->proposer,
-        .is_founder = options->is_founder};
-    node->space = (struct space){
-        .common = common, .snapshotter = &node->snapshotter, .writer = &node->writer,
-        .applier = &node->applier, .proposer = &node->proposer, .transfer = &node->transfer};
+    node->space_quota = (struct space_quota){.common = common,
+                                             .snapshotter = &node->snapshotter,
+                                             .proposer = &node->proposer,
+                                             .is_founder = options->is_founder};
+    node->space = (struct space){.common = common,
+                                 .snapshotter = &node->snapshotter,
+                                 .writer = &node->writer,
+                                 .applier = &node->applier,
+                                 .proposer = &node->proposer,
+                                 .transfer = &node->transfer};
 }
 
 /* The stations of a write, once there is a core. */
@@ -236,18 +269,37 @@ static void wire_stations(struct node *node, const struct node_options *options)
 {
     struct common *common = &node->common;
     node->writer = (struct logwriter){
-        .wal = common->wal, .raft = common->raft, .raftlog = &common->raftlog, .mem = &common->mem,
-        .worker = common->worker, .clock = common->clock, .trace = common->trace,
-        .progressed = on_writer_progress, .send = send_to_peer, .install = on_install,
-        .before_flush = before_flush, .after_flush = after_flush,
+        .wal = common->wal,
+        .raft = common->raft,
+        .raftlog = &common->raftlog,
+        .mem = &common->mem,
+        .worker = common->worker,
+        .clock = common->clock,
+        .trace = common->trace,
+        .progressed = on_writer_progress,
+        .send = send_to_peer,
+        .install = on_install,
+        .before_flush = before_flush,
+        .after_flush = after_flush,
     };
     node->applier = (struct applier){
-        .store = common->store, .raft = common->raft, .mem = &common->mem,
-        .proposer = &node->proposer, .lessor = node->leases.lessor, .given = options->given,
-        .given_context = options->given_context, .is_guarded = store_is_guarded(common->store), .hub = node->watches.hub,
-        .divergence = &node->comparer.divergence, .worker = common->worker, .clock = common->clock,
-        .trace = common->trace, .queued = store_applied(common->store),
-        .membership = &common->membership, .level = common->level, .progressed = on_applier_progress,
+        .store = common->store,
+        .raft = common->raft,
+        .mem = &common->mem,
+        .proposer = &node->proposer,
+        .lessor = node->leases.lessor,
+        .given = options->given,
+        .given_context = options->given_context,
+        .is_guarded = store_is_guarded(common->store),
+        .hub = node->watches.hub,
+        .divergence = &node->comparer.divergence,
+        .worker = common->worker,
+        .clock = common->clock,
+        .trace = common->trace,
+        .queued = store_applied(common->store),
+        .membership = &common->membership,
+        .level = common->level,
+        .progressed = on_applier_progress,
         .configured = on_change_applied,
     };
 }
@@ -294,23 +346,23 @@ static enum err_code check_fit(const struct store *store_const, const struct wal
 {
     struct store *store = (struct store *)store_const;
     raft_index applied = store_applied(store);
-    raft_index last = recovery->entry_count
-                          ? recovery->entries[recovery->entry_count - 1].index
-                          : recovery->mark.index;
+    raft_index last = recovery->entry_count ? recovery->entries[recovery->entry_count - 1].index
+                                            : recovery->mark.index;
     if (applied > last)
         return err_set(err, ERR_CORRUPT,
                        "the store holds entries up to %" PRIu64 " but the log ends at %" PRIu64
-                       ": the log has lost something; nothing was changed", applied, last);
+                       ": the log has lost something; nothing was changed",
+                       applied, last);
     if (applied < recovery->mark.index)
         return err_set(err, ERR_CORRUPT,
                        "the store holds entries up to %" PRIu64 " but the log begins after %" PRIu64
-                       ": the store is older than the log; nothing was changed", applied,
-                       recovery->mark.index);
+                       ": the store is older than the log; nothing was changed",
+                       applied, recovery->mark.index);
     return ERR_OK;
 }
 
-/* Returns term, vote and commit as the log has them. If a torn flush kept a mark or an entry of a higher term and not its
- * hard state, no vote of that term was durable, so none was sent. */
+/* Returns term, vote and commit as the log has them. If a torn flush kept a mark or an entry of a
+ * higher term and not its hard state, no vote of that term was durable, so none was sent. */
 static struct hard_state hard_state_at_start(const struct wal_recovery *recovery,
                                              raft_index applied)
 {

@@ -3,37 +3,40 @@
 
 #include "cluster/member/node_internal.h"
 
-#define ROUNDS_MAX 8        /* of one turn; then the loop reads its events first */
+#define ROUNDS_MAX 8 /* of one turn; then the loop reads its events first */
 
 /* The order is that of a turn: see part.h. Requests go down the table, and answers up. */
-#define PART(name) {&name##_part, offsetof(struct node, name)}
+#define PART(name)                                                                                 \
+    {                                                                                              \
+        &name##_part, offsetof(struct node, name)                                                  \
+    }
 static const struct {
     const struct part_ops *ops;
     size_t offset;
 } parts[] = {
-    PART(ticks),        /* time of the core */
-    PART(requests),     /* of kv: deadlines, repeats, proposals */
-    PART(transport),        /* peers */
-    PART(forming),      /* of the cluster */
-    PART(removal),      /* of this member */
-    PART(trust),        /* keys, and encrypted connections */
-    PART(prober),      /* with all other members */
-    PART(witness),      /* of older disks and clones */
-    PART(recovery_notifier),       /* of a recovery */
+    PART(ticks),             /* time of the core */
+    PART(requests),          /* of kv: deadlines, repeats, proposals */
+    PART(transport),         /* peers */
+    PART(forming),           /* of the cluster */
+    PART(removal),           /* of this member */
+    PART(trust),             /* keys, and encrypted connections */
+    PART(prober),            /* with all other members */
+    PART(witness),           /* of older disks and clones */
+    PART(recovery_notifier), /* of a recovery */
     PART(leases),
-    PART(asks),         /* for changes of the membership */
-    PART(changes),      /* of the membership */
-    PART(flow),         /* core, log, store */
-    PART(transfer),     /* of a whole store */
-    PART(reopen),       /* of the store, after a full disk */
+    PART(asks),     /* for changes of the membership */
+    PART(changes),  /* of the membership */
+    PART(flow),     /* core, log, store */
+    PART(transfer), /* of a whole store */
+    PART(reopen),   /* of the store, after a full disk */
     PART(reads),
-    PART(snapshotter),  /* marks, and release of the log */
+    PART(snapshotter), /* marks, and release of the log */
     PART(compaction),
-    PART(upgrade),      /* of the cluster's level */
-    PART(retainer),     /* of history */
-    PART(reclaimer),    /* of disk space */
-    PART(comparer),     /* of stores */
-    PART(space),        /* on the disks */
+    PART(upgrade),   /* of the cluster's level */
+    PART(retainer),  /* of history */
+    PART(reclaimer), /* of disk space */
+    PART(comparer),  /* of stores */
+    PART(space),     /* on the disks */
     PART(space_quota),
     PART(backups),
     PART(watches),
@@ -136,8 +139,8 @@ int64_t node_next_wake_ns(const struct node *node)
     if (common->peers && common->peers_closing)
         return peers_next_wake_ns(common->peers);
     for (size_t i = 0; i < PART_COUNT && common->fault_code == ERR_OK; i++) {
-        int64_t due = parts[i].ops->next_wake_ns ? parts[i].ops->next_wake_ns(part_at(node, i))
-                                                 : INT64_MAX;
+        int64_t due =
+            parts[i].ops->next_wake_ns ? parts[i].ops->next_wake_ns(part_at(node, i)) : INT64_MAX;
         next = due < next ? due : next;
     }
     return next;

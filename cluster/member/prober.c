@@ -7,20 +7,21 @@
 #include "proto/status.h"
 
 enum {
-    KIND_HERE = PEER_KIND_OWN + 48,     /* empty; or 1 byte: the sender asks where the others are */
-    KIND_WHERE,                         /* 8 bytes: an id; then the address at which the sender reaches that member */
+    KIND_HERE = PEER_KIND_OWN + 48, /* empty; or 1 byte: the sender asks where the others are */
+    KIND_WHERE, /* 8 bytes: an id; then the address at which the sender reaches that member */
 };
 
 #define PERIOD_NS (500 * NS_PER_MS)
 
 /* ---- where they are ---- */
 
-enum err_code prober_check_hints(const struct prober *prober, const struct membership_member *hints, size_t count,
-                                  struct err *err)
+enum err_code prober_check_hints(const struct prober *prober, const struct membership_member *hints,
+                                 size_t count, struct err *err)
 {
     for (size_t i = 0; i < count; i++)
         if (!membership_find_word(&prober->common->membership, hints[i].name))
-            return err_set(err, ERR_INVALID, "--peer: this member knows none with the name \"%s\"", hints[i].name);
+            return err_set(err, ERR_INVALID, "--peer: this member knows none with the name \"%s\"",
+                           hints[i].name);
     return ERR_OK;
 }
 
@@ -28,7 +29,8 @@ void prober_take_hints(struct prober *prober, const struct membership_member *hi
 {
     struct common *common = prober->common;
     for (size_t i = 0; i < count && common->peers; i++) {
-        const struct membership_member *member = membership_find_word(&common->membership, hints[i].name);
+        const struct membership_member *member =
+            membership_find_word(&common->membership, hints[i].name);
         peers_hint(common->peers, member->id, PEER_BY_OPERATOR, bytes_of_text(hints[i].address));
     }
 }
@@ -61,8 +63,10 @@ static void on_frame(void *part, raft_id from, uint32_t kind, struct bytes bytes
 
 /* ---- the log ---- */
 
-/* Returns why the member does not answer; NULL: it does. Members of earlier versions are silent while they are led. */
-static const char *find_trouble(const struct prober *prober, const struct membership_member *member, int64_t now)
+/* Returns why the member does not answer; NULL: it does. Members of earlier versions are silent
+ * while they are led. */
+static const char *find_trouble(const struct prober *prober, const struct membership_member *member,
+                                int64_t now)
 {
     const struct common *common = prober->common;
     struct peer_status peer;
@@ -85,7 +89,8 @@ static void say_members(struct prober *prober, int64_t now, struct buf *ret_name
         const char *trouble = find_trouble(prober, member, now);
         bool was_said = raft_id_set_contains(&prober->said_missing, member->id);
         if (trouble && !was_said)
-            common_say(common, LOG_LEVEL_WARNING, "member %s (%s) does not answer: %s", member->name, member->address, trouble);
+            common_say(common, LOG_LEVEL_WARNING, "member %s (%s) does not answer: %s",
+                       member->name, member->address, trouble);
         else if (!trouble && was_said)
             common_say(common, LOG_LEVEL_NOTICE, "member %s answers again", member->name);
         if (trouble && raft_id_set_add(&missing, member->id))
@@ -99,13 +104,15 @@ static void say_changes(struct prober *prober, int64_t now)
     const struct common *common = prober->common;
     struct buf names = {0};
     say_members(prober, now, &names);
-    if (common->leader_lost_ns && !prober->said_lost_ns && now - common->leader_lost_ns > STATUS_MISSING_NS + PERIOD_NS) {
+    if (common->leader_lost_ns && !prober->said_lost_ns &&
+        now - common->leader_lost_ns > STATUS_MISSING_NS + PERIOD_NS) {
         struct bytes list = names.size ? bytes_skip(buf_bytes(&names), 2) : BYTES_LITERAL("none");
-        common_say(common, LOG_LEVEL_WARNING, "quorum lost; members that do not answer: %.*s", (int)list.size,
-                   (const char *)list.data);
+        common_say(common, LOG_LEVEL_WARNING, "quorum lost; members that do not answer: %.*s",
+                   (int)list.size, (const char *)list.data);
         prober->said_lost_ns = common->leader_lost_ns;
     } else if (!common->leader_lost_ns && prober->said_lost_ns) {
-        common_say(common, LOG_LEVEL_NOTICE, "quorum regained after %" PRId64 " s", (now - prober->said_lost_ns) / NS_PER_S);
+        common_say(common, LOG_LEVEL_NOTICE, "quorum regained after %" PRId64 " s",
+                   (now - prober->said_lost_ns) / NS_PER_S);
         prober->said_lost_ns = 0;
     }
     buf_release(&names);
@@ -124,9 +131,11 @@ static bool end(void *part)
     prober->next_ns = now + PERIOD_NS;
     prober->began_ns = prober->began_ns ? prober->began_ns : now;
     common_tell(common, KIND_HERE, common->leader_lost_ns ? BYTES_LITERAL("?") : BYTES_EMPTY);
-    if (raft_current_term(common->raft) > 1 && !common_is_ending(common))   /* before that, forming and joining tell */
+    /* before that, forming and joining tell */
+    if (raft_current_term(common->raft) > 1 && !common_is_ending(common))
         say_changes(prober, now);
     return false;
 }
 
-const struct part_ops prober_part = {.end = end, .on_frame = on_frame, .frame_first = KIND_HERE, .frame_last = KIND_WHERE};
+const struct part_ops prober_part = {
+    .end = end, .on_frame = on_frame, .frame_first = KIND_HERE, .frame_last = KIND_WHERE};

@@ -1,7 +1,8 @@
 /* Contact with all other members. Raft's messages go to and from the leader alone.
  *
- * Twice a second a member tells all others that it is there. If it has no leader, they answer with the addresses at which
- * they reach the rest: the log, which has the addresses, does not reach it then.
+ * Twice a second a member tells all others that it is there. If it has no leader, they answer with
+ * the addresses at which they reach the rest: the log, which has the addresses, does not reach it
+ * then.
  *
  * It writes one line to the log when a member or the quorum is lost, and one when it is back.
  */
@@ -16,14 +17,14 @@ struct prober {
 
     int64_t began_ns, next_ns;
     struct raft_id_set said_missing;
-    int64_t said_lost_ns;               /* since when there is no quorum, as the log says; 0: it does not */
+    int64_t said_lost_ns; /* since when there is no quorum, as the log says; 0: it does not */
 };
 
 extern const struct part_ops prober_part;
 
 /* Checks that members have the names of the operator's hints. INVALID: one has not. */
-enum err_code prober_check_hints(const struct prober *prober, const struct membership_member *hints, size_t count,
-                                  struct err *err) MUST_USE;
+enum err_code prober_check_hints(const struct prober *prober, const struct membership_member *hints,
+                                 size_t count, struct err *err) MUST_USE;
 /* Passes such hints on to the peers. */
 void prober_take_hints(struct prober *prober, const struct membership_member *hints, size_t count);
 

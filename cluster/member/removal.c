@@ -13,8 +13,8 @@ void removal_told(struct removal *removal, raft_id told_by)
         TRACE(common->trace, "removed told-by=%" PRIu64, told_by);
 }
 
-/* Returns true if a majority of the other voters has told it. They have applied the removal, so they need this member
- * no more. */
+/* Returns true if a majority of the other voters has told it. They have applied the removal, so
+ * they need this member no more. */
 static bool majority_told(const struct removal *removal)
 {
     struct common *common = removal->common;
@@ -38,7 +38,8 @@ static void begin(void *part)
     enum err_code code = err_set(
         &err, ERR_REMOVED,
         "member %016" PRIx64 " was removed from its cluster and never comes back; with another, "
-        "empty data directory this host can join as a new member", self);
+        "empty data directory this host can join as a new member",
+        self);
     common_fail(common, code, &err);
 }
 

@@ -1,9 +1,9 @@
 /* This member's own removal from the cluster.
  *
- * It learns of it by the entry that it applies, or from peers that refuse it. Then it serves no request any more, but
- * votes and acknowledges until a majority of the voters has told it: until then they may not know that the removal is
- * committed, and may need it for that (of two members the leader leaves; the other cannot learn it alone). Then it
- * fails with REMOVED.
+ * It learns of it by the entry that it applies, or from peers that refuse it. Then it serves no
+ * request any more, but votes and acknowledges until a majority of the voters has told it: until
+ * then they may not know that the removal is committed, and may need it for that (of two members
+ * the leader leaves; the other cannot learn it alone). Then it fails with REMOVED.
  */
 #ifndef CLUSTER_REMOVAL_H
 #define CLUSTER_REMOVAL_H

@@ -3,11 +3,17 @@
 #include "cluster/member/forming.h"
 #include "cluster/member/transport.h"
 
-#define TICKS_AT_ONCE_MAX 4         /* of a loop that was late */
+#define TICKS_AT_ONCE_MAX 4 /* of a loop that was late */
 
-void ticks_start(struct ticks *ticks) { ticks->next_ns = common_now(ticks->common); }
+void ticks_start(struct ticks *ticks)
+{
+    ticks->next_ns = common_now(ticks->common);
+}
 
-void ticks_campaign(struct ticks *ticks, int64_t at_ns) { ticks->campaign_ns = at_ns; }
+void ticks_campaign(struct ticks *ticks, int64_t at_ns)
+{
+    ticks->campaign_ns = at_ns;
+}
 
 static bool is_needed(const struct ticks *ticks)
 {
@@ -16,17 +22,21 @@ static bool is_needed(const struct ticks *ticks)
            !forming_is_on(ticks->forming);
 }
 
-/* Gives the core the settings heartbeat and election, and returns the time of a tick. A cluster that cannot elect cannot
- * take a setting back, so the election timeout is at least the default, and has six heartbeats. A tick is never longer than
- * by default: leases.h counts on these turns. */
+/* Gives the core the settings heartbeat and election, and returns the time of a tick. A cluster
+ * that cannot elect cannot take a setting back, so the election timeout is at least the default,
+ * and has six heartbeats. A tick is never longer than by default: leases.h counts on these
+ * turns. */
 static int64_t follow_settings(struct common *common)
 {
     struct store_settings settings;
     store_settings_get(common->store, &settings);
-    uint64_t election = settings.election_ms > ELECTION_DEFAULT_MS ? settings.election_ms : ELECTION_DEFAULT_MS;
-    uint64_t heartbeat = settings.heartbeat_ms < election / 6 ? settings.heartbeat_ms : election / 6;
+    uint64_t election =
+        settings.election_ms > ELECTION_DEFAULT_MS ? settings.election_ms : ELECTION_DEFAULT_MS;
+    uint64_t heartbeat =
+        settings.heartbeat_ms < election / 6 ? settings.heartbeat_ms : election / 6;
     uint64_t period = heartbeat < HEARTBEAT_DEFAULT_MS ? heartbeat : HEARTBEAT_DEFAULT_MS;
-    raft_set_timeouts(common->raft, (uint32_t)(heartbeat / period), (uint32_t)((election + period - 1) / period));
+    raft_set_timeouts(common->raft, (uint32_t)(heartbeat / period),
+                      (uint32_t)((election + period - 1) / period));
     common->election_ns = (int64_t)election * NS_PER_MS;
     return (int64_t)period * NS_PER_MS;
 }

@@ -1,7 +1,7 @@
 /* Time of the raft core: its ticks, and an early pre-vote after the leader's connection was reset.
  *
- * A member that is alone and leads needs no ticks; a forming one gets none. A leader whose loop stalled for half an
- * election timeout steps down: the others may have elected another one.
+ * A member that is alone and leads needs no ticks; a forming one gets none. A leader whose loop
+ * stalled for half an election timeout steps down: the others may have elected another one.
  */
 #ifndef CLUSTER_TICKS_H
 #define CLUSTER_TICKS_H
@@ -17,8 +17,8 @@ struct ticks {
     const struct forming *forming;
     struct transport *transport;
 
-    int64_t next_ns;                /* of the next tick */
-    int64_t campaign_ns;            /* of a pre-vote; 0: none */
+    int64_t next_ns;     /* of the next tick */
+    int64_t campaign_ns; /* of a pre-vote; 0: none */
 };
 
 extern const struct part_ops ticks_part;

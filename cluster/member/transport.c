@@ -14,7 +14,7 @@
 #include "proto/base/mem.h"
 #include "proto/kv_pb.h"
 
-#define RESET_CAMPAIGN_NS (20 * NS_PER_MS)  /* at most, between a leader's reset and a pre-vote */
+#define RESET_CAMPAIGN_NS (20 * NS_PER_MS) /* at most, between a leader's reset and a pre-vote */
 
 /* ---- from peers ---- */
 
@@ -27,7 +27,8 @@ static bool stamp_all(struct transport *transport, const struct raft_message *me
             continue;
         if (!entry->payload || entry->payload->size <= ENTRY_STAMP_SIZE)
             return false;
-        proposer_stamp(transport->proposer, entry->payload, clock_wall_ns(transport->common->clock));
+        proposer_stamp(transport->proposer, entry->payload,
+                       clock_wall_ns(transport->common->clock));
     }
     return true;
 }
@@ -39,10 +40,12 @@ static bool is_held(const struct transport *transport, const struct entry *entry
 
 static enum err_code step_stamped(struct transport *transport, const struct raft_message *message)
 {
-    return stamp_all(transport, message) ? raft_step(transport->common->raft, message) : ERR_INVALID;
+    return stamp_all(transport, message) ? raft_step(transport->common->raft, message)
+                                         : ERR_INVALID;
 }
 
-/* Steps a proposal without the entries that are in the log already: they are answered when they are applied. */
+/* Steps a proposal without the entries that are in the log already: they are answered when they are
+ * applied. */
 static enum err_code step_proposal(struct transport *transport, const struct raft_message *message)
 {
     struct raft_message rest = *message;
@@ -92,7 +95,8 @@ static void on_message(void *context, const struct raft_message *message)
 {
     struct transport *transport = context;
     struct common *common = transport->common;
-    if (common->fault_code != ERR_OK || forming_is_on(transport->forming) || witness_has_retired(transport->witness) ||
+    if (common->fault_code != ERR_OK || forming_is_on(transport->forming) ||
+        witness_has_retired(transport->witness) ||
         membership_was_removed(&common->membership, message->from))
         return;
     step(transport, message);
@@ -135,7 +139,8 @@ static void on_join(void *context, const struct join_request *request)
 {
     struct transport *transport = context;
     if (forming_is_on(transport->forming))
-        peers_join_answer(transport->common->peers, request->member.id, NULL, PEER_REFUSED_JOIN_LATER,
+        peers_join_answer(transport->common->peers, request->member.id, NULL,
+                          PEER_REFUSED_JOIN_LATER,
                           "the cluster forms: its first members have not all met yet");
     else
         asks_join(transport->asks, request);
@@ -153,8 +158,8 @@ static void on_unreachable(void *context, raft_id id, bool snapshot)
     common_wake(common);
 }
 
-/* Campaigns early: the kernel of a leader that died resets its connections. A leader that still reaches a quorum is
- * protected, because the others refuse the pre-vote. */
+/* Campaigns early: the kernel of a leader that died resets its connections. A leader that still
+ * reaches a quorum is protected, because the others refuse the pre-vote. */
 static void on_connection_lost(void *context, raft_id id, enum peer_channel channel)
 {
     struct transport *transport = context;
@@ -164,8 +169,8 @@ static void on_connection_lost(void *context, raft_id id, enum peer_channel chan
         return;
     TRACE(common->trace, "leader=%" PRIu64 " reset its connection", id);
     common_failed(common, raft_forget_leader(common->raft));
-    ticks_campaign(transport->ticks, common_now(common) + 1 +
-                                     (int64_t)rand_below(&common->rand, RESET_CAMPAIGN_NS));
+    ticks_campaign(transport->ticks,
+                   common_now(common) + 1 + (int64_t)rand_below(&common->rand, RESET_CAMPAIGN_NS));
     common_wake(common);
 }
 
@@ -218,7 +223,8 @@ void transport_tell_removed(struct transport *transport)
     transport->removals_wait = false;
 }
 
-enum err_code transport_open(struct transport *transport, const struct node_options *options, struct err *err)
+enum err_code transport_open(struct transport *transport, const struct node_options *options,
+                             struct err *err)
 {
     struct common *common = transport->common;
     if (!options->net)
@@ -236,10 +242,17 @@ enum err_code transport_open(struct transport *transport, const struct node_opti
         .trace = common->trace,
         .witness = witness_door(transport->witness),
         .former_ids = options->former ? options->former->cluster_ids : NULL,
-        .former_count = options->former && !MUTANT(FORMER_NOT_TOLD) ? options->former->cluster_count : 0,
-        .handler = {.message = on_message, .frame = on_frame, .unreachable = on_unreachable,
-                    .connection_lost = on_connection_lost, .refused = on_refused,
-                    .hello = on_hello, .join = on_join, .stranger = on_stranger, .context = transport},
+        .former_count =
+            options->former && !MUTANT(FORMER_NOT_TOLD) ? options->former->cluster_count : 0,
+        .handler = {.message = on_message,
+                    .frame = on_frame,
+                    .unreachable = on_unreachable,
+                    .connection_lost = on_connection_lost,
+                    .refused = on_refused,
+                    .hello = on_hello,
+                    .join = on_join,
+                    .stranger = on_stranger,
+                    .context = transport},
     };
     common->peers = peers_new(&peers_options);
     if (!common->membership.count)

@@ -1,10 +1,10 @@
 /* The member's connections to its peers: messages to and from the core, frames to and from parts.
  *
- * A leader stamps the proposals of other members here, before the core sees them. A member that forwards one leaves
- * its stamp alone. So no proposer's clock is used.
+ * A leader stamps the proposals of other members here, before the core sees them. A member that
+ * forwards one leaves its stamp alone. So no proposer's clock is used.
  *
- * Removed members are told so only when a restart of this member would not forget it: it makes them end, and a member
- * that came back without knowing it might need their vote.
+ * Removed members are told so only when a restart of this member would not forget it: it makes them
+ * end, and a member that came back without knowing it might need their vote.
  */
 #ifndef CLUSTER_TRANSPORT_H
 #define CLUSTER_TRANSPORT_H
@@ -25,10 +25,10 @@ struct witness;
 
 struct transport {
     struct common *common;
-    struct proposer *proposer;          /* stamps */
+    struct proposer *proposer; /* stamps */
     const struct pending *pending;
     struct logwriter *writer;
-    struct transfer *transfer;          /* these hear what peers say of their business */
+    struct transfer *transfer; /* these hear what peers say of their business */
     struct asks *asks;
     struct forming *forming;
     struct removal *removal;
@@ -38,16 +38,17 @@ struct transport {
     /* Passes a frame to the part that takes its kind. */
     void (*frame)(struct transport *transport, raft_id from, uint32_t kind, struct bytes bytes);
 
-    bool removals_wait;                 /* some removed members are not told yet */
-    raft_index removals_since;          /* until the commit of this index is durable */
-    int64_t led_ns;                     /* when the leader was last heard of, as such */
+    bool removals_wait;        /* some removed members are not told yet */
+    raft_index removals_since; /* until the commit of this index is durable */
+    int64_t led_ns;            /* when the leader was last heard of, as such */
 };
 
 extern const struct part_ops transport_part;
 
-/* Listens and connects as the options say; without options->net there are no peers. As peers_listen. */
+/* Listens and connects as the options say; without options->net there are no peers. As
+ * peers_listen. */
 enum err_code transport_open(struct transport *transport, const struct node_options *options,
-                         struct err *err) MUST_USE;
+                             struct err *err) MUST_USE;
 /* Sends a message of the core, or drops it. */
 void transport_send(struct transport *transport, const struct raft_message *message);
 /* Hands what is queued to the net. */
@@ -58,11 +59,11 @@ static inline void transport_flush(struct transport *transport)
 }
 /* Tells the removed members, once that may be. */
 void transport_tell_removed(struct transport *transport);
-/* Forgets a leader that is silent for longer than the longest election timeout, on a member that may not stand for
- * election and would never find out by itself. */
+/* Forgets a leader that is silent for longer than the longest election timeout, on a member that
+ * may not stand for election and would never find out by itself. */
 void transport_forget_leader(struct transport *transport, int64_t now);
-/* Sends what is queued and closes all connections; common->peers is NULL when they are closed. No last frame is
- * waited for: raft repeats. May be called again. */
+/* Sends what is queued and closes all connections; common->peers is NULL when they are closed. No
+ * last frame is waited for: raft repeats. May be called again. */
 void transport_end(struct transport *transport);
 
 #endif

@@ -7,21 +7,25 @@
 #include "cluster/host/net_address.h"
 #include "proto/base/mem.h"
 
-#define LOOK_NS (100 * NS_PER_MS)           /* between looks at who is connected encrypted */
-#define AGAIN_NS (500 * NS_PER_MS)          /* between proposals of the same: they may be lost */
+#define LOOK_NS (100 * NS_PER_MS)  /* between looks at who is connected encrypted */
+#define AGAIN_NS (500 * NS_PER_MS) /* between proposals of the same: they may be lost */
 #define SAY_AGAIN_NS (600 * NS_PER_S)
 #define ASK_NS (1 * NS_PER_S)
 
 enum {
-    TRUST_KIND_WHO = PEER_KIND_OWN + 56,    /* 8 bytes: the index of the sender's membership */
-    TRUST_KIND_MEMBERS,                     /* a later membership */
+    TRUST_KIND_WHO = PEER_KIND_OWN + 56, /* 8 bytes: the index of the sender's membership */
+    TRUST_KIND_MEMBERS,                  /* a later membership */
 };
 
-static bool has_joined(const struct membership_member *member) { return member->generation != MEMBER_RESERVED; }
+static bool has_joined(const struct membership_member *member)
+{
+    return member->generation != MEMBER_RESERVED;
+}
 
 /* ---- what holds ---- */
 
-/* What this member does as long as nobody has chosen: in a new cluster, and where it knows no cluster yet, it encrypts. */
+/* What this member does as long as nobody has chosen: in a new cluster, and where it knows no
+ * cluster yet, it encrypts. */
 static enum encryption encryption_of(const struct trust *trust)
 {
     const struct membership *membership = &trust->common->membership;
@@ -34,13 +38,17 @@ static enum encryption encryption_of(const struct trust *trust)
 static void check_own_key(const struct trust *trust)
 {
     const struct common *common = trust->common;
-    const struct membership_member *self = membership_find(&common->membership, common->identity.member_id);
+    const struct membership_member *self =
+        membership_find(&common->membership, common->identity.member_id);
     char key[MEMBER_KEY_TEXT_SIZE];
-    if (common->is_alone || !self || !member_key_is_set(&self->key) || member_key_equal(&self->key, &trust->key))
+    if (common->is_alone || !self || !member_key_is_set(&self->key) ||
+        member_key_equal(&self->key, &trust->key))
         return;
     member_key_format(&trust->key, key);
-    common_say(common, LOG_LEVEL_WARNING, "the others know another key of this member and refuse it: run \"concordfs member "
-               "key %s %s\" on one of them", self->name, key);
+    common_say(common, LOG_LEVEL_WARNING,
+               "the others know another key of this member and refuse it: run \"concordfs member "
+               "key %s %s\" on one of them",
+               self->name, key);
 }
 
 /* Says what holds now, when that is another thing than before. */
@@ -52,9 +60,11 @@ static void say_encryption(struct trust *trust)
         return;
     trust->said = encryption_of(trust);
     if (membership->encryption == ENCRYPTION_REQUIRE)
-        common_say(trust->common, LOG_LEVEL_INFO, "the members accept encrypted connections only, and know each other's keys");
+        common_say(trust->common, LOG_LEVEL_INFO,
+                   "the members accept encrypted connections only, and know each other's keys");
     else if (is_open)
-        common_say(trust->common, LOG_LEVEL_NOTICE, "what members say to each other is not encrypted: \"concordfs member "
+        common_say(trust->common, LOG_LEVEL_NOTICE,
+                   "what members say to each other is not encrypted: \"concordfs member "
                    "encryption --help\" tells how to change that");
 }
 
@@ -111,7 +121,8 @@ void trust_missing(const struct trust *trust, struct buf *ret)
     for (size_t i = 0; i < membership->count; i++) {
         const struct membership_member *member = &membership->members[i];
         struct member_key key;
-        if (has_joined(member) && (!member_key_is_set(&member->key) || !proves(trust, member->id, &key)))
+        if (has_joined(member) &&
+            (!member_key_is_set(&member->key) || !proves(trust, member->id, &key)))
             buf_append_format(ret, "%s%s", ret->size ? ", " : "", member->name);
     }
 }
@@ -127,12 +138,12 @@ void trust_expect(const struct trust *trust, raft_id id, const struct member_key
 static bool may_write(const struct trust *trust)
 {
     const struct common *common = trust->common;
-    return raft_role(common->raft) == RAFT_LEADER && raft_committed_in_term(common->raft) && !common->stopping &&
-           member_key_is_set(&trust->key) && trust_may_name_keys(trust);
+    return raft_role(common->raft) == RAFT_LEADER && raft_committed_in_term(common->raft) &&
+           !common->stopping && member_key_is_set(&trust->key) && trust_may_name_keys(trust);
 }
 
-/* Finds a member whose key is to be written down. An own key that was replaced harms nobody while there is no other
- * member. */
+/* Finds a member whose key is to be written down. An own key that was replaced harms nobody while
+ * there is no other member. */
 static bool find_key(const struct trust *trust, struct membership_context *ret)
 {
     const struct common *common = trust->common;
@@ -141,7 +152,8 @@ static bool find_key(const struct trust *trust, struct membership_context *ret)
         struct membership_member member = membership->members[i];
         struct member_key key;
         bool is_open = !member_key_is_set(&member.key) || common->is_alone;
-        if (!is_open || !has_joined(&member) || !proves(trust, member.id, &key) || member_key_equal(&key, &member.key))
+        if (!is_open || !has_joined(&member) || !proves(trust, member.id, &key) ||
+            member_key_equal(&key, &member.key))
             continue;
         member.key = key;
         ret->members[0] = member;
@@ -183,7 +195,8 @@ static void write_down(struct trust *trust, int64_t now)
 static bool is_lost(const struct trust *trust)
 {
     const struct common *common = trust->common;
-    return common->leader_lost_ns && common_has_peers(common) && common->membership.encryption == ENCRYPTION_REQUIRE;
+    return common->leader_lost_ns && common_has_peers(common) &&
+           common->membership.encryption == ENCRYPTION_REQUIRE;
 }
 
 static void ask_who(struct trust *trust, int64_t now)
@@ -203,12 +216,14 @@ static void tell_who(const struct trust *trust, raft_id to, struct bytes questio
     if (cursor_le64(&cursor) >= common->membership.index || cursor.failed)
         return;
     membership_encode(&common->membership, &body);
-    if (peers_send_frame(common->peers, to, PEER_RAFT, TRUST_KIND_MEMBERS, buf_bytes(&body)) != ERR_OK)
+    if (peers_send_frame(common->peers, to, PEER_RAFT, TRUST_KIND_MEMBERS, buf_bytes(&body)) !=
+        ERR_OK)
         TRACE(common->trace, "members untold to=%" PRIu64, to);
     buf_release(&body);
 }
 
-/* Connects to members, and believes keys, that this one has not heard of by the log yet: who leads may be among them. */
+/* Connects to members, and believes keys, that this one has not heard of by the log yet: who leads
+ * may be among them. */
 static void hear_who(const struct trust *trust, struct bytes answer)
 {
     const struct common *common = trust->common;
@@ -216,7 +231,8 @@ static void hear_who(const struct trust *trust, struct bytes answer)
     if (membership_decode(answer, later, NULL) == ERR_OK && later->index > common->membership.index)
         for (size_t i = 0; i < later->count; i++) {
             const struct membership_member *member = &later->members[i];
-            if (member->address[0] && peers_set(common->peers, member->id, member->address) == ERR_OK)
+            if (member->address[0] &&
+                peers_set(common->peers, member->id, member->address) == ERR_OK)
                 peers_set_key(common->peers, member->id, &member->key);
         }
     membership_release(later);
@@ -227,8 +243,8 @@ static void on_frame(void *part, raft_id from, uint32_t kind, struct bytes bytes
 {
     struct trust *trust = part;
     struct peer_status peer;
-    bool is_proved = common_has_peers(trust->common) && peers_find(trust->common->peers, from, &peer) &&
-                     member_key_is_set(&peer.key);
+    bool is_proved = common_has_peers(trust->common) &&
+                     peers_find(trust->common->peers, from, &peer) && member_key_is_set(&peer.key);
     if (is_proved && kind == TRUST_KIND_WHO)
         tell_who(trust, from, bytes);
     else if (is_proved)
@@ -277,13 +293,15 @@ bool trust_is_beginning(const struct trust *trust)
     for (size_t i = 0; i < common->membership.count; i++) {
         struct peer_status peer;
         raft_id id = common->membership.members[i].id;
-        if (id != common->identity.member_id && common_hears(common, id, &peer) && peer.level < LEVEL_ACCESS)
-            return false;               /* an older program, which cannot encrypt: it may stay so for long */
+        if (id != common->identity.member_id && common_hears(common, id, &peer) &&
+            peer.level < LEVEL_ACCESS)
+            return false; /* an older program, which cannot encrypt: it may stay so for long */
     }
     return true;
 }
 
-/* The ports of one host's loopback belong to that host: whoever connects there could read the data folder, too. */
+/* The ports of one host's loopback belong to that host: whoever connects there could read the data
+ * folder, too. */
 static bool is_on_this_host(const struct ask_frame *ask)
 {
     return net_address_is_loopback(ask->origin) && net_address_is_loopback(ask->member.address);
@@ -293,7 +311,8 @@ static bool is_on_this_host(const struct ask_frame *ask)
 static bool is_expected(const struct membership *membership, const struct ask_frame *ask)
 {
     const struct membership_member *place = membership_find_word(membership, ask->member.name);
-    return place && place->generation == MEMBER_RESERVED && strcmp(place->address, ask->member.address) == 0 &&
+    return place && place->generation == MEMBER_RESERVED &&
+           strcmp(place->address, ask->member.address) == 0 &&
            net_address_is_same_host(ask->origin, place->address);
 }
 
@@ -303,21 +322,24 @@ enum err_code trust_admits(const struct trust *trust, const struct ask_frame *as
     const struct membership_member *known = membership_find(membership, ask->member.id);
     const struct membership_member *same = membership_find_word(membership, ask->member.name);
     if (!has_joined(&ask->member))
-        return ERR_OK;                  /* an operator reserves a place */
+        return ERR_OK; /* an operator reserves a place */
     if (trust_is_beginning(trust))
         return err_set(err, ERR_BUSY, "the cluster begins");
     if (!known && same && same->generation == ask->member.generation)
-        known = same;                   /* it took a reserved place before */
+        known = same; /* it took a reserved place before */
     if (known && member_key_is_set(&known->key) && member_key_equal(&known->key, &ask->member.key))
         return ERR_OK;
     if (ask->invitation.act == INVITATION_USE)
         return invitations_check(&membership->invitations, &ask->invitation, err);
     if (membership->encryption != ENCRYPTION_REQUIRE)
         return ERR_OK;
-    if (member_key_is_set(&ask->member.key) && !known && (is_on_this_host(ask) || is_expected(membership, ask)))
+    if (member_key_is_set(&ask->member.key) && !known &&
+        (is_on_this_host(ask) || is_expected(membership, ask)))
         return ERR_OK;
-    return err_set(err, ERR_DENIED, "this cluster admits invited hosts only: run \"concordfs member invite\" on a member, "
-                   "and give its output to --join here, as a file or with \"--join -\"");
+    return err_set(
+        err, ERR_DENIED,
+        "this cluster admits invited hosts only: run \"concordfs member invite\" on a member, "
+        "and give its output to --join here, as a file or with \"--join -\"");
 }
 
 /* ---- refusals ---- */
@@ -341,5 +363,6 @@ void trust_say_refused(struct trust *trust, const char *address, const char *tex
     }
     snprintf(place->host, sizeof place->host, "%.63s", parsed.host);
     place->said_ns = now;
-    common_notice(trust->common, KV_NOTICE_REFUSED, "a connection from %s was refused: %s", address, text);
+    common_notice(trust->common, KV_NOTICE_REFUSED, "a connection from %s was refused: %s", address,
+                  text);
 }

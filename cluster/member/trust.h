@@ -1,13 +1,15 @@
 /* Whom the members believe: their keys, and whether connections are encrypted.
  *
- * The membership has both (membership.h). This part tells them to the peers (peer.h), and as the leader it writes down:
+ * The membership has both (membership.h). This part tells them to the peers (peer.h), and as the
+ * leader it writes down:
  *   - the key of a member that has none yet, as soon as that member is connected encrypted,
  *   - ENCRYPTION_REQUIRE for a new cluster, when all members are.
- * A new cluster is one of whose first members the leader drew its key before it began (is_founder). An older one stays as
- * it is until an operator chooses: "concordfs member encryption".
+ * A new cluster is one of whose first members the leader drew its key before it began (is_founder).
+ * An older one stays as it is until an operator chooses: "concordfs member encryption".
  *
- * A member that was away may not know the leader, or the leader's key. Where encryption is required, it refuses the
- * leader's connection then, and asks the members that it does know who the others are.
+ * A member that was away may not know the leader, or the leader's key. Where encryption is
+ * required, it refuses the leader's connection then, and asks the members that it does know who the
+ * others are.
  */
 #ifndef CLUSTER_TRUST_H
 #define CLUSTER_TRUST_H
@@ -18,34 +20,38 @@
 #include "cluster/write/propose.h"
 #include "proto/level.h"
 
-#define STRANGERS_MAX 8                 /* hosts whose refusal is remembered, to be told once in a while */
+#define STRANGERS_MAX 8 /* hosts whose refusal is remembered, to be told once in a while */
 
 struct trust {
     struct common *common;
-    const struct proposer *proposer;    /* its level: from LEVEL_ACCESS on keys may stand in entries */
-    struct member_key key;              /* this member's own; zeros: it has none, and all this rests */
+    const struct proposer *proposer; /* its level: from LEVEL_ACCESS on keys may stand in entries */
+    struct member_key key;           /* this member's own; zeros: it has none, and all this rests */
     bool is_founder;
 
-    bool is_settled;                    /* nothing is left to be written down */
-    int64_t again_ns;                   /* then it is looked at again, or proposed again */
-    enum encryption said;               /* what the operator knows to hold; ENCRYPTION_COUNT: nothing yet */
-    int64_t asked_ns;                   /* the others were asked who there is */
+    bool is_settled;      /* nothing is left to be written down */
+    int64_t again_ns;     /* then it is looked at again, or proposed again */
+    enum encryption said; /* what the operator knows to hold; ENCRYPTION_COUNT: nothing yet */
+    int64_t asked_ns;     /* the others were asked who there is */
     struct stranger {
         char host[64];
-        int64_t said_ns;                /* 0: free */
+        int64_t said_ns; /* 0: free */
     } strangers[STRANGERS_MAX];
 };
 
 extern const struct part_ops trust_part;
 
-/* Returns true while a new cluster has not come to require encryption yet, and can: nobody may join before that. */
+/* Returns true while a new cluster has not come to require encryption yet, and can: nobody may join
+ * before that. */
 bool trust_is_beginning(const struct trust *trust);
 /* Returns true if entries may name keys and invitations: every member's program knows them. */
-static inline bool trust_may_name_keys(const struct trust *trust) { return trust->proposer->level >= LEVEL_ACCESS; }
+static inline bool trust_may_name_keys(const struct trust *trust)
+{
+    return trust->proposer->level >= LEVEL_ACCESS;
+}
 /* Appends the names of members that are not connected encrypted, or whose key is not known. */
 void trust_missing(const struct trust *trust, struct buf *ret);
-/* Accepts this key from that member until the membership changes: an operator says so, and the change may need that
- * member's vote. */
+/* Accepts this key from that member until the membership changes: an operator says so, and the
+ * change may need that member's vote. */
 void trust_expect(const struct trust *trust, raft_id id, const struct member_key *key);
 /* Tells the operator that somebody was refused: once in ten minutes for each host. */
 void trust_say_refused(struct trust *trust, const char *address, const char *text);
@@ -53,6 +59,7 @@ void trust_say_refused(struct trust *trust, const char *address, const char *tex
 /* Whether a host may become a member, as the leader. Errors:
  *   DENIED   it has no invitation that is valid, and needs one: the text says how to get one
  *   BUSY     the cluster begins: ask again */
-enum err_code trust_admits(const struct trust *trust, const struct ask_frame *ask, struct err *err) MUST_USE;
+enum err_code trust_admits(const struct trust *trust, const struct ask_frame *ask,
+                           struct err *err) MUST_USE;
 
 #endif

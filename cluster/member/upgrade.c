@@ -25,8 +25,9 @@ static unsigned told_by_all(const struct common *common)
 
 static bool is_to_raise(const struct common *common)
 {
-    return raft_role(common->raft) == RAFT_LEADER && raft_committed_in_term(common->raft) && !common->stopping &&
-           common->membership.level < common->level && told_by_all(common) > common->membership.level;
+    return raft_role(common->raft) == RAFT_LEADER && raft_committed_in_term(common->raft) &&
+           !common->stopping && common->membership.level < common->level &&
+           told_by_all(common) > common->membership.level;
 }
 
 /* Proposes an update of this member that changes nothing but the level. */
@@ -66,8 +67,9 @@ static bool is_to_keep(const struct upgrade *upgrade)
 {
     const struct common *common = upgrade->common;
     const struct applier *applier = upgrade->applier;
-    return common->membership.level > upgrade->proposer->level && !upgrade->in_flight && !applier->token.held &&
-           !applier->no_space && !common->stopping && !common_store_is_held(common);
+    return common->membership.level > upgrade->proposer->level && !upgrade->in_flight &&
+           !applier->token.held && !applier->no_space && !common->stopping &&
+           !common_store_is_held(common);
 }
 
 static void keep_level(struct upgrade *upgrade)
@@ -102,7 +104,10 @@ static bool is_idle(const void *part)
     return !upgrade->in_flight;
 }
 
-static bool uses_store(const void *part) { return !is_idle(part); }
+static bool uses_store(const void *part)
+{
+    return !is_idle(part);
+}
 
 const struct part_ops upgrade_part = {
     .end = end,

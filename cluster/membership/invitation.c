@@ -9,7 +9,8 @@ static bool is_over(const struct invitation *invitation, uint64_t time_ns)
     return time_ns > invitation->made_ns && time_ns - invitation->made_ns > INVITATION_MAX_NS;
 }
 
-static struct invitation *find(const struct invitations *invitations, const uint8_t hash[INVITATION_HASH_SIZE])
+static struct invitation *find(const struct invitations *invitations,
+                               const uint8_t hash[INVITATION_HASH_SIZE])
 {
     for (size_t i = 0; i < invitations->count; i++)
         if (memcmp(invitations->items[i].hash, hash, INVITATION_HASH_SIZE) == 0)
@@ -17,19 +18,22 @@ static struct invitation *find(const struct invitations *invitations, const uint
     return NULL;
 }
 
-static enum err_code check_make(const struct invitations *invitations, const struct invitation_change *change,
-                                struct err *err)
+static enum err_code check_make(const struct invitations *invitations,
+                                const struct invitation_change *change, struct err *err)
 {
     size_t open = 0;
     for (size_t i = 0; i < invitations->count; i++)
         open += !is_over(&invitations->items[i], change->time_ns);
-    return open < INVITATIONS_MAX ? ERR_OK
-                                  : err_set(err, ERR_READ_ONLY, "%d invitations were made within the last hour: wait until "
-                                            "some are over", INVITATIONS_MAX);
+    return open < INVITATIONS_MAX
+               ? ERR_OK
+               : err_set(err, ERR_READ_ONLY,
+                         "%d invitations were made within the last hour: wait until "
+                         "some are over",
+                         INVITATIONS_MAX);
 }
 
-static enum err_code check_use(const struct invitations *invitations, const struct invitation_change *change,
-                               struct err *err)
+static enum err_code check_use(const struct invitations *invitations,
+                               const struct invitation_change *change, struct err *err)
 {
     static const char again[] = "make another one with \"concordfs member invite\"";
     const struct invitation *invitation = find(invitations, change->hash);
@@ -38,20 +42,26 @@ static enum err_code check_use(const struct invitations *invitations, const stru
     if (invitation->is_used)
         return err_set(err, ERR_DENIED, "this invitation was used already: %s", again);
     if (is_over(invitation, change->time_ns))
-        return err_set(err, ERR_DENIED, "this invitation was made more than an hour ago: %s", again);
+        return err_set(err, ERR_DENIED, "this invitation was made more than an hour ago: %s",
+                       again);
     if (invitation->name[0] && strcmp(invitation->name, change->name) != 0)
-        return err_set(err, ERR_DENIED, "this invitation is for a member with another name than \"%s\"", change->name);
+        return err_set(err, ERR_DENIED,
+                       "this invitation is for a member with another name than \"%s\"",
+                       change->name);
     return ERR_OK;
 }
 
-enum err_code invitations_check(const struct invitations *invitations, const struct invitation_change *change,
-                                struct err *err)
+enum err_code invitations_check(const struct invitations *invitations,
+                                const struct invitation_change *change, struct err *err)
 {
     switch (change->act) {
-    case INVITATION_MAKE: return check_make(invitations, change, err);
-    case INVITATION_USE: return check_use(invitations, change, err);
+    case INVITATION_MAKE:
+        return check_make(invitations, change, err);
+    case INVITATION_USE:
+        return check_use(invitations, change, err);
     case INVITATION_NONE:
-    case INVITATION_ACT_COUNT: break;
+    case INVITATION_ACT_COUNT:
+        break;
     }
     return ERR_OK;
 }
@@ -81,8 +91,8 @@ void invitations_apply(struct invitations *invitations, const struct invitation_
 
 /* ---- the wire form ---- */
 
-static void put(struct buf *ret, uint32_t number, const uint8_t *hash, const char *name, uint64_t time_ns,
-                uint64_t state)
+static void put(struct buf *ret, uint32_t number, const uint8_t *hash, const char *name,
+                uint64_t time_ns, uint64_t state)
 {
     struct buf inner = {0};
     wire_put_bytes(&inner, 1, bytes_of(hash, INVITATION_HASH_SIZE));
@@ -101,27 +111,37 @@ void invitations_encode(const struct invitations *invitations, uint32_t number, 
     }
 }
 
-void invitation_change_encode(const struct invitation_change *change, uint32_t number, struct buf *ret)
+void invitation_change_encode(const struct invitation_change *change, uint32_t number,
+                              struct buf *ret)
 {
     if (change->act != INVITATION_NONE)
         put(ret, number, change->hash, change->name, change->time_ns, change->act);
 }
 
-static void take(struct cursor *outer, const struct wire_field *from, uint8_t hash[INVITATION_HASH_SIZE],
-                 char name[MEMBER_NAME_SIZE], uint64_t *time_ns, uint64_t *state)
+static void take(struct cursor *outer, const struct wire_field *from,
+                 uint8_t hash[INVITATION_HASH_SIZE], char name[MEMBER_NAME_SIZE], uint64_t *time_ns,
+                 uint64_t *state)
 {
     struct cursor cursor = cursor_of(wire_bytes(outer, from));
     struct wire_field field;
     struct bytes found = BYTES_EMPTY, word = BYTES_EMPTY;
     while (wire_next(&cursor, &field))
         switch (field.number) {
-        case 1: found = wire_bytes(&cursor, &field); break;
-        case 2: word = wire_bytes(&cursor, &field); break;
-        case 3: *time_ns = wire_u64(&cursor, &field); break;
-        case 4: *state = wire_u64(&cursor, &field); break;
+        case 1:
+            found = wire_bytes(&cursor, &field);
+            break;
+        case 2:
+            word = wire_bytes(&cursor, &field);
+            break;
+        case 3:
+            *time_ns = wire_u64(&cursor, &field);
+            break;
+        case 4:
+            *state = wire_u64(&cursor, &field);
+            break;
         }
-    bool is_sound = !cursor.failed && found.size == INVITATION_HASH_SIZE && word.size < MEMBER_NAME_SIZE &&
-                    !(word.size && memchr(word.data, 0, word.size));
+    bool is_sound = !cursor.failed && found.size == INVITATION_HASH_SIZE &&
+                    word.size < MEMBER_NAME_SIZE && !(word.size && memchr(word.data, 0, word.size));
     outer->failed |= !is_sound;
     if (!is_sound)
         return;
@@ -131,7 +151,8 @@ static void take(struct cursor *outer, const struct wire_field *from, uint8_t ha
         memcpy(name, word.data, word.size);
 }
 
-void invitations_take(struct cursor *cursor, const struct wire_field *field, struct invitations *ret)
+void invitations_take(struct cursor *cursor, const struct wire_field *field,
+                      struct invitations *ret)
 {
     struct invitation one = {0};
     uint64_t state = 0;
@@ -142,7 +163,8 @@ void invitations_take(struct cursor *cursor, const struct wire_field *field, str
         ret->items[ret->count++] = one;
 }
 
-void invitation_change_take(struct cursor *cursor, const struct wire_field *field, struct invitation_change *ret)
+void invitation_change_take(struct cursor *cursor, const struct wire_field *field,
+                            struct invitation_change *ret)
 {
     uint64_t act = 0;
     take(cursor, field, ret->hash, ret->name, &ret->time_ns, &act);

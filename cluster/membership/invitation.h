@@ -1,8 +1,8 @@
 /* Invitations: each lets one host become a member, once, within an hour.
  *
- * Replicated state, a part of the membership. The log has the hash of an invitation's secret alone; the secret is in the
- * line that "concordfs member invite" prints (ticket.h). The times are the leader's clock when it decided, and stand in
- * the entries, so that all members judge alike.
+ * Replicated state, a part of the membership. The log has the hash of an invitation's secret alone;
+ * the secret is in the line that "concordfs member invite" prints (ticket.h). The times are the
+ * leader's clock when it decided, and stand in the entries, so that all members judge alike.
  *
  * One that was used is kept until its time is over, so that whoever comes with it again is told so.
  *
@@ -16,14 +16,14 @@
 #include "proto/base/limits.h"
 #include "proto/base/wire.h"
 
-#define MEMBER_NAME_SIZE 64                     /* with the NUL; names are for people */
-#define INVITATION_HASH_SIZE 32                 /* SHA-256 */
-#define INVITATION_MAX_NS (3600 * NS_PER_S)     /* a person passes it on by hand */
-#define INVITATIONS_MAX 64                      /* made within that time */
+#define MEMBER_NAME_SIZE 64                 /* with the NUL; names are for people */
+#define INVITATION_HASH_SIZE 32             /* SHA-256 */
+#define INVITATION_MAX_NS (3600 * NS_PER_S) /* a person passes it on by hand */
+#define INVITATIONS_MAX 64                  /* made within that time */
 
 struct invitation {
     uint8_t hash[INVITATION_HASH_SIZE];
-    char name[MEMBER_NAME_SIZE];                /* of the member that it is for; "": of any */
+    char name[MEMBER_NAME_SIZE]; /* of the member that it is for; "": of any */
     uint64_t made_ns;
     bool is_used;
 };
@@ -31,30 +31,39 @@ struct invitation {
 /* Zeroed memory has none. */
 struct invitations {
     size_t count;
-    struct invitation items[INVITATIONS_MAX];   /* oldest first */
+    struct invitation items[INVITATIONS_MAX]; /* oldest first */
 };
 
 /* What an entry does to them. */
 struct invitation_change {
-    enum invitation_act { INVITATION_NONE, INVITATION_MAKE, INVITATION_USE, INVITATION_ACT_COUNT } act;
-    uint64_t time_ns;                           /* of the leader */
+    enum invitation_act {
+        INVITATION_NONE,
+        INVITATION_MAKE,
+        INVITATION_USE,
+        INVITATION_ACT_COUNT
+    } act;
+    uint64_t time_ns; /* of the leader */
     uint8_t hash[INVITATION_HASH_SIZE];
-    char name[MEMBER_NAME_SIZE];                /* MAKE: whom it is for, or ""; USE: who comes */
+    char name[MEMBER_NAME_SIZE]; /* MAKE: whom it is for, or ""; USE: who comes */
 };
 
 /* Whether the change may be. Errors:
- *   DENIED     USE: there is no such invitation (any more), it was used, it is over, or it is for another name
+ *   DENIED     USE: there is no such invitation (any more), it was used, it is over, or it is for
+ *              another name
  *   READ_ONLY  MAKE: INVITATIONS_MAX are there */
-enum err_code invitations_check(const struct invitations *invitations, const struct invitation_change *change,
-                                struct err *err) MUST_USE;
+enum err_code invitations_check(const struct invitations *invitations,
+                                const struct invitation_change *change, struct err *err) MUST_USE;
 /* Does what was checked. A new one takes the place of those that are over. */
 void invitations_apply(struct invitations *invitations, const struct invitation_change *change);
 
 /* The wire form: one field of that number for each; nothing where there is none. */
 void invitations_encode(const struct invitations *invitations, uint32_t number, struct buf *ret);
-void invitation_change_encode(const struct invitation_change *change, uint32_t number, struct buf *ret);
+void invitation_change_encode(const struct invitation_change *change, uint32_t number,
+                              struct buf *ret);
 /* Read what stands in such a field. Malformed, or one too many: cursor->failed. */
-void invitations_take(struct cursor *cursor, const struct wire_field *field, struct invitations *ret);
-void invitation_change_take(struct cursor *cursor, const struct wire_field *field, struct invitation_change *ret);
+void invitations_take(struct cursor *cursor, const struct wire_field *field,
+                      struct invitations *ret);
+void invitation_change_take(struct cursor *cursor, const struct wire_field *field,
+                            struct invitation_change *ret);
 
 #endif

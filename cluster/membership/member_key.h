@@ -1,5 +1,5 @@
-/* What is known of a member's public key: the first half of its SHA-256. Whoever wants to pass for the member would have
- * to find another key with the same 128 bits.
+/* What is known of a member's public key: the first half of its SHA-256. Whoever wants to pass for
+ * the member would have to find another key with the same 128 bits.
  *
  * Pure. The key pair itself is known to cluster/net/key_tls.h alone.
  */
@@ -13,7 +13,7 @@
 #include "proto/base/bytes.h"
 
 #define MEMBER_KEY_SIZE 16
-#define MEMBER_KEY_TEXT_SIZE (2 * MEMBER_KEY_SIZE + 1)      /* hexadecimal, with the NUL */
+#define MEMBER_KEY_TEXT_SIZE (2 * MEMBER_KEY_SIZE + 1) /* hexadecimal, with the NUL */
 
 /* Zeros: none is known. */
 struct member_key {

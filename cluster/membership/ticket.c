@@ -10,7 +10,8 @@
 
 static void add_door(struct ticket *ticket, const struct membership_member *member)
 {
-    if (ticket->count == TICKET_DOORS_MAX || !member->address[0] || !member_key_is_set(&member->key))
+    if (ticket->count == TICKET_DOORS_MAX || !member->address[0] ||
+        !member_key_is_set(&member->key))
         return;
     struct ticket_door *door = &ticket->doors[ticket->count++];
     memcpy(door->address, member->address, sizeof door->address);
@@ -40,7 +41,10 @@ void ticket_format(const struct ticket *ticket, struct buf *ret)
 
 /* ---- reading ---- */
 
-static bool is_blank(uint8_t letter) { return letter == ' ' || letter == '\t' || letter == '\r' || letter == '\n'; }
+static bool is_blank(uint8_t letter)
+{
+    return letter == ' ' || letter == '\t' || letter == '\r' || letter == '\n';
+}
 
 static struct bytes trim(struct bytes text)
 {
@@ -51,7 +55,8 @@ static struct bytes trim(struct bytes text)
     return text;
 }
 
-/* Takes the next word, up to a slash or the end. Returns false if there is none, or it is too long. */
+/* Takes the next word, up to a slash or the end. Returns false if there is none, or it is too
+ * long. */
 static bool next_word(struct bytes *text, char ret[WORD_MAX])
 {
     const uint8_t *slash = text->size ? memchr(text->data, '/', text->size) : NULL;
@@ -93,11 +98,12 @@ enum err_code ticket_parse(struct bytes text, struct ticket *ret, struct err *er
     struct ticket ticket = {0};
     struct bytes rest = trim(text);
     if (!next_word(&rest, word) || strcmp(word, TICKET_WORD) != 0)
-        return err_set(err, ERR_INVALID, "this is no invitation: \"concordfs member invite\" prints one");
+        return err_set(err, ERR_INVALID,
+                       "this is no invitation: \"concordfs member invite\" prints one");
     if (!next_word(&rest, word) || strcmp(word, "1") != 0)
         return err_set(err, ERR_INVALID, "this invitation is for another version of concordfs");
-    bool is_whole = next_word(&rest, word) && take_name(word, ticket.name) && next_word(&rest, word) &&
-                    hex_parse(word, ticket.secret, sizeof ticket.secret);
+    bool is_whole = next_word(&rest, word) && take_name(word, ticket.name) &&
+                    next_word(&rest, word) && hex_parse(word, ticket.secret, sizeof ticket.secret);
     while (is_whole && rest.size)
         is_whole = next_word(&rest, word) && take_door(word, &ticket);
     if (!is_whole || !ticket.count)
@@ -106,4 +112,7 @@ enum err_code ticket_parse(struct bytes text, struct ticket *ret, struct err *er
     return ERR_OK;
 }
 
-bool ticket_is_meant(const char *text) { return strncmp(text, TICKET_WORD, strlen(TICKET_WORD)) == 0; }
+bool ticket_is_meant(const char *text)
+{
+    return strncmp(text, TICKET_WORD, strlen(TICKET_WORD)) == 0;
+}

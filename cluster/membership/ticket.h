@@ -1,5 +1,5 @@
-/* The line that "concordfs member invite" prints and --join reads: where the members are, how to know them, and the
- * secret of an invitation (invitation.h).
+/* The line that "concordfs member invite" prints and --join reads: where the members are, how to
+ * know them, and the secret of an invitation (invitation.h).
  *
  *     concordfs-invitation/1/NAME/SECRET/HOST:PORT=KEY/HOST:PORT=KEY
  *
@@ -14,13 +14,13 @@
 
 #define TICKET_WORD "concordfs-invitation"
 #define TICKET_SECRET_SIZE 16
-#define TICKET_DOORS_MAX 3          /* members that a joiner may ask; one that answers is enough */
+#define TICKET_DOORS_MAX 3 /* members that a joiner may ask; one that answers is enough */
 #define TICKET_TEXT_MAX 2048
 
 struct ticket {
-    char name[MEMBER_NAME_SIZE];    /* "": any */
+    char name[MEMBER_NAME_SIZE]; /* "": any */
     uint8_t secret[TICKET_SECRET_SIZE];
-    size_t count;                   /* 0: zeroed memory is no ticket */
+    size_t count; /* 0: zeroed memory is no ticket */
     struct ticket_door {
         char address[MEMBER_ADDRESS_SIZE];
         struct member_key key;
@@ -30,8 +30,8 @@ struct ticket {
 /* Lists up to TICKET_DOORS_MAX members that can be reached, self first. Their keys are known. */
 void ticket_add_doors(struct ticket *ticket, const struct membership *membership, raft_id self);
 void ticket_format(const struct ticket *ticket, struct buf *ret);
-/* Takes a text as people save it: blanks and empty lines around it are fine. INVALID: it is something else, or only a part
- * of one. */
+/* Takes a text as people save it: blanks and empty lines around it are fine. INVALID: it is
+ * something else, or only a part of one. */
 enum err_code ticket_parse(struct bytes text, struct ticket *ret, struct err *err) MUST_USE;
 /* Whether the text claims to be one. */
 bool ticket_is_meant(const char *text);

@@ -6,7 +6,10 @@
 
 #include "proto/base/check.h"
 
-void key_draw(uint8_t *to, size_t size) { CHECK(RAND_priv_bytes(to, (int)size) == 1); }
+void key_draw(uint8_t *to, size_t size)
+{
+    CHECK(RAND_priv_bytes(to, (int)size) == 1);
+}
 
 void key_hash(struct bytes secret, uint8_t ret[INVITATION_HASH_SIZE])
 {
@@ -25,7 +28,8 @@ void key_of_public(EVP_PKEY *public, struct member_key *ret)
 
 void key_certify(const struct key_secret *secret, EVP_PKEY **ret_key, X509 **ret_certificate)
 {
-    EVP_PKEY *key = EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, secret->bytes, sizeof secret->bytes);
+    EVP_PKEY *key =
+        EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, secret->bytes, sizeof secret->bytes);
     X509 *certificate = X509_new();
     CHECK(key && certificate);
     CHECK(X509_set_version(certificate, X509_VERSION_3) == 1);

@@ -1,6 +1,7 @@
 /* A member's own key pair, and hashes of secrets.
  *
- * The pair is Ed25519's; its secret half is 32 bytes of chance. What others know of the public half is a member_key.
+ * The pair is Ed25519's; its secret half is 32 bytes of chance. What others know of the public half
+ * is a member_key.
  *
  * Any thread, no state kept.
  */
@@ -25,7 +26,8 @@ void key_hash(struct bytes secret, uint8_t ret[INVITATION_HASH_SIZE]);
 
 /* What others know of this public key. */
 void key_of_public(EVP_PKEY *public, struct member_key *ret);
-/* Makes a certificate with that key and nothing else: no name, and no end. Both are the caller's to free. */
+/* Makes a certificate with that key and nothing else: no name, and no end. Both are the caller's to
+ * free. */
 void key_certify(const struct key_secret *secret, EVP_PKEY **ret_key, X509 **ret_certificate);
 
 #endif

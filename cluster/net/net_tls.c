@@ -11,15 +11,15 @@
 #include "proto/base/list.h"
 #include "proto/base/mem.h"
 
-#define RECORD_SIZE (16 * KIB)              /* of TLS, at most */
-#define RECORDS_MAX (1u << 24)              /* with one key: AES-GCM's bound is 2^24.5 (RFC 8446, 5.5) */
-#define FIRST_SIZE 3                        /* bytes that tell TLS from plain text */
+#define RECORD_SIZE (16 * KIB) /* of TLS, at most */
+#define RECORDS_MAX (1u << 24) /* with one key: AES-GCM's bound is 2^24.5 (RFC 8446, 5.5) */
+#define FIRST_SIZE 3           /* bytes that tell TLS from plain text */
 
 struct tls {
     struct net net;
     struct net *below;
     struct tls_context *server, *client;
-    struct list greeting;                   /* accepted streams whose handshake is under way, oldest first */
+    struct list greeting; /* accepted streams whose handshake is under way, oldest first */
     size_t greeting_count;
     void (*say)(void *context, const char *line);
     void *say_context;
@@ -30,32 +30,41 @@ struct tls_listener {
     struct tls *tls;
     struct net_acceptor acceptor;
     struct net_listener *below;
-    uint32_t references;                    /* itself, and streams that greet */
+    uint32_t references; /* itself, and streams that greet */
     bool is_closed;
 };
 
 struct tls_stream {
     struct tls *tls;
     struct net_stream *below;
-    SSL *ssl;                               /* NULL: plain text, or not known yet */
-    struct tls_pipe pipe;                   /* of ssl. out: encrypted, and not taken by the net below yet */
-    struct buf first;                       /* what came first, until FIRST_SIZE bytes are there */
-    struct member_key key;                  /* that the other side must prove; then, that it has proved */
-    struct net_handler owner;               /* events NULL: nobody yet */
-    struct tls_listener *listener;          /* while it greets */
-    struct list link;                       /* in greeting */
-    struct buf early;                       /* written before the handshake was done */
-    struct err why;                         /* why it ends, where the net below cannot know */
+    SSL *ssl;                      /* NULL: plain text, or not known yet */
+    struct tls_pipe pipe;          /* of ssl. out: encrypted, and not taken by the net below yet */
+    struct buf first;              /* what came first, until FIRST_SIZE bytes are there */
+    struct member_key key;         /* that the other side must prove; then, that it has proved */
+    struct net_handler owner;      /* events NULL: nobody yet */
+    struct tls_listener *listener; /* while it greets */
+    struct list link;              /* in greeting */
+    struct buf early;              /* written before the handshake was done */
+    struct err why;                /* why it ends, where the net below cannot know */
     time_t expires;
-    uint32_t record_count;                  /* sent with the present key */
-    bool is_plain, is_sorted;               /* is_sorted: it is known which */
-    bool is_open;                           /* the handshake is done */
+    uint32_t record_count;    /* sent with the present key */
+    bool is_plain, is_sorted; /* is_sorted: it is known which */
+    bool is_open;             /* the handshake is done */
     bool is_closing;
 };
 
-static struct tls *tls_of(struct net *net) { return container_of(net, struct tls, net); }
-static struct tls_stream *stream_of(const struct net_stream *stream) { return (struct tls_stream *)(uintptr_t)stream; }
-static struct net_stream *door_of(struct tls_stream *stream) { return (struct net_stream *)stream; }
+static struct tls *tls_of(struct net *net)
+{
+    return container_of(net, struct tls, net);
+}
+static struct tls_stream *stream_of(const struct net_stream *stream)
+{
+    return (struct tls_stream *)(uintptr_t)stream;
+}
+static struct net_stream *door_of(struct tls_stream *stream)
+{
+    return (struct net_stream *)stream;
+}
 
 /* ---- life ---- */
 
@@ -118,17 +127,22 @@ static void give_up_for(struct tls_stream *stream, enum err_code code, const cha
         return;
     stream->is_closing = true;
     leave_greeting(stream);
-    (void)err_set(&stream->why, code, "%s: %s", net_address(stream->tls->below, stream->below), text);
-    flush(stream);                          /* TLS tells the other side, too */
+    (void)err_set(&stream->why, code, "%s: %s", net_address(stream->tls->below, stream->below),
+                  text);
+    flush(stream); /* TLS tells the other side, too */
     net_close(stream->tls->below, stream->below);
 }
 
-static void give_up(struct tls_stream *stream, const char *text) { give_up_for(stream, ERR_IO, text); }
+static void give_up(struct tls_stream *stream, const char *text)
+{
+    give_up_for(stream, ERR_IO, text);
+}
 
 /* Encrypts and sends. */
 static void put(struct tls_stream *stream, struct bytes from)
 {
-    buf_reserve(&stream->pipe.out, from.size + (from.size / RECORD_SIZE + 1) * SSL3_RT_MAX_ENCRYPTED_OVERHEAD);
+    buf_reserve(&stream->pipe.out,
+                from.size + (from.size / RECORD_SIZE + 1) * SSL3_RT_MAX_ENCRYPTED_OVERHEAD);
     while (from.size) {
         size_t some = from.size < RECORD_SIZE ? from.size : RECORD_SIZE, written = 0;
         if (++stream->record_count == RECORDS_MAX && SSL_version(stream->ssl) == TLS1_3_VERSION) {
@@ -151,9 +165,11 @@ static void refuse(struct tls_stream *stream)
     char why[256], line[512];
     tls_explain(stream->ssl, why, sizeof(why));
     if (stream->listener && stream->tls->refused) {
-        stream->tls->refused(stream->tls->say_context, net_address(stream->tls->below, stream->below), why);
+        stream->tls->refused(stream->tls->say_context,
+                             net_address(stream->tls->below, stream->below), why);
     } else if (stream->listener && stream->tls->say) {
-        snprintf(line, sizeof(line), "%s is refused: %s", net_address(stream->tls->below, stream->below), why);
+        snprintf(line, sizeof(line), "%s is refused: %s",
+                 net_address(stream->tls->below, stream->below), why);
         stream->tls->say(stream->tls->say_context, line);
     }
     give_up(stream, why);
@@ -167,7 +183,8 @@ static bool welcome(struct tls_stream *stream)
         return true;
     struct net_handler handler = {0};
     struct net_acceptor acceptor = listener->acceptor;
-    bool is_wanted = !listener->is_closed && acceptor.accepted(acceptor.context, door_of(stream), &handler);
+    bool is_wanted =
+        !listener->is_closed && acceptor.accepted(acceptor.context, door_of(stream), &handler);
     if (is_wanted)
         stream->owner = handler;
     else
@@ -176,7 +193,8 @@ static bool welcome(struct tls_stream *stream)
     return is_wanted;
 }
 
-/* Keeps the key that the other side has proved. Returns false, and ends the stream, if another one was expected. */
+/* Keeps the key that the other side has proved. Returns false, and ends the stream, if another one
+ * was expected. */
 static bool take_key(struct tls_stream *stream)
 {
     struct member_key proved = {0};
@@ -185,7 +203,8 @@ static bool take_key(struct tls_stream *stream)
     bool is_known = member_key_is_set(&stream->key), is_there = tls_peer_key(stream->ssl, &proved);
     CHECK(is_there);
     if (is_known && !member_key_equal(&proved, &stream->key)) {
-        give_up_for(stream, ERR_DENIED, "it has another key than the member that was expected there");
+        give_up_for(stream, ERR_DENIED,
+                    "it has another key than the member that was expected there");
         return false;
     }
     stream->key = proved;
@@ -226,7 +245,8 @@ static bool greet(struct tls_stream *stream)
 /* ---- events of the net below ---- */
 
 /* Where the next bytes go: the owner's place for them, or spare. */
-static uint8_t *room_of(const struct tls_stream *stream, uint8_t spare[RECORD_SIZE], size_t *ret_size)
+static uint8_t *room_of(const struct tls_stream *stream, uint8_t spare[RECORD_SIZE],
+                        size_t *ret_size)
 {
     const struct net_handler *owner = &stream->owner;
     uint8_t *room = owner->events->room ? owner->events->room(owner->context, ret_size) : NULL;
@@ -251,10 +271,11 @@ static void deliver(struct tls_stream *stream)
     if (stream->is_closing)
         return;
     int why = SSL_get_error(stream->ssl, 0);
-    flush(stream);                          /* new keys, and what else TLS answers by itself */
+    flush(stream); /* new keys, and what else TLS answers by itself */
     if (why == SSL_ERROR_ZERO_RETURN) {
         stream->is_closing = true;
-        (void)err_set(&stream->why, ERR_CLOSING, "%s has ended it", net_address(stream->tls->below, stream->below));
+        (void)err_set(&stream->why, ERR_CLOSING, "%s has ended it",
+                      net_address(stream->tls->below, stream->below));
         net_close(stream->tls->below, stream->below);
     } else if (why != SSL_ERROR_WANT_READ) {
         give_up(stream, "what came is not what was sent");
@@ -269,14 +290,17 @@ static bool is_expired(struct tls_stream *stream)
     return true;
 }
 
-/* A record of TLS, its version 3.x: a handshake or an alert. The first frame of a member would have a size of more than
- * 64 KiB if it began like that, and first frames are small (cluster/peer/frame.h). */
+/* A record of TLS, its version 3.x: a handshake or an alert. The first frame of a member would have
+ * a size of more than 64 KiB if it began like that, and first frames are small
+ * (cluster/peer/frame.h). */
 static bool is_tls(struct bytes from)
 {
-    return (from.data[0] == SSL3_RT_HANDSHAKE || from.data[0] == SSL3_RT_ALERT) && from.data[1] == 3 && from.data[2] != 0;
+    return (from.data[0] == SSL3_RT_HANDSHAKE || from.data[0] == SSL3_RT_ALERT) &&
+           from.data[1] == 3 && from.data[2] != 0;
 }
 
-/* Finds out whether the other side speaks TLS. Returns false while too little of it has come, or if it ends here. */
+/* Finds out whether the other side speaks TLS. Returns false while too little of it has come, or if
+ * it ends here. */
 static bool sort(struct tls_stream *stream)
 {
     if (stream->first.size < FIRST_SIZE)
@@ -319,7 +343,8 @@ static void on_connected(void *context)
 static uint8_t *on_room(void *context, size_t *ret_size)
 {
     struct tls_stream *stream = context;
-    bool is_passed_on = stream->is_plain && !stream->is_closing && stream->owner.events && stream->owner.events->room;
+    bool is_passed_on = stream->is_plain && !stream->is_closing && stream->owner.events &&
+                        stream->owner.events->room;
     return is_passed_on ? stream->owner.events->room(stream->owner.context, ret_size) : NULL;
 }
 
@@ -346,7 +371,8 @@ static void on_drained(void *context)
     struct tls_stream *stream = context;
     flush(stream);
     bool is_empty = !stream->pipe.out.size && !net_unsent(stream->tls->below, stream->below);
-    if (is_empty && stream->is_open && !stream->is_closing && stream->owner.events && stream->owner.events->drained)
+    if (is_empty && stream->is_open && !stream->is_closing && stream->owner.events &&
+        stream->owner.events->drained)
         stream->owner.events->drained(stream->owner.context);
 }
 
@@ -360,8 +386,11 @@ static void on_closed(void *context, const struct err *why)
     stream_free(stream);
 }
 
-static const struct net_events events = {
-    .connected = on_connected, .room = on_room, .read = on_read, .drained = on_drained, .closed = on_closed};
+static const struct net_events events = {.connected = on_connected,
+                                         .room = on_room,
+                                         .read = on_read,
+                                         .drained = on_drained,
+                                         .closed = on_closed};
 
 /* ---- the door ---- */
 
@@ -386,15 +415,16 @@ static bool on_accepted(void *context, struct net_stream *below, struct net_hand
     return true;
 }
 
-static enum err_code tls_listen(struct net *net, const char *address, const struct net_acceptor *acceptor,
+static enum err_code tls_listen(struct net *net, const char *address,
+                                const struct net_acceptor *acceptor,
                                 struct net_listener **ret_listener, struct err *err)
 {
     struct tls *tls = tls_of(net);
     struct tls_listener *listener = mem_xzalloc(sizeof(*listener));
     CHECK(tls->server);
     *listener = (struct tls_listener){.tls = tls, .acceptor = *acceptor, .references = 1};
-    enum err_code code = net_listen(tls->below, address, &(struct net_acceptor){on_accepted, listener},
-                                    &listener->below, err);
+    enum err_code code = net_listen(
+        tls->below, address, &(struct net_acceptor){on_accepted, listener}, &listener->below, err);
     if (code == ERR_OK)
         *ret_listener = (struct net_listener *)listener;
     else
@@ -410,12 +440,13 @@ static void tls_listener_close(struct net *net, struct net_listener *door)
     listener_unref(listener);
 }
 
-static enum err_code connect_below(struct tls_stream *stream, const char *address, const struct net_handler *handler,
+static enum err_code connect_below(struct tls_stream *stream, const char *address,
+                                   const struct net_handler *handler,
                                    struct net_stream **ret_stream, struct err *err)
 {
     stream->owner = *handler;
-    enum err_code code = net_connect(stream->tls->below, address, &(struct net_handler){&events, stream}, &stream->below,
-                                     err);
+    enum err_code code = net_connect(stream->tls->below, address,
+                                     &(struct net_handler){&events, stream}, &stream->below, err);
     if (code == ERR_OK)
         *ret_stream = door_of(stream);
     else
@@ -423,8 +454,9 @@ static enum err_code connect_below(struct tls_stream *stream, const char *addres
     return code;
 }
 
-static enum err_code tls_connect_way(struct net *net, const char *address, const struct net_way *way,
-                                     const struct net_handler *handler, struct net_stream **ret_stream, struct err *err)
+static enum err_code tls_connect_way(struct net *net, const char *address,
+                                     const struct net_way *way, const struct net_handler *handler,
+                                     struct net_stream **ret_stream, struct err *err)
 {
     struct tls_stream *stream = stream_new(tls_of(net));
     stream->is_plain = stream->is_sorted = stream->is_open = way->is_plain;
@@ -436,8 +468,9 @@ static enum err_code tls_connect_way(struct net *net, const char *address, const
     return connect_below(stream, address, handler, ret_stream, err);
 }
 
-static enum err_code tls_connect(struct net *net, const char *address, const struct net_handler *handler,
-                                 struct net_stream **ret_stream, struct err *err)
+static enum err_code tls_connect(struct net *net, const char *address,
+                                 const struct net_handler *handler, struct net_stream **ret_stream,
+                                 struct err *err)
 {
     struct tls *tls = tls_of(net);
     struct net_address parsed;
@@ -455,7 +488,8 @@ static enum err_code tls_connect(struct net *net, const char *address, const str
     return connect_below(stream, address, handler, ret_stream, err);
 }
 
-static bool tls_stream_key(const struct net *net, const struct net_stream *door, struct member_key *ret)
+static bool tls_stream_key(const struct net *net, const struct net_stream *door,
+                           struct member_key *ret)
 {
     const struct tls_stream *stream = stream_of(door);
     (void)net;
@@ -469,7 +503,8 @@ static size_t tls_unsent(const struct net *net, const struct net_stream *door)
 {
     const struct tls_stream *stream = stream_of(door);
     (void)net;
-    return stream->early.size + stream->pipe.out.size + net_unsent(stream->tls->below, stream->below);
+    return stream->early.size + stream->pipe.out.size +
+           net_unsent(stream->tls->below, stream->below);
 }
 
 static enum err_code tls_write(struct net *net, struct net_stream *door, struct buf *from)
@@ -511,17 +546,26 @@ static const char *tls_address(const struct net *net, const struct net_stream *d
 }
 
 static const struct net_calls calls = {
-    .listen = tls_listen, .listener_close = tls_listener_close, .connect = tls_connect, .write = tls_write,
-    .unsent = tls_unsent, .close = tls_close, .address = tls_address,
+    .listen = tls_listen,
+    .listener_close = tls_listener_close,
+    .connect = tls_connect,
+    .write = tls_write,
+    .unsent = tls_unsent,
+    .close = tls_close,
+    .address = tls_address,
 };
 
-static const struct net_key_calls key_calls = {.connect = tls_connect_way, .peer_key = tls_stream_key};
+static const struct net_key_calls key_calls = {.connect = tls_connect_way,
+                                               .peer_key = tls_stream_key};
 
-static enum err_code open_member(struct tls *tls, const struct net_tls_options *options, struct err *err)
+static enum err_code open_member(struct tls *tls, const struct net_tls_options *options,
+                                 struct err *err)
 {
-    enum err_code code = tls_context_new_member(&tls->server, options->member, true, options->say, options->say_context, err);
+    enum err_code code = tls_context_new_member(&tls->server, options->member, true, options->say,
+                                                options->say_context, err);
     if (code == ERR_OK)
-        code = tls_context_new_member(&tls->client, options->member, false, options->say, options->say_context, err);
+        code = tls_context_new_member(&tls->client, options->member, false, options->say,
+                                      options->say_context, err);
     if (code == ERR_OK)
         tls_context_key(tls->server, &tls->net.key);
     tls->net.key_calls = &key_calls;
@@ -541,9 +585,11 @@ enum err_code net_tls_new(struct net **ret, const struct net_tls_options *option
     if (options->member)
         code = open_member(tls, options, err);
     else if (options->server)
-        code = tls_context_new(&tls->server, options->server, true, options->say, options->say_context, err);
+        code = tls_context_new(&tls->server, options->server, true, options->say,
+                               options->say_context, err);
     if (code == ERR_OK && options->client)
-        code = tls_context_new(&tls->client, options->client, false, options->say, options->say_context, err);
+        code = tls_context_new(&tls->client, options->client, false, options->say,
+                               options->say_context, err);
     if (code == ERR_OK)
         *ret = &tls->net;
     else
@@ -573,7 +619,8 @@ void net_tls_peer_name(const struct net_stream *door, struct buf *ret)
     char name[256];
     if (!certificate)
         return;
-    int size = X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_commonName, name, sizeof(name));
+    int size = X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_commonName, name,
+                                         sizeof(name));
     if (size > 0)
         buf_append(ret, bytes_of(name, (size_t)size));
     X509_free(certificate);

@@ -1,11 +1,11 @@
 /* A net (net.h) whose streams are encrypted: TLS 1.2 or later over the streams of another net.
  *
- * Who connects is accepted once the handshake has succeeded, so strangers never reach the acceptor. At most
- * TLS_HANDSHAKES_MAX are under way; then the oldest ends. A stream ends when the other side's certificate expires, with
- * the next bytes that come or go.
+ * Who connects is accepted once the handshake has succeeded, so strangers never reach the acceptor.
+ * At most TLS_HANDSHAKES_MAX are under way; then the oldest ends. A stream ends when the other
+ * side's certificate expires, with the next bytes that come or go.
  *
- * With a member's key pair it is a net that knows keys: a listener takes streams in plain text, too, and tells them by
- * their first bytes.
+ * With a member's key pair it is a net that knows keys: a listener takes streams in plain text,
+ * too, and tells them by their first bytes.
  *
  * An address of a client is also the name that the server's certificate must have.
  *
@@ -20,10 +20,11 @@
 #define TLS_HANDSHAKES_MAX 256
 
 struct net_tls_options {
-    struct net *below;                  /* borrowed; outlives this one and its streams */
-    const struct tls_files *server;     /* for listeners; NULL: it does not listen */
-    const struct tls_files *client;     /* for connects; NULL: it does not connect */
-    /* One line for the operator: who was refused and why; a new certificate that is no good. May be NULL. */
+    struct net *below;              /* borrowed; outlives this one and its streams */
+    const struct tls_files *server; /* for listeners; NULL: it does not listen */
+    const struct tls_files *client; /* for connects; NULL: it does not connect */
+    /* One line for the operator: who was refused and why; a new certificate that is no good. May be
+     * NULL. */
     void (*say)(void *context, const char *line);
     void *say_context;
     /* Who was refused and why, apart; NULL: say tells that, too. */
@@ -33,7 +34,8 @@ struct net_tls_options {
 };
 
 /* Errors as tls_context_new. */
-enum err_code net_tls_new(struct net **ret, const struct net_tls_options *options, struct err *err) MUST_USE;
+enum err_code net_tls_new(struct net **ret, const struct net_tls_options *options,
+                          struct err *err) MUST_USE;
 /* All listeners and streams have ended. NULL is fine. */
 void net_tls_free(struct net *net);
 /* The listener of the net below. */

@@ -22,10 +22,10 @@ struct stamp {
 };
 
 struct tls_context {
-    char *paths[FILE_COUNT];                /* NULL: not given */
+    char *paths[FILE_COUNT]; /* NULL: not given */
     struct stamp stamps[FILE_COUNT];
     bool is_server, is_member;
-    struct key_secret secret;               /* of a member */
+    struct key_secret secret; /* of a member */
     SSL_CTX *openssl;
     void (*say)(void *context, const char *line);
     void *say_context;
@@ -48,8 +48,9 @@ static void take_stamps(const struct tls_context *context, struct stamp *ret)
 static bool is_same(const struct stamp *a, const struct stamp *b)
 {
     for (int i = 0; i < FILE_COUNT; i++)
-        if (a[i].changed.tv_sec != b[i].changed.tv_sec || a[i].changed.tv_nsec != b[i].changed.tv_nsec ||
-            a[i].size != b[i].size || a[i].inode != b[i].inode)
+        if (a[i].changed.tv_sec != b[i].changed.tv_sec ||
+            a[i].changed.tv_nsec != b[i].changed.tv_nsec || a[i].size != b[i].size ||
+            a[i].inode != b[i].inode)
             return false;
     return true;
 }
@@ -60,10 +61,11 @@ static const char *reason(void)
     return text ? text : "it cannot be used";
 }
 
-static enum err_code refuse(const struct tls_context *context, int file, const char *what, struct err *err)
+static enum err_code refuse(const struct tls_context *context, int file, const char *what,
+                            struct err *err)
 {
-    return err_set(err, access(context->paths[file], R_OK) == 0 ? ERR_INVALID : ERR_IO, "no %s in \"%s\": %s", what,
-                   context->paths[file], reason());
+    return err_set(err, access(context->paths[file], R_OK) == 0 ? ERR_INVALID : ERR_IO,
+                   "no %s in \"%s\": %s", what, context->paths[file], reason());
 }
 
 static void use_own_key(const struct tls_context *context, SSL_CTX *openssl)
@@ -71,7 +73,8 @@ static void use_own_key(const struct tls_context *context, SSL_CTX *openssl)
     EVP_PKEY *key;
     X509 *certificate;
     key_certify(&context->secret, &key, &certificate);
-    CHECK(SSL_CTX_use_certificate(openssl, certificate) == 1 && SSL_CTX_use_PrivateKey(openssl, key) == 1);
+    CHECK(SSL_CTX_use_certificate(openssl, certificate) == 1 &&
+          SSL_CTX_use_PrivateKey(openssl, key) == 1);
     EVP_PKEY_free(key);
     X509_free(certificate);
 }
@@ -80,11 +83,14 @@ static enum err_code load(const struct tls_context *context, SSL_CTX *openssl, s
 {
     const char *const *paths = (const char *const *)context->paths;
     ERR_clear_error();
-    if (paths[FILE_CERTIFICATE] && SSL_CTX_use_certificate_chain_file(openssl, paths[FILE_CERTIFICATE]) != 1)
+    if (paths[FILE_CERTIFICATE] &&
+        SSL_CTX_use_certificate_chain_file(openssl, paths[FILE_CERTIFICATE]) != 1)
         return refuse(context, FILE_CERTIFICATE, "certificate", err);
-    if (paths[FILE_KEY] && SSL_CTX_use_PrivateKey_file(openssl, paths[FILE_KEY], SSL_FILETYPE_PEM) != 1)
+    if (paths[FILE_KEY] &&
+        SSL_CTX_use_PrivateKey_file(openssl, paths[FILE_KEY], SSL_FILETYPE_PEM) != 1)
         return refuse(context, FILE_KEY, "key for the certificate", err);
-    if (paths[FILE_AUTHORITY] && SSL_CTX_load_verify_locations(openssl, paths[FILE_AUTHORITY], NULL) != 1)
+    if (paths[FILE_AUTHORITY] &&
+        SSL_CTX_load_verify_locations(openssl, paths[FILE_AUTHORITY], NULL) != 1)
         return refuse(context, FILE_AUTHORITY, "certificate of an authority", err);
     if (context->is_member && !paths[FILE_CERTIFICATE])
         use_own_key(context, openssl);
@@ -94,14 +100,14 @@ static enum err_code load(const struct tls_context *context, SSL_CTX *openssl, s
 }
 
 /* gRPC's clients know HTTP/2 alone; who knows both asks for what HTTP/1.1 is there for. */
-static int choose_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_size, const unsigned char *offered,
-                           unsigned offered_size, void *argument)
+static int choose_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_size,
+                           const unsigned char *offered, unsigned offered_size, void *argument)
 {
     static const unsigned char known[] = "\x08http/1.1\x02h2";
     (void)ssl;
     (void)argument;
-    int found = SSL_select_next_proto((unsigned char **)(uintptr_t)ret, ret_size, known, sizeof(known) - 1, offered,
-                                      offered_size);
+    int found = SSL_select_next_proto((unsigned char **)(uintptr_t)ret, ret_size, known,
+                                      sizeof(known) - 1, offered, offered_size);
     return found == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
 }
 
@@ -112,8 +118,8 @@ static int take_any(X509_STORE_CTX *store, void *argument)
     return 1;
 }
 
-/* Both sides know TLS 1.3, whose fastest cipher is enough; nobody resumes a session. Members are few and always talk, so
- * their buffers stay. */
+/* Both sides know TLS 1.3, whose fastest cipher is enough; nobody resumes a session. Members are
+ * few and always talk, so their buffers stay. */
 static void set_up_member(const struct tls_context *context, SSL_CTX *openssl)
 {
     SSL_CTX_clear_mode(openssl, SSL_MODE_RELEASE_BUFFERS);
@@ -151,8 +157,8 @@ static enum err_code make(const struct tls_context *context, SSL_CTX **ret, stru
 
 /* ---- life ---- */
 
-static enum err_code open_context(struct tls_context **ret, const struct tls_context *with, const struct tls_files *files,
-                                  struct err *err)
+static enum err_code open_context(struct tls_context **ret, const struct tls_context *with,
+                                  const struct tls_files *files, struct err *err)
 {
     const char *const paths[] = {files->certificate, files->key, files->authority};
     struct tls_context *context = mem_xzalloc(sizeof(*context));
@@ -170,18 +176,23 @@ static enum err_code open_context(struct tls_context **ret, const struct tls_con
     return code;
 }
 
-enum err_code tls_context_new(struct tls_context **ret, const struct tls_files *files, bool is_server,
-                              void (*say)(void *context, const char *line), void *say_context, struct err *err)
+enum err_code tls_context_new(struct tls_context **ret, const struct tls_files *files,
+                              bool is_server, void (*say)(void *context, const char *line),
+                              void *say_context, struct err *err)
 {
-    const struct tls_context with = {.is_server = is_server, .say = say, .say_context = say_context};
+    const struct tls_context with = {
+        .is_server = is_server, .say = say, .say_context = say_context};
     return open_context(ret, &with, files, err);
 }
 
-enum err_code tls_context_new_member(struct tls_context **ret, const struct tls_member *member, bool is_server,
-                                     void (*say)(void *context, const char *line), void *say_context,
-                                     struct err *err)
+enum err_code tls_context_new_member(struct tls_context **ret, const struct tls_member *member,
+                                     bool is_server, void (*say)(void *context, const char *line),
+                                     void *say_context, struct err *err)
 {
-    const struct tls_context with = {.is_server = is_server, .is_member = true, .secret = *member->secret, .say = say,
+    const struct tls_context with = {.is_server = is_server,
+                                     .is_member = true,
+                                     .secret = *member->secret,
+                                     .say = say,
                                      .say_context = say_context};
     return open_context(ret, &with, &member->files, err);
 }
@@ -230,7 +241,8 @@ void tls_expect_host(SSL *ssl, const char *host)
 void tls_explain(const SSL *ssl, char *to, size_t room)
 {
     long verdict = SSL_get_verify_result(ssl);
-    snprintf(to, room, "%s", verdict == X509_V_OK ? reason() : X509_verify_cert_error_string(verdict));
+    snprintf(to, room, "%s",
+             verdict == X509_V_OK ? reason() : X509_verify_cert_error_string(verdict));
 }
 
 bool tls_peer_key(const SSL *ssl, struct member_key *ret)
@@ -253,7 +265,8 @@ time_t tls_peer_expires(const SSL *ssl)
     struct tm ends;
     if (!certificate)
         return INT64_MAX;
-    time_t expires = ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &ends) == 1 ? timegm(&ends) : 0;
+    time_t expires =
+        ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &ends) == 1 ? timegm(&ends) : 0;
     X509_free(certificate);
     return expires;
 }

@@ -1,5 +1,6 @@
-/* Certificates and keys as OpenSSL wants them. The files are read again when they have changed, so that a certificate is
- * renewed by replacing its file; a new file that is no good is told once, and the one before stays in use.
+/* Certificates and keys as OpenSSL wants them. The files are read again when they have changed, so
+ * that a certificate is renewed by replacing its file; a new file that is no good is told once, and
+ * the one before stays in use.
  *
  * Loop thread only.
  */
@@ -15,29 +16,31 @@
 
 /* Paths; copied. */
 struct tls_files {
-    const char *certificate, *key;      /* who this side is; both NULL: nobody (clients may be) */
-    const char *authority;              /* whose certificates of the other side are trusted. Servers: NULL lets everybody
-                                         * in; clients: NULL means the system's authorities */
+    const char *certificate, *key; /* who this side is; both NULL: nobody (clients may be) */
+    /* whose certificates of the other side are trusted. Servers: NULL lets everybody in; clients:
+     * NULL means the system's authorities */
+    const char *authority;
 };
 
 struct tls_context;
 
-/* What members show each other: the key pair alone, or a certificate from files and its key. Where files name an
- * authority, it must have signed the other side's certificate; else any is taken, and the caller compares its key.
- * Errors as tls_context_new. */
+/* What members show each other: the key pair alone, or a certificate from files and its key. Where
+ * files name an authority, it must have signed the other side's certificate; else any is taken, and
+ * the caller compares its key. Errors as tls_context_new. */
 struct tls_member {
     const struct key_secret *secret;
-    struct tls_files files;             /* all NULL: none */
+    struct tls_files files; /* all NULL: none */
 };
 
-/* Errors: INVALID a file that is no certificate or key, or a key of another certificate; IO a file that cannot be read.
- * The text names the file. */
-enum err_code tls_context_new(struct tls_context **ret, const struct tls_files *files, bool is_server,
-                              void (*say)(void *context, const char *line), void *say_context, struct err *err) MUST_USE;
-enum err_code tls_context_new_member(struct tls_context **ret, const struct tls_member *member, bool is_server,
-                                     void (*say)(void *context, const char *line), void *say_context,
-                                     struct err *err) MUST_USE;
-void tls_context_free(struct tls_context *context);             /* NULL is fine */
+/* Errors: INVALID a file that is no certificate or key, or a key of another certificate; IO a file
+ * that cannot be read. The text names the file. */
+enum err_code tls_context_new(struct tls_context **ret, const struct tls_files *files,
+                              bool is_server, void (*say)(void *context, const char *line),
+                              void *say_context, struct err *err) MUST_USE;
+enum err_code tls_context_new_member(struct tls_context **ret, const struct tls_member *member,
+                                     bool is_server, void (*say)(void *context, const char *line),
+                                     void *say_context, struct err *err) MUST_USE;
+void tls_context_free(struct tls_context *context); /* NULL is fine */
 /* The present one; borrowed until the next call. */
 SSL_CTX *tls_context_get(struct tls_context *context);
 

@@ -37,13 +37,13 @@ static long control(BIO *bio, int command, long number, void *argument)
     return command == BIO_CTRL_FLUSH;
 }
 
-static BIO_METHOD *method;          /* one for the process, and as long as it lives */
+static BIO_METHOD *method; /* one for the process, and as long as it lives */
 
 static void make_method(void)
 {
     method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "pipe");
-    CHECK(method && BIO_meth_set_read_ex(method, read_some) && BIO_meth_set_write_ex(method, write_all) &&
-          BIO_meth_set_ctrl(method, control));
+    CHECK(method && BIO_meth_set_read_ex(method, read_some) &&
+          BIO_meth_set_write_ex(method, write_all) && BIO_meth_set_ctrl(method, control));
 }
 
 void tls_pipe_connect(struct tls_pipe *pipe, SSL *ssl)

@@ -1,5 +1,5 @@
-/* What an SSL reads from and writes to, without a copy in between: it reads bytes where they lie, and writes to the end
- * of a buffer.
+/* What an SSL reads from and writes to, without a copy in between: it reads bytes where they lie,
+ * and writes to the end of a buffer.
  *
  * Loop thread only.
  */
@@ -11,8 +11,8 @@
 #include "proto/base/bytes.h"
 
 struct tls_pipe {
-    struct bytes in;                /* what has come and was not read yet; borrowed */
-    struct buf out;                 /* what is to be sent */
+    struct bytes in; /* what has come and was not read yet; borrowed */
+    struct buf out;  /* what is to be sent */
 };
 
 /* Connects ssl to the pipe, which stays where it is as long as ssl lives. */

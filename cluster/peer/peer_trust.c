@@ -6,7 +6,8 @@
  *     PREFER               encrypted, if the peer can      both
  *     REQUIRE              encrypted                       members that prove their key
  *
- * A member that is behind may not know yet what the others require: it connects encrypted to those that told it to. */
+ * A member that is behind may not know yet what the others require: it connects encrypted to those
+ * that told it to. */
 #include "cluster/peer/peer_internal.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
@@ -17,8 +18,10 @@ struct net_way trust_way(const struct peers *peers, const struct peer *peer)
     bool is_required = peers->encryption == ENCRYPTION_REQUIRE || peer->must_encrypt;
     const struct connection *incoming = peer->incoming[PEER_RAFT];
     bool is_told = peers->encryption == ENCRYPTION_UNDECIDED && incoming && !incoming->plain;
-    bool is_preferred = is_told || (peers->encryption == ENCRYPTION_PREFER && !peer->cannot_encrypt);
-    return (struct net_way){.is_plain = !peers->options.net->key_calls || !(is_required || is_preferred),
+    bool is_preferred =
+        is_told || (peers->encryption == ENCRYPTION_PREFER && !peer->cannot_encrypt);
+    return (struct net_way){.is_plain =
+                                !peers->options.net->key_calls || !(is_required || is_preferred),
                             .key = peer->key};
 }
 
@@ -57,7 +60,7 @@ bool trust_is_outdated(const struct peers *peers, const struct peer *peer, const
 void trust_note(struct connection *connection, struct peer *peer, uint64_t level)
 {
     struct member_key proved;
-    if (level != peer->level)       /* another program than before */
+    if (level != peer->level) /* another program than before */
         peer->cannot_encrypt = level < LEVEL_ACCESS;
     if (net_peer_key(connection->peers->options.net, connection->stream, &proved))
         peer->proved = proved;
@@ -66,7 +69,8 @@ void trust_note(struct connection *connection, struct peer *peer, uint64_t level
 void trust_learn(struct peer *peer, enum err_code code, enum peer_refusal why)
 {
     peer->cannot_encrypt |= code == ERR_NOT_CAPABLE;
-    peer->must_encrypt = why == PEER_REFUSED_PLAIN || (peer->must_encrypt && code != ERR_NOT_CAPABLE);
+    peer->must_encrypt =
+        why == PEER_REFUSED_PLAIN || (peer->must_encrypt && code != ERR_NOT_CAPABLE);
 }
 
 /* ---- what the owner says ---- */
@@ -77,12 +81,12 @@ void peers_set_key(struct peers *peers, raft_id id, const struct member_key *key
     if (!peer || member_key_equal(&peer->key, key))
         return;
     peer->key = *key;
-    LIST_FOR_EACH_SAFE (link, &peers->connections) {
+    LIST_FOR_EACH_SAFE(link, &peers->connections) {
         struct connection *connection = container_of(link, struct connection, link);
         struct member_key proved;
         bool is_its_own = connection->state == CONNECTION_OPEN && connection->id == id;
-        if (is_its_own && net_peer_key(peers->options.net, connection->stream, &proved) && member_key_is_set(key) &&
-            !member_key_equal(&proved, key))
+        if (is_its_own && net_peer_key(peers->options.net, connection->stream, &proved) &&
+            member_key_is_set(key) && !member_key_equal(&proved, key))
             connection_end(connection, false);
     }
 }
@@ -95,7 +99,7 @@ void peers_set_encryption(struct peers *peers, enum encryption encryption)
     for (size_t i = 0; i < peers->count; i++)
         for (int channel = 0; channel < PEER_CHANNEL_COUNT; channel++)
             peers->table[i]->lanes[channel].next_ns = 0;
-    LIST_FOR_EACH_SAFE (link, &peers->connections) {
+    LIST_FOR_EACH_SAFE(link, &peers->connections) {
         struct connection *connection = container_of(link, struct connection, link);
         struct err err = {0};
         if (connection->state != CONNECTION_OPEN || connection->outgoing)

@@ -31,8 +31,8 @@ void call_metrics_begun(struct call_metrics *metrics, const struct rpc_method *m
         counts->started++;
 }
 
-void call_metrics_ended(struct call_metrics *metrics, const struct rpc_method *method, enum grpc_status status,
-                 int64_t took_ns)
+void call_metrics_ended(struct call_metrics *metrics, const struct rpc_method *method,
+                        enum grpc_status status, int64_t took_ns)
 {
     struct call_counts *counts = counts_of(metrics, method);
     if (!counts || (size_t)status >= ARRAY_COUNT(codes))
@@ -42,7 +42,7 @@ void call_metrics_ended(struct call_metrics *metrics, const struct rpc_method *m
 }
 
 void call_metrics_write_histogram(struct buf *ret, const char *name, const char *labels,
-                           const struct histogram *histogram)
+                                  const struct histogram *histogram)
 {
     uint64_t sum = 0;
     for (size_t i = 0; i < HISTOGRAM_BOUNDS; i++) {

@@ -50,7 +50,10 @@ void rpc_trust(struct rpc *rpc)
     rpc->is_trusted = true;
 }
 
-void rpc_set_certificate(struct rpc *rpc, struct bytes name) { buf_assign(&rpc->certificate, name); }
+void rpc_set_certificate(struct rpc *rpc, struct bytes name)
+{
+    buf_assign(&rpc->certificate, name);
+}
 
 void rpc_has_output(struct rpc *rpc)
 {
@@ -73,14 +76,16 @@ static void open_protocol(struct rpc *rpc, enum rpc_protocol protocol)
 
 static enum err_code receive(struct rpc *rpc, struct bytes from, struct err *err)
 {
-    return rpc->protocol == RPC_HTTP2 ? http2_receive(rpc, from, err) : http1_receive(rpc, from, err);
+    return rpc->protocol == RPC_HTTP2 ? http2_receive(rpc, from, err)
+                                      : http1_receive(rpc, from, err);
 }
 
 /* Compares with the preface as far as it has come. What was equal to it need not be stored. */
 static enum err_code receive_first(struct rpc *rpc, struct bytes from, struct err *err)
 {
     size_t before = rpc->preface_size, used = 0;
-    while (used < from.size && PREFACE[rpc->preface_size] && from.data[used] == PREFACE[rpc->preface_size])
+    while (used < from.size && PREFACE[rpc->preface_size] &&
+           from.data[used] == PREFACE[rpc->preface_size])
         used++, rpc->preface_size++;
     if (used == from.size && PREFACE[rpc->preface_size])
         return ERR_OK;
@@ -95,7 +100,8 @@ enum err_code rpc_receive(struct rpc *rpc, struct bytes from, int64_t now_ms, st
     rpc->pinged_ms = 0;
     if (rpc->is_broken || !from.size)
         return ERR_OK;
-    enum err_code code = rpc->protocol == RPC_UNKNOWN ? receive_first(rpc, from, err) : receive(rpc, from, err);
+    enum err_code code =
+        rpc->protocol == RPC_UNKNOWN ? receive_first(rpc, from, err) : receive(rpc, from, err);
     rpc_frame_keep_lent(rpc);
     rpc->is_broken |= code != ERR_OK;
     return code;

@@ -1,22 +1,25 @@
-/* One connection of a client: gRPC calls over HTTP/2, or plain requests over HTTP/1.1. It does no I/O and knows no
- * clock: whoever has the stream (server.h, a test, a fuzzer) hands over what came, takes what is to be sent, and tells
- * the time.
+/* One connection of a client: gRPC calls over HTTP/2, or plain requests over HTTP/1.1. It does no
+ * I/O and knows no clock: whoever has the stream (server.h, a test, a fuzzer) hands over what came,
+ * takes what is to be sent, and tells the time.
  *
- *     bytes of the client -> rpc_receive -> begin, message, half_closed, ended of a method -> rpc_send, rpc_finish
+ *     bytes of the client -> rpc_receive -> begin, message, half_closed, ended of a method ->
+ *     rpc_send, rpc_finish
  *                            rpc_take    -> bytes to the client
  *
- * What begins with HTTP/2's preface is HTTP/2, all else HTTP/1.1. nghttp2 does frames, header compression and flow
- * control.
+ * What begins with HTTP/2's preface is HTTP/2, all else HTTP/1.1. nghttp2 does frames, header
+ * compression and flow control.
  *
  * Invariants
- *   R1  ended runs exactly once for each call whose begin has run; the call is gone when it returns.
+ *   R1  ended runs exactly once for each call whose begin has run; the call is gone when it
+ *       returns.
  *   R2  no callback runs inside rpc_send or rpc_finish. Callbacks run in rpc_receive, rpc_take,
  *       rpc_tick, rpc_admit and rpc_free.
  *   R3  a method's message gets whole messages, in their order, each at most RPC_MESSAGE_SIZE_MAX.
  *   R4  memory is bounded: by the calls of one connection (RPC_CALLS_MAX), by what a call may have
  *       received and not taken (its window), and by rpc_unsent, which senders heed.
  *   R5  a client that asks for much and reads nothing is served RPC_LARGE_MAX large answers.
- *   R6  a client that floods (settings, pings, resets, continuations, empty frames) loses its connection.
+ *   R6  a client that floods (settings, pings, resets, continuations, empty frames) loses its
+ *       connection.
  *
  * Loop thread only.
  */
@@ -27,23 +30,26 @@
 #include "proto/base/err.h"
 #include "proto/base/limits.h"
 
-#define RPC_CALLS_MAX 4096              /* open ones of one connection */
-#define RPC_MESSAGE_SIZE_MAX (REQUEST_SIZE_MAX + 512 * KIB)    /* etcd's: the request and its envelope */
+#define RPC_CALLS_MAX 4096 /* open ones of one connection */
+/* etcd's: the request and its envelope */
+#define RPC_MESSAGE_SIZE_MAX (REQUEST_SIZE_MAX + 512 * KIB)
 #define RPC_HEADERS_SIZE_MAX (16 * KIB) /* of one call */
-#define RPC_LARGE_MAX 8                 /* calls of one connection whose answers may be large, at a time: each may hold one */
-#define RPC_UNSENT_LOW (64 * KIB)       /* drained runs when no more than this waits in a call */
+/* calls of one connection whose answers may be large, at a time: each may hold one */
+#define RPC_LARGE_MAX 8
+#define RPC_UNSENT_LOW (64 * KIB) /* drained runs when no more than this waits in a call */
 
 struct rpc;
 struct rpc_call;
 
 /* A method of a service. Static. */
 struct rpc_method {
-    const char *path;                   /* "/etcdserverpb.KV/Range" */
+    const char *path; /* "/etcdserverpb.KV/Range" */
     /* A call has begun: its headers are there. The callee keeps its own state in *rpc_user. */
     void (*begin)(struct rpc_call *call);
     /* One message; borrowed for the call. */
     void (*message)(struct rpc_call *call, struct bytes message);
-    /* The client of a stream sends no more. May be NULL. Not of a unary method: its message says it. */
+    /* The client of a stream sends no more. May be NULL. Not of a unary method: its message says
+     * it. */
     void (*half_closed)(struct rpc_call *call);
     /* No more than RPC_UNSENT_LOW waits to be sent, and it was more. May be NULL. */
     void (*drained)(struct rpc_call *call);
@@ -53,33 +59,35 @@ struct rpc_method {
     /* The last callback: it was finished and sent, the client or the deadline ended it, or the
      * connection is gone. */
     void (*ended)(struct rpc_call *call);
-    unsigned access;                    /* for rpc_host.admit: what its client has to be */
-    bool is_unary;                      /* exactly one message comes; message runs once it is certain that there is
-                                           no second one. The call is finished by itself if there is none */
+    unsigned access; /* for rpc_host.admit: what its client has to be */
+    /* exactly one message comes; message runs once it is certain that there is no second one. The
+     * call is finished by itself if there is none */
+    bool is_unary;
 };
 
 /* A request over HTTP/1.1, whole. */
 struct rpc_http {
-    struct bytes method;                /* "GET" */
-    struct bytes path, query;           /* decoded; as it came, without the '?' */
+    struct bytes method;      /* "GET" */
+    struct bytes path, query; /* decoded; as it came, without the '?' */
     struct bytes body;
     struct bytes authorization; /* that header; empty: none */
     const char *peer;           /* as rpc_peer and rpc_is_trusted */
     bool is_trusted;
-    bool is_of_page;            /* a browser sent it for a web page: the header "Origin" */
+    bool is_of_page; /* a browser sent it for a web page: the header "Origin" */
 };
 
 /* What the connection's owner provides. */
 struct rpc_host {
     /* The method of that path; NULL: it is not known, and the client hears UNIMPLEMENTED. */
     const struct rpc_method *(*find)(void *context, struct bytes path);
-    /* Answers with rpc_http_answer, before it returns or, after rpc_http_keep, later. request is borrowed for the call;
-     * token names it. */
+    /* Answers with rpc_http_answer, before it returns or, after rpc_http_keep, later. request is
+     * borrowed for the call; token names it. */
     void (*http)(void *context, struct rpc *rpc, uint64_t token, const struct rpc_http *request);
-    void *context;                      /* of the whole server; rpc_context */
-    /* Whether a call may begin: its headers are there. One that was finished does not. False: it is held, and neither begin
-     * nor anything else runs before rpc_admit; if the call ends before, left runs instead. The callee may keep something in
-     * *rpc_user until then. NULL: all may begin. */
+    void *context; /* of the whole server; rpc_context */
+    /* Whether a call may begin: its headers are there. One that was finished does not. False: it is
+     * held, and neither begin nor anything else runs before rpc_admit; if the call ends before,
+     * left runs instead. The callee may keep something in *rpc_user until then. NULL: all may
+     * begin. */
     bool (*admit)(void *context, struct rpc_call *call, const struct rpc_method *method);
     void (*left)(void *context, struct rpc_call *call);
     /* For who counts calls; may be NULL. begun returns the time, which ended gets back. The status
@@ -96,22 +104,28 @@ struct rpc *rpc_new(const struct rpc_host *host, const char *peer, int64_t now_m
 /* Ends all calls. Not inside a callback. */
 void rpc_free(struct rpc *rpc);
 
-/* Takes what came. Any other code than OK: the connection is to be closed once rpc_take has no more; err says why. */
-enum err_code rpc_receive(struct rpc *rpc, struct bytes from, int64_t now_ms, struct err *err) MUST_USE;
-/* Appends about size bytes of what is to be sent to to. Returns false when there is nothing (more). */
+/* Takes what came. Any other code than OK: the connection is to be closed once rpc_take has no
+ * more; err says why. */
+enum err_code rpc_receive(struct rpc *rpc, struct bytes from, int64_t now_ms,
+                          struct err *err) MUST_USE;
+/* Appends about size bytes of what is to be sent to to. Returns false when there is nothing
+ * (more). */
 bool rpc_take(struct rpc *rpc, struct buf *to, size_t size);
 bool rpc_wants_to_send(const struct rpc *rpc);
-/* Nothing will be received or sent any more: rpc_take has given all, and the client has gone or is to go. */
+/* Nothing will be received or sent any more: rpc_take has given all, and the client has gone or is
+ * to go. */
 bool rpc_is_over(const struct rpc *rpc);
-/* Ends calls whose deadline has passed, pings silent clients, closes idle ones. Returns when it is due next (monotonic
- * ms; INT64_MAX: never). */
+/* Ends calls whose deadline has passed, pings silent clients, closes idle ones. Returns when it is
+ * due next (monotonic ms; INT64_MAX: never). */
 int64_t rpc_tick(struct rpc *rpc, int64_t now_ms);
-/* Has output called whenever there is something new to send, also inside rpc_send and rpc_finish. */
+/* Has output called whenever there is something new to send, also inside rpc_send and
+ * rpc_finish. */
 void rpc_on_output(struct rpc *rpc, void (*output)(void *owner), void *owner);
 /* Its client is root or the member's own user on this host: rpc_is_trusted. Before anything is
  * received. */
 void rpc_trust(struct rpc *rpc);
-/* The common name of its client's certificate, which was checked; copied. Before anything is received. */
+/* The common name of its client's certificate, which was checked; copied. Before anything is
+ * received. */
 void rpc_set_certificate(struct rpc *rpc, struct bytes name);
 /* Lets the calls that are open end, takes no new ones (GOAWAY), and is over then. */
 void rpc_shut_down(struct rpc *rpc);
@@ -120,7 +134,7 @@ void rpc_shut_down(struct rpc *rpc);
 
 /* The place where the method keeps its state; NULL at first. */
 void **rpc_user(struct rpc_call *call);
-void *rpc_context(struct rpc_call *call);               /* rpc_host.context */
+void *rpc_context(struct rpc_call *call); /* rpc_host.context */
 const char *rpc_peer(const struct rpc_call *call);
 /* Returns true if the client came through the local socket, and is root or the member's own user.
  * It needs no name and no password, and the system range is open to it. */
@@ -134,12 +148,12 @@ struct bytes rpc_header(const struct rpc_call *call, const char *name);
 /* What is left until the client's deadline, in ms; INT64_MAX: it has none. */
 int64_t rpc_time_left(const struct rpc_call *call);
 
-/* Sends one message: head, then body, which may be shared by many calls (a reference is taken; NULL: nothing). After
- * rpc_finish, or once the client is gone, it is dropped. */
+/* Sends one message: head, then body, which may be shared by many calls (a reference is taken;
+ * NULL: nothing). After rpc_finish, or once the client is gone, it is dropped. */
 void rpc_send(struct rpc_call *call, struct bytes head, struct blob *body);
-/* The same in parts, for a message that is too large to be encoded at once: announces size bytes, which rpc_send_part
- * adds, the next ones each time drained has run. Nothing else is sent before it is whole; rpc_finish may come with the
- * last part. */
+/* The same in parts, for a message that is too large to be encoded at once: announces size bytes,
+ * which rpc_send_part adds, the next ones each time drained has run. Nothing else is sent before it
+ * is whole; rpc_finish may come with the last part. */
 void rpc_send_long(struct rpc_call *call, size_t size);
 void rpc_send_part(struct rpc_call *call, struct blob *part);
 /* Asks for a place among the calls with large answers, until the call ends. Returns true: it has
@@ -147,13 +161,15 @@ void rpc_send_part(struct rpc_call *call, struct blob *part);
 bool rpc_enter(struct rpc_call *call);
 /* Bytes of this call that are not taken yet. */
 size_t rpc_unsent(const struct rpc_call *call);
-/* Ends the call behind what was sent. text: for the client; NULL with OK. Twice is fine, the first one counts. */
+/* Ends the call behind what was sent. text: for the client; NULL with OK. Twice is fine, the first
+ * one counts. */
 void rpc_finish(struct rpc_call *call, enum grpc_status status, const char *text);
 
 /* ---- HTTP/1.1 ---- */
 
 /* Answers one request; one whose connection is gone is passed over. type: "application/json". */
-void rpc_http_answer(struct rpc *rpc, uint64_t token, int status, const char *type, struct bytes body);
+void rpc_http_answer(struct rpc *rpc, uint64_t token, int status, const char *type,
+                     struct bytes body);
 
 /* Who answers a request later, or in parts. */
 struct rpc_http_answerer {
@@ -164,7 +180,8 @@ struct rpc_http_answerer {
 };
 
 /* Only within rpc_host.http. */
-void rpc_http_keep(struct rpc *rpc, uint64_t token, const struct rpc_http_answerer *answerer, void *context);
+void rpc_http_keep(struct rpc *rpc, uint64_t token, const struct rpc_http_answerer *answerer,
+                   void *context);
 /* An answer whose size is not known before: its beginning, parts (none is empty), and its end. */
 void rpc_http_begin(struct rpc *rpc, uint64_t token, const char *type);
 void rpc_http_part(struct rpc *rpc, uint64_t token, struct bytes part);

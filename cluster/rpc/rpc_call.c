@@ -123,7 +123,8 @@ struct bytes rpc_header(const struct rpc_call *call, const char *name)
     struct cursor cursor = cursor_of(buf_bytes(&call->headers));
     while (cursor.rest.size) {
         uint32_t name_size = cursor_le32(&cursor), value_size = cursor_le32(&cursor);
-        struct bytes found = cursor_take(&cursor, name_size), value = cursor_take(&cursor, value_size);
+        struct bytes found = cursor_take(&cursor, name_size),
+                     value = cursor_take(&cursor, value_size);
         if (bytes_equal(found, bytes_of_text(name)))
             return value;
     }
@@ -134,13 +135,20 @@ struct bytes rpc_header(const struct rpc_call *call, const char *name)
 static int64_t unit_ns(uint8_t unit)
 {
     switch (unit) {
-    case 'H': return 3600 * NS_PER_S;
-    case 'M': return 60 * NS_PER_S;
-    case 'S': return NS_PER_S;
-    case 'm': return NS_PER_MS;
-    case 'u': return 1000;
-    case 'n': return 1;
-    default: return 0;
+    case 'H':
+        return 3600 * NS_PER_S;
+    case 'M':
+        return 60 * NS_PER_S;
+    case 'S':
+        return NS_PER_S;
+    case 'm':
+        return NS_PER_MS;
+    case 'u':
+        return 1000;
+    case 'n':
+        return 1;
+    default:
+        return 0;
     }
 }
 
@@ -159,7 +167,8 @@ void rpc_call_set_timeout(struct rpc_call *call, struct bytes timeout)
     if (!unit)
         return;
     /* 99999999 hours in nanoseconds are more than 63 bits have. */
-    int64_t ms = unit >= NS_PER_MS ? value * (unit / NS_PER_MS) : (value * unit + NS_PER_MS - 1) / NS_PER_MS;
+    int64_t ms =
+        unit >= NS_PER_MS ? value * (unit / NS_PER_MS) : (value * unit + NS_PER_MS - 1) / NS_PER_MS;
     call->deadline_ms = call->rpc->now_ms + ms;
     if (call->deadline_ms < call->rpc->due_ms)
         call->rpc->due_ms = call->deadline_ms;
@@ -197,7 +206,8 @@ struct bytes rpc_certificate(const struct rpc_call *call)
 /* ---- what goes ---- */
 
 /* Queues a message, or a part of a long one: prefix (0: it has none) announces the size. */
-static void push(struct rpc_call *call, size_t prefix, size_t message_size, struct bytes head, struct blob *body)
+static void push(struct rpc_call *call, size_t prefix, size_t message_size, struct bytes head,
+                 struct blob *body)
 {
     CHECK(message_size <= UINT32_MAX);
     struct rpc_out *out = mem_xalloc(sizeof(*out) + prefix + head.size);
@@ -244,7 +254,10 @@ void rpc_send_part(struct rpc_call *call, struct blob *part)
     push(call, 0, 0, BYTES_EMPTY, part);
 }
 
-size_t rpc_unsent(const struct rpc_call *call) { return call->unsent; }
+size_t rpc_unsent(const struct rpc_call *call)
+{
+    return call->unsent;
+}
 
 /* Whether the client has the beginning of a message, and not all of it. */
 static bool is_within(const struct rpc_call *call)
@@ -323,7 +336,7 @@ void rpc_finish(struct rpc_call *call, enum grpc_status status, const char *text
     if (call->is_finished)
         return;
     if (call->missing && !rpc_call_drop_unsent(call)) {
-        http2_reset(call);              /* a status can follow only whole messages */
+        http2_reset(call); /* a status can follow only whole messages */
         return;
     }
     call->is_finished = true;

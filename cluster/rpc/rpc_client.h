@@ -1,5 +1,5 @@
-/* The other end of rpc.h: a client's connection, and many calls on it at once. It does no I/O: whoever has the stream
- * hands over what came, and takes what is to be sent.
+/* The other end of rpc.h: a client's connection, and many calls on it at once. It does no I/O:
+ * whoever has the stream hands over what came, and takes what is to be sent.
  *
  *     struct rpc_ask ask = {.message = on_message, .ended = on_ended};
  *     rpc_client_call(client, &ask, "/etcdserverpb.KV/Put");
@@ -7,8 +7,8 @@
  *     ...                                         rpc_client_take, rpc_client_receive
  *
  * Invariants
- *   - ended runs exactly once for each call, and the struct is the caller's again then. It may begin the next call, but not
- *     in rpc_client_free.
+ *   - ended runs exactly once for each call, and the struct is the caller's again then. It may
+ *     begin the next call, but not in rpc_client_free.
  *   - Callbacks run in rpc_client_receive, rpc_client_take and rpc_client_free.
  */
 #ifndef CLUSTER_RPC_CLIENT_H
@@ -27,12 +27,12 @@ struct rpc_ask {
     void (*ended)(struct rpc_ask *ask, enum grpc_status status, struct bytes text);
 
     /* the implementation's */
-    struct rpc_client *client;              /* NULL when it has ended */
+    struct rpc_client *client; /* NULL when it has ended */
     struct list link;
     int32_t stream_id;
     struct buf out, in, text;
-    size_t sent;                            /* of out */
-    bool is_last, is_waiting;               /* nothing more is sent; nghttp2 waits for more */
+    size_t sent;              /* of out */
+    bool is_last, is_waiting; /* nothing more is sent; nghttp2 waits for more */
     enum grpc_status status;
 };
 
@@ -41,18 +41,20 @@ struct rpc_client *rpc_client_new(const char *authority);
 /* Ends all calls with UNAVAILABLE. Not inside a callback. NULL is fine. */
 void rpc_client_free(struct rpc_client *client);
 
-/* Every later call has that header, such as "token"; again: with the new value. name is static and in lower case, value is
- * copied. */
+/* Every later call has that header, such as "token"; again: with the new value. name is static and
+ * in lower case, value is copied. */
 void rpc_client_set_header(struct rpc_client *client, const char *name, struct bytes value);
 /* path: lives as long as the call. */
 void rpc_client_call(struct rpc_client *client, struct rpc_ask *ask, const char *path);
 /* Sends one message behind the others; is_last: none follows. */
-void rpc_client_send(struct rpc_client *client, struct rpc_ask *ask, struct bytes message, bool is_last);
+void rpc_client_send(struct rpc_client *client, struct rpc_ask *ask, struct bytes message,
+                     bool is_last);
 /* Ends it soon with CANCELLED. */
 void rpc_client_cancel(struct rpc_client *client, struct rpc_ask *ask);
 
 /* Other codes than OK: the connection is of no further use. */
-enum err_code rpc_client_receive(struct rpc_client *client, struct bytes from, struct err *err) MUST_USE;
+enum err_code rpc_client_receive(struct rpc_client *client, struct bytes from,
+                                 struct err *err) MUST_USE;
 /* Appends all that is to be sent now. Returns false if there was nothing. */
 bool rpc_client_take(struct rpc_client *client, struct buf *to);
 

@@ -9,14 +9,14 @@
 #include "proto/base/mem.h"
 
 #define EXTRAS_MAX 4
-#define PREFIX_SIZE 5                       /* of a message: is it compressed, its size */
+#define PREFIX_SIZE 5 /* of a message: is it compressed, its size */
 #define STREAM_WINDOW (4 * MIB)
 #define CONNECTION_WINDOW (64 * MIB)
 
 struct rpc_client {
     nghttp2_session *session;
     char *authority;
-    struct extra {                          /* headers of every call */
+    struct extra { /* headers of every call */
         const char *name;
         char *value;
     } extras[EXTRAS_MAX];
@@ -26,8 +26,8 @@ struct rpc_client {
 
 /* ---- what is sent ---- */
 
-static ssize_t on_read(nghttp2_session *session, int32_t stream_id, uint8_t *room, size_t size, uint32_t *ret_flags,
-                       nghttp2_data_source *source, void *context)
+static ssize_t on_read(nghttp2_session *session, int32_t stream_id, uint8_t *room, size_t size,
+                       uint32_t *ret_flags, nghttp2_data_source *source, void *context)
 {
     (void)session, (void)stream_id, (void)context;
     struct rpc_ask *ask = source->ptr;
@@ -51,8 +51,8 @@ static ssize_t on_read(nghttp2_session *session, int32_t stream_id, uint8_t *roo
 
 static nghttp2_nv header(const char *name, const char *value)
 {
-    return (nghttp2_nv){(uint8_t *)(uintptr_t)name, (uint8_t *)(uintptr_t)value, strlen(name), strlen(value),
-                        NGHTTP2_NV_FLAG_NONE};
+    return (nghttp2_nv){(uint8_t *)(uintptr_t)name, (uint8_t *)(uintptr_t)value, strlen(name),
+                        strlen(value), NGHTTP2_NV_FLAG_NONE};
 }
 
 void rpc_client_set_header(struct rpc_client *client, const char *name, struct bytes value)
@@ -70,9 +70,9 @@ void rpc_client_set_header(struct rpc_client *client, const char *name, struct b
 void rpc_client_call(struct rpc_client *client, struct rpc_ask *ask, const char *path)
 {
     nghttp2_nv headers[6 + EXTRAS_MAX] = {
-        header(":method", "POST"), header(":scheme", "http"), header(":path", path),
-        header(":authority", client->authority), header("te", "trailers"),
-        header("content-type", "application/grpc"),
+        header(":method", "POST"), header(":scheme", "http"),
+        header(":path", path),     header(":authority", client->authority),
+        header("te", "trailers"),  header("content-type", "application/grpc"),
     };
     size_t count = 6;
     for (size_t i = 0; i < client->extra_count; i++)
@@ -86,7 +86,8 @@ void rpc_client_call(struct rpc_client *client, struct rpc_ask *ask, const char 
     CHECK(ask->stream_id > 0);
 }
 
-void rpc_client_send(struct rpc_client *client, struct rpc_ask *ask, struct bytes message, bool is_last)
+void rpc_client_send(struct rpc_client *client, struct rpc_ask *ask, struct bytes message,
+                     bool is_last)
 {
     uint8_t prefix[PREFIX_SIZE] = {0};
     uint32_t size_be = htobe32((uint32_t)message.size);
@@ -102,7 +103,8 @@ void rpc_client_send(struct rpc_client *client, struct rpc_ask *ask, struct byte
 void rpc_client_cancel(struct rpc_client *client, struct rpc_ask *ask)
 {
     ask->status = GRPC_CANCELLED;
-    (void)nghttp2_submit_rst_stream(client->session, NGHTTP2_FLAG_NONE, ask->stream_id, NGHTTP2_CANCEL);
+    (void)nghttp2_submit_rst_stream(client->session, NGHTTP2_FLAG_NONE, ask->stream_id,
+                                    NGHTTP2_CANCEL);
 }
 
 /* ---- what comes ---- */
@@ -135,8 +137,8 @@ static bool take_message(struct rpc_ask *ask, struct bytes *from)
     return true;
 }
 
-static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, const uint8_t *data, size_t size,
-                   void *context)
+static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, const uint8_t *data,
+                   size_t size, void *context)
 {
     struct rpc_ask *ask = nghttp2_session_get_stream_user_data(session, stream_id);
     struct bytes from = bytes_of(data, size);
@@ -159,8 +161,9 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, c
     return 0;
 }
 
-static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name, size_t name_size,
-                     const uint8_t *value, size_t value_size, uint8_t flags, void *context)
+static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
+                     size_t name_size, const uint8_t *value, size_t value_size, uint8_t flags,
+                     void *context)
 {
     struct rpc_ask *ask = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
     struct bytes key = bytes_of(name, name_size), text = bytes_of(value, value_size);
@@ -169,7 +172,8 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
         return 0;
     if (bytes_equal(key, BYTES_LITERAL("grpc-status"))) {
         unsigned status = 0;
-        for (size_t i = 0; i < text.size && text.data[i] >= '0' && text.data[i] <= '9' && status < 100; i++)
+        for (size_t i = 0;
+             i < text.size && text.data[i] >= '0' && text.data[i] <= '9' && status < 100; i++)
             status = status * 10 + text.data[i] - '0';
         ask->status = status <= GRPC_UNAUTHENTICATED ? (enum grpc_status)status : GRPC_UNKNOWN;
     } else if (bytes_equal(key, BYTES_LITERAL("grpc-message"))) {
@@ -179,7 +183,8 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     return 0;
 }
 
-static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t error, void *context)
+static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t error,
+                           void *context)
 {
     struct rpc_ask *ask = nghttp2_session_get_stream_user_data(session, stream_id);
     (void)context;
@@ -192,7 +197,8 @@ enum err_code rpc_client_receive(struct rpc_client *client, struct bytes from, s
 {
     ssize_t taken = nghttp2_session_mem_recv(client->session, from.data, from.size);
     if (taken < 0)
-        return err_set(err, ERR_IO, "the server's answer is no HTTP/2: %s", nghttp2_strerror((int)taken));
+        return err_set(err, ERR_IO, "the server's answer is no HTTP/2: %s",
+                       nghttp2_strerror((int)taken));
     if (!nghttp2_session_want_read(client->session) && !nghttp2_session_want_write(client->session))
         return err_set(err, ERR_CLOSING, "the server has ended the connection");
     return ERR_OK;
@@ -216,8 +222,8 @@ struct rpc_client *rpc_client_new(const char *authority)
 {
     struct rpc_client *client = mem_xzalloc(sizeof(*client));
     nghttp2_session_callbacks *callbacks;
-    const nghttp2_settings_entry settings[] = {{NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
-                                               {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, STREAM_WINDOW}};
+    const nghttp2_settings_entry settings[] = {
+        {NGHTTP2_SETTINGS_ENABLE_PUSH, 0}, {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, STREAM_WINDOW}};
     client->authority = mem_xstrdup(authority);
     list_init(&client->asks);
     CHECK(nghttp2_session_callbacks_new(&callbacks) == 0);
@@ -226,8 +232,10 @@ struct rpc_client *rpc_client_new(const char *authority)
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_close);
     CHECK(nghttp2_session_client_new(&client->session, callbacks, client) == 0);
     nghttp2_session_callbacks_del(callbacks);
-    CHECK(nghttp2_submit_settings(client->session, NGHTTP2_FLAG_NONE, settings, ARRAY_COUNT(settings)) == 0);
-    CHECK(nghttp2_session_set_local_window_size(client->session, NGHTTP2_FLAG_NONE, 0, CONNECTION_WINDOW) == 0);
+    CHECK(nghttp2_submit_settings(client->session, NGHTTP2_FLAG_NONE, settings,
+                                  ARRAY_COUNT(settings)) == 0);
+    CHECK(nghttp2_session_set_local_window_size(client->session, NGHTTP2_FLAG_NONE, 0,
+                                                CONNECTION_WINDOW) == 0);
     return client;
 }
 
@@ -237,7 +245,7 @@ void rpc_client_free(struct rpc_client *client)
         return;
     LIST_HEAD(left);
     list_splice_back(&left, &client->asks);
-    nghttp2_session_del(client->session);       /* closes no stream by itself */
+    nghttp2_session_del(client->session); /* closes no stream by itself */
     while (!list_is_empty(&left))
         ask_end(container_of(left.next, struct rpc_ask, link), GRPC_UNAVAILABLE);
     free(client->authority);

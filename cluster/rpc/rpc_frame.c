@@ -1,5 +1,6 @@
-/* gRPC's framing: a stream's bytes are messages, each behind a prefix of five bytes that says whether it is compressed,
- * and its size. A message that lies whole in what rpc_receive was given is not copied. */
+/* gRPC's framing: a stream's bytes are messages, each behind a prefix of five bytes that says
+ * whether it is compressed, and its size. A message that lies whole in what rpc_receive was given
+ * is not copied. */
 #include "cluster/rpc/rpc_internal.h"
 
 #include <stdio.h>
@@ -58,7 +59,8 @@ void rpc_frame_release(struct rpc_call *call)
 
 void rpc_frame_return_window(struct rpc_call *call)
 {
-    if (!call->method->is_unary && call->unsent <= RPC_UNSENT_LOW && call->window < RPC_WINDOW_SIZE / 2)
+    if (!call->method->is_unary && call->unsent <= RPC_UNSENT_LOW &&
+        call->window < RPC_WINDOW_SIZE / 2)
         http2_grant(call, RPC_WINDOW_SIZE - call->window);
 }
 
@@ -104,12 +106,13 @@ static bool check_prefix(struct rpc_call *call)
     char text[100];
     uint32_t size = message_size(call);
     if (call->prefix[0]) {
-        rpc_finish(call, GRPC_INTERNAL, "grpc: compressed flag set with identity or empty encoding");
+        rpc_finish(call, GRPC_INTERNAL,
+                   "grpc: compressed flag set with identity or empty encoding");
         return false;
     }
     if (size > RPC_MESSAGE_SIZE_MAX) {
-        (void)snprintf(text, sizeof(text), "grpc: received message larger than max (%u vs. %d)", size,
-                       RPC_MESSAGE_SIZE_MAX);
+        (void)snprintf(text, sizeof(text), "grpc: received message larger than max (%u vs. %d)",
+                       size, RPC_MESSAGE_SIZE_MAX);
         rpc_finish(call, GRPC_RESOURCE_EXHAUSTED, text);
         return false;
     }

@@ -1,5 +1,5 @@
-/* HTTP/1.1: one request after the other. A request is stored until it is whole; the next one waits until it is answered.
- * A body has its size in front (Content-Length). */
+/* HTTP/1.1: one request after the other. A request is stored until it is whole; the next one waits
+ * until it is answered. A body has its size in front (Content-Length). */
 #include "cluster/rpc/rpc_internal.h"
 
 #include <ctype.h>
@@ -9,26 +9,29 @@
 #include "cluster/rpc/percent.h"
 #include "proto/base/mem.h"
 
-#define BODY_SIZE_MAX (RPC_MESSAGE_SIZE_MAX / 3 * 4)    /* JSON has bytes as base64 */
+#define BODY_SIZE_MAX (RPC_MESSAGE_SIZE_MAX / 3 * 4) /* JSON has bytes as base64 */
 #define IDLE_MAX_MS 60000
-#define AHEAD_SIZE_MAX (256 * KIB)    /* of requests behind the one that is answered */
+#define AHEAD_SIZE_MAX (256 * KIB) /* of requests behind the one that is answered */
 
 struct rpc_http1 {
     struct buf in, out;
-    size_t searched;                    /* of in, for the end of the headers */
-    size_t head_size, body_size;        /* of the request that comes; 0: its headers are not whole */
-    uint64_t token;                     /* of the last request */
-    bool is_asked;                      /* its answer is owed */
-    bool is_head, is_last;              /* it wants no body in the answer, and no request comes behind it */
-    bool closes;                        /* the connection ends behind the answer that is owed, or now */
-    bool has_more;                      /* in may have another request */
-    bool is_old;                        /* HTTP/1.0: it knows no chunks */
-    const struct rpc_http_answerer *answerer;       /* NULL: the answer comes at once */
+    size_t searched;             /* of in, for the end of the headers */
+    size_t head_size, body_size; /* of the request that comes; 0: its headers are not whole */
+    uint64_t token;              /* of the last request */
+    bool is_asked;               /* its answer is owed */
+    bool is_head, is_last; /* it wants no body in the answer, and no request comes behind it */
+    bool closes;           /* the connection ends behind the answer that is owed, or now */
+    bool has_more;         /* in may have another request */
+    bool is_old;           /* HTTP/1.0: it knows no chunks */
+    const struct rpc_http_answerer *answerer; /* NULL: the answer comes at once */
     void *answerer_context;
-    struct rpc_http request;            /* points into in: valid until more comes */
+    struct rpc_http request; /* points into in: valid until more comes */
 };
 
-void http1_open(struct rpc *rpc) { rpc->http1 = mem_xzalloc(sizeof(*rpc->http1)); }
+void http1_open(struct rpc *rpc)
+{
+    rpc->http1 = mem_xzalloc(sizeof(*rpc->http1));
+}
 
 void http1_close(struct rpc *rpc)
 {
@@ -47,28 +50,44 @@ void http1_close(struct rpc *rpc)
 static const char *reason_of(int status)
 {
     switch (status) {
-    case 200: return "OK";
-    case 400: return "Bad Request";
-    case 401: return "Unauthorized";
-    case 403: return "Forbidden";
-    case 404: return "Not Found";
-    case 405: return "Method Not Allowed";
-    case 409: return "Conflict";
-    case 411: return "Length Required";
-    case 413: return "Content Too Large";
-    case 429: return "Too Many Requests";
-    case 500: return "Internal Server Error";
-    case 501: return "Not Implemented";
-    case 503: return "Service Unavailable";
-    case 504: return "Gateway Timeout";
-    default: return "Status";
+    case 200:
+        return "OK";
+    case 400:
+        return "Bad Request";
+    case 401:
+        return "Unauthorized";
+    case 403:
+        return "Forbidden";
+    case 404:
+        return "Not Found";
+    case 405:
+        return "Method Not Allowed";
+    case 409:
+        return "Conflict";
+    case 411:
+        return "Length Required";
+    case 413:
+        return "Content Too Large";
+    case 429:
+        return "Too Many Requests";
+    case 500:
+        return "Internal Server Error";
+    case 501:
+        return "Not Implemented";
+    case 503:
+        return "Service Unavailable";
+    case 504:
+        return "Gateway Timeout";
+    default:
+        return "Status";
     }
 }
 
 static void answer(struct rpc_http1 *http, int status, const char *type, struct bytes body)
 {
-    buf_append_format(&http->out, "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nContent-Length: %zu\r\n%s\r\n", status,
-                      reason_of(status), type, body.size, http->closes ? "Connection: close\r\n" : "");
+    buf_append_format(
+        &http->out, "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nContent-Length: %zu\r\n%s\r\n", status,
+        reason_of(status), type, body.size, http->closes ? "Connection: close\r\n" : "");
     if (!http->is_head)
         buf_append(&http->out, body);
 }
@@ -89,7 +108,8 @@ static void end_answer(struct rpc *rpc)
     rpc_has_output(rpc);
 }
 
-void rpc_http_keep(struct rpc *rpc, uint64_t token, const struct rpc_http_answerer *answerer, void *context)
+void rpc_http_keep(struct rpc *rpc, uint64_t token, const struct rpc_http_answerer *answerer,
+                   void *context)
 {
     struct rpc_http1 *http = asked(rpc, token);
     CHECK(http);
@@ -105,7 +125,8 @@ void rpc_http_begin(struct rpc *rpc, uint64_t token, const char *type)
         return;
     http->closes |= http->is_old;
     buf_append_format(&http->out, "HTTP/1.1 200 OK\r\nContent-Type: %s\r\n%s%s\r\n", type,
-                      http->is_old ? "" : "Transfer-Encoding: chunked\r\n", http->closes ? "Connection: close\r\n" : "");
+                      http->is_old ? "" : "Transfer-Encoding: chunked\r\n",
+                      http->closes ? "Connection: close\r\n" : "");
     rpc_has_output(rpc);
 }
 
@@ -132,9 +153,13 @@ void rpc_http_end(struct rpc *rpc, uint64_t token)
     end_answer(rpc);
 }
 
-size_t rpc_http_unsent(const struct rpc *rpc) { return rpc->http1 ? rpc->http1->out.size : 0; }
+size_t rpc_http_unsent(const struct rpc *rpc)
+{
+    return rpc->http1 ? rpc->http1->out.size : 0;
+}
 
-void rpc_http_answer(struct rpc *rpc, uint64_t token, int status, const char *type, struct bytes body)
+void rpc_http_answer(struct rpc *rpc, uint64_t token, int status, const char *type,
+                     struct bytes body)
 {
     struct rpc_http1 *http = asked(rpc, token);
     if (!http)
@@ -175,7 +200,8 @@ static struct bytes trimmed(struct bytes text)
 
 static bool is_text(struct bytes value, const char *text)
 {
-    return value.size == strlen(text) && strncasecmp((const char *)value.data, text, value.size) == 0;
+    return value.size == strlen(text) &&
+           strncasecmp((const char *)value.data, text, value.size) == 0;
 }
 
 /* Up to the largest body and somewhat more; false: no number. */
@@ -216,7 +242,9 @@ static int parse_header(struct rpc_http1 *http, struct bytes line, bool *ret_is_
 {
     struct bytes name = take_until(&line, ":"), value = trimmed(line);
     if (is_text(name, "content-length"))
-        return !parse_size(value, &http->body_size) ? 400 : http->body_size > BODY_SIZE_MAX ? 413 : 0;
+        return !parse_size(value, &http->body_size) ? 400
+               : http->body_size > BODY_SIZE_MAX    ? 413
+                                                    : 0;
     if (is_text(name, "transfer-encoding"))
         return 411;
     if (is_text(name, "origin"))
@@ -248,7 +276,8 @@ static int parse_head(struct rpc_http1 *http)
 static bool take_head(struct rpc_http1 *http)
 {
     size_t from = http->searched > 3 ? http->searched - 3 : 0;
-    const uint8_t *end = http->in.size ? memmem(http->in.data + from, http->in.size - from, "\r\n\r\n", 4) : NULL;
+    const uint8_t *end =
+        http->in.size ? memmem(http->in.data + from, http->in.size - from, "\r\n\r\n", 4) : NULL;
     http->searched = http->in.size;
     size_t size = end ? (size_t)(end - http->in.data) + 4 : http->in.size;
     if (size > RPC_HEADERS_SIZE_MAX) {
@@ -264,7 +293,8 @@ static bool take_head(struct rpc_http1 *http)
     return !status;
 }
 
-/* Reads the headers again: they have moved if the body came behind them. False: the request is not whole. */
+/* Reads the headers again: they have moved if the body came behind them. False: the request is not
+ * whole. */
 static bool take_request(struct rpc_http1 *http)
 {
     if (!http->head_size && !take_head(http))
@@ -328,7 +358,10 @@ void http1_take(struct rpc *rpc)
         http->answerer->drained(http->answerer_context);
 }
 
-bool http1_wants_to_send(const struct rpc *rpc) { return rpc->http1->out.size || rpc->http1->has_more; }
+bool http1_wants_to_send(const struct rpc *rpc)
+{
+    return rpc->http1->out.size || rpc->http1->has_more;
+}
 
 bool http1_is_over(const struct rpc *rpc)
 {
@@ -336,7 +369,10 @@ bool http1_is_over(const struct rpc *rpc)
     return !http->out.size && (rpc->is_broken || (http->closes && !http->is_asked));
 }
 
-void http1_shut_down(struct rpc *rpc) { rpc->http1->closes = true; }
+void http1_shut_down(struct rpc *rpc)
+{
+    rpc->http1->closes = true;
+}
 
 int64_t http1_due_ms(const struct rpc *rpc)
 {

@@ -1,9 +1,11 @@
-/* The connection behind rpc.h. rpc.c decides which protocol it has; rpc_call.c has what a method does with a call,
- * rpc_frame.c cuts what came into messages, *_nghttp2.c talk to nghttp2, rpc_http1.c is HTTP/1.1.
+/* The connection behind rpc.h. rpc.c decides which protocol it has; rpc_call.c has what a method
+ * does with a call, rpc_frame.c cuts what came into messages, *_nghttp2.c talk to nghttp2,
+ * rpc_http1.c is HTTP/1.1.
  *
- * Windows: a call may send RPC_WINDOW_SIZE bytes that its method has not got. A message that needs more is let in whole, as
- * long as all that were let in so have no more than RPC_LET_IN_MAX together; the others wait for their turn. So each message
- * that was let in can end, and memory is bounded.
+ * Windows: a call may send RPC_WINDOW_SIZE bytes that its method has not got. A message that needs
+ * more is let in whole, as long as all that were let in so have no more than RPC_LET_IN_MAX
+ * together; the others wait for their turn. So each message that was let in can end, and memory is
+ * bounded.
  */
 #ifndef CLUSTER_RPC_INTERNAL_H
 #define CLUSTER_RPC_INTERNAL_H
@@ -11,13 +13,13 @@
 #include "cluster/rpc/rpc.h"
 #include "proto/base/list.h"
 
-#define RPC_PREFIX_SIZE 5               /* of a message: is it compressed, its size */
-#define RPC_WINDOW_SIZE 65535           /* HTTP/2's first window of a stream */
+#define RPC_PREFIX_SIZE 5     /* of a message: is it compressed, its size */
+#define RPC_WINDOW_SIZE 65535 /* HTTP/2's first window of a stream */
 #define RPC_CONNECTION_WINDOW (16 * MIB)
 #define RPC_LET_IN_MAX (16 * MIB)
-#define RPC_ANSWERS_MAX (64 * MIB)      /* unsent of one connection; then it is refused unary calls */
-#define RPC_HELLO_MAX_MS 10000          /* until a client has said what it is */
-#define RPC_PING_AFTER_MS (2 * 3600 * 1000)     /* etcd's interval and patience */
+#define RPC_ANSWERS_MAX (64 * MIB) /* unsent of one connection; then it is refused unary calls */
+#define RPC_HELLO_MAX_MS 10000     /* until a client has said what it is */
+#define RPC_PING_AFTER_MS (2 * 3600 * 1000) /* etcd's interval and patience */
 #define RPC_PONG_MAX_MS 20000
 #define RPC_IDLE_FRAMES_MAX                                                                        \
     5000 /* frames without work that a client may have sent (settings, pings, resets);             \
@@ -33,8 +35,8 @@ enum rpc_protocol { RPC_UNKNOWN, RPC_HTTP2, RPC_HTTP1 };
 
 /* A message on its way to the client, or a part of one: its prefix and head, then body. */
 struct rpc_out {
-    struct list link;                   /* in rpc_call.out */
-    bool begins;                        /* a message; it has a prefix */
+    struct list link; /* in rpc_call.out */
+    bool begins;      /* a message; it has a prefix */
     struct blob *body;
     size_t head_size;
     uint8_t head[];
@@ -42,45 +44,45 @@ struct rpc_out {
 
 struct rpc_call {
     struct rpc *rpc;
-    const struct rpc_method *method;    /* NULL: unknown */
+    const struct rpc_method *method; /* NULL: unknown */
     void *user;
     int32_t stream_id;
-    struct list link;                   /* in rpc.calls */
-    struct buf headers;                 /* name size, value size, name, value */
-    size_t headers_size;                /* as HTTP/2 counts them */
+    struct list link;    /* in rpc.calls */
+    struct buf headers;  /* name size, value size, name, value */
+    size_t headers_size; /* as HTTP/2 counts them */
     int64_t deadline_ms;
     bool is_grpc, is_post;
-    bool has_begun;                     /* ended is owed */
-    bool is_held;                       /* until rpc_admit */
-    struct buf held;                    /* what has come meanwhile: a window at most */
-    int64_t begun;                      /* by rpc_host.begun */
+    bool has_begun;  /* ended is owed */
+    bool is_held;    /* until rpc_admit */
+    struct buf held; /* what has come meanwhile: a window at most */
+    int64_t begun;   /* by rpc_host.begun */
 
     /* what comes */
     uint8_t prefix[RPC_PREFIX_SIZE];
     uint8_t prefix_size;
-    bool has_message;                   /* a unary call's one: message */
-    struct bytes message;               /* lies in body, or in what rpc_receive was given (rpc.lent) */
+    bool has_message;     /* a unary call's one: message */
+    struct bytes message; /* lies in body, or in what rpc_receive was given (rpc.lent) */
     struct buf body;
-    size_t window;                      /* what the client may send */
-    size_t let_in;                      /* of it, above RPC_WINDOW_SIZE */
-    size_t to_let_in;                   /* what is to be let in */
-    struct list waits;                  /* in rpc.waiting while to_let_in */
+    size_t window;     /* what the client may send */
+    size_t let_in;     /* of it, above RPC_WINDOW_SIZE */
+    size_t to_let_in;  /* what is to be let in */
+    struct list waits; /* in rpc.waiting while to_let_in */
     bool is_half_closed;
     bool has_place;    /* one of rpc.large_count */
     struct list entry; /* in rpc.entering while it waits for one */
 
     /* what goes */
     struct list out;
-    size_t offset;                      /* of the first one, that are sent */
+    size_t offset; /* of the first one, that are sent */
     size_t unsent;
-    size_t missing;                     /* of a long message: announced, and not yet given */
-    bool has_headers;                   /* the answer's; submitted */
-    bool is_deferred;                   /* nghttp2 waits for more to send */
-    bool was_full;                      /* drained is owed */
-    struct list drains;                 /* in rpc.drained */
+    size_t missing;     /* of a long message: announced, and not yet given */
+    bool has_headers;   /* the answer's; submitted */
+    bool is_deferred;   /* nghttp2 waits for more to send */
+    bool was_full;      /* drained is owed */
+    struct list drains; /* in rpc.drained */
     bool is_finished;
     enum grpc_status status;
-    char *text;                         /* percent-encoded; NULL: none */
+    char *text; /* percent-encoded; NULL: none */
 };
 
 struct rpc_http1;
@@ -92,24 +94,24 @@ struct rpc {
     void (*output)(void *owner);
     void *owner;
     enum rpc_protocol protocol;
-    int64_t now_ms, heard_ms, pinged_ms;        /* pinged_ms: 0: no answer is awaited */
-    int64_t due_ms;                     /* no deadline is earlier */
-    bool is_broken;                     /* nothing is received any more */
+    int64_t now_ms, heard_ms, pinged_ms; /* pinged_ms: 0: no answer is awaited */
+    int64_t due_ms;                      /* no deadline is earlier */
+    bool is_broken;                      /* nothing is received any more */
     bool is_shut_down;
     bool is_trusted;
 
-    size_t preface_size;                /* matched so far, while the protocol is unknown */
+    size_t preface_size; /* matched so far, while the protocol is unknown */
     struct nghttp2_session *session;
     struct rpc_http1 *http1;
 
     struct list calls;
     struct rpc_call *lent;
-    size_t let_in, unsent;              /* of all calls */
+    size_t let_in, unsent; /* of all calls */
     struct list waiting, drained;
     struct list entering; /* calls that wait for a place (rpc_enter) */
     size_t large_count;
     int64_t idle_frames, idle_frames_ms;
-    struct buf *to;                     /* of the rpc_take that runs, and where it is to stop */
+    struct buf *to; /* of the rpc_take that runs, and where it is to stop */
     size_t to_size;
 };
 

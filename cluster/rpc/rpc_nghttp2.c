@@ -1,6 +1,6 @@
-/* HTTP/2 by nghttp2: the session, and what is sent. An answer is HEADERS, DATA, and HEADERS again with the status (the
- * trailers); HEADERS alone when there was no message. Messages are copied once, from their call to the buffer that is
- * written (NGHTTP2_DATA_FLAG_NO_COPY). */
+/* HTTP/2 by nghttp2: the session, and what is sent. An answer is HEADERS, DATA, and HEADERS again
+ * with the status (the trailers); HEADERS alone when there was no message. Messages are copied
+ * once, from their call to the buffer that is written (NGHTTP2_DATA_FLAG_NO_COPY). */
 #include "cluster/rpc/rpc_internal.h"
 
 #include <nghttp2/nghttp2.h>
@@ -8,8 +8,10 @@
 
 /* Names and values that live as long as the program; nghttp2 does not copy them. */
 #define STATIC_HEADER(name, value)                                                                 \
-    {(uint8_t *)(name), (uint8_t *)(value), sizeof(name) - 1, sizeof(value) - 1,                   \
-     NGHTTP2_NV_FLAG_NO_COPY_NAME | NGHTTP2_NV_FLAG_NO_COPY_VALUE}
+    {                                                                                              \
+        (uint8_t *)(name), (uint8_t *)(value), sizeof(name) - 1, sizeof(value) - 1,                \
+            NGHTTP2_NV_FLAG_NO_COPY_NAME | NGHTTP2_NV_FLAG_NO_COPY_VALUE                           \
+    }
 
 #define FRAME_HEAD_SIZE 9
 #define STATUS_HEADERS_MAX 2
@@ -22,7 +24,8 @@ static nghttp2_nv text_header(const char *name, const char *value)
                         NGHTTP2_NV_FLAG_NO_COPY_NAME};
 }
 
-/* grpc-status, and grpc-message if there is a text. digits: room for the number; both are copied by nghttp2. */
+/* grpc-status, and grpc-message if there is a text. digits: room for the number; both are copied by
+ * nghttp2. */
 static size_t status_headers(const struct rpc_call *call, char digits[12], nghttp2_nv *to)
 {
     (void)snprintf(digits, 12, "%d", call->status);
@@ -42,8 +45,8 @@ static void submit_trailer(struct rpc_call *call)
 }
 
 /* How much of the call goes into the next frame. */
-static ssize_t on_read(nghttp2_session *session, int32_t stream_id, uint8_t *room, size_t size, uint32_t *ret_flags,
-                       nghttp2_data_source *source, void *context)
+static ssize_t on_read(nghttp2_session *session, int32_t stream_id, uint8_t *room, size_t size,
+                       uint32_t *ret_flags, nghttp2_data_source *source, void *context)
 {
     (void)session, (void)stream_id, (void)room, (void)context;
     struct rpc_call *call = source->ptr;
@@ -61,8 +64,8 @@ static ssize_t on_read(nghttp2_session *session, int32_t stream_id, uint8_t *roo
     return (ssize_t)call->unsent;
 }
 
-static int on_send_data(nghttp2_session *session, nghttp2_frame *frame, const uint8_t *head, size_t size,
-                        nghttp2_data_source *source, void *context)
+static int on_send_data(nghttp2_session *session, nghttp2_frame *frame, const uint8_t *head,
+                        size_t size, nghttp2_data_source *source, void *context)
 {
     (void)session, (void)frame;
     struct rpc *rpc = context;
@@ -78,15 +81,16 @@ static void submit_headers(struct rpc_call *call)
     static const nghttp2_nv headers[] = {STATIC_HEADER(":status", "200"),
                                          STATIC_HEADER("content-type", "application/grpc")};
     nghttp2_data_provider provider = {{.ptr = call}, on_read};
-    (void)nghttp2_submit_response(call->rpc->session, call->stream_id, headers, ARRAY_COUNT(headers), &provider);
+    (void)nghttp2_submit_response(call->rpc->session, call->stream_id, headers,
+                                  ARRAY_COUNT(headers), &provider);
 }
 
 /* Answers with a status alone. An unknown encoding is answered with those that are known. */
 static void submit_status(struct rpc_call *call)
 {
     char digits[12];
-    nghttp2_nv headers[3 + STATUS_HEADERS_MAX] = {STATIC_HEADER(":status", "200"),
-                                                  STATIC_HEADER("content-type", "application/grpc")};
+    nghttp2_nv headers[3 + STATUS_HEADERS_MAX] = {
+        STATIC_HEADER(":status", "200"), STATIC_HEADER("content-type", "application/grpc")};
     size_t count = 2 + status_headers(call, digits, headers + 2);
     if (call->status == GRPC_UNIMPLEMENTED)
         headers[count++] = (nghttp2_nv)STATIC_HEADER("grpc-accept-encoding", "identity");
@@ -118,11 +122,13 @@ void http2_refuse(struct rpc_call *call, const char *http_status)
 void http2_reset(struct rpc_call *call)
 {
     call->is_finished = true;
-    (void)nghttp2_submit_rst_stream(call->rpc->session, NGHTTP2_FLAG_NONE, call->stream_id, NGHTTP2_CANCEL);
+    (void)nghttp2_submit_rst_stream(call->rpc->session, NGHTTP2_FLAG_NONE, call->stream_id,
+                                    NGHTTP2_CANCEL);
     rpc_has_output(call->rpc);
 }
 
-/* A client that has not ended its side of an answered call is told that the rest is not needed (RFC 9113, 8.1). */
+/* A client that has not ended its side of an answered call is told that the rest is not needed (RFC
+ * 9113, 8.1). */
 static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *context)
 {
     struct rpc *rpc = context;
@@ -133,20 +139,23 @@ static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, v
         rpc->idle_frames = 0;
     struct rpc_call *call = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
     if (call && !call->is_half_closed && frame->hd.flags & NGHTTP2_FLAG_END_STREAM)
-        (void)nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id, NGHTTP2_NO_ERROR);
+        (void)nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id,
+                                        NGHTTP2_NO_ERROR);
     return 0;
 }
 
 void http2_grant(struct rpc_call *call, size_t size)
 {
     call->window += size;
-    (void)nghttp2_submit_window_update(call->rpc->session, NGHTTP2_FLAG_NONE, call->stream_id, (int32_t)size);
+    (void)nghttp2_submit_window_update(call->rpc->session, NGHTTP2_FLAG_NONE, call->stream_id,
+                                       (int32_t)size);
     rpc_has_output(call->rpc);
 }
 
 /* ---- the session ---- */
 
-/* On a local socket, older gRPC libraries send its path as the authority, which nghttp2 takes for an attack. */
+/* On a local socket, older gRPC libraries send its path as the authority, which nghttp2 takes for
+ * an attack. */
 static nghttp2_option *new_options(bool is_trusted)
 {
     nghttp2_option *option;
@@ -167,8 +176,10 @@ static void submit_settings(nghttp2_session *session)
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, RPC_CALLS_MAX},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, RPC_HEADERS_SIZE_MAX},
     };
-    CHECK(nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings, ARRAY_COUNT(settings)) == 0);
-    CHECK(nghttp2_session_set_local_window_size(session, NGHTTP2_FLAG_NONE, 0, RPC_CONNECTION_WINDOW) == 0);
+    CHECK(nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings, ARRAY_COUNT(settings)) ==
+          0);
+    CHECK(nghttp2_session_set_local_window_size(session, NGHTTP2_FLAG_NONE, 0,
+                                                RPC_CONNECTION_WINDOW) == 0);
 }
 
 void http2_open(struct rpc *rpc)
@@ -197,9 +208,11 @@ enum err_code http2_receive(struct rpc *rpc, struct bytes from, struct err *err)
     if (size >= 0)
         return ERR_OK;
     bool floods = rpc->idle_frames > RPC_IDLE_FRAMES_MAX || size == NGHTTP2_ERR_FLOODED;
-    (void)nghttp2_session_terminate_session(rpc->session, floods ? NGHTTP2_ENHANCE_YOUR_CALM : NGHTTP2_PROTOCOL_ERROR);
-    return err_set(err, ERR_INVALID, "%s", floods ? "the client sends too many frames without a request"
-                                                  : nghttp2_strerror((int)size));
+    (void)nghttp2_session_terminate_session(rpc->session, floods ? NGHTTP2_ENHANCE_YOUR_CALM
+                                                                 : NGHTTP2_PROTOCOL_ERROR);
+    return err_set(err, ERR_INVALID, "%s",
+                   floods ? "the client sends too many frames without a request"
+                          : nghttp2_strerror((int)size));
 }
 
 void http2_take(struct rpc *rpc)
@@ -214,7 +227,10 @@ void http2_take(struct rpc *rpc)
     rpc->is_broken |= size < 0;
 }
 
-bool http2_wants_to_send(const struct rpc *rpc) { return nghttp2_session_want_write(rpc->session); }
+bool http2_wants_to_send(const struct rpc *rpc)
+{
+    return nghttp2_session_want_write(rpc->session);
+}
 
 bool http2_is_over(const struct rpc *rpc)
 {
@@ -228,4 +244,7 @@ void http2_shut_down(struct rpc *rpc)
     (void)nghttp2_submit_goaway(rpc->session, NGHTTP2_FLAG_NONE, last, NGHTTP2_NO_ERROR, NULL, 0);
 }
 
-void http2_ping(struct rpc *rpc) { (void)nghttp2_submit_ping(rpc->session, NGHTTP2_FLAG_NONE, NULL); }
+void http2_ping(struct rpc *rpc)
+{
+    (void)nghttp2_submit_ping(rpc->session, NGHTTP2_FLAG_NONE, NULL);
+}

@@ -1,6 +1,6 @@
-/* HTTP/2 by nghttp2: what came. A call begins when all its headers are there, and is gone when nghttp2 closes its
- * stream. Frames that ask for nothing are counted, and a client that sends many more of them than it gets answers loses
- * its connection. */
+/* HTTP/2 by nghttp2: what came. A call begins when all its headers are there, and is gone when
+ * nghttp2 closes its stream. Frames that ask for nothing are counted, and a client that sends many
+ * more of them than it gets answers loses its connection. */
 #include "cluster/rpc/rpc_internal.h"
 
 #include <nghttp2/nghttp2.h>
@@ -23,8 +23,9 @@ static int count_idle_frame(struct rpc *rpc)
 static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *head, void *context)
 {
     (void)session;
-    bool is_work = head->type == NGHTTP2_HEADERS || head->type == NGHTTP2_WINDOW_UPDATE ||
-                   (head->type == NGHTTP2_DATA && (head->length || head->flags & NGHTTP2_FLAG_END_STREAM));
+    bool is_work =
+        head->type == NGHTTP2_HEADERS || head->type == NGHTTP2_WINDOW_UPDATE ||
+        (head->type == NGHTTP2_DATA && (head->length || head->flags & NGHTTP2_FLAG_END_STREAM));
     return is_work ? 0 : count_idle_frame(context);
 }
 
@@ -74,8 +75,9 @@ static void read_header(struct rpc_call *call, struct bytes name, struct bytes v
     }
 }
 
-static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name, size_t name_size,
-                     const uint8_t *value, size_t value_size, uint8_t flags, void *context)
+static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
+                     size_t name_size, const uint8_t *value, size_t value_size, uint8_t flags,
+                     void *context)
 {
     (void)flags, (void)context;
     struct rpc_call *call = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
@@ -94,14 +96,16 @@ static void refuse_unknown(struct rpc_call *call)
 {
     struct bytes path = rpc_header(call, ":path");
     char text[200];
-    (void)snprintf(text, sizeof(text), "unknown method %.*s", (int)(path.size < 150 ? path.size : 150), path.data);
+    (void)snprintf(text, sizeof(text), "unknown method %.*s",
+                   (int)(path.size < 150 ? path.size : 150), path.data);
     rpc_finish(call, GRPC_UNIMPLEMENTED, text);
 }
 
 static void refuse_encoding(struct rpc_call *call, struct bytes encoding)
 {
     char text[200];
-    (void)snprintf(text, sizeof(text), "grpc: Decompressor is not installed for grpc-encoding \"%.*s\"",
+    (void)snprintf(text, sizeof(text),
+                   "grpc: Decompressor is not installed for grpc-encoding \"%.*s\"",
                    (int)(encoding.size < 50 ? encoding.size : 50), encoding.data);
     rpc_finish(call, GRPC_UNIMPLEMENTED, text);
 }
@@ -140,9 +144,10 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     return 0;
 }
 
-/* The connection's window is given back at once: a call that does not go on does not hold up others. */
-static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, const uint8_t *data, size_t size,
-                   void *context)
+/* The connection's window is given back at once: a call that does not go on does not hold up
+ * others. */
+static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, const uint8_t *data,
+                   size_t size, void *context)
 {
     (void)flags, (void)context;
     struct rpc_call *call = nghttp2_session_get_stream_user_data(session, stream_id);
@@ -152,7 +157,8 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, c
     return 0;
 }
 
-static int on_stream_closed(nghttp2_session *session, int32_t stream_id, uint32_t error, void *context)
+static int on_stream_closed(nghttp2_session *session, int32_t stream_id, uint32_t error,
+                            void *context)
 {
     (void)error, (void)context;
     struct rpc_call *call = nghttp2_session_get_stream_user_data(session, stream_id);

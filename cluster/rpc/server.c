@@ -5,27 +5,28 @@
 #include "proto/base/list.h"
 #include "proto/base/mem.h"
 
-#define WRITES_MAX 8                    /* for one client before others have their turn */
-#define TICK_MIN_MS 20                  /* between two looks at all clients, each of which may have calls that end soon */
+#define WRITES_MAX 8 /* for one client before others have their turn */
+/* between two looks at all clients, each of which may have calls that end soon */
+#define TICK_MIN_MS 20
 
 struct rpc_server {
     struct rpc_server_options options;
     struct net_listener *listener;
     struct list clients, to_flush;
     size_t client_count;
-    int64_t alarm_ms;                   /* of the next tick */
-    int64_t ticked_ms;                  /* of the last one */
+    int64_t alarm_ms;  /* of the next tick */
+    int64_t ticked_ms; /* of the last one */
     bool is_closing;
-    int64_t close_ms;                   /* then calls that are still open end */
+    int64_t close_ms; /* then calls that are still open end */
     void (*closed)(void *context);
 };
 
 struct client {
     struct rpc_server *server;
-    struct net *net;                    /* of the stream */
+    struct net *net; /* of the stream */
     struct net_stream *stream;
-    struct rpc *rpc;                    /* NULL: the stream is ending */
-    struct list link, flushes;          /* in the server's lists */
+    struct rpc *rpc;           /* NULL: the stream is ending */
+    struct list link, flushes; /* in the server's lists */
 };
 
 /* ---- time ---- */
@@ -54,7 +55,10 @@ static void want_flush(struct client *client)
     list_push_back(&server->to_flush, &client->flushes);
 }
 
-static void on_output(void *owner) { want_flush(owner); }
+static void on_output(void *owner)
+{
+    want_flush(owner);
+}
 
 /* ---- streams ---- */
 
@@ -103,10 +107,11 @@ static void on_closed(void *context, const struct err *why)
         set_alarm(server, server->options.now_ms());
 }
 
-bool rpc_server_accept(struct rpc_server *server, struct net *net, struct net_stream *stream, bool is_trusted,
-                       struct net_handler *ret_handler)
+bool rpc_server_accept(struct rpc_server *server, struct net *net, struct net_stream *stream,
+                       bool is_trusted, struct net_handler *ret_handler)
 {
-    static const struct net_events events = {.read = on_read, .drained = on_drained, .closed = on_closed};
+    static const struct net_events events = {
+        .read = on_read, .drained = on_drained, .closed = on_closed};
     if (server->client_count >= RPC_CONNECTIONS_MAX || server->is_closing)
         return false;
     int64_t now_ms = server->options.now_ms();
@@ -179,7 +184,8 @@ void rpc_server_flush(struct rpc_server *server)
 
 /* ---- the server ---- */
 
-enum err_code rpc_server_open(struct rpc_server **ret, const struct rpc_server_options *options, struct err *err)
+enum err_code rpc_server_open(struct rpc_server **ret, const struct rpc_server_options *options,
+                              struct err *err)
 {
     struct rpc_server *server = mem_xzalloc(sizeof(*server));
     server->options = *options;
@@ -252,4 +258,7 @@ void rpc_server_close(struct rpc_server *server, int64_t grace_ms, void (*closed
     set_alarm(server, server->client_count ? server->close_ms : now_ms);
 }
 
-size_t rpc_server_connections(const struct rpc_server *server) { return server->client_count; }
+size_t rpc_server_connections(const struct rpc_server *server)
+{
+    return server->client_count;
+}

@@ -1,8 +1,10 @@
-/* Serves clients: a listener of a net (cluster/net/net.h), and a connection (rpc.h) for each stream.
+/* Serves clients: a listener of a net (cluster/net/net.h), and a connection (rpc.h) for each
+ * stream.
  *
- * Nothing is written inside a callback: whatever a turn of the loop has brought leaves in one write for each client, in
- * rpc_server_flush. No more than RPC_STREAM_UNSENT_MAX waits in a stream. What calls want to send beyond that stays with
- * them, and so do the windows that would let the client ask for more.
+ * Nothing is written inside a callback: whatever a turn of the loop has brought leaves in one write
+ * for each client, in rpc_server_flush. No more than RPC_STREAM_UNSENT_MAX waits in a stream. What
+ * calls want to send beyond that stays with them, and so do the windows that would let the client
+ * ask for more.
  *
  * Loop thread only.
  */
@@ -12,36 +14,36 @@
 #include "cluster/net/net.h"
 #include "cluster/rpc/rpc.h"
 
-#define RPC_CONNECTIONS_MAX 10000       /* of one member; then the next is closed at once */
+#define RPC_CONNECTIONS_MAX 10000 /* of one member; then the next is closed at once */
 #define RPC_STREAM_UNSENT_MAX (256 * KIB)
 
 struct rpc_server;
 
 struct rpc_server_options {
-    struct net *net;                    /* borrowed until closed */
-    const char *address;                /* HOST:PORT; copied. NULL: streams come by rpc_server_accept alone */
+    struct net *net;     /* borrowed until closed */
+    const char *address; /* HOST:PORT; copied. NULL: streams come by rpc_server_accept alone */
     struct rpc_host host;
-    int64_t (*now_ms)(void);            /* monotonic */
+    int64_t (*now_ms)(void); /* monotonic */
     /* Has rpc_server_tick called at that time at the latest. Each call replaces the one before. */
     void (*set_alarm)(void *context, int64_t at_ms);
     /* Has rpc_server_flush called soon, once the turn has done what it has to do. */
     void (*want_flush)(void *context);
     /* Appends the common name of a client's certificate; NULL: they have none. */
     void (*certificate)(const struct net_stream *stream, struct buf *ret);
-    void *context;                      /* of set_alarm and want_flush, and of closed */
+    void *context; /* of set_alarm and want_flush, and of closed */
 };
 
 /* Begins to listen. Errors as net_listen. */
 enum err_code rpc_server_open(struct rpc_server **ret, const struct rpc_server_options *options,
                               struct err *err) MUST_USE;
-/* Takes a stream of net that did not come to address, with what net_acceptor.accepted has and answers. is_trusted:
- * rpc_is_trusted. */
-bool rpc_server_accept(struct rpc_server *server, struct net *net, struct net_stream *stream, bool is_trusted,
-                       struct net_handler *ret_handler);
+/* Takes a stream of net that did not come to address, with what net_acceptor.accepted has and
+ * answers. is_trusted: rpc_is_trusted. */
+bool rpc_server_accept(struct rpc_server *server, struct net *net, struct net_stream *stream,
+                       bool is_trusted, struct net_handler *ret_handler);
 void rpc_server_tick(struct rpc_server *server);
 void rpc_server_flush(struct rpc_server *server);
-/* Takes no new clients, and lets open calls end until grace_ms have passed. closed runs once, later, in a tick or when the
- * last stream is gone; the server is freed before it. */
+/* Takes no new clients, and lets open calls end until grace_ms have passed. closed runs once,
+ * later, in a tick or when the last stream is gone; the server is freed before it. */
 void rpc_server_close(struct rpc_server *server, int64_t grace_ms, void (*closed)(void *context));
 size_t rpc_server_connections(const struct rpc_server *server);
 

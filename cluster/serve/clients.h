@@ -1,6 +1,7 @@
-/* Clients of etcd: a server (cluster/rpc/server.h) with the services of cluster/api, on the member's loop and a net of its
- * own, whose streams are given up less soon than those between members. They come to the port of --listen-client, if there
- * is one, and through the local socket (socket.h).
+/* Clients of etcd: a server (cluster/rpc/server.h) with the services of cluster/api, on the
+ * member's loop and a net of its own, whose streams are given up less soon than those between
+ * members. They come to the port of --listen-client, if there is one, and through the local socket
+ * (socket.h).
  *
  * Loop thread only.
  */
@@ -13,8 +14,9 @@
 #include "cluster/start/start.h"
 #include "proto/base/bytes.h"
 
-#define CLIENTS_SILENCE_MAX_MS 20000    /* unacknowledged bytes; etcd's patience */
-#define CLIENTS_GRACE_MS 500            /* for calls that are open at a stop; a watch never ends by itself */
+#define CLIENTS_SILENCE_MAX_MS 20000 /* unacknowledged bytes; etcd's patience */
+/* for calls that are open at a stop; a watch never ends by itself */
+#define CLIENTS_GRACE_MS 500
 
 struct clients;
 struct access;
@@ -24,22 +26,26 @@ struct worker;
 
 struct clients_options {
     struct uv_loop_s *loop;
-    const struct start *start;              /* where it listens; borrowed for the call */
+    const struct start *start; /* where it listens; borrowed for the call */
     struct node *node;
-    struct access *access;                  /* these two outlive the clients, */
-    struct worker *worker;                  /* and its jobs are done before access ends */
-    void (*want_flush)(void *context);      /* has clients_flush called at the end of this turn */
-    void (*say)(void *context, const char *line);   /* who was refused for his certificate, and the like */
-    /* What a client changes is answered once programs on this host see it: at once where is_told says that they do,
-     * else after settle. */
+    struct access *access;             /* these two outlive the clients, */
+    struct worker *worker;             /* and its jobs are done before access ends */
+    void (*want_flush)(void *context); /* has clients_flush called at the end of this turn */
+    /* who was refused for his certificate, and the like */
+    void (*say)(void *context, const char *line);
+    /* What a client changes is answered once programs on this host see it: at once where is_told
+     * says that they do, else after settle. */
     bool (*is_told)(void *context);
     settle_call settle;
-    void *context;                          /* also of closed */
+    void *context; /* also of closed */
 };
 
-/* Listens, if start says where. Errors as net_listen and net_tls_new; *ret is to be closed then, too. */
-enum err_code clients_open(struct clients **ret, const struct clients_options *options, struct err *err) MUST_USE;
-/* Takes a client of the local socket, with fd. first: what it has sent; is_trusted as rpc_is_trusted. */
+/* Listens, if start says where. Errors as net_listen and net_tls_new; *ret is to be closed then,
+ * too. */
+enum err_code clients_open(struct clients **ret, const struct clients_options *options,
+                           struct err *err) MUST_USE;
+/* Takes a client of the local socket, with fd. first: what it has sent; is_trusted as
+ * rpc_is_trusted. */
 void clients_take(struct clients *clients, int fd, struct bytes first, bool is_trusted);
 /* Sends what the turn has brought. */
 void clients_flush(struct clients *clients);

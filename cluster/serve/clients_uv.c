@@ -20,17 +20,20 @@
 struct clients {
     struct clients_options options;
     struct api api;
-    char *address;                  /* that api tells clients; NULL: no port is open */
+    char *address; /* that api tells clients; NULL: no port is open */
     struct settler *settler;
-    uv_timer_t timer;               /* for the server's next alarm */
+    uv_timer_t timer; /* for the server's next alarm */
     uv_timer_t seconds;
-    struct net *net, *encrypted;    /* encrypted: over net; NULL: it is not */
+    struct net *net, *encrypted; /* encrypted: over net; NULL: it is not */
     struct rpc_server *server;
     struct gateway *gateway;
     void (*closed)(void *context);
 };
 
-static int64_t now_ms(void) { return clock_monotonic_ns(clock_system()) / NS_PER_MS; }
+static int64_t now_ms(void)
+{
+    return clock_monotonic_ns(clock_system()) / NS_PER_MS;
+}
 
 static void on_timer(uv_timer_t *timer)
 {
@@ -80,13 +83,17 @@ static enum err_code encrypt(struct clients *clients, const struct start *start,
 {
     const struct tls_files files = {start->certificate, start->key,
                                     start->client_authority[0] ? start->client_authority : NULL};
-    return net_tls_new(&clients->encrypted, &(struct net_tls_options){.below = clients->net, .server = &files,
-                                                                      .say = clients->options.say,
-                                                                      .say_context = clients->options.context}, err);
+    return net_tls_new(&clients->encrypted,
+                       &(struct net_tls_options){.below = clients->net,
+                                                 .server = &files,
+                                                 .say = clients->options.say,
+                                                 .say_context = clients->options.context},
+                       err);
 }
 
 /* Over HTTP/1.1 there are the gateway and what monitoring asks. */
-static void answer_http(void *context, struct rpc *rpc, uint64_t token, const struct rpc_http *request)
+static void answer_http(void *context, struct rpc *rpc, uint64_t token,
+                        const struct rpc_http *request)
 {
     struct clients *clients = container_of((struct api *)context, struct clients, api);
     if (!gateway_http(clients->gateway, rpc, token, request))
@@ -95,27 +102,35 @@ static void answer_http(void *context, struct rpc *rpc, uint64_t token, const st
 
 static enum err_code listen_for(struct clients *clients, const struct start *start, struct err *err)
 {
-    struct net_uv_options of_net = {.silence_ms = CLIENTS_SILENCE_MAX_MS, .context = clients->options.context,
-                                    .say_waiting = start_waits_for_addresses(start) ? clients->options.say : NULL};
+    struct net_uv_options of_net = {
+        .silence_ms = CLIENTS_SILENCE_MAX_MS,
+        .context = clients->options.context,
+        .say_waiting = start_waits_for_addresses(start) ? clients->options.say : NULL};
     clients->net = net_uv_new(clients->options.loop, &of_net);
     enum err_code code = start->certificate[0] ? encrypt(clients, start, err) : ERR_OK;
     struct rpc_server_options options = {
         .net = clients->encrypted ? clients->encrypted : clients->net,
         .address = start->listen_client[0] ? start->listen_client : NULL,
-        .host = {.find = api_find, .http = answer_http, .context = &clients->api, .admit = guard_admit, .left = guard_left,
-                 .begun = api_call_begun, .ended = api_call_ended},
+        .host = {.find = api_find,
+                 .http = answer_http,
+                 .context = &clients->api,
+                 .admit = guard_admit,
+                 .left = guard_left,
+                 .begun = api_call_begun,
+                 .ended = api_call_ended},
         .certificate = start->client_authority[0] ? net_tls_peer_name : NULL,
         .now_ms = now_ms,
         .set_alarm = set_alarm,
         .want_flush = want_flush,
         .context = clients,
     };
-    clients->gateway = gateway_new(&(struct gateway_options){.host = options.host, .now_ms = now_ms,
-                                                             .want_flush = want_flush, .context = clients});
+    clients->gateway = gateway_new(&(struct gateway_options){
+        .host = options.host, .now_ms = now_ms, .want_flush = want_flush, .context = clients});
     return code == ERR_OK ? rpc_server_open(&clients->server, &options, err) : code;
 }
 
-enum err_code clients_open(struct clients **ret, const struct clients_options *options, struct err *err)
+enum err_code clients_open(struct clients **ret, const struct clients_options *options,
+                           struct err *err)
 {
     struct clients *clients = mem_xzalloc(sizeof(*clients));
     clients->options = *options;
@@ -151,7 +166,8 @@ static bool on_local(void *context, struct net_stream *stream, struct net_handle
 {
     const struct arrival_here *arrival = context;
     struct clients *clients = arrival->clients;
-    return rpc_server_accept(clients->server, clients->net, stream, arrival->is_trusted, ret_handler);
+    return rpc_server_accept(clients->server, clients->net, stream, arrival->is_trusted,
+                             ret_handler);
 }
 
 void clients_take(struct clients *clients, int fd, struct bytes first, bool is_trusted)
@@ -162,7 +178,8 @@ void clients_take(struct clients *clients, int fd, struct bytes first, bool is_t
         return;
     }
     start_seconds(clients);
-    net_uv_give(clients->net, fd, "the local socket", first, &(struct net_acceptor){on_local, &arrival});
+    net_uv_give(clients->net, fd, "the local socket", first,
+                &(struct net_acceptor){on_local, &arrival});
 }
 
 void clients_flush(struct clients *clients)

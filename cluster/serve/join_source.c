@@ -32,7 +32,10 @@ static enum err_code read_all(int fd, struct buf *ret, const char *name, struct 
     }
     if (size < 0)
         return err_set(err, ERR_INVALID, "--join: \"%s\": %s", name, strerror(errno));
-    return ret->size ? ERR_OK : err_set(err, ERR_INVALID, "--join: \"%s\" is empty: did \"concordfs member invite\" fail?", name);
+    return ret->size
+               ? ERR_OK
+               : err_set(err, ERR_INVALID,
+                         "--join: \"%s\" is empty: did \"concordfs member invite\" fail?", name);
 }
 
 static enum err_code read_text(const char *name, struct buf *ret, struct err *err)
@@ -40,7 +43,8 @@ static enum err_code read_text(const char *name, struct buf *ret, struct err *er
     bool is_input = strcmp(name, "-") == 0;
     int fd = is_input ? STDIN_FILENO : open(name, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
-        return err_set(err, ERR_INVALID, "--join: \"%s\" is no HOST:PORT, and no file with an invitation: %s", name,
+        return err_set(err, ERR_INVALID,
+                       "--join: \"%s\" is no HOST:PORT, and no file with an invitation: %s", name,
                        strerror(errno));
     enum err_code code = read_all(fd, ret, is_input ? "standard input" : name, err);
     if (!is_input)
@@ -90,8 +94,8 @@ static const char *choose_listen(const struct ticket *ticket)
     union net_sockaddr own = {.v6 = {0}};
     static char text[NET_ADDRESS_TEXT_SIZE];
     for (size_t i = 0; i < ticket->count; i++) {
-        if (net_address_parse(ticket->doors[i].address, &member, NULL) != ERR_OK || !find_own(&member, &own) ||
-            (!take_port(&own, member.port) && !take_port(&own, 0)))
+        if (net_address_parse(ticket->doors[i].address, &member, NULL) != ERR_OK ||
+            !find_own(&member, &own) || (!take_port(&own, member.port) && !take_port(&own, 0)))
             continue;
         net_sockaddr_format(&own, text);
         return text;
@@ -105,8 +109,10 @@ enum err_code join_source_read(struct start_options *options, struct err *err)
     struct ticket ticket;
     struct buf text = {0};
     if (ticket_is_meant(options->join))
-        return err_set(err, ERR_INVALID, "--join: an invitation is a secret, and all users of this host can read the command "
-                       "line: save it in a file, or pipe it to \"--join -\"");
+        return err_set(
+            err, ERR_INVALID,
+            "--join: an invitation is a secret, and all users of this host can read the command "
+            "line: save it in a file, or pipe it to \"--join -\"");
     if (is_address(options->join))
         return ERR_OK;
     enum err_code code = read_text(options->join, &text, err);

@@ -7,7 +7,8 @@
 #include "proto/base/mem.h"
 #include "proto/level.h"
 
-static enum err_code fill(struct opening *opening, FILE *file, struct archive_summary *ret, struct err *err)
+static enum err_code fill(struct opening *opening, FILE *file, struct archive_summary *ret,
+                          struct err *err)
 {
     struct home *home = NULL;
     struct backend *backend = NULL;
@@ -24,17 +25,22 @@ static enum err_code fill(struct opening *opening, FILE *file, struct archive_su
     return code;
 }
 
-static enum err_code restore(struct datadir *folder, FILE *file, const char *name, struct archive_summary *ret,
-                             struct err *err)
+static enum err_code restore(struct datadir *folder, FILE *file, const char *name,
+                             struct archive_summary *ret, struct err *err)
 {
     struct opening *opening = mem_xzalloc(sizeof *opening);
-    struct opening_options options = {
-        .start.name = name, .folder = folder, .clock = clock_system(), .seed = rand_system_seed(), .level = LEVEL_KNOWN};
+    struct opening_options options = {.start.name = name,
+                                      .folder = folder,
+                                      .clock = clock_system(),
+                                      .seed = rand_system_seed(),
+                                      .level = LEVEL_KNOWN};
     struct own_key key;
     struct err ignored;
     enum err_code code = opening_begin(opening, &options, err);
     if (!code && opening->start.kind != START_ALONE)
-        code = err_set(err, ERR_EXISTS, "\"%s\" has begun to join a cluster; name a new folder with --data", folder->path);
+        code = err_set(err, ERR_EXISTS,
+                       "\"%s\" has begun to join a cluster; name a new folder with --data",
+                       folder->path);
     if (!code)
         code = datadir_clear_stores(folder, err);
     if (!code)
@@ -47,14 +53,15 @@ static enum err_code restore(struct datadir *folder, FILE *file, const char *nam
     return code;
 }
 
-enum err_code restoring_run(FILE *file, const char *data_path, const char *name, struct archive_summary *ret,
-                            struct err *err)
+enum err_code restoring_run(FILE *file, const char *data_path, const char *name,
+                            struct archive_summary *ret, struct err *err)
 {
     struct datadir folder = {.lock_fd = -1};
     enum err_code code = datadir_open(&folder, data_path, err);
     if (!code && folder.has_identity)
-        code = err_set(err, ERR_EXISTS, "\"%s\" has the data of member \"%s\"; name a new folder with --data", folder.path,
-                       folder.identity.name);
+        code = err_set(err, ERR_EXISTS,
+                       "\"%s\" has the data of member \"%s\"; name a new folder with --data",
+                       folder.path, folder.identity.name);
     if (!code)
         code = restore(&folder, file, name, ret, err);
     datadir_close(&folder);

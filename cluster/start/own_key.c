@@ -7,12 +7,14 @@
 
 #define FORMAT "concordfs key\nsecret %64[0-9a-f]\n%7s"
 
-static enum err_code write_key(const struct own_key *key, const struct datadir *folder, struct err *err)
+static enum err_code write_key(const struct own_key *key, const struct datadir *folder,
+                               struct err *err)
 {
     char digits[2 * KEY_SECRET_SIZE + 1];
     struct buf text = {0};
     hex_format(bytes_of(key->secret.bytes, KEY_SECRET_SIZE), digits);
-    buf_append_format(&text, "concordfs key\nsecret %s\n%s", digits, key->is_founder ? "founder\n" : "");
+    buf_append_format(&text, "concordfs key\nsecret %s\n%s", digits,
+                      key->is_founder ? "founder\n" : "");
     enum err_code code = textfile_write(folder->disk, "key", buf_bytes(&text), err);
     explicit_bzero(text.data, text.size);
     buf_release(&text);
@@ -32,17 +34,22 @@ static enum err_code read_key(struct own_key *ret, const struct datadir *folder,
     buf_release(&text);
     if (is_read || code == ERR_NOT_FOUND || code == ERR_IO)
         return code;
-    return err_set(err, ERR_CORRUPT, "\"%s/key\" is damaged: remove it, and this member draws another key, which the others "
-                   "accept after \"concordfs member key\"", folder->path);
+    return err_set(
+        err, ERR_CORRUPT,
+        "\"%s/key\" is damaged: remove it, and this member draws another key, which the others "
+        "accept after \"concordfs member key\"",
+        folder->path);
 }
 
-enum err_code own_key_open(struct own_key *ret, const struct start *start, const struct datadir *folder, struct err *err)
+enum err_code own_key_open(struct own_key *ret, const struct start *start,
+                           const struct datadir *folder, struct err *err)
 {
-    bool is_first = start->kind != START_AGAIN, is_founder = start->kind == START_ALONE || start->kind == START_FORM;
+    bool is_first = start->kind != START_AGAIN,
+         is_founder = start->kind == START_ALONE || start->kind == START_FORM;
     *ret = (struct own_key){0};
     enum err_code code = read_key(ret, folder, err);
     if (code == ERR_OK && (!is_first || ret->is_founder == is_founder))
-        return code;                    /* else an earlier first start of this folder came to nothing */
+        return code; /* else an earlier first start of this folder came to nothing */
     if (code != ERR_OK && code != ERR_NOT_FOUND)
         return code;
     if (code == ERR_NOT_FOUND)
@@ -53,6 +60,8 @@ enum err_code own_key_open(struct own_key *ret, const struct start *start, const
 
 struct tls_member own_key_shown(const struct own_key *key, const struct start *start)
 {
-    const struct tls_files files = {start->peer_certificate, start->peer_key, start->peer_authority};
-    return (struct tls_member){&key->secret, start->peer_certificate[0] ? files : (struct tls_files){0}};
+    const struct tls_files files = {start->peer_certificate, start->peer_key,
+                                    start->peer_authority};
+    return (struct tls_member){&key->secret,
+                               start->peer_certificate[0] ? files : (struct tls_files){0}};
 }

@@ -1,7 +1,7 @@
 /* The secret half of the member's key pair, and since when it has one.
  *
- *   DATA/key    text: "secret HEX", and "founder" if this is one of the first members of a cluster and drew it before
- *               the cluster began; a checksum last. Only its owner may read it
+ *   DATA/key    text: "secret HEX", and "founder" if this is one of the first members of a cluster
+ *               and drew it before the cluster began; a checksum last. Only its owner may read it
  *
  * Never: sends it anywhere. No state kept.
  */
@@ -20,8 +20,8 @@ struct own_key {
 /* Reads DATA/key; a folder that has none gets one, which is durable when this returns. Errors:
  *   CORRUPT   it is damaged (text says what to do)
  *   IO, NO_SPACE */
-enum err_code own_key_open(struct own_key *ret, const struct start *start, const struct datadir *folder,
-                           struct err *err) MUST_USE;
+enum err_code own_key_open(struct own_key *ret, const struct start *start,
+                           const struct datadir *folder, struct err *err) MUST_USE;
 /* Returns what the member shows to others. It borrows from both. */
 struct tls_member own_key_shown(const struct own_key *key, const struct start *start);
 

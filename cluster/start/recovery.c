@@ -38,13 +38,19 @@ static enum err_code open_core(struct survivor *survivor, raft_id id, struct err
     store_configuration(survivor->applier.store, &encoded);
     enum err_code code = membership_decode(buf_bytes(&encoded), &survivor->membership, err);
     buf_release(&encoded);
-    raftlog_init(&survivor->raftlog, 0, 0, &(struct hard_state){0}, &survivor->membership.configuration);
-    struct raft_config config = {.id = id, .election_tick = 2, .heartbeat_tick = 1, .log = &survivor->raftlog.view,
-                                 .mem = &survivor->mem, .max_inflight_messages = 1};
+    raftlog_init(&survivor->raftlog, 0, 0, &(struct hard_state){0},
+                 &survivor->membership.configuration);
+    struct raft_config config = {.id = id,
+                                 .election_tick = 2,
+                                 .heartbeat_tick = 1,
+                                 .log = &survivor->raftlog.view,
+                                 .mem = &survivor->mem,
+                                 .max_inflight_messages = 1};
     return code ? code : raft_new(&config, &survivor->applier.raft, err);
 }
 
-static enum err_code survivor_open(struct survivor *survivor, struct opening *opening, struct home *home, struct err *err)
+static enum err_code survivor_open(struct survivor *survivor, struct opening *opening,
+                                   struct home *home, struct err *err)
 {
     struct node_options opened = {.home = home};
     enum err_code code = opening_log_and_store(opening, &survivor->log, &opened, err);
@@ -52,11 +58,15 @@ static enum err_code survivor_open(struct survivor *survivor, struct opening *op
         return code;
     (void)lineage_decode(wal_get_note(opened.wal), &survivor->lineage);
     wal_abandon(opened.wal);
-    survivor->applier =
-        (struct applier){.store = opened.store, .membership = &survivor->membership, .level = opening->options.level};
+    survivor->applier = (struct applier){.store = opened.store,
+                                         .membership = &survivor->membership,
+                                         .level = opening->options.level};
     if (store_applied(opened.store) < survivor->log.mark.index)
-        return err_set(err, ERR_CORRUPT, "the store ends at entry %" PRIu64 " and the log begins after %" PRIu64 ": recover "
-                       "another member, or restore a backup", store_applied(opened.store), survivor->log.mark.index);
+        return err_set(err, ERR_CORRUPT,
+                       "the store ends at entry %" PRIu64 " and the log begins after %" PRIu64
+                       ": recover "
+                       "another member, or restore a backup",
+                       store_applied(opened.store), survivor->log.mark.index);
     code = store_forget_logs(opened.store, err);
     return code ? code : open_core(survivor, opening->options.folder->identity.member_id, err);
 }
@@ -64,7 +74,8 @@ static enum err_code survivor_open(struct survivor *survivor, struct opening *op
 static enum err_code apply_up_to(struct survivor *survivor, raft_index last, struct err *err)
 {
     enum err_code code = ERR_OK;
-    for (size_t i = 0; !code && i < survivor->log.entry_count && survivor->log.entries[i].index <= last; i++)
+    for (size_t i = 0;
+         !code && i < survivor->log.entry_count && survivor->log.entries[i].index <= last; i++)
         if (survivor->log.entries[i].index > store_applied(survivor->applier.store))
             code = applier_apply_alone(&survivor->applier, &survivor->log.entries[i], err);
     return code;
@@ -73,9 +84,11 @@ static enum err_code apply_up_to(struct survivor *survivor, raft_index last, str
 static struct recovery_summary describe(const struct survivor *survivor)
 {
     struct store *store = survivor->applier.store;
-    struct recovery_summary summary = {
-        .revision = store_revision(store), .time = store_clock(store), .term = store_applied_term(store),
-        .index = store_applied(store), .is_retired = survivor->lineage.retirement != RETIRED_NOT};
+    struct recovery_summary summary = {.revision = store_revision(store),
+                                       .time = store_clock(store),
+                                       .term = store_applied_term(store),
+                                       .index = store_applied(store),
+                                       .is_retired = survivor->lineage.retirement != RETIRED_NOT};
     for (size_t i = 0; i < survivor->log.entry_count; i++) {
         const struct entry *entry = &survivor->log.entries[i];
         if (entry->index <= summary.index)
@@ -94,21 +107,29 @@ static enum err_code check_need(const struct survivor *survivor, const struct id
 {
     const struct membership *membership = &survivor->membership;
     if (!membership->count)
-        return err_set(err, ERR_INVALID, "\"%s\" has not received the cluster's data: recover another member", identity->name);
-    if (membership->count == 1 && membership_is_voter(membership, identity->member_id) && !summary->is_retired)
-        return err_set(err, ERR_INVALID, "\"%s\" is a cluster of one already: start it", identity->name);
+        return err_set(err, ERR_INVALID,
+                       "\"%s\" has not received the cluster's data: recover another member",
+                       identity->name);
+    if (membership->count == 1 && membership_is_voter(membership, identity->member_id) &&
+        !summary->is_retired)
+        return err_set(err, ERR_INVALID, "\"%s\" is a cluster of one already: start it",
+                       identity->name);
     return ERR_OK;
 }
 
-enum err_code recovery_look(struct opening *opening, struct home *home, struct recovery_summary *ret, struct err *err)
+enum err_code recovery_look(struct opening *opening, struct home *home,
+                            struct recovery_summary *ret, struct err *err)
 {
     const struct datadir *folder = opening->options.folder;
     *ret = (struct recovery_summary){.is_resumed = former_is_unfinished(&opening->former, folder)};
     if (ret->is_resumed)
         return ERR_OK;
     if (home_verdict(home) != HOME_SOUND)
-        return err_set(err, ERR_INVALID, "the store of \"%s\" is to be replaced: recover another member, or take it as it is "
-                       "with \"concordfs rebuild --keep\"", folder->identity.name);
+        return err_set(
+            err, ERR_INVALID,
+            "the store of \"%s\" is to be replaced: recover another member, or take it as it is "
+            "with \"concordfs rebuild --keep\"",
+            folder->identity.name);
     struct survivor *survivor = mem_xzalloc(sizeof *survivor);
     enum err_code code = survivor_open(survivor, opening, home, err);
     if (!code)
@@ -123,8 +144,10 @@ enum err_code recovery_look(struct opening *opening, struct home *home, struct r
     return code;
 }
 
-/* Finds out whether step 3 was done. Before it the store is another member's, which store_open calls CORRUPT. */
-static enum err_code find_turned(struct store_options options, struct home *home, bool *ret, struct err *err)
+/* Finds out whether step 3 was done. Before it the store is another member's, which store_open
+ * calls CORRUPT. */
+static enum err_code find_turned(struct store_options options, struct home *home, bool *ret,
+                                 struct err *err)
 {
     struct store *store = NULL;
     enum err_code code = home_open(home, false, &options.backend, err);
@@ -146,7 +169,8 @@ static enum err_code turn_store(struct opening *opening, struct home *home, stru
     struct survivor *survivor = mem_xzalloc(sizeof *survivor);
     code = survivor_open(survivor, opening, home, err);
     if (!code)
-        code = apply_up_to(survivor, MUTANT(RECOVERY_DROPS_TAIL) ? survivor->log.state.commit : UINT64_MAX, err);
+        code = apply_up_to(
+            survivor, MUTANT(RECOVERY_DROPS_TAIL) ? survivor->log.state.commit : UINT64_MAX, err);
     if (!code)
         code = restore_succeed(survivor->applier.store, &options, err);
     survivor_free(survivor);

@@ -14,28 +14,38 @@ bool setting_units_parse_time(struct bytes from, uint64_t *ret_seconds)
     return is_time;
 }
 
-static bool read_ms(struct bytes from, uint64_t *ret) { return units_ms(from, 1, ret); }
+static bool read_ms(struct bytes from, uint64_t *ret)
+{
+    return units_ms(from, 1, ret);
+}
 
 static const struct {
     const char *key;
     bool (*read)(struct bytes from, uint64_t *ret);
 } settings[] = {
-    {KV_CONFIG_PREFIX "max_file_size", units_bytes}, {KV_CONFIG_PREFIX "quota", units_bytes},
-    {KV_CONFIG_PREFIX "rename_bytes", units_bytes},  {KV_CONFIG_PREFIX "rename_keys", units_count},
-    {KV_CONFIG_PREFIX "heartbeat", read_ms},         {KV_CONFIG_PREFIX "election", read_ms},
+    {KV_CONFIG_PREFIX "max_file_size", units_bytes},
+    {KV_CONFIG_PREFIX "quota", units_bytes},
+    {KV_CONFIG_PREFIX "rename_bytes", units_bytes},
+    {KV_CONFIG_PREFIX "rename_keys", units_count},
+    {KV_CONFIG_PREFIX "heartbeat", read_ms},
+    {KV_CONFIG_PREFIX "election", read_ms},
     {KV_CONFIG_PREFIX "history", setting_units_parse_time},
 };
 
 /* ---- in a txn ---- */
 
-static bool is_setting(struct bytes key) { return bytes_starts_with(key, BYTES_LITERAL(KV_CONFIG_PREFIX)); }
+static bool is_setting(struct bytes key)
+{
+    return bytes_starts_with(key, BYTES_LITERAL(KV_CONFIG_PREFIX));
+}
 
 static bool has_setting(const struct kv_op *ops, size_t count)
 {
     for (size_t i = 0; i < count; i++)
         if ((ops[i].kind == KV_OP_PUT && is_setting(ops[i].put.key)) ||
-            (ops[i].kind == KV_OP_TXN && (has_setting(ops[i].txn.success, ops[i].txn.success_count) ||
-                                          has_setting(ops[i].txn.failure, ops[i].txn.failure_count))))
+            (ops[i].kind == KV_OP_TXN &&
+             (has_setting(ops[i].txn.success, ops[i].txn.success_count) ||
+              has_setting(ops[i].txn.failure, ops[i].txn.failure_count))))
             return true;
     return false;
 }
@@ -46,7 +56,8 @@ static struct bytes decimal(const struct kv_put *put, struct arena *arena)
     char line[24];
     uint64_t number;
     for (size_t i = 0; i < ARRAY_COUNT(settings); i++) {
-        if (!bytes_equal(put->key, bytes_of_text(settings[i].key)) || !settings[i].read(put->value, &number))
+        if (!bytes_equal(put->key, bytes_of_text(settings[i].key)) ||
+            !settings[i].read(put->value, &number))
             continue;
         snprintf(line, sizeof(line), "%" PRIu64 "\n", number);
         if (!bytes_equal(put->value, bytes_of_text(line)))

@@ -1,5 +1,6 @@
-/* Settings as people type them: "30d" instead of seconds, "1 GiB" instead of bytes. The proposer turns them into the decimal
- * number that is stored, because every member, also one with an older program, checks the stored value. */
+/* Settings as people type them: "30d" instead of seconds, "1 GiB" instead of bytes. The proposer
+ * turns them into the decimal number that is stored, because every member, also one with an older
+ * program, checks the stored value. */
 #ifndef CLUSTER_SETTING_UNITS_H
 #define CLUSTER_SETTING_UNITS_H
 
@@ -9,8 +10,8 @@
 /* Reads a time of whole seconds, as units_ms does; a number without a unit is seconds. */
 bool setting_units_parse_time(struct bytes from, uint64_t *ret_seconds);
 
-/* Returns the txn with each put of a setting as its decimal number; values that cannot be read stay, and are
- * refused when they are applied. The copy lives in arena and borrows from txn. */
+/* Returns the txn with each put of a setting as its decimal number; values that cannot be read
+ * stay, and are refused when they are applied. The copy lives in arena and borrows from txn. */
 struct kv_txn setting_units_convert_txn(const struct kv_txn *txn, struct arena *arena);
 
 #endif

@@ -8,12 +8,18 @@
 
 #include "proto/base/check.h"
 
-enum { OPCODE_STATX = 52, NOTIFY_INVAL_ENTRY = 3, EXPIRE_ONLY = 1, INIT_EXT = 1 << 30, ALLOW_MMAP = 1 << 4 };
+enum {
+    OPCODE_STATX = 52,
+    NOTIFY_INVAL_ENTRY = 3,
+    EXPIRE_ONLY = 1,
+    INIT_EXT = 1 << 30,
+    ALLOW_MMAP = 1 << 4
+};
 
 struct out_header {
     uint32_t size;
-    int32_t error;                      /* or the kind of a notification, */
-    uint64_t unique;                    /* in which this is 0 */
+    int32_t error;   /* or the kind of a notification, */
+    uint64_t unique; /* in which this is 0 */
 };
 
 /* Passes the answer among the packets in from on to the kernel. */
@@ -27,7 +33,8 @@ static void pass_on(int from, int fd)
         init.flags |= INIT_EXT;
         init.flags2 |= ALLOW_MMAP;
         if (init.header.unique)
-            (void)!write(fd, &init, (size_t)size);      /* it fails when the mount is gone, which the next read tells */
+            /* it fails when the mount is gone, which the next read tells */
+            (void)!write(fd, &init, (size_t)size);
     }
 }
 
@@ -54,7 +61,10 @@ int device_expire(int fd, uint64_t parent, struct bytes name)
         struct out_header header;
         uint64_t parent;
         uint32_t name_size, flags;
-    } note = {{(uint32_t)(sizeof(note) + name.size + 1), NOTIFY_INVAL_ENTRY, 0}, parent, (uint32_t)name.size, EXPIRE_ONLY};
+    } note = {{(uint32_t)(sizeof(note) + name.size + 1), NOTIFY_INVAL_ENTRY, 0},
+              parent,
+              (uint32_t)name.size,
+              EXPIRE_ONLY};
     char end = 0;
     struct iovec parts[] = {{&note, sizeof(note)}, {(void *)name.data, name.size}, {&end, 1}};
     return writev(fd, parts, ARRAY_COUNT(parts)) < 0 ? errno : 0;

@@ -1,5 +1,5 @@
-/* Invalidation: observes the kv, and has the notifier tell the kernel which names and attributes have been
- * changed by others. Loop thread alone. */
+/* Invalidation: observes the kv, and has the notifier tell the kernel which names and attributes
+ * have been changed by others. Loop thread alone. */
 #ifndef FS_INVALIDATE_H
 #define FS_INVALIDATE_H
 

@@ -26,7 +26,7 @@
 
 bool remount_is_dead(const char *path)
 {
-    struct statvfs probe;                   /* stat may be answered from what the kernel remembers */
+    struct statvfs probe; /* stat may be answered from what the kernel remembers */
     /* ECONNABORTED: it died while this request was waiting for it. */
     return statvfs(path, &probe) != 0 && (errno == ENOTCONN || errno == ECONNABORTED);
 }
@@ -37,7 +37,7 @@ struct apart {
     const char *mountpoint;
     int (*do_mount)(void *context);
     void *context;
-    int tree;                               /* the mount, detached; negative: there is none */
+    int tree; /* the mount, detached; negative: there is none */
 };
 
 /* The thread's own mount namespace, from which nothing spreads to others. */
@@ -57,7 +57,8 @@ static bool take_dead_away(const char *mountpoint)
 static void *mount_apart(void *context)
 {
     struct apart *apart = context;
-    if (enter_namespace() && take_dead_away(apart->mountpoint) && apart->do_mount(apart->context) == 0)
+    if (enter_namespace() && take_dead_away(apart->mountpoint) &&
+        apart->do_mount(apart->context) == 0)
         apart->tree = (int)syscall(SYS_open_tree, AT_FDCWD, apart->mountpoint,
                                    OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
     return NULL;
@@ -67,7 +68,8 @@ static void *mount_apart(void *context)
 
 static bool move_to(int tree, const char *mountpoint, unsigned how)
 {
-    return syscall(SYS_move_mount, tree, "", AT_FDCWD, mountpoint, MOVE_MOUNT_F_EMPTY_PATH | how) == 0;
+    return syscall(SYS_move_mount, tree, "", AT_FDCWD, mountpoint, MOVE_MOUNT_F_EMPTY_PATH | how) ==
+           0;
 }
 
 bool remount_over_dead(const char *mountpoint, int (*do_mount)(void *context), void *context)

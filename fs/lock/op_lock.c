@@ -1,6 +1,7 @@
-/* GETLK, SETLK, FLOCK, and what locks mean for content: what is read under a lock is the newest version, and what was written
- * under it is published before it ends. For a database with shared memory that holds for all its files, when the first lock
- * of a host begins and the last one ends. */
+/* GETLK, SETLK, FLOCK, and what locks mean for content: what is read under a lock is the newest
+ * version, and what was written under it is published before it ends. For a database with shared
+ * memory that holds for all its files, when the first lock of a host begins and the last one
+ * ends. */
 #include "fs/lock/op_lock.h"
 
 #include <errno.h>
@@ -10,22 +11,32 @@
 #include "fs/lock/table.h"
 #include "fs/open/handles.h"
 
-static struct locked *file_of(const struct fs_op *op) { return table_find(op->task.fs->locks, op->node); }
+static struct locked *file_of(const struct fs_op *op)
+{
+    return table_find(op->task.fs->locks, op->node);
+}
 
-static void answer_done(struct fs_op *op) { op_answer_errno(op, 0); }
+static void answer_done(struct fs_op *op)
+{
+    op_answer_errno(op, 0);
+}
 
 static struct locking *begin(struct fs_op *op, enum lock_kind kind)
 {
     const struct kernel_request *request = &op->request;
     op->locking = ARENA_NEW(&op->task.arena, struct locking);
-    op->locking->lock = (struct lock){
-        .kind = kind, .owner = request->lock_owner, .handle = request->handle, .end = LOCK_OFFSET_LAST, .pid = request->pid};
+    op->locking->lock = (struct lock){.kind = kind,
+                                      .owner = request->lock_owner,
+                                      .handle = request->handle,
+                                      .end = LOCK_OFFSET_LAST,
+                                      .pid = request->pid};
     return op->locking;
 }
 
 /* ---- taking ---- */
 
-/* Returns the handle that was opened next after the one with that number, on a file of the database. */
+/* Returns the handle that was opened next after the one with that number, on a file of the
+ * database. */
 static struct handle *next_handle(const struct locked *file, uint64_t after)
 {
     const struct handles *handles = file->table->fs->handles;
@@ -39,8 +50,14 @@ static struct handle *next_handle(const struct locked *file, uint64_t after)
     return next;
 }
 
-static void answer_refused(struct fs_op *op) { op_answer_errno(op, ENOLCK); }
-static void answer_busy(struct fs_op *op) { op_answer_errno(op, op->locking->sleeps ? ENOLCK : EAGAIN); }
+static void answer_refused(struct fs_op *op)
+{
+    op_answer_errno(op, ENOLCK);
+}
+static void answer_busy(struct fs_op *op)
+{
+    op_answer_errno(op, op->locking->sleeps ? ENOLCK : EAGAIN);
+}
 
 static void take_back(struct fs_op *op, void (*answer)(struct fs_op *op))
 {
@@ -53,14 +70,15 @@ static void take_back(struct fs_op *op, void (*answer)(struct fs_op *op))
 
 static void on_caught_up(struct fs_op *op, enum err_code code)
 {
-    if (code == ERR_OK || op->task.fs->options.locks == FS_LOCKS_LOCAL)     /* those work without a quorum */
+    /* those work without a quorum */
+    if (code == ERR_OK || op->task.fs->options.locks == FS_LOCKS_LOCAL)
         answer_done(op);
     else
         take_back(op, answer_refused);
 }
 
-/* Saves what would keep handle from moving to the newest version: a pending name, attributes, and with is_all content too.
- * Returns true if step follows. */
+/* Saves what would keep handle from moving to the newest version: a pending name, attributes, and
+ * with is_all content too. Returns true if step follows. */
 static bool settle(struct fs_op *op, struct handle *handle, bool is_all, op_step step)
 {
     struct image *image = handle->image;
@@ -69,25 +87,31 @@ static bool settle(struct fs_op *op, struct handle *handle, bool is_all, op_step
     if (handle_commit_pending(op, handle->node, step))
         return true;
     op->locking->settled = handle->number;
-    if (!image_is_dirty(image) || image->is_apart || (!is_all && staging_has_content(&image->staging)))
+    if (!image_is_dirty(image) || image->is_apart ||
+        (!is_all && staging_has_content(&image->staging)))
         return false;
     image_save(image, op, step);
     return true;
 }
 
-/* Returns true if handle has the node that later openers get, and that all admitted handles of its file have. */
+/* Returns true if handle has the node that later openers get, and that all admitted handles of its
+ * file have. */
 static bool has_common_node(const struct locked *file, const struct handle *handle)
 {
     const struct node *node = handle->node;
-    for (const struct handle *other = next_handle(file, 0); other; other = next_handle(file, other->number))
-        if (other->is_admitted && other->node != node && other->node->told.attr.st_ino == node->told.attr.st_ino)
+    for (const struct handle *other = next_handle(file, 0); other;
+         other = next_handle(file, other->number))
+        if (other->is_admitted && other->node != node &&
+            other->node->told.attr.st_ino == node->told.attr.st_ino)
             return false;
-    return node->removed || node == node_find(&file->table->fs->nodes, node->parent, NODE_LIVE, node->step, node_name(node), 0);
+    return node->removed || node == node_find(&file->table->fs->nodes, node->parent, NODE_LIVE,
+                                              node->step, node_name(node), 0);
 }
 
 static bool is_callers(struct fs_op *op, const struct handle *handle)
 {
-    return handle == handle_of(op) || process_has(op->task.fs->handles->processes, &handle->opener, op->request.pid);
+    return handle == handle_of(op) ||
+           process_has(op->task.fs->handles->processes, &handle->opener, op->request.pid);
 }
 
 /* Admits the handles of the calling process, if L5 of table.h allows all of them. */
@@ -96,10 +120,12 @@ static bool admit(struct fs_op *op, const struct locked *file)
     const struct handle *own = handle_of(op);
     if (own && own->is_admitted)
         return true;
-    for (const struct handle *handle = next_handle(file, 0); handle; handle = next_handle(file, handle->number))
+    for (const struct handle *handle = next_handle(file, 0); handle;
+         handle = next_handle(file, handle->number))
         if (is_callers(op, handle) && !has_common_node(file, handle))
             return false;
-    for (struct handle *handle = next_handle(file, 0); handle; handle = next_handle(file, handle->number))
+    for (struct handle *handle = next_handle(file, 0); handle;
+         handle = next_handle(file, handle->number))
         handle->is_admitted |= is_callers(op, handle);
     return true;
 }
@@ -107,7 +133,8 @@ static bool admit(struct fs_op *op, const struct locked *file)
 /* Applies L4 and L5, once all handles are on the newest versions. */
 static void answer_for_database(struct fs_op *op, struct locked *file)
 {
-    for (struct handle *handle = file->caught_up ? NULL : next_handle(file, 0); handle; handle = next_handle(file, handle->number)) {
+    for (struct handle *handle = file->caught_up ? NULL : next_handle(file, 0); handle;
+         handle = next_handle(file, handle->number)) {
         file->shared->is_outdated |= handle->has_moved;
         handle->has_moved = handle->is_admitted = false;
     }
@@ -130,7 +157,8 @@ static void catch_up_database(struct fs_op *op, enum err_code code)
         return;
     }
     bool may_have_more = op->locking->after < file->table->fs->handles->opened;
-    for (struct handle *handle; may_have_more && (handle = next_handle(file, op->locking->after)) != NULL;) {
+    for (struct handle *handle;
+         may_have_more && (handle = next_handle(file, op->locking->after)) != NULL;) {
         if (settle(op, handle, !file->caught_up, catch_up_database))
             return;
         op->locking->after = handle->number;
@@ -159,11 +187,15 @@ static void take_on_settled(struct fs_op *op, enum err_code code)
     op->locking->next = on_granted;
     if (code != ERR_OK)
         op_answer_errno(op, code == ERR_CANCELED ? EINTR : ENOLCK);
-    else if (!handle || table_is_local(op->task.fs->locks) || !settle(op, handle, false, take_on_settled))
+    else if (!handle || table_is_local(op->task.fs->locks) ||
+             !settle(op, handle, false, take_on_settled))
         table_ask(op);
 }
 
-static void take(struct fs_op *op) { take_on_settled(op, ERR_OK); }
+static void take(struct fs_op *op)
+{
+    take_on_settled(op, ERR_OK);
+}
 
 /* ---- giving up ---- */
 
@@ -178,22 +210,25 @@ static struct image *next_of_database(const struct locked *file, const struct lo
         return NULL;
     LIST_FOR_EACH(link, &file->table->fs->handles->images) {
         struct image *image = container_of(link, struct image, all);
-        /* Another process may have come, written and gone during a save; so only one that has failed is not repeated. */
-        if (is_unsaved(image, image->needs_base ? locking->after : 0) && shared_covers(file->shared, image->node))
+        /* Another process may have come, written and gone during a save; so only one that has
+         * failed is not repeated. */
+        if (is_unsaved(image, image->needs_base ? locking->after : 0) &&
+            shared_covers(file->shared, image->node))
             return image;
     }
     return NULL;
 }
 
-/* Returns the next image with what was written under the lock. A rewrite through another descriptor is whole only at its
- * close. */
+/* Returns the next image with what was written under the lock. A rewrite through another descriptor
+ * is whole only at its close. */
 static struct image *next_of_file(struct fs_op *op)
 {
     const struct handle *handle = handle_of(op);
     LIST_FOR_EACH(link, &op->node->images) {
         struct image *image = container_of(link, struct image, of_node);
         bool is_own = handle && handle->image == image && handle->changed && !handle->refused;
-        if (is_unsaved(image, op->locking->after) && (is_own || (!image->is_apart && !image_is_bare(image))))
+        if (is_unsaved(image, op->locking->after) &&
+            (is_own || (!image->is_apart && !image_is_bare(image))))
             return image;
     }
     return NULL;
@@ -204,11 +239,13 @@ static void give_up_on_saved(struct fs_op *op, enum err_code code)
     struct locking *locking = op->locking;
     const struct locked *file = file_of(op);
     if (locking->saving) {
-        locking->saving->needs_base |= code != ERR_OK;      /* close or fsync will try again, and tell */
+        locking->saving->needs_base |= code != ERR_OK; /* close or fsync will try again, and tell */
         image_unref(locking->saving);
     }
     bool holds = file && lock_set_meets(&file->held, &locking->lock);
-    locking->saving = !holds ? NULL : file->shared ? next_of_database(file, locking) : next_of_file(op);
+    locking->saving = !holds         ? NULL
+                      : file->shared ? next_of_database(file, locking)
+                                     : next_of_file(op);
     if (locking->saving) {
         if (locking->after < locking->saving->number)
             locking->after = locking->saving->number;
@@ -286,8 +323,8 @@ static bool has_already(const struct locked *file, const struct lock *wanted)
     return false;
 }
 
-/* A flock that changes its kind is given up first, as the kernel does it, so that two readers that both
- * want to write do not wait for each other for ever. */
+/* A flock that changes its kind is given up first, as the kernel does it, so that two readers that
+ * both want to write do not wait for each other for ever. */
 void op_flock(struct fs_op *op)
 {
     struct locking *locking = begin(op, LOCK_KIND_FLOCK);

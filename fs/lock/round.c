@@ -4,10 +4,16 @@
 #include "fs/lock/table.h"
 #include "fs/tree/tree.h"
 
-#define AGAIN_MS 200                    /* after a round that failed */
+#define AGAIN_MS 200 /* after a round that failed */
 
-static struct locked *file_of(struct fs_task *task) { return container_of(task, struct locked, task); }
-static struct fs_op *op_at(struct list *link) { return container_of(link, struct fs_op, parked); }
+static struct locked *file_of(struct fs_task *task)
+{
+    return container_of(task, struct locked, task);
+}
+static struct fs_op *op_at(struct list *link)
+{
+    return container_of(link, struct fs_op, parked);
+}
 
 static void refuse(struct fs_op *op, int error)
 {
@@ -27,7 +33,8 @@ static void go_on_all(struct list *ops)
 
 static struct lock host_lock(const struct locked *file)
 {
-    return (struct lock){.ino = file->ino, .kind = LOCK_KIND_HOST, .is_write = true, .end = LOCK_OFFSET_LAST};
+    return (struct lock){
+        .ino = file->ino, .kind = LOCK_KIND_HOST, .is_write = true, .end = LOCK_OFFSET_LAST};
 }
 
 /* Adds the locks of other mounts that the task has read. */
@@ -98,7 +105,8 @@ static void fail(struct locked *file)
     finish(file);
 }
 
-/* ---- deadlocks: looked for once a wait is published, so the last one of a circle sees all others ---- */
+/* ---- deadlocks: looked for once a wait is published, so the last one of a circle sees all others
+ * ---- */
 
 static void refuse_deadlocked(struct locked *file, struct lock_set *all)
 {
@@ -108,7 +116,8 @@ static void refuse_deadlocked(struct locked *file, struct lock_set *all)
     }
     LIST_FOR_EACH_SAFE(link, &file->asking) {
         struct locking *locking = op_at(link)->locking;
-        bool is_deadlock = locking->may_deadlock && !locking->is_checked && lock_set_would_deadlock(all, &locking->lock);
+        bool is_deadlock = locking->may_deadlock && !locking->is_checked &&
+                           lock_set_would_deadlock(all, &locking->lock);
         locking->is_checked = true;
         file->is_due |= is_deadlock;
         if (is_deadlock)
@@ -134,7 +143,8 @@ static void read_keys(struct locked *file, uint64_t first, uint64_t last, task_s
     struct arena *arena = &file->task.arena;
     struct kv_request *request = task_prepare(&file->task, KV_RANGE);
     request->privileged = true;
-    request->range = (struct kv_range){.key = table_key(first, 0, arena), .range_end = table_key(last, -1, arena)};
+    request->range = (struct kv_range){.key = table_key(first, 0, arena),
+                                       .range_end = table_key(last, -1, arena)};
     task_submit(&file->task, step);
 }
 
@@ -173,7 +183,8 @@ static void grant(struct locked *file)
     LIST_FOR_EACH(link, &file->granting)
         grant_one(&file->held, op_at(link));
     file->table->count += file->held.count;
-    file->is_due |= !list_is_empty(&file->granting) && !list_is_empty(&file->asking);   /* a writer may be a reader now */
+    /* a writer may be a reader now */
+    file->is_due |= !list_is_empty(&file->granting) && !list_is_empty(&file->asking);
     go_on_all(&file->granting);
     check_waits(file);
 }
@@ -228,7 +239,8 @@ static void encode(struct locked *file, struct buf *ret)
     lock_set_release(&set);
 }
 
-/* Makes value that of the mount's key. New locks count only if no key was put after the revision that was read. */
+/* Makes value that of the mount's key. New locks count only if no key was put after the revision
+ * that was read. */
 static void submit(struct locked *file, struct bytes value, kv_rev read)
 {
     struct arena *arena = &file->task.arena;
@@ -236,7 +248,8 @@ static void submit(struct locked *file, struct bytes value, kv_rev read)
     struct tree tree;
     tree_init(&tree, &file->task);
     if (read && !list_is_empty(&file->granting))
-        tree_compare(&tree, table_key(file->ino, 0, arena), table_key(file->ino, -1, arena), KV_COMPARE_MOD, KV_LESS, read + 1);
+        tree_compare(&tree, table_key(file->ino, 0, arena), table_key(file->ino, -1, arena),
+                     KV_COMPARE_MOD, KV_LESS, read + 1);
     if (value.size)
         tree_put_leased(&tree, key, arena_copy(arena, value), file->lease);
     else
@@ -249,7 +262,8 @@ static void publish(struct locked *file, kv_rev read)
     const struct mount_lease *lease = &file->table->lease;
     struct buf value = {0};
     encode(file, &value);
-    bool is_trusted = file->is_certain && (list_is_empty(&file->granting) || fs_now_ms() < lease->certain_ms);
+    bool is_trusted =
+        file->is_certain && (list_is_empty(&file->granting) || fs_now_ms() < lease->certain_ms);
     if (is_trusted && bytes_equal(buf_bytes(&value), buf_bytes(&file->published))) {
         file->lease = value.size ? file->lease : 0;
         grant(file);
@@ -270,7 +284,9 @@ static void answer_test(struct fs_op *op, const struct lock *blocker)
         answer = (struct flock){.l_type = blocker->is_write ? F_WRLCK : F_RDLCK,
                                 .l_whence = SEEK_SET,
                                 .l_start = (off_t)blocker->start,
-                                .l_len = blocker->end == LOCK_OFFSET_LAST ? 0 : (off_t)(blocker->end - blocker->start + 1),
+                                .l_len = blocker->end == LOCK_OFFSET_LAST
+                                             ? 0
+                                             : (off_t)(blocker->end - blocker->start + 1),
                                 .l_pid = blocker->pid};
     op_unpark(op);
     op_answer_lock(op, &answer);
@@ -282,11 +298,13 @@ static void block(struct locked *file, struct fs_op *op)
     struct lock any = {.owner = locking->lock.owner, .end = LOCK_OFFSET_LAST};
     if (!locking->was_blocked && locking->lock.kind == LOCK_KIND_POSIX)
         LIST_FOR_EACH(link, &file->table->all)
-            locking->may_deadlock |= lock_set_meets(&container_of(link, struct locked, all)->held, &any);
+            locking->may_deadlock |=
+                lock_set_meets(&container_of(link, struct locked, all)->held, &any);
     locking->was_blocked = op->any_signal = true;
 }
 
-/* Decides one request. file->others also has what this round has granted. is_possible: other hosts can be told. */
+/* Decides one request. file->others also has what this round has granted. is_possible: other hosts
+ * can be told. */
 static void decide(struct locked *file, struct fs_op *op, bool is_possible)
 {
     const struct lock *wanted = &op->locking->lock, host = host_lock(file);
@@ -295,7 +313,8 @@ static void decide(struct locked *file, struct fs_op *op, bool is_possible)
     bool is_elsewhere = wanted->kind == LOCK_KIND_POSIX && lock_set_blocker(&file->others, &host);
     if (op->request.kind == KERNEL_GETLK && !is_elsewhere) {
         answer_test(op, blocker);
-    } else if (is_elsewhere || !is_possible || file->table->count >= LOCKS_MAX || (file->is_lost && !blocker)) {
+    } else if (is_elsewhere || !is_possible || file->table->count >= LOCKS_MAX ||
+               (file->is_lost && !blocker)) {
         refuse(op, ENOLCK);
     } else if (!blocker) {
         lock_set_add(&file->others, wanted);
@@ -331,7 +350,8 @@ static void on_read(struct fs_task *task, enum err_code code)
 
 /* ---- the beginning ---- */
 
-/* Returns true if no request depends on other hosts: there is none, or this host has the shared memory. */
+/* Returns true if no request depends on other hosts: there is none, or this host has the shared
+ * memory. */
 static bool needs_no_others(struct locked *file)
 {
     bool has_host = false;
@@ -356,7 +376,8 @@ void round_start(struct locked *file)
     file->others.count = 0;
     list_splice_back(&file->asking, &file->arrived);
     list_splice_back(&file->releasing, &file->released);
-    bool is_local = !file->lease && (table_is_local(table) || (!file->held.count && list_is_empty(&file->asking)));
+    bool is_local = !file->lease &&
+                    (table_is_local(table) || (!file->held.count && list_is_empty(&file->asking)));
     if (is_local || file->is_lost || table->fs->stopping || !fs_has_level(table->fs, LEVEL_FILES)) {
         decide_all(file, is_local || file->is_lost);
         grant(file);

@@ -4,9 +4,13 @@
 
 #include "proto/base/mem.h"
 
-#define DEADLOCK_STEPS_MAX 16           /* waits followed before a circle is looked for no further; Linux has 10 */
+/* waits followed before a circle is looked for no further; Linux has 10 */
+#define DEADLOCK_STEPS_MAX 16
 
-static bool overlaps(const struct lock *a, const struct lock *b) { return a->start <= b->end && b->start <= a->end; }
+static bool overlaps(const struct lock *a, const struct lock *b)
+{
+    return a->start <= b->end && b->start <= a->end;
+}
 
 static bool same_owner(const struct lock *a, const struct lock *b)
 {
@@ -15,7 +19,8 @@ static bool same_owner(const struct lock *a, const struct lock *b)
 
 static bool is_cut_by(const struct lock *lock, const struct lock *range)
 {
-    return range->owner ? same_owner(lock, range) && overlaps(lock, range) : lock->handle == range->handle;
+    return range->owner ? same_owner(lock, range) && overlaps(lock, range)
+                        : lock->handle == range->handle;
 }
 
 /* ---- changing ---- */
@@ -85,7 +90,8 @@ bool lock_set_meets(const struct lock_set *set, const struct lock *range)
 bool lock_set_is_within(const struct lock_set *set, const struct lock *range)
 {
     for (size_t i = 0; i < set->count; i++)
-        if (!is_cut_by(&set->items[i], range) || set->items[i].start < range->start || set->items[i].end > range->end)
+        if (!is_cut_by(&set->items[i], range) || set->items[i].start < range->start ||
+            set->items[i].end > range->end)
             return false;
     return true;
 }
@@ -94,8 +100,8 @@ const struct lock *lock_set_blocker(const struct lock_set *set, const struct loc
 {
     for (size_t i = 0; i < set->count; i++) {
         const struct lock *lock = &set->items[i];
-        if (overlaps(lock, wanted) && lock->ino == wanted->ino && lock->kind == wanted->kind && !lock->is_awaited &&
-            !same_owner(lock, wanted) && (lock->is_write || wanted->is_write))
+        if (overlaps(lock, wanted) && lock->ino == wanted->ino && lock->kind == wanted->kind &&
+            !lock->is_awaited && !same_owner(lock, wanted) && (lock->is_write || wanted->is_write))
             return lock;
     }
     return NULL;
@@ -125,7 +131,8 @@ bool lock_set_would_deadlock(const struct lock_set *set, const struct lock *want
 
 void lock_encode(const struct lock *lock, struct buf *ret)
 {
-    buf_append_varint(ret, (uint64_t)lock->kind << 2 | (uint64_t)lock->is_awaited << 1 | lock->is_write);
+    buf_append_varint(ret,
+                      (uint64_t)lock->kind << 2 | (uint64_t)lock->is_awaited << 1 | lock->is_write);
     buf_append_varint(ret, lock->owner);
     buf_append_varint(ret, lock->start);
     buf_append_varint(ret, (lock->end + 1) & LOCK_OFFSET_LAST);
@@ -135,8 +142,11 @@ void lock_set_decode(struct lock_set *set, struct bytes from, uint64_t ino, int6
 {
     for (struct cursor cursor = cursor_of(from); cursor.rest.size && !cursor.failed;) {
         uint64_t flags = cursor_varint(&cursor);
-        struct lock lock = {
-            .ino = ino, .host = host, .kind = (enum lock_kind)(flags >> 2 & 3), .is_awaited = flags & 2, .is_write = flags & 1};
+        struct lock lock = {.ino = ino,
+                            .host = host,
+                            .kind = (enum lock_kind)(flags >> 2 & 3),
+                            .is_awaited = flags & 2,
+                            .is_write = flags & 1};
         lock.owner = cursor_varint(&cursor);
         lock.start = cursor_varint(&cursor) & LOCK_OFFSET_LAST;
         lock.end = (cursor_varint(&cursor) - 1) & LOCK_OFFSET_LAST;

@@ -9,7 +9,8 @@ static const char *const families[][3] = {
     {".mdb-lock", ".mdb"},
 };
 
-/* Returns the family of node, with what is before the end in ret_stem; NULL: it is no shared memory. */
+/* Returns the family of node, with what is before the end in ret_stem; NULL: it is no shared
+ * memory. */
 static const char *const *family_of(const struct node *node, struct bytes *ret_stem)
 {
     struct bytes name = node_name(node);
@@ -34,7 +35,8 @@ bool shared_covers(const struct node *memory, const struct node *node)
     struct bytes stem, name = node_name(node);
     const char *const *family = node->parent == memory->parent ? family_of(memory, &stem) : NULL;
     for (size_t i = 0; family && i < ARRAY_COUNT(families[0]) && family[i]; i++)
-        if (bytes_starts_with(name, stem) && bytes_equal(bytes_skip(name, stem.size), bytes_of_text(family[i])))
+        if (bytes_starts_with(name, stem) &&
+            bytes_equal(bytes_skip(name, stem.size), bytes_of_text(family[i])))
             return true;
     return false;
 }

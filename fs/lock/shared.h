@@ -1,6 +1,6 @@
-/* Databases whose processes share memory through a mapped file: SQLite in WAL mode ("NAME-shm") and LMDB ("lock.mdb",
- * "NAME.mdb-lock"). They take shared locks on it and trust that all holders see the same memory, which is true on one host
- * only. Pure. */
+/* Databases whose processes share memory through a mapped file: SQLite in WAL mode ("NAME-shm") and
+ * LMDB ("lock.mdb", "NAME.mdb-lock"). They take shared locks on it and trust that all holders see
+ * the same memory, which is true on one host only. Pure. */
 #ifndef FS_LOCK_SHARED_H
 #define FS_LOCK_SHARED_H
 
@@ -8,7 +8,8 @@
 
 /* Returns true if node is such a file, by its name. */
 bool shared_is_memory(const struct node *node);
-/* Returns true if node is a file of the database whose shared memory is at memory, or is that one. */
+/* Returns true if node is a file of the database whose shared memory is at memory, or is that
+ * one. */
 bool shared_covers(const struct node *memory, const struct node *node);
 
 #endif

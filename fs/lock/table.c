@@ -19,7 +19,8 @@
 struct bytes table_key(uint64_t ino, int64_t lease, struct arena *arena)
 {
     char *key = arena_alloc(arena, LOCK_KEY_SIZE + 1);
-    snprintf(key, LOCK_KEY_SIZE + 1, KV_LOCK_PREFIX "%016" PRIx64 "/%016" PRIx64, ino, (uint64_t)lease);
+    snprintf(key, LOCK_KEY_SIZE + 1, KV_LOCK_PREFIX "%016" PRIx64 "/%016" PRIx64, ino,
+             (uint64_t)lease);
     return bytes_of(key, LOCK_KEY_SIZE);
 }
 
@@ -49,12 +50,16 @@ struct locked *table_find(const struct fs_locks_table *table, const struct node 
     return find(table, node->told.attr.st_ino);
 }
 
-static void on_again(struct fs_timer *timer) { round_start(container_of(timer, struct locked, again)); }
+static void on_again(struct fs_timer *timer)
+{
+    round_start(container_of(timer, struct locked, again));
+}
 
 static struct locked *file_new(struct fs_locks_table *table, struct node *node)
 {
     struct locked *file = mem_xzalloc(sizeof(*file));
-    struct list *lists[] = {&file->of_shared, &file->arrived, &file->released, &file->asking, &file->granting, &file->releasing};
+    struct list *lists[] = {&file->of_shared, &file->arrived,  &file->released,
+                            &file->asking,    &file->granting, &file->releasing};
     for (size_t i = 0; i < ARRAY_COUNT(lists); i++)
         list_init(lists[i]);
     file->table = table;
@@ -87,12 +92,16 @@ static void file_free(struct locked *file)
 
 void table_sweep(struct locked *file)
 {
-    if (!file->held.count && !file->lease && list_is_empty(&file->arrived) && list_is_empty(&file->asking))
+    if (!file->held.count && !file->lease && list_is_empty(&file->arrived) &&
+        list_is_empty(&file->asking))
         file_free(file);
 }
 
 /* Has a round run soon. */
-static void wake(struct locked *file) { fs_timer_set(file->table->fs, &file->again, 0); }
+static void wake(struct locked *file)
+{
+    fs_timer_set(file->table->fs, &file->again, 0);
+}
 
 static void wake_all(struct fs_locks_table *table)
 {
@@ -129,7 +138,8 @@ void table_ask(struct fs_op *op)
     struct locked *file = table_find(table, op->node);
     file = file ? file : file_new(table, op->node);
     op->locking->lock.ino = file->ino;
-    if (table->fs->options.locks == FS_LOCKS_CLUSTER && table_is_local(table) && list_is_empty(&table->alone.link))
+    if (table->fs->options.locks == FS_LOCKS_CLUSTER && table_is_local(table) &&
+        list_is_empty(&table->alone.link))
         fs_timer_set(table->fs, &table->alone, ALONE_LOOK_MS);
     op_park(op, &file->arrived, ask_cancel);
     round_start(file);
@@ -147,7 +157,8 @@ void table_release(struct fs_op *op)
     struct locked *file = table_find(table, op->node);
     uint64_t ino = file->ino;
     const struct locking *locking = op->locking;
-    bool is_held = lock_set_meets(&file->held, &locking->lock);     /* another thread may have closed the file */
+    /* another thread may have closed the file */
+    bool is_held = lock_set_meets(&file->held, &locking->lock);
     table->count -= file->held.count;
     lock_set_cut(&file->held, &locking->lock);
     for (size_t i = 0; is_held && i < locking->replaced_count; i++)
@@ -156,7 +167,7 @@ void table_release(struct fs_op *op)
     table->count += file->held.count;
     file->is_lost = file->is_lost && file->held.count;
     op_park(op, &file->released, release_cancel);
-    file = find(table, ino);            /* an interrupted op has gone on already */
+    file = find(table, ino); /* an interrupted op has gone on already */
     if (file)
         round_start(file);
 }
@@ -175,7 +186,7 @@ static void on_changed(struct fs *fs, struct bytes key)
     if (lease == fs->locks->lease.id)
         mount_lease_check(&fs->locks->lease);
     if (file && lease == file->lease)
-        file->is_certain = false;       /* a txn that had timed out */
+        file->is_certain = false; /* a txn that had timed out */
     if (file)
         wake(file);
 }
@@ -188,7 +199,10 @@ static void lose(struct locked *file)
     file->lease = 0;
     file->is_certain = true;
     buf_clear(&file->published);
-    snprintf(line, sizeof line, "the locks on inode %" PRIu64 " have expired; saves to it fail until they are released", file->ino);
+    snprintf(line, sizeof line,
+             "the locks on inode %" PRIu64
+             " have expired; saves to it fail until they are released",
+             file->ino);
     if (file->is_lost && loop->say)
         loop->say(loop, LOG_LEVEL_WARNING, line);
 }
@@ -213,7 +227,8 @@ static bool needs_lease(struct mount_lease *lease)
     return table->fs->stopping ? table->fs->is_saving(table->fs) : table->files.count > 0;
 }
 
-static bool fence_of(struct fs *fs, const struct node *node, struct arena *arena, struct bytes *ret_key)
+static bool fence_of(struct fs *fs, const struct node *node, struct arena *arena,
+                     struct bytes *ret_key)
 {
     const struct locked *file = table_find(fs->locks, node);
     LIST_FOR_EACH(link, &fs->locks->shared) {
@@ -221,7 +236,8 @@ static bool fence_of(struct fs *fs, const struct node *node, struct arena *arena
         if (memory->held.count && shared_covers(memory->shared, node))
             file = memory;
     }
-    *ret_key = file && file->held.count && file->lease ? table_key(file->ino, file->lease, arena) : BYTES_EMPTY;
+    *ret_key = file && file->held.count && file->lease ? table_key(file->ino, file->lease, arena)
+                                                       : BYTES_EMPTY;
     return !file || !file->is_lost;
 }
 
@@ -232,7 +248,8 @@ enum err_code locks_open(struct fs *fs, struct err *err)
     (void)err;
     struct fs_locks_table *table = fs->locks = mem_xzalloc(sizeof(*table));
     table->fs = fs;
-    table->lease = (struct mount_lease){.ttl_s = LOCK_LEASE_S, .is_needed = needs_lease, .changed = on_lease};
+    table->lease =
+        (struct mount_lease){.ttl_s = LOCK_LEASE_S, .is_needed = needs_lease, .changed = on_lease};
     mount_lease_init(&table->lease, fs);
     list_init(&table->all);
     list_init(&table->shared);
@@ -242,9 +259,15 @@ enum err_code locks_open(struct fs *fs, struct err *err)
     return ERR_OK;
 }
 
-void locks_stop(struct fs *fs) { mount_lease_check(&fs->locks->lease); }
+void locks_stop(struct fs *fs)
+{
+    mount_lease_check(&fs->locks->lease);
+}
 
-bool locks_are_idle(const struct fs *fs) { return !fs->locks->busy_count && mount_lease_is_idle(&fs->locks->lease); }
+bool locks_are_idle(const struct fs *fs)
+{
+    return !fs->locks->busy_count && mount_lease_is_idle(&fs->locks->lease);
+}
 
 void locks_close(struct fs *fs)
 {
@@ -258,4 +281,7 @@ void locks_close(struct fs *fs)
     fs->locks = NULL;
 }
 
-size_t locks_count(const struct fs *fs) { return fs->locks->count; }
+size_t locks_count(const struct fs *fs)
+{
+    return fs->locks->count;
+}

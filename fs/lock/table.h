@@ -1,22 +1,26 @@
 /* The locks of a mount, by file, and how they hold across hosts.
  *
- * Each mount publishes its locks on a file as one key, KV_LOCK_PREFIX + file id + '/' + lease, which hangs on that lease.
- * All requests for a file are served in rounds, one at a time:
+ * Each mount publishes its locks on a file as one key, KV_LOCK_PREFIX + file id + '/' + lease,
+ * which hangs on that lease. All requests for a file are served in rounds, one at a time:
  *
- *     read the keys of the file ──▶ decide ──▶ put the own key, if no other was put since ──▶ answer
+ *     read the keys of the file ──▶ decide ──▶ put the own key, if no other was put since ──▶
+ *     answer
  *
- * A request that has to wait is decided again when a key of its file changes. A member that is alone publishes nothing; it
- * does so before a second one is admitted (KV_ADMIT_MS).
+ * A request that has to wait is decided again when a key of its file changes. A member that is
+ * alone publishes nothing; it does so before a second one is admitted (KV_ADMIT_MS).
  *
  * Invariants
  *   L1  a lock is published before it is granted, and ends here before it ends for others.
- *   L2  a save to a file with published locks compares that their key exists. If the lease has expired they are lost: saves
- *       and new locks are refused until their owners have given them up.
+ *   L2  a save to a file with published locks compares that their key exists. If the lease has
+ *       expired they are lost: saves and new locks are refused until their owners have given them
+ *       up.
  *   L3  of a file of shared memory (shared.h), one host at a time has POSIX locks.
- *   L4  after another host has changed such a database, a write lock on its shared memory comes first: its owner sets that
- *       up again. A read lock would mean that its owner trusts what is there.
- *   L5  all processes that use such a database have each of its files open at one node: only then do they share pages and
- *       image. One that opened a file before another host changed it may have an older node, and is refused.
+ *   L4  after another host has changed such a database, a write lock on its shared memory comes
+ *       first: its owner sets that up again. A read lock would mean that its owner trusts what is
+ *       there.
+ *   L5  all processes that use such a database have each of its files open at one node: only then
+ *       do they share pages and image. One that opened a file before another host changed it may
+ *       have an older node, and is refused.
  *
  * Loop thread alone.
  */
@@ -27,18 +31,20 @@
 #include "fs/tree/op.h"
 #include "fs/tree/mount_lease.h"
 
-#define LOCKS_MAX 65536                 /* of a mount; then ENOLCK */
-#define LOCK_LEASE_S 10                 /* a dead host's locks end after it; twice timeo, so elections lose none */
+#define LOCKS_MAX 65536 /* of a mount; then ENOLCK */
+/* a dead host's locks end after it; twice timeo, so elections lose none */
+#define LOCK_LEASE_S 10
 
 /* What a request keeps; in its arena. */
 struct locking {
-    struct lock lock;                   /* that it wants, or gives up */
-    struct lock *replaced;              /* by its grant; the owner gets them back if that is taken back */
+    struct lock lock;      /* that it wants, or gives up */
+    struct lock *replaced; /* by its grant; the owner gets them back if that is taken back */
     size_t replaced_count;
     bool sleeps;
-    bool was_blocked, is_checked;       /* it has waited; a deadlock was looked for since */
-    bool may_deadlock;                  /* its owner holds other locks */
-    /* Goes on when the lock is held, or the release is published. Errors, and GETLK, are answered by the table. */
+    bool was_blocked, is_checked; /* it has waited; a deadlock was looked for since */
+    bool may_deadlock;            /* its owner holds other locks */
+    /* Goes on when the lock is held, or the release is published. Errors, and GETLK, are answered
+     * by the table. */
     void (*next)(struct fs_op *op);
     /* op_lock.c */
     bool keeps_lock;
@@ -52,17 +58,19 @@ struct locked {
     struct hash_link by_ino;
     struct list all, of_shared;
     uint64_t ino;
-    struct node *shared;                /* referenced; NULL: no file of shared memory */
-    uint64_t caught_up;                 /* shared: handles up to this number know what other hosts did to the database */
+    struct node *shared; /* referenced; NULL: no file of shared memory */
+    /* shared: handles up to this number know what other hosts did to the database */
+    uint64_t caught_up;
     struct lock_set held;
     bool is_lost;
-    int64_t lease;                      /* under which a key may stand; 0: none does */
-    bool is_certain;                    /* and its value is: */
+    int64_t lease;   /* under which a key may stand; 0: none does */
+    bool is_certain; /* and its value is: */
     struct buf published;
     /* rounds */
-    struct list arrived;                /* ops for the next round that ask */
-    struct list released;               /* and that have given something up */
-    struct list asking, granting, releasing;    /* ops of this round; asking also has those that wait */
+    struct list arrived;  /* ops for the next round that ask */
+    struct list released; /* and that have given something up */
+    /* ops of this round; asking also has those that wait */
+    struct list asking, granting, releasing;
     bool is_busy, is_due;
     struct lock_set others;
     struct fs_task task;
@@ -74,9 +82,9 @@ struct fs_locks_table {
     struct mount_lease lease;
     struct hash_table files;
     struct list all, shared;
-    size_t count;                       /* of held locks */
+    size_t count; /* of held locks */
     uint32_t busy_count;
-    struct fs_timer alone;              /* looks whether the member still is */
+    struct fs_timer alone; /* looks whether the member still is */
 };
 
 /* Returns the file of node; NULL: it has neither locks nor requests. */

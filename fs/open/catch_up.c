@@ -1,23 +1,24 @@
-/* Moving a handle to a newer version of its file. It stays at the version it was opened at, so that archive readers and
- * programs that keep a file open for months read one version. It moves in three cases, and size, times and content
- * move together:
+/* Moving a handle to a newer version of its file. It stays at the version it was opened at, so that
+ * archive readers and programs that keep a file open for months read one version. It moves in three
+ * cases, and size, times and content move together:
  *
  *   a lock is taken through it             to the newest version
  *   it asks at the end for more            along appends: the newest version begins with its own
- *   it has done so for FOLLOWS_MS          it follows the file (tail -F): to the newest version, also a rewritten or
- *                                          truncated one
+ *   it has done so for FOLLOWS_MS          it follows the file (tail -F): to the newest version,
+ *                                          also a rewritten or truncated one
  *
- * Asking is READ at the end, and GETATTR by its process. Only a handle without unsaved changes moves. The maker of a new
- * file will write from its beginning, and the kernel asks for the attributes as soon as it is made: that does not move
- * it onto what another host has written there. */
+ * Asking is READ at the end, and GETATTR by its process. Only a handle without unsaved changes
+ * moves. The maker of a new file will write from its beginning, and the kernel asks for the
+ * attributes as soon as it is made: that does not move it onto what another host has written
+ * there. */
 #include "fs/open/handles.h"
 #include "proto/base/check.h"
 
 #define FOLLOWS_MS 1000
 
 struct catch_up {
-    uint64_t handle;                /* its id: GETATTR does not keep it open */
-    struct image *newest;           /* referenced; NULL: not known yet */
+    uint64_t handle;      /* its id: GETATTR does not keep it open */
+    struct image *newest; /* referenced; NULL: not known yet */
     bool is_locked;
     op_step step;
 };
@@ -36,7 +37,8 @@ void handle_note_read(struct handle *handle, bool reached_end, bool has_data)
         handle->asks_since_ms = 0;
 }
 
-/* An archive reader may have read the end last: it follows the file only once it asks there again. */
+/* An archive reader may have read the end last: it follows the file only once it asks there
+ * again. */
 static void note_asked(struct handle *handle)
 {
     if (handle->reached_end && handle->asks_since_ms == 0)
@@ -65,7 +67,8 @@ static void finish(struct fs_op *op, enum err_code code)
 
 static bool begins_with_own(const struct image *newest, const struct image *own)
 {
-    return own->content && own->content->is_read && rope_has_at(&newest->content->rope, 0, &own->content->rope);
+    return own->content && own->content->is_read &&
+           rope_has_at(&newest->content->rope, 0, &own->content->rope);
 }
 
 static void on_own_loaded(struct fs_op *op, enum err_code code)
@@ -98,11 +101,13 @@ static void on_looked_up(struct fs_op *op, enum err_code code)
 {
     struct catch_up *catch_up = op->keep.catch_up;
     struct handle *handle = movable_of(op);
-    if (code == ERR_OK && handle && !handle_on_found(handle->node, task_looked_key(&op->task), &op->task.file, op->task.kv.revision) &&
+    if (code == ERR_OK && handle &&
+        !handle_on_found(handle->node, task_looked_key(&op->task), &op->task.file,
+                         op->task.kv.revision) &&
         handle->image == handle->node->shared)
-        handle = NULL;                  /* it is on a newer version than the one that was found */
+        handle = NULL; /* it is on a newer version than the one that was found */
     bool is_newest = handle && op->task.file.mod_revision == handle->image->file.mod_revision;
-    if (code == ERR_OK && is_newest)        /* else other handles of this image have yet to move */
+    if (code == ERR_OK && is_newest) /* else other handles of this image have yet to move */
         handle->image->checked_revision = op->task.kv.revision;
     if (code != ERR_OK || !handle || is_newest) {
         finish(op, code);
@@ -120,7 +125,8 @@ static bool start(struct fs_op *op, struct handle *handle, bool is_locked, op_st
     *catch_up = (struct catch_up){.handle = handle->id, .is_locked = is_locked, .step = step};
     op->keep.catch_up = catch_up;
     /* The member has applied what gave the lock, unless that is a local one. */
-    handle_look(op, handle->node, is_locked && op->task.fs->options.locks == FS_LOCKS_LOCAL, on_looked_up);
+    handle_look(op, handle->node, is_locked && op->task.fs->options.locks == FS_LOCKS_LOCAL,
+                on_looked_up);
     return true;
 }
 
@@ -128,7 +134,8 @@ bool handle_catch_up(struct fs_op *op, struct handle *handle, op_step step)
 {
     note_asked(handle);
     return is_movable(handle) && !handle->image->made_here &&
-           fs_status(op->task.fs)->revision > handle->image->checked_revision && start(op, handle, false, step);
+           fs_status(op->task.fs)->revision > handle->image->checked_revision &&
+           start(op, handle, false, step);
 }
 
 bool handle_catch_up_locked(struct fs_op *op, struct handle *handle, op_step step)

@@ -1,13 +1,15 @@
-/* Conflicts: content that programs have written and that could not be saved. close(2) is answered when the conflict
- * is durable in the data folder (conflict_store.h), and .fs/conflicts/ shows it until it is dropped.
+/* Conflicts: content that programs have written and that could not be saved. close(2) is answered
+ * when the conflict is durable in the data folder (conflict_store.h), and .fs/conflicts/ shows it
+ * until it is dropped.
  *
  *                   saved in a later try, or found in history
  *        ┌──────────────────────────────────────────────────────▶ gone
- *   staged bytes ──▶ conflict, unsettled ──▶ conflict ──▶ dropped by its owner, or the oldest one at a limit
- *        └───────────────────────────────────▲
+ *   staged bytes ──▶ conflict, unsettled ──▶ conflict ──▶ dropped by its owner, or the oldest one
+ *        at a limit └───────────────────────────────────▲
  *
- * It is unsettled while it is not known whether the save happened (attempt.h). The mount finds out when the quorum is
- * back. What did not happen stays a conflict: close has returned an error, so nothing publishes it by itself.
+ * It is unsettled while it is not known whether the save happened (attempt.h). The mount finds out
+ * when the quorum is back. What did not happen stays a conflict: close has returned an error, so
+ * nothing publishes it by itself.
  *
  * Invariants
  *   C1  a conflict is shown once it is durable.
@@ -21,18 +23,18 @@
 #include "fs/tree/op.h"
 
 /* At either limit the oldest conflicts go, with a line in the log. */
-#define CONFLICTS_MAX 1000                  /* a folder that a person can read */
-#define CONFLICT_BYTES_MAX (256LL * MIB)    /* of the disk that the member needs, too */
+#define CONFLICTS_MAX 1000               /* a folder that a person can read */
+#define CONFLICT_BYTES_MAX (256LL * MIB) /* of the disk that the member needs, too */
 
 struct conflict {
-    char name[NAME_SIZE_MAX + 1];           /* unique; a file name: time, then the file's own */
-    struct blob *content;                   /* NULL: in the data folder */
-    uint64_t size;                          /* of the content */
-    uint64_t number;                        /* from 1 on; never used again by this mount */
-    struct bytes key;                       /* owned */
-    uid_t uid;                              /* the file's owner */
+    char name[NAME_SIZE_MAX + 1]; /* unique; a file name: time, then the file's own */
+    struct blob *content;         /* NULL: in the data folder */
+    uint64_t size;                /* of the content */
+    uint64_t number;              /* from 1 on; never used again by this mount */
+    struct bytes key;             /* owned */
+    uid_t uid;                    /* the file's owner */
     gid_t gid;
-    kv_time time;                           /* this host's clock */
+    kv_time time; /* this host's clock */
     bool is_unsettled;
 };
 
@@ -53,12 +55,12 @@ const struct conflict *conflicts_find(const struct fs *fs, uint64_t number);
 /* How many have made room for newer ones since the mount. */
 uint64_t conflicts_evicted(const struct fs *fs);
 
-/* Reads the content; step may run before this returns. content is borrowed for the call. Errors: NOT_FOUND,
- * CORRUPT, IO. */
+/* Reads the content; step may run before this returns. content is borrowed for the call. Errors:
+ * NOT_FOUND, CORRUPT, IO. */
 typedef void (*conflict_step)(struct fs_op *op, enum err_code code, struct bytes content);
 void conflict_read(struct fs_op *op, const struct conflict *conflict, conflict_step step);
-/* Forgets the conflicts whose file somebody has removed ("concordfs conflicts drop"); then step(op, OK), maybe before
- * this returns. */
+/* Forgets the conflicts whose file somebody has removed ("concordfs conflicts drop"); then step(op,
+ * OK), maybe before this returns. */
 void conflicts_look_again(struct fs_op *op, op_step step);
 
 /* ---- for the files of this room ---- */
@@ -66,16 +68,17 @@ void conflicts_look_again(struct fs_op *op, op_step step);
 struct image;
 typedef void (*conflict_kept)(struct image *image, enum err_code code);
 
-/* Keeps what image has staged, in the place of an earlier conflict with the same bytes. code says why it was not saved;
- * NOT_FOUND: the file is gone. True: then(image, OK, or why it is lost) follows when it is durable. False: there is
- * nothing to wait for. The image lives until then. */
+/* Keeps what image has staged, in the place of an earlier conflict with the same bytes. code says
+ * why it was not saved; NOT_FOUND: the file is gone. True: then(image, OK, or why it is lost)
+ * follows when it is durable. False: there is nothing to wait for. The image lives until then. */
 bool conflict_keep(struct image *image, enum err_code code, conflict_kept then);
-/* The same for an image whose next WRITE was refused for want of a quorum. Its writer knows, and waits for nothing. */
+/* The same for an image whose next WRITE was refused for want of a quorum. Its writer knows, and
+ * waits for nothing. */
 void conflict_keep_refused(struct image *image);
 /* What image had staged is saved: its conflict goes. */
 void conflict_on_saved(struct image *image);
-/* Nobody tries to save image any more: finds out whether its last attempt happened, if that is open and a conflict
- * depends on it. */
+/* Nobody tries to save image any more: finds out whether its last attempt happened, if that is open
+ * and a conflict depends on it. */
 void conflict_on_given_up(struct image *image);
 
 /* It is known whether the conflict of that number was saved after all: then it goes. */

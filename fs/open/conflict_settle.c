@@ -1,4 +1,5 @@
-/* Finds out whether the saves happened whose outcome was not known when their files were closed (conflict.h). */
+/* Finds out whether the saves happened whose outcome was not known when their files were closed
+ * (conflict.h). */
 #include <stdlib.h>
 
 #include "fs/open/conflict.h"
@@ -6,7 +7,8 @@
 #include "proto/base/mem.h"
 
 #define LOOK_MS 1000
-#define LOOKS_MAX 3             /* while its base stands it may come yet, from a member that had lost its leader */
+/* while its base stands it may come yet, from a member that had lost its leader */
+#define LOOKS_MAX 3
 
 struct settlings {
     struct fs *fs;
@@ -21,7 +23,7 @@ struct settling {
     struct fs_timer again;
     struct attempt attempt;
     uint64_t conflict;
-    bool has_more;              /* the conflict has bytes that the attempt had not */
+    bool has_more; /* the conflict has bytes that the attempt had not */
     uint32_t looks;
 };
 
@@ -75,8 +77,8 @@ static void on_current(struct fs_task *task, enum err_code code)
     const struct kv_range_result *range = &task->kv.result.range;
     bool creates = settling->attempt.creates;
     if (code == ERR_OK && (!creates || range->count)) {
-        attempt_settle(&settling->attempt, task, creates ? range->items[0].create_revision : task->kv.revision,
-                       on_settled);
+        attempt_settle(&settling->attempt, task,
+                       creates ? range->items[0].create_revision : task->kv.revision, on_settled);
         return;
     }
     settling->of->running--;
@@ -124,4 +126,7 @@ void settlings_free(struct settlings *settlings)
     free(settlings);
 }
 
-bool settlings_are_idle(const struct settlings *settlings) { return settlings->running == 0; }
+bool settlings_are_idle(const struct settlings *settlings)
+{
+    return settlings->running == 0;
+}

@@ -15,14 +15,23 @@
 #include "proto/base/wire.h"
 
 #define MAGIC "cfslost1"
-#define START_SIZE 16                       /* magic, size and sum of the head */
+#define START_SIZE 16 /* magic, size and sum of the head */
 #define HEAD_SIZE_MAX (KEY_SIZE_MAX + 4096)
-#define CONTENT_SIZE_MAX (1LL << 30)        /* bounds what a damaged head can make a reader allocate */
+#define CONTENT_SIZE_MAX (1LL << 30) /* bounds what a damaged head can make a reader allocate */
 #define NEW_PREFIX ".new-"
 
 enum {
-    FIELD_NUMBER = 1, FIELD_KEY, FIELD_UID, FIELD_GID, FIELD_MODE, FIELD_TIME, FIELD_BASE, FIELD_UNSETTLED,
-    FIELD_REASON, FIELD_SIZE, FIELD_SUM,
+    FIELD_NUMBER = 1,
+    FIELD_KEY,
+    FIELD_UID,
+    FIELD_GID,
+    FIELD_MODE,
+    FIELD_TIME,
+    FIELD_BASE,
+    FIELD_UNSETTLED,
+    FIELD_REASON,
+    FIELD_SIZE,
+    FIELD_SUM,
 };
 
 void conflict_record_release(struct conflict_record *record)
@@ -65,22 +74,45 @@ static void encode(const struct conflict_record *record, struct bytes content, s
     buf_release(&head);
 }
 
-static void take_field(struct cursor *cursor, const struct wire_field *field, struct conflict_record *ret,
-                       uint32_t *ret_sum)
+static void take_field(struct cursor *cursor, const struct wire_field *field,
+                       struct conflict_record *ret, uint32_t *ret_sum)
 {
     switch (field->number) {
-    case FIELD_NUMBER: ret->number = wire_u64(cursor, field); break;
-    case FIELD_KEY: ret->key = wire_bytes(cursor, field); break;
-    case FIELD_UID: ret->uid = wire_below(cursor, field, UINT32_MAX); break;
-    case FIELD_GID: ret->gid = wire_below(cursor, field, UINT32_MAX); break;
-    case FIELD_MODE: ret->mode = wire_below(cursor, field, 07777); break;
-    case FIELD_TIME: ret->time = wire_i64(cursor, field); break;
-    case FIELD_BASE: ret->base = wire_i64(cursor, field); break;
-    case FIELD_UNSETTLED: ret->is_unsettled = wire_bool(cursor, field); break;
-    case FIELD_REASON: ret->reason = wire_bytes(cursor, field); break;
-    case FIELD_SIZE: ret->size = wire_u64(cursor, field); break;
-    case FIELD_SUM: *ret_sum = wire_below(cursor, field, UINT32_MAX); break;
-    default: break;
+    case FIELD_NUMBER:
+        ret->number = wire_u64(cursor, field);
+        break;
+    case FIELD_KEY:
+        ret->key = wire_bytes(cursor, field);
+        break;
+    case FIELD_UID:
+        ret->uid = wire_below(cursor, field, UINT32_MAX);
+        break;
+    case FIELD_GID:
+        ret->gid = wire_below(cursor, field, UINT32_MAX);
+        break;
+    case FIELD_MODE:
+        ret->mode = wire_below(cursor, field, 07777);
+        break;
+    case FIELD_TIME:
+        ret->time = wire_i64(cursor, field);
+        break;
+    case FIELD_BASE:
+        ret->base = wire_i64(cursor, field);
+        break;
+    case FIELD_UNSETTLED:
+        ret->is_unsettled = wire_bool(cursor, field);
+        break;
+    case FIELD_REASON:
+        ret->reason = wire_bytes(cursor, field);
+        break;
+    case FIELD_SIZE:
+        ret->size = wire_u64(cursor, field);
+        break;
+    case FIELD_SUM:
+        *ret_sum = wire_below(cursor, field, UINT32_MAX);
+        break;
+    default:
+        break;
     }
 }
 
@@ -141,8 +173,9 @@ static bool write_file(int folder, const char *name, struct bytes head, struct b
     return ok;
 }
 
-enum err_code conflict_store_write(const char *folder, const char *name, const struct conflict_record *record,
-                                   struct bytes content, struct err *err)
+enum err_code conflict_store_write(const char *folder, const char *name,
+                                   const struct conflict_record *record, struct bytes content,
+                                   struct err *err)
 {
     int fd = -1;
     enum err_code code = make_folder(folder, &fd, err);
@@ -234,7 +267,8 @@ enum err_code conflict_store_read(const char *folder, const char *name, struct c
     return code;
 }
 
-enum err_code conflict_store_settle(const char *folder, const char *name, const char *reason, struct err *err)
+enum err_code conflict_store_settle(const char *folder, const char *name, const char *reason,
+                                    struct err *err)
 {
     struct conflict_record record;
     struct bytes content;
@@ -276,7 +310,7 @@ static void add_file(const char *folder, const char *name, struct conflict_files
     struct conflict_file *file = &ret->files[ret->count];
     *file = (struct conflict_file){.name = mem_xstrdup(name)};
     file->code = conflict_store_read(folder, name, &file->record, NULL, NULL);
-    if (file->code == ERR_NOT_FOUND)        /* removed meanwhile */
+    if (file->code == ERR_NOT_FOUND) /* removed meanwhile */
         free(file->name);
     else
         ret->count++;

@@ -1,8 +1,8 @@
-/* ESTALE makes the kernel walk a path again, exactly once. So a thread gets it once, and what it gets is remembered
- * until it has opened something. */
+/* ESTALE makes the kernel walk a path again, exactly once. So a thread gets it once, and what it
+ * gets is remembered until it has opened something. */
 #include "fs/open/handles.h"
 
-#define ESTALE_FORGET_MS 1000       /* a thread that was sent to walk again does so at once */
+#define ESTALE_FORGET_MS 1000 /* a thread that was sent to walk again does so at once */
 
 static struct estale *estale_find(struct handles *handles, pid_t thread)
 {

@@ -1,9 +1,11 @@
-/* What all open files of a mount share: the table of handles, the images, their contents, the kept conflicts; and
- * the handle itself, an open file description. For the files of this room and fs/request/op_file.c.
+/* What all open files of a mount share: the table of handles, the images, their contents, the kept
+ * conflicts; and the handle itself, an open file description. For the files of this room and
+ * fs/request/op_file.c.
  *
  * Invariants
  *   H1  a handle is in its image's list and holds a reference on the image until RELEASE.
- *   H2  all handles of a node at one version share its image, node->shared, but for those that rewrite the file
+ *   H2  all handles of a node at one version share its image, node->shared, but for those that
+ *       rewrite the file
  *   H3  one save of a node at a time (node->saver).
  *
  * Loop thread alone.
@@ -22,85 +24,88 @@
 #include "proto/base/hash_table.h"
 #include "proto/base/rand.h"
 
-#define CONTENT_BYTES_MAX (128LL * MIB)     /* of versions kept for readers; beyond it the longest unused
-                                               is read again when it is needed */
-#define UNUSED_CONTENTS_MAX 128             /* small versions kept for the next OPEN */
+/* of versions kept for readers; beyond it the longest unused is read again when it is needed */
+#define CONTENT_BYTES_MAX (128LL * MIB)
+#define UNUSED_CONTENTS_MAX 128 /* small versions kept for the next OPEN */
 #define UNUSED_CONTENT_SIZE_MAX (64 * KIB)
-#define HANDLES_MAX 65536                   /* then ENFILE */
+#define HANDLES_MAX 65536 /* then ENFILE */
 #define ESTALE_THREADS_MAX 1024
 
-/* One version's bytes, shared by every image that stands on it; a small one stays for a while without any. */
+/* One version's bytes, shared by every image that stands on it; a small one stays for a while
+ * without any. */
 struct content {
     struct hash_link by_version;
-    struct list used;                       /* longest unused first */
-    struct list unused;                     /* without references: the longest so first */
-    struct bytes key;                       /* owned */
+    struct list used;   /* longest unused first */
+    struct list unused; /* without references: the longest so first */
+    struct bytes key;   /* owned */
     kv_rev mod_revision;
-    bool is_read;                           /* false: not yet, or dropped */
+    bool is_read; /* false: not yet, or dropped */
     struct rope rope;
-    uint64_t bytes;                         /* of memory */
+    uint64_t bytes; /* of memory */
     uint32_t references;
 };
 
 struct estale {
     pid_t thread;
     int64_t at_ms;
-    uint64_t request;                       /* fs->requests at that answer */
+    uint64_t request; /* fs->requests at that answer */
 };
 
-#define RECENT_MOVES 32         /* more than are made between an answer of the kv and the step that it runs */
+/* more than are made between an answer of the kv and the step that it runs */
+#define RECENT_MOVES 32
 
 struct recent_move {
-    kv_rev revision;                        /* 0: none */
+    kv_rev revision; /* 0: none */
     struct buf from, to;
     bool exchange;
 };
 
 struct handles {
     struct fs *fs;
-    struct list images;                     /* all, oldest first */
+    struct list images; /* all, oldest first */
     struct handle **slots;
     uint32_t *generations;
-    uint32_t *free_slots;                   /* a stack */
+    uint32_t *free_slots; /* a stack */
     uint32_t slot_count, count;
-    struct hash_table own;                  /* handles by node and process */
-    uint64_t opened;                        /* so far: the order of opening */
-    struct hash_table contents;             /* by mod revision */
+    struct hash_table own;      /* handles by node and process */
+    uint64_t opened;            /* so far: the order of opening */
+    struct hash_table contents; /* by mod revision */
     struct list used_contents, unused_contents;
     size_t unused_content_count;
     uint64_t content_bytes;
-    struct shares shares;                   /* of unsaved content */
+    struct shares shares; /* of unsaved content */
     struct uploads uploads;
     struct process_door *processes;
     struct estale estale[ESTALE_THREADS_MAX];
     uint32_t estale_count;
-    uint32_t saves;                         /* running */
-    struct turns turns;                     /* saves that wait */
-    struct conflicts *conflicts;            /* conflict.c */
-    struct recent_move recent_moves[RECENT_MOVES];      /* the oldest is at recent_next */
+    uint32_t saves;                                /* running */
+    struct turns turns;                            /* saves that wait */
+    struct conflicts *conflicts;                   /* conflict.c */
+    struct recent_move recent_moves[RECENT_MOVES]; /* the oldest is at recent_next */
     uint32_t recent_next;
-    struct rand rand;                       /* file ids */
+    struct rand rand; /* file ids */
 };
 
 struct handle {
     struct list of_image, of_node;
     struct hash_link own;
     struct image *image;
-    struct node *node;                      /* the kernel opened it there; referenced */
-    uint64_t id;                            /* what the kernel calls it */
-    uint64_t number;                        /* handles->opened */
-    int flags;                              /* of open(2) */
+    struct node *node; /* the kernel opened it there; referenced */
+    uint64_t id;       /* what the kernel calls it */
+    uint64_t number;   /* handles->opened */
+    int flags;         /* of open(2) */
     bool readable, writable;
-    bool wrote;                             /* a WRITE came through it */
-    bool changed;                           /* a WRITE, or a change of size */
-    int refused;                            /* errno of a refused WRITE: later ones get it too, and what was written
-                                               is not published; 0: none */
-    int64_t checked_ms;                     /* when a save was last found possible (op_file.c) */
-    bool reached_end;                       /* by its last READ */
-    bool is_admitted;                       /* its process may use the database that it is a file of (fs/lock) */
-    bool has_moved;                         /* to a version of another host; fs/lock clears it */
-    int64_t asks_since_ms;                  /* since when it asks there for more; 0: it does not */
-    struct caller caller;                   /* that opened it */
+    bool wrote;   /* a WRITE came through it */
+    bool changed; /* a WRITE, or a change of size */
+    /* errno of a refused WRITE: later ones get it too, and what was written is not published; 0:
+     * none */
+    int refused;
+    int64_t checked_ms;    /* when a save was last found possible (op_file.c) */
+    bool reached_end;      /* by its last READ */
+    bool is_admitted;      /* its process may use the database that it is a file of (fs/lock) */
+    bool has_moved;        /* to a version of another host; fs/lock clears it */
+    int64_t asks_since_ms; /* since when it asks there for more; 0: it does not */
+    struct caller caller;  /* that opened it */
     struct process opener;
     struct flush flush;
 };
@@ -127,8 +132,9 @@ static inline bool handle_is_alone(const struct handle *handle)
 {
     return handle->of_image.next == handle->of_image.previous;
 }
-/* The handles of node that the thread's process has opened, one after the other, in any order; after NULL the first one.
- * Callers that are not visible from here (thread 0) count as one process. */
+/* The handles of node that the thread's process has opened, one after the other, in any order;
+ * after NULL the first one. Callers that are not visible from here (thread 0) count as one
+ * process. */
 struct handle *handle_next_own(const struct node *node, pid_t thread, const struct handle *handle);
 /* Recomputes node->pinned_revision; of all nodes whose handles show image. */
 void image_update_pins(struct node *node);
@@ -138,17 +144,18 @@ void image_update_all_pins(const struct image *image);
 
 /* Notes a READ: whether it reached the end of the file, and got something. */
 void handle_note_read(struct handle *handle, bool reached_end, bool has_data);
-/* Moves handle along appends, or to the newest version when it follows the file; step runs then, always with OK. Uses
- * op->keep. False: nothing is to be done, and step is not called. */
+/* Moves handle along appends, or to the newest version when it follows the file; step runs then,
+ * always with OK. Uses op->keep. False: nothing is to be done, and step is not called. */
 bool handle_catch_up(struct fs_op *op, struct handle *handle, op_step step);
-/* The same to the newest version, whatever it holds: a lock was taken through handle. Here step gets errors. */
+/* The same to the newest version, whatever it holds: a lock was taken through handle. Here step
+ * gets errors. */
 bool handle_catch_up_locked(struct fs_op *op, struct handle *handle, op_step step);
 
 /* ---- estale.c: ESTALE is answered to a thread once, because the kernel retries once ---- */
 
 bool estale_may_answer(struct handles *handles, pid_t thread);
-/* Whether this thread got ESTALE, has walked to node since, and has not arrived yet: it looks for the file that
- * stood there then. */
+/* Whether this thread got ESTALE, has walked to node since, and has not arrived yet: it looks for
+ * the file that stood there then. */
 bool estale_walked_since(struct handles *handles, pid_t thread, const struct node *node);
 void estale_forget(struct handles *handles, pid_t thread);
 
@@ -156,13 +163,13 @@ void estale_forget(struct handles *handles, pid_t thread);
 
 struct content *content_get(struct handles *handles, struct bytes key, kv_rev mod_revision);
 void content_unref(struct handles *handles, struct content *content);
-void contents_release(struct handles *handles);         /* those without references; no other is there */
+void contents_release(struct handles *handles); /* those without references; no other is there */
 void content_fill(struct handles *handles, struct content *content, const struct rope *rope);
 /* Makes ret the content of an item that was read with want_lists. */
 void content_decode(struct handles *handles, const struct kv_item *item, struct rope *ret);
 void content_touch(struct handles *handles, struct content *content);
-/* Has the image's version read; step gets OK with image->content->rope there. One that is there already is used
- * at once: false, and step is not called. COMPACTED: it is gone. */
+/* Has the image's version read; step gets OK with image->content->rope there. One that is there
+ * already is used at once: false, and step is not called. COMPACTED: it is gone. */
 bool content_load(struct fs_op *op, struct image *image, op_step step);
 
 #endif

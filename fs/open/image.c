@@ -55,7 +55,7 @@ struct image *image_share(struct handles *handles, struct node *node, const stru
     struct image *shared = node->shared;
     if (shared && !shared->removed && shared->file.mod_revision == file->mod_revision) {
         if (!image_is_dirty(shared))
-            image_set_file(shared, file);       /* its attributes may have changed */
+            image_set_file(shared, file); /* its attributes may have changed */
         shared->checked_revision = store_revision;
         return image_ref(shared);
     }
@@ -219,8 +219,8 @@ void image_overlay(struct fs *fs, struct node *node, struct fs_file *file)
 
 /* ---- changing it ---- */
 
-/* The share of the process that opened the file for writing. What truncate(2) does is saved at once, and counts
- * together. */
+/* The share of the process that opened the file for writing. What truncate(2) does is saved at
+ * once, and counts together. */
 static struct share *share_for(struct image *image)
 {
     LIST_FOR_EACH(link, &image->shown_by) {
@@ -248,7 +248,8 @@ bool image_begin(struct fs_op *op, struct image *image, bool empty, op_step step
     if (!empty && content_load(op, image, step))
         return true;
     struct share *share = share_for(image);
-    *ret_code = staging_begin(&image->staging, share, empty ? &(struct rope){0} : &image->content->rope);
+    *ret_code =
+        staging_begin(&image->staging, share, empty ? &(struct rope){0} : &image->content->rope);
     share_unref(share);
     image->was_changed = true;
     return false;
@@ -259,18 +260,20 @@ bool image_has_room(const struct image *image, uint64_t size, uint64_t written)
 {
     uint64_t old = image->staging.view.size, needed = size > old ? size : old;
     if (needed > FILE_SIZE_WHOLE && fs_has_level(image->handles->fs, LEVEL_FILES))
-        needed = (image->unsent + written < needed ? image->unsent + written : needed) + image->handles->uploads.queued_bytes;
-    return image->removed || fs_has_room(image->handles->fs, buf_bytes(&image->place), needed, image->node->pending);
+        needed = (image->unsent + written < needed ? image->unsent + written : needed) +
+                 image->handles->uploads.queued_bytes;
+    return image->removed ||
+           fs_has_room(image->handles->fs, buf_bytes(&image->place), needed, image->node->pending);
 }
 
 /* ---- large files ---- */
 
 struct preparing {
     struct fs_op *op;
-    struct image *image;                /* referenced */
+    struct image *image; /* referenced */
     struct upload_wait wait;
     uint64_t start;
-    struct rope crowd;                  /* as it was when it was found */
+    struct rope crowd; /* as it was when it was found */
 };
 
 static void prepared(struct preparing *preparing, enum err_code code)
@@ -281,7 +284,8 @@ static void prepared(struct preparing *preparing, enum err_code code)
     image_unref(image);
 }
 
-/* Lets the write go on after a failure, too: the pieces are still here, and the save sends them again. */
+/* Lets the write go on after a failure, too: the pieces are still here, and the save sends them
+ * again. */
 static void on_uploaded(struct upload_wait *wait, enum err_code code)
 {
     (void)code;
@@ -302,15 +306,17 @@ bool image_prepare(struct fs_op *op, struct image *image, uint64_t offset, op_st
     struct uploads *uploads = &image->handles->uploads;
     const struct rope *view = staging_view(&image->staging);
     struct extent crowd = {0};
-    bool is_ahead = uploads->queued_bytes > UPLOAD_AHEAD_BYTES && offset == image->run_end && offset > FILE_SIZE_WHOLE;
+    bool is_ahead = uploads->queued_bytes > UPLOAD_AHEAD_BYTES && offset == image->run_end &&
+                    offset > FILE_SIZE_WHOLE;
     if (!is_ahead && !rope_find_crowd(view, offset, offset, &crowd))
         return false;
     struct preparing *preparing = op->task.loading = ARENA_NEW(&op->task.arena, struct preparing);
-    *preparing = (struct preparing){.op = op, .image = image_ref(image), .wait.done = on_uploaded, .start = crowd.start};
+    *preparing = (struct preparing){
+        .op = op, .image = image_ref(image), .wait.done = on_uploaded, .start = crowd.start};
     op->step = step;
     op_keep_data(op);
     if (is_ahead) {
-        fs_timer_cancel(&image->timer);         /* this is no pause of the writer */
+        fs_timer_cancel(&image->timer); /* this is no pause of the writer */
         upload_await(uploads, &preparing->wait);
     } else {
         rope_copy(&preparing->crowd, 0, view, crowd.start, crowd.size);
@@ -327,17 +333,20 @@ void image_on_written(struct image *image, uint64_t offset, uint64_t size)
     image->appended += size;
     image->unsent += size;
     uint64_t end = image->run_end - image->run_end % PIECE_SIZE;
-    if (end < image->run_start + UPLOAD_TXN_BYTES || image->run_end <= FILE_SIZE_WHOLE || image->removed ||
-        !fs_has_level(image->handles->fs, LEVEL_FILES))
+    if (end < image->run_start + UPLOAD_TXN_BYTES || image->run_end <= FILE_SIZE_WHOLE ||
+        image->removed || !fs_has_level(image->handles->fs, LEVEL_FILES))
         return;
-    (void)upload_range(&image->handles->uploads, staging_view(&image->staging), image->run_start, end);
-    image->unsent -= end - image->run_start < image->unsent ? end - image->run_start : image->unsent;
+    (void)upload_range(&image->handles->uploads, staging_view(&image->staging), image->run_start,
+                       end);
+    image->unsent -=
+        end - image->run_start < image->unsent ? end - image->run_start : image->unsent;
     image->run_start = end;
 }
 
 /* ---- timers ---- */
 
-/* Other hosts see the first line after a pause soon, and no more than one save a second after that. */
+/* Other hosts see the first line after a pause soon, and no more than one save a second after
+ * that. */
 static int64_t append_delay_ms(const struct image *image)
 {
     int64_t since = fs_now_ms() - image->saved_ms;

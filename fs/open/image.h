@@ -1,10 +1,12 @@
-/* An image: one file's bytes and attributes as programs of this host see them. It stands on a version (`file`;
- * `content` has its bytes once they were read). With the first change its `staging` begins, and reads go there. A
- * save (save.h) publishes what is staged and moves the image on to the version it made.
+/* An image: one file's bytes and attributes as programs of this host see them. It stands on a
+ * version (`file`; `content` has its bytes once they were read). With the first change its
+ * `staging` begins, and reads go there. A save (save.h) publishes what is staged and moves the
+ * image on to the version it made.
  *
- * Handles (handle.h) are open file descriptions; each shows one image. Handles at one version share an image, so that
- * an update in place is seen by all programs of this host at once, as on a local disk; other hosts see it when it is
- * saved. A rewrite (OPEN with O_TRUNC) has an image of its own, and appears whole, here and elsewhere.
+ * Handles (handle.h) are open file descriptions; each shows one image. Handles at one version share
+ * an image, so that an update in place is seen by all programs of this host at once, as on a local
+ * disk; other hosts see it when it is saved. A rewrite (OPEN with O_TRUNC) has an image of its own,
+ * and appears whole, here and elsewhere.
  *
  * Invariants
  *   G1  an image holds a reference on its node as long as it lives.
@@ -22,10 +24,10 @@
 #include "fs/staging/staging.h"
 #include "fs/tree/access.h"
 
-#define APPEND_MS 1000                      /* between two saves of a writer that goes on appending */
-#define APPEND_FIRST_MS 50                  /* after a pause */
-#define NEW_PAUSE_MS 1000                   /* of a new file's writer, after which other hosts see it */
-#define RETRY_MS 5000                       /* after a refused save of appends */
+#define APPEND_MS 1000     /* between two saves of a writer that goes on appending */
+#define APPEND_FIRST_MS 50 /* after a pause */
+#define NEW_PAUSE_MS 1000  /* of a new file's writer, after which other hosts see it */
+#define RETRY_MS 5000      /* after a refused save of appends */
 #define APPEND_BYTES_MAX (64 * KIB)
 
 struct handles;
@@ -35,48 +37,49 @@ struct image {
     struct handles *handles;
     struct node *node;
     struct list all, of_node;
-    struct list shown_by;                   /* handles; empty: truncate(2)'s own, or closed and being saved */
-    uint32_t readers, writers;              /* of them */
-    uint64_t number;                        /* handles->opened: the order of opening */
+    struct list shown_by;      /* handles; empty: truncate(2)'s own, or closed and being saved */
+    uint32_t readers, writers; /* of them */
+    uint64_t number;           /* handles->opened: the order of opening */
     uint32_t references;
 
     /* the version it stands on */
     struct fs_file file;
-    struct arena arena;                     /* of file.meta's xattrs */
-    struct buf key;                         /* of that version */
-    struct buf place;                       /* where the file is now: renames are followed, also other hosts' */
-    kv_rev store_revision;                  /* the file was this at that revision of the store */
-    kv_rev checked_revision;                /* up to which it is known to be the newest version */
+    struct arena arena;      /* of file.meta's xattrs */
+    struct buf key;          /* of that version */
+    struct buf place;        /* where the file is now: renames are followed, also other hosts' */
+    kv_rev store_revision;   /* the file was this at that revision of the store */
+    kv_rev checked_revision; /* up to which it is known to be the newest version */
     struct content *content;
-    bool removed;                           /* its file is gone: what is written stays here */
+    bool removed; /* its file is gone: what is written stays here */
 
-    bool is_apart;                          /* a rewrite: no other handle joins it */
-    bool is_new;                            /* made by CREATE, and never closed since: there is no saved version to
-                                               protect, so each pause of its writer publishes */
+    bool is_apart; /* a rewrite: no other handle joins it */
+    /* made by CREATE, and never closed since: there is no saved version to protect, so each pause
+     * of its writer publishes */
+    bool is_new;
 
-    struct caller maker;                    /* of a pending name */
+    struct caller maker; /* of a pending name */
 
     /* what is written over it */
     struct staging staging;
-    bool was_changed;                       /* the staging has begun, now or before a save */
-    kv_time touched;                        /* last write, this host's clock: shown until it is saved */
-    bool appends;                           /* the last write was an append */
-    size_t appended;                        /* bytes since the last save began */
-    uint64_t unsent;                        /* of them, about how many are not on their way to the store */
-    uint64_t run_start, run_end;            /* what was written last without a seek, and is not on its way */
-    int64_t saved_ms;                       /* when a save last ended; 0: never */
+    bool was_changed;            /* the staging has begun, now or before a save */
+    kv_time touched;             /* last write, this host's clock: shown until it is saved */
+    bool appends;                /* the last write was an append */
+    size_t appended;             /* bytes since the last save began */
+    uint64_t unsent;             /* of them, about how many are not on their way to the store */
+    uint64_t run_start, run_end; /* what was written last without a seek, and is not on its way */
+    int64_t saved_ms;            /* when a save last ended; 0: never */
     struct fs_timer timer;
 
     /* saving */
     struct save save;
-    struct moves moves;                     /* renames since it was based */
-    struct attempt attempt;                 /* open: what is frozen may have been saved */
-    bool made_here;                         /* by CREATE with O_EXCL, not written yet */
-    bool refused;                           /* a caller was told that it is not saved */
-    bool conflict_kept;                     /* what is staged is in a conflict (conflict.h) */
-    uint64_t conflict;                      /* the one that goes when what is staged is saved; 0: none */
-    bool needs_base;                        /* written under a lock that is gone: it replaces no other version */
-    bool closed;                            /* no handle can save it any more */
+    struct moves moves;     /* renames since it was based */
+    struct attempt attempt; /* open: what is frozen may have been saved */
+    bool made_here;         /* by CREATE with O_EXCL, not written yet */
+    bool refused;           /* a caller was told that it is not saved */
+    bool conflict_kept;     /* what is staged is in a conflict (conflict.h) */
+    uint64_t conflict;      /* the one that goes when what is staged is saved; 0: none */
+    bool needs_base;        /* written under a lock that is gone: it replaces no other version */
+    bool closed;            /* no handle can save it any more */
 };
 
 /* ---- life ---- */
@@ -84,7 +87,8 @@ struct image {
 /* Makes an image of node that stands on file, with one reference. */
 struct image *image_new(struct handles *handles, struct node *node, const struct fs_file *file,
                         struct bytes key, kv_rev store_revision);
-/* The image that handles at this version of node share, made if there is none; with one reference for the caller. */
+/* The image that handles at this version of node share, made if there is none; with one reference
+ * for the caller. */
 struct image *image_share(struct handles *handles, struct node *node, const struct fs_file *file,
                           struct bytes key, kv_rev store_revision);
 struct image *image_ref(struct image *image);
@@ -94,8 +98,8 @@ void images_release(struct handles *handles);
 
 /* ---- what it shows ---- */
 
-/* Lays the unsaved changes that all programs of this host see over what the store says of the file at node: of a
- * directory, that a name was made in it. */
+/* Lays the unsaved changes that all programs of this host see over what the store says of the file
+ * at node: of a directory, that a name was made in it. */
 void image_overlay(struct fs *fs, struct node *node, struct fs_file *file);
 /* Makes it stand on file. */
 void image_set_file(struct image *image, const struct fs_file *file);
@@ -107,17 +111,21 @@ bool image_is_bare(const struct image *image);
 
 /* ---- changing it ---- */
 
-/* Lets the staging begin, with the content the image stands on (or empty, when that is truncated away). True: the
- * content has to be read first, and step follows; then call it again unless step has an error. False: ret_code is
- * OK, or NO_SPACE: the share of the program that opened the file is used up (share.h). */
-bool image_begin(struct fs_op *op, struct image *image, bool empty, op_step step, enum err_code *ret_code);
-/* Returns true if it can be saved with that size, or with its present one if that is larger, and with so many more bytes
- * written (fs_has_room). */
+/* Lets the staging begin, with the content the image stands on (or empty, when that is truncated
+ * away). True: the content has to be read first, and step follows; then call it again unless step
+ * has an error. False: ret_code is OK, or NO_SPACE: the share of the program that opened the file
+ * is used up (share.h). */
+bool image_begin(struct fs_op *op, struct image *image, bool empty, op_step step,
+                 enum err_code *ret_code);
+/* Returns true if it can be saved with that size, or with its present one if that is larger, and
+ * with so many more bytes written (fs_has_room). */
 bool image_has_room(const struct image *image, uint64_t size, uint64_t written);
-/* Makes a begun staging ready for a change at offset: waits while too much of a long run is queued, and merges a crowded
- * window. True: step follows, maybe before this returns; then call it again unless step has an error. */
+/* Makes a begun staging ready for a change at offset: waits while too much of a long run is queued,
+ * and merges a crowded window. True: step follows, maybe before this returns; then call it again
+ * unless step has an error. */
 bool image_prepare(struct fs_op *op, struct image *image, uint64_t offset, op_step step);
-/* Notes a write. What a large file gets without a seek is sent at once, so that it takes neither memory nor disk here. */
+/* Notes a write. What a large file gets without a seek is sent at once, so that it takes neither
+ * memory nor disk here. */
 void image_on_written(struct image *image, uint64_t offset, uint64_t size);
 /* Lets the staging of a new image begin empty. */
 void image_begin_empty(struct image *image);
@@ -126,7 +134,7 @@ void image_on_staged(struct image *image);
 /* Forgets what is staged: a WRITE was refused. */
 void image_discard(struct image *image);
 
-kv_time image_now(void);                    /* this host's clock */
+kv_time image_now(void); /* this host's clock */
 void meta_copy(struct meta *to, const struct meta *from, struct arena *arena);
 
 #endif

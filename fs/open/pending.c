@@ -27,7 +27,7 @@ bool handle_commit_pending(struct fs_op *op, struct node *node, op_step step)
         return false;
     struct image *image = pending_image(node);
     if (op->request.kind == KERNEL_RENAME)
-        image_save(image, op, step);            /* a save by rename publishes what was written */
+        image_save(image, op, step); /* a save by rename publishes what was written */
     else
         image_save_name(image, op, step);
     return true;
@@ -70,8 +70,8 @@ bool handle_pending_below(const struct fs *fs, const struct node *directory)
     return false;
 }
 
-void handle_each_pending(const struct fs *fs, const struct node *directory, handle_pending_visit visit,
-                         void *context)
+void handle_each_pending(const struct fs *fs, const struct node *directory,
+                         handle_pending_visit visit, void *context)
 {
     LIST_FOR_EACH(link, &fs->handles->images) {
         const struct image *image = container_of(link, struct image, all);

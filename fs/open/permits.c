@@ -8,7 +8,7 @@
 #include "fs/tree/cache.h"
 #include "fs/tree/xattr.h"
 
-#define OPEN_TO_EXECUTE 040             /* the kernel's __FMODE_EXEC among the flags of an OPEN */
+#define OPEN_TO_EXECUTE 040 /* the kernel's __FMODE_EXEC among the flags of an OPEN */
 
 struct caller caller_of(const struct fs_op *op)
 {
@@ -24,11 +24,13 @@ static bool refuse(struct fs_op *op, const struct node *node, int error)
     return false;
 }
 
-static bool permits(struct fs_op *op, const struct node *node, const struct stat *attr, struct bytes acl, int mask)
+static bool permits(struct fs_op *op, const struct node *node, const struct stat *attr,
+                    struct bytes acl, int mask)
 {
     struct caller caller = caller_of(op);
     bool is_checked = node && (node->kind != NODE_LIVE || !cache_is_unchecked(node, attr, acl));
-    return op->task.is_replay || is_checked || access_permits(&caller, attr, acl, mask) || refuse(op, node, EACCES);
+    return op->task.is_replay || is_checked || access_permits(&caller, attr, acl, mask) ||
+           refuse(op, node, EACCES);
 }
 
 bool permits_access(struct fs_op *op, const struct node *node, const struct fs_file *file, int mask)
@@ -57,7 +59,8 @@ bool permits_names(struct fs_op *op, struct node *directory, const struct stat *
         return true;
     if (removed && !access_may_remove(&caller, attr, removed))
         return refuse(op, directory, EPERM);
-    return permits(op, tree_directory(directory), attr, blob_bytes(tree_directory(directory)->told.acl), W_OK | X_OK);
+    return permits(op, tree_directory(directory), attr,
+                   blob_bytes(tree_directory(directory)->told.acl), W_OK | X_OK);
 }
 
 int permits_change(const struct fs_op *op, const struct stat *now, struct access_change *ret)
@@ -65,21 +68,26 @@ int permits_change(const struct fs_op *op, const struct stat *now, struct access
     const struct kernel_request *request = &op->request;
     unsigned set = request->set;
     struct caller caller = caller_of(op);
-    *ret = (struct access_change){
-        .sets_mode = set & KERNEL_SET_MODE, .mode = request->attr.st_mode & 07777,
-        .sets_uid = set & KERNEL_SET_UID, .uid = request->attr.st_uid,
-        .sets_gid = set & KERNEL_SET_GID, .gid = request->attr.st_gid,
-        .sets_times = set & (KERNEL_SET_MTIME | KERNEL_SET_ATIME),
-        .touches = set & (KERNEL_SET_MTIME_NOW | KERNEL_SET_ATIME_NOW), .acl = blob_bytes(op->node->told.acl)};
+    *ret = (struct access_change){.sets_mode = set & KERNEL_SET_MODE,
+                                  .mode = request->attr.st_mode & 07777,
+                                  .sets_uid = set & KERNEL_SET_UID,
+                                  .uid = request->attr.st_uid,
+                                  .sets_gid = set & KERNEL_SET_GID,
+                                  .gid = request->attr.st_gid,
+                                  .sets_times = set & (KERNEL_SET_MTIME | KERNEL_SET_ATIME),
+                                  .touches = set & (KERNEL_SET_MTIME_NOW | KERNEL_SET_ATIME_NOW),
+                                  .acl = blob_bytes(op->node->told.acl)};
     return op->task.is_replay ? 0 : access_change(&caller, now, ret);
 }
 
-int permits_acl(const struct fs_op *op, const struct stat *now, struct access_change *ret, bool *ret_is_kept)
+int permits_acl(const struct fs_op *op, const struct stat *now, struct access_change *ret,
+                bool *ret_is_kept)
 {
     struct caller caller = caller_of(op);
     struct bytes acl = op->request.data;
     bool is_access = bytes_equal(op->request.name, ACL_ACCESS);
-    *ret = (struct access_change){.sets_mode = is_access && acl.size, .mode = acl_mode(acl, now->st_mode & 07777)};
+    *ret = (struct access_change){.sets_mode = is_access && acl.size,
+                                  .mode = acl_mode(acl, now->st_mode & 07777)};
     *ret_is_kept = is_access ? acl_is_extended(acl) : acl.size > 0;
     return access_owns(&caller, now) ? access_change(&caller, now, ret) : EPERM;
 }
@@ -89,7 +97,8 @@ bool image_permits_adopting(const struct image *image, const struct fs_file *fil
     const struct stat *attr = &file->attr;
     struct bytes acl = xattr_get(&file->meta, ACL_ACCESS);
     bool is_sticky = tree_directory(image->node->parent)->told.attr.st_mode & S_ISVTX;
-    if ((is_sticky && attr->st_uid != image->maker.uid) || !access_permits(&image->maker, attr, acl, W_OK))
+    if ((is_sticky && attr->st_uid != image->maker.uid) ||
+        !access_permits(&image->maker, attr, acl, W_OK))
         return false;
     LIST_FOR_EACH(link, &image->shown_by) {
         const struct handle *handle = container_of(link, struct handle, of_image);

@@ -1,9 +1,10 @@
-/* Current permissions. The kernel checks a call by attributes that it received earlier; another host may have changed
- * them since. So what a request is based on is compared in its txn, or looked up, and where owner, group or mode may
- * be others than the kernel's, the caller is checked again, here.
+/* Current permissions. The kernel checks a call by attributes that it received earlier; another
+ * host may have changed them since. So what a request is based on is compared in its txn, or looked
+ * up, and where owner, group or mode may be others than the kernel's, the caller is checked again,
+ * here.
  *
- * A call that this refuses gets ESTALE first: the kernel walks its path again, once, and checks it by the newest
- * attributes. In the walk after that it gets the error of a local disk.
+ * A call that this refuses gets ESTALE first: the kernel walks its path again, once, and checks it
+ * by the newest attributes. In the walk after that it gets the error of a local disk.
  *
  * Each function returns false when it has answered op. Loop thread alone.
  */
@@ -17,25 +18,30 @@ struct image;
 
 struct caller caller_of(const struct fs_op *op);
 
-/* Whether the caller may access the file at node, whose newest state is file; mask as for access(2). node NULL:
- * the kernel has not checked it, because it did not find it. */
-bool permits_access(struct fs_op *op, const struct node *node, const struct fs_file *file, int mask);
+/* Whether the caller may access the file at node, whose newest state is file; mask as for
+ * access(2). node NULL: the kernel has not checked it, because it did not find it. */
+bool permits_access(struct fs_op *op, const struct node *node, const struct fs_file *file,
+                    int mask);
 /* The same for what open(2) asks for with the request's flags. */
 bool permits_open(struct fs_op *op, const struct node *node, const struct fs_file *file);
-/* Whether the caller may change the names in directory, by what its node was told last (compare that:
- * tree_parent_permits), and remove the file removed there; NULL: none is. */
+/* Whether the caller may change the names in directory, by what its node was told last (compare
+ * that: tree_parent_permits), and remove the file removed there; NULL: none is. */
 bool permits_names(struct fs_op *op, struct node *directory, const struct stat *removed);
 
-/* Whether the caller may make the change of SETATTR to a file that has the attributes now: 0 or an errno. ret is what
- * is to be changed. Never ESTALE: what came by a descriptor would not be repeated. */
+/* Whether the caller may make the change of SETATTR to a file that has the attributes now: 0 or an
+ * errno. ret is what is to be changed. Never ESTALE: what came by a descriptor would not be
+ * repeated. */
 int permits_change(const struct fs_op *op, const struct stat *now, struct access_change *ret);
 
-/* Checks a SETXATTR or REMOVEXATTR of an ACL of a file that has the attributes now: 0 or an errno. ret is the change of the
- * mode that goes with it. *ret_is_kept: the ACL says more than that mode. */
-int permits_acl(const struct fs_op *op, const struct stat *now, struct access_change *ret, bool *ret_is_kept);
-/* Whether the pending image may go on as the file that another host has made at its name meanwhile: its maker may write
- * there, and each of its handles could have been opened. In a sticky folder it may not, if that is another user's file:
- * nobody is to catch what others write to a name in /tmp. */
+/* Checks a SETXATTR or REMOVEXATTR of an ACL of a file that has the attributes now: 0 or an errno.
+ * ret is the change of the mode that goes with it. *ret_is_kept: the ACL says more than that
+ * mode. */
+int permits_acl(const struct fs_op *op, const struct stat *now, struct access_change *ret,
+                bool *ret_is_kept);
+/* Whether the pending image may go on as the file that another host has made at its name meanwhile:
+ * its maker may write there, and each of its handles could have been opened. In a sticky folder it
+ * may not, if that is another user's file: nobody is to catch what others write to a name in
+ * /tmp. */
 bool image_permits_adopting(const struct image *image, const struct fs_file *file);
 
 /* The mask that open(2) with these flags needs. */

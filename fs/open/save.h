@@ -12,21 +12,23 @@
  *    │     │
  *    └──▶ COMMITTING ──▶ IDLE                           or again LOOKING, after a lost race
  *
- * Any state ends in IDLE when the save fails; in between it is KEEPING while the bytes are written to the data folder
- * (conflict.h).
+ * Any state ends in IDLE when the save fails; in between it is KEEPING while the bytes are written
+ * to the data folder (conflict.h).
  *
- * The frozen list is replayed on the version the image stands on, and the txn compares that this version is still
- * the newest. If it is not, the newest one decides:
+ * The frozen list is replayed on the version the image stands on, and the txn compares that this
+ * version is still the newest. If it is not, the newest one decides:
  *
- *   the file is gone        the image lives on for its handles alone; the bytes are kept as a conflict
+ *   the file is gone        the image lives on for its handles alone; the bytes are kept as a
+ *                           conflict
  *   truncate-and-rewrite    replaces any version: the last close wins, whole
  *   appends                 are replayed on the newest version: no line is lost
- *   writes in place         are replayed when every version in between was made by this mount; else ESTALE, and the
- *                           bytes are kept in .fs/conflicts/
+ *   writes in place         are replayed when every version in between was made by this mount; else
+ *                           ESTALE, and the bytes are kept in .fs/conflicts/
  *
- * Renames of the file by this mount are followed (moves.h). An image whose name was made by CREATE and is not
- * committed (node->pending) makes the name in its txn, under the rules of tree.h. When the outcome of a txn is not
- * known its list stays frozen, and the next save first finds out (attempt.h).
+ * Renames of the file by this mount are followed (moves.h). An image whose name was made by CREATE
+ * and is not committed (node->pending) makes the name in its txn, under the rules of tree.h. When
+ * the outcome of a txn is not known its list stays frozen, and the next save first finds out
+ * (attempt.h).
  *
  * Loop thread alone.
  */
@@ -52,14 +54,14 @@ enum save_state {
 /* What is published. */
 enum save_scope {
     SAVE_ALL,
-    SAVE_NAME,                              /* a pending name, empty; what is staged stays staged */
+    SAVE_NAME, /* a pending name, empty; what is staged stays staged */
 };
 
 /* What the txn compares. */
 enum save_basis {
-    SAVE_ON_NOTHING,                        /* the name is absent: it is made */
+    SAVE_ON_NOTHING, /* the name is absent: it is made */
     SAVE_ON_VERSION,
-    SAVE_ON_LIFE,                           /* the file is the same one, in whatever version */
+    SAVE_ON_LIFE, /* the file is the same one, in whatever version */
 };
 
 struct save {
@@ -67,28 +69,28 @@ struct save {
     enum save_scope scope;
     enum save_basis basis;
     uint32_t tries;
-    enum err_code outcome;                  /* KEEPING: how it ends */
-    int64_t until_ms;                       /* a lost race and BUSY are repeated until then */
-    struct list turn;                       /* QUEUED: in a list of turns.h */
-    uint64_t large_bytes;                   /* counted there */
+    enum err_code outcome; /* KEEPING: how it ends */
+    int64_t until_ms;      /* a lost race and BUSY are repeated until then */
+    struct list turn;      /* QUEUED: in a list of turns.h */
+    uint64_t large_bytes;  /* counted there */
     struct fs_task task;
-    struct fs_timer again;                  /* PAUSED */
+    struct fs_timer again; /* PAUSED */
 
-    struct fs_file newest;                  /* what the txn is based on */
-    kv_rev folder_create_revision;          /* of a new name whose folder another host has renamed */
+    struct fs_file newest;         /* what the txn is based on */
+    kv_rev folder_create_revision; /* of a new name whose folder another host has renamed */
     bool puts_content, puts_meta;
-    struct rope content;                    /* of the new version */
-    struct buf value;                       /* what is put: its bytes, or */
-    bool is_list;                           /* the list of its pieces */
+    struct rope content; /* of the new version */
+    struct buf value;    /* what is put: its bytes, or */
+    bool is_list;        /* the list of its pieces */
     struct upload_wait sending;
-    struct extent crowd;                    /* SENDING: what is being merged */
+    struct extent crowd; /* SENDING: what is being merged */
     struct meta meta;
-    size_t read_index;                      /* where the txn's answer tells of the new version */
+    size_t read_index; /* where the txn's answer tells of the new version */
 
-    struct list waiting;                    /* ops: for this save */
-    struct list queued;                     /* ops: for the next one */
-    struct list awaiting;                   /* ops: until the saves begun by RELEASE have ended */
-    bool awaited;                           /* node->commits counts it */
+    struct list waiting;  /* ops: for this save */
+    struct list queued;   /* ops: for the next one */
+    struct list awaiting; /* ops: until the saves begun by RELEASE have ended */
+    bool awaited;         /* node->commits counts it */
 };
 
 struct image;
@@ -96,27 +98,35 @@ struct image;
 void save_init(struct image *image);
 void save_release(struct save *save);
 
-static inline bool save_is_running(const struct save *save) { return save->state != SAVE_IDLE; }
+static inline bool save_is_running(const struct save *save)
+{
+    return save->state != SAVE_IDLE;
+}
 
-/* Publishes what is staged, including what is being saved. op (may be NULL) is parked; step runs with the outcome,
- * later, or at once when nothing is to be saved. */
+/* Publishes what is staged, including what is being saved. op (may be NULL) is parked; step runs
+ * with the outcome, later, or at once when nothing is to be saved. */
 void image_save(struct image *image, struct fs_op *op, op_step step);
 /* Makes a pending name, empty, for everyone. */
 void image_save_name(struct image *image, struct fs_op *op, op_step step);
-/* The last handle that could write was closed: publishes what is left. Later LOOKUPs wait for it. */
+/* The last handle that could write was closed: publishes what is left. Later LOOKUPs wait for
+ * it. */
 void image_close(struct image *image);
-/* A pending name that is not to be saved any more: it goes, and the file lives on for its handles. */
+/* A pending name that is not to be saved any more: it goes, and the file lives on for its
+ * handles. */
 void image_give_up_name(struct image *image);
 /* Parks op until the saves begun by image_close have ended. */
-void image_await(struct image *image, struct fs_op *op, op_step step, void (*cancel)(struct fs_op *op));
+void image_await(struct image *image, struct fs_op *op, op_step step,
+                 void (*cancel)(struct fs_op *op));
 
 /* ---- for turns.c and save_content.c ---- */
 
-/* Makes content and value for the version in save->newest; save_submit follows, or save_look_again, or save_end. */
+/* Makes content and value for the version in save->newest; save_submit follows, or save_look_again,
+ * or save_end. */
 void save_build(struct image *image);
 void save_submit(struct image *image);
 void save_look_again(struct image *image);
-/* Returns where the file is now; in the arena, because it may be renamed while a request is in flight. */
+/* Returns where the file is now; in the arena, because it may be renamed while a request is in
+ * flight. */
 struct bytes save_key(struct image *image);
 void save_enter(struct save *save, enum save_state state);
 /* The save begins: it has its turn. */

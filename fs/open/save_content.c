@@ -1,9 +1,12 @@
-/* What a save puts: the frozen list replayed on the newest version, as one value, or as a list of pieces that are sent
- * first. */
+/* What a save puts: the frozen list replayed on the newest version, as one value, or as a list of
+ * pieces that are sent first. */
 #include "fs/open/handles.h"
 #include "fs/staging/fetch.h"
 
-static struct image *image_of(struct save *save) { return container_of(save, struct image, save); }
+static struct image *image_of(struct save *save)
+{
+    return container_of(save, struct image, save);
+}
 
 /* ---- pieces ---- */
 
@@ -13,7 +16,8 @@ static void send_pieces(struct upload_wait *wait, enum err_code code)
     struct image *image = image_of(save);
     struct uploads *uploads = &image->handles->uploads;
     if (code != ERR_OK) {
-        save_end(image, err_kind(code) == ERR_KIND_UNKNOWN ? ERR_NO_LEADER : code);     /* the file is as it was */
+        /* the file is as it was */
+        save_end(image, err_kind(code) == ERR_KIND_UNKNOWN ? ERR_NO_LEADER : code);
     } else if (upload_range(uploads, &save->content, 0, save->content.size)) {
         upload_await(uploads, wait);
     } else {
@@ -27,16 +31,19 @@ static void send_pieces(struct upload_wait *wait, enum err_code code)
 static void on_crowd_read(struct fs_task *task, enum err_code code, struct bytes bytes)
 {
     struct save *save = container_of(task, struct save, task);
-    send_pieces(&save->sending, code ? code : rope_merge(&save->content, NULL, save->crowd.start, bytes));
+    send_pieces(&save->sending,
+                code ? code : rope_merge(&save->content, NULL, save->crowd.start, bytes));
 }
 
-/* Sends the pieces. Writes keep their own view from getting crowded; a replay on another version has to do that here. */
+/* Sends the pieces. Writes keep their own view from getting crowded; a replay on another version
+ * has to do that here. */
 static void make_list(struct save *save, bool is_replayed)
 {
     save_enter(save, SAVE_SENDING);
     save->sending.done = send_pieces;
     if (is_replayed && rope_find_crowd(&save->content, 0, UINT64_MAX, &save->crowd))
-        fetch_range(&save->task, &save->content, save->crowd.start, save->crowd.size, on_crowd_read);
+        fetch_range(&save->task, &save->content, save->crowd.start, save->crowd.size,
+                    on_crowd_read);
     else
         send_pieces(&save->sending, ERR_OK);
 }
@@ -46,8 +53,9 @@ static void make_list(struct save *save, bool is_replayed)
 static void make_value(struct image *image, bool is_replayed)
 {
     struct save *save = &image->save;
-    save->is_list = rope_is_stored(&save->content) ||
-                    (save->content.size > FILE_SIZE_WHOLE && fs_has_level(image->handles->fs, LEVEL_FILES));
+    save->is_list =
+        rope_is_stored(&save->content) ||
+        (save->content.size > FILE_SIZE_WHOLE && fs_has_level(image->handles->fs, LEVEL_FILES));
     buf_clear(&save->value);
     if (save->is_list) {
         make_list(save, is_replayed);
@@ -74,7 +82,8 @@ static void on_newest_read(struct fs_task *task, enum err_code code)
     struct rope newest = {0};
     if (code != ERR_OK) {
         save_end(image, code);
-    } else if (range->count != 1 || range->items[0].mod_revision != image->save.newest.mod_revision) {
+    } else if (range->count != 1 ||
+               range->items[0].mod_revision != image->save.newest.mod_revision) {
         save_look_again(image);
     } else {
         content_decode(image->handles, &range->items[0], &newest);
@@ -87,7 +96,8 @@ static void read_newest(struct image *image)
 {
     struct fs_task *task = &image->save.task;
     save_enter(&image->save, SAVE_READING);
-    task_prepare(task, KV_RANGE)->range = (struct kv_range){.key = save_key(image), .want_lists = true};
+    task_prepare(task, KV_RANGE)->range =
+        (struct kv_range){.key = save_key(image), .want_lists = true};
     task_submit(task, on_newest_read);
 }
 
@@ -95,13 +105,15 @@ void save_build(struct image *image)
 {
     struct save *save = &image->save;
     enum staging_kind kind = save->scope == SAVE_NAME ? STAGING_NONE : image->staging.frozen.kind;
-    bool is_base = save->newest.mod_revision == image->file.mod_revision && !image->staging.is_adrift;
+    bool is_base =
+        save->newest.mod_revision == image->file.mod_revision && !image->staging.is_adrift;
     save->puts_content = kind != STAGING_NONE || save->basis == SAVE_ON_NOTHING;
     rope_release(&save->content);
     if (kind == STAGING_NONE) {
         make_value(image, false);
     } else if (image->attempt.is_open && image->attempt.is_list) {
-        rope_assign(&save->content, &image->attempt.content);       /* the same list: either txn is known by it */
+        /* the same list: either txn is known by it */
+        rope_assign(&save->content, &image->attempt.content);
         make_value(image, false);
     } else if (is_base || kind == STAGING_REPLACE) {
         replay(image, NULL);

@@ -20,8 +20,9 @@ void turns_init(struct turns *turns)
 static uint64_t large_bytes(const struct image *image)
 {
     const struct staging *staging = &image->staging;
-    uint64_t size = image->save.scope == SAVE_ALL && staging->begun ? staging_view(staging)->size : 0;
-    size = size < REQUEST_SIZE_MAX ? size : UPLOAD_TXN_BYTES;       /* pieces are sent a few at a time */
+    uint64_t size =
+        image->save.scope == SAVE_ALL && staging->begun ? staging_view(staging)->size : 0;
+    size = size < REQUEST_SIZE_MAX ? size : UPLOAD_TXN_BYTES; /* pieces are sent a few at a time */
     return size > TURNS_SMALL_MAX ? size : 0;
 }
 

@@ -1,8 +1,10 @@
-/* Which saves run: one of a node at a time, so that images of one mount do not race each other; and few large ones.
+/* Which saves run: one of a node at a time, so that images of one mount do not race each other; and
+ * few large ones.
  *
- * A large content is copied for its txn and for the log. Those that a program leaves behind when it is killed would take
- * the memory, and small saves of others would come behind all of them. So large ones wait for room; those that somebody
- * waits for come first. An image that waits for room has its node's turn, so that the last close of a file wins.
+ * A large content is copied for its txn and for the log. Those that a program leaves behind when it
+ * is killed would take the memory, and small saves of others would come behind all of them. So
+ * large ones wait for room; those that somebody waits for come first. An image that waits for room
+ * has its node's turn, so that the last close of a file wins.
  *
  * Loop thread alone.
  */
@@ -15,18 +17,19 @@
 #include "proto/base/limits.h"
 #include "proto/base/list.h"
 
-#define TURNS_SMALL_MAX (64 * KIB)          /* a larger content waits for room */
-#define TURNS_BYTES_MAX (8 * MIB)           /* of large ones at once: what the log takes in a tenth of a second or so */
+#define TURNS_SMALL_MAX (64 * KIB) /* a larger content waits for room */
+/* of large ones at once: what the log takes in a tenth of a second or so */
+#define TURNS_BYTES_MAX (8 * MIB)
 
 struct handles;
 struct image;
 struct node;
 
 struct turns {
-    struct list node;                       /* saves that wait for their node's saver */
-    struct list soon, later;                /* for room: an op waits for these, nobody for those */
-    uint64_t bytes;                         /* of large contents that are being saved */
-    bool is_starting;                       /* turns_next runs */
+    struct list node;        /* saves that wait for their node's saver */
+    struct list soon, later; /* for room: an op waits for these, nobody for those */
+    uint64_t bytes;          /* of large contents that are being saved */
+    bool is_starting;        /* turns_next runs */
 };
 
 void turns_init(struct turns *turns);

@@ -1,5 +1,5 @@
-/* concordfs conflicts: lists, restores and drops content that could not be saved. It reads the data folder, so that
- * a stopped member's conflicts can be listed, too. */
+/* concordfs conflicts: lists, restores and drops content that could not be saved. It reads the data
+ * folder, so that a stopped member's conflicts can be listed, too. */
 #include "fs/program/cmd_mount.h"
 
 #include <dirent.h>
@@ -27,12 +27,16 @@ static const char help[] =
     "       concordfs conflicts [OPTION..] restore [--force] NAME [PATH]\n"
     "       concordfs conflicts [OPTION..] drop NAME...\n"
     "\n"
-    "Lists, restores or drops conflicts: content that programs have written and that could not be saved.\n"
-    "They are kept in the data folder of the member; in a mount, .fs/conflicts/NAME has the content.\n"
+    "Lists, restores or drops conflicts: content that programs have written and that could not be "
+    "saved.\n"
+    "They are kept in the data folder of the member; in a mount, .fs/conflicts/NAME has the "
+    "content.\n"
     "\n"
-    "  list                one per line: name, size in bytes, key, reason, separated by tabs. A name begins\n"
+    "  list                one per line: name, size in bytes, key, reason, separated by tabs. A "
+    "name begins\n"
     "                      with the time in UTC\n"
-    "  restore             save the content at its key, or as the file PATH, then drop the conflict\n"
+    "  restore             save the content at its key, or as the file PATH, then drop the "
+    "conflict\n"
     "  drop                delete conflicts\n"
     "\n"
     "  --force             restore even if the file was changed since, or if PATH exists\n"
@@ -55,7 +59,7 @@ static const struct option options[] = {
 };
 
 struct place {
-    char *data, *folder;            /* of the member, and of its conflicts */
+    char *data, *folder; /* of the member, and of its conflicts */
 };
 
 /* ---- the folder ---- */
@@ -64,7 +68,7 @@ static enum err_code find_place(const char *data, struct place *ret, struct err 
 {
     enum err_code code = client_find(data, &ret->data, err);
     if (code == ERR_NO_LEADER && !data && (ret->data = datadir_default()) != NULL)
-        code = ERR_OK;              /* its member is stopped */
+        code = ERR_OK; /* its member is stopped */
     if (code == ERR_OK)
         ret->folder = mem_xformat("%s/" CONFLICT_FOLDER, ret->data);
     return code;
@@ -126,7 +130,8 @@ static enum err_code list(const struct place *place, struct err *err)
 /* ---- drop ---- */
 
 /* The conflict that word means: its name, or that as it is listed. The caller frees it. */
-static enum err_code find_name(const struct place *place, const char *word, char **ret, struct err *err)
+static enum err_code find_name(const struct place *place, const char *word, char **ret,
+                               struct err *err)
 {
     struct conflict_files files;
     struct buf shown = {0};
@@ -141,7 +146,8 @@ static enum err_code find_name(const struct place *place, const char *word, char
     }
     buf_release(&shown);
     conflict_files_release(&files);
-    return code != ERR_OK || *ret ? code : err_set(err, ERR_NOT_FOUND, "no such conflict: \"%s\"", word);
+    return code != ERR_OK || *ret ? code
+                                  : err_set(err, ERR_NOT_FOUND, "no such conflict: \"%s\"", word);
 }
 
 static enum err_code drop(const struct place *place, const char *word, struct err *err)
@@ -167,10 +173,12 @@ static bool write_content(int fd, struct bytes content)
     return fsync(fd) == 0;
 }
 
-static enum err_code restore_file(const char *path, bool force, const struct conflict_record *record,
-                                  struct bytes content, struct err *err)
+static enum err_code restore_file(const char *path, bool force,
+                                  const struct conflict_record *record, struct bytes content,
+                                  struct err *err)
 {
-    int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | (force ? O_TRUNC : O_EXCL), record->mode & 0777);
+    int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | (force ? O_TRUNC : O_EXCL),
+                  record->mode & 0777);
     if (fd < 0 && errno == EEXIST)
         return err_set(err, ERR_EXISTS, "\"%s\" exists; --force overwrites it", path);
     if (fd < 0)
@@ -191,10 +199,12 @@ static enum err_code restore_file(const char *path, bool force, const struct con
 /* ---- restore: at its key ---- */
 
 /* The newest version at the key; 0: there is none. */
-static enum err_code read_version(struct client *client, struct bytes key, kv_rev *ret, struct err *err)
+static enum err_code read_version(struct client *client, struct bytes key, kv_rev *ret,
+                                  struct err *err)
 {
     struct socket_response response;
-    struct socket_request request = {.kind = SOCKET_RANGE, .range = {.key = key, .keys_only = true}};
+    struct socket_request request = {.kind = SOCKET_RANGE,
+                                     .range = {.key = key, .keys_only = true}};
     enum err_code code = client_call(client, &request, &response, err);
     if (code == ERR_OK)
         *ret = response.result.range.count ? response.result.range.items[0].mod_revision : 0;
@@ -202,46 +212,57 @@ static enum err_code read_version(struct client *client, struct bytes key, kv_re
 }
 
 /* One txn on that version. A file that is gone gets its owner and mode again. */
-static enum err_code put(struct client *client, const struct conflict_record *record, struct bytes content,
-                         kv_rev version, struct err *err)
+static enum err_code put(struct client *client, const struct conflict_record *record,
+                         struct bytes content, kv_rev version, struct err *err)
 {
     struct buf meta_name = {0}, meta_value = {0};
-    struct meta meta = {.type = META_FILE, .has_mode = true, .mode = record->mode, .has_owner = true,
-                        .uid = record->uid, .gid = record->gid};
+    struct meta meta = {.type = META_FILE,
+                        .has_mode = true,
+                        .mode = record->mode,
+                        .has_owner = true,
+                        .uid = record->uid,
+                        .gid = record->gid};
     meta_key(&meta_name, record->key);
     meta_encode(&meta, &meta_value);
-    struct kv_compare compare = {.key = record->key, .target = KV_COMPARE_MOD, .result = KV_EQUAL,
-                                 .number = version};
+    struct kv_compare compare = {
+        .key = record->key, .target = KV_COMPARE_MOD, .result = KV_EQUAL, .number = version};
     struct kv_op puts[] = {
         {.kind = KV_OP_PUT, .put = {.key = record->key, .value = content}},
         {.kind = KV_OP_PUT, .put = {.key = buf_bytes(&meta_name), .value = buf_bytes(&meta_value)}},
     };
     struct socket_response response;
     struct socket_request request = {.kind = SOCKET_TXN,
-                                     .txn = {.compares = &compare, .compare_count = 1, .success = puts,
+                                     .txn = {.compares = &compare,
+                                             .compare_count = 1,
+                                             .success = puts,
                                              .success_count = version ? 1 : 2}};
     enum err_code code = client_call(client, &request, &response, err);
     if (code == ERR_OK && !response.result.txn.succeeded)
-        code = err_set(err, ERR_CONFLICT, "the file was changed at this moment; nothing was restored");
+        code =
+            err_set(err, ERR_CONFLICT, "the file was changed at this moment; nothing was restored");
     buf_release(&meta_name);
     buf_release(&meta_value);
     return code;
 }
 
-static enum err_code restore_key(const struct place *place, bool force, const struct conflict_record *record,
-                                 struct bytes content, struct err *err)
+static enum err_code restore_key(const struct place *place, bool force,
+                                 const struct conflict_record *record, struct bytes content,
+                                 struct err *err)
 {
     struct client client = {0};
     kv_rev version = 0;
     if (content.size + record->key.size + KIB > REQUEST_SIZE_MAX)
-        return err_set(err, ERR_TOO_BIG, "%zu bytes are too many for one request; add the PATH of the file on a mount",
-                       content.size);
+        return err_set(
+            err, ERR_TOO_BIG,
+            "%zu bytes are too many for one request; add the PATH of the file on a mount",
+            content.size);
     enum err_code code = client_open(&client, place->data, err);
     if (code == ERR_OK)
         code = read_version(&client, record->key, &version, err);
     if (code == ERR_OK && version && version != record->base && !force)
         code = err_set(err, ERR_CONFLICT,
-                       "the file was changed since, in revision %" PRId64 "; --force overwrites it, and a PATH keeps both",
+                       "the file was changed since, in revision %" PRId64
+                       "; --force overwrites it, and a PATH keeps both",
                        version);
     if (code == ERR_OK)
         code = put(&client, record, content, version, err);
@@ -249,8 +270,8 @@ static enum err_code restore_key(const struct place *place, bool force, const st
     return code;
 }
 
-static enum err_code restore(const struct place *place, bool force, const char *word, const char *path,
-                             struct err *err)
+static enum err_code restore(const struct place *place, bool force, const char *word,
+                             const char *path, struct err *err)
 {
     char *name;
     struct conflict_record record;
@@ -274,7 +295,8 @@ static enum err_code restore(const struct place *place, bool force, const char *
 static int run(const char *data, bool force, int count, char **words)
 {
     const char *action = count ? words[0] : "list";
-    bool lists = !strcmp(action, "list"), restores = !strcmp(action, "restore"), drops = !strcmp(action, "drop");
+    bool lists = !strcmp(action, "list"), restores = !strcmp(action, "restore"),
+         drops = !strcmp(action, "drop");
     if (!lists && !restores && !drops)
         return cmd_usage("conflicts", "unknown action: \"%s\"", action);
     if (force && !restores)
@@ -306,10 +328,17 @@ int cmd_conflicts(int argc, char **argv)
     optind = 0;
     while ((option = getopt_long(argc, argv, ":h", options, NULL)) != -1) {
         switch (option) {
-        case OPTION_DATA: data = optarg; break;
-        case OPTION_FORCE: force = true; break;
-        case 'h': fputs(help, stdout); return cmd_finish("conflicts", CMD_OK);
-        default: return cmd_bad_option("conflicts", option, argv);
+        case OPTION_DATA:
+            data = optarg;
+            break;
+        case OPTION_FORCE:
+            force = true;
+            break;
+        case 'h':
+            fputs(help, stdout);
+            return cmd_finish("conflicts", CMD_OK);
+        default:
+            return cmd_bad_option("conflicts", option, argv);
         }
     }
     return run(data, force, argc - optind, argv + optind);

@@ -9,7 +9,7 @@
 #define HASH_BITS 30
 #define PLACE_BITS 9
 #define SECTION_BITS 23
-#define SECTIONS_PER_SIZE 128           /* of one chunk, then of two, of four... */
+#define SECTIONS_PER_SIZE 128 /* of one chunk, then of two, of four... */
 #define SECTION_SHIFT_MAX 20
 static_assert(DIR_CHUNK_NAMES <= 1 << PLACE_BITS, "a place fits its bits");
 static_assert(DIR_CHUNK_NAMES <= LIST_LIMIT_MAX, "a chunk is one request");
@@ -154,7 +154,8 @@ struct dir_chunk *dir_chunk_after(struct fs_dir *dir, const struct dir_chunk *be
 {
     int slot = before == &dir->chunks[0];
     if (before->ends_section)
-        return chunk_begin(dir, slot, before->section + 1, 0, buf_bytes(&dir->starts[before->section + 1]));
+        return chunk_begin(dir, slot, before->section + 1, 0,
+                           buf_bytes(&dir->starts[before->section + 1]));
     return chunk_begin(dir, slot, before->section, before->step + 1,
                        before->request.listing.names[before->count - 1].name);
 }
@@ -173,8 +174,7 @@ static void chunk_bound(struct dir_chunk *chunk, struct bytes bound, bool is_las
     while (chunk->count && bytes_compare(names[chunk->count - 1].name, bound) > 0)
         chunk->count--;
     chunk->ends_directory = is_last && chunk->count == all;
-    chunk->ends_section = chunk->count < all ||
-                          (all && bytes_equal(names[all - 1].name, bound));
+    chunk->ends_section = chunk->count < all || (all && bytes_equal(names[all - 1].name, bound));
 }
 
 void dir_chunk_take(struct fs_dir *dir, struct dir_chunk *chunk, struct kv_request *request)
@@ -187,7 +187,8 @@ void dir_chunk_take(struct fs_dir *dir, struct dir_chunk *chunk, struct kv_reque
     const struct kv_list_result *listing = &chunk->request.listing;
     chunk->loaded = true;
     chunk->count = listing->count;
-    while (chunk->count && !bytes_starts_with(listing->names[chunk->count - 1].name, dir->beginning))
+    while (chunk->count &&
+           !bytes_starts_with(listing->names[chunk->count - 1].name, dir->beginning))
         chunk->count--;
     bool is_last = chunk->count < listing->count || !listing->more || listing->count == 0;
     uint32_t next = chunk->section + 1;
@@ -201,7 +202,8 @@ void dir_chunk_take(struct fs_dir *dir, struct dir_chunk *chunk, struct kv_reque
         start_append(dir, listing->names[chunk->count - 1].name);
 }
 
-bool dir_chunk_place_after(const struct dir_chunk *chunk, uint32_t place, uint32_t hash, size_t *ret_place)
+bool dir_chunk_place_after(const struct dir_chunk *chunk, uint32_t place, uint32_t hash,
+                           size_t *ret_place)
 {
     const struct kv_name *names = chunk->request.listing.names;
     size_t at = place;

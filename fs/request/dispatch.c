@@ -8,47 +8,62 @@
 #include "fs/special/past_access.h"
 #include "fs/tree/intent.h"
 
-#define REFUSED_MS 100          /* from a refused change to the questions that follow it */
+#define REFUSED_MS 100 /* from a refused change to the questions that follow it */
 
-static void op_not_supported(struct fs_op *op) { op_answer_errno(op, EOPNOTSUPP); }
+static void op_not_supported(struct fs_op *op)
+{
+    op_answer_errno(op, EOPNOTSUPP);
+}
 
 static void (*const op_table[KERNEL_KIND_COUNT])(struct fs_op *op) = {
-    [KERNEL_LOOKUP] = op_lookup,         [KERNEL_GETATTR] = op_getattr,
-    [KERNEL_SETATTR] = op_setattr,       [KERNEL_READLINK] = op_readlink,
-    [KERNEL_MKNOD] = op_mknod,           [KERNEL_MKDIR] = op_mkdir,
-    [KERNEL_UNLINK] = op_unlink,         [KERNEL_RMDIR] = op_rmdir,
-    [KERNEL_SYMLINK] = op_symlink,       [KERNEL_RENAME] = op_rename,
-    [KERNEL_LINK] = op_link,             [KERNEL_OPEN] = op_open,
-    [KERNEL_CREATE] = op_create,         [KERNEL_READ] = op_read,
-    [KERNEL_WRITE] = op_write,           [KERNEL_FLUSH] = op_flush,
-    [KERNEL_RELEASE] = op_release,       [KERNEL_FSYNC] = op_fsync,
-    [KERNEL_OPENDIR] = op_opendir,       [KERNEL_READDIR] = op_readdir,
-    [KERNEL_READDIRPLUS] = op_readdir,   [KERNEL_RELEASEDIR] = op_releasedir,
-    [KERNEL_FSYNCDIR] = op_fsyncdir,     [KERNEL_STATFS] = op_statfs,
-    [KERNEL_SETXATTR] = op_setxattr,     [KERNEL_GETXATTR] = op_getxattr,
-    [KERNEL_LISTXATTR] = op_listxattr,   [KERNEL_REMOVEXATTR] = op_removexattr,
-    [KERNEL_GETLK] = op_getlk,           [KERNEL_SETLK] = op_setlk,
-    [KERNEL_FLOCK] = op_flock,           [KERNEL_FALLOCATE] = op_fallocate,
-    [KERNEL_LSEEK] = op_lseek,           [KERNEL_POLL] = op_answer_ready,
+    [KERNEL_LOOKUP] = op_lookup,       [KERNEL_GETATTR] = op_getattr,
+    [KERNEL_SETATTR] = op_setattr,     [KERNEL_READLINK] = op_readlink,
+    [KERNEL_MKNOD] = op_mknod,         [KERNEL_MKDIR] = op_mkdir,
+    [KERNEL_UNLINK] = op_unlink,       [KERNEL_RMDIR] = op_rmdir,
+    [KERNEL_SYMLINK] = op_symlink,     [KERNEL_RENAME] = op_rename,
+    [KERNEL_LINK] = op_link,           [KERNEL_OPEN] = op_open,
+    [KERNEL_CREATE] = op_create,       [KERNEL_READ] = op_read,
+    [KERNEL_WRITE] = op_write,         [KERNEL_FLUSH] = op_flush,
+    [KERNEL_RELEASE] = op_release,     [KERNEL_FSYNC] = op_fsync,
+    [KERNEL_OPENDIR] = op_opendir,     [KERNEL_READDIR] = op_readdir,
+    [KERNEL_READDIRPLUS] = op_readdir, [KERNEL_RELEASEDIR] = op_releasedir,
+    [KERNEL_FSYNCDIR] = op_fsyncdir,   [KERNEL_STATFS] = op_statfs,
+    [KERNEL_SETXATTR] = op_setxattr,   [KERNEL_GETXATTR] = op_getxattr,
+    [KERNEL_LISTXATTR] = op_listxattr, [KERNEL_REMOVEXATTR] = op_removexattr,
+    [KERNEL_GETLK] = op_getlk,         [KERNEL_SETLK] = op_setlk,
+    [KERNEL_FLOCK] = op_flock,         [KERNEL_FALLOCATE] = op_fallocate,
+    [KERNEL_LSEEK] = op_lseek,         [KERNEL_POLL] = op_answer_ready,
 };
 
 /* The control files answer from memory; the locks on them are nobody's. */
 static void (*control_function(enum kernel_kind kind))(struct fs_op *op)
 {
     switch (kind) {
-    case KERNEL_POLL: return control_poll;
-    case KERNEL_OPEN: return control_open;
-    case KERNEL_READ: return control_read;
-    case KERNEL_RELEASE: return control_release;
-    case KERNEL_FLUSH: case KERNEL_FSYNC: return control_nothing;
-    case KERNEL_WRITE: case KERNEL_FALLOCATE: case KERNEL_LSEEK:
-    case KERNEL_GETLK: case KERNEL_SETLK: case KERNEL_FLOCK: return op_not_supported;
-    default: return op_table[kind];
+    case KERNEL_POLL:
+        return control_poll;
+    case KERNEL_OPEN:
+        return control_open;
+    case KERNEL_READ:
+        return control_read;
+    case KERNEL_RELEASE:
+        return control_release;
+    case KERNEL_FLUSH:
+    case KERNEL_FSYNC:
+        return control_nothing;
+    case KERNEL_WRITE:
+    case KERNEL_FALLOCATE:
+    case KERNEL_LSEEK:
+    case KERNEL_GETLK:
+    case KERNEL_SETLK:
+    case KERNEL_FLOCK:
+        return op_not_supported;
+    default:
+        return op_table[kind];
     }
 }
 
-/* Returns true if thread changes something by a path, or has just been refused that: mv(1) then asks for the file's
- * attributes, and prints the error of that call. */
+/* Returns true if thread changes something by a path, or has just been refused that: mv(1) then
+ * asks for the file's attributes, and prints the error of that call. */
 static bool is_changing(struct fs *fs, pid_t thread)
 {
     int64_t now = fs_now_ms();
@@ -59,8 +74,9 @@ static bool is_changing(struct fs *fs, pid_t thread)
     return thread > 0 && thread == fs->refused.thread && now < fs->refused.until_ms;
 }
 
-/* Returns true if the kernel looks at a name, or at the way to it, for a change, which cannot be made without a
- * quorum. With reads=local the look-up succeeds, and the change itself is refused. */
+/* Returns true if the kernel looks at a name, or at the way to it, for a change, which cannot be
+ * made without a quorum. With reads=local the look-up succeeds, and the change itself is
+ * refused. */
 static bool is_vain(const struct fs_op *op)
 {
     struct fs *fs = op->task.fs;

@@ -22,7 +22,8 @@ static enum err_code check_options(const struct fs_options *options, struct err 
     if (bytes_starts_with(prefix, bytes_of_text(KV_SYSTEM_PREFIX)))
         return err_set(err, ERR_INVALID, "prefix \"%s\" lies in the system range", options->prefix);
     if (!bytes_equal(snapshot, bytes_of_text(LAYOUT_SNAPSHOT)))
-        return err_set(err, ERR_INVALID, "the snapshot directory is called \"%s\"", LAYOUT_SNAPSHOT);
+        return err_set(err, ERR_INVALID, "the snapshot directory is called \"%s\"",
+                       LAYOUT_SNAPSHOT);
     if (options->timeo_ms <= 0)
         return err_set(err, ERR_INVALID, "timeo must be above 0");
     return ERR_OK;
@@ -48,9 +49,12 @@ enum err_code fs_open(struct fs **ret, const struct fs_options *options, struct 
     list_init(&fs->texts);
     nodes_init(&fs->nodes);
     fs->layout = (struct layout){
-        .prefix = bytes_of_text(options->prefix), .cluster_id = fs_status(fs)->origin_id,
-        .uid = options->uid, .gid = options->gid,
-        .file_mode = 0666 & ~options->fmask, .directory_mode = 0777 & ~options->dmask,
+        .prefix = bytes_of_text(options->prefix),
+        .cluster_id = fs_status(fs)->origin_id,
+        .uid = options->uid,
+        .gid = options->gid,
+        .file_mode = 0666 & ~options->fmask,
+        .directory_mode = 0777 & ~options->dmask,
         .start = fs->status.clock,
         .has_names = fs->capabilities & KV_CAN_NAMES,
     };
@@ -97,7 +101,8 @@ void fs_abandon(struct fs *fs)
 
 bool fs_is_idle(const struct fs *fs)
 {
-    return list_is_empty(&fs->ops) && handles_are_idle(fs) && locks_are_idle(fs) && streams_are_idle(fs);
+    return list_is_empty(&fs->ops) && handles_are_idle(fs) && locks_are_idle(fs) &&
+           streams_are_idle(fs);
 }
 
 void fs_close(struct fs *fs)

@@ -1,4 +1,5 @@
-/* The life of a filesystem: opened over a kv, attached to a kernel, stopped, closed. Loop thread alone. */
+/* The life of a filesystem: opened over a kv, attached to a kernel, stopped, closed. Loop thread
+ * alone. */
 #ifndef FS_FILESYSTEM_H
 #define FS_FILESYSTEM_H
 
@@ -8,14 +9,15 @@
  * INVALID: an option. */
 enum err_code fs_open(struct fs **ret, const struct fs_options *options, struct kv *kv,
                       struct fs_loop *loop, struct trace *trace, struct err *err) MUST_USE;
-/* Takes the mounted kernel: starts the notifier and observes the kv. NO_MEMORY, IO: the notifier's thread. */
+/* Takes the mounted kernel: starts the notifier and observes the kv. NO_MEMORY, IO: the notifier's
+ * thread. */
 enum err_code fs_attach(struct fs *fs, struct kernel *kernel, struct err *err) MUST_USE;
-/* Saves staged changes and cancels waiting requests. No request comes any more: the kernel is unmounted or
- * aborted. fs_is_idle turns true when the last op has ended; then close. */
+/* Saves staged changes and cancels waiting requests. No request comes any more: the kernel is
+ * unmounted or aborted. fs_is_idle turns true when the last op has ended; then close. */
 void fs_stop(struct fs *fs);
 /* The same without saving: the kv has ended, and every request to it has been answered. */
 void fs_abandon(struct fs *fs);
 bool fs_is_idle(const struct fs *fs);
-void fs_close(struct fs *fs);           /* NULL is fine */
+void fs_close(struct fs *fs); /* NULL is fine */
 
 #endif

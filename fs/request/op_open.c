@@ -28,8 +28,8 @@ static struct handle *open_image(const struct fs_op *op, struct image *given)
 /* Opens node at the version that was just looked up. */
 static struct handle *open_found(struct fs_op *op, struct node *node, struct bytes key)
 {
-    return open_image(op, image_share(op->task.fs->handles, node, &op->task.file, key,
-                                      op->task.kv.revision));
+    return open_image(
+        op, image_share(op->task.fs->handles, node, &op->task.file, key, op->task.kv.revision));
 }
 
 static struct kernel_open open_of(const struct handle *handle)
@@ -78,9 +78,9 @@ static void open_answer(struct fs_op *op, struct handle *handle)
         give_up(handle);
 }
 
-/* A file that was replaced between the walk to it and this OPEN, and again between the second walk and
- * the second OPEN: the thread reads what stood there when it looked, as it would have had it been a
- * moment earlier. */
+/* A file that was replaced between the walk to it and this OPEN, and again between the second walk
+ * and the second OPEN: the thread reads what stood there when it looked, as it would have had it
+ * been a moment earlier. */
 static void open_replaced(struct fs_op *op)
 {
     struct node *node = op->node;
@@ -89,11 +89,12 @@ static void open_replaced(struct fs_op *op)
         op_answer_errno(op, ESTALE);
         return;
     }
-    struct fs_file file = {.attr = node->told.attr, .has_key = true,
+    struct fs_file file = {.attr = node->told.attr,
+                           .has_key = true,
                            .create_revision = node->told.create_revision,
                            .mod_revision = node->told.mod_revision};
-    struct image *image = image_new(op->task.fs->handles, node, &file, task_key(&op->task, node),
-                                    file.mod_revision);
+    struct image *image =
+        image_new(op->task.fs->handles, node, &file, task_key(&op->task, node), file.mod_revision);
     image->removed = true;
     open_answer(op, open_image(op, image));
 }
@@ -106,8 +107,8 @@ static struct image *last_image(const struct node *node)
     return container_of(node->images.previous, struct image, of_node);
 }
 
-/* The kernel names a file that is gone (/proc/self/fd/N of an unlinked one): whoever has it open shows
- * what it is. */
+/* The kernel names a file that is gone (/proc/self/fd/N of an unlinked one): whoever has it open
+ * shows what it is. */
 static void open_removed(struct fs_op *op)
 {
     struct node *node = op->node;
@@ -122,7 +123,8 @@ static void open_removed(struct fs_op *op)
 static void open_pending(struct fs_op *op)
 {
     struct node *node = op->node;
-    open_answer(op, open_image(op, image_ref(container_of(node->images.next, struct image, of_node))));
+    open_answer(op,
+                open_image(op, image_ref(container_of(node->images.next, struct image, of_node))));
 }
 
 static void open_start(struct fs_op *op, enum err_code code)
@@ -139,7 +141,7 @@ static void open_start(struct fs_op *op, enum err_code code)
     else if (handle_await_commits(op, op->node, open_start))
         return;
     else if (wants_writing(op) && !fs_status(op->task.fs)->has_quorum) {
-        task_prepare(&op->task, KV_CURRENT);             /* waits for it, whatever reads= says */
+        task_prepare(&op->task, KV_CURRENT); /* waits for it, whatever reads= says */
         op_submit(op, open_on_current);
     } else {
         op_look(op, op->node, true, open_on_stat);
@@ -162,7 +164,7 @@ static bool open_sends_back(struct fs_op *op, enum err_code code)
     bool differs = code == ERR_NOT_FOUND;
     bool is_shared = code == ERR_OK && node->shared &&
                      node->shared->file.mod_revision == op->task.file.mod_revision;
-    if (is_shared)                      /* its size changes with each write */
+    if (is_shared) /* its size changes with each write */
         node->told.attr.st_size = op->task.file.attr.st_size;
     if (code == ERR_OK)
         differs = cache_differs(node, &op->task.file) ||
@@ -179,7 +181,9 @@ static void open_on_stat(struct fs_op *op, enum err_code code)
         open_fail(op, code);
         return;
     }
-    if (code == ERR_OK && !handle_on_found(op->node, task_looked_key(&op->task), &op->task.file, op->task.kv.revision) &&
+    if (code == ERR_OK &&
+        !handle_on_found(op->node, task_looked_key(&op->task), &op->task.file,
+                         op->task.kv.revision) &&
         !op->task.is_replay) {
         open_start(op, ERR_OK);
         return;
@@ -188,7 +192,8 @@ static void open_on_stat(struct fs_op *op, enum err_code code)
         op_answer_errno(op, ESTALE);
         return;
     }
-    if (code == ERR_NOT_FOUND && estale_walked_since(op->task.fs->handles, op->request.pid, op->node)) {
+    if (code == ERR_NOT_FOUND &&
+        estale_walked_since(op->task.fs->handles, op->request.pid, op->node)) {
         node_remove(&op->task.fs->nodes, op->node);
         open_removed(op);
         return;
@@ -255,13 +260,14 @@ static uint64_t draw_file_id(struct handles *handles)
 static void pending_file(struct fs_op *op, struct bytes key)
 {
     kv_time now = image_now();
-    struct kv_item item = {.create_revision = 1, .mod_revision = 1, .version = 1,
-                           .create_time = now, .mod_time = now};
+    struct kv_item item = {
+        .create_revision = 1, .mod_revision = 1, .version = 1, .create_time = now, .mod_time = now};
     struct meta meta;
     tree_new_meta(op, op->node, META_FILE, op->request.mode, &meta);
     meta.file_id = draw_file_id(op->task.fs->handles);
     tree_made(&op->task, key, &item, &meta, true, &op->task.file);
-    op->task.file.create_revision = op->task.file.mod_revision = op->task.file.meta_mod_revision = op->task.file.origin = 0;
+    op->task.file.create_revision = op->task.file.mod_revision = op->task.file.meta_mod_revision =
+        op->task.file.origin = 0;
 }
 
 /* Lets the staging of a new image begin empty; truncates: that is to be saved. */
@@ -308,12 +314,14 @@ static bool create_may_begin(struct fs_op *op)
     return permits_names(op, op->node, NULL);
 }
 
-/* The folder may have been removed, renamed or closed by another host since the process entered it. The kernel has
- * looked up the name behind a read barrier in this very call, so local state is new enough. */
+/* The folder may have been removed, renamed or closed by another host since the process entered it.
+ * The kernel has looked up the name behind a read barrier in this very call, so local state is new
+ * enough. */
 static void create_on_parent(struct fs_op *op, enum err_code code)
 {
     if (code == ERR_NOT_FOUND)
-        op_answer_errno(op, estale_may_answer(op->task.fs->handles, op->request.pid) ? ESTALE : ENOENT);
+        op_answer_errno(op,
+                        estale_may_answer(op->task.fs->handles, op->request.pid) ? ESTALE : ENOENT);
     else if (code != ERR_OK)
         open_fail(op, code);
     else if (create_may_begin(op))

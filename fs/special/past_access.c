@@ -13,11 +13,15 @@
 static int wants_of(const struct fs_op *op)
 {
     switch (op->request.kind) {
-    case KERNEL_LOOKUP: return X_OK;
+    case KERNEL_LOOKUP:
+        return X_OK;
     case KERNEL_OPENDIR:
-    case KERNEL_GETXATTR: return R_OK;
-    case KERNEL_OPEN: return permits_mask(op->request.flags);
-    default: return 0;
+    case KERNEL_GETXATTR:
+        return R_OK;
+    case KERNEL_OPEN:
+        return permits_mask(op->request.flags);
+    default:
+        return 0;
     }
 }
 
@@ -27,12 +31,21 @@ static bool is_asked_about(const struct fs_op *op)
     if (op->request.uid == 0 || op->task.is_replay)
         return false;
     switch (op->request.kind) {
-    case KERNEL_LOOKUP: case KERNEL_OPENDIR: case KERNEL_READLINK:
-    case KERNEL_LISTXATTR: return true;
-    case KERNEL_GETXATTR: return !acl_is_name(op->request.name);                /* else the kernel's own check */
-    case KERNEL_OPEN: return (op->request.flags & O_ACCMODE) == O_RDONLY;       /* else it is refused anyway */
-    case KERNEL_GETATTR: return !handle_attr_for(op->node, op->request.pid, &attr);     /* else an fstat */
-    default: return false;
+    case KERNEL_LOOKUP:
+    case KERNEL_OPENDIR:
+    case KERNEL_READLINK:
+    case KERNEL_LISTXATTR:
+        return true;
+    case KERNEL_GETXATTR:
+        return !acl_is_name(op->request.name); /* else the kernel's own check */
+    /* else it is refused anyway */
+    case KERNEL_OPEN:
+        return (op->request.flags & O_ACCMODE) == O_RDONLY;
+    /* else an fstat */
+    case KERNEL_GETATTR:
+        return !handle_attr_for(op->node, op->request.pid, &attr);
+    default:
+        return false;
     }
 }
 
@@ -45,14 +58,15 @@ static bool permits(const struct fs_op *op, const struct fs_file *file, int want
 /* A "x%+" has no permissions, nor has a root that no key names. */
 static bool is_open_to_all(const struct fs_op *op, const struct node *node)
 {
-    return node->step == STEP_PARTIAL || (node_is_root(node) && op->task.fs->layout.prefix.size == 0);
+    return node->step == STEP_PARTIAL ||
+           (node_is_root(node) && op->task.fs->layout.prefix.size == 0);
 }
 
 static void past_on_last(struct fs_op *op, enum err_code code);
 
 static void past_end(struct fs_op *op)
 {
-    void (*next)(struct fs_op *op) = op->keep.past.next;
+    void (*next)(struct fs_op * op) = op->keep.past.next;
     memset(&op->keep, 0, sizeof(op->keep));
     next(op);
 }
@@ -66,7 +80,8 @@ static void past_above(struct fs_op *op)
 
 static void past_check(struct fs_op *op)
 {
-    while (op->keep.past.node && (op->keep.past.wants == 0 || is_open_to_all(op, op->keep.past.node)))
+    while (op->keep.past.node &&
+           (op->keep.past.wants == 0 || is_open_to_all(op, op->keep.past.node)))
         past_above(op);
     if (!op->keep.past.node) {
         past_end(op);
@@ -90,13 +105,14 @@ static void past_judge(struct fs_op *op, enum err_code code)
     }
 }
 
-/* What stands there today, or stood there last, may have come after the revision: then it is another file or
- * directory, and the one of then has permissions of its own. */
+/* What stands there today, or stood there last, may have come after the revision: then it is
+ * another file or directory, and the one of then has permissions of its own. */
 static void past_on_last(struct fs_op *op, enum err_code code)
 {
     const struct fs_file *file = &op->task.file;
     struct node *node = op->keep.past.node;
-    kv_rev created = S_ISDIR(file->attr.st_mode) ? file->directory_create_revision : file->create_revision;
+    kv_rev created =
+        S_ISDIR(file->attr.st_mode) ? file->directory_create_revision : file->create_revision;
     if (code == ERR_OK && created > node->revision && permits(op, file, op->keep.past.wants))
         op_look_last(op, node, node->revision, false, past_judge);
     else

@@ -6,14 +6,14 @@
 #include "proto/base/mem.h"
 
 #define CAPACITY_MIN 64
-#define DISK_STEP 4096                  /* a disk gives room in blocks */
+#define DISK_STEP 4096 /* a disk gives room in blocks */
 
 struct draft {
     struct share *share;
-    size_t end;                         /* up to which it was written */
-    size_t capacity;                    /* counted in the share */
-    uint8_t *memory;                    /* NULL: it is empty, or in the spill */
-    struct spill *spill;                /* NULL: it is in memory */
+    size_t end;          /* up to which it was written */
+    size_t capacity;     /* counted in the share */
+    uint8_t *memory;     /* NULL: it is empty, or in the spill */
+    struct spill *spill; /* NULL: it is in memory */
     uint32_t slot;
 };
 
@@ -32,7 +32,8 @@ void draft_free(struct draft *draft)
         return;
     if (draft->spill)
         spill_give(draft->spill, draft->slot);
-    share_give(draft->share, draft->spill ? 0 : draft->capacity, draft->spill ? draft->capacity : 0);
+    share_give(draft->share, draft->spill ? 0 : draft->capacity,
+               draft->spill ? draft->capacity : 0);
     share_unref(draft->share);
     free(draft->memory);
     free(draft);
@@ -46,7 +47,8 @@ static void set_capacity(struct draft *draft, size_t capacity)
     draft->capacity = capacity;
 }
 
-/* Twice as much as before where the share has it, so that a file that grows is not copied at each write. */
+/* Twice as much as before where the share has it, so that a file that grows is not copied at each
+ * write. */
 static bool grow_in_memory(struct draft *draft, size_t size)
 {
     size_t twice = 2 * draft->capacity < CAPACITY_MIN ? CAPACITY_MIN : 2 * draft->capacity;
@@ -103,7 +105,8 @@ static enum err_code reserve(struct draft *draft, size_t size)
 
 struct bytes draft_bytes(const struct draft *draft)
 {
-    return bytes_of(draft->spill ? spill_data(draft->spill, draft->slot) : draft->memory, draft->end);
+    return bytes_of(draft->spill ? spill_data(draft->spill, draft->slot) : draft->memory,
+                    draft->end);
 }
 
 enum err_code draft_write(struct draft *draft, size_t offset, struct bytes data)

@@ -1,4 +1,5 @@
-/* A draft: the bytes of one piece, in memory or in the spill (spill.h), counted in a program's share (share.h).
+/* A draft: the bytes of one piece, in memory or in the spill (spill.h), counted in a program's
+ * share (share.h).
  *
  * Loop thread alone.
  */
@@ -13,7 +14,7 @@ struct draft;
 
 /* An empty one. share may be NULL: then it is in memory and not counted. */
 struct draft *draft_new(struct share *share);
-void draft_free(struct draft *draft);                   /* NULL is fine */
+void draft_free(struct draft *draft); /* NULL is fine */
 
 /* ---- use ---- */
 

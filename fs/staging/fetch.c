@@ -7,8 +7,8 @@
 
 struct fetch {
     fetch_step step;
-    struct rope missing;                /* has the pieces that are still to be read, at their places in bytes */
-    size_t next;                        /* of its extents */
+    struct rope missing; /* has the pieces that are still to be read, at their places in bytes */
+    size_t next;         /* of its extents */
     size_t size;
     uint8_t bytes[];
 };
@@ -31,8 +31,9 @@ static void go_on(struct fs_task *task)
         if (!extent->piece || extent_read(extent, fetch->bytes + extent->start))
             continue;
         struct kv_request *request = task_prepare(task, KV_RANGE);
-        request->range =
-            (struct kv_range){.key = piece_key(extent->piece->id, &task->arena), .serializable = true, .even_deleted = true};
+        request->range = (struct kv_range){.key = piece_key(extent->piece->id, &task->arena),
+                                           .serializable = true,
+                                           .even_deleted = true};
         task_submit(task, on_read);
         return;
     }
@@ -51,7 +52,8 @@ static void on_read(struct fs_task *task, enum err_code code)
     go_on(task);
 }
 
-void fetch_range(struct fs_task *task, const struct rope *rope, uint64_t offset, uint64_t size, fetch_step step)
+void fetch_range(struct fs_task *task, const struct rope *rope, uint64_t offset, uint64_t size,
+                 fetch_step step)
 {
     if (offset >= rope->size || size == 0) {
         step(task, ERR_OK, BYTES_EMPTY);

@@ -19,7 +19,8 @@ static enum err_code append(struct flat *flat, struct bytes bytes)
 
 static enum err_code show(struct flat *flat)
 {
-    void *map = flat->fd < 0 ? flat->memory.data : mmap(NULL, flat->copied, PROT_READ, MAP_SHARED, flat->fd, 0);
+    void *map = flat->fd < 0 ? flat->memory.data
+                             : mmap(NULL, flat->copied, PROT_READ, MAP_SHARED, flat->fd, 0);
     if (map == MAP_FAILED)
         return ERR_IO;
     flat->bytes = bytes_of(map, flat->copied);
@@ -32,7 +33,7 @@ static void on_fetched(struct fs_task *task, enum err_code code, struct bytes by
     if (code == ERR_OK)
         code = append(flat, bytes);
     if (code == ERR_OK && flat->copied < flat->rope.size)
-        fs_timer_set(task->fs, &flat->next, 1);         /* the loop serves others in between */
+        fs_timer_set(task->fs, &flat->next, 1); /* the loop serves others in between */
     else
         flat->done(flat, code ? code : show(flat));
 }
@@ -43,7 +44,8 @@ static void on_next(struct fs_timer *timer)
     fetch_range(&flat->task, &flat->rope, flat->copied, PIECE_SIZE_MAX, on_fetched);
 }
 
-bool flat_make(struct flat *flat, struct fs *fs, const struct rope *rope, void (*done)(struct flat *flat, enum err_code code))
+bool flat_make(struct flat *flat, struct fs *fs, const struct rope *rope,
+               void (*done)(struct flat *flat, enum err_code code))
 {
     flat->fd = -1;
     if (rope->size <= REQUEST_SIZE_MAX && !rope_is_stored(rope)) {

@@ -1,5 +1,6 @@
-/* All bytes of a rope in one place, for a conflict. Large content goes to a file without a name in the data folder, which is
- * then mapped: it takes no memory that the kernel cannot reclaim. Loop thread alone; any thread may read the bytes. */
+/* All bytes of a rope in one place, for a conflict. Large content goes to a file without a name in
+ * the data folder, which is then mapped: it takes no memory that the kernel cannot reclaim. Loop
+ * thread alone; any thread may read the bytes. */
 #ifndef FS_FLAT_H
 #define FS_FLAT_H
 
@@ -14,12 +15,14 @@ struct flat {
     struct rope rope;
     struct buf memory;
     uint64_t copied;
-    int fd;                             /* -1: in memory */
+    int fd; /* -1: in memory */
     void (*done)(struct flat *flat, enum err_code code);
 };
 
-/* Copies rope. Returns false if flat->bytes has it at once; else done follows. Errors: COMPACTED, NO_SPACE, IO. */
-bool flat_make(struct flat *flat, struct fs *fs, const struct rope *rope, void (*done)(struct flat *flat, enum err_code code));
+/* Copies rope. Returns false if flat->bytes has it at once; else done follows. Errors: COMPACTED,
+ * NO_SPACE, IO. */
+bool flat_make(struct flat *flat, struct fs *fs, const struct rope *rope,
+               void (*done)(struct flat *flat, enum err_code code));
 /* Frees one that was made. */
 void flat_release(struct flat *flat);
 

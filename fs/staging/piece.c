@@ -30,7 +30,10 @@ static void drop_bytes(struct piece *piece)
     piece->draft = NULL;
 }
 
-struct piece *piece_new(struct share *share) { return make(PIECE_OPEN, draft_new(share)); }
+struct piece *piece_new(struct share *share)
+{
+    return make(PIECE_OPEN, draft_new(share));
+}
 
 struct piece *piece_get(struct pieces *pieces, uint64_t id)
 {

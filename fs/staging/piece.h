@@ -1,9 +1,11 @@
-/* A piece: up to PIECE_SIZE_MAX bytes of file content, on this host or in the store (proto/pieces.h).
+/* A piece: up to PIECE_SIZE_MAX bytes of file content, on this host or in the store
+ * (proto/pieces.h).
  *
  *     OPEN ──▶ SEALED ──▶ QUEUED ──▶ SENT ──▶ PUBLISHED
  *                 ▲──────────┘ it could not be sent
  *
- * Up to QUEUED it has its bytes. From SENT on it has an id, and its bytes only while they are cached.
+ * Up to QUEUED it has its bytes. From SENT on it has an id, and its bytes only while they are
+ * cached.
  *
  * Loop thread alone.
  */
@@ -14,20 +16,21 @@
 #include "proto/base/hash_table.h"
 #include "proto/base/list.h"
 
-#define PIECES_CACHED_MAX (16LL * MIB)  /* a reader needs one piece at a time; the store has a cache, too */
+/* a reader needs one piece at a time; the store has a cache, too */
+#define PIECES_CACHED_MAX (16LL * MIB)
 
 enum piece_state {
-    PIECE_OPEN,                         /* one rope has it, and writes into it */
-    PIECE_SEALED,                       /* it never changes again */
+    PIECE_OPEN,   /* one rope has it, and writes into it */
+    PIECE_SEALED, /* it never changes again */
     PIECE_QUEUED,
-    PIECE_SENT,                         /* the mount's lease keeps it in the store */
+    PIECE_SENT, /* the mount's lease keeps it in the store */
     PIECE_PUBLISHED,
 };
 
 /* The pieces of a mount that have an id. */
 struct pieces {
     struct hash_table by_id;
-    struct list cached;                 /* the longest unused first */
+    struct list cached; /* the longest unused first */
     uint64_t cached_bytes;
     uint64_t sent_count;
     /* Reports that the piece with this id was sent and is not needed. */
@@ -37,10 +40,10 @@ struct pieces {
 struct piece {
     enum piece_state state;
     uint32_t references;
-    struct draft *draft;                /* NULL: the bytes are not here */
-    struct list link;                   /* in the queue of upload.c, or in the cache */
+    struct draft *draft; /* NULL: the bytes are not here */
+    struct list link;    /* in the queue of upload.c, or in the cache */
     uint64_t id;
-    struct pieces *of;                  /* NULL until it has an id */
+    struct pieces *of; /* NULL until it has an id */
     struct hash_link by_id;
 };
 
@@ -48,10 +51,13 @@ struct piece {
 struct piece *piece_new(struct share *share);
 /* Returns the published piece with this id, with a reference for the caller. */
 struct piece *piece_get(struct pieces *pieces, uint64_t id);
-struct piece *piece_ref(struct piece *piece);           /* NULL is fine, here and in the next */
+struct piece *piece_ref(struct piece *piece); /* NULL is fine, here and in the next */
 void piece_unref(struct piece *piece);
 
-static inline bool piece_is_stored(const struct piece *piece) { return piece->state >= PIECE_SENT; }
+static inline bool piece_is_stored(const struct piece *piece)
+{
+    return piece->state >= PIECE_SENT;
+}
 /* Returns the bytes of a piece that has them; borrowed until any piece is written to or cached. */
 struct bytes piece_bytes(struct piece *piece);
 /* Keeps bytes, which the store has for piece, for a while. */

@@ -6,14 +6,20 @@
 #include "proto/base/mem.h"
 #include "proto/pieces.h"
 
-/* Extents that may begin in one window. More of them make lists longer; fewer mean that windows are rewritten more often.
- * Very large files get fewer, so that their list fits into an entry. */
+/* Extents that may begin in one window. More of them make lists longer; fewer mean that windows are
+ * rewritten more often. Very large files get fewer, so that their list fits into an entry. */
 #define CROWD_MAX 8
 #define CROWD_MIN 2
 #define EXTENTS_WANTED 16384
 
-static uint64_t smaller(uint64_t left, uint64_t right) { return left < right ? left : right; }
-static uint64_t window_end(uint64_t offset) { return (offset / PIECE_SIZE + 1) * PIECE_SIZE; }
+static uint64_t smaller(uint64_t left, uint64_t right)
+{
+    return left < right ? left : right;
+}
+static uint64_t window_end(uint64_t offset)
+{
+    return (offset / PIECE_SIZE + 1) * PIECE_SIZE;
+}
 
 /* ---- extents ---- */
 
@@ -35,7 +41,8 @@ struct extent rope_part(const struct rope *rope, uint64_t offset, uint64_t size)
     CHECK(offset < rope->size && rope->extents);
     const struct extent *whole = &rope->extents[rope_index(rope, offset)];
     uint64_t skipped = offset - whole->start;
-    return (struct extent){offset, smaller(size, whole->size - skipped), whole->piece, whole->offset + skipped};
+    return (struct extent){offset, smaller(size, whole->size - skipped), whole->piece,
+                           whole->offset + skipped};
 }
 
 static void insert(struct rope *rope, size_t at, struct extent extent)
@@ -56,7 +63,8 @@ static void erase(struct rope *rope, size_t from, size_t to)
         return;
     for (size_t i = from; i < to; i++)
         piece_unref(rope->extents[i].piece);
-    memmove(&rope->extents[from], &rope->extents[to], (rope->count - to) * sizeof(rope->extents[0]));
+    memmove(&rope->extents[from], &rope->extents[to],
+            (rope->count - to) * sizeof(rope->extents[0]));
     rope->count -= to - from;
 }
 
@@ -77,7 +85,8 @@ static void join(struct rope *rope, size_t at)
     if (at == 0 || at >= rope->count)
         return;
     struct extent *before = &rope->extents[at - 1], *extent = &rope->extents[at];
-    if (before->piece != extent->piece || (extent->piece && before->offset + before->size != extent->offset))
+    if (before->piece != extent->piece ||
+        (extent->piece && before->offset + before->size != extent->offset))
         return;
     before->size += extent->size;
     erase(rope, at, at + 1);
@@ -128,12 +137,13 @@ enum err_code rope_merge(struct rope *rope, struct share *share, uint64_t offset
     return code;
 }
 
-/* Returns where an open piece takes up to size bytes for offset: the one that has the byte before in the same window, or the
- * one that has offset. Its size is 0 if there is none. */
+/* Returns where an open piece takes up to size bytes for offset: the one that has the byte before
+ * in the same window, or the one that has offset. Its size is 0 if there is none. */
 static struct extent find_open(const struct rope *rope, uint64_t offset, uint64_t size)
 {
     size = smaller(size, window_end(offset) - offset);
-    for (uint64_t at = offset % PIECE_SIZE ? offset - 1 : offset; at <= offset && at < rope->size; at++) {
+    for (uint64_t at = offset % PIECE_SIZE ? offset - 1 : offset; at <= offset && at < rope->size;
+         at++) {
         struct extent part = rope_part(rope, at, 1);
         uint64_t inside = part.offset + (offset - at);
         if (part.piece && part.piece->state == PIECE_OPEN && inside + size <= PIECE_SIZE_MAX)
@@ -163,7 +173,8 @@ enum err_code rope_write(struct rope *rope, struct share *share, uint64_t offset
     return code;
 }
 
-void rope_copy(struct rope *rope, uint64_t offset, const struct rope *from, uint64_t start, uint64_t size)
+void rope_copy(struct rope *rope, uint64_t offset, const struct rope *from, uint64_t start,
+               uint64_t size)
 {
     CHECK(rope != from);
     for (uint64_t done = 0; done < size && start + done < from->size;) {
@@ -219,7 +230,8 @@ static bool begin_alike(const struct extent *left, const struct extent *right, u
     if (left->piece == right->piece && (!left->piece || left->offset == right->offset))
         return true;
     return left->piece && right->piece && left->piece->draft && right->piece->draft &&
-           !memcmp(piece_bytes(left->piece).data + left->offset, piece_bytes(right->piece).data + right->offset, size);
+           !memcmp(piece_bytes(left->piece).data + left->offset,
+                   piece_bytes(right->piece).data + right->offset, size);
 }
 
 bool rope_has_at(const struct rope *rope, uint64_t offset, const struct rope *part)
@@ -227,7 +239,8 @@ bool rope_has_at(const struct rope *rope, uint64_t offset, const struct rope *pa
     if (offset + part->size > rope->size)
         return false;
     for (uint64_t done = 0; done < part->size;) {
-        struct extent wanted = rope_part(part, done, UINT64_MAX), found = rope_part(rope, offset + done, wanted.size);
+        struct extent wanted = rope_part(part, done, UINT64_MAX),
+                      found = rope_part(rope, offset + done, wanted.size);
         if (!begin_alike(&wanted, &found, found.size))
             return false;
         done += found.size;
@@ -240,7 +253,8 @@ bool rope_is_same(const struct rope *left, const struct rope *right)
     bool is_same = left->count == right->count;
     for (size_t i = 0; i < left->count && is_same; i++) {
         const struct extent *a = &left->extents[i], *b = &right->extents[i];
-        is_same = a->size == b->size && a->piece == b->piece && (!a->piece || a->offset == b->offset);
+        is_same =
+            a->size == b->size && a->piece == b->piece && (!a->piece || a->offset == b->offset);
     }
     return is_same;
 }
@@ -255,14 +269,16 @@ static size_t first_from(const struct rope *rope, uint64_t offset)
 bool rope_find_crowd(const struct rope *rope, uint64_t first, uint64_t last, struct extent *ret)
 {
     uint64_t allowed = smaller(CROWD_MAX, EXTENTS_WANTED / (rope->size / PIECE_SIZE + 1));
-    for (uint64_t at = first - first % PIECE_SIZE; at <= last && at < rope->size; at += PIECE_SIZE) {
+    for (uint64_t at = first - first % PIECE_SIZE; at <= last && at < rope->size;
+         at += PIECE_SIZE) {
         size_t from = first_from(rope, at), to = first_from(rope, at + PIECE_SIZE);
         if (to - from <= allowed || to - from <= CROWD_MIN)
             continue;
         const struct extent *tail = &rope->extents[to - 1];
         bool takes_tail = tail->piece && tail->start + tail->size <= at + PIECE_SIZE;
         uint64_t start = rope->extents[from].start;
-        *ret = (struct extent){.start = start, .size = tail->start + (takes_tail ? tail->size : 0) - start};
+        *ret = (struct extent){.start = start,
+                               .size = tail->start + (takes_tail ? tail->size : 0) - start};
         return true;
     }
     return false;

@@ -1,15 +1,17 @@
-/* A rope: the content of a file as a row of extents, each a part of a piece (piece.h), or zeros. Copying, cutting and
- * appending move no bytes, so they work on content that is in the store.
+/* A rope: the content of a file as a row of extents, each a part of a piece (piece.h), or zeros.
+ * Copying, cutting and appending move no bytes, so they work on content that is in the store.
  *
  *     offsets   0            8192    12288               262144
  *     extents   | piece a    | b     | piece a           | zeros       |
  *
- * The offsets are divided into windows of PIECE_SIZE. A new piece ends with its window. A window in which many extents
- * begin is crowded: writing its bytes again makes them one.
+ * The offsets are divided into windows of PIECE_SIZE. A new piece ends with its window. A window in
+ * which many extents begin is crowded: writing its bytes again makes them one.
  *
  * Invariants
- *   R1  extents follow each other from 0 to size; none is empty; each holds a reference on its piece.
- *   R2  what one rope has got from another is sealed, so a write to either leaves the other as it is.
+ *   R1  extents follow each other from 0 to size; none is empty; each holds a reference on its
+ *       piece.
+ *   R2  what one rope has got from another is sealed, so a write to either leaves the other as it
+ *       is.
  *
  * Zeroed memory is an empty rope. No I/O but that of drafts. Loop thread alone.
  */
@@ -20,8 +22,8 @@
 
 struct extent {
     uint64_t start, size;
-    struct piece *piece;                /* NULL: zeros */
-    uint64_t offset;                    /* in the piece */
+    struct piece *piece; /* NULL: zeros */
+    uint64_t offset;     /* in the piece */
 };
 
 struct rope {
@@ -40,11 +42,14 @@ void rope_resize(struct rope *rope, uint64_t size);
 /* Puts extent, whose piece gets a reference, in the place of what stands there. */
 void rope_set(struct rope *rope, struct extent extent);
 /* Writes data at offset; its bytes count in share. Errors as draft_write; none if share is NULL. */
-enum err_code rope_write(struct rope *rope, struct share *share, uint64_t offset, struct bytes data) MUST_USE;
+enum err_code rope_write(struct rope *rope, struct share *share, uint64_t offset,
+                         struct bytes data) MUST_USE;
 /* The same as one new piece, for what rope_find_crowd has named. */
-enum err_code rope_merge(struct rope *rope, struct share *share, uint64_t offset, struct bytes data) MUST_USE;
+enum err_code rope_merge(struct rope *rope, struct share *share, uint64_t offset,
+                         struct bytes data) MUST_USE;
 /* Puts up to size bytes of another rope, from its offset start on, at offset. */
-void rope_copy(struct rope *rope, uint64_t offset, const struct rope *from, uint64_t start, uint64_t size);
+void rope_copy(struct rope *rope, uint64_t offset, const struct rope *from, uint64_t start,
+               uint64_t size);
 /* Makes rope equal to another one, or to bytes. */
 void rope_assign(struct rope *rope, const struct rope *from);
 void rope_assign_bytes(struct rope *rope, struct bytes bytes);
@@ -53,7 +58,8 @@ void rope_assign_bytes(struct rope *rope, struct bytes bytes);
 
 /* Returns the place of the extent that has offset; count if there is none. */
 size_t rope_index(const struct rope *rope, uint64_t offset);
-/* Returns what is left of that extent from offset on, up to size bytes. offset is below the rope's size. */
+/* Returns what is left of that extent from offset on, up to size bytes. offset is below the rope's
+ * size. */
 struct extent rope_part(const struct rope *rope, uint64_t offset, uint64_t size);
 /* Copies the bytes of extent. Returns false if they are not here (fetch.h). */
 bool extent_read(const struct extent *extent, uint8_t *to);
@@ -61,11 +67,13 @@ bool extent_read(const struct extent *extent, uint8_t *to);
 bool rope_is_stored(const struct rope *rope);
 /* Appends all bytes of a rope of which none is. */
 void rope_flatten(const struct rope *rope, struct buf *ret);
-/* Returns true if rope is known to have all of part at offset: by the same pieces, or by equal bytes that are here. */
+/* Returns true if rope is known to have all of part at offset: by the same pieces, or by equal
+ * bytes that are here. */
 bool rope_has_at(const struct rope *rope, uint64_t offset, const struct rope *part);
 /* Returns true if two ropes have the same parts of the same pieces. */
 bool rope_is_same(const struct rope *left, const struct rope *right);
-/* Finds the first crowded window among those that have the offsets first to last. ret's start and size say what to merge. */
+/* Finds the first crowded window among those that have the offsets first to last. ret's start and
+ * size say what to merge. */
 bool rope_find_crowd(const struct rope *rope, uint64_t first, uint64_t last, struct extent *ret);
 
 /* ---- as a list of the store (proto/pieces.h) ---- */

@@ -9,7 +9,7 @@
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
 
-#define MEASURE_BYTES (16 * MIB)        /* written between two looks at the disk */
+#define MEASURE_BYTES (16 * MIB) /* written between two looks at the disk */
 
 /* ---- life ---- */
 
@@ -72,8 +72,9 @@ bool share_take_memory(struct share *share, uint64_t size)
         return true;
     const struct shares *shares = share->of;
     uint64_t max = shares->lacks_spill ? STAGED_BYTES_WITHOUT_DISK_MAX : STAGED_MEMORY_MAX;
-    bool is_small = share->memory + share->disk + size <= STAGED_KEPT_BYTES &&
-                    shares->memory + size <= max + STAGED_KEPT_PROCESSES * (uint64_t)STAGED_KEPT_BYTES;
+    bool is_small =
+        share->memory + share->disk + size <= STAGED_KEPT_BYTES &&
+        shares->memory + size <= max + STAGED_KEPT_PROCESSES * (uint64_t)STAGED_KEPT_BYTES;
     if (!is_small && !is_fair(share->memory, shares->memory, max, size))
         return false;
     share->memory += size;
@@ -144,7 +145,8 @@ void share_refused(struct share *share)
     char command[PROCESS_COMMAND_SIZE];
     share->was_refused = true;
     process_command(share->process, command);
-    say(share->of, mem_xformat("process %d (%s) has %" PRIu64 " MiB in open files that are not saved, and gets no "
+    say(share->of, mem_xformat("process %d (%s) has %" PRIu64
+                               " MiB in open files that are not saved, and gets no "
                                "more room for it",
                                (int)share->process, command, (share->memory + share->disk) / MIB));
 }

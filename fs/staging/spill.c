@@ -18,9 +18,9 @@ static_assert(sizeof(off_t) == 8, "offsets reach every slot");
 struct spill {
     int fd;
     uint8_t *map;
-    uint32_t *free_slots;               /* a stack */
+    uint32_t *free_slots; /* a stack */
     uint32_t free_count, free_capacity;
-    uint32_t slot_count;                /* that were ever taken */
+    uint32_t slot_count; /* that were ever taken */
     uint32_t slots_max;
     uint32_t used;
 };
@@ -77,7 +77,10 @@ void spill_close(struct spill *spill)
     free(spill);
 }
 
-static off_t offset_of(uint32_t slot) { return (off_t)slot * (off_t)SPILL_SLOT_SIZE; }
+static off_t offset_of(uint32_t slot)
+{
+    return (off_t)slot * (off_t)SPILL_SLOT_SIZE;
+}
 
 bool spill_take(struct spill *spill, uint32_t *ret_slot)
 {
@@ -99,10 +102,12 @@ void spill_give(struct spill *spill, uint32_t slot)
     }
     if (spill->free_count == spill->free_capacity) {
         spill->free_capacity = spill->free_capacity ? 2 * spill->free_capacity : 64;
-        spill->free_slots = mem_xrealloc(spill->free_slots, spill->free_capacity * sizeof(spill->free_slots[0]));
+        spill->free_slots =
+            mem_xrealloc(spill->free_slots, spill->free_capacity * sizeof(spill->free_slots[0]));
     }
     spill->free_slots[spill->free_count++] = slot;
-    (void)!fallocate(spill->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset_of(slot), (off_t)SPILL_SLOT_SIZE);
+    (void)!fallocate(spill->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset_of(slot),
+                     (off_t)SPILL_SLOT_SIZE);
 }
 
 enum err_code spill_write(struct spill *spill, uint32_t slot, size_t offset, struct bytes data)
@@ -113,14 +118,18 @@ enum err_code spill_write(struct spill *spill, uint32_t slot, size_t offset, str
         if (size < 0 && errno == EINTR)
             continue;
         if (size <= 0)
-            return size == 0 || errno == ENOSPC || errno == EDQUOT || errno == EFBIG ? ERR_NO_SPACE : ERR_IO;
+            return size == 0 || errno == ENOSPC || errno == EDQUOT || errno == EFBIG ? ERR_NO_SPACE
+                                                                                     : ERR_IO;
         offset += (size_t)size;
         data = bytes_skip(data, (size_t)size);
     }
     return ERR_OK;
 }
 
-const uint8_t *spill_data(const struct spill *spill, uint32_t slot) { return spill->map + offset_of(slot); }
+const uint8_t *spill_data(const struct spill *spill, uint32_t slot)
+{
+    return spill->map + offset_of(slot);
+}
 
 uint64_t spill_room(const struct spill *spill, uint64_t keep)
 {

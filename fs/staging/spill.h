@@ -1,9 +1,9 @@
-/* The spill: a file in the data folder for unsaved content that would take too much memory. It has no name, so that
- * nothing is left of it when the daemon is killed.
+/* The spill: a file in the data folder for unsaved content that would take too much memory. It has
+ * no name, so that nothing is left of it when the daemon is killed.
  *
- * It is divided into slots of SPILL_SLOT_SIZE, one for each piece. A slot takes room on the disk as far as it is
- * written, and none once it is given back. It is written with pwrite(2) and read through a mapping: a full disk is an
- * error of the write, never a signal.
+ * It is divided into slots of SPILL_SLOT_SIZE, one for each piece. A slot takes room on the disk as
+ * far as it is written, and none once it is given back. It is written with pwrite(2) and read
+ * through a mapping: a full disk is an error of the write, never a signal.
  *
  * Loop thread alone.
  */
@@ -15,14 +15,15 @@
 #include "proto/base/limits.h"
 
 #define SPILL_SLOT_SIZE ((size_t)PIECE_SIZE_MAX)
-#define SPILL_SLOTS_MAX 65536                       /* addresses for 64 GiB; STAGED_BYTES_MAX ends before it, except
-                                                       for very many small contents */
+/* addresses for 64 GiB; STAGED_BYTES_MAX ends before it, except for very many small contents */
+#define SPILL_SLOTS_MAX 65536
 
 struct spill;
 
 /* ---- life ---- */
 
-/* Makes the file in folder. NULL: the folder's filesystem cannot do it, or there are too few addresses. */
+/* Makes the file in folder. NULL: the folder's filesystem cannot do it, or there are too few
+ * addresses. */
 struct spill *spill_open(const char *folder);
 void spill_close(struct spill *spill);
 
@@ -32,7 +33,8 @@ void spill_close(struct spill *spill);
 bool spill_take(struct spill *spill, uint32_t *ret_slot);
 void spill_give(struct spill *spill, uint32_t slot);
 /* NO_SPACE: the disk is full, or the quota of the daemon's user. IO: the disk has failed. */
-enum err_code spill_write(struct spill *spill, uint32_t slot, size_t offset, struct bytes data) MUST_USE;
+enum err_code spill_write(struct spill *spill, uint32_t slot, size_t offset,
+                          struct bytes data) MUST_USE;
 /* The slot's bytes; only those that were written may be read. */
 const uint8_t *spill_data(const struct spill *spill, uint32_t slot);
 /* How much can be written before less than keep is free on the disk. */

@@ -18,7 +18,10 @@ struct shipment {
 
 static void send_all(struct uploads *uploads);
 
-static struct piece *piece_at(struct list *link) { return container_of(link, struct piece, link); }
+static struct piece *piece_at(struct list *link)
+{
+    return container_of(link, struct piece, link);
+}
 
 static void on_abandoned(struct pieces *pieces, uint64_t id)
 {
@@ -51,14 +54,16 @@ static void finish(struct uploads *uploads, struct list *pieces, enum err_code c
     }
 }
 
-/* Returns true if the member is busy, or the lease has expired, and that has not gone on for timeo. */
+/* Returns true if the member is busy, or the lease has expired, and that has not gone on for
+ * timeo. */
 static bool is_worth_repeating(struct uploads *uploads, enum err_code code)
 {
     if (code == ERR_NOT_FOUND)
         mount_lease_check(&uploads->lease);
     if (!uploads->refused_ms)
         uploads->refused_ms = fs_now_ms();
-    return (code == ERR_BUSY || code == ERR_NOT_FOUND) && fs_now_ms() - uploads->refused_ms < uploads->fs->options.timeo_ms;
+    return (code == ERR_BUSY || code == ERR_NOT_FOUND) &&
+           fs_now_ms() - uploads->refused_ms < uploads->fs->options.timeo_ms;
 }
 
 static void on_refused(struct shipment *shipment, enum err_code code)
@@ -113,9 +118,11 @@ static void load_puts(struct shipment *shipment)
         list_remove(&piece->link);
         list_push_back(&shipment->pieces, &piece->link);
         piece->id = ++uploads->next_id;
-        shipment->ops[shipment->count++] = (struct kv_op){
-            .kind = KV_OP_PUT,
-            .put = {.key = piece_key(piece->id, &shipment->task.arena), .value = piece_bytes(piece), .lease = uploads->lease.id}};
+        shipment->ops[shipment->count++] =
+            (struct kv_op){.kind = KV_OP_PUT,
+                           .put = {.key = piece_key(piece->id, &shipment->task.arena),
+                                   .value = piece_bytes(piece),
+                                   .lease = uploads->lease.id}};
     }
 }
 
@@ -137,9 +144,11 @@ static void ship(struct uploads *uploads, void (*load)(struct shipment *shipment
 
 static void send_all(struct uploads *uploads)
 {
-    while (uploads->txn_count < UPLOAD_TXNS_MAX && uploads->abandoned.size && !uploads->fs->stopping)
+    while (uploads->txn_count < UPLOAD_TXNS_MAX && uploads->abandoned.size &&
+           !uploads->fs->stopping)
         ship(uploads, load_deletes);
-    while (uploads->txn_count < UPLOAD_TXNS_MAX && !list_is_empty(&uploads->queue) && mount_lease_want(&uploads->lease))
+    while (uploads->txn_count < UPLOAD_TXNS_MAX && !list_is_empty(&uploads->queue) &&
+           mount_lease_want(&uploads->lease))
         ship(uploads, load_puts);
 }
 
@@ -159,14 +168,19 @@ bool upload_range(struct uploads *uploads, const struct rope *rope, uint64_t sta
     return lacks;
 }
 
-void upload_await(struct uploads *uploads, struct upload_wait *wait) { list_push_back(&uploads->waits, &wait->link); }
+void upload_await(struct uploads *uploads, struct upload_wait *wait)
+{
+    list_push_back(&uploads->waits, &wait->link);
+}
 
 /* ---- life ---- */
 
 static bool needs_lease(struct mount_lease *lease)
 {
     const struct uploads *uploads = container_of(lease, struct uploads, lease);
-    return uploads->queued_bytes || (uploads->pieces.sent_count && (!uploads->fs->stopping || uploads->fs->is_saving(uploads->fs)));
+    return uploads->queued_bytes ||
+           (uploads->pieces.sent_count &&
+            (!uploads->fs->stopping || uploads->fs->is_saving(uploads->fs)));
 }
 
 static void on_lease(struct mount_lease *lease, enum err_code code)
@@ -178,14 +192,18 @@ static void on_lease(struct mount_lease *lease, enum err_code code)
         finish(uploads, &uploads->queue, code);
 }
 
-static void on_again(struct fs_timer *timer) { send_all(container_of(timer, struct uploads, again)); }
+static void on_again(struct fs_timer *timer)
+{
+    send_all(container_of(timer, struct uploads, again));
+}
 
 void uploads_init(struct uploads *uploads, struct fs *fs)
 {
-    *uploads = (struct uploads){.fs = fs,
-                                .pieces.abandoned = on_abandoned,
-                                .lease = {.ttl_s = UPLOAD_LEASE_S, .is_needed = needs_lease, .changed = on_lease},
-                                .next_id = rand_system_seed() >> 1};
+    *uploads = (struct uploads){
+        .fs = fs,
+        .pieces.abandoned = on_abandoned,
+        .lease = {.ttl_s = UPLOAD_LEASE_S, .is_needed = needs_lease, .changed = on_lease},
+        .next_id = rand_system_seed() >> 1};
     list_init(&uploads->pieces.cached);
     list_init(&uploads->queue);
     list_init(&uploads->waits);

@@ -1,9 +1,12 @@
-/* Sends pieces to the store, in the order of asking, and deletes those that were sent in vain. Until a save publishes them
- * they hang on a lease of the mount, so they go UPLOAD_LEASE_S after its daemon has died.
+/* Sends pieces to the store, in the order of asking, and deletes those that were sent in vain.
+ * Until a save publishes them they hang on a lease of the mount, so they go UPLOAD_LEASE_S after
+ * its daemon has died.
  *
  * Invariants
- *   U1  a piece keeps its bytes until the store has confirmed it. After a failure it is sent again under another id.
- *   U2  at most UPLOAD_TXNS_MAX txns of about UPLOAD_TXN_BYTES are in flight: a small save waits behind no more.
+ *   U1  a piece keeps its bytes until the store has confirmed it. After a failure it is sent again
+ *       under another id.
+ *   U2  at most UPLOAD_TXNS_MAX txns of about UPLOAD_TXN_BYTES are in flight: a small save waits
+ *       behind no more.
  *
  * Loop thread alone.
  */
@@ -22,13 +25,13 @@ struct uploads {
     struct fs *fs;
     struct pieces pieces;
     struct mount_lease lease;
-    struct list queue;                  /* pieces, each with a reference */
-    uint64_t queued_bytes;              /* of those, and of the ones in flight */
+    struct list queue;     /* pieces, each with a reference */
+    uint64_t queued_bytes; /* of those, and of the ones in flight */
     uint64_t next_id;
-    uint32_t txn_count;                 /* in flight */
-    struct buf abandoned;               /* ids to delete, 8 bytes each */
+    uint32_t txn_count;   /* in flight */
+    struct buf abandoned; /* ids to delete, 8 bytes each */
     struct fs_timer again;
-    int64_t refused_ms;                 /* since when txns are refused for a reason that passes; 0: they are not */
+    int64_t refused_ms; /* since when txns are refused for a reason that passes; 0: they are not */
     struct list waits;
 };
 
@@ -44,7 +47,8 @@ void uploads_init(struct uploads *uploads, struct fs *fs);
 void uploads_release(struct uploads *uploads);
 bool uploads_are_idle(const struct uploads *uploads);
 
-/* Queues the pieces of rope between two offsets that are not sent yet. Returns false if the store has all of them. */
+/* Queues the pieces of rope between two offsets that are not sent yet. Returns false if the store
+ * has all of them. */
 bool upload_range(struct uploads *uploads, const struct rope *rope, uint64_t start, uint64_t end);
 /* Has wait->done called once, after the next txn. Only while something is queued. */
 void upload_await(struct uploads *uploads, struct upload_wait *wait);

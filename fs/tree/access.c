@@ -20,7 +20,8 @@ static bool is_in_group(const struct caller *caller, gid_t gid)
 }
 
 /* Decides for somebody who is not the owner. The mode's bits for the group are the mask. */
-static bool acl_permits(const struct caller *caller, const struct stat *attr, struct bytes acl, mode_t mask)
+static bool acl_permits(const struct caller *caller, const struct stat *attr, struct bytes acl,
+                        mode_t mask)
 {
     bool has_group = false;
     for (size_t i = 0; i < acl_count(acl); i++) {
@@ -47,13 +48,16 @@ static bool mode_permits(const struct caller *caller, const struct stat *attr, m
     return is_in_group(caller, attr->st_gid) ? by_group : by_others;
 }
 
-bool access_permits(const struct caller *caller, const struct stat *attr, struct bytes acl, int mask)
+bool access_permits(const struct caller *caller, const struct stat *attr, struct bytes acl,
+                    int mask)
 {
     bool is_directory = S_ISDIR(attr->st_mode);
     bool by_acl = acl.size && caller->uid != attr->st_uid && attr->st_mode & S_IRWXG;
-    if (by_acl ? acl_permits(caller, attr, acl, (mode_t)mask) : mode_permits(caller, attr, (mode_t)mask))
+    if (by_acl ? acl_permits(caller, attr, acl, (mode_t)mask)
+               : mode_permits(caller, attr, (mode_t)mask))
         return true;
-    if (!(mask & W_OK) && (is_directory || !(mask & X_OK)) && has_capability(caller, CAP_DAC_READ_SEARCH))
+    if (!(mask & W_OK) && (is_directory || !(mask & X_OK)) &&
+        has_capability(caller, CAP_DAC_READ_SEARCH))
         return true;
     bool may_override = is_directory || !(mask & X_OK) || attr->st_mode & 0111;
     return may_override && has_capability(caller, CAP_DAC_OVERRIDE);
@@ -64,14 +68,17 @@ bool access_owns(const struct caller *caller, const struct stat *attr)
     return caller->uid == attr->st_uid || has_capability(caller, CAP_FOWNER);
 }
 
-bool access_may_remove(const struct caller *caller, const struct stat *directory, const struct stat *file)
+bool access_may_remove(const struct caller *caller, const struct stat *directory,
+                       const struct stat *file)
 {
-    return !(directory->st_mode & S_ISVTX) || caller->uid == directory->st_uid || access_owns(caller, file);
+    return !(directory->st_mode & S_ISVTX) || caller->uid == directory->st_uid ||
+           access_owns(caller, file);
 }
 
 /* ---- changes ---- */
 
-static bool may_chown(const struct caller *caller, const struct stat *now, const struct access_change *change)
+static bool may_chown(const struct caller *caller, const struct stat *now,
+                      const struct access_change *change)
 {
     bool owns = caller->uid == now->st_uid;
     bool keeps_owner = !change->sets_uid || (owns && change->uid == now->st_uid);
@@ -87,8 +94,8 @@ static bool only_clears_set_id(const struct stat *now, const struct access_chang
     return !(differing & ~(mode_t)SET_ID_BITS) && !(differing & change->mode);
 }
 
-/* A chown of a file sends the mode without its set-id bits, as the kernel knew it. The newest mode counts, and the
- * bits that are left in change->mode. */
+/* A chown of a file sends the mode without its set-id bits, as the kernel knew it. The newest mode
+ * counts, and the bits that are left in change->mode. */
 static void clear_set_id(const struct stat *now, struct access_change *change)
 {
     mode_t kept = now->st_mode & S_IXGRP ? 0 : S_ISGID;
@@ -109,12 +116,14 @@ int access_change(const struct caller *caller, const struct stat *now, struct ac
     } else if (change->sets_mode && !only_clears_set_id(now, change)) {
         if (!access_owns(caller, now))
             return EPERM;
-        if (change->mode & S_ISGID && !is_in_group(caller, now->st_gid) && !has_capability(caller, CAP_FSETID))
+        if (change->mode & S_ISGID && !is_in_group(caller, now->st_gid) &&
+            !has_capability(caller, CAP_FSETID))
             change->mode &= ~(mode_t)S_ISGID;
     }
     if (change->sets_times && !access_owns(caller, now))
         return EPERM;
-    if (change->touches && !access_owns(caller, now) && !access_permits(caller, now, change->acl, W_OK))
+    if (change->touches && !access_owns(caller, now) &&
+        !access_permits(caller, now, change->acl, W_OK))
         return EACCES;
     return 0;
 }

@@ -1,8 +1,8 @@
 /* The permission rules of Linux, for a caller and attributes. Pure, but for what /proc says of
  * the caller: it is read only where user, group and mode alone do not allow something.
  *
- * The kernel checks every call by the attributes that it received last. These rules repeat its checks where newer
- * attributes are known (fs/open/permits.h).
+ * The kernel checks every call by the attributes that it received last. These rules repeat its
+ * checks where newer attributes are known (fs/open/permits.h).
  */
 #ifndef FS_ACCESS_H
 #define FS_ACCESS_H
@@ -16,29 +16,32 @@
 struct caller {
     uid_t uid;
     gid_t gid;
-    pid_t thread;               /* its other groups and its capabilities are asked for; 0: it has none */
+    pid_t thread; /* its other groups and its capabilities are asked for; 0: it has none */
 };
 
 /* Whether caller may access a file with these attributes and this access ACL, which may be empty;
  * mask: R_OK, W_OK and X_OK as for access(2). */
-bool access_permits(const struct caller *caller, const struct stat *attr, struct bytes acl, int mask);
+bool access_permits(const struct caller *caller, const struct stat *attr, struct bytes acl,
+                    int mask);
 /* Whether caller may do what only the owner may, such as chmod. */
 bool access_owns(const struct caller *caller, const struct stat *attr);
 /* Whether the sticky bit of directory lets caller remove or replace file. */
-bool access_may_remove(const struct caller *caller, const struct stat *directory, const struct stat *file);
+bool access_may_remove(const struct caller *caller, const struct stat *directory,
+                       const struct stat *file);
 
 /* A change of attributes, as chmod, chown and utimensat ask for it. */
 struct access_change {
     bool sets_mode, sets_uid, sets_gid;
-    bool sets_times, touches;   /* to given times; to the present alone */
-    mode_t mode;                /* 07777 */
+    bool sets_times, touches; /* to given times; to the present alone */
+    mode_t mode;              /* 07777 */
     uid_t uid;
     gid_t gid;
-    struct bytes acl;           /* that the file has now */
+    struct bytes acl; /* that the file has now */
 };
 
-/* 0, EPERM or EACCES: whether caller may change attributes from now. Gives change the mode that results: a chown
- * clears the set-id bits, and only a member of the group sets the set-gid bit. */
-int access_change(const struct caller *caller, const struct stat *now, struct access_change *change);
+/* 0, EPERM or EACCES: whether caller may change attributes from now. Gives change the mode that
+ * results: a chown clears the set-id bits, and only a member of the group sets the set-gid bit. */
+int access_change(const struct caller *caller, const struct stat *now,
+                  struct access_change *change);
 
 #endif

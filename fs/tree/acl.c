@@ -4,7 +4,10 @@
 #define ENTRY_SIZE 8
 #define MODE_ENTRIES 3
 
-size_t acl_count(struct bytes acl) { return bytes_skip(acl, HEAD_SIZE).size / ENTRY_SIZE; }
+size_t acl_count(struct bytes acl)
+{
+    return bytes_skip(acl, HEAD_SIZE).size / ENTRY_SIZE;
+}
 
 struct acl_entry acl_entry_at(struct bytes acl, size_t index)
 {
@@ -12,12 +15,16 @@ struct acl_entry acl_entry_at(struct bytes acl, size_t index)
     return (struct acl_entry){entry[0], entry[2] & 7U, get_le32(entry + 4)};
 }
 
-bool acl_is_extended(struct bytes acl) { return acl_count(acl) > MODE_ENTRIES; }
+bool acl_is_extended(struct bytes acl)
+{
+    return acl_count(acl) > MODE_ENTRIES;
+}
 
 /* Returns where the mode has the rights of an entry; negative: it does not. */
 static int mode_shift(struct bytes acl, size_t index)
 {
-    unsigned tag = acl_entry_at(acl, index).tag, group = acl_is_extended(acl) ? ACL_LIMIT : ACL_OWNING_GROUP;
+    unsigned tag = acl_entry_at(acl, index).tag,
+             group = acl_is_extended(acl) ? ACL_LIMIT : ACL_OWNING_GROUP;
     return tag == ACL_OWNER ? 6 : tag == group ? 3 : tag == ACL_OTHERS ? 0 : -1;
 }
 

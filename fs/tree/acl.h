@@ -1,8 +1,8 @@
-/* POSIX ACLs (acl(5)) as extended attributes, in the kernel's form: version 2 (4 bytes), then for each entry its tag (2),
- * permissions (2) and id (4), little endian.
+/* POSIX ACLs (acl(5)) as extended attributes, in the kernel's form: version 2 (4 bytes), then for
+ * each entry its tag (2), permissions (2) and id (4), little endian.
  *
- * In an access ACL the entries for owner, mask and others are the file's mode. What is stored for them does not count, so
- * chmod changes the mode alone. Pure.
+ * In an access ACL the entries for owner, mask and others are the file's mode. What is stored for
+ * them does not count, so chmod changes the mode alone. Pure.
  */
 #ifndef FS_ACL_H
 #define FS_ACL_H
@@ -14,7 +14,14 @@
 #define ACL_ACCESS BYTES_LITERAL("system.posix_acl_access")
 #define ACL_DEFAULT BYTES_LITERAL("system.posix_acl_default")
 
-enum acl_tag { ACL_OWNER = 1, ACL_NAMED_USER = 2, ACL_OWNING_GROUP = 4, ACL_NAMED_GROUP = 8, ACL_LIMIT = 16, ACL_OTHERS = 32 };
+enum acl_tag {
+    ACL_OWNER = 1,
+    ACL_NAMED_USER = 2,
+    ACL_OWNING_GROUP = 4,
+    ACL_NAMED_GROUP = 8,
+    ACL_LIMIT = 16,
+    ACL_OTHERS = 32
+};
 
 struct acl_entry {
     unsigned tag;
@@ -22,7 +29,10 @@ struct acl_entry {
     uint32_t id;
 };
 
-static inline bool acl_is_name(struct bytes name) { return bytes_equal(name, ACL_ACCESS) || bytes_equal(name, ACL_DEFAULT); }
+static inline bool acl_is_name(struct bytes name)
+{
+    return bytes_equal(name, ACL_ACCESS) || bytes_equal(name, ACL_DEFAULT);
+}
 size_t acl_count(struct bytes acl);
 struct acl_entry acl_entry_at(struct bytes acl, size_t index);
 /* Returns true if acl says more than a mode can. */

@@ -4,15 +4,17 @@
 #include "fs/tree/xattr.h"
 
 #define ALONE_TIMEOUT_NS (KV_ALONE_MS * NS_PER_MS)
-#define PAST_TIMEOUT_NS (86400 * NS_PER_S)     /* of directories' names: the past does not change */
-#define BELIEF_MAX_MS 60000     /* well above any live timeout, which begins when the kernel has the answer: the
-                                   process may stand still before */
-#define GLANCE_TIMEOUT_NS 1     /* attributes that the walk's own permission checks and stat may use */
+#define PAST_TIMEOUT_NS (86400 * NS_PER_S) /* of directories' names: the past does not change */
+/* well above any live timeout, which begins when the kernel has the answer: the process may stand
+ * still before */
+#define BELIEF_MAX_MS 60000
+/* attributes that the walk's own permission checks and stat may use */
+#define GLANCE_TIMEOUT_NS 1
 
 /* ---- how long ---- */
 
-/* How long names and attributes of the live tree may be believed; 0 where a change elsewhere must be seen
- * by whatever begins after it. */
+/* How long names and attributes of the live tree may be believed; 0 where a change elsewhere must
+ * be seen by whatever begins after it. */
 static int64_t live_timeout(struct fs *fs)
 {
     if (fs->options.reads == FS_READS_LOCAL)
@@ -25,8 +27,8 @@ bool cache_may_believe_names(const struct fs *fs)
     return fs->names_believed_ms && fs_now_ms() < fs->names_believed_ms + BELIEF_MAX_MS;
 }
 
-/* What has changed since that revision was read has been told to the kernel, maybe before an answer that
- * still says what was read: nothing of it may be believed. */
+/* What has changed since that revision was read has been told to the kernel, maybe before an answer
+ * that still says what was read: nothing of it may be believed. */
 static bool is_passed(const struct fs *fs, kv_rev read)
 {
     return read < fs->changed_revision;
@@ -35,15 +37,20 @@ static bool is_passed(const struct fs *fs, kv_rev read)
 int64_t cache_entry_timeout(struct fs *fs, const struct node *node, kv_rev read)
 {
     switch (node->kind) {
-    case NODE_PAST: return S_ISDIR(node->told.attr.st_mode) ? PAST_TIMEOUT_NS : 0;      /* snapshot.h */
-    case NODE_CONTROL_DIRECTORY: return NS_PER_S;
-    case NODE_CONTROL_FILE: return 0;           /* each LOOKUP takes a new text, and tells its size */
+    case NODE_PAST:
+        return S_ISDIR(node->told.attr.st_mode) ? PAST_TIMEOUT_NS : 0; /* snapshot.h */
+    case NODE_CONTROL_DIRECTORY:
+        return NS_PER_S;
+    case NODE_CONTROL_FILE:
+        return 0; /* each LOOKUP takes a new text, and tells its size */
     case NODE_SNAPSHOTS:
-    case NODE_LIVE: break;
+    case NODE_LIVE:
+        break;
     }
-    /* A pending name goes when its content is refused, and no note would be in time. Nor is the kernel told when a
-     * hard link goes that has no node. */
-    int64_t timeout = is_passed(fs, read) || node->pending || node_has_links(node) ? 0 : live_timeout(fs);
+    /* A pending name goes when its content is refused, and no note would be in time. Nor is the
+     * kernel told when a hard link goes that has no node. */
+    int64_t timeout =
+        is_passed(fs, read) || node->pending || node_has_links(node) ? 0 : live_timeout(fs);
     if (timeout)
         fs->names_believed_ms = fs_now_ms();
     return timeout;
@@ -52,13 +59,13 @@ int64_t cache_entry_timeout(struct fs *fs, const struct node *node, kv_rev read)
 int64_t cache_attr_timeout(struct fs *fs, const struct node *node, kv_rev read)
 {
     if (node->kind == NODE_PAST)
-        return GLANCE_TIMEOUT_NS;               /* today's permissions are checked when it asks again */
+        return GLANCE_TIMEOUT_NS; /* today's permissions are checked when it asks again */
     if (node->kind == NODE_CONTROL_DIRECTORY)
         return NS_PER_S;
     if (node->kind == NODE_CONTROL_FILE)
         return GLANCE_TIMEOUT_NS;
     if (node_is_open(node) || node->commits || node_has_links(node) || is_passed(fs, read))
-        return 0;                               /* who asks decides what is shown */
+        return 0; /* who asks decides what is shown */
     int64_t timeout = live_timeout(fs);
     return timeout ? timeout : GLANCE_TIMEOUT_NS;
 }
@@ -67,7 +74,8 @@ int64_t cache_attr_timeout(struct fs *fs, const struct node *node, kv_rev read)
 
 static bool access_differs(const struct stat *told, const struct stat *now)
 {
-    return told->st_mode != now->st_mode || told->st_uid != now->st_uid || told->st_gid != now->st_gid;
+    return told->st_mode != now->st_mode || told->st_uid != now->st_uid ||
+           told->st_gid != now->st_gid;
 }
 
 static bool acl_differs(const struct node *node, const struct fs_file *file)
@@ -85,13 +93,15 @@ static void keep_acl(struct blob **place, struct bytes acl)
 
 void cache_told(struct node *node, const struct fs_file *file)
 {
-    if (node->told.known && (access_differs(&node->told.attr, &file->attr) || acl_differs(node, file)))
+    if (node->told.known &&
+        (access_differs(&node->told.attr, &file->attr) || acl_differs(node, file)))
         node->told.changed_ms = fs_now_ms();
     node->told.known = true;
     node->told.attr = file->attr;
     keep_acl(&node->told.acl, xattr_get(&file->meta, ACL_ACCESS));
     keep_acl(&node->told.default_acl, xattr_get(&file->meta, ACL_DEFAULT));
-    node->told.is_plain = file->meta.xattr_count == 0 || xattr_is_user(file->meta.xattrs[0].name);     /* those sort last */
+    /* those sort last */
+    node->told.is_plain = file->meta.xattr_count == 0 || xattr_is_user(file->meta.xattrs[0].name);
     node->told.is_linked = file->meta.links > 0;
     node->told.create_revision = file->create_revision;
     node->told.mod_revision = file->mod_revision;
@@ -103,12 +113,14 @@ void cache_told(struct node *node, const struct fs_file *file)
 bool cache_differs(const struct node *node, const struct fs_file *file)
 {
     const struct stat *told = &node->told.attr, *now = &file->attr;
-    return !node->told.known || told->st_size != now->st_size || access_differs(told, now) || acl_differs(node, file);
+    return !node->told.known || told->st_size != now->st_size || access_differs(told, now) ||
+           acl_differs(node, file);
 }
 
 bool cache_is_unchecked(const struct node *node, const struct stat *attr, struct bytes acl)
 {
-    return !node->told.known || access_differs(&node->told.attr, attr) || !bytes_equal(blob_bytes(node->told.acl), acl) ||
+    return !node->told.known || access_differs(&node->told.attr, attr) ||
+           !bytes_equal(blob_bytes(node->told.acl), acl) ||
            (node->told.changed_ms && fs_now_ms() - node->told.changed_ms < BELIEF_MAX_MS);
 }
 

@@ -9,17 +9,20 @@
 
 #include "proto/base/check.h"
 
-/* Calls that change something whatever their arguments are. Newer architectures lack those without "at". */
+/* Calls that change something whatever their arguments are. Newer architectures lack those without
+ * "at". */
 static const long changes[] = {
 #ifdef SYS_mkdir
-    SYS_mkdir, SYS_rmdir, SYS_unlink, SYS_rename, SYS_symlink, SYS_link, SYS_mknod, SYS_creat,
-    SYS_chmod, SYS_chown, SYS_lchown, SYS_utime, SYS_utimes, SYS_futimesat,
+    SYS_mkdir,    SYS_rmdir,     SYS_unlink,      SYS_rename,       SYS_symlink,
+    SYS_link,     SYS_mknod,     SYS_creat,       SYS_chmod,        SYS_chown,
+    SYS_lchown,   SYS_utime,     SYS_utimes,      SYS_futimesat,
 #endif
 #ifdef SYS_renameat
     SYS_renameat,
 #endif
-    SYS_mkdirat, SYS_unlinkat, SYS_renameat2, SYS_symlinkat, SYS_linkat, SYS_mknodat, SYS_fchmodat,
-    SYS_fchownat, SYS_utimensat, SYS_truncate, SYS_setxattr, SYS_lsetxattr, SYS_removexattr, SYS_lremovexattr,
+    SYS_mkdirat,  SYS_unlinkat,  SYS_renameat2,   SYS_symlinkat,    SYS_linkat,
+    SYS_mknodat,  SYS_fchmodat,  SYS_fchownat,    SYS_utimensat,    SYS_truncate,
+    SYS_setxattr, SYS_lsetxattr, SYS_removexattr, SYS_lremovexattr,
 };
 
 static bool opens_for_change(unsigned long flags)
@@ -27,7 +30,8 @@ static bool opens_for_change(unsigned long flags)
     return !(flags & O_PATH) && ((flags & O_ACCMODE) != O_RDONLY || flags & (O_CREAT | O_TRUNC));
 }
 
-/* "257 0xffffff9c 0x7fff16c559a4 0x0 ..": the number, then the arguments. "running" while it is in none. */
+/* "257 0xffffff9c 0x7fff16c559a4 0x0 ..": the number, then the arguments. "running" while it is in
+ * none. */
 bool intent_in_syscall(const char *text)
 {
     char *at;

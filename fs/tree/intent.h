@@ -1,14 +1,16 @@
-/* What a name is looked up for. The kernel resolves the path of mkdir(2), unlink(2) or open(2) by look-ups that do not
- * say so. Without a quorum such a look-up fails: with EROFS for a call that changes something, as the change itself
- * would, and with ETIMEDOUT for one that reads. The system call that the caller is in tells them apart. */
+/* What a name is looked up for. The kernel resolves the path of mkdir(2), unlink(2) or open(2) by
+ * look-ups that do not say so. Without a quorum such a look-up fails: with EROFS for a call that
+ * changes something, as the change itself would, and with ETIMEDOUT for one that reads. The system
+ * call that the caller is in tells them apart. */
 #ifndef FS_INTENT_H
 #define FS_INTENT_H
 
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* Returns true if thread is in a system call that makes, removes, renames or changes a file by its path, or opens one
- * for writing. False for a thread that cannot be looked at: that needs the right to trace it. */
+/* Returns true if thread is in a system call that makes, removes, renames or changes a file by its
+ * path, or opens one for writing. False for a thread that cannot be looked at: that needs the right
+ * to trace it. */
 bool intent_is_change(pid_t thread);
 
 /* Returns true if thread is in a rename(2). */

@@ -1,4 +1,5 @@
-/* Looking up the file at a node or a name: task_look, task_look_below, task_look_key, task_look_last. */
+/* Looking up the file at a node or a name: task_look, task_look_below, task_look_key,
+ * task_look_last. */
 #include "fs/tree/task.h"
 
 static void look_split(struct fs_task *task, struct bytes key)
@@ -28,7 +29,8 @@ static bool has_no_name(const struct fs_task *task, const struct node *node)
 static void look_submit(struct fs_task *task, bool serializable, task_step found)
 {
     struct kv_request *request = task_prepare(task, KV_LOOKUP);
-    request->lookup = (struct kv_lookup){.directory = task->directory, .name = task->base,
+    request->lookup = (struct kv_lookup){.directory = task->directory,
+                                         .name = task->base,
                                          .revision = task->look.node->revision,
                                          .serializable = serializable};
     task_submit(task, found);
@@ -41,7 +43,8 @@ void task_look(struct fs_task *task, struct node *node, bool current, task_step 
     task_look_at(task, node, task_key(task, node), current, step);
 }
 
-void task_look_at(struct fs_task *task, struct node *node, struct bytes key, bool current, task_step step)
+void task_look_at(struct fs_task *task, struct node *node, struct bytes key, bool current,
+                  task_step step)
 {
     task->look.node = node;
     task->look.step = step;
@@ -70,7 +73,8 @@ static void relink(struct fs_task *task, struct node *node, bool is_own_value)
 {
     struct fs *fs = task->fs;
     struct bytes key = task_looked_key(task);
-    struct node *folder = node_of_folder(fs, is_own_value ? task_join(task, key, BYTES_LITERAL("/")) : key);
+    struct node *folder =
+        node_of_folder(fs, is_own_value ? task_join(task, key, BYTES_LITERAL("/")) : key);
     node_relink(&fs->nodes, node, folder, is_own_value ? BYTES_EMPTY : task->base,
                 is_own_value ? STEP_OWN_VALUE : STEP_COMPONENT);
     node_unref(&fs->nodes, folder);
@@ -83,7 +87,8 @@ static void look_on_link(struct fs_task *task, enum err_code code)
     if (code == ERR_OK) {
         look_split(task, arena_copy(&task->arena, name->name));
         name->name = task->base;
-        if (!layout_file(&task->fs->layout, task->directory, name, name->is_directory, 0, &task->arena, &task->file))
+        if (!layout_file(&task->fs->layout, task->directory, name, name->is_directory, 0,
+                         &task->arena, &task->file))
             code = ERR_NOT_FOUND;
     }
     if (code == ERR_OK)
@@ -93,14 +98,16 @@ static void look_on_link(struct fs_task *task, enum err_code code)
     task->look.step(task, code);
 }
 
-/* Looks for another name of a file that is not at its own. Another host may have made one that node does not know of. */
+/* Looks for another name of a file that is not at its own. Another host may have made one that node
+ * does not know of. */
 static bool look_for_link(struct fs_task *task, const struct node *node)
 {
     if (node->kind != NODE_LIVE || !node->told.known || S_ISDIR(node->told.attr.st_mode) ||
         !fs_has_level(task->fs, LEVEL_FILES))
         return false;
-    task_prepare(task, KV_LOOKUP)->lookup =
-        (struct kv_lookup){.directory = task->fs->layout.prefix, .file_id = node->told.attr.st_ino, .serializable = true};
+    task_prepare(task, KV_LOOKUP)->lookup = (struct kv_lookup){.directory = task->fs->layout.prefix,
+                                                               .file_id = node->told.attr.st_ino,
+                                                               .serializable = true};
     task_submit(task, look_on_link);
     return true;
 }
@@ -110,14 +117,17 @@ static void look_on_found(struct fs_task *task, enum err_code code)
     const struct layout *layout = &task->fs->layout;
     struct node *node = task->look.node;
     if (node_is_root(node) && (code == ERR_OK || code == ERR_NOT_FOUND)) {
-        layout_root(layout, code == ERR_OK ? &task->kv.name : NULL, node->revision, &task->arena, &task->file);
+        layout_root(layout, code == ERR_OK ? &task->kv.name : NULL, node->revision, &task->arena,
+                    &task->file);
         code = ERR_OK;
     } else if (code == ERR_OK) {
-        bool found = layout_file(layout, task->directory, &task->kv.name, node->step == STEP_OWN_VALUE,
-                                 node->revision, &task->arena, &task->file);
-        bool same = found && (!node->told.known ||
-                              (node->told.attr.st_ino == task->file.attr.st_ino &&
-                               (node->told.attr.st_mode & S_IFMT) == (task->file.attr.st_mode & S_IFMT)));
+        bool found =
+            layout_file(layout, task->directory, &task->kv.name, node->step == STEP_OWN_VALUE,
+                        node->revision, &task->arena, &task->file);
+        bool same =
+            found && (!node->told.known ||
+                      (node->told.attr.st_ino == task->file.attr.st_ino &&
+                       (node->told.attr.st_mode & S_IFMT) == (task->file.attr.st_mode & S_IFMT)));
         if (!same)
             code = ERR_NOT_FOUND;
     }
@@ -129,8 +139,8 @@ static void look_on_found(struct fs_task *task, enum err_code code)
 
 /* ---- by name ---- */
 
-void task_look_below(struct fs_task *task, struct node *parent, enum node_step how, struct bytes name,
-                  task_step step)
+void task_look_below(struct fs_task *task, struct node *parent, enum node_step how,
+                     struct bytes name, task_step step)
 {
     task->look.node = parent;
     task->look.step = step;
@@ -150,15 +160,17 @@ void task_look_key(struct fs_task *task, struct bytes key, bool own_value, task_
 
 static void look_below_on_found(struct fs_task *task, enum err_code code)
 {
-    if (code == ERR_OK && !layout_file(&task->fs->layout, task->directory, &task->kv.name, task->look.own_value,
-                                       task->look.node->revision, &task->arena, &task->file))
+    if (code == ERR_OK &&
+        !layout_file(&task->fs->layout, task->directory, &task->kv.name, task->look.own_value,
+                     task->look.node->revision, &task->arena, &task->file))
         code = ERR_NOT_FOUND;
     task->look.step(task, code);
 }
 
 /* ---- the last state ---- */
 
-void task_look_last(struct fs_task *task, struct node *node, kv_rev revision, bool current, task_step step)
+void task_look_last(struct fs_task *task, struct node *node, kv_rev revision, bool current,
+                    task_step step)
 {
     task->look.node = node;
     task->look.step = step;
@@ -166,7 +178,9 @@ void task_look_last(struct fs_task *task, struct node *node, kv_rev revision, bo
     look_split(task, task_key(task, node));
     struct kv_request *request = task_prepare(task, KV_LOOKUP);
     request->lookup = (struct kv_lookup){
-        .directory = task->directory, .name = task->base, .revision = revision,
+        .directory = task->directory,
+        .name = task->base,
+        .revision = revision,
         .life = S_ISDIR(node->told.attr.st_mode) ? KV_LIFE_DIRECTORY : KV_LIFE_VALUE,
         .serializable = !current || task->fs->options.reads == FS_READS_LOCAL};
     task_submit(task, look_below_on_found);

@@ -1,7 +1,7 @@
 #include "fs/tree/mount_lease.h"
 
-#define RENEWALS 3                      /* in the time of one lease */
-#define AGAIN_MS 100                    /* after a renewal that failed, and while the mount stops */
+#define RENEWALS 3   /* in the time of one lease */
+#define AGAIN_MS 100 /* after a renewal that failed, and while the mount stops */
 
 static void on_answer(struct fs_task *task, enum err_code code);
 
@@ -13,7 +13,7 @@ static void ask(struct mount_lease *lease, enum kv_kind kind)
     lease->asked_ms = fs_now_ms();
     lease->task.wait_ms = kind == KV_LEASE_GRANT ? 0 : FS_ELECTION_WAIT_MS;
     if (kind == KV_LEASE_REVOKE)
-        lease->id = 0;                 /* if that fails, it expires */
+        lease->id = 0; /* if that fails, it expires */
     task_submit(&lease->task, on_answer);
 }
 
@@ -34,7 +34,8 @@ static void on_answer(struct fs_task *task, enum err_code code)
         lease->id = 0;
     }
     if (lease->id)
-        fs_timer_set(task->fs, &lease->timer, code || task->fs->stopping ? AGAIN_MS : lease->ttl_s * 1000 / RENEWALS);
+        fs_timer_set(task->fs, &lease->timer,
+                     code || task->fs->stopping ? AGAIN_MS : lease->ttl_s * 1000 / RENEWALS);
     if (kind == KV_LEASE_GRANT || !lease->id)
         lease->changed(lease, kind == KV_LEASE_GRANT ? code : ERR_OK);
 }

@@ -1,5 +1,5 @@
-/* A lease of a mount: granted when its owner needs one, kept alive while it does, and revoked after that. Loop thread
- * alone. */
+/* A lease of a mount: granted when its owner needs one, kept alive while it does, and revoked after
+ * that. Loop thread alone. */
 #ifndef FS_MOUNT_LEASE_H
 #define FS_MOUNT_LEASE_H
 
@@ -14,8 +14,8 @@ struct mount_lease {
     /* Reports that a lease was granted or has expired (OK; see id), or why none was granted. */
     void (*changed)(struct mount_lease *lease, enum err_code code);
 
-    int64_t id;                         /* 0: there is none */
-    int64_t certain_ms;                 /* it cannot expire before then */
+    int64_t id;         /* 0: there is none */
+    int64_t certain_ms; /* it cannot expire before then */
     /* its own */
     int64_t asked_ms;
     bool is_wanted;

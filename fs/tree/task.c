@@ -6,7 +6,10 @@
 
 /* ---- life ---- */
 
-void task_init(struct fs_task *task, struct fs *fs) { task->fs = fs; }
+void task_init(struct fs_task *task, struct fs *fs)
+{
+    task->fs = fs;
+}
 
 void task_clear(struct fs_task *task)
 {
@@ -80,7 +83,7 @@ void node_directory(const struct fs *fs, const struct node *node, struct buf *re
     }
     node_directory(fs, node->parent, ret);
     if (node->kind != NODE_LIVE && node->kind != NODE_PAST)
-        return;                                 /* .snapshot and REV stand for their parent */
+        return; /* .snapshot and REV stand for their parent */
     if (node_is_revision(node))
         return;
     buf_append(ret, node_name(node));
@@ -115,7 +118,8 @@ struct node *node_of_folder(struct fs *fs, struct bytes key)
     for (const uint8_t *slash; rest.size && (slash = memchr(rest.data, '/', rest.size)) != NULL;) {
         struct bytes name = bytes_of(rest.data, (size_t)(slash - rest.data));
         struct node *next = node_find(&fs->nodes, folder, NODE_LIVE, STEP_COMPONENT, name, 0);
-        next = next ? node_ref(next) : node_new(&fs->nodes, folder, NODE_LIVE, STEP_COMPONENT, name, 0);
+        next = next ? node_ref(next)
+                    : node_new(&fs->nodes, folder, NODE_LIVE, STEP_COMPONENT, name, 0);
         node_unref(&fs->nodes, folder);
         folder = next;
         rest = bytes_skip(rest, name.size + 1);
@@ -133,7 +137,10 @@ static struct bytes spell(struct fs_task *task, const struct node *node,
     return copy;
 }
 
-struct bytes task_key(struct fs_task *task, const struct node *node) { return spell(task, node, node_key); }
+struct bytes task_key(struct fs_task *task, const struct node *node)
+{
+    return spell(task, node, node_key);
+}
 
 struct bytes task_directory(struct fs_task *task, const struct node *node)
 {
@@ -164,7 +171,10 @@ struct bytes task_join(struct fs_task *task, struct bytes from, struct bytes mor
     return bytes_of(to, from.size + more.size);
 }
 
-struct bytes task_looked_key(struct fs_task *task) { return task_join(task, task->directory, task->base); }
+struct bytes task_looked_key(struct fs_task *task)
+{
+    return task_join(task, task->directory, task->base);
+}
 
 struct bytes task_key_below(struct fs_task *task, const struct node *parent, enum node_step how,
                             struct bytes name)

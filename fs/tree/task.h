@@ -1,11 +1,12 @@
-/* A task: one piece of work over the kv. It holds the request in flight, the memory that answers live in, and
- * the file that was looked up last. A kernel request (op.h) is made of one; a save (fs/open/save.h) is one
- * without a kernel request.
+/* A task: one piece of work over the kv. It holds the request in flight, the memory that answers
+ * live in, and the file that was looked up last. A kernel request (op.h) is made of one; a save
+ * (fs/open/save.h) is one without a kernel request.
  *
  * Steps: a function submits one kv request and names the step that runs with its outcome.
  *
  * Invariants
- *   K1  one kv request at a time; its answer (task->kv) lives until the next task_prepare or the end.
+ *   K1  one kv request at a time; its answer (task->kv) lives until the next task_prepare or the
+ *       end.
  *   K2  task->arena lives until task_clear.
  *   K3  after an interrupt each kv request ends soon with CANCELED.
  *
@@ -16,35 +17,36 @@
 
 #include "fs/tree/fs.h"
 
-#define TASK_TRIES_MAX 32               /* lost races after which a caller gets ESTALE */
+#define TASK_TRIES_MAX 32 /* lost races after which a caller gets ESTALE */
 
 struct fs_task;
 typedef void (*task_step)(struct fs_task *task, enum err_code code);
 
 struct fs_task {
     struct fs *fs;
-    task_step step;                     /* follows the kv request in flight */
+    task_step step; /* follows the kv request in flight */
     struct kv_request kv;
     struct arena arena;
     bool interrupted;
-    bool is_replay;                     /* of the notifier's own system calls (replay.h): local state is enough,
-                                           and it waits for nobody */
+    /* of the notifier's own system calls (replay.h): local state is enough, and it waits for
+     * nobody */
+    bool is_replay;
     uint32_t tries;
-    int64_t wait_ms;                    /* how long its requests wait for a quorum; 0: fs_wait_ms */
-    struct fs_file file;                /* of the last task_look */
-    struct bytes directory, base;       /* key of the last task_look: directory + base */
-    struct {                            /* of a task_look that runs */
+    int64_t wait_ms;              /* how long its requests wait for a quorum; 0: fs_wait_ms */
+    struct fs_file file;          /* of the last task_look */
+    struct bytes directory, base; /* key of the last task_look: directory + base */
+    struct {                      /* of a task_look that runs */
         struct node *node;
         task_step step;
         bool own_value;
     } look;
-    struct {                            /* of a task_parent_again that runs */
+    struct { /* of a task_parent_again that runs */
         struct node *parent;
         task_step step;
     } again;
-    void *loading;                      /* of a content_load that runs (fs/open/content.c) */
-    void *fetching;                     /* of a fetch_range that runs (fs/staging/fetch.c) */
-    void *settling;                     /* of an attempt_settle that runs (fs/open/attempt.c) */
+    void *loading;  /* of a content_load that runs (fs/open/content.c) */
+    void *fetching; /* of a fetch_range that runs (fs/staging/fetch.c) */
+    void *settling; /* of an attempt_settle that runs (fs/open/attempt.c) */
 };
 
 /* ---- life ---- */
@@ -66,24 +68,28 @@ void task_interrupt(struct fs_task *task);
 
 /* ---- the file at a name ---- */
 
-/* Looks up the file at node (live or past) and decodes it into task->file; task->directory and task->base spell
- * its key. step gets OK, NOT_FOUND (also: another file has that name), or the kv's error. The node's told is not
- * changed. With `current` the read waits for the barrier that the mount's reads= asks for. step may run before
- * this returns. A file that has lost this name and has hard links is found by one of them, and node goes there.
- * The past needs no barrier: what it shows does not change. */
+/* Looks up the file at node (live or past) and decodes it into task->file; task->directory and
+ * task->base spell its key. step gets OK, NOT_FOUND (also: another file has that name), or the kv's
+ * error. The node's told is not changed. With `current` the read waits for the barrier that the
+ * mount's reads= asks for. step may run before this returns. A file that has lost this name and has
+ * hard links is found by one of them, and node goes there. The past needs no barrier: what it shows
+ * does not change. */
 void task_look(struct fs_task *task, struct node *node, bool current, task_step step);
 /* The same for the file of node at another key: it was renamed, and node does not know it. */
-void task_look_at(struct fs_task *task, struct node *node, struct bytes key, bool current, task_step step);
+void task_look_at(struct fs_task *task, struct node *node, struct bytes key, bool current,
+                  task_step step);
 /* The same for a name below parent that need not have a node. name is raw. */
-void task_look_below(struct fs_task *task, struct node *parent, enum node_step how, struct bytes name,
-                     task_step step);
+void task_look_below(struct fs_task *task, struct node *parent, enum node_step how,
+                     struct bytes name, task_step step);
 
-/* The same by key; own_value: of the value of a key that is a directory as well. Behind the read barrier. */
+/* The same by key; own_value: of the value of a key that is a directory as well. Behind the read
+ * barrier. */
 void task_look_key(struct fs_task *task, struct bytes key, bool own_value, task_step step);
-/* Looks up what stood at the key of node, a file or directory of the past, at revision: in its last state, as it is
- * today or was before it ended (kv_lookup.life). revision 0: what stands there today, or stood there last. Otherwise
- * as task_look. */
-void task_look_last(struct fs_task *task, struct node *node, kv_rev revision, bool current, task_step step);
+/* Looks up what stood at the key of node, a file or directory of the past, at revision: in its last
+ * state, as it is today or was before it ended (kv_lookup.life). revision 0: what stands there
+ * today, or stood there last. Otherwise as task_look. */
+void task_look_last(struct fs_task *task, struct node *node, kv_rev revision, bool current,
+                    task_step step);
 
 /* ---- keys; in the arena where they come from a task ---- */
 
@@ -97,16 +103,17 @@ struct bytes task_key_below(struct fs_task *task, const struct node *parent, enu
 /* As task_directory and task_key, appended to a buf. */
 void node_directory(const struct fs *fs, const struct node *node, struct buf *ret);
 void node_key(const struct fs *fs, const struct node *node, struct buf *ret);
-/* Returns the node of the folder that key lies in, for the caller to give back. What the kernel has not looked at gets nodes
- * that LOOKUP answers later. */
+/* Returns the node of the folder that key lies in, for the caller to give back. What the kernel has
+ * not looked at gets nodes that LOOKUP answers later. */
 struct node *node_of_folder(struct fs *fs, struct bytes key);
-/* Where the names below directory stand, and where the components do that they belong to: of a "x%+" these
- * are two things. */
+/* Where the names below directory stand, and where the components do that they belong to: of a
+ * "x%+" these are two things. */
 enum layout_place node_name_place(const struct node *directory);
 enum layout_place node_component_place(const struct node *directory);
 /* Returns where the last component of key begins. */
 size_t task_base_at(struct bytes key);
-/* The key of the folder that key lies in: without the last component and its '/'. Borrows from key. */
+/* The key of the folder that key lies in: without the last component and its '/'. Borrows from
+ * key. */
 struct bytes task_folder_of(struct bytes key);
 /* A copy of from + more. */
 struct bytes task_join(struct fs_task *task, struct bytes from, struct bytes more);

@@ -16,12 +16,15 @@ size_t xattr_place(const struct meta *meta, struct bytes name, bool *ret_found)
     return at;
 }
 
-bool xattr_is_user(struct bytes name) { return bytes_starts_with(name, BYTES_LITERAL("user.")) && name.size > 5; }
+bool xattr_is_user(struct bytes name)
+{
+    return bytes_starts_with(name, BYTES_LITERAL("user.")) && name.size > 5;
+}
 
 bool xattr_is_guarded(struct bytes name)
 {
-    return bytes_starts_with(name, BYTES_LITERAL("security.")) || bytes_starts_with(name, BYTES_LITERAL("trusted.")) ||
-           acl_is_name(name);
+    return bytes_starts_with(name, BYTES_LITERAL("security.")) ||
+           bytes_starts_with(name, BYTES_LITERAL("trusted.")) || acl_is_name(name);
 }
 
 struct bytes xattr_get(const struct meta *meta, struct bytes name)
@@ -46,6 +49,6 @@ int xattr_may_set(const struct meta *meta, struct bytes name, size_t size, int f
         list += meta->xattrs[i].name.size + 1;
     }
     if (bytes_equal(name, ACL_DEFAULT) && 2 * (name.size + size) > XATTR_SIZE_MAX)
-        return ENOSPC;                  /* a new folder gets it twice */
+        return ENOSPC; /* a new folder gets it twice */
     return total > XATTR_SIZE_MAX || (!found && list > XATTR_LIST_SIZE_MAX) ? ENOSPC : 0;
 }

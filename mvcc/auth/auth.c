@@ -9,12 +9,13 @@
 #include "proto/base/mem.h"
 
 #define ROW_STATE "mauth"
-#define ROW_USER "mauth/user/"          /* + its name */
+#define ROW_USER "mauth/user/" /* + its name */
 #define ROW_ROLE "mauth/role/"
 
 struct auth {
-    struct auth_table *current;         /* the writer's; the published one, unless this batch has changed it */
-    uint64_t fold;                      /* of rows written; 0: none */
+    /* the writer's; the published one, unless this batch has changed it */
+    struct auth_table *current;
+    uint64_t fold; /* of rows written; 0: none */
     pthread_mutex_t lock;
     struct auth_table *published;
 };
@@ -36,7 +37,10 @@ void auth_free(struct auth *auth)
     free(auth);
 }
 
-const struct auth_table *auth_current(const struct auth *auth) { return auth->current; }
+const struct auth_table *auth_current(const struct auth *auth)
+{
+    return auth->current;
+}
 
 void auth_publish(struct auth *auth)
 {
@@ -77,7 +81,8 @@ static bool row_take(struct auth_table *table, struct bytes key, struct bytes va
     if (!is_user && !bytes_starts_with(key, role))
         return false;
     struct bytes name = bytes_skip(key, is_user ? user.size : role.size);
-    struct auth_entity *entity = is_user ? auth_user_decode(name, value) : auth_role_decode(name, value);
+    struct auth_entity *entity =
+        is_user ? auth_user_decode(name, value) : auth_role_decode(name, value);
     if (entity)
         auth_set_put(is_user ? &table->users : &table->roles, entity);
     return entity != NULL;
@@ -94,7 +99,8 @@ enum err_code auth_load(struct auth *auth, const struct view *view, struct err *
         if (!bytes_starts_with(key, BYTES_LITERAL(ROW_STATE)))
             break;
         if (!row_take(table, key, view_iterator_value(iterator)))
-            code = err_set(err, ERR_CORRUPT, "row '%.*s' of the store is damaged", (int)key.size, key.data);
+            code = err_set(err, ERR_CORRUPT, "row '%.*s' of the store is damaged", (int)key.size,
+                           key.data);
     }
     if (!code)
         code = view_iterator_status(iterator, err);
@@ -140,7 +146,8 @@ static void row_key(const char *prefix, struct bytes name, struct buf *ret)
 }
 
 /* value NULL: the row goes. */
-static void row_write(struct edit *edit, const char *prefix, struct bytes name, const struct buf *value)
+static void row_write(struct edit *edit, const char *prefix, struct bytes name,
+                      const struct buf *value)
 {
     struct buf key = {0};
     row_key(prefix, name, &key);
@@ -179,7 +186,8 @@ static void user_write(struct edit *edit, struct bytes name, const struct auth_u
     buf_release(&row);
 }
 
-static void role_write(struct edit *edit, struct bytes name, const struct auth_permission *permissions, size_t count)
+static void role_write(struct edit *edit, struct bytes name,
+                       const struct auth_permission *permissions, size_t count)
 {
     struct buf row = {0};
     auth_role_encode(permissions, count, &row);
@@ -190,7 +198,10 @@ static void role_write(struct edit *edit, struct bytes name, const struct auth_p
     buf_release(&row);
 }
 
-static bool is_root(struct bytes name) { return bytes_equal(name, BYTES_LITERAL(AUTH_ROOT)); }
+static bool is_root(struct bytes name)
+{
+    return bytes_equal(name, BYTES_LITERAL(AUTH_ROOT));
+}
 
 static enum auth_refusal enable(struct auth *auth, struct batch *batch)
 {
@@ -219,7 +230,8 @@ static enum auth_refusal disable(struct auth *auth, struct batch *batch)
 
 /* ---- users ---- */
 
-static enum auth_refusal user_add(struct auth *auth, struct batch *batch, const struct auth_change *change)
+static enum auth_refusal user_add(struct auth *auth, struct batch *batch,
+                                  const struct auth_change *change)
 {
     if (!change->user.size)
         return AUTH_REFUSED_USER_EMPTY;
@@ -235,7 +247,8 @@ static enum auth_refusal user_add(struct auth *auth, struct batch *batch, const 
     return changed(&edit);
 }
 
-static enum auth_refusal user_delete(struct auth *auth, struct batch *batch, const struct auth_change *change)
+static enum auth_refusal user_delete(struct auth *auth, struct batch *batch,
+                                     const struct auth_change *change)
 {
     if (auth->current->is_enabled && is_root(change->user))
         return AUTH_REFUSED_BAD_CHANGE;
@@ -248,7 +261,8 @@ static enum auth_refusal user_delete(struct auth *auth, struct batch *batch, con
 }
 
 /* Who has a certificate alone gets no password this way. */
-static enum auth_refusal user_password(struct auth *auth, struct batch *batch, const struct auth_change *change)
+static enum auth_refusal user_password(struct auth *auth, struct batch *batch,
+                                       const struct auth_change *change)
 {
     const struct auth_user *user = auth_user_find(auth->current, change->user);
     if (!user)
@@ -262,8 +276,10 @@ static enum auth_refusal user_password(struct auth *auth, struct batch *batch, c
     return changed(&edit);
 }
 
-/* Puts what add names in its place among the user's roles, and leaves out what drop names; one of them is empty. */
-static void roles_write(struct edit *edit, const struct auth_user *user, struct bytes add, struct bytes drop)
+/* Puts what add names in its place among the user's roles, and leaves out what drop names; one of
+ * them is empty. */
+static void roles_write(struct edit *edit, const struct auth_user *user, struct bytes add,
+                        struct bytes drop)
 {
     struct bytes roles[AUTH_USER_ROLES_MAX + 1];
     size_t count = 0;
@@ -281,7 +297,8 @@ static void roles_write(struct edit *edit, const struct auth_user *user, struct 
                &(struct auth_user_row){user->hash, user->since, roles, count});
 }
 
-static enum auth_refusal user_grant(struct auth *auth, struct batch *batch, const struct auth_change *change)
+static enum auth_refusal user_grant(struct auth *auth, struct batch *batch,
+                                    const struct auth_change *change)
 {
     const struct auth_user *user = auth_user_find(auth->current, change->user);
     if (!user)
@@ -297,7 +314,8 @@ static enum auth_refusal user_grant(struct auth *auth, struct batch *batch, cons
     return changed(&edit);
 }
 
-static enum auth_refusal user_revoke(struct auth *auth, struct batch *batch, const struct auth_change *change)
+static enum auth_refusal user_revoke(struct auth *auth, struct batch *batch,
+                                     const struct auth_change *change)
 {
     if (auth->current->is_enabled && is_root(change->user) && is_root(change->role))
         return AUTH_REFUSED_BAD_CHANGE;
@@ -313,7 +331,8 @@ static enum auth_refusal user_revoke(struct auth *auth, struct batch *batch, con
 
 /* ---- roles ---- */
 
-static enum auth_refusal role_add(struct auth *auth, struct batch *batch, const struct auth_change *change)
+static enum auth_refusal role_add(struct auth *auth, struct batch *batch,
+                                  const struct auth_change *change)
 {
     if (!change->role.size)
         return AUTH_REFUSED_ROLE_EMPTY;
@@ -328,7 +347,8 @@ static enum auth_refusal role_add(struct auth *auth, struct batch *batch, const 
     return changed(&edit);
 }
 
-static enum auth_refusal role_delete(struct auth *auth, struct batch *batch, const struct auth_change *change)
+static enum auth_refusal role_delete(struct auth *auth, struct batch *batch,
+                                     const struct auth_change *change)
 {
     if (auth->current->is_enabled && is_root(change->role))
         return AUTH_REFUSED_BAD_CHANGE;
@@ -338,14 +358,16 @@ static enum auth_refusal role_delete(struct auth *auth, struct batch *batch, con
     row_write(&edit, ROW_ROLE, change->role, NULL);
     auth_set_remove(&edit.table->roles, change->role);
     for (size_t i = 0; i < edit.table->users.count; i++) {
-        const struct auth_user *user = container_of(edit.table->users.items[i], struct auth_user, entity);
+        const struct auth_user *user =
+            container_of(edit.table->users.items[i], struct auth_user, entity);
         if (auth_user_has(user, change->role))
             roles_write(&edit, user, BYTES_EMPTY, change->role);
     }
     return changed(&edit);
 }
 
-static int permission_compare(const struct auth_permission *left, const struct auth_permission *right)
+static int permission_compare(const struct auth_permission *left,
+                              const struct auth_permission *right)
 {
     int order = bytes_compare(left->key, right->key);
     return order ? order : bytes_compare(left->range_end, right->range_end);
@@ -358,9 +380,10 @@ static bool is_interval(const struct auth_permission *permission)
                                     bytes_compare(permission->key, permission->range_end) < 0);
 }
 
-/* Writes the role with one permission more, in its place, or in place of one for the same interval; or without it. */
-static void permissions_write(struct edit *edit, const struct auth_role *role, const struct auth_permission *one,
-                              bool adds)
+/* Writes the role with one permission more, in its place, or in place of one for the same interval;
+ * or without it. */
+static void permissions_write(struct edit *edit, const struct auth_role *role,
+                              const struct auth_permission *one, bool adds)
 {
     struct auth_permission *permissions = mem_xalloc((role->count + 1) * sizeof(*permissions));
     size_t count = 0, i = 0;
@@ -384,7 +407,8 @@ static bool has_interval(const struct auth_role *role, const struct auth_permiss
     return false;
 }
 
-static enum auth_refusal role_grant(struct auth *auth, struct batch *batch, const struct auth_change *change)
+static enum auth_refusal role_grant(struct auth *auth, struct batch *batch,
+                                    const struct auth_change *change)
 {
     const struct auth_permission *one = &change->permission;
     const struct auth_role *role = auth_role_find(auth->current, change->role);
@@ -401,7 +425,8 @@ static enum auth_refusal role_grant(struct auth *auth, struct batch *batch, cons
     return changed(&edit);
 }
 
-static enum auth_refusal role_revoke(struct auth *auth, struct batch *batch, const struct auth_change *change)
+static enum auth_refusal role_revoke(struct auth *auth, struct batch *batch,
+                                     const struct auth_change *change)
 {
     const struct auth_role *role = auth_role_find(auth->current, change->role);
     if (!role)
@@ -422,7 +447,8 @@ static enum auth_refusal token(const struct auth *auth, const struct auth_client
     const struct auth_user *user;
     if (!auth->current->is_enabled)
         return AUTH_REFUSED_NOT_ENABLED;
-    if (!client || !bytes_equal(client->user, change->user) || change->digest.size != AUTH_DIGEST_SIZE)
+    if (!client || !bytes_equal(client->user, change->user) ||
+        change->digest.size != AUTH_DIGEST_SIZE)
         return AUTH_REFUSED_FAILED;
     enum auth_refusal refusal = auth_identify(auth->current, client, &user);
     if (refusal == AUTH_REFUSED_OLD_REVISION)
@@ -430,8 +456,8 @@ static enum auth_refusal token(const struct auth *auth, const struct auth_client
     return refusal || !user->hash.size ? AUTH_REFUSED_FAILED : AUTH_FINE;
 }
 
-enum auth_refusal auth_apply(struct auth *auth, struct batch *batch, const struct auth_client *client,
-                             const struct auth_change *change)
+enum auth_refusal auth_apply(struct auth *auth, struct batch *batch,
+                             const struct auth_client *client, const struct auth_change *change)
 {
     if (change->action == AUTH_TOKEN)
         return token(auth, client, change);
@@ -439,19 +465,31 @@ enum auth_refusal auth_apply(struct auth *auth, struct batch *batch, const struc
     if (refusal)
         return refusal;
     switch (change->action) {
-    case AUTH_ENABLE: return enable(auth, batch);
-    case AUTH_DISABLE: return disable(auth, batch);
-    case AUTH_USER_ADD: return user_add(auth, batch, change);
-    case AUTH_USER_DELETE: return user_delete(auth, batch, change);
-    case AUTH_USER_PASSWORD: return user_password(auth, batch, change);
-    case AUTH_USER_GRANT: return user_grant(auth, batch, change);
-    case AUTH_USER_REVOKE: return user_revoke(auth, batch, change);
-    case AUTH_ROLE_ADD: return role_add(auth, batch, change);
-    case AUTH_ROLE_DELETE: return role_delete(auth, batch, change);
-    case AUTH_ROLE_GRANT: return role_grant(auth, batch, change);
-    case AUTH_ROLE_REVOKE: return role_revoke(auth, batch, change);
+    case AUTH_ENABLE:
+        return enable(auth, batch);
+    case AUTH_DISABLE:
+        return disable(auth, batch);
+    case AUTH_USER_ADD:
+        return user_add(auth, batch, change);
+    case AUTH_USER_DELETE:
+        return user_delete(auth, batch, change);
+    case AUTH_USER_PASSWORD:
+        return user_password(auth, batch, change);
+    case AUTH_USER_GRANT:
+        return user_grant(auth, batch, change);
+    case AUTH_USER_REVOKE:
+        return user_revoke(auth, batch, change);
+    case AUTH_ROLE_ADD:
+        return role_add(auth, batch, change);
+    case AUTH_ROLE_DELETE:
+        return role_delete(auth, batch, change);
+    case AUTH_ROLE_GRANT:
+        return role_grant(auth, batch, change);
+    case AUTH_ROLE_REVOKE:
+        return role_revoke(auth, batch, change);
     case AUTH_TOKEN:
-    case AUTH_ACTION_END: break;
+    case AUTH_ACTION_END:
+        break;
     }
     return AUTH_REFUSED_BAD_CHANGE;
 }

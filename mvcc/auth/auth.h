@@ -1,6 +1,8 @@
-/* Users, roles and permissions of a store: rows that entries change, and a table of them in memory (table.h).
+/* Users, roles and permissions of a store: rows that entries change, and a table of them in memory
+ * (table.h).
  *
- *     entry --> auth_apply --> rows in the batch, and the writer's table --(the batch is written)--> the published table
+ *     entry --> auth_apply --> rows in the batch, and the writer's table --(the batch is
+ *     written)--> the published table
  *
  * Invariants
  *   U1  the writer's table is what the rows say, after auth_load and after each auth_apply.
@@ -16,11 +18,11 @@
 #include "mvcc/auth/table.h"
 #include "mvcc/backend/batch.h"
 
-#define AUTH_USERS_MAX 10000            /* a change copies a pointer to each of them */
+#define AUTH_USERS_MAX 10000 /* a change copies a pointer to each of them */
 #define AUTH_ROLES_MAX 10000
-#define AUTH_USER_ROLES_MAX 100         /* of one user: each is looked at for each request */
-#define AUTH_PERMISSIONS_MAX 1000       /* of one role: a change writes them all */
-#define AUTH_NAME_SIZE_MAX 255          /* of a user or role */
+#define AUTH_USER_ROLES_MAX 100   /* of one user: each is looked at for each request */
+#define AUTH_PERMISSIONS_MAX 1000 /* of one role: a change writes them all */
+#define AUTH_NAME_SIZE_MAX 255    /* of a user or role */
 
 struct auth;
 
@@ -32,8 +34,8 @@ enum err_code auth_load(struct auth *auth, const struct view *view, struct err *
 /* The writer's table; until the next change. */
 const struct auth_table *auth_current(const struct auth *auth);
 /* Applies a change. client NULL: the host of a member asks. What is refused has changed nothing. */
-enum auth_refusal auth_apply(struct auth *auth, struct batch *batch, const struct auth_client *client,
-                             const struct auth_change *change);
+enum auth_refusal auth_apply(struct auth *auth, struct batch *batch,
+                             const struct auth_client *client, const struct auth_change *change);
 /* Goes on from hash with the rows that were written since the last call; without any, it stays. */
 uint64_t auth_fold(struct auth *auth, uint64_t hash);
 /* The batch was written. */

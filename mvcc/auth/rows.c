@@ -114,7 +114,8 @@ static struct auth_span span_of(struct arena *arena, const struct auth_permissio
 }
 
 /* Permissions come in the order of their keys. What touches or overlaps becomes one. */
-static struct auth_spans spans_of(const struct auth_role *role, struct arena *arena, enum auth_right right)
+static struct auth_spans spans_of(const struct auth_role *role, struct arena *arena,
+                                  enum auth_right right)
 {
     struct auth_spans ret = {.items = ARENA_NEW_ARRAY(arena, struct auth_span, role->count)};
     for (size_t i = 0; i < role->count; i++) {
@@ -136,7 +137,8 @@ struct auth_entity *auth_role_decode(struct bytes name, struct bytes row)
     struct arena *arena = &role->entity.arena;
     entity_init(&role->entity, name);
     row = arena_copy(arena, row);
-    role->permissions = ARENA_NEW_ARRAY(arena, struct auth_permission, wire_count(row, ROLE_PERMISSION));
+    role->permissions =
+        ARENA_NEW_ARRAY(arena, struct auth_permission, wire_count(row, ROLE_PERMISSION));
     struct cursor cursor = cursor_of(row);
     struct wire_field field;
     while (wire_next(&cursor, &field))

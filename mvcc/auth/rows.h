@@ -1,4 +1,5 @@
-/* Users and roles as rows of the store (mvcc/FORMAT), and back. Any thread; nothing here keeps state. */
+/* Users and roles as rows of the store (mvcc/FORMAT), and back. Any thread; nothing here keeps
+ * state. */
 #ifndef MVCC_AUTH_ROWS_H
 #define MVCC_AUTH_ROWS_H
 

@@ -53,7 +53,8 @@ void auth_set_put(struct auth_set *set, struct auth_entity *entity)
         set->capacity = set->capacity ? 2 * set->capacity : 8;
         set->items = mem_xrealloc(set->items, set->capacity * sizeof(struct auth_entity *));
     }
-    memmove(set->items + place + 1, set->items + place, (set->count - place) * sizeof(struct auth_entity *));
+    memmove(set->items + place + 1, set->items + place,
+            (set->count - place) * sizeof(struct auth_entity *));
     set->items[place] = entity;
     set->count++;
 }
@@ -66,7 +67,8 @@ void auth_set_remove(struct auth_set *set, struct bytes name)
         return;
     entity_unref(set->items[place]);
     set->count--;
-    memmove(set->items + place, set->items + place + 1, (set->count - place) * sizeof(struct auth_entity *));
+    memmove(set->items + place, set->items + place + 1,
+            (set->count - place) * sizeof(struct auth_entity *));
 }
 
 static struct auth_set set_copy(const struct auth_set *from)
@@ -163,27 +165,31 @@ static const struct auth_span *span_at(const struct auth_spans *spans, struct by
 }
 
 /* The span of all roles together that has key, as far as one of them reaches. */
-static const struct auth_span *furthest_at(const struct auth_table *table, const struct auth_user *user,
-                                           enum auth_right right, struct bytes key)
+static const struct auth_span *furthest_at(const struct auth_table *table,
+                                           const struct auth_user *user, enum auth_right right,
+                                           struct bytes key)
 {
     const struct auth_span *ret = NULL;
     for (size_t i = 0; i < user->role_count; i++) {
         const struct auth_role *role = auth_role_find(table, user->roles[i]);
         if (!role)
             continue;
-        const struct auth_span *span = span_at(right == AUTH_READ ? &role->readable : &role->writable, key);
-        if (span && (!ret || !span->to.size || (ret->to.size && bytes_compare(span->to, ret->to) > 0)))
+        const struct auth_span *span =
+            span_at(right == AUTH_READ ? &role->readable : &role->writable, key);
+        if (span &&
+            (!ret || !span->to.size || (ret->to.size && bytes_compare(span->to, ret->to) > 0)))
             ret = span;
     }
     return ret;
 }
 
 /* Goes from span to span: they may belong to several roles, and touch or overlap. */
-static bool user_may(const struct auth_table *table, const struct auth_user *user, enum auth_right right,
-                     struct bytes key, struct bytes range_end)
+static bool user_may(const struct auth_table *table, const struct auth_user *user,
+                     enum auth_right right, struct bytes key, struct bytes range_end)
 {
     bool is_open = bytes_equal(range_end, BYTES_LITERAL("\0"));
-    bool is_point = !is_open && bytes_compare(range_end, key) <= 0;    /* or an interval without a key */
+    /* or an interval without a key */
+    bool is_point = !is_open && bytes_compare(range_end, key) <= 0;
     struct bytes at = key;
     for (;;) {
         const struct auth_span *span = furthest_at(table, user, right, at);
@@ -209,8 +215,8 @@ enum auth_refusal auth_identify(const struct auth_table *table, const struct aut
     return AUTH_FINE;
 }
 
-enum auth_refusal auth_check(const struct auth_table *table, const struct auth_client *client, unsigned rights,
-                             struct bytes key, struct bytes range_end)
+enum auth_refusal auth_check(const struct auth_table *table, const struct auth_client *client,
+                             unsigned rights, struct bytes key, struct bytes range_end)
 {
     const struct auth_user *user;
     bool is_system = system_is_inside(key);
@@ -221,7 +227,8 @@ enum auth_refusal auth_check(const struct auth_table *table, const struct auth_c
         return refusal == AUTH_REFUSED_NO_USER ? AUTH_REFUSED_DENIED : refusal;
     if (user->is_root)
         return AUTH_FINE;
-    bool may = !is_system && (!(rights & AUTH_READ) || user_may(table, user, AUTH_READ, key, range_end)) &&
+    bool may = !is_system &&
+               (!(rights & AUTH_READ) || user_may(table, user, AUTH_READ, key, range_end)) &&
                (!(rights & AUTH_WRITE) || user_may(table, user, AUTH_WRITE, key, range_end));
     return may ? AUTH_FINE : AUTH_REFUSED_DENIED;
 }

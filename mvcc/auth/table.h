@@ -1,13 +1,17 @@
-/* Users, roles, and what they may: a table in memory, as the rows of the store have it (auth.h). Who applies and who
- * answers clients ask the same functions, so a request is judged alike wherever that is done.
+/* Users, roles, and what they may: a table in memory, as the rows of the store have it (auth.h).
+ * Who applies and who answers clients ask the same functions, so a request is judged alike wherever
+ * that is done.
  *
- *     user --(names)--> roles --> permissions: an interval of keys, and the rights to read or write it
+ *     user --(names)--> roles --> permissions: an interval of keys, and the rights to read or write
+ *     it
  *
  * Invariants
- *   T1  a table that has a second reference does not change, nor does a user or role that a second table has.
- *   T2  a credential counts from the revision on at which its user was created, or got its password, or access was
- *       enabled: whoever was known to be that user before is not any more.
- *   T3  keys of the system range are for the role root alone, and for nobody while access is not enabled.
+ *   T1  a table that has a second reference does not change, nor does a user or role that a second
+ *       table has.
+ *   T2  a credential counts from the revision on at which its user was created, or got its
+ *       password, or access was enabled: whoever was known to be that user before is not any more.
+ *   T3  keys of the system range are for the role root alone, and for nobody while access is not
+ *       enabled.
  *
  * Threads: tables are read by any thread that has a reference.
  */
@@ -20,7 +24,7 @@
 /* The common beginning of users and roles. */
 struct auth_entity {
     atomic_uint references;
-    struct arena arena;                 /* all that it refers to */
+    struct arena arena; /* all that it refers to */
     struct bytes name;
 };
 
@@ -37,18 +41,18 @@ struct auth_spans {
 
 struct auth_role {
     struct auth_entity entity;
-    struct auth_permission *permissions;        /* by key and range_end */
+    struct auth_permission *permissions; /* by key and range_end */
     size_t count;
     struct auth_spans readable, writable;
 };
 
 struct auth_user {
     struct auth_entity entity;
-    struct bytes hash;                  /* of its password; empty: it has none */
-    uint64_t since;                     /* T2 */
-    struct bytes *roles;                /* in order */
+    struct bytes hash;   /* of its password; empty: it has none */
+    uint64_t since;      /* T2 */
+    struct bytes *roles; /* in order */
     size_t role_count;
-    bool is_root;                       /* has the role root */
+    bool is_root; /* has the role root */
 };
 
 /* In the order of their names. */
@@ -60,8 +64,8 @@ struct auth_set {
 struct auth_table {
     atomic_uint references;
     bool is_enabled;
-    uint64_t revision;                  /* grows with each change; a new store has 1 */
-    uint64_t enabled_since;             /* T2 */
+    uint64_t revision;      /* grows with each change; a new store has 1 */
+    uint64_t enabled_since; /* T2 */
     struct auth_set users, roles;
 };
 
@@ -86,10 +90,12 @@ void auth_set_remove(struct auth_set *set, struct bytes name);
 /* Whether the client is who it says, while access is enabled: USER_EMPTY, OLD_REVISION, NO_USER. */
 enum auth_refusal auth_identify(const struct auth_table *table, const struct auth_client *client,
                                 const struct auth_user **ret);
-/* Whether it has all these rights (bits) to the keys. range_end as in struct kv_range. USER_EMPTY, OLD_REVISION, DENIED. */
-enum auth_refusal auth_check(const struct auth_table *table, const struct auth_client *client, unsigned rights,
-                             struct bytes key, struct bytes range_end);
-/* Whether it has the role root; everybody has while access is not enabled. USER_EMPTY, OLD_REVISION, NO_USER, DENIED. */
+/* Whether it has all these rights (bits) to the keys. range_end as in struct kv_range. USER_EMPTY,
+ * OLD_REVISION, DENIED. */
+enum auth_refusal auth_check(const struct auth_table *table, const struct auth_client *client,
+                             unsigned rights, struct bytes key, struct bytes range_end);
+/* Whether it has the role root; everybody has while access is not enabled. USER_EMPTY,
+ * OLD_REVISION, NO_USER, DENIED. */
 enum auth_refusal auth_check_root(const struct auth_table *table, const struct auth_client *client);
 
 #endif

@@ -58,9 +58,10 @@ static bool find_mapping(uintptr_t address, char line[LINE_SIZE])
     return is_found;
 }
 
-/* Returns an offset before which the table has data blocks only; 0: it cannot be read. A table ends with filter, list of
- * filters, index, and a footer that begins with the offset of that list. The filter has its bits, 4 bytes for each 2 KiB of
- * data, and the size of the bits (LevelDB's table_format.md). */
+/* Returns an offset before which the table has data blocks only; 0: it cannot be read. A table ends
+ * with filter, list of filters, index, and a footer that begins with the offset of that list. The
+ * filter has its bits, 4 bytes for each 2 KiB of data, and the size of the bits (LevelDB's
+ * table_format.md). */
 static uint64_t find_data_end(const char *path)
 {
     enum { FOOTER_SIZE = 48, FILTER_TAIL_SIZE = 10 };
@@ -77,7 +78,10 @@ static uint64_t find_data_end(const char *path)
     return is_read && filter_size < list ? list - filter_size : 0;
 }
 
-static struct iovec part_of(const char *text) { return (struct iovec){(void *)text, strlen(text)}; }
+static struct iovec part_of(const char *text)
+{
+    return (struct iovec){(void *)text, strlen(text)};
+}
 
 /* Replaces the page if it has data blocks only. line: "START-END r--s OFFSET ..". */
 static bool replace(char *page, const char *line, const char *path)
@@ -85,11 +89,12 @@ static bool replace(char *page, const char *line, const char *path)
     const char *place = strchr(line, ' ') + sizeof(" r--s");
     uint64_t offset = (uintptr_t)page - take_hex(&line) + take_hex(&place);
     bool is_replaced = offset + page_size <= find_data_end(path) &&
-                       mmap(page, page_size, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0) != MAP_FAILED;
-    struct iovec parts[] = {
-        part_of("concordfs: the disk cannot read a part of \""), part_of(path),
-        part_of(is_replaced ? "\"; the rest is served. Stop this member" : "\", so this member ends. Check the disk"),
-        part_of(" and run \"concordfs rebuild\", or restore a backup\n")};
+                       mmap(page, page_size, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1,
+                            0) != MAP_FAILED;
+    struct iovec parts[] = {part_of("concordfs: the disk cannot read a part of \""), part_of(path),
+                            part_of(is_replaced ? "\"; the rest is served. Stop this member"
+                                                : "\", so this member ends. Check the disk"),
+                            part_of(" and run \"concordfs rebuild\", or restore a backup\n")};
     (void)!writev(STDERR_FILENO, parts, 4);
     return is_replaced;
 }
@@ -101,7 +106,7 @@ static void on_fault(int number, siginfo_t *info, void *context)
     (void)context;
     bool goes_on = info->si_code == BUS_ADRERR && find_mapping((uintptr_t)page, line);
     const char *path = strchr(line, '/');
-    if (goes_on && path)                /* without one, another thread has just replaced the page */
+    if (goes_on && path) /* without one, another thread has just replaced the page */
         goes_on = strstr(strrchr(path, '/'), ".ldb") && replace(page, line, path);
     if (!goes_on) {
         (void)signal(number, SIG_DFL);

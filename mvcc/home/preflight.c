@@ -27,11 +27,14 @@ static bool lacks_snappy(const char *folder)
     return lacks;
 }
 
-void preflight_check(const char *data_folder, void (*say)(void *context, const char *line), void *context)
+void preflight_check(const char *data_folder, void (*say)(void *context, const char *line),
+                     void *context)
 {
     if (lacks_links(data_folder))
-        say(context, "the filesystem of the data folder has no hard links, so this member cannot send its store to another one: "
+        say(context, "the filesystem of the data folder has no hard links, so this member cannot "
+                     "send its store to another one: "
                      "move the folder to ext4, XFS or btrfs");
     if (lacks_snappy(data_folder))
-        say(context, "LevelDB was built without snappy, so stores of other hosts look damaged here: install a LevelDB with snappy");
+        say(context, "LevelDB was built without snappy, so stores of other hosts look damaged "
+                     "here: install a LevelDB with snappy");
 }

@@ -4,7 +4,8 @@
 #include "proto/base/wire.h"
 #include "proto/level.h"
 
-enum err_code restore_describe(const struct view *view, struct restore_summary *ret, struct err *err)
+enum err_code restore_describe(const struct view *view, struct restore_summary *ret,
+                               struct err *err)
 {
     struct arena arena = {0};
     struct store_state state;
@@ -23,11 +24,14 @@ enum err_code restore_describe(const struct view *view, struct restore_summary *
 
 bool restore_keeps_row(struct bytes key)
 {
-    return key.size && key.data[0] != COLUMN_SESSION && !bytes_equal(key, BYTES_LITERAL(META_IDENTITY)) &&
-           !bytes_equal(key, BYTES_LITERAL(META_CONFIGURATION)) && !bytes_equal(key, BYTES_LITERAL(META_ALARM));
+    return key.size && key.data[0] != COLUMN_SESSION &&
+           !bytes_equal(key, BYTES_LITERAL(META_IDENTITY)) &&
+           !bytes_equal(key, BYTES_LITERAL(META_CONFIGURATION)) &&
+           !bytes_equal(key, BYTES_LITERAL(META_ALARM));
 }
 
-static enum err_code rewrite(struct store *store, const struct store_options *options, struct err *err)
+static enum err_code rewrite(struct store *store, const struct store_options *options,
+                             struct err *err)
 {
     history_skip(store, MUTANT(RECOVERY_WITHOUT_GAP) ? 1 : RESTORE_REVISION_GAP);
     store_identity_put(store, options);
@@ -39,7 +43,8 @@ static enum err_code rewrite(struct store *store, const struct store_options *op
     return code ? code : store_checkpoint(store, err);
 }
 
-enum err_code restore_succeed(struct store *store, const struct store_options *options, struct err *err)
+enum err_code restore_succeed(struct store *store, const struct store_options *options,
+                              struct err *err)
 {
     batch_clear(store->batch);
     put_le64(batch_put_place(store->batch, BYTES_LITERAL(META_ORIGIN), 8), store->origin);
@@ -52,7 +57,7 @@ enum err_code restore_finish(const struct store_options *options, struct err *er
     enum err_code code = store_load(store, err);
     if (!code)
         code = rewrite(store, options, err);
-    store->backend = NULL;              /* borrowed */
+    store->backend = NULL; /* borrowed */
     store_close(store);
     return code;
 }
@@ -60,15 +65,17 @@ enum err_code restore_finish(const struct store_options *options, struct err *er
 static enum err_code compact_all(struct store *store, unsigned level, struct err *err)
 {
     struct store_figure figure;
-    wire_put_some_u64(&store->configuration, LEVEL_FIELD, level);       /* for restore_describe */
+    wire_put_some_u64(&store->configuration, LEVEL_FIELD, level); /* for restore_describe */
     batch_put(store->batch, BYTES_LITERAL(META_CONFIGURATION), buf_bytes(&store->configuration));
-    enum err_code code = store->state.floor < store->state.revision ? compact_announce(store, store->state.revision, err) : ERR_OK;
+    enum err_code code = store->state.floor < store->state.revision
+                             ? compact_announce(store, store->state.revision, err)
+                             : ERR_OK;
     history_cut(store, KV_HISTORY_ASKED);
     store_state_put(store);
     if (!code)
         code = batch_write(store->batch, err);
     batch_clear(store->batch);
-    for (bool is_done = false; !code && !is_done;)      /* the restored cluster credits its quota */
+    for (bool is_done = false; !code && !is_done;) /* the restored cluster credits its quota */
         code = store_compact_step(store, &is_done, &figure.revision, &figure.bytes, err);
     return code;
 }
@@ -79,7 +86,7 @@ enum err_code restore_drop_history(struct backend *backend, unsigned level, stru
     enum err_code code = store_load(store, err);
     if (!code)
         code = compact_all(store, level, err);
-    store->backend = NULL;              /* borrowed */
+    store->backend = NULL; /* borrowed */
     store_close(store);
     return code;
 }

@@ -8,28 +8,34 @@
 #include "mvcc/backend/batch.h"
 #include "mvcc/store/store.h"
 
-/* Revisions that a restore skips. The old cluster may have gone on after the backup, and clients remember what it told
- * them: this is eleven days of 1,000 writes a second. */
+/* Revisions that a restore skips. The old cluster may have gone on after the backup, and clients
+ * remember what it told them: this is eleven days of 1,000 writes a second. */
 #define RESTORE_REVISION_GAP 1000000000
 
 struct restore_summary {
     kv_rev revision, floor;
-    kv_time time;                       /* of the last entry */
-    unsigned level;                     /* a program has to know it to read the rows */
+    kv_time time;   /* of the last entry */
+    unsigned level; /* a program has to know it to read the rows */
 };
 
-/* Describes the state that view shows. Any thread. Errors: BUSY (a joiner without data), CORRUPT, IO. */
-enum err_code restore_describe(const struct view *view, struct restore_summary *ret, struct err *err) MUST_USE;
-/* Returns true if the row with this key means something to another cluster. Members, sessions and alarms do not. */
+/* Describes the state that view shows. Any thread. Errors: BUSY (a joiner without data), CORRUPT,
+ * IO. */
+enum err_code restore_describe(const struct view *view, struct restore_summary *ret,
+                               struct err *err) MUST_USE;
+/* Returns true if the row with this key means something to another cluster. Members, sessions and
+ * alarms do not. */
 bool restore_keeps_row(struct bytes key);
-/* Turns such rows in options->backend, which is borrowed, into a durable store of the member that options name. It has no
- * membership yet. Its revision is RESTORE_REVISION_GAP higher, and etcd's clients are refused all older ones. Errors:
- * CORRUPT (rows are missing), IO, NO_SPACE. */
+/* Turns such rows in options->backend, which is borrowed, into a durable store of the member that
+ * options name. It has no membership yet. Its revision is RESTORE_REVISION_GAP higher, and etcd's
+ * clients are refused all older ones. Errors: CORRUPT (rows are missing), IO, NO_SPACE. */
 enum err_code restore_finish(const struct store_options *options, struct err *err) MUST_USE;
-/* Does the same to an open store, in one durable step, and keeps its file ids. The store is to be closed then. */
-enum err_code restore_succeed(struct store *store, const struct store_options *options, struct err *err) MUST_USE;
-/* Compacts the rows of a backup in backend at their revision, so that another backup of them has no history. level: of the
- * backup. Errors as above. */
-enum err_code restore_drop_history(struct backend *backend, unsigned level, struct err *err) MUST_USE;
+/* Does the same to an open store, in one durable step, and keeps its file ids. The store is to be
+ * closed then. */
+enum err_code restore_succeed(struct store *store, const struct store_options *options,
+                              struct err *err) MUST_USE;
+/* Compacts the rows of a backup in backend at their revision, so that another backup of them has no
+ * history. level: of the backup. Errors as above. */
+enum err_code restore_drop_history(struct backend *backend, unsigned level,
+                                   struct err *err) MUST_USE;
 
 #endif

@@ -5,23 +5,25 @@
 
 #include "proto/pieces.h"
 
-static enum err_code extent_read(const struct view *view, kv_rev at, const struct piece_extent *extent, uint8_t *to,
-                                 struct err *err)
+static enum err_code extent_read(const struct view *view, kv_rev at,
+                                 const struct piece_extent *extent, uint8_t *to, struct err *err)
 {
     struct arena arena = {0};
     struct head head;
     struct bytes piece;
-    enum err_code code = index_get(view, piece_key(extent->id, &arena), at, &arena, &head, &piece, err);
+    enum err_code code =
+        index_get(view, piece_key(extent->id, &arena), at, &arena, &head, &piece, err);
     if (code == ERR_NOT_FOUND || (!code && piece.size < extent->offset + extent->size))
-        code = err_set(err, ERR_CORRUPT, "the store lacks piece %016" PRIx64 " of revision %" PRId64, extent->id, at);
+        code = err_set(err, ERR_CORRUPT,
+                       "the store lacks piece %016" PRIx64 " of revision %" PRId64, extent->id, at);
     else if (!code)
         memcpy(to, piece.data + extent->offset, extent->size);
     arena_release(&arena);
     return code;
 }
 
-enum err_code large_read(const struct view *view, const struct head *head, uint64_t size, struct arena *arena,
-                         struct bytes *ret, struct err *err)
+enum err_code large_read(const struct view *view, const struct head *head, uint64_t size,
+                         struct arena *arena, struct bytes *ret, struct err *err)
 {
     struct piece_cursor cursor = {0};
     struct piece_extent extent;
@@ -30,7 +32,8 @@ enum err_code large_read(const struct view *view, const struct head *head, uint6
         return err_set(err, ERR_BUSY, "the value takes too long to read here");
     enum err_code code = index_stored(view, head, arena, &cursor.list.rest, err);
     uint8_t *value = arena_zalloc(arena, size);
-    for (uint64_t at = 0; !code && at < size && piece_cursor_next(&cursor, &extent); at = cursor.end) {
+    for (uint64_t at = 0; !code && at < size && piece_cursor_next(&cursor, &extent);
+         at = cursor.end) {
         if (cursor.end > size)
             extent.size = size - at;
         if (extent.id)
@@ -41,13 +44,14 @@ enum err_code large_read(const struct view *view, const struct head *head, uint6
     return code;
 }
 
-enum err_code large_read_or_mark(const struct view *view, const struct head *head, struct arena *arena, struct bytes *ret,
-                                 struct err *err)
+enum err_code large_read_or_mark(const struct view *view, const struct head *head,
+                                 struct arena *arena, struct bytes *ret, struct err *err)
 {
     char mark[96];
     if (head->size <= REQUEST_SIZE_MAX)
         return large_read(view, head, head->size, arena, ret, err);
-    snprintf(mark, sizeof mark, "concordfs: large value of %" PRIu64 " bytes; get this key by its name", head->size);
+    snprintf(mark, sizeof mark,
+             "concordfs: large value of %" PRIu64 " bytes; get this key by its name", head->size);
     *ret = arena_copy(arena, bytes_of_text(mark));
     return ERR_OK;
 }

@@ -5,10 +5,11 @@
 #include "mvcc/index/index.h"
 
 /* Reads the first size bytes of the value of head, or all if it has fewer. */
-enum err_code large_read(const struct view *view, const struct head *head, uint64_t size, struct arena *arena,
-                         struct bytes *ret, struct err *err) MUST_USE;
-/* Reads the value for an answer that has many: above REQUEST_SIZE_MAX it is a sentence that says how large it is. */
-enum err_code large_read_or_mark(const struct view *view, const struct head *head, struct arena *arena, struct bytes *ret,
-                                 struct err *err) MUST_USE;
+enum err_code large_read(const struct view *view, const struct head *head, uint64_t size,
+                         struct arena *arena, struct bytes *ret, struct err *err) MUST_USE;
+/* Reads the value for an answer that has many: above REQUEST_SIZE_MAX it is a sentence that says
+ * how large it is. */
+enum err_code large_read_or_mark(const struct view *view, const struct head *head,
+                                 struct arena *arena, struct bytes *ret, struct err *err) MUST_USE;
 
 #endif

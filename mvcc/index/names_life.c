@@ -1,14 +1,15 @@
 /* The last state of what stood at a name: see kv_lookup.life.
  *
- * A life is that of one version with a create revision and of those that follow it, up to a tombstone or to a
- * version with another create revision. Of a directory it is the life of its record. The revisions at which a life
- * goes on are one interval, so its end is found by bisection. */
+ * A life is that of one version with a create revision and of those that follow it, up to a
+ * tombstone or to a version with another create revision. Of a directory it is the life of its
+ * record. The revisions at which a life goes on are one interval, so its end is found by
+ * bisection. */
 #include "mvcc/index/names.h"
 #include "mvcc/index/names_internal.h"
 
 /* Whether the life of key that began at create goes on at revision at. */
-static enum err_code lives_at(const struct view *view, struct bytes key, kv_rev create, kv_rev at, bool *ret,
-                              struct err *err)
+static enum err_code lives_at(const struct view *view, struct bytes key, kv_rev create, kv_rev at,
+                              bool *ret, struct err *err)
 {
     struct head head;
     enum err_code code = index_newest(view, key, at, &head, err);
@@ -17,8 +18,8 @@ static enum err_code lives_at(const struct view *view, struct bytes key, kv_rev 
 }
 
 /* The last revision, from at up to newest, of the life that key has at revision at. */
-static enum err_code last_of_life(const struct view *view, struct bytes key, kv_rev at, kv_rev newest,
-                                  kv_rev *ret, struct err *err)
+static enum err_code last_of_life(const struct view *view, struct bytes key, kv_rev at,
+                                  kv_rev newest, kv_rev *ret, struct err *err)
 {
     struct head head;
     enum err_code code = index_newest(view, key, at, &head, err);
@@ -36,8 +37,8 @@ static enum err_code last_of_life(const struct view *view, struct bytes key, kv_
 }
 
 /* The last revision at which key lived; newest when it never did. */
-static enum err_code last_of_all(const struct view *view, struct bytes key, kv_rev newest, kv_rev *ret,
-                                 struct err *err)
+static enum err_code last_of_all(const struct view *view, struct bytes key, kv_rev newest,
+                                 kv_rev *ret, struct err *err)
 {
     struct head head;
     enum err_code code = index_newest(view, key, newest, &head, err);
@@ -55,8 +56,9 @@ static enum err_code keep_part(enum kv_life life, struct kv_name *name)
     return name->has_value ? ERR_OK : ERR_NOT_FOUND;
 }
 
-enum err_code names_lookup_life(const struct view *view, const struct kv_lookup *lookup, kv_rev newest,
-                                struct arena *arena, struct kv_name *ret, struct err *err)
+enum err_code names_lookup_life(const struct view *view, const struct kv_lookup *lookup,
+                                kv_rev newest, struct arena *arena, struct kv_name *ret,
+                                struct err *err)
 {
     if (name_is_top(lookup) || !name_is_proper(lookup->directory, lookup->name))
         return ERR_NOT_FOUND;
@@ -64,8 +66,9 @@ enum err_code names_lookup_life(const struct view *view, const struct kv_lookup 
     struct bytes key = name_joined(arena, lookup->directory, lookup->name);
     if (lookup->life == KV_LIFE_DIRECTORY)
         key = name_joined(arena, BYTES_LITERAL(KV_DIR_PREFIX), key);
-    enum err_code code = lookup->revision ? last_of_life(view, key, lookup->revision, newest, &last, err)
-                                          : last_of_all(view, key, newest, &last, err);
+    enum err_code code = lookup->revision
+                             ? last_of_life(view, key, lookup->revision, newest, &last, err)
+                             : last_of_all(view, key, newest, &last, err);
     if (!code)
         code = last == newest ? names_lookup(view, lookup, arena, ret, err)
                               : names_lookup_at(view, lookup, last, arena, ret, err);

@@ -4,8 +4,9 @@
 #include "mvcc/index/system.h"
 
 /* Changes up to the floor may have been forgotten. */
-enum err_code range_is_unchanged(const struct view *view, const struct kv_range *range, kv_rev floor, kv_rev newest,
-                                 struct arena *arena, bool *ret, struct err *err)
+enum err_code range_is_unchanged(const struct view *view, const struct kv_range *range,
+                                 kv_rev floor, kv_rev newest, struct arena *arena, bool *ret,
+                                 struct err *err)
 {
     kv_rev known = range->known_revision;
     struct change_cursor changes;

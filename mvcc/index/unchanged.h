@@ -1,15 +1,18 @@
-/* Says whether anything of a range has changed since a revision, from what column r has of each change. Any thread:
- * whoever holds the view. */
+/* Says whether anything of a range has changed since a revision, from what column r has of each
+ * change. Any thread: whoever holds the view. */
 #ifndef MVCC_UNCHANGED_H
 #define MVCC_UNCHANGED_H
 
 #include "mvcc/backend/batch.h"
 #include "proto/kv.h"
 
-#define UNCHANGED_ROWS_MAX 1024         /* changes looked at; with more of them, reading the range is as quick */
+/* changes looked at; with more of them, reading the range is as quick */
+#define UNCHANGED_ROWS_MAX 1024
 
-/* *ret: nothing has changed since range->known_revision, for certain. newest and floor: of the view. IO, CORRUPT, BUSY. */
-enum err_code range_is_unchanged(const struct view *view, const struct kv_range *range, kv_rev floor, kv_rev newest,
-                                 struct arena *arena, bool *ret, struct err *err) MUST_USE;
+/* *ret: nothing has changed since range->known_revision, for certain. newest and floor: of the
+ * view. IO, CORRUPT, BUSY. */
+enum err_code range_is_unchanged(const struct view *view, const struct kv_range *range,
+                                 kv_rev floor, kv_rev newest, struct arena *arena, bool *ret,
+                                 struct err *err) MUST_USE;
 
 #endif

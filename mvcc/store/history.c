@@ -1,5 +1,5 @@
-/* How much history there is, how far back it reaches, and why not further: what a leader decides its
- * compactions by. Nothing here changes what an entry does.
+/* How much history there is, how far back it reaches, and why not further: what a leader decides
+ * its compactions by. Nothing here changes what an entry does.
  *
  *     quota:   [ live bytes | history ............ | free ]
  *     time:    first revision .. floor .. revision
@@ -87,7 +87,8 @@ static void gap_find(struct store *store, struct store_history *history)
 kv_rev store_watch_floor(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
-    kv_rev gap_end = store->gaps.size >= 8 ? (kv_rev)get_le64(store->gaps.data + store->gaps.size - 8) : 0;
+    kv_rev gap_end =
+        store->gaps.size >= 8 ? (kv_rev)get_le64(store->gaps.data + store->gaps.size - 8) : 0;
     pthread_mutex_unlock(&store->lock);
     kv_rev floor = store->floor;
     return gap_end > floor ? gap_end : floor;
@@ -108,8 +109,10 @@ void store_history_get(struct store *store, struct store_history *ret)
     gap_find(store, ret);
 }
 
-/* Walks forward from the floor instead of searching: clocks may have been behind, so times do not always grow. */
-enum err_code store_revision_at(struct store *store, kv_time time, kv_rev most, kv_rev *ret, struct err *err)
+/* Walks forward from the floor instead of searching: clocks may have been behind, so times do not
+ * always grow. */
+enum err_code store_revision_at(struct store *store, kv_time time, kv_rev most, kv_rev *ret,
+                                struct err *err)
 {
     struct view view = view_open(store->backend);
     struct arena arena = {0};

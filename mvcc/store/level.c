@@ -1,5 +1,5 @@
-/* The cluster's level stands in the membership, which the store keeps for the core (schema/member.proto). The rest of
- * that row is none of the store's business. */
+/* The cluster's level stands in the membership, which the store keeps for the core
+ * (schema/member.proto). The rest of that row is none of the store's business. */
 #include "mvcc/store/store_internal.h"
 #include "proto/base/wire.h"
 
@@ -20,7 +20,8 @@ static enum err_code format_put(struct store *store, struct err *err)
     struct bytes row;
     enum err_code code = batch_get(store->batch, BYTES_LITERAL(META_IDENTITY), &row, err);
     if (code)
-        return code == ERR_NOT_FOUND ? err_set(err, ERR_CORRUPT, "the store has no identity") : code;
+        return code == ERR_NOT_FOUND ? err_set(err, ERR_CORRUPT, "the store has no identity")
+                                     : code;
     struct buf changed = {0};
     buf_append(&changed, row);
     put_le32(changed.data, level_format(store));

@@ -12,7 +12,8 @@ enum row_kind { ROW_FILE = 'f', ROW_NAME = 'n', ROW_SHARED = 's' };
 
 #define ROW_HEAD_SIZE 10
 
-static struct bytes row_of(struct arena *arena, enum row_kind kind, uint64_t file_id, struct bytes key)
+static struct bytes row_of(struct arena *arena, enum row_kind kind, uint64_t file_id,
+                           struct bytes key)
 {
     uint8_t *row = arena_alloc(arena, ROW_HEAD_SIZE + key.size);
     row[0] = COLUMN_LINK;
@@ -50,7 +51,8 @@ static void number_set(struct txn *txn, struct bytes row, uint64_t number)
 static enum err_code file_of(struct txn *txn, struct bytes key, uint64_t *ret, struct err *err)
 {
     *ret = 0;
-    return txn->store->has_links ? number_get(txn, row_of(&txn->arena, ROW_FILE, 0, key), ret, err) : ERR_OK;
+    return txn->store->has_links ? number_get(txn, row_of(&txn->arena, ROW_FILE, 0, key), ret, err)
+                                 : ERR_OK;
 }
 
 static bool is_within(const struct view_iterator *rows, struct bytes prefix)
@@ -65,8 +67,8 @@ static enum err_code rows_end(struct view_iterator *rows, struct err *err)
     return code;
 }
 
-enum err_code links_find(const struct view *view, uint64_t file_id, struct bytes prefix, struct arena *arena,
-                         struct bytes *ret, struct err *err)
+enum err_code links_find(const struct view *view, uint64_t file_id, struct bytes prefix,
+                         struct arena *arena, struct bytes *ret, struct err *err)
 {
     struct bytes first = row_of(arena, ROW_NAME, file_id, prefix);
     struct view_iterator *rows = view_iterator_new(view);
@@ -103,7 +105,7 @@ enum err_code links_shared_bytes(const struct view *view, uint64_t *ret, struct 
 struct name {
     struct name *next;
     struct bytes key;
-    bool has_value, has_record;         /* a fifo, socket or device has a record alone */
+    bool has_value, has_record; /* a fifo, socket or device has a record alone */
     struct head value, record;
 };
 
@@ -118,8 +120,10 @@ static enum err_code name_load(struct txn *txn, struct name *name, struct err *e
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
-/* Loads name, and what any other name of its file has to say in its record. NOT_FOUND: nothing has that name. */
-static enum err_code name_describe(struct txn *txn, struct name *name, struct meta *ret, struct err *err)
+/* Loads name, and what any other name of its file has to say in its record. NOT_FOUND: nothing has
+ * that name. */
+static enum err_code name_describe(struct txn *txn, struct name *name, struct meta *ret,
+                                   struct err *err)
 {
     *ret = (struct meta){0};
     enum err_code code = name_load(txn, name, err);
@@ -131,22 +135,26 @@ static enum err_code name_describe(struct txn *txn, struct name *name, struct me
                            name->has_record ? &name->record : NULL, ret, err);
 }
 
-static enum err_code name_put_record(struct txn *txn, struct name *name, struct meta meta, struct err *err)
+static enum err_code name_put_record(struct txn *txn, struct name *name, struct meta meta,
+                                     struct err *err)
 {
     enum err_code code = name_load(txn, name, err);
     meta.for_create = name->has_value ? name->value.create_revision : 0;
     meta.mtime_for = name->has_value ? name->value.mod.main : 0;
-    return code ? code : rename_record_put(txn, rename_record_key(&txn->arena, name->key), &meta, err);
+    return code ? code
+                : rename_record_put(txn, rename_record_key(&txn->arena, name->key), &meta, err);
 }
 
-static enum err_code name_put_value(struct txn *txn, struct name *name, const struct name *from, struct err *err)
+static enum err_code name_put_value(struct txn *txn, struct name *name, const struct name *from,
+                                    struct err *err)
 {
     struct head value = from->value;
     value.lease = 0;
     enum err_code code = name_load(txn, name, err);
     if (code || !from->has_value)
         return code;
-    return txn_put_moved(txn, name->key, name->has_value ? &name->value : NULL, from->key, &value, err);
+    return txn_put_moved(txn, name->key, name->has_value ? &name->value : NULL, from->key, &value,
+                         err);
 }
 
 /* ---- what a txn has touched ---- */
@@ -155,7 +163,7 @@ struct touched {
     struct touched *next;
     struct hash_link by_id;
     uint64_t file_id;
-    struct bytes source;                /* the name that was changed last; it may be gone */
+    struct bytes source; /* the name that was changed last; it may be gone */
     bool has_new_value, has_new_records;
 };
 
@@ -171,13 +179,16 @@ static struct touched *touch(struct txn *txn, uint64_t file_id)
     return file;
 }
 
-enum err_code links_record_changed(struct txn *txn, struct bytes key, const struct bytes *record, struct err *err)
+enum err_code links_record_changed(struct txn *txn, struct bytes key, const struct bytes *record,
+                                   struct err *err)
 {
     struct meta meta;
     uint64_t old;
     if (txn->store->level < LEVEL_FILES)
         return ERR_OK;
-    uint64_t now = record && meta_decode(*record, &txn->arena, &meta) == ERR_OK && meta.links ? meta.file_id : 0;
+    uint64_t now = record && meta_decode(*record, &txn->arena, &meta) == ERR_OK && meta.links
+                       ? meta.file_id
+                       : 0;
     enum err_code code = file_of(txn, key, &old, err);
     if (code)
         return code;
@@ -210,7 +221,8 @@ static enum err_code detach(struct txn *txn, struct bytes key, struct err *err)
 enum err_code links_value_put(struct txn *txn, const struct kv_put *put, struct err *err)
 {
     uint64_t file_id = 0;
-    enum err_code code = system_is_inside(put->key) ? ERR_OK : file_of(txn, put->key, &file_id, err);
+    enum err_code code =
+        system_is_inside(put->key) ? ERR_OK : file_of(txn, put->key, &file_id, err);
     if (code || !file_id)
         return code;
     if (!put->to_all_links)
@@ -223,8 +235,8 @@ enum err_code links_value_put(struct txn *txn, const struct kv_put *put, struct 
 
 /* ---- making the names equal ---- */
 
-static enum err_code names_list_all(struct txn *txn, uint64_t file_id, struct name **ret, uint32_t *ret_count,
-                                    struct err *err)
+static enum err_code names_list_all(struct txn *txn, uint64_t file_id, struct name **ret,
+                                    uint32_t *ret_count, struct err *err)
 {
     struct bytes prefix = row_of(&txn->arena, ROW_NAME, file_id, BYTES_EMPTY);
     struct view_iterator *rows = view_iterator_new(&txn->view);
@@ -237,8 +249,8 @@ static enum err_code names_list_all(struct txn *txn, uint64_t file_id, struct na
     return rows_end(rows, err);
 }
 
-static enum err_code count_once(struct txn *txn, uint64_t file_id, const struct name *source, uint32_t count,
-                                struct err *err)
+static enum err_code count_once(struct txn *txn, uint64_t file_id, const struct name *source,
+                                uint32_t count, struct err *err)
 {
     struct bytes row = row_of(&txn->arena, ROW_SHARED, file_id, BYTES_EMPTY);
     bool is_shared = source && source->has_value && !source->value.is_inline;
@@ -280,16 +292,20 @@ enum err_code links_settle(struct txn *txn, struct err *err)
     enum err_code code = ERR_OK;
     for (const struct touched *file = txn->touched; file && !code; file = file->next)
         code = settle(txn, file, err);
-    return code == ERR_NOT_FOUND ? err_set(err, ERR_CORRUPT, "the store lists a link that it does not have") : code;
+    return code == ERR_NOT_FOUND
+               ? err_set(err, ERR_CORRUPT, "the store lists a link that it does not have")
+               : code;
 }
 
 /* ---- a new name ---- */
 
-enum err_code links_validate(struct txn *txn, const struct kv_rename *link, uint64_t *ret_bytes, struct err *err)
+enum err_code links_validate(struct txn *txn, const struct kv_rename *link, uint64_t *ret_bytes,
+                             struct err *err)
 {
     struct name from = {.key = link->from}, to = {.key = link->to};
     struct meta meta;
-    if (txn->store->level < LEVEL_FILES || system_is_inside(link->from) || system_is_inside(link->to))
+    if (txn->store->level < LEVEL_FILES || system_is_inside(link->from) ||
+        system_is_inside(link->to))
         return err_set(err, ERR_INVALID, "these keys cannot be linked");
     enum err_code code = name_describe(txn, &from, &meta, err);
     if (!code)
@@ -300,7 +316,8 @@ enum err_code links_validate(struct txn *txn, const struct kv_rename *link, uint
         return err_set(err, ERR_EXISTS, "the new name exists");
     if (meta.links >= LINKS_MAX)
         return err_set(err, ERR_TOO_WIDE, "the file has %d names", LINKS_MAX);
-    *ret_bytes = (meta.links + 2) * (sizeof KV_META_PREFIX + link->to.size + from.record.size) + VALUE_INLINE_MAX;
+    *ret_bytes = (meta.links + 2) * (sizeof KV_META_PREFIX + link->to.size + from.record.size) +
+                 VALUE_INLINE_MAX;
     return ERR_OK;
 }
 
@@ -317,5 +334,6 @@ enum err_code links_apply(struct txn *txn, const struct kv_rename *link, struct 
         code = name_put_value(txn, &to, &from, err);
     if (!code)
         code = name_put_record(txn, &to, meta, err);
-    return code == ERR_NOT_FOUND ? ERR_OK : code;       /* an earlier operation of the txn has deleted it */
+    /* an earlier operation of the txn has deleted it */
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
 }

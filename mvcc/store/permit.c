@@ -1,9 +1,10 @@
-/* What a client over the network may do, as etcd has it (server/etcdserver/apply, its auth applier). It is decided where
- * an entry is applied, by the users and roles of that index, so every member decides alike.
+/* What a client over the network may do, as etcd has it (server/etcdserver/apply, its auth
+ * applier). It is decided where an entry is applied, by the users and roles of that index, so every
+ * member decides alike.
  *
  *     compare, range      read
- *     put                 write; also read where the previous value is wanted; also write to all keys of its lease, which
- *                         whoever has the lease can delete
+ *     put                 write; also read where the previous value is wanted; also write to all
+ *                         keys of its lease, which whoever has the lease can delete
  *     delete              write; also read where the previous values are wanted
  *     rename              read and write where it takes away, write where it puts
  *     lease               its renewal and its end: write to all its keys
@@ -22,9 +23,11 @@ struct permit {
     struct err *err;
 };
 
-static enum err_code check(const struct permit *permit, unsigned rights, struct bytes key, struct bytes range_end)
+static enum err_code check(const struct permit *permit, unsigned rights, struct bytes key,
+                           struct bytes range_end)
 {
-    return auth_refuse(auth_check(permit->table, permit->client, rights, key, range_end), permit->err);
+    return auth_refuse(auth_check(permit->table, permit->client, rights, key, range_end),
+                       permit->err);
 }
 
 /* A lease that is missing is refused later, with its own text. */
@@ -34,7 +37,8 @@ static enum err_code check_lease(const struct permit *permit, int64_t id)
     kv_time renewed;
     if (!id || auth_check_root(permit->table, permit->client) == AUTH_FINE)
         return ERR_OK;
-    enum err_code code = lease_rows_read(permit->view, id, true, permit->arena, &lease, &renewed, permit->err);
+    enum err_code code =
+        lease_rows_read(permit->view, id, true, permit->arena, &lease, &renewed, permit->err);
     if (code)
         return code == ERR_NOT_FOUND ? ERR_OK : code;
     for (size_t i = 0; i < lease.key_count && !code; i++)
@@ -44,12 +48,14 @@ static enum err_code check_lease(const struct permit *permit, int64_t id)
 
 static enum err_code check_put(const struct permit *permit, const struct kv_put *put)
 {
-    enum err_code code = check(permit, put->want_previous ? AUTH_READ | AUTH_WRITE : AUTH_WRITE, put->key, BYTES_EMPTY);
+    enum err_code code = check(permit, put->want_previous ? AUTH_READ | AUTH_WRITE : AUTH_WRITE,
+                               put->key, BYTES_EMPTY);
     return code ? code : check_lease(permit, put->lease);
 }
 
 /* key, and what lies below it. */
-static enum err_code check_tree(const struct permit *permit, unsigned rights, struct bytes key, bool alone)
+static enum err_code check_tree(const struct permit *permit, unsigned rights, struct bytes key,
+                                bool alone)
 {
     enum err_code code = check(permit, rights, key, BYTES_EMPTY);
     if (code || alone)
@@ -69,7 +75,9 @@ static enum err_code check_rename(const struct permit *permit, const struct kv_r
 {
     unsigned both = AUTH_READ | AUTH_WRITE;
     enum err_code code = check_tree(permit, both, rename->from, rename->value_only);
-    return code ? code : check_tree(permit, rename->exchange ? both : AUTH_WRITE, rename->to, rename->value_only);
+    return code ? code
+                : check_tree(permit, rename->exchange ? both : AUTH_WRITE, rename->to,
+                             rename->value_only);
 }
 
 static enum err_code check_txn(const struct permit *permit, const struct kv_txn *txn);
@@ -87,8 +95,8 @@ static enum err_code check_ops(const struct permit *permit, const struct kv_op *
             code = check_put(permit, &op->put);
             break;
         case KV_OP_DELETE:
-            code = check(permit, op->del.want_previous ? AUTH_READ | AUTH_WRITE : AUTH_WRITE, op->del.key,
-                         op->del.range_end);
+            code = check(permit, op->del.want_previous ? AUTH_READ | AUTH_WRITE : AUTH_WRITE,
+                         op->del.key, op->del.range_end);
             break;
         case KV_OP_RENAME:
             code = check_rename(permit, &op->rename);
@@ -111,20 +119,29 @@ static enum err_code check_txn(const struct permit *permit, const struct kv_txn 
     return code ? code : check_ops(permit, txn->failure, txn->failure_count);
 }
 
-enum err_code permit_entry(struct store *store, const struct entry_request *request, struct err *err)
+enum err_code permit_entry(struct store *store, const struct entry_request *request,
+                           struct err *err)
 {
     struct view view = view_of_batch(store->batch, store->backend);
-    const struct permit permit = {auth_current(store->auth), &request->client, &view, &store->scratch, err};
+    const struct permit permit = {auth_current(store->auth), &request->client, &view,
+                                  &store->scratch, err};
     const struct auth_user *user;
     switch (request->kind) {
-    case ENTRY_TXN: return check_txn(&permit, &request->txn);
-    case ENTRY_COMPACT: return auth_refuse(auth_check_root(permit.table, permit.client), err);
+    case ENTRY_TXN:
+        return check_txn(&permit, &request->txn);
+    case ENTRY_COMPACT:
+        return auth_refuse(auth_check_root(permit.table, permit.client), err);
     case ENTRY_LEASE_GRANT:
-        return permit.table->is_enabled ? auth_refuse(auth_identify(permit.table, permit.client, &user), err) : ERR_OK;
+        return permit.table->is_enabled
+                   ? auth_refuse(auth_identify(permit.table, permit.client, &user), err)
+                   : ERR_OK;
     case ENTRY_LEASE_RENEW:
-    case ENTRY_LEASE_REVOKE: return check_lease(&permit, request->lease.id);
-    case ENTRY_AUTH: return ERR_OK;     /* auth_apply decides */
-    default: return auth_refuse(AUTH_REFUSED_DENIED, err);      /* the members' own */
+    case ENTRY_LEASE_REVOKE:
+        return check_lease(&permit, request->lease.id);
+    case ENTRY_AUTH:
+        return ERR_OK; /* auth_apply decides */
+    default:
+        return auth_refuse(AUTH_REFUSED_DENIED, err); /* the members' own */
     }
 }
 
@@ -140,14 +157,16 @@ static enum err_code check_all_leases(const struct view *view, const struct auth
         if (row.data[0] != COLUMN_LEASE)
             break;
         if (row.size > LEASE_ROW_KEY_SIZE)
-            refusal = auth_check(table, client, AUTH_READ, bytes_skip(row, LEASE_ROW_KEY_SIZE), BYTES_EMPTY);
+            refusal = auth_check(table, client, AUTH_READ, bytes_skip(row, LEASE_ROW_KEY_SIZE),
+                                 BYTES_EMPTY);
     }
     enum err_code code = view_iterator_status(iterator, err);
     view_iterator_free(iterator);
     return code ? code : auth_refuse(refusal, err);
 }
 
-enum err_code store_lease_permit(struct store *store, const struct auth_client *client, struct err *err)
+enum err_code store_lease_permit(struct store *store, const struct auth_client *client,
+                                 struct err *err)
 {
     struct auth_table *table = auth_get(store->auth);
     enum auth_refusal refusal = auth_check_root(table, client);

@@ -3,16 +3,16 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define EXTENT_SIZE_MIN 3               /* encoded */
+#define EXTENT_SIZE_MIN 3 /* encoded */
 
 /* ---- the pieces of a list ---- */
 
 struct use {
-    uint64_t id, end;                   /* end: of the bytes that are used */
+    uint64_t id, end; /* end: of the bytes that are used */
 };
 
 struct uses {
-    struct use *items;                  /* by id, each once */
+    struct use *items; /* by id, each once */
     size_t count;
 };
 
@@ -42,11 +42,12 @@ static struct uses uses_of_list(struct bytes list, struct arena *arena)
     return uses;
 }
 
-static enum err_code uses_of(struct txn *txn, const struct head *head, struct arena *arena, struct uses *ret,
-                             struct err *err)
+static enum err_code uses_of(struct txn *txn, const struct head *head, struct arena *arena,
+                             struct uses *ret, struct err *err)
 {
     struct bytes list = BYTES_EMPTY;
-    enum err_code code = head && head->list_size ? index_stored(&txn->view, head, arena, &list, err) : ERR_OK;
+    enum err_code code =
+        head && head->list_size ? index_stored(&txn->view, head, arena, &list, err) : ERR_OK;
     *ret = uses_of_list(list, arena);
     return code;
 }
@@ -67,8 +68,10 @@ static enum err_code check_use(struct txn *txn, const struct use *use, struct er
     return code;
 }
 
-/* Looks only at the pieces that are new to the key: a changed page costs one look, however large the file is. */
-static enum err_code check_list(struct txn *txn, struct bytes list, const struct head *old, struct err *err)
+/* Looks only at the pieces that are new to the key: a changed page costs one look, however large
+ * the file is. */
+static enum err_code check_list(struct txn *txn, struct bytes list, const struct head *old,
+                                struct err *err)
 {
     struct uses before, after = uses_of_list(list, &txn->arena);
     enum err_code code = uses_of(txn, old, &txn->arena, &before, err);
@@ -101,7 +104,8 @@ struct orphan {
 };
 
 /* Adds change to the owners of a piece; *ret is the sum. */
-static enum err_code owners_add(struct txn *txn, uint64_t id, int change, uint64_t *ret, struct err *err)
+static enum err_code owners_add(struct txn *txn, uint64_t id, int change, uint64_t *ret,
+                                struct err *err)
 {
     uint8_t row[9] = {COLUMN_PIECE};
     struct bytes key = bytes_of(row, sizeof row), found = BYTES_EMPTY;
@@ -119,10 +123,13 @@ static enum err_code owners_add(struct txn *txn, uint64_t id, int change, uint64
     return ERR_OK;
 }
 
-static enum err_code piece_head(struct txn *txn, struct bytes key, struct head *ret, struct err *err)
+static enum err_code piece_head(struct txn *txn, struct bytes key, struct head *ret,
+                                struct err *err)
 {
     enum err_code code = txn_head(txn, key, ret, err);
-    return code == ERR_NOT_FOUND ? err_set(err, ERR_CORRUPT, "the store lacks \"%.*s\"", (int)key.size, key.data) : code;
+    return code == ERR_NOT_FOUND
+               ? err_set(err, ERR_CORRUPT, "the store lacks \"%.*s\"", (int)key.size, key.data)
+               : code;
 }
 
 static enum err_code own(struct txn *txn, uint64_t id, struct err *err)
@@ -152,7 +159,8 @@ static enum err_code disown(struct txn *txn, uint64_t id, struct err *err)
     return ERR_OK;
 }
 
-enum err_code pieces_key_changed(struct txn *txn, const struct head *old, const struct head *now, struct err *err)
+enum err_code pieces_key_changed(struct txn *txn, const struct head *old, const struct head *now,
+                                 struct err *err)
 {
     if (!(old && old->list_size) && !(now && now->list_size))
         return ERR_OK;
@@ -182,7 +190,7 @@ enum err_code pieces_settle(struct txn *txn, struct err *err)
             code = txn_head(txn, key, &head, err);
         if (!code && !owners)
             code = txn_delete_key(txn, key, &head, false, err);
-        if (code && code != ERR_NOT_FOUND)      /* it may have lost its last owner twice */
+        if (code && code != ERR_NOT_FOUND) /* it may have lost its last owner twice */
             return code;
     }
     return ERR_OK;

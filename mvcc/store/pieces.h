@@ -1,12 +1,15 @@
 /* The life of pieces (proto/pieces.h), from LEVEL_FILES on.
  *
- *     put with a lease ──▶ unpublished ── a list names it ──▶ published, without a lease ── no live list does ──▶ deleted
- *                               └── its writer deletes it, or the lease ends ──────────────────────────────────────▲
+ *     put with a lease ──▶ unpublished ── a list names it ──▶ published, without a lease ── no live
+ *                               list does ──▶ deleted └── its writer deletes it, or the lease ends
+ *                               ──────────────────────────────────────▲
  *
- * A piece is a key, so quota, history, compaction and copies of the store need no rule of their own for it.
+ * A piece is a key, so quota, history, compaction and copies of the store need no rule of their own
+ * for it.
  *
  * Invariants
- *   P1  column p counts the live keys whose lists name a piece. A piece has a lease if and only if it has no count.
+ *   P1  column p counts the live keys whose lists name a piece. A piece has a lease if and only if
+ *       it has no count.
  *   P2  a piece never changes, and no request deletes a published one.
  *   P3  at each revision, the pieces of every live list are live.
  *
@@ -18,15 +21,21 @@
 #include "mvcc/store/txn.h"
 #include "proto/pieces.h"
 
-/* Checks the put of a piece, or of a list. INVALID; EXISTS (the piece does); CONFLICT (a piece of the list is gone). */
+/* Checks the put of a piece, or of a list. INVALID; EXISTS (the piece does); CONFLICT (a piece of
+ * the list is gone). */
 enum err_code pieces_check_put(struct txn *txn, const struct kv_put *put, struct err *err) MUST_USE;
-/* Counts the pieces that a key has got and lost by going from version old to now; either may be NULL. */
-enum err_code pieces_key_changed(struct txn *txn, const struct head *old, const struct head *now, struct err *err) MUST_USE;
-/* Deletes the pieces that have no owner at the end of the txn. A rename takes them from one key before it gives them to
- * another. */
+/* Counts the pieces that a key has got and lost by going from version old to now; either may be
+ * NULL. */
+enum err_code pieces_key_changed(struct txn *txn, const struct head *old, const struct head *now,
+                                 struct err *err) MUST_USE;
+/* Deletes the pieces that have no owner at the end of the txn. A rename takes them from one key
+ * before it gives them to another. */
 enum err_code pieces_settle(struct txn *txn, struct err *err) MUST_USE;
 
 /* Returns true if key, whose live version is head, must not be deleted (P2). */
-static inline bool pieces_is_published(struct bytes key, const struct head *head) { return piece_is_key(key) && !head->lease; }
+static inline bool pieces_is_published(struct bytes key, const struct head *head)
+{
+    return piece_is_key(key) && !head->lease;
+}
 
 #endif

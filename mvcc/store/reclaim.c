@@ -1,17 +1,18 @@
-/* Disk space of deleted rows. Values and changes are in the order of their revisions, so new rows always stand behind
- * the old ones, and LevelDB, which merges its tables from front to back, does not come back to the deletions in front.
+/* Disk space of deleted rows. Values and changes are in the order of their revisions, so new rows
+ * always stand behind the old ones, and LevelDB, which merges its tables from front to back, does
+ * not come back to the deletions in front.
  *
  *     tables:  [ live | deleted ........ | history | new rows
  *              |<- merged here, a piece at a time ->|
  *
- * A pass rewrites live values, too. So it begins when as much was deleted as is live: the store needs at most about
- * twice its bytes, and each byte is rewritten about once more.
+ * A pass rewrites live values, too. So it begins when as much was deleted as is live: the store
+ * needs at most about twice its bytes, and each byte is rewritten about once more.
  */
 #include "mvcc/store/store_internal.h"
 #include "proto/base/limits.h"
 
-#define RECLAIM_LEAST (64 * MIB)    /* less is not worth a pass */
-#define RECLAIM_PIECE (64 * MIB)    /* of tables in one step: LevelDB does nothing else meanwhile */
+#define RECLAIM_LEAST (64 * MIB) /* less is not worth a pass */
+#define RECLAIM_PIECE (64 * MIB) /* of tables in one step: LevelDB does nothing else meanwhile */
 
 struct interval {
     uint8_t from[9], to[9];
@@ -39,8 +40,9 @@ static kv_rev piece_end(struct store *store, kv_rev from, kv_rev end)
     const struct backend_ops *ops = store->backend->ops;
     for (;;) {
         struct interval interval = interval_of('v', from, end);
-        uint64_t size = ops->disk_size(store->backend, bytes_of(interval.from, sizeof(interval.from)),
-                                       bytes_of(interval.to, sizeof(interval.to)));
+        uint64_t size =
+            ops->disk_size(store->backend, bytes_of(interval.from, sizeof(interval.from)),
+                           bytes_of(interval.to, sizeof(interval.to)));
         if (size <= RECLAIM_PIECE || end - from <= 1)
             return end;
         end = from + (end - from) / 2;
@@ -51,7 +53,8 @@ bool store_reclaim_is_due(struct store *store)
 {
     uint64_t live = quota_live(store->quota);
     return store->backend->ops->reclaim &&
-           (store->reclaim_from || store->deleted_bytes >= (live > RECLAIM_LEAST ? live : RECLAIM_LEAST));
+           (store->reclaim_from ||
+            store->deleted_bytes >= (live > RECLAIM_LEAST ? live : RECLAIM_LEAST));
 }
 
 void store_reclaim_step(struct store *store)

@@ -1,6 +1,6 @@
-/* An intrusive hash table: links inside the members' structs, found by a 64-bit hash that the owner gives
- * (hash.h). Zeroed memory is an empty table. The table allocates its buckets alone; the members are the
- * owner's.
+/* An intrusive hash table: links inside the members' structs, found by a 64-bit hash that the owner
+ * gives (hash.h). Zeroed memory is an empty table. The table allocates its buckets alone; the
+ * members are the owner's.
  *
  *     HASH_TABLE_FOR_HASH(link, &table, hash_u64(id)) {
  *         struct session *session = container_of(link, struct session, by_id);
@@ -8,8 +8,8 @@
  *             return session;
  *     }
  *
- * Different members may have equal hashes, and equal members may stand in one table: the owner compares.
- * Buckets double when there are as many members, which costs one pass over all links.
+ * Different members may have equal hashes, and equal members may stand in one table: the owner
+ * compares. Buckets double when there are as many members, which costs one pass over all links.
  */
 #ifndef PROTO_BASE_HASH_TABLE_H
 #define PROTO_BASE_HASH_TABLE_H
@@ -20,16 +20,16 @@
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
-#define HASH_TABLE_SIZE_FIRST 64        /* a power of two */
+#define HASH_TABLE_SIZE_FIRST 64 /* a power of two */
 
 struct hash_link {
-    struct hash_link *next;             /* in its bucket */
+    struct hash_link *next; /* in its bucket */
     uint64_t hash;
 };
 
 struct hash_table {
     struct hash_link **buckets;
-    size_t size, count;                 /* of buckets, a power of two or 0; of members */
+    size_t size, count; /* of buckets, a power of two or 0; of members */
 };
 
 /* Frees the buckets, whatever stands in them; the table is empty again. */
@@ -64,9 +64,10 @@ static inline void hash_table_grow(struct hash_table *table)
     free(old.buckets);
 }
 
-/* The link stands in no table. Of members with equal hashes the last one inserted is found first, until the
- * table grows. */
-static inline void hash_table_insert(struct hash_table *table, struct hash_link *link, uint64_t hash)
+/* The link stands in no table. Of members with equal hashes the last one inserted is found first,
+ * until the table grows. */
+static inline void hash_table_insert(struct hash_table *table, struct hash_link *link,
+                                     uint64_t hash)
 {
     if (table->count == table->size)
         hash_table_grow(table);
@@ -117,7 +118,8 @@ static inline struct hash_link *hash_table_next(const struct hash_table *table,
 #define HASH_TABLE_FOR_HASH(link, table, hash_)                                                    \
     for (struct hash_link *link = hash_table_find((table), (hash_)); link;                         \
          link = hash_link_match(link->next, link->hash))
-/* All members, in no order. The current one may be removed and freed inside the loop; none may be inserted. */
+/* All members, in no order. The current one may be removed and freed inside the loop; none may be
+ * inserted. */
 #define HASH_TABLE_FOR_EACH(link, table)                                                           \
     for (struct hash_link *link = hash_table_next((table), NULL),                                  \
                           *link##_next = link ? hash_table_next((table), link) : NULL;             \

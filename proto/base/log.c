@@ -9,7 +9,8 @@
 
 #include "proto/base/bytes.h"
 
-/* Goes out in one write, so that lines of several threads do not mix; a longer one takes several. */
+/* Goes out in one write, so that lines of several threads do not mix; a longer one takes
+ * several. */
 struct line {
     size_t size;
     char data[4096];
@@ -21,7 +22,7 @@ static void line_write(struct line *line)
     while (done < line->size) {
         ssize_t written = write(STDERR_FILENO, line->data + done, line->size - done);
         if (written < 0 && errno != EINTR)
-            break;              /* there is no other place to report it */
+            break; /* there is no other place to report it */
         done += written > 0 ? (size_t)written : 0;
     }
     line->size = 0;
@@ -64,8 +65,8 @@ static void line_append_text(struct line *line, struct bytes text)
     }
 }
 
-/* JOURNAL_STREAM is the device and inode of the journal's socket. Standard error may have been redirected
- * since it was set. */
+/* JOURNAL_STREAM is the device and inode of the journal's socket. Standard error may have been
+ * redirected since it was set. */
 static bool is_journal(void)
 {
     const char *stream = getenv("JOURNAL_STREAM");

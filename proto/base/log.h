@@ -1,8 +1,9 @@
-/* Log lines: what the daemon writes to standard error for the operator. Any thread; allocates nothing, so that
- * it also works when memory is exhausted.
+/* Log lines: what the daemon writes to standard error for the operator. Any thread; allocates
+ * nothing, so that it also works when memory is exhausted.
  *
- * A line is "concordfs: TEXT". If standard error is connected to the systemd journal (JOURNAL_STREAM,
- * systemd.exec(5)), it begins with the level as "<N>", which the journal takes off (sd-daemon(3)).
+ * A line is "concordfs: TEXT". If standard error is connected to the systemd journal
+ * (JOURNAL_STREAM, systemd.exec(5)), it begins with the level as "<N>", which the journal takes off
+ * (sd-daemon(3)).
  */
 #ifndef PROTO_BASE_LOG_H
 #define PROTO_BASE_LOG_H
@@ -13,19 +14,20 @@
 
 /* The numbers are syslog's. */
 enum log_level {
-    LOG_LEVEL_ERROR = 3,        /* something failed; this member stops, or does not serve */
-    LOG_LEVEL_WARNING = 4,      /* it serves, and someone should look */
-    LOG_LEVEL_NOTICE = 5,       /* a change that an operator wants to find later */
-    LOG_LEVEL_INFO = 6,         /* the normal course of a start */
+    LOG_LEVEL_ERROR = 3,   /* something failed; this member stops, or does not serve */
+    LOG_LEVEL_WARNING = 4, /* it serves, and someone should look */
+    LOG_LEVEL_NOTICE = 5,  /* a change that an operator wants to find later */
+    LOG_LEVEL_INFO = 6,    /* the normal course of a start */
     LOG_LEVEL_DEBUG = 7,
 };
 
-/* Writes text as one line. Control characters in it, line ends included, and bytes that are not UTF-8 are
- * written as "\xHH". with_time: the line begins with the time in UTC, unless the journal takes it. */
+/* Writes text as one line. Control characters in it, line ends included, and bytes that are not
+ * UTF-8 are written as "\xHH". with_time: the line begins with the time in UTC, unless the journal
+ * takes it. */
 void log_write(enum log_level level, bool with_time, const char *text);
 
-/* Takes the first character off text, which is not empty, and returns it as a log line shows it; an escape lies in
- * room. */
+/* Takes the first character off text, which is not empty, and returns it as a log line shows it; an
+ * escape lies in room. */
 struct bytes log_take_character(struct bytes *text, char room[5]);
 
 #endif

@@ -10,18 +10,25 @@ struct unit {
 };
 
 static const struct unit times[] = {
-    {1, {"ms", "millisecond", "milliseconds"}}, {1000, {"s", "sec", "second", "seconds"}},
-    {60000, {"m", "min", "minute", "minutes"}}, {3600000, {"h", "hour", "hours"}},
-    {86400000, {"d", "day", "days"}},           {604800000, {"w", "week", "weeks"}},
+    {1, {"ms", "millisecond", "milliseconds"}},
+    {1000, {"s", "sec", "second", "seconds"}},
+    {60000, {"m", "min", "minute", "minutes"}},
+    {3600000, {"h", "hour", "hours"}},
+    {86400000, {"d", "day", "days"}},
+    {604800000, {"w", "week", "weeks"}},
     {0},
 };
 
 static const struct unit sizes[] = {
     {1, {"b", "byte", "bytes"}},
-    {1ULL << 10, {"k", "ki", "kib"}}, {1000, {"kb"}},
-    {1ULL << 20, {"m", "mi", "mib"}}, {1000000, {"mb"}},
-    {1ULL << 30, {"g", "gi", "gib"}}, {1000000000, {"gb"}},
-    {1ULL << 40, {"t", "ti", "tib"}}, {1000000000000, {"tb"}},
+    {1ULL << 10, {"k", "ki", "kib"}},
+    {1000, {"kb"}},
+    {1ULL << 20, {"m", "mi", "mib"}},
+    {1000000, {"mb"}},
+    {1ULL << 30, {"g", "gi", "gib"}},
+    {1000000000, {"gb"}},
+    {1ULL << 40, {"t", "ti", "tib"}},
+    {1000000000000, {"tb"}},
     {0},
 };
 
@@ -76,7 +83,10 @@ static bool add_amount(struct bytes *from, const struct unit *units, uint64_t ba
     return true;
 }
 
-bool units_count(struct bytes from, uint64_t *ret) { return take_number(&from, ret) && !from.size; }
+bool units_count(struct bytes from, uint64_t *ret)
+{
+    return take_number(&from, ret) && !from.size;
+}
 
 bool units_bytes(struct bytes from, uint64_t *ret)
 {

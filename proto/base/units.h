@@ -1,5 +1,5 @@
-/* Amounts as people type them. Spaces, line ends and case do not count. Each function returns false for what is no such
- * amount, or does not fit 64 bits. Pure. */
+/* Amounts as people type them. Spaces, line ends and case do not count. Each function returns false
+ * for what is no such amount, or does not fit 64 bits. Pure. */
 #ifndef PROTO_UNITS_H
 #define PROTO_UNITS_H
 
@@ -7,10 +7,11 @@
 
 /* Reads a whole number. */
 bool units_count(struct bytes from, uint64_t *ret);
-/* Reads a size in bytes: "4096", "64k", "1 GiB". As for dd(1), k and KiB are 1024 and kB is 1000; up to T. */
+/* Reads a size in bytes: "4096", "64k", "1 GiB". As for dd(1), k and KiB are 1024 and kB is 1000;
+ * up to T. */
 bool units_bytes(struct bytes from, uint64_t *ret);
-/* Reads a time in ms: numbers with ms, s, m, h, d, w or their English names, added up. A last number without a unit counts
- * bare_ms times. */
+/* Reads a time in ms: numbers with ms, s, m, h, d, w or their English names, added up. A last
+ * number without a unit counts bare_ms times. */
 bool units_ms(struct bytes from, uint64_t bare_ms, uint64_t *ret);
 /* Returns from without the spaces and line ends around it. */
 struct bytes units_trim(struct bytes from);

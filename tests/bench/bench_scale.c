@@ -1,8 +1,10 @@
 /* What a large request costs the others.
  *
- *   bench_scale fill DATA PREFIX COUNT      puts COUNT small keys below PREFIX, many in one transaction
- *   bench_scale probe FOLDER                saves a small file in FOLDER and reads another one, again and again,
- *                                           until SIGTERM; prints the longest save and the longest read, in ms
+ *   bench_scale fill DATA PREFIX COUNT      puts COUNT small keys below PREFIX, many in one
+ *                                           transaction
+ *   bench_scale probe FOLDER                saves a small file in FOLDER and reads another one,
+ *                                           again and again, until SIGTERM; prints the longest save
+ *                                           and the longest read, in ms
  */
 #include <fcntl.h>
 #include <signal.h>
@@ -57,7 +59,7 @@ static void probe(const char *folder)
     sigset_t term;
     sigemptyset(&term);
     sigaddset(&term, SIGTERM);
-    sigprocmask(SIG_BLOCK, &term, NULL);        /* it would interrupt a save */
+    sigprocmask(SIG_BLOCK, &term, NULL); /* it would interrupt a save */
     snprintf(saved, sizeof(saved), "%s/saved", folder);
     snprintf(kept, sizeof(kept), "%s/kept", folder);
     save_ns(kept);

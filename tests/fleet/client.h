@@ -1,4 +1,5 @@
-/* What the kinds of clients share (client.c): the mount, the history that they write, and the lines of files. */
+/* What the kinds of clients share (client.c): the mount, the history that they write, and the lines
+ * of files. */
 #ifndef TESTS_FLEET_CLIENT_H
 #define TESTS_FLEET_CLIENT_H
 
@@ -7,14 +8,15 @@
 #include "proto/base/rand.h"
 #include "tests/fleet/history.h"
 
-#define EPOCH_NS INT64_C(8000000000)    /* then other names are used, so that each group has a short history */
+/* then other names are used, so that each group has a short history */
+#define EPOCH_NS INT64_C(8000000000)
 #define PATH_SIZE 256
 #define ID_SIZE 64
-#define GUEST 65534                     /* user and group */
+#define GUEST 65534 /* user and group */
 
 struct client {
     const char *name, *mount, *folder;
-    int root, history;                  /* root: -1 while the mount is dead */
+    int root, history; /* root: -1 while the mount is dead */
     struct rand rand;
     unsigned lines;
     bool lists_all;
@@ -32,7 +34,8 @@ void sleep_us(uint64_t us);
 void write_question(struct client *client, const char *name, int64_t time, const char *what);
 void write_answer(struct client *client, const char *name, const char *outcome);
 /* The same for the client's own name, and the time of the call. */
-void ask_about(struct client *client, const char *kind, const char *path, const char *more);    /* more: or NULL */
+/* more: or NULL */
+void ask_about(struct client *client, const char *kind, const char *path, const char *more);
 void ask(struct client *client, const char *what);
 void answer(struct client *client, const char *outcome);
 /* outcome is "none" or "unknown". A dead mount is left. */
@@ -45,7 +48,7 @@ void answer_content(struct client *client);
 /* An ID for one more line; until the next call. */
 const char *next_id(struct client *client);
 bool write_line(int file, const char *id);
-size_t make_line(const char *id, char *ret);    /* at most LINE_SIZE bytes */
+size_t make_line(const char *id, char *ret); /* at most LINE_SIZE bytes */
 #define LINE_SIZE 4096
 /* Reads the whole file into ret. */
 bool read_whole(int file, struct buf *ret);
@@ -59,7 +62,7 @@ void hold_step(struct client *client);
 /* Which file has that name, and what it holds. */
 void read_name(struct client *client, const char *path);
 
-#define GROUPS 2                        /* of names, in an epoch; in group 0 files are only appended to */
+#define GROUPS 2 /* of names, in an epoch; in group 0 files are only appended to */
 /* One of this epoch's names. */
 void draw_path(struct client *client, unsigned group, char *ret);
 /* Opens path, and tells which file it is; -1: it cannot be opened. */

@@ -1,13 +1,14 @@
-/* The client of kind "hold": files are known by their inode numbers, so that they may be renamed, also by renaming
- * the folder above them, and removed, while other hosts have them open for writing.
+/* The client of kind "hold": files are known by their inode numbers, so that they may be renamed,
+ * also by renaming the folder above them, and removed, while other hosts have them open for
+ * writing.
  *
  * An epoch has GROUPS groups of names. In group 0 files are only appended to.
  *
  *     FOLDER/h41-0-p/x, y      or h41-0-q/x, y: the folder is renamed
  *     FOLDER/h41-0-z
  *
- * Some are held open for seconds (client_slots.c). A file is opened to find out which one has the name: the handle
- * stays with its file. */
+ * Some are held open for seconds (client_slots.c). A file is opened to find out which one has the
+ * name: the handle stays with its file. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -23,9 +24,13 @@
 
 /* ---- names ---- */
 
-static long long epoch_now(void) { return (long long)(now_ns() / EPOCH_NS); }
+static long long epoch_now(void)
+{
+    return (long long)(now_ns() / EPOCH_NS);
+}
 
-static void folder_name(const struct client *client, long long epoch, unsigned group, char which, char *ret)
+static void folder_name(const struct client *client, long long epoch, unsigned group, char which,
+                        char *ret)
 {
     snprintf(ret, PATH_SIZE, "%s/h%lld-%u-%c", client->folder, epoch, group, which);
 }
@@ -45,7 +50,8 @@ static unsigned mode_of(const struct stat *stat)
 }
 
 /* What was asked at that time and has been answered. */
-static void tell_look(struct client *client, int64_t asked, const char *path, const struct stat *stat, bool has_mode)
+static void tell_look(struct client *client, int64_t asked, const char *path,
+                      const struct stat *stat, bool has_mode)
 {
     char *what = mem_xformat("look %s", path), *seen;
     if (!stat)
@@ -113,7 +119,8 @@ void read_name(struct client *client, const char *path)
     struct stat stat;
     int64_t asked = now_ns();
     int file = open_name(client, path, O_RDONLY, &stat);
-    if (file >= 0 && S_ISREG(stat.st_mode) && !is_held(stat.st_ino) && read_whole(file, &client->content)) {
+    if (file >= 0 && S_ISREG(stat.st_mode) && !is_held(stat.st_ino) &&
+        read_whole(file, &client->content)) {
         char *what = mem_xformat("read #%llu", (unsigned long long)stat.st_ino);
         write_question(client, client->name, asked, what);
         free(what);
@@ -157,7 +164,10 @@ static void answer_names(struct client *client, bool is_done)
         answer_errno(client, errno == EROFS ? "none" : "unknown", errno);
 }
 
-static mode_t draw_mode(struct client *client, mode_t least) { return least | (mode_t)rand_below(&client->rand, 0100); }
+static mode_t draw_mode(struct client *client, mode_t least)
+{
+    return least | (mode_t)rand_below(&client->rand, 0100);
+}
 
 /* Of the file that is opened at path. */
 static void change_access(struct client *client, const char *path, bool owner)
@@ -168,8 +178,11 @@ static void change_access(struct client *client, const char *path, bool owner)
     if (file >= 0 && S_ISREG(stat.st_mode) && !is_held(stat.st_ino)) {
         mode_t mode = draw_mode(client, 0600);
         uid_t user = rand_chance(&client->rand, 1, 2) ? GUEST : 0;
-        char *what = mem_xformat("%s %s #%llu:%o", owner ? "chown" : "chmod", path, (unsigned long long)stat.st_ino,
-                                 !owner ? (unsigned)mode : user ? MODE_OF_GUEST : 0);
+        char *what = mem_xformat("%s %s #%llu:%o", owner ? "chown" : "chmod", path,
+                                 (unsigned long long)stat.st_ino,
+                                 !owner ? (unsigned)mode
+                                 : user ? MODE_OF_GUEST
+                                        : 0);
         write_question(client, client->name, asked, what);
         free(what);
         answer_names(client, (owner ? fchown(file, user, user) : fchmod(file, mode)) == 0);
@@ -209,7 +222,8 @@ static void put(struct client *client, const char *path)
     int error = errno;
     close(file);
     const char *name = strerrorname_np(error);
-    bool is_wrong = error == ENOENT || error == ESTALE;     /* it goes into the folder that was opened */
+    /* it goes into the folder that was opened */
+    bool is_wrong = error == ENOENT || error == ESTALE;
     char *text = is_done    ? mem_xformat("ok #%llu", (unsigned long long)stat.st_ino)
                  : is_wrong ? mem_xformat("%s-after-open", name)
                             : mem_xformat("unknown:%s", name ? name : "?");
@@ -230,7 +244,8 @@ static void rename_name(struct client *client, const char *from, const char *to,
     char *what = mem_xformat("%s %s %s", swaps ? "swap" : "move", from, to);
     ask(client, what);
     free(what);
-    answer_names(client, renameat2(client->root, from, client->root, to, swaps ? RENAME_EXCHANGE_FLAG : 0) == 0);
+    answer_names(client, renameat2(client->root, from, client->root, to,
+                                   swaps ? RENAME_EXCHANGE_FLAG : 0) == 0);
 }
 
 static void remove_name(struct client *client, const char *path)
@@ -263,7 +278,8 @@ static void names_step(struct client *client, const char *path, const char *fold
         make(client, path);
     else if (what < 75)
         put(client, path);
-    else if (what < 79 && strncmp(path, folder, strlen(folder) - 1) == 0 && strchr(path + strlen(folder) - 1, '/'))
+    else if (what < 79 && strncmp(path, folder, strlen(folder) - 1) == 0 &&
+             strchr(path + strlen(folder) - 1, '/'))
         guest_make(client, path);
     else if (what < 92)
         change_access(client, path, what < 83);

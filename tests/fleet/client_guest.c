@@ -1,5 +1,6 @@
-/* What the guest finds: a user without privileges, who may do only what the newest modes and owners permit, whoever
- * changed them. He has a process of his own, because this one sees the attributes of files that it has open. */
+/* What the guest finds: a user without privileges, who may do only what the newest modes and owners
+ * permit, whoever changed them. He has a process of his own, because this one sees the attributes
+ * of files that it has open. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -14,7 +15,7 @@
 #include "tests/fleet/client.h"
 
 struct wish {
-    int flags;                              /* of open */
+    int flags; /* of open */
     char path[PATH_SIZE];
 };
 
@@ -23,7 +24,7 @@ struct found {
     uint64_t ino;
 };
 
-static int guest;                           /* a socket */
+static int guest; /* a socket */
 
 /* ---- the guest's process ---- */
 

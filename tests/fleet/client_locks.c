@@ -1,8 +1,8 @@
 /* The client of kind "lock", and conflicts.
  *
- * All clients of a host have the same two files open from the beginning. One is locked by flock, and the other by
- * fcntl. Who has the lock reads the newest content, and adds a line behind it: without the lock, or with an old
- * content, lines would overwrite each other. */
+ * All clients of a host have the same two files open from the beginning. One is locked by flock,
+ * and the other by fcntl. Who has the lock reads the newest content, and adds a line behind it:
+ * without the lock, or with an old content, lines would overwrite each other. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -19,8 +19,8 @@
 #define LOCKED_FILES 2
 
 static struct locked {
-    int file;                               /* 0: it is not open yet */
-    char path[32];                          /* in the history */
+    int file;      /* 0: it is not open yet */
+    char path[32]; /* in the history */
     uint64_t ino;
 } locked[LOCKED_FILES];
 
@@ -35,13 +35,15 @@ static bool change_lock(int file, uint64_t ino, short type)
 /* Tries to lock the open file of that inode number, and writes it down. True: it has the lock. */
 static bool try_lock(struct client *client, int file, uint64_t ino, bool exclusive)
 {
-    char *what = mem_xformat("lock #%llu %s", (unsigned long long)ino, exclusive ? "exclusive" : "shared");
+    char *what =
+        mem_xformat("lock #%llu %s", (unsigned long long)ino, exclusive ? "exclusive" : "shared");
     write_question(client, client->name, now_ns(), what);
     free(what);
     bool is_locked = change_lock(file, ino, exclusive ? F_WRLCK : F_RDLCK);
     const char *error = strerrorname_np(errno);
     bool says_something = errno == EAGAIN || errno == EACCES || errno == ENOLCK;
-    what = is_locked ? mem_xstrdup("ok") : mem_xformat("%s%s", says_something ? "" : "none:", error ? error : "?");
+    what = is_locked ? mem_xstrdup("ok")
+                     : mem_xformat("%s%s", says_something ? "" : "none:", error ? error : "?");
     answer(client, what);
     free(what);
     return is_locked;

@@ -1,8 +1,10 @@
-/* Files that a client of kind "hold" keeps open: open, wait, write, wait, fsync or close, for seconds.
+/* Files that a client of kind "hold" keeps open: open, wait, write, wait, fsync or close, for
+ * seconds.
  *
- * Each slot has a name in the history, because its question is not answered before others are asked. This host's
- * programs see what is written before it is saved, and a process with unsaved data has attributes of its own (design 3).
- * So nothing is told of the content and mode of a file that a slot holds. */
+ * Each slot has a name in the history, because its question is not answered before others are
+ * asked. This host's programs see what is written before it is saved, and a process with unsaved
+ * data has attributes of its own (design 3). So nothing is told of the content and mode of a file
+ * that a slot holds. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -18,13 +20,13 @@
 enum way { WAY_APPEND, WAY_EXTEND, WAY_SAVE, WAY_OVER, WAY_COUNT };
 
 static const struct {
-    const char *kind;                       /* in the history */
+    const char *kind; /* in the history */
     int flags;
 } ways[WAY_COUNT] = {
     [WAY_APPEND] = {"append", O_APPEND},
-    [WAY_EXTEND] = {"append", 0},           /* by a write at the end */
+    [WAY_EXTEND] = {"append", 0}, /* by a write at the end */
     [WAY_SAVE] = {"save", O_TRUNC},
-    [WAY_OVER] = {"save", 0},               /* by a write over what is there */
+    [WAY_OVER] = {"save", 0}, /* by a write over what is there */
 };
 
 static struct slot {
@@ -68,7 +70,8 @@ static bool may_hold(const struct client *client, const char *path)
            !is_held(stat.st_ino);
 }
 
-/* A file that another slot holds was renamed to this name just before it was opened, and maybe emptied, here. */
+/* A file that another slot holds was renamed to this name just before it was opened, and maybe
+ * emptied, here. */
 static void close_held(struct client *client, int64_t asked, int file, enum way way, ino_t ino)
 {
     const char *id = next_id(client);
@@ -95,7 +98,8 @@ static void slot_open(struct client *client, struct slot *slot)
     enum way way = (enum way)rand_below(&client->rand, group ? WAY_COUNT : WAY_SAVE);
     draw_path(client, group, path);
     int64_t asked = now_ns();
-    int file = may_hold(client, path) ? open_name(client, path, O_RDWR | ways[way].flags, &stat) : -1;
+    int file =
+        may_hold(client, path) ? open_name(client, path, O_RDWR | ways[way].flags, &stat) : -1;
     if (file >= 0 && is_held(stat.st_ino))
         close_held(client, asked, file, way, stat.st_ino);
     else if (file >= 0)
@@ -112,12 +116,14 @@ static bool put_line(const struct slot *slot, const char *id)
     if (slot->way == WAY_EXTEND)
         return fstat(slot->file, &stat) == 0 &&
                pwrite(slot->file, line, size, stat.st_size) == (ssize_t)size;
-    return pwrite(slot->file, line, size, 0) == (ssize_t)size && ftruncate(slot->file, (off_t)size) == 0;
+    return pwrite(slot->file, line, size, 0) == (ssize_t)size &&
+           ftruncate(slot->file, (off_t)size) == 0;
 }
 
 static void slot_answer(struct client *client, struct slot *slot, int error)
 {
-    /* ESTALE: another host has changed it since, which is a reason to refuse changes in place alone. */
+    /* ESTALE: another host has changed it since, which is a reason to refuse changes in place
+     * alone. */
     bool is_in_place = slot->way == WAY_EXTEND || slot->way == WAY_OVER;
     const char *name = strerrorname_np(error), *outcome = "unknown:";
     if (error == ESTALE)
@@ -140,10 +146,12 @@ static void slot_close(struct client *client, struct slot *slot)
 
 static void slot_write(struct client *client, struct slot *slot)
 {
-    if (slot->way != WAY_SAVE && rand_chance(&client->rand, 1, 4))     /* an unlock would save the emptied file */
+    /* an unlock would save the emptied file */
+    if (slot->way != WAY_SAVE && rand_chance(&client->rand, 1, 4))
         lock_briefly(client, slot->file, slot->ino);
     const char *id = next_id(client);
-    char *what = mem_xformat("%s #%llu %s", ways[slot->way].kind, (unsigned long long)slot->ino, id);
+    char *what =
+        mem_xformat("%s #%llu %s", ways[slot->way].kind, (unsigned long long)slot->ino, id);
     write_question(client, slot->name, now_ns(), what);
     free(what);
     slot->is_written = true;
@@ -180,7 +188,10 @@ static void slot_step(struct client *client, struct slot *slot)
         slot_close(client, slot);
 }
 
-void slots_step(struct client *client) { slot_step(client, &slots[rand_below(&client->rand, SLOTS)]); }
+void slots_step(struct client *client)
+{
+    slot_step(client, &slots[rand_below(&client->rand, SLOTS)]);
+}
 
 bool hold_made(struct client *client, int file, ino_t ino)
 {

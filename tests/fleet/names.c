@@ -1,15 +1,17 @@
 /* Which name has which file, and with which mode: the names of one folder that is renamed, too.
  *
- * Goes through questions and answers by time, and keeps all worlds that explain the answers so far: what each name
- * has, and which pending operations have happened. At an answer its operation must have happened: in a world where
- * it has not, pending ones are tried before it, in every order (Lowe, "Testing for linearizability", 2017: just in
- * time). What only looks, and fits, has happened at once.
+ * Goes through questions and answers by time, and keeps all worlds that explain the answers so far:
+ * what each name has, and which pending operations have happened. At an answer its operation must
+ * have happened: in a world where it has not, pending ones are tried before it, in every order
+ * (Lowe, "Testing for linearizability", 2017: just in time). What only looks, and fits, has
+ * happened at once.
  *
- *   - What is of unknown outcome stays pending for ever. Of two worlds with the same names, the one in which more of
- *     them have happened is dropped.
- *   - A path is walked before something is done at its end: an operation at "p/x" that was asked while p was there is
- *     done in that folder, also when it is "q" by then.
- *   - The file that a make of unknown outcome has made is any that no other make was answered with. */
+ *   - What is of unknown outcome stays pending for ever. Of two worlds with the same names, the one
+ *     in which more of them have happened is dropped.
+ *   - A path is walked before something is done at its end: an operation at "p/x" that was asked
+ *     while p was there is done in that folder, also when it is "q" by then.
+ *   - The file that a make of unknown outcome has made is any that no other make was answered
+ *     with. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,17 +19,17 @@
 #include "proto/base/mem.h"
 #include "tests/fleet/check.h"
 
-#define NAMES_MAX (2 * GROUP_NAMES_MAX)   /* each one in two folders */
+#define NAMES_MAX (2 * GROUP_NAMES_MAX) /* each one in two folders */
 #define PENDING_MAX 64
 #define NONE UINT32_MAX
-#define FILE_UNTOLD (UINT32_MAX - 2)    /* of a make of unknown outcome */
+#define FILE_UNTOLD (UINT32_MAX - 2) /* of a make of unknown outcome */
 #define MODE_MADE 0644U
 #define FOLDER_MODE_MADE 0755U
 #define BIT(place) (UINT64_C(1) << (place))
 
 struct name {
     struct bytes path, leaf;
-    uint32_t folder;                    /* its place; NONE: it is always there */
+    uint32_t folder; /* its place; NONE: it is always there */
     bool is_folder;
 };
 
@@ -37,19 +39,19 @@ struct entry {
 
 struct world {
     struct entry names[NAMES_MAX];
-    uint64_t done;                      /* pending operations that have happened */
-    uint64_t walked;                    /* whose folder was renamed since they were asked */
+    uint64_t done;   /* pending operations that have happened */
+    uint64_t walked; /* whose folder was renamed since they were asked */
 };
 
 struct worlds {
     struct world *all;
-    uint32_t *next;                     /* of the same hash, plus 1 */
-    uint32_t *table;                    /* by hash; the last one, plus 1 */
-    size_t count, capacity;             /* the table has the same capacity */
+    uint32_t *next;         /* of the same hash, plus 1 */
+    uint32_t *table;        /* by hash; the last one, plus 1 */
+    size_t count, capacity; /* the table has the same capacity */
 };
 
 struct pending {
-    const struct operation *operation;  /* NULL: free */
+    const struct operation *operation; /* NULL: free */
     uint32_t from, to;
 };
 
@@ -57,9 +59,9 @@ struct tree {
     const struct history *history;
     struct name names[NAMES_MAX];
     uint32_t name_count;
-    bool *is_made;                      /* files that a make was answered with, by number of path */
+    bool *is_made; /* files that a make was answered with, by number of path */
     struct pending pending[PENDING_MAX];
-    uint64_t unknown;                   /* pending ones of unknown outcome */
+    uint64_t unknown; /* pending ones of unknown outcome */
     struct worlds now, tried;
 };
 
@@ -67,7 +69,8 @@ struct tree {
 
 static uint64_t hash_of(const struct tree *tree, const struct world *world)
 {
-    return hash_u64(hash_bytes(1, bytes_of(world->names, sizeof world->names)) + (world->done & ~tree->unknown));
+    return hash_u64(hash_bytes(1, bytes_of(world->names, sizeof world->names)) +
+                    (world->done & ~tree->unknown));
 }
 
 static void link_world(struct worlds *worlds, uint32_t number, uint64_t hash)
@@ -140,16 +143,19 @@ static bool has_folder(const struct tree *tree, const struct world *world, uint3
 
 static bool is_it(const struct tree *tree, const struct entry *entry, uint32_t file)
 {
-    return entry->file == file || (entry->file == FILE_UNTOLD && file < FILE_UNTOLD && !tree->is_made[file]);
+    return entry->file == file ||
+           (entry->file == FILE_UNTOLD && file < FILE_UNTOLD && !tree->is_made[file]);
 }
 
-static bool has_seen(const struct tree *tree, const struct entry *entry, const struct operation *look)
+static bool has_seen(const struct tree *tree, const struct entry *entry,
+                     const struct operation *look)
 {
     return is_it(tree, entry, look->file) &&
            (look->mode == MODE_UNTOLD || entry->mode == MODE_UNTOLD || entry->mode == look->mode);
 }
 
-static void change_mode(const struct tree *tree, struct world *world, const struct operation *operation)
+static void change_mode(const struct tree *tree, struct world *world,
+                        const struct operation *operation)
 {
     uint32_t changed = operation->kind == OPERATION_CHOWN ? MODE_OF_GUEST : MODE_OF_GUEST - 1;
     for (uint32_t i = 0; i < tree->name_count; i++) {
@@ -157,7 +163,8 @@ static void change_mode(const struct tree *tree, struct world *world, const stru
         if (!is_it(tree, entry, operation->file))
             continue;
         bool is_told = entry->file != FILE_UNTOLD && entry->mode != MODE_UNTOLD;
-        entry->mode = is_told ? (entry->mode & ~changed) | (operation->mode & changed) : MODE_UNTOLD;
+        entry->mode =
+            is_told ? (entry->mode & ~changed) | (operation->mode & changed) : MODE_UNTOLD;
     }
 }
 
@@ -171,8 +178,8 @@ static bool refuses(const struct entry *entry, uint32_t what, bool wanted)
 }
 
 /* Whether the folder of this place refuses it. */
-static bool folder_refuses(const struct tree *tree, const struct world *world, uint32_t place, uint32_t what,
-                           bool wanted)
+static bool folder_refuses(const struct tree *tree, const struct world *world, uint32_t place,
+                           uint32_t what, bool wanted)
 {
     uint32_t folder = tree->names[place].folder;
     return folder != NONE && world->names[folder].file == FILE_FOLDER &&
@@ -180,14 +187,15 @@ static bool folder_refuses(const struct tree *tree, const struct world *world, u
 }
 
 /* Whether the guest has found there what he was answered. */
-static bool guest_has_seen(const struct tree *tree, const struct world *world, const struct operation *look,
-                           uint32_t place)
+static bool guest_has_seen(const struct tree *tree, const struct world *world,
+                           const struct operation *look, uint32_t place)
 {
     const struct entry *entry = &world->names[place];
     bool wanted = look->outcome == OUTCOME_TOLD;
     bool is_refused = folder_refuses(tree, world, place, MAY_SEARCH, wanted) ||
                       (entry->file != FILE_NONE && refuses(entry, MAY_READ, wanted));
-    return wanted ? is_refused && !strcmp(look->error, "EACCES") : !is_refused && has_seen(tree, entry, look);
+    return wanted ? is_refused && !strcmp(look->error, "EACCES")
+                  : !is_refused && has_seen(tree, entry, look);
 }
 
 static const struct entry no_entry = {FILE_NONE, 0};
@@ -216,23 +224,28 @@ static void move_folder(const struct tree *tree, struct world *world, uint32_t f
 static void make_entry(struct entry *entry, const struct operation *operation)
 {
     bool is_folder = operation->kind == OPERATION_MKDIR;
-    entry->mode = is_folder                                  ? FOLDER_MODE_MADE
+    entry->mode = is_folder                                 ? FOLDER_MODE_MADE
                   : operation->kind == OPERATION_GUEST_MAKE ? MODE_MADE | MODE_OF_GUEST
-                                                             : MODE_MADE;
-    entry->file = is_folder ? FILE_FOLDER : operation->outcome == OUTCOME_OK ? operation->file : FILE_UNTOLD;
+                                                            : MODE_MADE;
+    entry->file = is_folder                          ? FILE_FOLDER
+                  : operation->outcome == OUTCOME_OK ? operation->file
+                                                     : FILE_UNTOLD;
 }
 
 /* Does it, and returns NULL or the error. */
-static const char *do_operation(const struct tree *tree, struct world *world, const struct operation *operation,
-                                uint32_t from, uint32_t to)
+static const char *do_operation(const struct tree *tree, struct world *world,
+                                const struct operation *operation, uint32_t from, uint32_t to)
 {
     struct entry *entry = &world->names[from], *other = &world->names[to];
     bool is_there = entry->file != FILE_NONE, is_guest = operation->kind == OPERATION_GUEST_MAKE;
-    bool is_denied = is_guest && operation->outcome == OUTCOME_TOLD && !strcmp(operation->error, "EACCES");
+    bool is_denied =
+        is_guest && operation->outcome == OUTCOME_TOLD && !strcmp(operation->error, "EACCES");
     switch (operation->kind) {
     case OPERATION_PUT:
-        if (is_there)       /* it was opened, or found when the new file was saved */
-            return operation->outcome != OUTCOME_OK || is_it(tree, entry, operation->file) ? NULL : "EEXIST";
+        if (is_there) /* it was opened, or found when the new file was saved */
+            return operation->outcome != OUTCOME_OK || is_it(tree, entry, operation->file)
+                       ? NULL
+                       : "EEXIST";
         if (!has_folder(tree, world, from))
             return "ENOENT";
         make_entry(entry, operation);
@@ -241,7 +254,8 @@ static const char *do_operation(const struct tree *tree, struct world *world, co
     case OPERATION_MAKE:
     case OPERATION_GUEST_MAKE:
         /* Of two reasons to refuse, the file and the folder's mode, either may be told. */
-        if (is_guest && folder_refuses(tree, world, from, is_denied ? MAY_SEARCH | MAY_WRITE : MAY_SEARCH, is_denied))
+        if (is_guest && folder_refuses(tree, world, from,
+                                       is_denied ? MAY_SEARCH | MAY_WRITE : MAY_SEARCH, is_denied))
             return "EACCES";
         if (is_there || !has_folder(tree, world, from))
             return is_there ? "EEXIST" : "ENOENT";
@@ -285,8 +299,10 @@ static bool only_looks(const struct operation *operation)
            operation->outcome == OUTCOME_TOLD;
 }
 
-/* Where place is, if its folder was renamed after the operation had been asked; NONE: it was not. */
-static uint32_t place_now(const struct tree *tree, const struct world *world, uint32_t number, uint32_t place)
+/* Where place is, if its folder was renamed after the operation had been asked; NONE: it was
+ * not. */
+static uint32_t place_now(const struct tree *tree, const struct world *world, uint32_t number,
+                          uint32_t place)
 {
     if (!(world->walked & BIT(number)) || tree->names[place].folder == NONE)
         return NONE;
@@ -296,8 +312,10 @@ static uint32_t place_now(const struct tree *tree, const struct world *world, ui
     return NONE;
 }
 
-/* Whether the pending operation gives its answer when it happens in world between those names; then it has. */
-static bool happen(const struct tree *tree, struct world *world, uint32_t number, uint32_t from, uint32_t to)
+/* Whether the pending operation gives its answer when it happens in world between those names; then
+ * it has. */
+static bool happen(const struct tree *tree, struct world *world, uint32_t number, uint32_t from,
+                   uint32_t to)
 {
     const struct operation *operation = tree->pending[number].operation;
     struct world next = *world;
@@ -313,7 +331,8 @@ static bool happen(const struct tree *tree, struct world *world, uint32_t number
             return false;
     } else {
         const char *error = do_operation(tree, &next, operation, from, to);
-        if (operation->outcome == OUTCOME_TOLD ? !error || strcmp(error, operation->error) != 0 : error != NULL)
+        if (operation->outcome == OUTCOME_TOLD ? !error || strcmp(error, operation->error) != 0
+                                               : error != NULL)
             return false;
     }
     *world = next;
@@ -322,8 +341,8 @@ static bool happen(const struct tree *tree, struct world *world, uint32_t number
 
 /* ---- what may have happened ---- */
 
-/* Lets the operation happen where it was asked for, or where these names are now: choice has bit 0 for the first one,
- * and bit 1 for the second. */
+/* Lets the operation happen where it was asked for, or where these names are now: choice has bit 0
+ * for the first one, and bit 1 for the second. */
 static bool choose(const struct tree *tree, struct world *world, uint32_t number, unsigned choice)
 {
     const struct pending *pending = &tree->pending[number];
@@ -361,7 +380,8 @@ static void try_changes(struct tree *tree, size_t number)
     }
 }
 
-/* Keeps the worlds in which the pending operation has happened. False: there are too many to try. */
+/* Keeps the worlds in which the pending operation has happened. False: there are too many to
+ * try. */
 static bool on_answer(struct tree *tree, uint32_t number, size_t worlds_max)
 {
     struct worlds before = tree->now;
@@ -403,7 +423,8 @@ static uint32_t place_of_path(struct tree *tree, uint32_t path)
 
 static bool is_in(struct bytes path, struct bytes folder)
 {
-    return path.size > folder.size + 1 && bytes_starts_with(path, folder) && path.data[folder.size] == '/';
+    return path.size > folder.size + 1 && bytes_starts_with(path, folder) &&
+           path.data[folder.size] == '/';
 }
 
 /* Each name that is in one of the folders may be in each of them. */
@@ -421,8 +442,8 @@ static void add_leaves(struct tree *tree)
             if (!tree->names[j].is_folder || find_leaf(tree, j, tree->names[i].leaf) != NONE)
                 continue;
             CHECK(tree->name_count < NAMES_MAX);
-            tree->names[tree->name_count++] =
-                (struct name){.path = tree->names[i].path, .leaf = tree->names[i].leaf, .folder = j};
+            tree->names[tree->name_count++] = (struct name){
+                .path = tree->names[i].path, .leaf = tree->names[i].leaf, .folder = j};
         }
 }
 
@@ -487,11 +508,12 @@ static void print_world(const struct tree *tree, const struct world *world, stru
     }
 }
 
-static void conclude(const struct tree *tree, const struct operation *operation, const struct world *last,
-                     bool is_decided, struct verdict *verdict)
+static void conclude(const struct tree *tree, const struct operation *operation,
+                     const struct world *last, bool is_decided, struct verdict *verdict)
 {
     struct buf text = {0};
-    buf_append_format(&text, is_decided ? "no order explains this answer; before it" : "given up; before it");
+    buf_append_format(&text, is_decided ? "no order explains this answer; before it"
+                                        : "given up; before it");
     print_world(tree, last, &text);
     buf_append_u8(&text, 0);
     verdict_wrong(verdict, tree->history, operation, (const char *)text.data);
@@ -517,7 +539,8 @@ static int by_time(const void *left, const void *right)
     return (a->operation > b->operation) - (a->operation < b->operation);
 }
 
-static size_t list_moments(const struct tree *tree, const uint32_t *operations, size_t count, struct moment *ret)
+static size_t list_moments(const struct tree *tree, const uint32_t *operations, size_t count,
+                           struct moment *ret)
 {
     size_t moments = 0;
     for (size_t i = 0; i < count; i++) {
@@ -540,8 +563,8 @@ static uint32_t number_of(const struct tree *tree, const struct operation *opera
     return number;
 }
 
-static void go_through(struct tree *tree, const struct moment *moments, size_t count, size_t worlds_max,
-                       struct verdict *verdict)
+static void go_through(struct tree *tree, const struct moment *moments, size_t count,
+                       size_t worlds_max, struct verdict *verdict)
 {
     for (size_t i = 0; i < count; i++) {
         const struct operation *operation = moments[i].operation;
@@ -558,10 +581,13 @@ static void go_through(struct tree *tree, const struct moment *moments, size_t c
 }
 
 /* Whether it makes a file that no other has made. */
-static bool is_make(enum operation_kind kind) { return kind == OPERATION_MAKE || kind == OPERATION_GUEST_MAKE; }
+static bool is_make(enum operation_kind kind)
+{
+    return kind == OPERATION_MAKE || kind == OPERATION_GUEST_MAKE;
+}
 
-void check_names(const struct history *history, const uint32_t *operations, size_t count, size_t worlds_max,
-                 struct verdict *verdict)
+void check_names(const struct history *history, const uint32_t *operations, size_t count,
+                 size_t worlds_max, struct verdict *verdict)
 {
     struct tree tree = {.history = history, .is_made = mem_xzalloc(history->path_count + 1)};
     struct moment *moments = mem_xalloc((2 * count + 1) * sizeof *moments);
@@ -573,7 +599,8 @@ void check_names(const struct history *history, const uint32_t *operations, size
             tree.is_made[history->operations[i].file] = true;
     find_names(&tree, operations, count);
     add_world(&tree, &tree.now, &first);
-    go_through(&tree, moments, list_moments(&tree, operations, count, moments), worlds_max, verdict);
+    go_through(&tree, moments, list_moments(&tree, operations, count, moments), worlds_max,
+               verdict);
     verdict->trees++;
     free(moments);
     free(tree.is_made);

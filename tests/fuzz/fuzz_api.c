@@ -1,18 +1,34 @@
-/* Clients of etcd's API: whatever they send to whatever method, each call ends or waits, and nobody else notices. An input
- * is a list of messages: a byte that names the method, one for the size, the message. Messages to a stream are one call. */
+/* Clients of etcd's API: whatever they send to whatever method, each call ends or waits, and nobody
+ * else notices. An input is a list of messages: a byte that names the method, one for the size, the
+ * message. Messages to a stream are one call. */
 #include "tests/unit/api/api_fixture.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 /* Those of the members need a member. */
 static const char *const paths[] = {
-    "/etcdserverpb.KV/Range", "/etcdserverpb.KV/Put", "/etcdserverpb.KV/DeleteRange", "/etcdserverpb.KV/Txn",
-    "/etcdserverpb.KV/Compact", "/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseGrant",
-    "/etcdserverpb.Lease/LeaseRevoke", "/etcdserverpb.Lease/LeaseKeepAlive", "/etcdserverpb.Lease/LeaseTimeToLive",
-    "/etcdserverpb.Lease/LeaseLeases", "/v3lockpb.Lock/Lock", "/v3lockpb.Lock/Unlock",
-    "/v3electionpb.Election/Campaign", "/v3electionpb.Election/Proclaim", "/v3electionpb.Election/Resign",
-    "/v3electionpb.Election/Leader", "/v3electionpb.Election/Observe", "/etcdserverpb.Maintenance/Alarm",
-    "/etcdserverpb.Maintenance/HashKV", "/etcdserverpb.Maintenance/Downgrade", "/grpc.health.v1.Health/Check",
+    "/etcdserverpb.KV/Range",
+    "/etcdserverpb.KV/Put",
+    "/etcdserverpb.KV/DeleteRange",
+    "/etcdserverpb.KV/Txn",
+    "/etcdserverpb.KV/Compact",
+    "/etcdserverpb.Watch/Watch",
+    "/etcdserverpb.Lease/LeaseGrant",
+    "/etcdserverpb.Lease/LeaseRevoke",
+    "/etcdserverpb.Lease/LeaseKeepAlive",
+    "/etcdserverpb.Lease/LeaseTimeToLive",
+    "/etcdserverpb.Lease/LeaseLeases",
+    "/v3lockpb.Lock/Lock",
+    "/v3lockpb.Lock/Unlock",
+    "/v3electionpb.Election/Campaign",
+    "/v3electionpb.Election/Proclaim",
+    "/v3electionpb.Election/Resign",
+    "/v3electionpb.Election/Leader",
+    "/v3electionpb.Election/Observe",
+    "/etcdserverpb.Maintenance/Alarm",
+    "/etcdserverpb.Maintenance/HashKV",
+    "/etcdserverpb.Maintenance/Downgrade",
+    "/grpc.health.v1.Health/Check",
 };
 
 #define CALLS_MAX 32
@@ -24,14 +40,15 @@ static void feed(struct fixture *fixture, struct cursor *cursor)
     while (cursor->rest.size && count < CALLS_MAX) {
         size_t method = cursor_u8(cursor) % ARRAY_COUNT(paths);
         size_t size = cursor_u8(cursor);
-        struct bytes message = cursor_take(cursor, size < cursor->rest.size ? size : cursor->rest.size);
+        struct bytes message =
+            cursor_take(cursor, size < cursor->rest.size ? size : cursor->rest.size);
         struct rpc_call *call = streams[method];
         if (!call)
             calls[count++] = call = client_call(fixture, paths[method]);
         if (!call->method->is_unary)
             streams[method] = call;
         client_send_bytes(call, message);
-        if (message.size % 4)               /* others are on their way together with the next */
+        if (message.size % 4) /* others are on their way together with the next */
             turn(fixture);
         client_take(call);
     }

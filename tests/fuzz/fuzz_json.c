@@ -1,5 +1,5 @@
-/* What clients send to the gateway: any bytes are messages of JSON, or are refused. What was read can be written, and read again with
- * the same result. */
+/* What clients send to the gateway: any bytes are messages of JSON, or are refused. What was read
+ * can be written, and read again with the same result. */
 #include "cluster/api/gateway/json.h"
 #include "proto/base/check.h"
 

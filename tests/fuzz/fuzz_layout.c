@@ -1,4 +1,5 @@
-/* Names: any bytes as a key have a path that leads back, and any path that leads to a key is its only one. */
+/* Names: any bytes as a key have a path that leads back, and any path that leads to a key is its
+ * only one. */
 #include "fs/tree/layout.h"
 #include "proto/base/check.h"
 

@@ -1,4 +1,5 @@
-/* What mounts read from the store about a file: its list of pieces, the locks of another host, an ACL. */
+/* What mounts read from the store about a file: its list of pieces, the locks of another host, an
+ * ACL. */
 #include "fs/lock/set.h"
 #include "fs/tree/acl.h"
 #include "proto/base/check.h"

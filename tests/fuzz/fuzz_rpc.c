@@ -1,6 +1,7 @@
-/* What a client sends: any bytes are frames of HTTP/2, requests of HTTP/1.1, or the end of the connection, in whatever
- * pieces they come. Calls that began have ended at the end, and got the same messages however the bytes were cut. The first
- * byte says how that is; where it is odd the preface of HTTP/2 comes before the rest, so that frames are reached. */
+/* What a client sends: any bytes are frames of HTTP/2, requests of HTTP/1.1, or the end of the
+ * connection, in whatever pieces they come. Calls that began have ended at the end, and got the
+ * same messages however the bytes were cut. The first byte says how that is; where it is odd the
+ * preface of HTTP/2 comes before the rest, so that frames are reached. */
 #include "cluster/rpc/rpc.h"
 #include "proto/base/check.h"
 
@@ -39,11 +40,15 @@ static void on_unary(struct rpc_call *call, struct bytes message)
     rpc_finish(call, GRPC_OK, NULL);
 }
 
-static void on_half_closed(struct rpc_call *call) { rpc_finish(call, GRPC_NOT_FOUND, "\n"); }
+static void on_half_closed(struct rpc_call *call)
+{
+    rpc_finish(call, GRPC_NOT_FOUND, "\n");
+}
 
 static const struct rpc_method *find(void *context, struct bytes path)
 {
-    static const struct rpc_method unary = {.begin = on_begin, .message = on_unary, .ended = on_ended, .is_unary = true};
+    static const struct rpc_method unary = {
+        .begin = on_begin, .message = on_unary, .ended = on_ended, .is_unary = true};
     static const struct rpc_method stream = {
         .begin = on_begin, .message = on_message, .half_closed = on_half_closed, .ended = on_ended};
     (void)context;

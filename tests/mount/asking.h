@@ -1,5 +1,5 @@
-/* A client of etcd's API at a port of this host, for one call after the other. Whoever includes it defines nothing more;
- * trouble ends the program with status 2. */
+/* A client of etcd's API at a port of this host, for one call after the other. Whoever includes it
+ * defines nothing more; trouble ends the program with status 2. */
 #ifndef TESTS_MOUNT_ASKING_H
 #define TESTS_MOUNT_ASKING_H
 
@@ -15,9 +15,9 @@ static struct asking {
     int server;
     struct rpc_client *client;
     bool is_answered;
-    bool wants_one;             /* of a stream, which does not end by itself: its first message is the answer */
+    bool wants_one; /* of a stream, which does not end by itself: its first message is the answer */
     enum grpc_status status;
-    struct buf text, message;   /* of the last answer */
+    struct buf text, message; /* of the last answer */
 } asking;
 
 static void asking_on_message(struct rpc_ask *ask, struct bytes message)
@@ -38,10 +38,12 @@ static void asking_on_ended(struct rpc_ask *ask, enum grpc_status status, struct
 
 static void asking_open(const char *port)
 {
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons((uint16_t)strtoul(port, NULL, 10)),
+    struct sockaddr_in address = {.sin_family = AF_INET,
+                                  .sin_port = htons((uint16_t)strtoul(port, NULL, 10)),
                                   .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     asking.server = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (asking.server < 0 || connect(asking.server, (struct sockaddr *)&address, sizeof(address)) != 0) {
+    if (asking.server < 0 ||
+        connect(asking.server, (struct sockaddr *)&address, sizeof(address)) != 0) {
         perror("connect");
         exit(2);
     }
@@ -74,7 +76,8 @@ static void asking_ask(const char *path, struct bytes request)
         if (asking.is_answered)
             break;
         ssize_t size = read(asking.server, room, sizeof(room));
-        if (size <= 0 || rpc_client_receive(asking.client, bytes_of(room, (size_t)size), NULL) != ERR_OK)
+        if (size <= 0 ||
+            rpc_client_receive(asking.client, bytes_of(room, (size_t)size), NULL) != ERR_OK)
             exit(2);
     }
 }

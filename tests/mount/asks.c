@@ -1,6 +1,7 @@
-/* asks PORT TOKEN METHOD=HEX..: calls methods of etcd's API at 127.0.0.1:PORT, each with the message that is given in
- * hexadecimal digits, and with TOKEN ("": none). Prints a line for each: METHOD, gRPC's status, and the text; of an answer
- * the texts in it. "USER:PASSWORD" as TOKEN logs in first. */
+/* asks PORT TOKEN METHOD=HEX..: calls methods of etcd's API at 127.0.0.1:PORT, each with the
+ * message that is given in hexadecimal digits, and with TOKEN ("": none). Prints a line for each:
+ * METHOD, gRPC's status, and the text; of an answer the texts in it. "USER:PASSWORD" as TOKEN logs
+ * in first. */
 #include <ctype.h>
 
 #include "proto/base/wire.h"

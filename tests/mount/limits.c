@@ -2,15 +2,18 @@
  *
  *   limits open FILE COUNT       opens FILE so often (a multiple of 512), then once more
  *   limits lock FILE COUNT       locks so many single bytes of FILE, then one more
- *   limits xattr FILE COUNT      gives FILE so many empty attributes, then one more, and lists them all
+ *   limits xattr FILE COUNT      gives FILE so many empty attributes, then one more, and lists them
+ *                                all
  *   limits rename FROM TO        one rename(2), where mv would copy
- *   limits connect DATA COUNT    so many connections to DATA's member, each with a request, then one more
+ *   limits connect DATA COUNT    so many connections to DATA's member, each with a request, then
+ *                                one more
  *   limits txn DATA COUNT        one transaction with so many puts of keys below /txn/
  *   limits request DATA SIZE     one transaction with two values of half the size
  *   limits fill DATA COUNT       keys /many/0000000, /many/0000001 and so on, in many transactions
  *   limits delete DATA TO        one request that deletes them from the first up to TO
  *
- * Prints "ok" where all went well, or what the last step failed with; status 1 if an earlier one failed.
+ * Prints "ok" where all went well, or what the last step failed with; status 1 if an earlier one
+ * failed.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -23,8 +26,8 @@
 
 #include "tests/fill.h"
 
-/* Tells how step number step of count ended; text: why it failed, NULL: errno says it. Returns false where nothing more
- * is to be done. */
+/* Tells how step number step of count ended; text: why it failed, NULL: errno says it. Returns
+ * false where nothing more is to be done. */
 static bool went_on(long step, long count, bool is_done, const char *text)
 {
     if (is_done && step < count)
@@ -35,7 +38,8 @@ static bool went_on(long step, long count, bool is_done, const char *text)
     return false;
 }
 
-/* Opens path count times in a process of its own, which keeps them open until keep has no writer. */
+/* Opens path count times in a process of its own, which keeps them open until keep has no
+ * writer. */
 static void open_elsewhere(const char *path, long count, const int keep[2])
 {
     int done[2];
@@ -127,7 +131,8 @@ static void put_keys(const char *data, bool at_once, long count)
     struct err err = {0};
     enum err_code code = client_open(&client, data, &err);
     if (code == ERR_OK)
-        code = at_once ? fill_at_once(&client, "/txn/", 0, count, &err) : fill(&client, "/many/", count, &err);
+        code = at_once ? fill_at_once(&client, "/txn/", 0, count, &err)
+                       : fill(&client, "/many/", count, &err);
     puts(code == ERR_OK ? "ok" : err.text);
 }
 
@@ -137,9 +142,11 @@ static void put_two(const char *data, size_t size)
     struct err err = {0};
     struct socket_response response;
     const struct bytes half = bytes_of(mem_xzalloc(size / 2), size / 2);
-    const struct kv_op ops[] = {{.kind = KV_OP_PUT, .put = {.key = BYTES_LITERAL("/half"), .value = half}},
-                                {.kind = KV_OP_PUT, .put = {.key = BYTES_LITERAL("/other"), .value = half}}};
-    struct socket_request request = {.kind = SOCKET_TXN, .txn = {.success = ops, .success_count = 2}};
+    const struct kv_op ops[] = {
+        {.kind = KV_OP_PUT, .put = {.key = BYTES_LITERAL("/half"), .value = half}},
+        {.kind = KV_OP_PUT, .put = {.key = BYTES_LITERAL("/other"), .value = half}}};
+    struct socket_request request = {.kind = SOCKET_TXN,
+                                     .txn = {.success = ops, .success_count = 2}};
     bool is_done = client_open(&client, data, &err) == ERR_OK &&
                    client_call(&client, &request, &response, &err) == ERR_OK;
     puts(is_done ? "ok" : err.text);
@@ -152,7 +159,8 @@ static void delete_range(const char *data, const char *to)
     struct socket_response response;
     struct kv_op op = {.kind = KV_OP_DELETE,
                        .del = {.key = BYTES_LITERAL("/many/0"), .range_end = bytes_of_text(to)}};
-    struct socket_request request = {.kind = SOCKET_TXN, .txn = {.success = &op, .success_count = 1}};
+    struct socket_request request = {.kind = SOCKET_TXN,
+                                     .txn = {.success = &op, .success_count = 1}};
     bool is_done = client_open(&client, data, &err) == ERR_OK &&
                    client_call(&client, &request, &response, &err) == ERR_OK;
     puts(is_done ? "ok" : err.text);

@@ -24,7 +24,8 @@ long syscall(long number, ...)
         errno = EINVAL;
         return -1;
     }
-    return real(number, arguments[0], arguments[1], arguments[2], arguments[3], arguments[4], arguments[5]);
+    return real(number, arguments[0], arguments[1], arguments[2], arguments[3], arguments[4],
+                arguments[5]);
 }
 
 /* Unmount. With DETACHED_BEFORE set, another process has just done each lazy unmount. */

@@ -1,6 +1,6 @@
-/* seen PORT DIR ROUNDS: puts /seen through etcd's API at 127.0.0.1:PORT, each time with another size, and looks at DIR/seen as
- * soon as the put is answered: size and content have to be those of the put. In between the name comes and goes. The status
- * is 1 if something old was seen. */
+/* seen PORT DIR ROUNDS: puts /seen through etcd's API at 127.0.0.1:PORT, each time with another
+ * size, and looks at DIR/seen as soon as the put is answered: size and content have to be those of
+ * the put. In between the name comes and goes. The status is 1 if something old was seen. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +15,8 @@ static void ask_server(const char *path, struct bytes request)
     asking_ask(path, request);
     if (asking.status == GRPC_OK)
         return;
-    fprintf(stderr, "seen: status %d: %.*s\n", asking.status, (int)asking.text.size, (const char *)asking.text.data);
+    fprintf(stderr, "seen: status %d: %.*s\n", asking.status, (int)asking.text.size,
+            (const char *)asking.text.data);
     exit(2);
 }
 

@@ -8,13 +8,13 @@
 #include "cluster/api/auth/jwt.h"
 #include "proto/base/limits.h"
 
-#define WORD_SIZE 18                    /* random bytes of a simple token: 24 letters */
+#define WORD_SIZE 18 /* random bytes of a simple token: 24 letters */
 
 struct access {
     struct clock *clock;
-    unsigned hashes;                    /* under way */
+    unsigned hashes; /* under way */
     struct tokens tokens;
-    struct jwt *jwt;                    /* NULL: tokens are simple */
+    struct jwt *jwt; /* NULL: tokens are simple */
     unsigned password_cost;
 };
 
@@ -25,15 +25,17 @@ static enum err_code kind_read(struct access *access, const char *kind, struct e
         return ERR_OK;
     if (bytes_starts_with(text, jwt))
         return jwt_new(&access->jwt, bytes_skip(text, jwt.size), err);
-    return err_set(err, ERR_INVALID, "\"%s\" is no kind of token: there are simple, and jwt,sign-method=METHOD,...", kind);
+    return err_set(err, ERR_INVALID,
+                   "\"%s\" is no kind of token: there are simple, and jwt,sign-method=METHOD,...",
+                   kind);
 }
 
 static enum err_code check(const struct access_options *options, struct err *err)
 {
     unsigned cost = options->password_cost;
     if (cost && (cost < PASSWORD_COST_MIN || cost > PASSWORD_COST_MAX))
-        return err_set(err, ERR_INVALID, "the cost of passwords is %d to %d, and not %u", PASSWORD_COST_MIN,
-                       PASSWORD_COST_MAX, cost);
+        return err_set(err, ERR_INVALID, "the cost of passwords is %d to %d, and not %u",
+                       PASSWORD_COST_MIN, PASSWORD_COST_MAX, cost);
     if (options->token_ttl_s < 0 || options->token_ttl_s > ACCESS_TTL_MAX_S)
         return err_set(err, ERR_INVALID, "a token lives 1 to %lld seconds", ACCESS_TTL_MAX_S);
     return ERR_OK;
@@ -66,7 +68,10 @@ void access_free(struct access *access)
     free(access);
 }
 
-unsigned access_password_cost(const struct access *access) { return access->password_cost; }
+unsigned access_password_cost(const struct access *access)
+{
+    return access->password_cost;
+}
 
 static bool digest(struct bytes token, uint8_t ret[AUTH_DIGEST_SIZE])
 {
@@ -80,27 +85,38 @@ bool access_hash_begin(struct access *access)
     return has_room;
 }
 
-void access_hash_end(struct access *access) { access->hashes--; }
+void access_hash_end(struct access *access)
+{
+    access->hashes--;
+}
 
 void access_given(struct access *access, const struct store_token *token)
 {
     tokens_add(&access->tokens, token, clock_monotonic_ns(access->clock));
 }
 
-static int64_t now_s(const struct access *access) { return clock_wall_ns(access->clock) / NS_PER_S; }
+static int64_t now_s(const struct access *access)
+{
+    return clock_wall_ns(access->clock) / NS_PER_S;
+}
 
-bool access_find(struct access *access, struct bytes token, struct arena *arena, struct auth_client *ret)
+bool access_find(struct access *access, struct bytes token, struct arena *arena,
+                 struct auth_client *ret)
 {
     uint8_t found[AUTH_DIGEST_SIZE];
     if (access->jwt)
         return jwt_read(access->jwt, token, now_s(access), arena, ret);
-    if (!digest(token, found) || !tokens_find(&access->tokens, found, clock_monotonic_ns(access->clock), ret))
+    if (!digest(token, found) ||
+        !tokens_find(&access->tokens, found, clock_monotonic_ns(access->clock), ret))
         return false;
     ret->user = arena_copy(arena, ret->user);
     return true;
 }
 
-bool access_may_come(const struct access *access) { return !access->jwt; }
+bool access_may_come(const struct access *access)
+{
+    return !access->jwt;
+}
 
 bool access_make(const struct access *access, const struct auth_client *client, struct arena *arena,
                  struct bytes *ret_token, struct bytes *ret_digest)

@@ -1,4 +1,5 @@
-/* Who a client is: tokens and passwords of one member. What a user may do is the store's to say (mvcc/auth).
+/* Who a client is: tokens and passwords of one member. What a user may do is the store's to say
+ * (mvcc/auth).
  *
  *     a password --(a worker compares it)--> a token --(header of later calls)--> a user
  *
@@ -12,37 +13,40 @@
 #include "cluster/api/auth/tokens.h"
 #include "cluster/host/clock.h"
 
-#define ACCESS_TTL_DEFAULT_S 300        /* etcd's, of a simple token */
-#define ACCESS_HASHES_MAX 64            /* with the default cost, the last one waits for five seconds */
+#define ACCESS_TTL_DEFAULT_S 300 /* etcd's, of a simple token */
+#define ACCESS_HASHES_MAX 64     /* with the default cost, the last one waits for five seconds */
 #define ACCESS_TTL_MAX_S (365LL * 24 * 3600)
 
 struct access;
 
 struct access_options {
     struct clock *clock;
-    const char *token;                  /* "simple" or "jwt,...": see jwt_new; NULL: simple */
-    unsigned password_cost;             /* 0: PASSWORD_COST_DEFAULT */
-    int64_t token_ttl_s;                /* of simple ones; 0: ACCESS_TTL_DEFAULT_S */
+    const char *token;      /* "simple" or "jwt,...": see jwt_new; NULL: simple */
+    unsigned password_cost; /* 0: PASSWORD_COST_DEFAULT */
+    int64_t token_ttl_s;    /* of simple ones; 0: ACCESS_TTL_DEFAULT_S */
 };
 
 /* INVALID, IO: text says which option, and why. */
-enum err_code access_new(struct access **ret, const struct access_options *options, struct err *err) MUST_USE;
+enum err_code access_new(struct access **ret, const struct access_options *options,
+                         struct err *err) MUST_USE;
 /* NULL is fine. */
 void access_free(struct access *access);
 unsigned access_password_cost(const struct access *access);
-/* Passwords that are being hashed or compared, or wait for that: at most ACCESS_HASHES_MAX. False: there are as many. */
+/* Passwords that are being hashed or compared, or wait for that: at most ACCESS_HASHES_MAX. False:
+ * there are as many. */
 bool access_hash_begin(struct access *access);
 void access_hash_end(struct access *access);
 
 /* An entry has given a simple token. */
 void access_given(struct access *access, const struct store_token *token);
 /* Finds whom a token stands for. In arena. */
-bool access_find(struct access *access, struct bytes token, struct arena *arena, struct auth_client *ret);
+bool access_find(struct access *access, struct bytes token, struct arena *arena,
+                 struct auth_client *ret);
 /* Whether a token that is not known here may have been given in an entry that is on its way. */
 bool access_may_come(const struct access *access);
 
-/* Makes a token for a client that has shown its password. *ret_digest: what an entry has to give before it counts; zero
- * size: it counts at once. In arena. False: this member cannot sign. */
+/* Makes a token for a client that has shown its password. *ret_digest: what an entry has to give
+ * before it counts; zero size: it counts at once. In arena. False: this member cannot sign. */
 bool access_make(const struct access *access, const struct auth_client *client, struct arena *arena,
                  struct bytes *ret_token, struct bytes *ret_digest);
 

@@ -49,7 +49,8 @@ static uint32_t take_hex(struct reader *reader)
     uint32_t value = 0;
     for (int i = 0; i < 4; i++) {
         const char *digits = "0123456789abcdefABCDEF";
-        const char *found = reader->rest.size && reader->rest.data[0] ? strchr(digits, reader->rest.data[0]) : NULL;
+        const char *found =
+            reader->rest.size && reader->rest.data[0] ? strchr(digits, reader->rest.data[0]) : NULL;
         if (!found)
             return fail(reader);
         uint32_t digit = (uint32_t)(found - digits);
@@ -85,7 +86,7 @@ static void take_escape(struct reader *reader, struct buf *to)
         return;
     }
     uint32_t code = take_hex(reader);
-    if (code >= 0xd800 && code < 0xdc00) {      /* the first half of a pair */
+    if (code >= 0xd800 && code < 0xdc00) { /* the first half of a pair */
         uint32_t low = take(reader, '\\') && take(reader, 'u') ? take_hex(reader) : 0;
         if (low < 0xdc00 || low > 0xdfff)
             fail(reader);
@@ -171,7 +172,8 @@ static void take_value(struct reader *reader, unsigned depth, struct value *ret)
     }
 }
 
-static bool find(struct bytes text, const char *name, enum value_kind kind, struct arena *arena, struct bytes *ret)
+static bool find(struct bytes text, const char *name, enum value_kind kind, struct arena *arena,
+                 struct bytes *ret)
 {
     struct reader reader = {.rest = text, .arena = arena};
     bool found = false;

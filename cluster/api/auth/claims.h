@@ -1,13 +1,14 @@
-/* What a JSON Web Token says (RFC 7519): a flat object of JSON, of which a few members are read. Any thread. */
+/* What a JSON Web Token says (RFC 7519): a flat object of JSON, of which a few members are read.
+ * Any thread. */
 #ifndef CLUSTER_CLAIMS_H
 #define CLUSTER_CLAIMS_H
 
 #include "proto/base/arena.h"
 
-#define CLAIMS_DEPTH_MAX 16             /* of what is passed over */
+#define CLAIMS_DEPTH_MAX 16 /* of what is passed over */
 
-/* Finds a member of the object that text is. Strings are decoded into arena. False: text is no such object, or has no
- * such member of that type. Of two with one name the last counts. */
+/* Finds a member of the object that text is. Strings are decoded into arena. False: text is no such
+ * object, or has no such member of that type. Of two with one name the last counts. */
 bool claims_text(struct bytes text, const char *name, struct arena *arena, struct bytes *ret);
 /* A number that is not negative, cut to an integer. */
 bool claims_number(struct bytes text, const char *name, struct arena *arena, uint64_t *ret);

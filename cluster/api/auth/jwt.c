@@ -15,7 +15,7 @@
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 
-#define SECRET_SIZE_MAX (64 * KIB)      /* of a file with a key */
+#define SECRET_SIZE_MAX (64 * KIB) /* of a file with a key */
 #define TOKEN_SIZE_MAX (16 * KIB)
 
 enum family { FAMILY_HMAC, FAMILY_RSA, FAMILY_PSS, FAMILY_EC, FAMILY_ED };
@@ -23,20 +23,22 @@ enum family { FAMILY_HMAC, FAMILY_RSA, FAMILY_PSS, FAMILY_EC, FAMILY_ED };
 static const struct method {
     const char *name;
     enum family family;
-    const char *digest;                 /* NULL: the method has its own */
-    size_t half;                        /* of an elliptic curve's signature */
+    const char *digest; /* NULL: the method has its own */
+    size_t half;        /* of an elliptic curve's signature */
 } methods[] = {
-    {"HS256", FAMILY_HMAC, "SHA256", 0}, {"HS384", FAMILY_HMAC, "SHA384", 0}, {"HS512", FAMILY_HMAC, "SHA512", 0},
-    {"RS256", FAMILY_RSA, "SHA256", 0},  {"RS384", FAMILY_RSA, "SHA384", 0},  {"RS512", FAMILY_RSA, "SHA512", 0},
-    {"PS256", FAMILY_PSS, "SHA256", 0},  {"PS384", FAMILY_PSS, "SHA384", 0},  {"PS512", FAMILY_PSS, "SHA512", 0},
-    {"ES256", FAMILY_EC, "SHA256", 32},  {"ES384", FAMILY_EC, "SHA384", 48},  {"ES512", FAMILY_EC, "SHA512", 66},
+    {"HS256", FAMILY_HMAC, "SHA256", 0}, {"HS384", FAMILY_HMAC, "SHA384", 0},
+    {"HS512", FAMILY_HMAC, "SHA512", 0}, {"RS256", FAMILY_RSA, "SHA256", 0},
+    {"RS384", FAMILY_RSA, "SHA384", 0},  {"RS512", FAMILY_RSA, "SHA512", 0},
+    {"PS256", FAMILY_PSS, "SHA256", 0},  {"PS384", FAMILY_PSS, "SHA384", 0},
+    {"PS512", FAMILY_PSS, "SHA512", 0},  {"ES256", FAMILY_EC, "SHA256", 32},
+    {"ES384", FAMILY_EC, "SHA384", 48},  {"ES512", FAMILY_EC, "SHA512", 66},
     {"EdDSA", FAMILY_ED, NULL, 0},
 };
 
 struct jwt {
     const struct method *method;
-    EVP_PKEY *key;                      /* NULL: HMAC */
-    struct buf secret;                  /* of HMAC */
+    EVP_PKEY *key;     /* NULL: HMAC */
+    struct buf secret; /* of HMAC */
     bool can_sign;
     int64_t ttl_s;
 };
@@ -79,8 +81,10 @@ static enum err_code options_read(struct bytes from, struct options *ret, struct
         const uint8_t *sign = one.size ? memchr(one.data, '=', one.size) : NULL;
         char **place = sign ? option_of(ret, bytes_of(one.data, (size_t)(sign - one.data))) : NULL;
         if (!place || *place)
-            return err_set(err, ERR_INVALID, "\"%.*s\" is no option of jwt, or stands there twice: there are "
-                           "pub-key=FILE, priv-key=FILE, sign-method=METHOD and ttl=TIME", (int)one.size, one.data);
+            return err_set(err, ERR_INVALID,
+                           "\"%.*s\" is no option of jwt, or stands there twice: there are "
+                           "pub-key=FILE, priv-key=FILE, sign-method=METHOD and ttl=TIME",
+                           (int)one.size, one.data);
         *place = bytes_to_text(bytes_skip(one, (size_t)(sign - one.data) + 1));
     }
     return ERR_OK;
@@ -120,27 +124,32 @@ static bool is_of_family(const EVP_PKEY *key, enum family family)
 {
     switch (family) {
     case FAMILY_RSA:
-    case FAMILY_PSS: return EVP_PKEY_is_a(key, "RSA") == 1;
-    case FAMILY_EC: return EVP_PKEY_is_a(key, "EC") == 1;
-    case FAMILY_ED: return EVP_PKEY_is_a(key, "ED25519") == 1;
-    case FAMILY_HMAC: break;
+    case FAMILY_PSS:
+        return EVP_PKEY_is_a(key, "RSA") == 1;
+    case FAMILY_EC:
+        return EVP_PKEY_is_a(key, "EC") == 1;
+    case FAMILY_ED:
+        return EVP_PKEY_is_a(key, "ED25519") == 1;
+    case FAMILY_HMAC:
+        break;
     }
     return false;
 }
 
-static enum err_code key_read(const struct method *method, const char *path, bool is_private, EVP_PKEY **ret,
-                              struct err *err)
+static enum err_code key_read(const struct method *method, const char *path, bool is_private,
+                              EVP_PKEY **ret, struct err *err)
 {
     struct buf text = {0};
     enum err_code code = file_read(path, &text, err);
     if (code == ERR_OK) {
         BIO *bio = BIO_new_mem_buf(text.data, (int)text.size);
-        *ret = is_private ? PEM_read_bio_PrivateKey(bio, NULL, NULL, NULL) : PEM_read_bio_PUBKEY(bio, NULL, NULL, NULL);
+        *ret = is_private ? PEM_read_bio_PrivateKey(bio, NULL, NULL, NULL)
+                          : PEM_read_bio_PUBKEY(bio, NULL, NULL, NULL);
         BIO_free(bio);
         ERR_clear_error();
         if (!*ret || !is_of_family(*ret, method->family))
-            code = err_set(err, ERR_INVALID, "\"%s\" has no %s key for %s", path, is_private ? "private" : "public",
-                           method->name);
+            code = err_set(err, ERR_INVALID, "\"%s\" has no %s key for %s", path,
+                           is_private ? "private" : "public", method->name);
     }
     if (text.data)
         explicit_bzero(text.data, text.size);
@@ -163,8 +172,8 @@ static enum err_code keys_read(struct jwt *jwt, const struct options *options, s
     if (!code && options->public_key)
         code = key_read(jwt->method, options->public_key, false, &public_key, err);
     if (!code && jwt->key && public_key && EVP_PKEY_eq(jwt->key, public_key) != 1)
-        code = err_set(err, ERR_INVALID, "\"%s\" and \"%s\" do not belong together", options->public_key,
-                       options->private_key);
+        code = err_set(err, ERR_INVALID, "\"%s\" and \"%s\" do not belong together",
+                       options->public_key, options->private_key);
     if (!jwt->key)
         jwt->key = public_key;
     else
@@ -178,7 +187,9 @@ static enum err_code configure(struct jwt *jwt, const struct options *options, s
         if (!strcmp(options->method, methods[i].name))
             jwt->method = &methods[i];
     if (!jwt->method)
-        return err_set(err, ERR_INVALID, "jwt needs sign-method=METHOD: HS256, RS256, PS256, ES256 (or 384, 512), EdDSA");
+        return err_set(
+            err, ERR_INVALID,
+            "jwt needs sign-method=METHOD: HS256, RS256, PS256, ES256 (or 384, 512), EdDSA");
     jwt->ttl_s = options->ttl ? ttl_of(options->ttl) : JWT_TTL_DEFAULT_S;
     if (jwt->ttl_s <= 0)
         return err_set(err, ERR_INVALID, "ttl=%s is no time: 300s, 5m and 1h are", options->ttl);
@@ -218,7 +229,8 @@ static bool hmac(const struct jwt *jwt, struct bytes text, struct buf *ret)
     unsigned size = 0;
     const EVP_MD *digest = EVP_get_digestbyname(jwt->method->digest);
     uint8_t *place = buf_extend(ret, EVP_MAX_MD_SIZE);
-    bool done = HMAC(digest, jwt->secret.data, (int)jwt->secret.size, text.data, text.size, place, &size) != NULL;
+    bool done = HMAC(digest, jwt->secret.data, (int)jwt->secret.size, text.data, text.size, place,
+                     &size) != NULL;
     ret->size -= EVP_MAX_MD_SIZE - size;
     return done;
 }
@@ -269,8 +281,10 @@ static bool sign(const struct jwt *jwt, struct bytes text, struct buf *ret)
     if (jwt->method->family == FAMILY_HMAC)
         return hmac(jwt, text, ret);
     EVP_MD_CTX *context = EVP_MD_CTX_new();
-    bool done = EVP_DigestSignInit_ex(context, &padding, jwt->method->digest, NULL, NULL, jwt->key, NULL) == 1 &&
-                set_padding(jwt, padding) && EVP_DigestSign(context, NULL, &size, text.data, text.size) == 1 &&
+    bool done = EVP_DigestSignInit_ex(context, &padding, jwt->method->digest, NULL, NULL, jwt->key,
+                                      NULL) == 1 &&
+                set_padding(jwt, padding) &&
+                EVP_DigestSign(context, NULL, &size, text.data, text.size) == 1 &&
                 EVP_DigestSign(context, buf_extend(ret, size), &size, text.data, text.size) == 1;
     ret->size = done ? size : 0;
     EVP_MD_CTX_free(context);
@@ -299,7 +313,8 @@ static bool verify(const struct jwt *jwt, struct bytes text, struct bytes signat
         signature = buf_bytes(&own);
     }
     EVP_MD_CTX *context = EVP_MD_CTX_new();
-    fits = EVP_DigestVerifyInit_ex(context, &padding, jwt->method->digest, NULL, NULL, jwt->key, NULL) == 1 &&
+    fits = EVP_DigestVerifyInit_ex(context, &padding, jwt->method->digest, NULL, NULL, jwt->key,
+                                   NULL) == 1 &&
            set_padding(jwt, padding) &&
            EVP_DigestVerify(context, signature.data, signature.size, text.data, text.size) == 1;
     EVP_MD_CTX_free(context);
@@ -310,7 +325,8 @@ static bool verify(const struct jwt *jwt, struct bytes text, struct bytes signat
 
 /* ---- tokens ---- */
 
-bool jwt_make(const struct jwt *jwt, const struct auth_client *client, int64_t now_s, struct buf *ret)
+bool jwt_make(const struct jwt *jwt, const struct auth_client *client, int64_t now_s,
+              struct buf *ret)
 {
     struct buf part = {0}, text = {0}, signature = {0};
     if (!jwt->can_sign)
@@ -319,8 +335,8 @@ bool jwt_make(const struct jwt *jwt, const struct auth_client *client, int64_t n
     claims_encode(buf_bytes(&part), &text);
     buf_append_u8(&text, '.');
     buf_clear(&part);
-    buf_append_format(&part, "{\"exp\":%" PRId64 ",\"revision\":%" PRIu64 ",\"username\":", now_s + jwt->ttl_s,
-                      client->revision);
+    buf_append_format(&part, "{\"exp\":%" PRId64 ",\"revision\":%" PRIu64 ",\"username\":",
+                      now_s + jwt->ttl_s, client->revision);
     claims_quote(client->user, &part);
     buf_append_u8(&part, '}');
     claims_encode(buf_bytes(&part), &text);
@@ -357,7 +373,8 @@ static bool part_decode(struct bytes part, struct arena *arena, struct bytes *re
 }
 
 /* The method is the member's own choice: a token that names another one is refused. */
-static bool is_signed(const struct jwt *jwt, struct bytes token, struct arena *arena, struct bytes *ret_claims)
+static bool is_signed(const struct jwt *jwt, struct bytes token, struct arena *arena,
+                      struct bytes *ret_claims)
 {
     struct bytes rest = token, head, claims, signature, method;
     if (!part_take(&rest, &head) || !part_take(&rest, &claims))
@@ -368,7 +385,8 @@ static bool is_signed(const struct jwt *jwt, struct bytes token, struct arena *a
            bytes_equal(method, bytes_of_text(jwt->method->name)) && verify(jwt, text, signature);
 }
 
-bool jwt_read(const struct jwt *jwt, struct bytes token, int64_t now_s, struct arena *arena, struct auth_client *ret)
+bool jwt_read(const struct jwt *jwt, struct bytes token, int64_t now_s, struct arena *arena,
+              struct auth_client *ret)
 {
     struct bytes claims;
     uint64_t end, begin = 0;

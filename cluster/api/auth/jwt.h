@@ -1,5 +1,5 @@
-/* Signed tokens (JSON Web Tokens, RFC 7515 and 7519), as etcd makes and reads them: whoever has the key can say who a
- * client is, and members need not remember anything.
+/* Signed tokens (JSON Web Tokens, RFC 7515 and 7519), as etcd makes and reads them: whoever has the
+ * key can say who a client is, and members need not remember anything.
  *
  *     {"alg":METHOD,"typ":"JWT"} . {"exp":SECONDS,"revision":N,"username":NAME} . signature
  *
@@ -14,15 +14,18 @@
 
 struct jwt;
 
-/* options: "pub-key=FILE,priv-key=FILE,sign-method=METHOD,ttl=TIME"; of the keys one is enough: with the public one alone
- * tokens are read, and others make them. HMAC has a private one, whose bytes are the secret. ttl as "5m" or "300s".
- * INVALID, IO: text says which option. */
+/* options: "pub-key=FILE,priv-key=FILE,sign-method=METHOD,ttl=TIME"; of the keys one is enough:
+ * with the public one alone tokens are read, and others make them. HMAC has a private one, whose
+ * bytes are the secret. ttl as "5m" or "300s". INVALID, IO: text says which option. */
 enum err_code jwt_new(struct jwt **ret, struct bytes options, struct err *err) MUST_USE;
 void jwt_free(struct jwt *jwt);
 
 /* now_s: since 1970. Appends. False: there is no private key. */
-bool jwt_make(const struct jwt *jwt, const struct auth_client *client, int64_t now_s, struct buf *ret);
-/* Reads who a token is for; in arena. False: it was not signed with this key and method, or has ended. */
-bool jwt_read(const struct jwt *jwt, struct bytes token, int64_t now_s, struct arena *arena, struct auth_client *ret);
+bool jwt_make(const struct jwt *jwt, const struct auth_client *client, int64_t now_s,
+              struct buf *ret);
+/* Reads who a token is for; in arena. False: it was not signed with this key and method, or has
+ * ended. */
+bool jwt_read(const struct jwt *jwt, struct bytes token, int64_t now_s, struct arena *arena,
+              struct auth_client *ret);
 
 #endif

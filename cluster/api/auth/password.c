@@ -9,7 +9,8 @@
 static const char *hash(struct bytes password, const char *setting, struct crypt_data *data)
 {
     char text[PASSWORD_SIZE_MAX + 1] = {0};
-    if (password.size > PASSWORD_SIZE_MAX || (password.size && memchr(password.data, 0, password.size)))
+    if (password.size > PASSWORD_SIZE_MAX ||
+        (password.size && memchr(password.data, 0, password.size)))
         return NULL;
     if (password.size)
         memcpy(text, password.data, password.size);
@@ -28,7 +29,8 @@ enum err_code password_hash(struct bytes password, unsigned cost, struct buf *re
 {
     char setting[CRYPT_GENSALT_OUTPUT_SIZE];
     if (password.size > PASSWORD_SIZE_MAX)
-        return err_set(err, ERR_TOO_BIG, "bcrypt: password length exceeds %d bytes", PASSWORD_SIZE_MAX);
+        return err_set(err, ERR_TOO_BIG, "bcrypt: password length exceeds %d bytes",
+                       PASSWORD_SIZE_MAX);
     if (!crypt_gensalt_rn("$2b$", cost, NULL, 0, setting, sizeof(setting)))
         return err_set(err, ERR_INVALID, "crypt(3) of this system has no bcrypt");
     struct crypt_data *data = mem_xzalloc(sizeof(*data));

@@ -1,18 +1,19 @@
-/* Passwords as bcrypt hashes, by the system's crypt(3). A hash takes a tenth of a second of one core, by intention: not
- * for the loop. Any thread; nothing here keeps state. */
+/* Passwords as bcrypt hashes, by the system's crypt(3). A hash takes a tenth of a second of one
+ * core, by intention: not for the loop. Any thread; nothing here keeps state. */
 #ifndef CLUSTER_PASSWORD_H
 #define CLUSTER_PASSWORD_H
 
 #include "proto/base/bytes.h"
 #include "proto/base/err.h"
 
-#define PASSWORD_SIZE_MAX 72            /* bcrypt sees no more */
-#define PASSWORD_COST_DEFAULT 10        /* etcd's; one more takes twice as long */
-#define PASSWORD_COST_MIN 4             /* bcrypt's bounds */
+#define PASSWORD_SIZE_MAX 72     /* bcrypt sees no more */
+#define PASSWORD_COST_DEFAULT 10 /* etcd's; one more takes twice as long */
+#define PASSWORD_COST_MIN 4      /* bcrypt's bounds */
 #define PASSWORD_COST_MAX 31
 
 /* TOO_BIG: the password is longer than that. INVALID: it has a NUL, or crypt(3) has no bcrypt. */
-enum err_code password_hash(struct bytes password, unsigned cost, struct buf *ret, struct err *err) MUST_USE;
+enum err_code password_hash(struct bytes password, unsigned cost, struct buf *ret,
+                            struct err *err) MUST_USE;
 /* Whether hash is that of password. */
 bool password_fits(struct bytes password, struct bytes hash);
 

@@ -1,7 +1,7 @@
-/* Simple tokens: who has shown a password gets a random word, and is known by it until it has not been used for a while.
- * Words are given through the log (struct store_token), so each member knows all of them; what it keeps, and what stands
- * in the log, is their SHA-256. After a restart, or without the entry, a member knows a word no more, and its client logs
- * in again.
+/* Simple tokens: who has shown a password gets a random word, and is known by it until it has not
+ * been used for a while. Words are given through the log (struct store_token), so each member knows
+ * all of them; what it keeps, and what stands in the log, is their SHA-256. After a restart, or
+ * without the entry, a member knows a word no more, and its client logs in again.
  *
  * At most TOKENS_MAX are kept; then the one that was not used for longest ends.
  *
@@ -13,18 +13,19 @@
 #include "proto/base/hash_table.h"
 #include "proto/base/list.h"
 
-#define TOKENS_MAX 100000               /* 200 bytes each, with a short name */
+#define TOKENS_MAX 100000 /* 200 bytes each, with a short name */
 
 struct tokens {
-    int64_t ttl_ns;                     /* since the last use, by this member's monotonic clock */
+    int64_t ttl_ns; /* since the last use, by this member's monotonic clock */
     struct hash_table table;
-    struct list used;                   /* the one that was not used for longest first */
+    struct list used; /* the one that was not used for longest first */
 };
 
 void tokens_init(struct tokens *tokens, int64_t ttl_ns);
 void tokens_release(struct tokens *tokens);
 void tokens_add(struct tokens *tokens, const struct store_token *token, int64_t now_ns);
-/* Finds whose word has this digest, and when it was known to be that user's. Borrowed until the next call. */
+/* Finds whose word has this digest, and when it was known to be that user's. Borrowed until the
+ * next call. */
 bool tokens_find(struct tokens *tokens, const uint8_t digest[AUTH_DIGEST_SIZE], int64_t now_ns,
                  struct auth_client *ret);
 

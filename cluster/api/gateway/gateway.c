@@ -23,10 +23,10 @@ struct gateway_call {
     const struct gateway_method *method;
     struct rpc_client *client;
     struct rpc_ask ask;
-    struct buf text;                    /* of a unary answer */
-    bool has_begun;                     /* a stream has sent something */
+    struct buf text; /* of a unary answer */
+    bool has_begun;  /* a stream has sent something */
     bool has_ended, is_pumping;
-    struct list link;                   /* in to_pump */
+    struct list link; /* in to_pump */
 };
 
 /* ---- answers ---- */
@@ -35,21 +35,33 @@ struct gateway_call {
 static int http_status(enum grpc_status status)
 {
     switch (status) {
-    case GRPC_OK: return 200;
-    case GRPC_CANCELLED: return 499;
+    case GRPC_OK:
+        return 200;
+    case GRPC_CANCELLED:
+        return 499;
     case GRPC_INVALID_ARGUMENT:
     case GRPC_FAILED_PRECONDITION:
-    case GRPC_OUT_OF_RANGE: return 400;
-    case GRPC_DEADLINE_EXCEEDED: return 504;
-    case GRPC_NOT_FOUND: return 404;
+    case GRPC_OUT_OF_RANGE:
+        return 400;
+    case GRPC_DEADLINE_EXCEEDED:
+        return 504;
+    case GRPC_NOT_FOUND:
+        return 404;
     case GRPC_ALREADY_EXISTS:
-    case GRPC_ABORTED: return 409;
-    case GRPC_PERMISSION_DENIED: return 403;
-    case GRPC_UNAUTHENTICATED: return 401;
-    case GRPC_RESOURCE_EXHAUSTED: return 429;
-    case GRPC_UNIMPLEMENTED: return 501;
-    case GRPC_UNAVAILABLE: return 503;
-    default: return 500;
+    case GRPC_ABORTED:
+        return 409;
+    case GRPC_PERMISSION_DENIED:
+        return 403;
+    case GRPC_UNAUTHENTICATED:
+        return 401;
+    case GRPC_RESOURCE_EXHAUSTED:
+        return 429;
+    case GRPC_UNIMPLEMENTED:
+        return 501;
+    case GRPC_UNAVAILABLE:
+        return 503;
+    default:
+        return 500;
     }
 }
 
@@ -127,7 +139,7 @@ static void on_ended(struct rpc_ask *ask, enum grpc_status status, struct bytes 
 static void call_free(struct gateway_call *call)
 {
     call->outer = NULL;
-    call->is_pumping = true;            /* nothing more is pumped */
+    call->is_pumping = true; /* nothing more is pumped */
     list_remove(&call->link);
     rpc_client_free(call->client);
     rpc_free(call->inner);
@@ -135,7 +147,8 @@ static void call_free(struct gateway_call *call)
     free(call);
 }
 
-/* Moves what both ends have for each other. What the client of a stream does not take stays with the service. */
+/* Moves what both ends have for each other. What the client of a stream does not take stays with
+ * the service. */
 static bool pump_once(struct gateway_call *call)
 {
     struct buf bytes = {0};
@@ -172,10 +185,13 @@ static void want_pump(void *context)
     gateway->options.want_flush(gateway->options.context);
 }
 
-static void on_gone(void *context) { call_free(context); }
+static void on_gone(void *context)
+{
+    call_free(context);
+}
 
-static void begin(struct gateway *gateway, const struct gateway_method *method, struct rpc *rpc, uint64_t token,
-                  const struct rpc_http *request, const struct buf *messages)
+static void begin(struct gateway *gateway, const struct gateway_method *method, struct rpc *rpc,
+                  uint64_t token, const struct rpc_http *request, const struct buf *messages)
 {
     static const struct rpc_http_answerer answerer = {.drained = want_pump, .gone = on_gone};
     struct gateway_call *call = mem_xzalloc(sizeof(*call));
@@ -206,7 +222,10 @@ static void begin(struct gateway *gateway, const struct gateway_method *method, 
 
 /* ---- requests ---- */
 
-static bool is_blank(uint8_t one) { return one == ' ' || one == '\t' || one == '\r' || one == '\n'; }
+static bool is_blank(uint8_t one)
+{
+    return one == ' ' || one == '\t' || one == '\r' || one == '\n';
+}
 
 static void skip_blanks(struct bytes *text)
 {
@@ -214,15 +233,17 @@ static void skip_blanks(struct bytes *text)
         *text = bytes_skip(*text, 1);
 }
 
-/* Appends each message behind its size. No text is an empty message; a stream may begin with several. */
-static enum err_code read_messages(const struct gateway_method *method, struct bytes text, struct buf *ret, struct err *err)
+/* Appends each message behind its size. No text is an empty message; a stream may begin with
+ * several. */
+static enum err_code read_messages(const struct gateway_method *method, struct bytes text,
+                                   struct buf *ret, struct err *err)
 {
     enum err_code code = ERR_OK;
     size_t count = 0;
     for (skip_blanks(&text); code == ERR_OK && (text.size || !count); skip_blanks(&text), count++) {
         struct buf message = {0};
         if (count && !method->is_stream)
-            return ERR_OK;              /* etcd does not look behind the first one */
+            return ERR_OK; /* etcd does not look behind the first one */
         if (text.size)
             code = json_read(method->request, &text, &message, err);
         buf_append_le32(ret, (uint32_t)message.size);
@@ -232,7 +253,8 @@ static enum err_code read_messages(const struct gateway_method *method, struct b
     return code;
 }
 
-bool gateway_http(struct gateway *gateway, struct rpc *rpc, uint64_t token, const struct rpc_http *request)
+bool gateway_http(struct gateway *gateway, struct rpc *rpc, uint64_t token,
+                  const struct rpc_http *request)
 {
     static const struct bytes roots[] = {BYTES_LITERAL("/v3/"), BYTES_LITERAL("/v3beta/")};
     bool is_old = bytes_starts_with(request->path, roots[1]);
@@ -240,11 +262,13 @@ bool gateway_http(struct gateway *gateway, struct rpc *rpc, uint64_t token, cons
     struct err err = {0};
     if (!is_old && !bytes_starts_with(request->path, roots[0]))
         return false;
-    const struct gateway_method *method = gateway_find(bytes_skip(request->path, roots[is_old].size));
+    const struct gateway_method *method =
+        gateway_find(bytes_skip(request->path, roots[is_old].size));
     if (!method)
         refuse(rpc, token, GRPC_NOT_FOUND, BYTES_LITERAL("Not Found"));
-    else if (request->is_of_page)       /* any page that somebody opens could change keys otherwise */
-        refuse(rpc, token, GRPC_PERMISSION_DENIED, BYTES_LITERAL("requests of web pages are refused"));
+    else if (request->is_of_page) /* any page that somebody opens could change keys otherwise */
+        refuse(rpc, token, GRPC_PERMISSION_DENIED,
+               BYTES_LITERAL("requests of web pages are refused"));
     else if (!bytes_equal(request->method, BYTES_LITERAL("POST")))
         refuse(rpc, token, GRPC_UNIMPLEMENTED, BYTES_LITERAL("Method Not Allowed"));
     else if (read_messages(method, request->body, &messages, &err) != ERR_OK)

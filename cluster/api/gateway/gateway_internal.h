@@ -5,8 +5,8 @@
 #include "cluster/api/gateway/schema.h"
 
 struct gateway_method {
-    const char *path;                   /* behind "/v3/" */
-    const char *method;                 /* "/etcdserverpb.KV/Range" */
+    const char *path;   /* behind "/v3/" */
+    const char *method; /* "/etcdserverpb.KV/Range" */
     const struct schema *request, *response;
     bool is_stream;
 };

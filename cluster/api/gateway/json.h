@@ -5,20 +5,24 @@
 #include "cluster/api/gateway/schema.h"
 #include "proto/base/err.h"
 
-#define JSON_DEPTH_MAX 32               /* txns may be nested, and each level is four of JSON */
-#define JSON_VALUES_MAX 20000           /* of one message: a txn of 128 comparisons and twice 128 operations has some thousand */
+#define JSON_DEPTH_MAX 32 /* txns may be nested, and each level is four of JSON */
+/* of one message: a txn of 128 comparisons and twice 128 operations has some thousand */
+#define JSON_VALUES_MAX 20000
 
 enum json_style {
-    JSON_GATEWAY,       /* protobuf's: numbers of 64 bits as text, names of enums */
-    JSON_ETCDCTL,       /* etcdctl's -w json: all numbers as numbers, choices in Go's form */
+    JSON_GATEWAY, /* protobuf's: numbers of 64 bits as text, names of enums */
+    JSON_ETCDCTL, /* etcdctl's -w json: all numbers as numbers, choices in Go's form */
 };
 
-/* Appends the message as an object, without fields that are zero. What the schema does not know is left out; what does not decode
- * ends the object. */
-void json_write(const struct schema *schema, struct bytes message, enum json_style style, struct buf *to);
-/* Reads the message that text begins with, takes it off, and appends its protobuf form. What the schema does not know is passed over.
- * INVALID: it is no JSON, is beyond the bounds above, or a field has another type; err says which. */
-enum err_code json_read(const struct schema *schema, struct bytes *text, struct buf *ret, struct err *err) MUST_USE;
+/* Appends the message as an object, without fields that are zero. What the schema does not know is
+ * left out; what does not decode ends the object. */
+void json_write(const struct schema *schema, struct bytes message, enum json_style style,
+                struct buf *to);
+/* Reads the message that text begins with, takes it off, and appends its protobuf form. What the
+ * schema does not know is passed over. INVALID: it is no JSON, is beyond the bounds above, or a
+ * field has another type; err says which. */
+enum err_code json_read(const struct schema *schema, struct bytes *text, struct buf *ret,
+                        struct err *err) MUST_USE;
 /* Appends a string with its quotes. from is UTF-8; other bytes become U+FFFD. */
 void json_write_text(struct bytes from, struct buf *to);
 /* Without quotes. */

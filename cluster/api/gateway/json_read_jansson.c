@@ -1,7 +1,9 @@
-/* JSON into protobuf, by the rules of protobuf's JSON mapping: names of the .proto or in camel case, bytes in base64, numbers of 64
- * bits as numbers or as text, enums by name or number. What the schema does not know is passed over, as etcd does.
+/* JSON into protobuf, by the rules of protobuf's JSON mapping: names of the .proto or in camel
+ * case, bytes in base64, numbers of 64 bits as numbers or as text, enums by name or number. What
+ * the schema does not know is passed over, as etcd does.
  *
- * jansson reads JSON into a tree; what that takes is bounded before: a body of commas and brackets would need fifty times its size. */
+ * jansson reads JSON into a tree; what that takes is bounded before: a body of commas and brackets
+ * would need fifty times its size. */
 #include <jansson.h>
 
 #include <errno.h>
@@ -40,8 +42,10 @@ static enum err_code check_bounds(struct bytes text, struct err *err)
 
 static enum err_code refuse(const struct schema_field *field, struct err *err)
 {
-    static const char *const names[] = {"bool", "int64", "uint64", "uint32", "enum", "bytes", "string", "message"};
-    return err_set(err, ERR_INVALID, "invalid value for %s field %s", names[field->type], field->name);
+    static const char *const names[] = {"bool", "int64", "uint64", "uint32",
+                                        "enum", "bytes", "string", "message"};
+    return err_set(err, ERR_INVALID, "invalid value for %s field %s", names[field->type],
+                   field->name);
 }
 
 static int digit_of(char digit)
@@ -85,8 +89,10 @@ static bool read_number_text(const struct schema_field *field, const char *text,
     if (!text[is_negative] || text[is_negative + strspn(text + is_negative, "0123456789")])
         return false;
     errno = 0;
-    *ret = field->type == SCHEMA_INT64 ? (uint64_t)strtoll(text, &end, 10) : strtoull(text, &end, 10);
-    return !errno && (field->type == SCHEMA_INT64 || !is_negative) && (field->type != SCHEMA_UINT32 || *ret <= UINT32_MAX);
+    *ret =
+        field->type == SCHEMA_INT64 ? (uint64_t)strtoll(text, &end, 10) : strtoull(text, &end, 10);
+    return !errno && (field->type == SCHEMA_INT64 || !is_negative) &&
+           (field->type != SCHEMA_UINT32 || *ret <= UINT32_MAX);
 }
 
 static bool read_number(const struct schema_field *field, const json_t *value, uint64_t *ret)
@@ -94,7 +100,7 @@ static bool read_number(const struct schema_field *field, const json_t *value, u
     if (json_is_string(value))
         return strlen(json_string_value(value)) == json_string_length(value) &&
                read_number_text(field, json_string_value(value), ret);
-    if (json_is_real(value)) {          /* 1e3 is a number of whole ones, too */
+    if (json_is_real(value)) { /* 1e3 is a number of whole ones, too */
         double number = json_real_value(value);
         if (number < -9e15 || number > 9e15 || number != (double)(int64_t)number)
             return false;
@@ -102,7 +108,8 @@ static bool read_number(const struct schema_field *field, const json_t *value, u
         return field->type == SCHEMA_INT64 || number >= 0;
     }
     *ret = (uint64_t)json_integer_value(value);
-    return json_is_integer(value) && (field->type == SCHEMA_INT64 || json_integer_value(value) >= 0) &&
+    return json_is_integer(value) &&
+           (field->type == SCHEMA_INT64 || json_integer_value(value) >= 0) &&
            (field->type != SCHEMA_UINT32 || *ret <= UINT32_MAX);
 }
 
@@ -113,22 +120,27 @@ static bool read_enum(const struct schema_field *field, const json_t *value, uin
     for (uint64_t i = 0; json_is_string(value) && field->values[i]; i++)
         if (strcmp(field->values[i], json_string_value(value)) == 0)
             *ret = i;
-    return json_is_string(value) || (json_is_integer(value) && json_integer_value(value) >= 0 && *ret <= INT32_MAX);
+    return json_is_string(value) ||
+           (json_is_integer(value) && json_integer_value(value) >= 0 && *ret <= INT32_MAX);
 }
 
-static enum err_code object_read(const struct schema *schema, const json_t *object, struct buf *ret, struct err *err);
+static enum err_code object_read(const struct schema *schema, const json_t *object, struct buf *ret,
+                                 struct err *err);
 
-static enum err_code message_read(const struct schema_field *field, const json_t *value, struct buf *ret, struct err *err)
+static enum err_code message_read(const struct schema_field *field, const json_t *value,
+                                  struct buf *ret, struct err *err)
 {
     struct buf inner = {0};
-    enum err_code code = json_is_object(value) ? object_read(field->message, value, &inner, err) : refuse(field, err);
+    enum err_code code = json_is_object(value) ? object_read(field->message, value, &inner, err)
+                                               : refuse(field, err);
     if (code == ERR_OK)
         wire_put_bytes(ret, field->number, buf_bytes(&inner));
     buf_release(&inner);
     return code;
 }
 
-static enum err_code bytes_read(const struct schema_field *field, const json_t *value, struct buf *ret, struct err *err)
+static enum err_code bytes_read(const struct schema_field *field, const json_t *value,
+                                struct buf *ret, struct err *err)
 {
     struct buf inner = {0};
     bool is_good = json_is_string(value);
@@ -142,7 +154,8 @@ static enum err_code bytes_read(const struct schema_field *field, const json_t *
     return is_good ? ERR_OK : refuse(field, err);
 }
 
-static enum err_code value_read(const struct schema_field *field, const json_t *value, struct buf *ret, struct err *err)
+static enum err_code value_read(const struct schema_field *field, const json_t *value,
+                                struct buf *ret, struct err *err)
 {
     uint64_t number = json_is_true(value);
     bool is_good;
@@ -153,14 +166,16 @@ static enum err_code value_read(const struct schema_field *field, const json_t *
     if (field->type == SCHEMA_BOOL)
         is_good = json_is_boolean(value);
     else
-        is_good = field->type == SCHEMA_ENUM ? read_enum(field, value, &number) : read_number(field, value, &number);
+        is_good = field->type == SCHEMA_ENUM ? read_enum(field, value, &number)
+                                             : read_number(field, value, &number);
     /* A comparison with 0 is one: which field is there counts. */
     if (is_good)
         wire_put_u64(ret, field->number, number);
     return is_good ? ERR_OK : refuse(field, err);
 }
 
-static enum err_code array_read(const struct schema_field *field, const json_t *array, struct buf *ret, struct err *err)
+static enum err_code array_read(const struct schema_field *field, const json_t *array,
+                                struct buf *ret, struct err *err)
 {
     enum err_code code = json_is_array(array) ? ERR_OK : refuse(field, err);
     for (size_t i = 0; i < json_array_size(array) && code == ERR_OK; i++)
@@ -168,32 +183,38 @@ static enum err_code array_read(const struct schema_field *field, const json_t *
     return code;
 }
 
-static enum err_code object_read(const struct schema *schema, const json_t *object, struct buf *ret, struct err *err)
+static enum err_code object_read(const struct schema *schema, const json_t *object, struct buf *ret,
+                                 struct err *err)
 {
     enum err_code code = ERR_OK;
     for (void *at = json_object_iter((json_t *)(uintptr_t)object); at && code == ERR_OK;
          at = json_object_iter_next((json_t *)(uintptr_t)object, at)) {
-        const struct schema_field *field = schema_find(schema, bytes_of_text(json_object_iter_key(at)));
+        const struct schema_field *field =
+            schema_find(schema, bytes_of_text(json_object_iter_key(at)));
         const json_t *value = json_object_iter_value(at);
         if (!field || json_is_null(value))
             continue;
-        code = field->is_repeated ? array_read(field, value, ret, err) : value_read(field, value, ret, err);
+        code = field->is_repeated ? array_read(field, value, ret, err)
+                                  : value_read(field, value, ret, err);
     }
     return code;
 }
 
-enum err_code json_read(const struct schema *schema, struct bytes *text, struct buf *ret, struct err *err)
+enum err_code json_read(const struct schema *schema, struct bytes *text, struct buf *ret,
+                        struct err *err)
 {
     json_error_t error;
     enum err_code code = check_bounds(*text, err);
     if (code != ERR_OK)
         return code;
-    json_t *value = json_loadb((const char *)text->data, text->size,
-                               JSON_DISABLE_EOF_CHECK | JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &error);
+    json_t *value =
+        json_loadb((const char *)text->data, text->size,
+                   JSON_DISABLE_EOF_CHECK | JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &error);
     if (!value)
         return err_set(err, ERR_INVALID, "%.200s", error.text);
     *text = bytes_skip(*text, (size_t)error.position);
-    code = json_is_object(value) ? object_read(schema, value, ret, err) : err_set(err, ERR_INVALID, "JSON is no object");
+    code = json_is_object(value) ? object_read(schema, value, ret, err)
+                                 : err_set(err, ERR_INVALID, "JSON is no object");
     json_decref(value);
     return code;
 }

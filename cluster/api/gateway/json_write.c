@@ -4,7 +4,10 @@
 #include "cluster/api/gateway/json.h"
 #include "proto/base/wire.h"
 
-static void put(struct buf *to, const char *text) { buf_append(to, bytes_of_text(text)); }
+static void put(struct buf *to, const char *text)
+{
+    buf_append(to, bytes_of_text(text));
+}
 
 /* ---- values ---- */
 
@@ -43,7 +46,8 @@ void json_write_text(struct bytes from, struct buf *to)
     buf_append_u8(to, '"');
 }
 
-static void number_write(const struct schema_field *field, uint64_t value, enum json_style style, struct buf *to)
+static void number_write(const struct schema_field *field, uint64_t value, enum json_style style,
+                         struct buf *to)
 {
     const char *quote = style == JSON_GATEWAY && field->type != SCHEMA_UINT32 ? "\"" : "";
     if (field->type == SCHEMA_INT64)
@@ -52,7 +56,8 @@ static void number_write(const struct schema_field *field, uint64_t value, enum 
         buf_append_format(to, "%s%" PRIu64 "%s", quote, value, quote);
 }
 
-static void enum_write(const struct schema_field *field, uint64_t value, enum json_style style, struct buf *to)
+static void enum_write(const struct schema_field *field, uint64_t value, enum json_style style,
+                       struct buf *to)
 {
     size_t known = 0;
     while (known <= value && field->values[known])
@@ -63,16 +68,27 @@ static void enum_write(const struct schema_field *field, uint64_t value, enum js
         buf_append_format(to, "%" PRIu64, value);
 }
 
-static void value_write(const struct schema_field *field, const struct wire_field *value, enum json_style style, struct buf *to)
+static void value_write(const struct schema_field *field, const struct wire_field *value,
+                        enum json_style style, struct buf *to)
 {
     switch (field->type) {
-    case SCHEMA_BOOL: put(to, value->value ? "true" : "false"); break;
+    case SCHEMA_BOOL:
+        put(to, value->value ? "true" : "false");
+        break;
     case SCHEMA_INT64:
     case SCHEMA_UINT64:
-    case SCHEMA_UINT32: number_write(field, value->value, style, to); break;
-    case SCHEMA_ENUM: enum_write(field, value->value, style, to); break;
-    case SCHEMA_TEXT: json_write_text(value->bytes, to); break;
-    case SCHEMA_MESSAGE: json_write(field->message, value->bytes, style, to); break;
+    case SCHEMA_UINT32:
+        number_write(field, value->value, style, to);
+        break;
+    case SCHEMA_ENUM:
+        enum_write(field, value->value, style, to);
+        break;
+    case SCHEMA_TEXT:
+        json_write_text(value->bytes, to);
+        break;
+    case SCHEMA_MESSAGE:
+        json_write(field->message, value->bytes, style, to);
+        break;
     case SCHEMA_BYTES:
         buf_append_u8(to, '"');
         json_write_base64(value->bytes, to);
@@ -110,12 +126,13 @@ static bool is_written(const struct schema_field *field, const struct wire_field
     bool has_bytes = field->type >= SCHEMA_BYTES;
     if ((value->type == WIRE_BYTES) != has_bytes)
         return false;
-    return field->is_repeated || field->type == SCHEMA_MESSAGE || (has_bytes ? value->bytes.size > 0 : value->value != 0);
+    return field->is_repeated || field->type == SCHEMA_MESSAGE ||
+           (has_bytes ? value->bytes.size > 0 : value->value != 0);
 }
 
 /* Numbers of a repeated field may stand together in one. */
-static void packed_write(const struct schema_field *field, struct bytes from, enum json_style style, size_t *count,
-                         struct buf *to)
+static void packed_write(const struct schema_field *field, struct bytes from, enum json_style style,
+                         size_t *count, struct buf *to)
 {
     struct cursor cursor = cursor_of(from);
     while (cursor.rest.size && !cursor.failed) {
@@ -125,7 +142,8 @@ static void packed_write(const struct schema_field *field, struct bytes from, en
     }
 }
 
-static void repeated_write(const struct schema_field *field, struct bytes message, enum json_style style, struct buf *to)
+static void repeated_write(const struct schema_field *field, struct bytes message,
+                           enum json_style style, struct buf *to)
 {
     struct cursor cursor = cursor_of(message);
     struct wire_field value;
@@ -158,14 +176,16 @@ static bool find(struct bytes message, uint32_t number, struct wire_field *ret)
     return is_found;
 }
 
-void json_write(const struct schema *schema, struct bytes message, enum json_style style, struct buf *to)
+void json_write(const struct schema *schema, struct bytes message, enum json_style style,
+                struct buf *to)
 {
     bool is_first = true;
     buf_append_u8(to, '{');
     for (size_t i = 0; i < schema->count; i++) {
         const struct schema_field *field = &schema->fields[i];
         struct wire_field value;
-        if (!find(message, field->number, &value) || (!field->is_repeated && !is_written(field, &value)))
+        if (!find(message, field->number, &value) ||
+            (!field->is_repeated && !is_written(field, &value)))
             continue;
         put(to, is_first ? "" : ",");
         is_first = false;

@@ -9,8 +9,14 @@
 #define MAINTENANCE(method) "/etcdserverpb.Maintenance/" method
 #define AUTH(method) "/etcdserverpb.Auth/" method
 #define ELECTION(method) "/v3electionpb.Election/" method
-#define ROW(path, method, request, response) {path, method, &schema_##request, &schema_##response, false}
-#define STREAM(path, method, request, response) {path, method, &schema_##request, &schema_##response, true}
+#define ROW(path, method, request, response)                                                       \
+    {                                                                                              \
+        path, method, &schema_##request, &schema_##response, false                                 \
+    }
+#define STREAM(path, method, request, response)                                                    \
+    {                                                                                              \
+        path, method, &schema_##request, &schema_##response, true                                  \
+    }
 
 static const struct gateway_method methods[] = {
     ROW("kv/range", KV("Range"), range_request, range_response),
@@ -38,7 +44,8 @@ static const struct gateway_method methods[] = {
     ROW("maintenance/hash", MAINTENANCE("Hash"), empty, hash_response),
     ROW("maintenance/hashkv", MAINTENANCE("HashKV"), hash_request, hash_response),
     STREAM("maintenance/snapshot", MAINTENANCE("Snapshot"), empty, snapshot_response),
-    ROW("maintenance/transfer-leadership", MAINTENANCE("MoveLeader"), move_leader_request, header_response),
+    ROW("maintenance/transfer-leadership", MAINTENANCE("MoveLeader"), move_leader_request,
+        header_response),
     ROW("maintenance/downgrade", MAINTENANCE("Downgrade"), downgrade_request, downgrade_response),
     ROW("auth/enable", AUTH("AuthEnable"), empty, header_response),
     ROW("auth/disable", AUTH("AuthDisable"), empty, header_response),

@@ -15,7 +15,7 @@
 #define SUMMARY_SIZE 32
 #define SIZES_SIZE 8
 #define BLOCK_SIZE 512
-#define ROW_SIZE_MAX RECORD_SIZE_MAX    /* no row is larger than the entry that wrote it */
+#define ROW_SIZE_MAX RECORD_SIZE_MAX /* no row is larger than the entry that wrote it */
 #define BATCH_ROWS 1024
 #define BATCH_BYTES (1 * MIB)
 
@@ -26,15 +26,18 @@ static EVP_MD_CTX *digest_new(void)
     return digest;
 }
 
-static size_t padding_after(uint64_t size) { return (BLOCK_SIZE - size % BLOCK_SIZE) % BLOCK_SIZE; }
+static size_t padding_after(uint64_t size)
+{
+    return (BLOCK_SIZE - size % BLOCK_SIZE) % BLOCK_SIZE;
+}
 
 /* ---- writing ---- */
 
 struct archive_writer {
     struct view view;
-    struct view_iterator *rows;         /* NULL before the first bytes */
+    struct view_iterator *rows; /* NULL before the first bytes */
     EVP_MD_CTX *digest;
-    uint64_t size;                      /* written so far */
+    uint64_t size; /* written so far */
 };
 
 struct archive_writer *archive_writer_new(struct backend *backend)
@@ -72,7 +75,8 @@ static enum err_code write_head(struct archive_writer *writer, struct buf *ret, 
     return ERR_OK;
 }
 
-static enum err_code write_rows(struct view_iterator *rows, size_t until, struct buf *ret, struct err *err)
+static enum err_code write_rows(struct view_iterator *rows, size_t until, struct buf *ret,
+                                struct err *err)
 {
     for (; view_iterator_valid(rows) && ret->size < until; view_iterator_next(rows)) {
         struct bytes key = view_iterator_key(rows), value = view_iterator_value(rows);
@@ -93,11 +97,12 @@ static uint64_t estimate_left(const struct archive_writer *writer)
         return 0;
     if (!backend->ops->disk_size)
         return BLOCK_SIZE;
-    return BLOCK_SIZE + backend->ops->disk_size(backend, view_iterator_key(writer->rows), BYTES_LITERAL("\xff"));
+    return BLOCK_SIZE +
+           backend->ops->disk_size(backend, view_iterator_key(writer->rows), BYTES_LITERAL("\xff"));
 }
 
-enum err_code archive_write(struct archive_writer *writer, size_t size, struct buf *ret, uint64_t *ret_left,
-                            struct err *err)
+enum err_code archive_write(struct archive_writer *writer, size_t size, struct buf *ret,
+                            uint64_t *ret_left, struct err *err)
 {
     size_t begin = ret->size;
     enum err_code code = writer->rows ? ERR_OK : write_head(writer, ret, err);
@@ -122,14 +127,15 @@ enum err_code archive_write(struct archive_writer *writer, size_t size, struct b
 struct reader {
     FILE *file;
     EVP_MD_CTX *digest;
-    uint64_t size;                      /* read so far */
-    struct arena arena;                 /* of one batch of rows */
+    uint64_t size;      /* read so far */
+    struct arena arena; /* of one batch of rows */
     struct err *err;
 };
 
 static enum err_code refuse(const struct reader *reader, const char *what)
 {
-    return err_set(reader->err, ERR_CORRUPT, "the backup is %s at byte %" PRIu64 "; use another copy", what, reader->size);
+    return err_set(reader->err, ERR_CORRUPT,
+                   "the backup is %s at byte %" PRIu64 "; use another copy", what, reader->size);
 }
 
 static enum err_code read_raw(struct reader *reader, uint8_t *to, size_t size)
@@ -138,7 +144,8 @@ static enum err_code read_raw(struct reader *reader, uint8_t *to, size_t size)
     reader->size += got;
     if (got == size)
         return ERR_OK;
-    return ferror(reader->file) ? err_set(reader->err, ERR_IO, "%s", strerror(errno)) : refuse(reader, "cut off");
+    return ferror(reader->file) ? err_set(reader->err, ERR_IO, "%s", strerror(errno))
+                                : refuse(reader, "cut off");
 }
 
 static enum err_code read_hashed(struct reader *reader, uint8_t *to, size_t size)
@@ -154,8 +161,10 @@ static enum err_code read_head(struct reader *reader, struct restore_summary *re
     uint8_t head[sizeof MAGIC FORMAT - 1 + SUMMARY_SIZE] = {0};
     enum err_code code = read_hashed(reader, head, sizeof head);
     struct cursor cursor = cursor_of(bytes_of(head, sizeof head));
-    if (code != ERR_IO && !bytes_equal(cursor_take(&cursor, sizeof MAGIC - 1), BYTES_LITERAL(MAGIC)))
-        return err_set(reader->err, ERR_INVALID, "not a backup of concordfs; a snapshot of etcd is read by etcdutl");
+    if (code != ERR_IO &&
+        !bytes_equal(cursor_take(&cursor, sizeof MAGIC - 1), BYTES_LITERAL(MAGIC)))
+        return err_set(reader->err, ERR_INVALID,
+                       "not a backup of concordfs; a snapshot of etcd is read by etcdutl");
     if (code)
         return code;
     bool is_known = bytes_equal(cursor_take(&cursor, sizeof FORMAT - 1), BYTES_LITERAL(FORMAT));
@@ -165,7 +174,8 @@ static enum err_code read_head(struct reader *reader, struct restore_summary *re
     uint64_t level = cursor_le64(&cursor);
     ret->level = (unsigned)level;
     if (!is_known || level > LEVEL_KNOWN)
-        return err_set(reader->err, ERR_OUTDATED, "a later version of concordfs wrote this backup; use that version");
+        return err_set(reader->err, ERR_OUTDATED,
+                       "a later version of concordfs wrote this backup; use that version");
     return ERR_OK;
 }
 
@@ -181,7 +191,8 @@ static enum err_code read_row(struct reader *reader, struct backend_op *ret)
     if (key_size == 0 || key_size + value_size > ROW_SIZE_MAX)
         return refuse(reader, "damaged");
     uint8_t *row = arena_alloc(&reader->arena, key_size + value_size);
-    *ret = (struct backend_op){.key = bytes_of(row, key_size), .value = bytes_of(row + key_size, value_size)};
+    *ret = (struct backend_op){.key = bytes_of(row, key_size),
+                               .value = bytes_of(row + key_size, value_size)};
     return read_hashed(reader, row, key_size + value_size);
 }
 
@@ -190,7 +201,8 @@ static enum err_code read_batch(struct reader *reader, struct backend *backend, 
     struct backend_op rows[BATCH_ROWS];
     size_t count = 0;
     arena_clear(&reader->arena);
-    for (uint64_t until = reader->size + BATCH_BYTES; *ret_more && count < BATCH_ROWS && reader->size < until;) {
+    for (uint64_t until = reader->size + BATCH_BYTES;
+         *ret_more && count < BATCH_ROWS && reader->size < until;) {
         enum err_code code = read_row(reader, &rows[count]);
         if (code)
             return code;
@@ -210,11 +222,13 @@ static enum err_code read_end(struct reader *reader, uint8_t ret_digest[ARCHIVE_
         return code;
     CHECK(EVP_DigestFinal_ex(reader->digest, ret_digest, NULL));
     if (memcmp(block, ret_digest, ARCHIVE_DIGEST_SIZE) != 0)
-        return err_set(reader->err, ERR_CORRUPT, "the backup is damaged: its checksum is wrong; use another copy");
+        return err_set(reader->err, ERR_CORRUPT,
+                       "the backup is damaged: its checksum is wrong; use another copy");
     return fgetc(reader->file) == EOF ? ERR_OK : refuse(reader, "followed by other data");
 }
 
-enum err_code archive_read(FILE *file, struct backend *backend, struct archive_summary *ret, struct err *err)
+enum err_code archive_read(FILE *file, struct backend *backend, struct archive_summary *ret,
+                           struct err *err)
 {
     struct reader reader = {.file = file, .digest = digest_new(), .err = err};
     struct archive_summary summary = {0};

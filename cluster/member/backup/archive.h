@@ -2,7 +2,8 @@
  *
  *     "concordfs backup 1\n"
  *     revision, compacted revision, time, level      8 bytes each
- *     key size (4), value size (4), key, value       for each row (mvcc/FORMAT), in the order of keys
+ *     key size (4), value size (4), key, value       for each row (mvcc/FORMAT), in the order of
+ *                                                    keys
  *     8 zero bytes, and more up to a multiple of 512
  *     SHA-256 of all that
  *
@@ -17,14 +18,15 @@
 
 struct archive_writer;
 
-/* Begins a backup of what backend holds now. It stays open until archive_writer_free. Reads nothing yet. */
+/* Begins a backup of what backend holds now. It stays open until archive_writer_free. Reads nothing
+ * yet. */
 struct archive_writer *archive_writer_new(struct backend *backend);
 /* Frees writer. NULL is fine. */
 void archive_writer_free(struct archive_writer *writer);
-/* Appends the next size bytes to ret, or up to one row more. *ret_left estimates how many follow; it is 0 at the end and
- * only then. Errors as restore_describe. */
-enum err_code archive_write(struct archive_writer *writer, size_t size, struct buf *ret, uint64_t *ret_left,
-                            struct err *err) MUST_USE;
+/* Appends the next size bytes to ret, or up to one row more. *ret_left estimates how many follow;
+ * it is 0 at the end and only then. Errors as restore_describe. */
+enum err_code archive_write(struct archive_writer *writer, size_t size, struct buf *ret,
+                            uint64_t *ret_left, struct err *err) MUST_USE;
 
 #define ARCHIVE_DIGEST_SIZE 32
 
@@ -34,12 +36,13 @@ struct archive_summary {
     uint8_t digest[ARCHIVE_DIGEST_SIZE];
 };
 
-/* Reads and checks a whole backup in bounded memory, and writes its rows to backend unless that is NULL. Errors, after
- * which backend is of no use:
+/* Reads and checks a whole backup in bounded memory, and writes its rows to backend unless that is
+ * NULL. Errors, after which backend is of no use:
  *   INVALID    file is no backup of concordfs
  *   OUTDATED   a later version wrote it
  *   CORRUPT    it is cut off or damaged
  *   IO, NO_SPACE */
-enum err_code archive_read(FILE *file, struct backend *backend, struct archive_summary *ret, struct err *err) MUST_USE;
+enum err_code archive_read(FILE *file, struct backend *backend, struct archive_summary *ret,
+                           struct err *err) MUST_USE;
 
 #endif

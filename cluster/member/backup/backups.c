@@ -5,14 +5,15 @@
 #include "cluster/member/backup/archive.h"
 #include "proto/base/mem.h"
 
-/* Large chunks save hand-offs. Small ones leave cores and disk to the writes of a member that has some. */
+/* Large chunks save hand-offs. Small ones leave cores and disk to the writes of a member that has
+ * some. */
 #define CHUNK_BYTES (1 * MIB)
 #define CHUNK_BUSY_BYTES (16 * KIB)
-#define BUSY_NS (20 * NS_PER_MS)        /* after a write */
+#define BUSY_NS (20 * NS_PER_MS) /* after a write */
 
 struct backup {
     struct common *common;
-    struct backup_receiver *receiver;   /* NULL: closed; the next turn frees it */
+    struct backup_receiver *receiver; /* NULL: closed; the next turn frees it */
     bool in_flight;
     raft_index applied;
     int64_t busy_until_ns;
@@ -31,11 +32,14 @@ static enum err_code check_store(const struct common *common, struct err *err)
     if (common_is_ending(common))
         return err_set(err, ERR_CLOSING, "the member stops; save the backup from another member");
     if (common_store_is_held(common))
-        return err_set(err, ERR_BUSY, "the member replaces its store; save the backup later, or from another member");
+        return err_set(
+            err, ERR_BUSY,
+            "the member replaces its store; save the backup later, or from another member");
     return ERR_OK;
 }
 
-enum err_code backup_open(struct backups *backups, struct backup_receiver *receiver, struct backup **ret, struct err *err)
+enum err_code backup_open(struct backups *backups, struct backup_receiver *receiver,
+                          struct backup **ret, struct err *err)
 {
     struct common *common = backups->common;
     enum err_code code = check_store(common, err);
@@ -45,11 +49,13 @@ enum err_code backup_open(struct backups *backups, struct backup_receiver *recei
         if (backups->open[i])
             continue;
         *ret = backups->open[i] = mem_xzalloc(sizeof **ret);
-        **ret = (struct backup){
-            .common = common, .receiver = receiver, .writer = archive_writer_new(store_backend(common->store))};
+        **ret = (struct backup){.common = common,
+                                .receiver = receiver,
+                                .writer = archive_writer_new(store_backend(common->store))};
         return ERR_OK;
     }
-    return err_set(err, ERR_BUSY, "this member sends %d backups already; wait for one of them", BACKUPS_MAX);
+    return err_set(err, ERR_BUSY, "this member sends %d backups already; wait for one of them",
+                   BACKUPS_MAX);
 }
 
 void backup_close(struct backup *backup)
@@ -71,7 +77,8 @@ static void chunk_read(struct worker_job *job)
 {
     struct backup *backup = container_of(job, struct backup, job);
     buf_clear(&backup->chunk);
-    backup->code = archive_write(backup->writer, backup->size, &backup->chunk, &backup->left, &backup->err);
+    backup->code =
+        archive_write(backup->writer, backup->size, &backup->chunk, &backup->left, &backup->err);
 }
 
 static void on_chunk_read(struct worker_job *job)
@@ -137,7 +144,10 @@ static bool uses_store(const void *part)
     return false;
 }
 
-static bool is_idle(const void *part) { return !uses_store(part); }
+static bool is_idle(const void *part)
+{
+    return !uses_store(part);
+}
 
 static void release(void *part)
 {

@@ -1,4 +1,5 @@
-/* Backups of a running member. A worker reads one chunk at a time, and only when the receiver asks for it.
+/* Backups of a running member. A worker reads one chunk at a time, and only when the receiver asks
+ * for it.
  *
  * Invariants
  *   - A backup shows the store as it was at backup_open, whatever is written or compacted later.
@@ -12,7 +13,7 @@
 #include "cluster/member/part/common.h"
 #include "cluster/member/part/part.h"
 
-#define BACKUPS_MAX 4                   /* at a time; each keeps old tables on the disk */
+#define BACKUPS_MAX 4 /* at a time; each keeps old tables on the disk */
 
 struct backup;
 
@@ -23,7 +24,8 @@ struct backups {
 
 extern const struct part_ops backups_part;
 
-/* Embedded by the receiver. Callbacks never run inside a call of this header, or after backup_close. */
+/* Embedded by the receiver. Callbacks never run inside a call of this header, or after
+ * backup_close. */
 struct backup_receiver {
     /* Takes the chunk that backup_next asked for; borrowed. left: as of archive_write. */
     void (*chunk)(struct backup_receiver *receiver, struct bytes bytes, uint64_t left);
@@ -32,8 +34,8 @@ struct backup_receiver {
 };
 
 /* Begins a backup. Errors: BUSY (too many, or the store is being replaced), CLOSING. */
-enum err_code backup_open(struct backups *backups, struct backup_receiver *receiver, struct backup **ret,
-                          struct err *err) MUST_USE;
+enum err_code backup_open(struct backups *backups, struct backup_receiver *receiver,
+                          struct backup **ret, struct err *err) MUST_USE;
 /* Asks for the next chunk, unless one is being read. Not after the last one. */
 void backup_next(struct backup *backup);
 /* Ends backup at any time. NULL is fine. */

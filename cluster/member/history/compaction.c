@@ -1,10 +1,14 @@
 #include "cluster/member/history/compaction.h"
 
-#define COMPACTED_REPEAT_NS NS_PER_S    /* far longer than an entry takes to be applied */
+#define COMPACTED_REPEAT_NS NS_PER_S /* far longer than an entry takes to be applied */
 
-void compaction_init(struct compaction *compaction) { list_init(&compaction->waiting); }
+void compaction_init(struct compaction *compaction)
+{
+    list_init(&compaction->waiting);
+}
 
-/* Returns true if the compaction at this revision, which was applied, has been walked here and is credited. */
+/* Returns true if the compaction at this revision, which was applied, has been walked here and is
+ * credited. */
 static bool is_credited(struct store *store, kv_rev revision)
 {
     kv_rev walking = store_compact_next(store), owed;
@@ -16,9 +20,9 @@ static bool is_credited(struct store *store, kv_rev revision)
 bool compaction_takes(struct compaction *compaction, struct kv_request *request)
 {
     struct common *common = compaction->common;
-    if (request->kind != KV_COMPACT || !request->compact.physical ||
-        request->err.code != ERR_OK || is_credited(common->store, request->compact.revision) ||
-        common->stopping || compaction->is_over)
+    if (request->kind != KV_COMPACT || !request->compact.physical || request->err.code != ERR_OK ||
+        is_credited(common->store, request->compact.revision) || common->stopping ||
+        compaction->is_over)
         return false;
     request->freed_bytes = 0;
     list_push_back(&compaction->waiting, &request->link);
@@ -120,7 +124,8 @@ static void answer_without_quorum(struct compaction *compaction)
     LIST_FOR_EACH_SAFE(link, &compaction->waiting) {
         struct kv_request *request = request_of(link);
         err_set(&request->err, ERR_TIMEOUT,
-                "revision %lld is compacted, but the quota does not have the space yet: the quorum is lost",
+                "revision %lld is compacted, but the quota does not have the space yet: the quorum "
+                "is lost",
                 (long long)request->compact.revision);
         answer(compaction, request, ERR_TIMEOUT);
     }
@@ -212,7 +217,10 @@ static bool is_idle(const void *part)
     return !compaction->in_flight;
 }
 
-static bool uses_store(const void *part) { return !is_idle(part); }
+static bool uses_store(const void *part)
+{
+    return !is_idle(part);
+}
 
 const struct part_ops compaction_part = {
     .end = end,

@@ -31,7 +31,10 @@ static bool is_idle(const void *part)
     return !reclaimer->in_flight;
 }
 
-static bool uses_store(const void *part) { return !is_idle(part); }
+static bool uses_store(const void *part)
+{
+    return !is_idle(part);
+}
 
 const struct part_ops reclaimer_part = {
     .end = end,

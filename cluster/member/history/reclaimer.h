@@ -1,5 +1,5 @@
-/* Frees the disk space of what compactions have deleted, piece by piece, beside the store's writer. Each member does so by
- * itself; mvcc/store/reclaim.c says when and why.
+/* Frees the disk space of what compactions have deleted, piece by piece, beside the store's writer.
+ * Each member does so by itself; mvcc/store/reclaim.c says when and why.
  *
  * Loop thread, except the run of the job.
  */

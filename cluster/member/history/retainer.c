@@ -5,8 +5,8 @@
 static void look(struct worker_job *job)
 {
     struct retainer *retainer = container_of(job, struct retainer, job);
-    retainer->code = store_revision_at(retainer->common->store, retainer->before, RETENTION_STEP_MAX,
-                                       &retainer->aged, &retainer->err);
+    retainer->code = store_revision_at(retainer->common->store, retainer->before,
+                                       RETENTION_STEP_MAX, &retainer->aged, &retainer->err);
 }
 
 static void looked(struct worker_job *job)
@@ -85,7 +85,7 @@ static void shorten(struct retainer *retainer, const struct store_history *histo
     retainer->proposed_term = raft_current_term(common->raft);
     retainer->propose_again_ns = now + RETAINER_PATIENCE_NS;
     if (step.reason == KV_HISTORY_AGE)
-        retainer->look_ns = now;        /* there may be more than one look finds */
+        retainer->look_ns = now; /* there may be more than one look finds */
     if (step.reason == KV_HISTORY_DISK)
         retainer->disk_ns = now + RETAINER_DISK_NS;
     common_wake(common);
@@ -171,7 +171,10 @@ static bool is_idle(const void *part)
     return !retainer->in_flight;
 }
 
-static bool uses_store(const void *part) { return !is_idle(part); }
+static bool uses_store(const void *part)
+{
+    return !is_idle(part);
+}
 
 /* The revisions of another store are others' too. */
 static enum err_code on_installed(void *part, bool fetched, struct err *err)

@@ -1,13 +1,17 @@
-/* Automatic compaction: the leader shortens the history as retention.h decides, one compaction at a time.
+/* Automatic compaction: the leader shortens the history as retention.h decides, one compaction at a
+ * time.
  *
- *     decide --(ENTRY_COMPACT)--> walk on every member --(ENTRY_COMPACTED)--> the quota has its bytes --> decide
+ *     decide --(ENTRY_COMPACT)--> walk on every member --(ENTRY_COMPACTED)--> the quota has its
+ *     bytes --> decide
  *
- * A new leader goes on from its own store. Requests that the quota refused, and that fit without history, wait in the
- * proposer (propose.h, crowded) and are proposed again when there is room. If the leader does nothing for them for
- * RETAINER_PATIENCE_NS, because it runs an older program, the member that has them proposes the compaction.
+ * A new leader goes on from its own store. Requests that the quota refused, and that fit without
+ * history, wait in the proposer (propose.h, crowded) and are proposed again when there is room. If
+ * the leader does nothing for them for RETAINER_PATIENCE_NS, because it runs an older program, the
+ * member that has them proposes the compaction.
  *
- * A leader's clock that jumps ahead must not delete the history. So age is measured by a time that begins at the newest
- * stamp of the store, and follows the clock at most RETAINER_CLOCK_RATE times as fast as time passes.
+ * A leader's clock that jumps ahead must not delete the history. So age is measured by a time that
+ * begins at the newest stamp of the store, and follows the clock at most RETAINER_CLOCK_RATE times
+ * as fast as time passes.
  *
  * Loop thread, except the run of the job.
  */
@@ -21,35 +25,37 @@
 #include "cluster/write/propose.h"
 
 #define RETAINER_PATIENCE_NS (1 * NS_PER_S)
-#define RETAINER_DISK_NS (5 * NS_PER_S)         /* between two steps for a disk, which is freed later */
-#define RETAINER_LOOK_PARTS 64                  /* of the time that history is kept, between two looks at its age, */
-#define RETAINER_LOOK_MIN_NS (1 * NS_PER_S)     /* within these bounds */
+#define RETAINER_DISK_NS (5 * NS_PER_S) /* between two steps for a disk, which is freed later */
+/* of the time that history is kept, between two looks at its age, */
+#define RETAINER_LOOK_PARTS 64
+#define RETAINER_LOOK_MIN_NS (1 * NS_PER_S) /* within these bounds */
 #define RETAINER_LOOK_MAX_NS (600 * NS_PER_S)
-#define RETAINER_CLOCK_RATE 8   /* a clock that is wrong for an hour costs eight hours of history */
+/* a clock that is wrong for an hour costs eight hours of history */
+#define RETAINER_CLOCK_RATE 8
 
 struct retainer {
     struct common *common;
     struct proposer *proposer;
     const struct space *space;
 
-    struct worker_job job;          /* looks for the newest revision that is too old */
+    struct worker_job job; /* looks for the newest revision that is too old */
     bool in_flight;
-    kv_time before;                 /* this one and the next three belong to the job */
+    kv_time before; /* this one and the next three belong to the job */
     kv_rev aged;
     enum err_code code;
     struct err err;
 
-    kv_time clock;                  /* the time by which age is measured, */
-    int64_t clock_ns;               /* as of then; 0: not known, or others lead */
-    uint64_t history_s;             /* the setting at the last look */
-    int64_t look_ns;                /* when the next one is due */
-    int64_t disk_ns;                /* no step for a disk before that */
-    kv_rev proposed;                /* revision of the last ENTRY_COMPACT, */
-    raft_term proposed_term;        /* in this term; */
-    int64_t propose_again_ns;       /* lost if it is not applied by then */
-    int64_t crowded_ns;             /* since when requests wait for room; 0: none do */
-    int64_t retry_ns;               /* they are proposed again at that time, whatever was freed */
-    int64_t next_ns;                /* of the next turn that is due for all this */
+    kv_time clock;            /* the time by which age is measured, */
+    int64_t clock_ns;         /* as of then; 0: not known, or others lead */
+    uint64_t history_s;       /* the setting at the last look */
+    int64_t look_ns;          /* when the next one is due */
+    int64_t disk_ns;          /* no step for a disk before that */
+    kv_rev proposed;          /* revision of the last ENTRY_COMPACT, */
+    raft_term proposed_term;  /* in this term; */
+    int64_t propose_again_ns; /* lost if it is not applied by then */
+    int64_t crowded_ns;       /* since when requests wait for room; 0: none do */
+    int64_t retry_ns;         /* they are proposed again at that time, whatever was freed */
+    int64_t next_ns;          /* of the next turn that is due for all this */
 };
 
 extern const struct part_ops retainer_part;

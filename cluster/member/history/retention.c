@@ -1,6 +1,9 @@
 #include "cluster/member/history/retention.h"
 
-static kv_rev smaller(kv_rev left, kv_rev right) { return left < right ? left : right; }
+static kv_rev smaller(kv_rev left, kv_rev right)
+{
+    return left < right ? left : right;
+}
 
 /* Returns the bytes that the waiting write lacks; 0: none waits, or no compaction helps it. */
 static uint64_t lacking(const struct store_history *history)
@@ -16,7 +19,8 @@ static uint64_t history_bytes(const struct store_history *history)
     return history->used > history->live ? history->used - history->live : 0;
 }
 
-/* Returns how many bytes of history are above its share. A little is not worth a compaction after every write. */
+/* Returns how many bytes of history are above its share. A little is not worth a compaction after
+ * every write. */
 static uint64_t excess(const struct store_history *history)
 {
     uint64_t bytes = history_bytes(history), least = history->limit / RETENTION_LEAST_PARTS;
@@ -40,7 +44,7 @@ struct retention_step retention_decide(const struct store_history *history, kv_r
                                        bool is_disk_low)
 {
     kv_rev floor = history->floor;
-    bool is_at_gap = history->gap_end && floor >= history->gap_after;       /* it is passed in one step */
+    bool is_at_gap = history->gap_end && floor >= history->gap_after; /* it is passed in one step */
     kv_rev furthest = is_at_gap ? history->gap_end : floor + RETENTION_STEP_MAX;
     uint64_t lacks = lacking(history), above = excess(history);
     uint64_t needed = lacks > above ? lacks : above;
@@ -51,6 +55,7 @@ struct retention_step retention_decide(const struct store_history *history, kv_r
     bool helps_disk = is_disk_low && history_bytes(history) >= RETENTION_DISK_LEAST;
     if (!needed && !helps_disk)
         return (struct retention_step){0};
-    return (struct retention_step){is_at_gap ? furthest : smaller(floor + step_size(history, needed), furthest),
-                                   needed ? KV_HISTORY_QUOTA : KV_HISTORY_DISK};
+    return (struct retention_step){
+        is_at_gap ? furthest : smaller(floor + step_size(history, needed), furthest),
+        needed ? KV_HISTORY_QUOTA : KV_HISTORY_DISK};
 }

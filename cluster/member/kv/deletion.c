@@ -12,11 +12,11 @@ enum { STAGE_COUNTED = 32 };
 struct deletion {
     struct requests *requests;
     struct kv *kv;
-    struct kv_request *txn;             /* its state is this */
-    struct kv_request range;            /* reads the keys of one delete */
+    struct kv_request *txn;  /* its state is this */
+    struct kv_request range; /* reads the keys of one delete */
     const struct kv_delete **deletes;
     size_t count, next;
-    int64_t keys;                       /* of those before next */
+    int64_t keys; /* of those before next */
     bool is_canceled;
     struct arena arena;
 };
@@ -79,7 +79,7 @@ static void deletion_on_read(struct kv_request *range, enum err_code code)
         code = ERR_CLOSING;
     else if (deletion->is_canceled)
         code = ERR_CANCELED;
-    else if (code == ERR_TIMEOUT)       /* nothing was proposed */
+    else if (code == ERR_TIMEOUT) /* nothing was proposed */
         code = ERR_BUSY;
     else if (code == ERR_OK && deletion->keys > deletion->requests->delete_keys_max)
         code = err_set(&deletion->txn->err, ERR_TOO_WIDE,
@@ -102,7 +102,8 @@ bool deletion_takes(struct requests *requests, struct kv *kv, struct kv_request 
     *deletion = (struct deletion){.requests = requests, .kv = kv, .txn = txn, .count = count};
     deletion->deletes = ARENA_NEW_ARRAY(&deletion->arena, const struct kv_delete *, count);
     deletes_of(&whole, 1, deletion->deletes);
-    deletion->range = (struct kv_request){.kind = KV_RANGE, .done = deletion_on_read,
+    deletion->range = (struct kv_request){.kind = KV_RANGE,
+                                          .done = deletion_on_read,
                                           .submitted_ns = txn->submitted_ns,
                                           .deadline_ns = txn->deadline_ns};
     requests->deletions++;

@@ -4,7 +4,7 @@
 
 #include "proto/base/mem.h"
 
-#define READ_ROUND_PATIENCE_NS (500 * NS_PER_MS)    /* then it is asked again, with a new id */
+#define READ_ROUND_PATIENCE_NS (500 * NS_PER_MS) /* then it is asked again, with a new id */
 
 static struct kv_request *request_of(struct list *link)
 {
@@ -54,8 +54,10 @@ static enum err_code read_lease(struct store *store, struct kv_request *request,
 
 static enum err_code list_leases(struct store *store, struct kv_request *request)
 {
-    enum err_code code = store_lease_list(store, &request->arena, &request->leased, &request->revision, &request->err);
-    return code || !request->client ? code : store_lease_permit(store, request->client, &request->err);
+    enum err_code code = store_lease_list(store, &request->arena, &request->leased,
+                                          &request->revision, &request->err);
+    return code || !request->client ? code
+                                    : store_lease_permit(store, request->client, &request->err);
 }
 
 /* steps: see store_read. */
@@ -65,7 +67,8 @@ static enum err_code read_now(struct store *store, struct kv_request *request, k
     switch (request->kind) {
     case KV_RANGE:
     case KV_LOOKUP:
-    case KV_LIST: return store_read(store, request, steps);
+    case KV_LIST:
+        return store_read(store, request, steps);
     case KV_LEASE_TIME_TO_LIVE:
         return read_lease(store, request, now);
     case KV_LEASE_LIST:
@@ -81,7 +84,7 @@ struct read_job {
     struct reads *reads;
     struct kv_request *request;
     kv_time now;
-    size_t steps;                   /* 0: it is the long one */
+    size_t steps; /* 0: it is the long one */
     enum err_code code;
 };
 
@@ -91,8 +94,9 @@ static void read_run(struct worker_job *base)
     job->code = read_now(job->reads->common->store, job->request, job->now, job->steps);
 }
 
-/* Ends a read, on the loop: the lessor belongs to it. Observers hear of a change before any answer that shows it: a read
- * of what the apply thread has just written is served again when they have. */
+/* Ends a read, on the loop: the lessor belongs to it. Observers hear of a change before any answer
+ * that shows it: a read of what the apply thread has just written is served again when they
+ * have. */
 static void read_end(struct reads *reads, struct kv_request *request, enum err_code code)
 {
     if (!applier_has_told(reads->applier, request->revision)) {
@@ -106,7 +110,8 @@ static void read_end(struct reads *reads, struct kv_request *request, enum err_c
     proposer_done(reads->proposer, request, code);
 }
 
-/* Lets a read wait for its turn among the long ones. The store may be opened again until then, with less in it. */
+/* Lets a read wait for its turn among the long ones. The store may be opened again until then, with
+ * less in it. */
 static void read_is_lengthy(struct reads *reads, struct kv_request *request)
 {
     raft_index applied = store_applied(reads->common->store);
@@ -134,8 +139,8 @@ static void read_done(struct worker_job *base)
 static void read_submit(struct reads *reads, struct kv_request *request, kv_time now, size_t steps)
 {
     struct read_job *job = mem_xzalloc(sizeof *job);
-    *job = (struct read_job){{.run = read_run, .done = read_done}, reads, request, now, steps,
-                             ERR_OK};
+    *job =
+        (struct read_job){{.run = read_run, .done = read_done}, reads, request, now, steps, ERR_OK};
     request->stage = STAGE_READ_JOB;
     reads->jobs++;
     worker_submit(reads->common->worker, WORKER_READ, &job->job);
@@ -170,8 +175,8 @@ static void serve(struct reads *reads, struct kv_request *request)
     struct common *common = reads->common;
     int64_t now = request->kind == KV_CURRENT ? 0 : common_now(common);
     kv_time wall = request->kind == KV_LEASE_TIME_TO_LIVE ? clock_wall_ns(common->clock) : 0;
-    bool point = request->kind != KV_LIST &&
-                 !(request->kind == KV_RANGE && request->range.range_end.size);
+    bool point =
+        request->kind != KV_LIST && !(request->kind == KV_RANGE && request->range.range_end.size);
     if (is_long(common->store, request) || (!point && now < reads->slow_until_ns)) {
         read_submit(reads, request, wall, READ_SHORT_STEPS);
         return;
@@ -188,9 +193,9 @@ static void serve(struct reads *reads, struct kv_request *request)
         read_end(reads, request, code);
 }
 
-/* Returns true if the local state is as new as any answer given before, without a round: this member is alone and leads,
- * and has applied all that was committed with the first entry of its term. After a restart that is the end of the
- * replay. */
+/* Returns true if the local state is as new as any answer given before, without a round: this
+ * member is alone and leads, and has applied all that was committed with the first entry of its
+ * term. After a restart that is the end of the replay. */
 static bool is_current(struct reads *reads)
 {
     struct common *common = reads->common;
@@ -222,7 +227,7 @@ static void ask(struct reads *reads)
     put_le64(reads->context->data + 8, ++reads->context_count);
     reads->asked_ns = common_now(common);
     if (raft_read_index(common->raft, reads->context) != ERR_OK) {
-        blob_unref(reads->context);     /* no leader: the next turn tries again */
+        blob_unref(reads->context); /* no leader: the next turn tries again */
         reads->context = NULL;
         list_splice_back(&reads->waiting, &reads->asking);
     }
@@ -260,8 +265,8 @@ static bool answer(void *part)
     bool stale = reads->context && common_now(common) - reads->asked_ns > READ_ROUND_PATIENCE_NS;
     if (stale)
         list_splice_back(&reads->waiting, &reads->asking);
-    /* A member that is alone never asks: raft would answer at once, with a commit index that a restart
-     * may have found too low; is_current knows better. */
+    /* A member that is alone never asks: raft would answer at once, with a commit index that a
+     * restart may have found too low; is_current knows better. */
     if ((!reads->context || stale) && !list_is_empty(&reads->waiting) &&
         raft_leader(common->raft) != RAFT_NOBODY && !common->is_alone) {
         list_splice_back(&reads->asking, &reads->waiting);
@@ -339,7 +344,10 @@ static bool is_idle(const void *part)
     return reads->jobs == 0;
 }
 
-static bool uses_store(const void *part) { return !is_idle(part); }
+static bool uses_store(const void *part)
+{
+    return !is_idle(part);
+}
 
 const struct part_ops reads_part = {
     .answer = answer,

@@ -1,17 +1,20 @@
-/* Reads of this member: each waits until the local state is as new as any answer given before (ReadIndex).
+/* Reads of this member: each waits until the local state is as new as any answer given before
+ * (ReadIndex).
  *
  *     waiting --round begins--> asking --confirmed--> confirmed --applied >= index--> served
  *
- * One round is in flight; requests that arrive meanwhile wait for the next (etcd server/etcdserver/read). A member
- * that is alone and leads needs no round. Serializable reads are served at once.
+ * One round is in flight; requests that arrive meanwhile wait for the next (etcd
+ * server/etcdserver/read). A member that is alone and leads needs no round. Serializable reads are
+ * served at once.
  *
- * No read waits for a long one. What a read costs is known when it is done, so it is tried in three places, and begins
- * anew in the next one when it took too many steps:
+ * No read waits for a long one. What a read costs is known when it is done, so it is tried in three
+ * places, and begins anew in the next one when it took too many steps:
  *
- *     loop        READ_LOOP_STEPS     not if many rows are asked for, nor ranges and lists for a second after a slow one
+ *     loop        READ_LOOP_STEPS     not if many rows are asked for, nor ranges and lists for a
+ *                                     second after a slow one
  *     a worker    READ_SHORT_STEPS    the lane has two threads
- *     a worker    any number          one at a time, in the order in which they turned out to be long: the other thread
- *                                     is left to the short ones
+ *     a worker    any number          one at a time, in the order in which they turned out to be
+ *                                     long: the other thread is left to the short ones
  *
  * An answer goes to the proposer's list, so no callback runs inside reads_submit.
  */
@@ -25,25 +28,25 @@
 
 struct reads {
     struct common *common;
-    struct proposer *proposer;      /* answers */
-    const struct leases *leases;    /* the time that is left */
-    const struct applier *applier;  /* what observers were told of */
+    struct proposer *proposer;     /* answers */
+    const struct leases *leases;   /* the time that is left */
+    const struct applier *applier; /* what observers were told of */
 
-    struct list waiting;            /* kv_requests for the next round */
-    struct list asking;             /* those of the round in flight */
-    struct list confirmed;          /* wait for applied >= index */
-    struct list early;              /* to be served again: observers were not told of that revision */
-    struct blob *context;           /* of the round in flight; NULL: none */
-    uint64_t context_count;         /* ids are never used again */
-    raft_index index;               /* of confirmed */
-    raft_term current_term;         /* the term that current_from belongs to */
-    raft_index current_from;        /* a leader that is alone is current once this is applied */
+    struct list waiting;     /* kv_requests for the next round */
+    struct list asking;      /* those of the round in flight */
+    struct list confirmed;   /* wait for applied >= index */
+    struct list early;       /* to be served again: observers were not told of that revision */
+    struct blob *context;    /* of the round in flight; NULL: none */
+    uint64_t context_count;  /* ids are never used again */
+    raft_index index;        /* of confirmed */
+    raft_term current_term;  /* the term that current_from belongs to */
+    raft_index current_from; /* a leader that is alone is current once this is applied */
     int64_t asked_ns;
-    int64_t slow_until_ns;          /* long reads go to a worker until then */
-    size_t jobs;                    /* reads on a worker */
-    struct list lengthy;            /* wait until no other long read runs, and for applied >= lengthy_index */
+    int64_t slow_until_ns; /* long reads go to a worker until then */
+    size_t jobs;           /* reads on a worker */
+    struct list lengthy; /* wait until no other long read runs, and for applied >= lengthy_index */
     raft_index lengthy_index;
-    bool has_lengthy;               /* one of jobs */
+    bool has_lengthy; /* one of jobs */
 };
 
 extern const struct part_ops reads_part;
@@ -51,13 +54,13 @@ extern const struct part_ops reads_part;
 void reads_init(struct reads *reads);
 /* Takes a request that is no proposal: serves it or lets it wait. */
 void reads_submit(struct reads *reads, struct kv_request *request);
-/* Ends a waiting read with CANCELED; one that a worker is serving ends by itself, soon. Returns false if the request
- * is no read. */
+/* Ends a waiting read with CANCELED; one that a worker is serving ends by itself, soon. Returns
+ * false if the request is no read. */
 bool reads_cancel(struct reads *reads, struct kv_request *request);
 /* Takes a read state of the core; passes over those of other parts. */
 void reads_state(struct reads *reads, const struct raft_read_state *state);
-/* Ends with TIMEOUT what is past its deadline, unless it is being read or waits for other reads alone. Returns the next
- * deadline; INT64_MAX: none. */
+/* Ends with TIMEOUT what is past its deadline, unless it is being read or waits for other reads
+ * alone. Returns the next deadline; INT64_MAX: none. */
 int64_t reads_expire(struct reads *reads, int64_t now_ns);
 /* Returns true if no read is waiting or being served. */
 bool reads_are_idle(const struct reads *reads);

@@ -2,7 +2,7 @@
 
 #include "proto/level.h"
 
-#define PROPOSAL_REPEAT_NS (50 * NS_PER_MS)     /* between two looks for such */
+#define PROPOSAL_REPEAT_NS (50 * NS_PER_MS) /* between two looks for such */
 
 void requests_init(struct requests *requests)
 {
@@ -18,9 +18,10 @@ static bool needs_room(const struct kv_request *request)
                                    : request->kind == KV_LEASE_GRANT;
 }
 
-/* Refuses what needs room while the alarm is raised or this member's disk is full: the log must not grow by entries
- * that will be refused. Renewals of leases pass: they are small, and without them a full disk would cost their
- * holders their locks. While the log is replayed, the alarm may be one that a later entry clears: then apply decides. */
+/* Refuses what needs room while the alarm is raised or this member's disk is full: the log must not
+ * grow by entries that will be refused. Renewals of leases pass: they are small, and without them a
+ * full disk would cost their holders their locks. While the log is replayed, the alarm may be one
+ * that a later entry clears: then apply decides. */
 static enum err_code check_room(struct requests *requests, struct kv_request *request)
 {
     struct store *store = requests->common->store;
@@ -33,7 +34,8 @@ static enum err_code check_room(struct requests *requests, struct kv_request *re
     return ERR_OK;
 }
 
-/* Refuses entries that members of earlier versions do not know, and says which members those are. */
+/* Refuses entries that members of earlier versions do not know, and says which members those
+ * are. */
 static enum err_code check_level(const struct requests *requests, struct err *err)
 {
     const struct common *common = requests->common;
@@ -45,13 +47,15 @@ static enum err_code check_level(const struct requests *requests, struct err *er
         const struct membership_member *member = &membership->members[i];
         struct peer_status peer;
         if (member->id == common->identity.member_id ||
-            (common->peers && peers_find(common->peers, member->id, &peer) && peer.level >= LEVEL_ACCESS))
+            (common->peers && peers_find(common->peers, member->id, &peer) &&
+             peer.level >= LEVEL_ACCESS))
             continue;
         buf_append_format(&names, "%s%s", names.size ? ", " : ": ", member->name);
     }
     buf_append_u8(&names, 0);
-    enum err_code code = err_set(err, ERR_NOT_CAPABLE, "this needs a newer version of concordfs on every member%s",
-                                 names.size > 1 ? (const char *)names.data : "; they agree on it shortly");
+    enum err_code code =
+        err_set(err, ERR_NOT_CAPABLE, "this needs a newer version of concordfs on every member%s",
+                names.size > 1 ? (const char *)names.data : "; they agree on it shortly");
     buf_release(&names);
     return code;
 }
@@ -65,12 +69,14 @@ static enum err_code refuse(struct requests *requests, struct kv_request *reques
         code = kv_validate_range(&request->range, &request->err);
     else if (request->kind == KV_TXN)
         code = kv_validate_txn(&request->txn, &request->err);
-    else if (request->kind == KV_AUTH || (request->kind == KV_COMPACT && request->compact.for_clients))
+    else if (request->kind == KV_AUTH ||
+             (request->kind == KV_COMPACT && request->compact.for_clients))
         code = check_level(requests, &request->err);
     return code ? code : check_room(requests, request);
 }
 
-/* Draws the id of a lease unless the request has one. It travels in the entry, because applying is deterministic. */
+/* Draws the id of a lease unless the request has one. It travels in the entry, because applying is
+ * deterministic. */
 static void lease_pick(struct requests *requests, struct kv_request *request)
 {
     int64_t id = request->lease.id;
@@ -179,9 +185,9 @@ static bool work(void *part)
     requests->may_propose =
         !is_behind(requests) && !common->stopping && !common_store_is_held(common);
     if (requests->may_propose)
-        common_failed(common, proposer_fill(requests->proposer, common->raft, common_now(common),
-                                            clock_wall_ns(common->clock),
-                                            rand_u64(&common->rand) | 1));
+        common_failed(common,
+                      proposer_fill(requests->proposer, common->raft, common_now(common),
+                                    clock_wall_ns(common->clock), rand_u64(&common->rand) | 1));
     return false;
 }
 
@@ -206,7 +212,8 @@ static int64_t next_wake_ns(const void *part)
 {
     const struct requests *requests = part;
     int64_t next = requests->next_expire_ns;
-    return requests->proposer->open_count && requests->repeat_ns < next ? requests->repeat_ns : next;
+    return requests->proposer->open_count && requests->repeat_ns < next ? requests->repeat_ns
+                                                                        : next;
 }
 
 /* ---- the end ---- */

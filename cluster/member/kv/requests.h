@@ -1,13 +1,14 @@
 /* Requests to this member's kv: accepted or refused, proposed, repeated, timed out, answered.
  *
- * Writes go to the proposer, reads to reads.h. All answers are in the proposer's list; requests_deliver calls the
- * callbacks, so none runs inside its own submit.
+ * Writes go to the proposer, reads to reads.h. All answers are in the proposer's list;
+ * requests_deliver calls the callbacks, so none runs inside its own submit.
  *
- * A proposal that is not seen in the log for PROPOSAL_PATIENCE_NS is proposed again: the message, or the leader, was lost, or the
- * core had no room. Copies are harmless (propose.h).
+ * A proposal that is not seen in the log for PROPOSAL_PATIENCE_NS is proposed again: the message,
+ * or the leader, was lost, or the core had no room. Copies are harmless (propose.h).
  *
- * A txn that deletes ranges is proposed when their keys have been counted: with more than DELETE_KEYS_MAX it would hold
- * up every other write, and is refused. The entries of members that do not count are applied all the same.
+ * A txn that deletes ranges is proposed when their keys have been counted: with more than
+ * DELETE_KEYS_MAX it would hold up every other write, and is refused. The entries of members that
+ * do not count are applied all the same.
  */
 #ifndef CLUSTER_REQUESTS_H
 #define CLUSTER_REQUESTS_H
@@ -20,7 +21,8 @@
 #include "cluster/write/apply.h"
 #include "cluster/write/propose.h"
 
-#define PROPOSAL_PATIENCE_NS (500 * NS_PER_MS)  /* a proposal unseen for so long is proposed again */
+/* a proposal unseen for so long is proposed again */
+#define PROPOSAL_PATIENCE_NS (500 * NS_PER_MS)
 
 struct requests {
     struct common *common;
@@ -59,7 +61,8 @@ void requests_note_deadline(struct requests *requests, const struct kv_request *
 bool deletion_takes(struct requests *requests, struct kv *kv, struct kv_request *txn);
 /* Ends the txn soon. False: it is not being counted. */
 bool deletion_cancel(struct requests *requests, struct kv_request *txn);
-/* Goes on with what was counted, so that a member that ends answers it with all others. Returns true if there was any. */
+/* Goes on with what was counted, so that a member that ends answers it with all others. Returns
+ * true if there was any. */
 bool deletions_deliver(struct requests *requests);
 
 #endif

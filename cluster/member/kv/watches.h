@@ -1,8 +1,8 @@
 /* Drives the watches of this member (mvcc/watch/watch.h).
  *
- * The applier tells each batch to the hub, on the loop, before the answers of the batch. Late watches catch up in
- * turns: the loop reads one chunk for them at the end of a turn while reading is quick; longer readings go to a
- * worker, one at a time.
+ * The applier tells each batch to the hub, on the loop, before the answers of the batch. Late
+ * watches catch up in turns: the loop reads one chunk for them at the end of a turn while reading
+ * is quick; longer readings go to a worker, one at a time.
  */
 #ifndef CLUSTER_WATCHES_H
 #define CLUSTER_WATCHES_H
@@ -15,7 +15,7 @@ struct watches {
     struct common *common;
     struct watch_hub *hub;
     struct worker_job job;
-    int64_t slow_until_ns;          /* the loop reads nothing for them until then */
+    int64_t slow_until_ns; /* the loop reads nothing for them until then */
 };
 
 extern const struct part_ops watches_part;

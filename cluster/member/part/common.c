@@ -67,7 +67,8 @@ struct store_options common_store_options(const struct common *common)
 bool common_hears(const struct common *common, raft_id id, struct peer_status *ret)
 {
     int64_t patience_ns = MEMBER_SILENT_MS * NS_PER_MS;
-    int64_t silent_ns = common_now(common) - (common->election_ns > patience_ns ? common->election_ns : patience_ns);
+    int64_t silent_ns = common_now(common) -
+                        (common->election_ns > patience_ns ? common->election_ns : patience_ns);
     return common->peers && peers_find(common->peers, id, ret) && ret->connected && ret->heard &&
            ret->last_contact_ns > silent_ns;
 }
@@ -81,10 +82,11 @@ void common_update_membership(struct common *common, raft_id id, struct membersh
     context->decided_on = common->membership.index;
     membership_context_encode(context, &encoded);
     change.context = buf_bytes(&encoded);
-    enum err_code code = common_failed(common, raft_propose_conf_change(common->raft, &change, false));
+    enum err_code code =
+        common_failed(common, raft_propose_conf_change(common->raft, &change, false));
     buf_release(&encoded);
-    TRACE(common->trace, "update membership level=%u keys=%zu encryption=%d code=%s", context->level, context->count,
-          (int)context->encryption, err_name(code));
+    TRACE(common->trace, "update membership level=%u keys=%zu encryption=%d code=%s",
+          context->level, context->count, (int)context->encryption, err_name(code));
     common_wake(common);
 }
 

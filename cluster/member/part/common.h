@@ -1,10 +1,12 @@
-/* What all parts of a member share: its doors, core, log and store, the membership, and whether it lives.
+/* What all parts of a member share: its doors, core, log and store, the membership, and whether it
+ * lives.
  *
- * struct node owns it; each part has a pointer to it. What only one or two parts need is wired into them instead.
+ * struct node owns it; each part has a pointer to it. What only one or two parts need is wired into
+ * them instead.
  *
  * Invariants
- *   - Parts read the fields and change them by the functions below. The comments name the writer of each field
- *     that changes after the opening.
+ *   - Parts read the fields and change them by the functions below. The comments name the writer of
+ *     each field that changes after the opening.
  *   - fault_code is set once and never cleared.
  *
  * Loop thread only; jobs of parts may use home, store and worker within the rules of their headers.
@@ -28,42 +30,42 @@
 
 struct common {
     struct identity identity;
-    unsigned level;                 /* the highest one that this member knows; membership.level is in use */
+    unsigned level; /* the highest one that this member knows; membership.level is in use */
     struct clock *clock;
     struct worker *worker;
     struct store *store;
     struct wal *wal;
-    struct home *home;              /* NULL: the store has no folder, and no state is sent or received */
-    struct trace *trace;            /* may be NULL */
-    char *data_path;                /* for messages to the operator; may be NULL */
-    char *client_url;               /* where clients of etcd reach it; NULL: nowhere */
-    int64_t timeo_ns;               /* of requests without a timeout of their own */
-    int64_t election_ns;            /* the shortest election timeout; written by ticks.c */
+    struct home *home;   /* NULL: the store has no folder, and no state is sent or received */
+    struct trace *trace; /* may be NULL */
+    char *data_path;     /* for messages to the operator; may be NULL */
+    char *client_url;    /* where clients of etcd reach it; NULL: nowhere */
+    int64_t timeo_ns;    /* of requests without a timeout of their own */
+    int64_t election_ns; /* the shortest election timeout; written by ticks.c */
     struct rand rand;
 
-    struct mem mem;                 /* the core's */
+    struct mem mem; /* the core's */
     struct raft *raft;
     struct raftlog raftlog;
-    struct membership membership;   /* as applied last; written by the applier */
+    struct membership membership; /* as applied last; written by the applier */
 
-    struct peers *peers;            /* written by links.c; NULL: there are none, or they are closed */
-    bool peers_closing;             /* likewise */
+    struct peers *peers; /* written by links.c; NULL: there are none, or they are closed */
+    bool peers_closing;  /* likewise */
 
-    raft_id leader;                 /* as the core reported it last; these two are written by flow.c */
-    int64_t leader_lost_ns;         /* since when there is no leader; 0: there is one */
-    bool is_alone;                  /* the only member, and a voter; written by node_turn.c */
-    bool is_removed;                /* written by removal.c */
-    bool stopping;                  /* written by node_stop */
-    enum err_code fault_code;       /* written by common_fail */
+    raft_id leader;           /* as the core reported it last; these two are written by flow.c */
+    int64_t leader_lost_ns;   /* since when there is no leader; 0: there is one */
+    bool is_alone;            /* the only member, and a voter; written by node_turn.c */
+    bool is_removed;          /* written by removal.c */
+    bool stopping;            /* written by node_stop */
+    enum err_code fault_code; /* written by common_fail */
     struct err fault;
     struct notice {
         char text[ERR_TEXT_SIZE];
         int64_t until_ns;
-    } notices[KV_NOTICE_COUNT];     /* written by common_notice */
+    } notices[KV_NOTICE_COUNT]; /* written by common_notice */
 
     void (*wake)(void *context);
     void *wake_context;
-    void (*say)(void *context, enum log_level level, const char *line);  /* may be NULL */
+    void (*say)(void *context, enum log_level level, const char *line); /* may be NULL */
     void *say_context;
     /* See the functions of the same names below. */
     bool (*store_is_held)(const struct common *common);
@@ -76,27 +78,37 @@ static inline int64_t common_now(const struct common *common)
 }
 
 /* Asks the loop for another turn. */
-static inline void common_wake(const struct common *common) { common->wake(common->wake_context); }
+static inline void common_wake(const struct common *common)
+{
+    common->wake(common->wake_context);
+}
 
 /* Sends one line to the operator. */
 void common_say(const struct common *common, enum log_level level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* Sends a warning to the operator, unless status shows that very text, and lets status show it for NOTICE_NS. */
+/* Sends a warning to the operator, unless status shows that very text, and lets status show it for
+ * NOTICE_NS. */
 #define NOTICE_NS (900 * NS_PER_S)
-void common_notice(struct common *common, enum kv_notice kind, const char *format, ...) __attribute__((format(printf, 3, 4)));
-static inline void common_end_notice(struct common *common, enum kv_notice kind) { common->notices[kind].until_ns = 0; }
+void common_notice(struct common *common, enum kv_notice kind, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+static inline void common_end_notice(struct common *common, enum kv_notice kind)
+{
+    common->notices[kind].until_ns = 0;
+}
 /* Returns the name of a member for messages; "?": it is not known. */
 const char *common_name_of(const struct common *common, raft_id id);
 
-/* Ends the member with a fault. Only the first one counts. err: its text; empty: the text of code. */
+/* Ends the member with a fault. Only the first one counts. err: its text; empty: the text of
+ * code. */
 void common_fail(struct common *common, enum err_code code, const struct err *err);
 /* Returns code, which the core returned. A code of kind FAULT ends the member. */
 enum err_code common_failed(struct common *common, enum err_code code);
 
-/* Proposes, as the leader, what context says about the membership, as an update of the member with that id. It counts only
- * where the membership is still the present one; nothing repeats it. */
-void common_update_membership(struct common *common, raft_id id, struct membership_context *context);
+/* Proposes, as the leader, what context says about the membership, as an update of the member with
+ * that id. It counts only where the membership is still the present one; nothing repeats it. */
+void common_update_membership(struct common *common, raft_id id,
+                              struct membership_context *context);
 
 /* Returns true if no new request is accepted: the member stops, failed or was removed. */
 static inline bool common_is_ending(const struct common *common)
@@ -104,8 +116,8 @@ static inline bool common_is_ending(const struct common *common)
     return common->stopping || common->fault_code != ERR_OK || common->is_removed;
 }
 
-/* Returns true while the store is being replaced or reopened, or is about to be: no part may begin to read it or
- * write it. */
+/* Returns true while the store is being replaced or reopened, or is about to be: no part may begin
+ * to read it or write it. */
 static inline bool common_store_is_held(const struct common *common)
 {
     return common->store_is_held(common);
@@ -126,8 +138,8 @@ static inline bool common_has_peers(const struct common *common)
     return common->peers && !common->peers_closing;
 }
 
-/* Returns true if the peer with this id is connected in both directions and was heard within MEMBER_SILENT_MS, or
- * within the election timeout.
+/* Returns true if the peer with this id is connected in both directions and was heard within
+ * MEMBER_SILENT_MS, or within the election timeout.
  * ret: what is known of it. */
 bool common_hears(const struct common *common, raft_id id, struct peer_status *ret);
 

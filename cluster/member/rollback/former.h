@@ -1,9 +1,11 @@
 /* The cluster that "concordfs recover" has replaced.
  *
- *   DATA/former   text: "successor CLUSTER MEMBER GENERATION", "self MEMBER GENERATION", "encryption N", a line "cluster ID" for
- *                 each replaced cluster, the last one first, and "member ID KEY ADDRESS NAME" for the members of the last one
+ *   DATA/former   text: "successor CLUSTER MEMBER GENERATION", "self MEMBER GENERATION",
+ *                 "encryption N", a line "cluster ID" for each replaced cluster, the last one
+ *                 first, and "member ID KEY ADDRESS NAME" for the members of the last one
  *
- * It is written before a recovery changes anything. The recovery is complete when DATA/identity names the successor.
+ * It is written before a recovery changes anything. The recovery is complete when DATA/identity
+ * names the successor.
  */
 #ifndef CLUSTER_FORMER_H
 #define CLUSTER_FORMER_H
@@ -11,30 +13,35 @@
 #include "cluster/host/datadir.h"
 #include "cluster/peer/peer.h"
 
-#define FORMER_CLUSTERS_MAX 16          /* recoveries of one folder that are remembered */
+#define FORMER_CLUSTERS_MAX 16 /* recoveries of one folder that are remembered */
 
 struct former {
-    struct identity successor;          /* without a name */
+    struct identity successor; /* without a name */
     uint64_t cluster_ids[FORMER_CLUSTERS_MAX];
-    size_t cluster_count;               /* 0: there was no recovery */
-    raft_id self;                       /* these describe cluster_ids[0] */
+    size_t cluster_count; /* 0: there was no recovery */
+    raft_id self;         /* these describe cluster_ids[0] */
     uint64_t generation;
     enum encryption encryption;
-    struct membership_member members[RAFT_MEMBERS_MAX];     /* those with an address */
+    struct membership_member members[RAFT_MEMBERS_MAX]; /* those with an address */
     size_t count;
 };
 
 /* Reads DATA/former; without one there was no recovery. Errors: CORRUPT, IO. */
-enum err_code former_read(const struct datadir *folder, struct former *ret, struct err *err) MUST_USE;
+enum err_code former_read(const struct datadir *folder, struct former *ret,
+                          struct err *err) MUST_USE;
 /* Writes it durably. Errors: IO, NO_SPACE. */
-enum err_code former_write(const struct datadir *folder, const struct former *former, struct err *err) MUST_USE;
+enum err_code former_write(const struct datadir *folder, const struct former *former,
+                           struct err *err) MUST_USE;
 /* Adds the cluster of identity as the last replaced one. */
-void former_add(struct former *former, const struct identity *identity, const struct membership *membership);
+void former_add(struct former *former, const struct identity *identity,
+                const struct membership *membership);
 static inline bool former_is_unfinished(const struct former *former, const struct datadir *folder)
 {
     return former->cluster_count && former->successor.cluster_id != folder->identity.cluster_id;
 }
-/* Returns peers that say hello to the old members under the old identity, and nothing else. witness may be NULL. */
-struct peers *former_call(const struct former *former, struct net *net, struct clock *clock, struct peers_witness *witness);
+/* Returns peers that say hello to the old members under the old identity, and nothing else. witness
+ * may be NULL. */
+struct peers *former_call(const struct former *former, struct net *net, struct clock *clock,
+                          struct peers_witness *witness);
 
 #endif

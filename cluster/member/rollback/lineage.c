@@ -17,7 +17,8 @@ void lineage_advance(struct lineage *lineage, uint64_t start, uint64_t position)
     starts[lineage->start_count - 1] = (struct point){.start = start, .position = position};
 }
 
-bool lineage_contains(const struct lineage *lineage, const struct point *own, const struct point *seen)
+bool lineage_contains(const struct lineage *lineage, const struct point *own,
+                      const struct point *seen)
 {
     if (seen->start == own->start)
         return seen->position <= own->position && seen->beat <= own->beat;
@@ -70,7 +71,8 @@ void lineage_encode(const struct lineage *lineage, struct buf *ret)
 
 bool lineage_decode(struct bytes note, struct lineage *ret)
 {
-    if (note.size < 3 || note.data[0] != NOTE_VERSION || note.data[1] >= RETIRED_COUNT || note.data[2] > LINEAGE_STARTS)
+    if (note.size < 3 || note.data[0] != NOTE_VERSION || note.data[1] >= RETIRED_COUNT ||
+        note.data[2] > LINEAGE_STARTS)
         return false;
     struct cursor cursor = cursor_of(bytes_skip(note, 3));
     *ret = (struct lineage){.retirement = note.data[1], .start_count = note.data[2]};
@@ -92,9 +94,11 @@ bool lineage_decode(struct bytes note, struct lineage *ret)
     return !cursor.failed && !cursor.rest.size;
 }
 
-struct bytes lineage_report_encode(const struct lineage_report *report, uint8_t room[LINEAGE_REPORT_SIZE])
+struct bytes lineage_report_encode(const struct lineage_report *report,
+                                   uint8_t room[LINEAGE_REPORT_SIZE])
 {
-    room[0] = (uint8_t)((report->is_confirmed ? FLAG_CONFIRMED : 0) | (report->is_at_home ? FLAG_AT_HOME : 0));
+    room[0] = (uint8_t)((report->is_confirmed ? FLAG_CONFIRMED : 0) |
+                        (report->is_at_home ? FLAG_AT_HOME : 0));
     room[1] = (uint8_t)report->retirement;
     put_le64(room + 2, report->voters);
     point_put(room + 10, &report->own);
@@ -108,8 +112,9 @@ struct lineage_report lineage_report_decode(struct bytes from)
     if (from.size < LINEAGE_REPORT_SIZE || from.data[1] >= RETIRED_COUNT)
         return (struct lineage_report){0};
     struct cursor cursor = cursor_of(bytes_skip(from, 2));
-    struct lineage_report report = {
-        .is_confirmed = from.data[0] & FLAG_CONFIRMED, .is_at_home = from.data[0] & FLAG_AT_HOME, .retirement = from.data[1]};
+    struct lineage_report report = {.is_confirmed = from.data[0] & FLAG_CONFIRMED,
+                                    .is_at_home = from.data[0] & FLAG_AT_HOME,
+                                    .retirement = from.data[1]};
     report.voters = cursor_le64(&cursor);
     report.own = point_take(&cursor);
     report.seen = point_take(&cursor);

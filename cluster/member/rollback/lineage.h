@@ -1,71 +1,79 @@
 /* The starts that a disk has lived through, and what other members have seen of them. Pure.
  *
  *     the disk       start 7f ... 900 | start c2 ... 1400 | start 19 ... 1500 (now)
- *     a peer saw     c2 at 1300: on this disk.    c2 at 1450, or 55 at 1450: not on it, so the disk is older
+ *     a peer saw     c2 at 1300: on this disk.    c2 at 1450, or 55 at 1450: not on it, so the disk
+ *                                                 is older
  *
- * A position is one of the log (wal_position), and is told only when it is durable. So a crash loses nothing that was seen.
- * A virtual machine that is resumed with its memory keeps its start, and may write past what was seen before it notices.
- * Its beat shows that: it counts round trips, which need connections that live.
+ * A position is one of the log (wal_position), and is told only when it is durable. So a crash
+ * loses nothing that was seen. A virtual machine that is resumed with its memory keeps its start,
+ * and may write past what was seen before it notices. Its beat shows that: it counts round trips,
+ * which need connections that live.
  *
- * Numbers have 8 bytes and are little endian. Later versions append to a report, and give a note another version.
- *     note     version 1 (1 byte), retirement (1), count of starts (1); unless it serves: by whom, when; the base;
- *              for each start: number, position; for each sighting: id, start, position, beat, time
- *     report   flags (1 byte), retirement (1), voters; the sender's start, position, beat; the receiver's, and their time
+ * Numbers have 8 bytes and are little endian. Later versions append to a report, and give a note
+ * another version.
+ *     note     version 1 (1 byte), retirement (1), count of starts (1); unless it serves: by whom,
+ *              when; the base; for each start: number, position; for each sighting: id, start,
+ *              position, beat, time
+ *     report   flags (1 byte), retirement (1), voters; the sender's start, position, beat; the
+ *              receiver's, and their time
  */
 #ifndef CLUSTER_LINEAGE_H
 #define CLUSTER_LINEAGE_H
 
 #include "cluster/raft/raft.h"
 
-/* Starts that are kept. Only those count that a majority has confirmed, and that majority would have noticed a rollback. */
+/* Starts that are kept. Only those count that a majority has confirmed, and that majority would
+ * have noticed a rollback. */
 #define LINEAGE_STARTS 4
 
 struct point {
-    uint64_t start;                     /* drawn by chance; 0: none */
-    uint64_t position;                  /* 0: not told */
+    uint64_t start;    /* drawn by chance; 0: none */
+    uint64_t position; /* 0: not told */
     uint64_t beat;
 };
 
 struct sighting {
     raft_id id;
     struct point point;
-    int64_t time;                       /* wall time at which its position grew last */
+    int64_t time; /* wall time at which its position grew last */
 };
 
 /* Why a data folder never serves again. */
 enum retirement { RETIRED_NOT, RETIRED_OLDER, RETIRED_CLONE, RETIRED_RECOVERED, RETIRED_COUNT };
 
 struct lineage {
-    uint64_t base;                      /* positions up to here are of starts that are forgotten */
-    struct point starts[LINEAGE_STARTS];        /* how far each has come, oldest first; without beats */
+    uint64_t base;                       /* positions up to here are of starts that are forgotten */
+    struct point starts[LINEAGE_STARTS]; /* how far each has come, oldest first; without beats */
     size_t start_count;
     struct sighting sightings[RAFT_MEMBERS_MAX];
     size_t sighting_count;
     enum retirement retirement;
     raft_id retired_by;
-    int64_t retired_time;               /* of the sighting that showed it, else of the retirement */
+    int64_t retired_time; /* of the sighting that showed it, else of the retirement */
 };
 
 /* Notes that the present start has come to position. */
 void lineage_advance(struct lineage *lineage, uint64_t start, uint64_t position);
 /* Returns true if seen is in the past of a process that is at own. */
-bool lineage_contains(const struct lineage *lineage, const struct point *own, const struct point *seen);
+bool lineage_contains(const struct lineage *lineage, const struct point *own,
+                      const struct point *seen);
 void lineage_encode(const struct lineage *lineage, struct buf *ret);
 /* Returns false if note is malformed or of another version. */
 bool lineage_decode(struct bytes note, struct lineage *ret);
 
 /* What a member tells a peer. */
 struct lineage_report {
-    bool is_confirmed;                  /* the others have confirmed the sender's disk since its start */
-    bool is_at_home;                    /* it has started at the address that the membership has for it */
+    bool is_confirmed; /* the others have confirmed the sender's disk since its start */
+    bool is_at_home;   /* it has started at the address that the membership has for it */
     enum retirement retirement;
-    uint64_t voters;                    /* a hash of the voters that it knows */
+    uint64_t voters; /* a hash of the voters that it knows */
     struct point own, seen;
     int64_t seen_time;
 };
 
 #define LINEAGE_REPORT_SIZE 66
-struct bytes lineage_report_encode(const struct lineage_report *report, uint8_t room[LINEAGE_REPORT_SIZE]);
+struct bytes lineage_report_encode(const struct lineage_report *report,
+                                   uint8_t room[LINEAGE_REPORT_SIZE]);
 /* Returns zeros for none, or a malformed one. */
 struct lineage_report lineage_report_decode(struct bytes from);
 

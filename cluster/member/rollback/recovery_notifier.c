@@ -3,7 +3,8 @@
 static struct bytes make_report(struct peers_witness *door, raft_id to)
 {
     struct recovery_notifier *notifier = container_of(door, struct recovery_notifier, door);
-    struct lineage_report report = {.retirement = RETIRED_RECOVERED, .own.start = notifier->common->identity.generation};
+    struct lineage_report report = {.retirement = RETIRED_RECOVERED,
+                                    .own.start = notifier->common->identity.generation};
     (void)to;
     return lineage_report_encode(&report, notifier->report);
 }
@@ -11,7 +12,8 @@ static struct bytes make_report(struct peers_witness *door, raft_id to)
 static bool is_replaced(const struct membership *membership, const struct membership_member *old)
 {
     for (size_t i = 0; i < membership->count; i++)
-        if (strcmp(membership->members[i].name, old->name) == 0 || strcmp(membership->members[i].address, old->address) == 0)
+        if (strcmp(membership->members[i].name, old->name) == 0 ||
+            strcmp(membership->members[i].address, old->address) == 0)
             return true;
     return false;
 }
@@ -25,20 +27,23 @@ static void on_membership(void *part, raft_index since)
             peers_forget(notifier->peers, notifier->former->members[i].id);
 }
 
-void recovery_notifier_open(struct recovery_notifier *notifier, struct net *net, const char *address)
+void recovery_notifier_open(struct recovery_notifier *notifier, struct net *net,
+                            const char *address)
 {
     const struct former *former = notifier->former;
     if (!former || !net || !address)
         return;
     for (size_t i = 0; i < former->count; i++)
-        if (former->members[i].id == former->self && strcmp(former->members[i].address, address) == 0)
+        if (former->members[i].id == former->self &&
+            strcmp(former->members[i].address, address) == 0)
             return;
     notifier->door.report = make_report;
     notifier->peers = former_call(former, net, notifier->common->clock, &notifier->door);
     on_membership(notifier, 0);
 }
 
-/* Gives up if the old member still runs: then a copy of its folder was recovered, and nothing was lost. */
+/* Gives up if the old member still runs: then a copy of its folder was recovered, and nothing was
+ * lost. */
 static void check_original(struct recovery_notifier *notifier)
 {
     bool runs = false;
@@ -49,7 +54,8 @@ static void check_original(struct recovery_notifier *notifier)
     }
     if (!runs)
         return;
-    common_say(notifier->common, LOG_LEVEL_WARNING, "this member was recovered from a copy, and its original still runs: remove the "
+    common_say(notifier->common, LOG_LEVEL_WARNING,
+               "this member was recovered from a copy, and its original still runs: remove the "
                "file \"former\" in this data folder, or a later start may stop that cluster");
     for (size_t i = 0; i < notifier->former->count; i++)
         peers_forget(notifier->peers, notifier->former->members[i].id);
@@ -69,7 +75,8 @@ static int64_t next_wake_ns(const void *part)
     const struct recovery_notifier *notifier = part;
     if (!notifier->peers || !peers_count(notifier->peers))
         return INT64_MAX;
-    return common_now(notifier->common) + PEER_LOST_MS * NS_PER_MS;       /* a failed connect wakes nobody */
+    /* a failed connect wakes nobody */
+    return common_now(notifier->common) + PEER_LOST_MS * NS_PER_MS;
 }
 
 static void on_closed(void *context)
@@ -91,9 +98,15 @@ static bool deliver(void *part)
     return false;
 }
 
-static bool is_idle(const void *part) { return !((const struct recovery_notifier *)part)->peers; }
+static bool is_idle(const void *part)
+{
+    return !((const struct recovery_notifier *)part)->peers;
+}
 
-static void release(void *part) { peers_abandon(((struct recovery_notifier *)part)->peers); }
+static void release(void *part)
+{
+    peers_abandon(((struct recovery_notifier *)part)->peers);
+}
 
 const struct part_ops recovery_notifier_part = {
     .begin = begin,

@@ -1,5 +1,5 @@
-/* Tells the members of a replaced cluster to stop, if the survivor has left its old address. At that address they would come
- * by themselves, and be refused (peers_options.former_ids).
+/* Tells the members of a replaced cluster to stop, if the survivor has left its old address. At
+ * that address they would come by themselves, and be refused (peers_options.former_ids).
  *
  * It calls each old address until a member of the new cluster has that name or address.
  */
@@ -13,9 +13,9 @@
 
 struct recovery_notifier {
     struct common *common;
-    const struct former *former;        /* NULL: there was no recovery */
+    const struct former *former; /* NULL: there was no recovery */
 
-    struct peers *peers;                /* NULL: nobody is called */
+    struct peers *peers; /* NULL: nobody is called */
     bool is_closing;
     struct peers_witness door;
     uint8_t report[LINEAGE_REPORT_SIZE];
@@ -24,6 +24,7 @@ struct recovery_notifier {
 extern const struct part_ops recovery_notifier_part;
 
 /* Begins to call, if that is needed. net and address are the member's; NULL: it has no peers. */
-void recovery_notifier_open(struct recovery_notifier *notifier, struct net *net, const char *address);
+void recovery_notifier_open(struct recovery_notifier *notifier, struct net *net,
+                            const char *address);
 
 #endif

@@ -5,11 +5,13 @@
 #include "proto/level.h"
 
 enum {
-    KIND_REPORT = PEER_KIND_OWN + 64,   /* 8 bytes: the number that was asked for, or 0; then a report */
-    KIND_ASK,                           /* 8 bytes: a number */
+    /* 8 bytes: the number that was asked for, or 0; then a report */
+    KIND_REPORT = PEER_KIND_OWN + 64,
+    KIND_ASK, /* 8 bytes: a number */
 };
 
-#define TELL_NS (500 * NS_PER_MS)       /* between reports to all: raft's messages go to and from the leader alone */
+/* between reports to all: raft's messages go to and from the leader alone */
+#define TELL_NS (500 * NS_PER_MS)
 
 /* ---- the table ---- */
 
@@ -38,7 +40,8 @@ static struct witness_peer *meet(struct witness *witness, raft_id id)
 {
     struct lineage *lineage = &witness->lineage;
     struct witness_peer *peer = witness_find(witness, id);
-    for (size_t i = 0; !peer && lineage->sighting_count == RAFT_MEMBERS_MAX && i < RAFT_MEMBERS_MAX; i++)
+    for (size_t i = 0; !peer && lineage->sighting_count == RAFT_MEMBERS_MAX && i < RAFT_MEMBERS_MAX;
+         i++)
         if (!membership_find(&witness->common->membership, lineage->sightings[i].id))
             forget(witness, i);
     if (peer || lineage->sighting_count == RAFT_MEMBERS_MAX)
@@ -85,7 +88,8 @@ static void append_note(struct witness *witness, bool has_promises)
         lineage_advance(lineage, witness->own.start, wal_position(common->wal));
     buf_clear(&witness->note);
     lineage_encode(lineage, &witness->note);
-    enum err_code code = wal_note(common->wal, buf_bytes(&witness->note), is_first || lineage->retirement, &err);
+    enum err_code code =
+        wal_note(common->wal, buf_bytes(&witness->note), is_first || lineage->retirement, &err);
     witness->keep_ns = 0;
     witness->is_retirement_noted = witness_has_retired(witness);
     if (code == ERR_NO_SPACE)
@@ -124,8 +128,10 @@ static struct bytes make_report(struct peers_witness *door, raft_id to)
 {
     struct witness *witness = container_of(door, struct witness, door);
     const struct witness_peer *peer = witness_find(witness, to);
-    struct lineage_report report = {.is_confirmed = witness->is_confirmed, .is_at_home = witness->is_at_home,
-                                    .retirement = witness->lineage.retirement, .voters = witness->voters,
+    struct lineage_report report = {.is_confirmed = witness->is_confirmed,
+                                    .is_at_home = witness->is_at_home,
+                                    .retirement = witness->lineage.retirement,
+                                    .voters = witness->voters,
                                     .own.start = witness->own.start};
     if (peer && peer->is_released)
         report.own = witness->own;
@@ -136,7 +142,8 @@ static struct bytes make_report(struct peers_witness *door, raft_id to)
     return lineage_report_encode(&report, witness->report);
 }
 
-/* Sends a report if the connection is open. A frame that waited would bring a position to a new connection (W2). */
+/* Sends a report if the connection is open. A frame that waited would bring a position to a new
+ * connection (W2). */
 static void tell(struct witness *witness, raft_id to, uint64_t number)
 {
     uint8_t frame[8 + LINEAGE_REPORT_SIZE];
@@ -145,7 +152,8 @@ static void tell(struct witness *witness, raft_id to, uint64_t number)
         return;
     put_le64(frame, number);
     memcpy(frame + 8, make_report(&witness->door, to).data, LINEAGE_REPORT_SIZE);
-    (void)!peers_send_frame(witness->common->peers, to, PEER_RAFT, KIND_REPORT, bytes_of(frame, sizeof frame));
+    (void)!peers_send_frame(witness->common->peers, to, PEER_RAFT, KIND_REPORT,
+                            bytes_of(frame, sizeof frame));
 }
 
 static void tell_all(struct witness *witness)
@@ -160,7 +168,8 @@ void witness_ask(struct witness *witness, raft_id to, uint64_t number)
 {
     uint8_t frame[8];
     put_le64(frame, number);
-    (void)!peers_send_frame(witness->common->peers, to, PEER_RAFT, KIND_ASK, bytes_of(frame, sizeof frame));
+    (void)!peers_send_frame(witness->common->peers, to, PEER_RAFT, KIND_ASK,
+                            bytes_of(frame, sizeof frame));
     common_wake(witness->common);
 }
 
@@ -179,7 +188,8 @@ static void retire(struct witness *witness, enum retirement why, raft_id by, int
 }
 
 /* Takes what a report says of this member, and of the end of its sender. */
-static void judge(struct witness *witness, raft_id from, struct witness_peer *peer, const struct lineage_report *report)
+static void judge(struct witness *witness, raft_id from, struct witness_peer *peer,
+                  const struct lineage_report *report)
 {
     if (report->retirement == RETIRED_RECOVERED)
         retire(witness, RETIRED_RECOVERED, from, 0);
@@ -216,9 +226,10 @@ static void take_report(struct witness *witness, raft_id from, uint64_t number, 
     judge(witness, from, peer, &report);
     if (report.own.position && !report.retirement) {
         remember(witness, sighting_of(witness, peer), &report.own);
-        peer->is_older = false;         /* that was a copy of it */
+        peer->is_older = false; /* that was a copy of it */
     }
-    if (peer->is_released && report.seen.start == witness->own.start && report.seen.beat == witness->own.beat)
+    if (peer->is_released && report.seen.start == witness->own.start &&
+        report.seen.beat == witness->own.beat)
         witness->own.beat++;
     if (number && number == witness->round.number)
         witness->round.is_answered |= peer->is_released;
@@ -247,37 +258,42 @@ static void on_frame(void *part, raft_id from, uint32_t kind, struct bytes bytes
 
 /* ---- hellos ---- */
 
-static int right_of(const struct lineage_report *report) { return 2 * report->is_confirmed + report->is_at_home; }
+static int right_of(const struct lineage_report *report)
+{
+    return 2 * report->is_confirmed + report->is_at_home;
+}
 
-/* Decides between the process that says hello and the one that this member is connected to (W5). The latter may be dead:
- * then the question ends its connection. */
-static enum peer_refusal check_rival(struct witness *witness, raft_id id, const struct witness_peer *peer,
+/* Decides between the process that says hello and the one that this member is connected to (W5).
+ * The latter may be dead: then the question ends its connection. */
+static enum peer_refusal check_rival(struct witness *witness, raft_id id,
+                                     const struct witness_peer *peer,
                                      const struct lineage_report *report, struct err *err)
 {
     struct common *common = witness->common;
     struct peer_status status;
-    if (!peer->outgoing_start || peer->outgoing_start == report->own.start || !peers_find(common->peers, id, &status) ||
-        !status.connected || MUTANT(CLONE_ACCEPTED))
+    if (!peer->outgoing_start || peer->outgoing_start == report->own.start ||
+        !peers_find(common->peers, id, &status) || !status.connected || MUTANT(CLONE_ACCEPTED))
         return 0;
     if (right_of(report) > right_of(&peer->report)) {
         peers_reconnect(common->peers, id);
         return 0;
     }
-    (void)err_set(err, ERR_EXISTS, "it is a second process of member \"%s\", which runs at %s", common_name_of(common, id),
-                  status.address);
+    (void)err_set(err, ERR_EXISTS, "it is a second process of member \"%s\", which runs at %s",
+                  common_name_of(common, id), status.address);
     if (peer->outlived && peer->outlived == report->own.start && peer->report.is_confirmed)
         return PEER_REFUSED_CLONE;
     witness_ask(witness, id, report->own.start);
     return PEER_REFUSED_DOUBT;
 }
 
-static enum peer_refusal on_hello(struct peers_witness *door, raft_id from, bool is_outgoing, struct bytes bytes,
-                                  struct err *err)
+static enum peer_refusal on_hello(struct peers_witness *door, raft_id from, bool is_outgoing,
+                                  struct bytes bytes, struct err *err)
 {
     struct witness *witness = container_of(door, struct witness, door);
     struct lineage_report report = lineage_report_decode(bytes);
     struct witness_peer *peer = meet(witness, from);
-    enum peer_refusal why = peer && !is_outgoing ? check_rival(witness, from, peer, &report, err) : 0;
+    enum peer_refusal why =
+        peer && !is_outgoing ? check_rival(witness, from, peer, &report, err) : 0;
     if (why)
         return why;
     if (peer && is_outgoing) {
@@ -287,7 +303,8 @@ static enum peer_refusal on_hello(struct peers_witness *door, raft_id from, bool
     } else if (peer) {
         peer->incoming_start = report.own.start;
     }
-    /* A folder that forms may be an emptied one, of which the sighting does not speak: forming.h refuses that. */
+    /* A folder that forms may be an emptied one, of which the sighting does not speak: forming.h
+     * refuses that. */
     if (is_outgoing || !witness->generations || witness->generations->formed)
         judge(witness, from, peer, &report);
     if (is_outgoing && !witness_has_retired(witness))
@@ -321,7 +338,7 @@ void witness_fail_as_older(struct witness *witness, raft_id by)
     struct err ignored;
     retire(witness, RETIRED_OLDER, by, 0);
     append_note(witness, false);
-    if (!witness->writer->flush)        /* the core has failed, so there is no further turn */
+    if (!witness->writer->flush) /* the core has failed, so there is no further turn */
         (void)!wal_flush(witness->common->wal, &ignored);
     fail(witness);
 }
@@ -343,18 +360,21 @@ static void confirm(struct witness *witness)
     tell_all(witness);
 }
 
-/* Returns true if the retirement is durable, or the disk is full, and the peers had time to connect and hear of it. */
+/* Returns true if the retirement is durable, or the disk is full, and the peers had time to connect
+ * and hear of it. */
 static bool may_end(const struct witness *witness, int64_t now)
 {
     bool is_written = witness->is_retirement_noted && !witness->writer->flush;
-    return (is_written || logwriter_is_stuck(witness->writer)) && now - witness->round.began_ns >= PEER_LOST_MS * NS_PER_MS;
+    return (is_written || logwriter_is_stuck(witness->writer)) &&
+           now - witness->round.began_ns >= PEER_LOST_MS * NS_PER_MS;
 }
 
 static bool work(void *part)
 {
     struct witness *witness = part;
     struct common *common = witness->common;
-    if (!common_has_peers(common) || !(witness->lineage.sighting_count || witness->round.number || witness_has_retired(witness)))
+    if (!common_has_peers(common) ||
+        !(witness->lineage.sighting_count || witness->round.number || witness_has_retired(witness)))
         return false;
     int64_t now = common_now(common);
     if (witness_has_retired(witness) && may_end(witness, now))
@@ -370,11 +390,13 @@ static bool work(void *part)
     return false;
 }
 
-/* Polls while it waits: a member that forms or is alone has no ticks, and a failed connect wakes nobody. */
+/* Polls while it waits: a member that forms or is alone has no ticks, and a failed connect wakes
+ * nobody. */
 static int64_t next_wake_ns(const void *part)
 {
     const struct witness *witness = part;
-    bool waits = witness_has_retired(witness) || (witness->round.number && !witness->round.lacks_majority);
+    bool waits =
+        witness_has_retired(witness) || (witness->round.number && !witness->round.lacks_majority);
     return waits ? common_now(witness->common) + PEER_BACKOFF_MIN_MS * NS_PER_MS : INT64_MAX;
 }
 
@@ -384,7 +406,8 @@ enum err_code witness_open(struct witness *witness, const char *address, struct 
 {
     struct common *common = witness->common;
     struct lineage *lineage = &witness->lineage;
-    const struct membership_member *self = membership_find(&common->membership, common->identity.member_id);
+    const struct membership_member *self =
+        membership_find(&common->membership, common->identity.member_id);
     if (!lineage_decode(wal_get_note(common->wal), lineage))
         *lineage = (struct lineage){.base = wal_position(common->wal)};
     if (MUTANT(SIGHTINGS_NOT_READ))
@@ -395,7 +418,8 @@ enum err_code witness_open(struct witness *witness, const char *address, struct 
         lineage->retirement = RETIRED_NOT;
     witness->door = (struct peers_witness){make_report, on_hello, on_heard};
     witness->own.start = rand_u64(&common->rand) | 1;
-    witness->is_at_home = !self || !self->address[0] || !address || strcmp(self->address, address) == 0;
+    witness->is_at_home =
+        !self || !self->address[0] || !address || strcmp(self->address, address) == 0;
     return witness_has_retired(witness) ? witness_explain(witness, err) : ERR_OK;
 }
 
@@ -404,7 +428,10 @@ struct peers_witness *witness_door(struct witness *witness)
     return witness->common->level == LEVEL_FIRST || MUTANT(NO_WITNESS) ? NULL : &witness->door;
 }
 
-static void release(void *part) { buf_release(&((struct witness *)part)->note); }
+static void release(void *part)
+{
+    buf_release(&((struct witness *)part)->note);
+}
 
 const struct part_ops witness_part = {
     .work = work,

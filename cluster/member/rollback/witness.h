@@ -1,19 +1,24 @@
-/* Finds a member whose disk is older than what it has acknowledged, and a second process of one member.
+/* Finds a member whose disk is older than what it has acknowledged, and a second process of one
+ * member.
  *
- * Each hello and each frame of messages has a report (lineage.h): how far the sender is, and how far it has seen the receiver.
- * The receiver looks for that in its own past. If it is not there, the receiver retires: it notes that in its log, tells the
- * others, and ends. No later start serves from that folder.
+ * Each hello and each frame of messages has a report (lineage.h): how far the sender is, and how
+ * far it has seen the receiver. The receiver looks for that in its own past. If it is not there,
+ * the receiver retires: it notes that in its log, tells the others, and ends. No later start serves
+ * from that folder.
  *
  * Invariants
  *   W1  No raft message leaves on a new connection before the disk is confirmed (witness_gate.c).
- *   W2  A position is told only when it is durable, and only on a confirmed connection. So a process that never served leaves
- *       no trace, and cannot make another one look older.
- *   W3  A member judges itself alone. A report that comes late is still in its past, so no delay retires a sound member.
- *   W4  Sightings are written with the next flush: at once for a new start, else within WITNESS_KEEP_NS.
- *   W5  While a connection to one process of a member is open, no other process is accepted, unless it has the better right:
- *       it is confirmed, or else at the address of the membership.
+ *   W2  A position is told only when it is durable, and only on a confirmed connection. So a
+ *       process that never served leaves no trace, and cannot make another one look older.
+ *   W3  A member judges itself alone. A report that comes late is still in its past, so no delay
+ *       retires a sound member.
+ *   W4  Sightings are written with the next flush: at once for a new start, else within
+ *       WITNESS_KEEP_NS.
+ *   W5  While a connection to one process of a member is open, no other process is accepted, unless
+ *       it has the better right: it is confirmed, or else at the address of the membership.
  *
- * Members of the first release send no reports. They confirm everything, and nothing is known of them.
+ * Members of the first release send no reports. They confirm everything, and nothing is known of
+ * them.
  *
  * Loop thread only.
  */
@@ -30,33 +35,33 @@
 
 /* What is known of a peer's processes; not durable. */
 struct witness_peer {
-    uint64_t incoming_start, outgoing_start;    /* by the last hello of each direction */
-    struct lineage_report report;               /* the last one of outgoing_start */
-    uint64_t outlived;                          /* outgoing_start has answered after this other start had said hello */
-    bool is_released;                           /* W1 */
-    bool is_older;                              /* it has said so */
+    uint64_t incoming_start, outgoing_start; /* by the last hello of each direction */
+    struct lineage_report report;            /* the last one of outgoing_start */
+    uint64_t outlived; /* outgoing_start has answered after this other start had said hello */
+    bool is_released;  /* W1 */
+    bool is_older;     /* it has said so */
 };
 
 struct witness {
     struct common *common;
     struct logwriter *writer;
-    const struct generations *generations;      /* may be NULL */
+    const struct generations *generations; /* may be NULL */
 
     struct peers_witness door;
     struct lineage lineage;
-    struct witness_peer peers[RAFT_MEMBERS_MAX];        /* in the order of lineage.sightings */
-    struct point own;                   /* its position is durable; 0: not confirmed yet */
+    struct witness_peer peers[RAFT_MEMBERS_MAX]; /* in the order of lineage.sightings */
+    struct point own;                            /* its position is durable; 0: not confirmed yet */
     bool is_confirmed, is_at_home;
-    uint64_t voters;                    /* see lineage_report */
-    uint64_t noted_position;            /* in the last note */
+    uint64_t voters;         /* see lineage_report */
+    uint64_t noted_position; /* in the last note */
     bool is_retirement_noted;
-    int64_t keep_ns;                    /* a flush is asked for then; 0: no note is owed */
+    int64_t keep_ns; /* a flush is asked for then; 0: no note is owed */
     int64_t tell_ns;
     struct witness_round {
-        uint64_t number;                /* drawn by chance; 0: no connection waits */
+        uint64_t number; /* drawn by chance; 0: no connection waits */
         int64_t began_ns, connected_ns;
         bool is_asked, is_answered;
-        bool lacks_majority;            /* all voters were tried */
+        bool lacks_majority; /* all voters were tried */
     } round;
     struct buf note;
     uint8_t report[LINEAGE_REPORT_SIZE];
@@ -64,20 +69,25 @@ struct witness {
 
 extern const struct part_ops witness_part;
 
-/* Reads the log's note and draws the start. address: where this process is reached; may be NULL. RETIRED: the text says why,
- * and what to do. */
+/* Reads the log's note and draws the start. address: where this process is reached; may be NULL.
+ * RETIRED: the text says why, and what to do. */
 enum err_code witness_open(struct witness *witness, const char *address, struct err *err) MUST_USE;
 /* Returns what the peers call; NULL for a member that acts as the first release. */
 struct peers_witness *witness_door(struct witness *witness);
-/* Adds the note to a flush, and takes it as durable (logwriter.h); adds the last one of a clean stop. */
+/* Adds the note to a flush, and takes it as durable (logwriter.h); adds the last one of a clean
+ * stop. */
 void witness_before_flush(struct witness *witness, bool has_promises);
 void witness_after_flush(struct witness *witness);
 void witness_before_close(struct witness *witness);
 /* Takes a peer's refusal of this member. */
 void witness_refused(struct witness *witness, raft_id by, enum peer_refusal why);
-/* Ends the member, because a leader without reports knows of entries that it has acknowledged and lacks. */
+/* Ends the member, because a leader without reports knows of entries that it has acknowledged and
+ * lacks. */
 void witness_fail_as_older(struct witness *witness, raft_id by);
 /* Returns true if the member is about to end: it sends and takes no raft message. */
-static inline bool witness_has_retired(const struct witness *witness) { return witness->lineage.retirement != RETIRED_NOT; }
+static inline bool witness_has_retired(const struct witness *witness)
+{
+    return witness->lineage.retirement != RETIRED_NOT;
+}
 
 #endif

@@ -1,17 +1,21 @@
-/* Decides when messages may leave on new connections. A round begins with the first of them, and is passed if
- *   - each voter has answered a new hello, or a try to connect has failed, and those that answered are a majority; or
- *   - a peer answers a question that went over an old connection: no connection survives a rollback.
+/* Decides when messages may leave on new connections. A round begins with the first of them, and is
+ * passed if
+ *   - each voter has answered a new hello, or a try to connect has failed, and those that answered
+ *     are a majority; or
+ *   - a peer answers a question that went over an old connection: no connection survives a
+ *     rollback.
  * Old connections serve meanwhile, so a leader does not pause for a follower that comes back. */
 #include "cluster/member/rollback/witness_internal.h"
 
-/* A process at another address may be a clone. Its original connects to the same peers within this time. */
+/* A process at another address may be a clone. Its original connects to the same peers within this
+ * time. */
 #define MOVED_WAIT_NS (PEER_BACKOFF_MAX_MS * NS_PER_MS * 2)
 #define SAY_NS (3 * NS_PER_S)
 
 struct tally {
     struct raft_id_set confirmed;
-    raft_id awaited;                    /* RAFT_NOBODY: all were tried */
-    bool knows_voters;                  /* no peer knows other ones */
+    raft_id awaited;   /* RAFT_NOBODY: all were tried */
+    bool knows_voters; /* no peer knows other ones */
 };
 
 void gate_connected(struct witness *witness)
@@ -19,12 +23,14 @@ void gate_connected(struct witness *witness)
     struct witness_round *round = &witness->round;
     int64_t now = common_now(witness->common);
     if (!round->number || round->lacks_majority)
-        *round = (struct witness_round){.number = rand_u64(&witness->common->rand) | 1, .began_ns = now};
+        *round =
+            (struct witness_round){.number = rand_u64(&witness->common->rand) | 1, .began_ns = now};
     round->connected_ns = now;
 }
 
 /* Asks a voter, and counts it. */
-static void poll_voter(struct witness *witness, const struct peer_status *peer, int64_t now, struct tally *tally)
+static void poll_voter(struct witness *witness, const struct peer_status *peer, int64_t now,
+                       struct tally *tally)
 {
     struct common *common = witness->common;
     const struct witness_round *round = &witness->round;
@@ -60,24 +66,27 @@ static void poll_all(struct witness *witness, int64_t now, struct tally *ret)
     witness->round.is_asked = true;
 }
 
-/* Returns true if enough voters have confirmed. A member that was away may know a majority that is gone, and learns the new
- * one only by answering. A learner counts in none. */
+/* Returns true if enough voters have confirmed. A member that was away may know a majority that is
+ * gone, and learns the new one only by answering. A learner counts in none. */
 static bool has_majority(const struct common *common, const struct tally *tally)
 {
     const struct raft_id_set *voters = &common->membership.configuration.voters;
     size_t count = 0;
     for (size_t i = 0; i < voters->count; i++)
         count += raft_id_set_contains(&tally->confirmed, voters->ids[i]);
-    return count > voters->count / 2 || !tally->knows_voters || !raft_id_set_contains(voters, common->identity.member_id);
+    return count > voters->count / 2 || !tally->knows_voters ||
+           !raft_id_set_contains(voters, common->identity.member_id);
 }
 
 static void say_waiting(struct common *common, raft_id awaited)
 {
     struct peer_status peer;
     if (awaited == RAFT_NOBODY)
-        common_notice(common, KV_NOTICE_WAITING, "this member does not vote before a majority has confirmed its disk");
+        common_notice(common, KV_NOTICE_WAITING,
+                      "this member does not vote before a majority has confirmed its disk");
     else if (peers_find(common->peers, awaited, &peer) && peer.refusal == PEER_REFUSED_DOUBT)
-        common_notice(common, KV_NOTICE_WAITING, "this member does not vote while another process of it is connected");
+        common_notice(common, KV_NOTICE_WAITING,
+                      "this member does not vote while another process of it is connected");
 }
 
 bool gate_is_passed(struct witness *witness, int64_t now)
@@ -89,7 +98,8 @@ bool gate_is_passed(struct witness *witness, int64_t now)
     poll_all(witness, now, &tally);
     round->lacks_majority = tally.awaited == RAFT_NOBODY && !has_majority(witness->common, &tally);
     if (tally.awaited == RAFT_NOBODY && !round->lacks_majority)
-        return witness->is_confirmed || witness->is_at_home || now - round->connected_ns >= MOVED_WAIT_NS;
+        return witness->is_confirmed || witness->is_at_home ||
+               now - round->connected_ns >= MOVED_WAIT_NS;
     if (now - round->began_ns > SAY_NS)
         say_waiting(witness->common, tally.awaited);
     return false;

@@ -2,7 +2,9 @@
 #include "cluster/member/rollback/witness_internal.h"
 #include "proto/status.h"
 
-#define OLDER "the disk of \"%s\" is older than what it had acknowledged at %s: it was rolled back or copied"
+#define OLDER                                                                                      \
+    "the disk of \"%s\" is older than what it had acknowledged at %s: it was rolled back or "      \
+    "copied"
 #define REJOIN "ssh %s concordfs member invite --replace %s | concordfs rejoin"
 
 static const char *format_time(int64_t time, struct buf *room)
@@ -18,15 +20,24 @@ enum err_code witness_explain(const struct witness *witness, struct err *err)
     const struct lineage *lineage = &witness->lineage;
     struct buf room = {0};
     const char *name = common->identity.name, *by = common_name_of(common, lineage->retired_by);
-    const char *when = format_time(lineage->retired_time, &room), *data = common->data_path ? common->data_path : "DATA";
+    const char *when = format_time(lineage->retired_time, &room),
+               *data = common->data_path ? common->data_path : "DATA";
     if (lineage->retirement == RETIRED_OLDER)
-        (void)err_set(err, ERR_RETIRED, OLDER ". To come back as a new member: " REJOIN " --data %s", name, when, by, name, data);
+        (void)err_set(err, ERR_RETIRED,
+                      OLDER ". To come back as a new member: " REJOIN " --data %s", name, when, by,
+                      name, data);
     else if (lineage->retirement == RETIRED_CLONE)
-        (void)err_set(err, ERR_RETIRED, "this data folder is a copy: another process of \"%s\" was running at %s. To make it a new "
-                      "member: ssh %s concordfs member invite NAME | concordfs rejoin --data %s", name, when, by, data);
+        (void)err_set(err, ERR_RETIRED,
+                      "this data folder is a copy: another process of \"%s\" was running at %s. To "
+                      "make it a new "
+                      "member: ssh %s concordfs member invite NAME | concordfs rejoin --data %s",
+                      name, when, by, data);
     else
-        (void)err_set(err, ERR_RETIRED, "the cluster of \"%s\" was replaced by \"concordfs recover\", as \"%s\" told at %s. To come "
-                      "back as a new member: " REJOIN " --data %s", name, by, when, "SURVIVOR", name, data);
+        (void)err_set(err, ERR_RETIRED,
+                      "the cluster of \"%s\" was replaced by \"concordfs recover\", as \"%s\" told "
+                      "at %s. To come "
+                      "back as a new member: " REJOIN " --data %s",
+                      name, by, when, "SURVIVOR", name, data);
     buf_release(&room);
     return ERR_RETIRED;
 }
@@ -50,9 +61,13 @@ void witness_show_older(struct witness *witness)
     struct buf room = {0};
     const char *name = common_name_of(common, shown->id), *when = format_time(shown->time, &room);
     if (left > voters->count / 2)
-        common_notice(common, KV_NOTICE_OLDER, OLDER ". Run there: " REJOIN, name, when, common->identity.name, name);
+        common_notice(common, KV_NOTICE_OLDER, OLDER ". Run there: " REJOIN, name, when,
+                      common->identity.name, name);
     else
-        common_notice(common, KV_NOTICE_OLDER, OLDER ". That leaves %zu of %zu voters: stop this member, and run \"concordfs "
-                      "recover\" here", name, when, left, voters->count);
+        common_notice(common, KV_NOTICE_OLDER,
+                      OLDER
+                      ". That leaves %zu of %zu voters: stop this member, and run \"concordfs "
+                      "recover\" here",
+                      name, when, left, voters->count);
     buf_release(&room);
 }

@@ -22,15 +22,16 @@ static void fence(struct comparer *comparer, const struct divergence_finding *fi
     char who[64];
     const char *path = common->data_path;
     snprintf(who, sizeof who, "%zu of %zu voters have", finding->votes, finding->voters);
-    enum err_code code = err_set(
-        &err, ERR_DIVERGED,
-        "the state of this member is not the others': at entry %" PRIu64 " it has %016" PRIx64
-        ", %s %016" PRIx64 "; it serves nobody any more; its log is whole: fetch the state from the "
-        "others with \"concordfs rebuild%s%s\", then start it again",
-        finding->own.index, finding->own.hash, finding->votes ? who : "the leader has",
-        finding->other, path ? " --data " : "", path ? path : "");
-    /* This is the member's last act, so the loop may wait for the disk. Without the verdict the next start would
-     * serve until the others report their positions. */
+    enum err_code code =
+        err_set(&err, ERR_DIVERGED,
+                "the state of this member is not the others': at entry %" PRIu64
+                " it has %016" PRIx64 ", %s %016" PRIx64
+                "; it serves nobody any more; its log is whole: fetch the state from the "
+                "others with \"concordfs rebuild%s%s\", then start it again",
+                finding->own.index, finding->own.hash, finding->votes ? who : "the leader has",
+                finding->other, path ? " --data " : "", path ? path : "");
+    /* This is the member's last act, so the loop may wait for the disk. Without the verdict the
+     * next start would serve until the others report their positions. */
     if (common->home && home_judge(common->home, HOME_CONDEMNED, &ignored) != ERR_OK)
         common_say(common, LOG_LEVEL_ERROR, "%s", ignored.text);
     common_say(common, LOG_LEVEL_ERROR, "%s", err.text);
@@ -41,7 +42,7 @@ static void judge(struct comparer *comparer)
 {
     struct common *common = comparer->common;
     struct divergence_finding finding;
-    if (common_store_is_held(common))     /* what would be judged is being replaced */
+    if (common_store_is_held(common)) /* what would be judged is being replaced */
         return;
     if (divergence_judge(&comparer->divergence, &common->membership.configuration.voters,
                          common->identity.member_id, common->leader,

@@ -7,7 +7,8 @@
 #include "cluster/member/storage/transfer.h"
 #include "proto/base/mem.h"
 
-/* Room for what opening and replay write: a write buffer that becomes a table, and the log of the next one. */
+/* Room for what opening and replay write: a write buffer that becomes a table, and the log of the
+ * next one. */
 #define REOPEN_ROOM (2 * WRITE_BUFFER_SIZE)
 
 static void wait_for_room(struct reopen *reopen, int64_t due_ns)
@@ -124,7 +125,8 @@ static bool work(void *part)
         reopen->due_ns = now + REOPEN_PERIOD_NS;
         reopen->state = has_room(reopen) ? REOPEN_WANTED : REOPEN_WAITING;
     }
-    /* Not while a store from another member is to replace this one: home_open might find that one. */
+    /* Not while a store from another member is to replace this one: home_open might find that
+     * one. */
     if (reopen->state == REOPEN_WANTED && common_store_is_quiet(common) &&
         !transfer_holds_store(reopen->transfer))
         begin(reopen);
@@ -134,7 +136,8 @@ static bool work(void *part)
 static int64_t next_wake_ns(const void *part)
 {
     const struct reopen *reopen = part;
-    return reopen->state == REOPEN_WAITING && !reopen->common->stopping ? reopen->due_ns : INT64_MAX;
+    return reopen->state == REOPEN_WAITING && !reopen->common->stopping ? reopen->due_ns
+                                                                        : INT64_MAX;
 }
 
 bool reopen_holds_store(const struct reopen *reopen)

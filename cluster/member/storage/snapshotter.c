@@ -9,8 +9,9 @@
 #include "proto/base/mem.h"
 
 #define SNAPSHOTTER_PERIOD_NS NS_PER_S
-#define SNAPSHOTTER_PERIOD_BYTES (2 * MIB)      /* of entries: a large file brings hundreds of MiB in a second */
-#define HEAP_FREE_MAX (64 * MIB)        /* the write buffers of LevelDB come and go in it */
+/* of entries: a large file brings hundreds of MiB in a second */
+#define SNAPSHOTTER_PERIOD_BYTES (2 * MIB)
+#define HEAP_FREE_MAX (64 * MIB) /* the write buffers of LevelDB come and go in it */
 
 static void find_space(struct snapshotter *snapshotter)
 {
@@ -39,8 +40,8 @@ void snapshotter_note_configuration(struct snapshotter *snapshotter, raft_index 
     if (snapshotter->configuration_count == snapshotter->configuration_capacity) {
         snapshotter->configuration_capacity = 2 * snapshotter->configuration_capacity + 8;
         snapshotter->configurations =
-            mem_xrealloc(snapshotter->configurations, snapshotter->configuration_capacity *
-                                                          sizeof *snapshotter->configurations);
+            mem_xrealloc(snapshotter->configurations,
+                         snapshotter->configuration_capacity * sizeof *snapshotter->configurations);
     }
     snapshotter->configurations[snapshotter->configuration_count++] =
         (struct snapshotter_configuration){index, blob_copy(buf_bytes(&encoded)),
@@ -118,7 +119,8 @@ static void release(void *part)
     free(snapshotter->configurations);
 }
 
-/* Marks index in the log, unless a later mark is there: that of a snapshot whose store is not in place yet. */
+/* Marks index in the log, unless a later mark is there: that of a snapshot whose store is not in
+ * place yet. */
 static enum err_code mark(struct snapshotter *snapshotter, raft_index index)
 {
     struct common *common = snapshotter->common;
@@ -146,9 +148,10 @@ static void run(struct worker_job *job)
     struct common *common = snapshotter->common;
     raft_index before = snapshotter->found.durable;
     if (store_backend(common->store))
-        snapshotter->found.durable = MUTANT(MARK_BEFORE_DURABLE) ? store_applied(common->store)
-                                                                 : store_durable_index(common->store);
-    if (snapshotter->found.durable != before)       /* LevelDB has freed what it wrote to its tables */
+        snapshotter->found.durable = MUTANT(MARK_BEFORE_DURABLE)
+                                         ? store_applied(common->store)
+                                         : store_durable_index(common->store);
+    if (snapshotter->found.durable != before) /* LevelDB has freed what it wrote to its tables */
         mem_trim(HEAP_FREE_MAX);
     find_space(snapshotter);
 }
@@ -204,7 +207,7 @@ void snapshotter_release_log(struct snapshotter *snapshotter)
     struct wal_stats stats;
     wal_get_stats(common->wal, &stats);
     if (stats.mark_index <= snapshotter->released || snapshotter->writer->installing)
-        return;         /* an installed snapshot's mark counts once its store is in place */
+        return; /* an installed snapshot's mark counts once its store is in place */
     struct raft_status status;
     raft_status(common->raft, &status);
     snapshotter->released = stats.mark_index;
@@ -226,7 +229,10 @@ enum err_code snapshotter_finish(struct snapshotter *snapshotter, struct err *er
     return code == ERR_OK ? wal_flush(common->wal, err) : code;
 }
 
-void snapshotter_look_soon(struct snapshotter *snapshotter) { snapshotter->due_ns = 0; }
+void snapshotter_look_soon(struct snapshotter *snapshotter)
+{
+    snapshotter->due_ns = 0;
+}
 
 void snapshotter_was_refused(struct snapshotter *snapshotter)
 {
@@ -246,7 +252,10 @@ static bool is_idle(const void *part)
     return !snapshotter->in_flight;
 }
 
-static bool uses_store(const void *part) { return !is_idle(part); }
+static bool uses_store(const void *part)
+{
+    return !is_idle(part);
+}
 
 const struct part_ops snapshotter_part = {
     .end = end,

@@ -1,13 +1,14 @@
 /* Marks in the log of what the store's tables hold, and the release of the log up to there.
  *
- * The store's tables are the checkpoint. When LevelDB has dropped the log file of its own that was current at index
- * A, everything up to A is in synced tables (mvcc/store/checkpoint.c), and the member's log need not hold it. The
- * order is that of etcd I3: tables durable -> mark in the log -> flush -> release of old segments.
+ * The store's tables are the checkpoint. When LevelDB has dropped the log file of its own that was
+ * current at index A, everything up to A is in synced tables (mvcc/store/checkpoint.c), and the
+ * member's log need not hold it. The order is that of etcd I3: tables durable -> mark in the log ->
+ * flush -> release of old segments.
  *
- * Once a second while anything is applied, and after 2 MiB of entries, a worker looks for that A; a rollover of the write
- * buffer (16 MiB) moves it.
- * A mark costs one record in a flush that is due anyway or soon. The same look measures the disk, for space.h
- * and reopen.h.
+ * Once a second while anything is applied, and after 2 MiB of entries, a worker looks for that A; a
+ * rollover of the write buffer (16 MiB) moves it.
+ * A mark costs one record in a flush that is due anyway or soon. The same look measures the disk,
+ * for space.h and reopen.h.
  *
  * It remembers which configuration holds from which index on, as far back as a mark may refer to.
  */
@@ -25,30 +26,30 @@ struct transfer;
 
 struct snapshotter {
     struct common *common;
-    struct logwriter *writer;           /* gets the marks */
+    struct logwriter *writer; /* gets the marks */
     const struct applier *applier;
-    const struct reopen *reopen;        /* these three say whether a look is possible and wanted */
+    const struct reopen *reopen; /* these three say whether a look is possible and wanted */
     const struct space *space;
     const struct transfer *transfer;
 
     struct worker_job job;
     bool in_flight;
-    struct {                        /* what the job found; its own while it is in flight */
+    struct { /* what the job found; its own while it is in flight */
         raft_index durable;
         uint64_t disk_total, disk_free;
     } found;
     raft_index durable;
-    raft_index marked;              /* highest mark handed to the log */
-    raft_index released;            /* highest durable mark that memory and segments were dropped for */
-    raft_index checked_applied;     /* applied when a job last began */
-    size_t checked_bytes;           /* the least that the log has held in memory since */
-    int64_t due_ns;                 /* of the next look */
+    raft_index marked;          /* highest mark handed to the log */
+    raft_index released;        /* highest durable mark that memory and segments were dropped for */
+    raft_index checked_applied; /* applied when a job last began */
+    size_t checked_bytes;       /* the least that the log has held in memory since */
+    int64_t due_ns;             /* of the next look */
     uint64_t disk_total, disk_free; /* in bytes; total 0: not known */
     struct snapshotter_configuration {
-        raft_index index;           /* holds from here on */
-        struct blob *encoded;       /* as a mark has it */
-        struct blob *membership;    /* as the store has it */
-    } *configurations;              /* ascending */
+        raft_index index;        /* holds from here on */
+        struct blob *encoded;    /* as a mark has it */
+        struct blob *membership; /* as the store has it */
+    } * configurations;          /* ascending */
     size_t configuration_count, configuration_capacity;
 };
 
@@ -58,16 +59,18 @@ extern const struct part_ops snapshotter_part;
 void snapshotter_open(struct snapshotter *snapshotter, raft_index marked);
 /* Remembers that the current membership holds from index on. */
 void snapshotter_note_configuration(struct snapshotter *snapshotter, raft_index index);
-/* Returns the membership that the entry at index left in the store, encoded; index is above the last mark.
- * Borrowed. */
+/* Returns the membership that the entry at index left in the store, encoded; index is above the
+ * last mark. Borrowed. */
 struct bytes snapshotter_membership_at(const struct snapshotter *snapshotter, raft_index index);
 /* Drops from log and memory what a durable mark covers. After each flush. */
 void snapshotter_release_log(struct snapshotter *snapshotter);
 /* Makes the next look due. */
 void snapshotter_look_soon(struct snapshotter *snapshotter);
-/* The store was refused room: forgets the free room measured before, and makes the next look due. */
+/* The store was refused room: forgets the free room measured before, and makes the next look
+ * due. */
 void snapshotter_was_refused(struct snapshotter *snapshotter);
-/* Makes everything applied durable in tables, marks it and flushes the log: the last act of a clean stop. IO. */
+/* Makes everything applied durable in tables, marks it and flushes the log: the last act of a clean
+ * stop. IO. */
 enum err_code snapshotter_finish(struct snapshotter *snapshotter, struct err *err) MUST_USE;
 
 #endif

@@ -3,7 +3,7 @@
 #include "cluster/member/storage/space.h"
 #include "proto/level.h"
 
-enum { SPACE_KIND_DISK = PEER_KIND_OWN + 41 };  /* 8 bytes: the size of the sender's disk */
+enum { SPACE_KIND_DISK = PEER_KIND_OWN + 41 }; /* 8 bytes: the size of the sender's disk */
 
 #define STEP ((uint64_t)1024 * MIB)
 #define PERIOD_NS (5 * NS_PER_S)
@@ -67,9 +67,11 @@ static void decide(struct space_quota *quota)
     store_settings_get(common->store, &settings);
     store_history_get(common->store, &history);
     uint64_t present = settings.quota_of_disks;
-    struct entry_request request = {.kind = ENTRY_QUOTA, .default_quota = space_quota_for(smallest, present, history.live)};
+    struct entry_request request = {
+        .kind = ENTRY_QUOTA, .default_quota = space_quota_for(smallest, present, history.live)};
     if ((present || quota->is_founder) && request.default_quota != present &&
-        proposer_propose_own(quota->proposer, common->raft, &request, clock_wall_ns(common->clock)) == ERR_OK)
+        proposer_propose_own(quota->proposer, common->raft, &request,
+                             clock_wall_ns(common->clock)) == ERR_OK)
         common_wake(common);
 }
 
@@ -83,7 +85,8 @@ static bool end(void *part)
     int64_t now = common_now(common);
     if (now >= quota->tell_ns)
         tell(quota);
-    if (now >= quota->decide_ns && raft_role(common->raft) == RAFT_LEADER && !common_store_is_held(common))
+    if (now >= quota->decide_ns && raft_role(common->raft) == RAFT_LEADER &&
+        !common_store_is_held(common))
         decide(quota);
     return false;
 }

@@ -26,11 +26,21 @@ static void on_frame(void *part, raft_id from, uint32_t kind, struct bytes from_
     struct transfer *transfer = part;
     struct cursor cursor = cursor_of(from_bytes);
     switch (kind) {
-    case TRANSFER_KIND_ASK: transfer_on_ask(transfer, from, &cursor); break;
-    case TRANSFER_KIND_CHUNK: transfer_on_chunk(transfer, from, &cursor); break;
-    case TRANSFER_KIND_DONE: transfer_on_done(transfer, from, &cursor); break;
-    case TRANSFER_KIND_WANTED: transfer_on_wanted(transfer, from); break;
-    case TRANSFER_KIND_OFFER: transfer_on_offer(transfer, from, &cursor); break;
+    case TRANSFER_KIND_ASK:
+        transfer_on_ask(transfer, from, &cursor);
+        break;
+    case TRANSFER_KIND_CHUNK:
+        transfer_on_chunk(transfer, from, &cursor);
+        break;
+    case TRANSFER_KIND_DONE:
+        transfer_on_done(transfer, from, &cursor);
+        break;
+    case TRANSFER_KIND_WANTED:
+        transfer_on_wanted(transfer, from);
+        break;
+    case TRANSFER_KIND_OFFER:
+        transfer_on_offer(transfer, from, &cursor);
+        break;
     }
     common_wake(transfer->common);
 }
@@ -54,7 +64,10 @@ static bool is_idle(const void *part)
     return !transfer->out.work.in_flight && !transfer->in.work.in_flight;
 }
 
-static bool uses_store(const void *part) { return !is_idle(part); }
+static bool uses_store(const void *part)
+{
+    return !is_idle(part);
+}
 
 static void release(void *part)
 {

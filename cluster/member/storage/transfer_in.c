@@ -1,9 +1,12 @@
-/* Receives a state: asks for chunks and writes them. transfer_install.c verifies them and replaces the store.
+/* Receives a state: asks for chunks and writes them. transfer_install.c verifies them and replaces
+ * the store.
  *
  *   IDLE -> FETCHING -> FINISHING -> FINISHED -> STEPPED -> MARKED -> INSTALLING -> IDLE
  *              |            |            |          |         |
- *              `------------+------------+----------'         | (one that the member fetched by itself goes
- *                                        |                    |  from FINISHED to MARKED: its log has all
+ *              `------------+------------+----------'         | (one that the member fetched by
+ *                                                             itself goes
+ *                                        |                    |  from FINISHED to MARKED: its log
+ *                                                                has all
  *                                        v                    |  that the store holds)
  *                                    DISCARDING               '
  *        the sender is silent; the files are no good; the core ignores the snapshot
@@ -76,7 +79,8 @@ static void discard_done(struct worker_job *job)
     struct raft_message *next = transfer->next;
     transfer->in.work.in_flight = false;
     transfer->next = NULL;
-    transfer_in_forget(transfer);       /* what could not be removed is removed at the next arrival, or start */
+    /* what could not be removed is removed at the next arrival, or start */
+    transfer_in_forget(transfer);
     if (next)
         common_failed(common, transfer_offered(transfer, next));
     raft_message_free(&common->mem, next);
@@ -228,7 +232,7 @@ static void write_done(struct worker_job *job)
     struct common *common = transfer->common;
     struct transfer_in *in = &transfer->in;
     in->work.in_flight = false;
-    in->heard_ns = common_now(common);      /* what came while this took long is still to be looked at */
+    in->heard_ns = common_now(common); /* what came while this took long is still to be looked at */
     buf_release(&in->arrived[0]);
     in->arrived_count--;
     memmove(&in->arrived[0], &in->arrived[1], in->arrived_count * sizeof in->arrived[0]);
@@ -261,7 +265,7 @@ void transfer_on_chunk(struct transfer *transfer, raft_id from, struct cursor *c
     if (in->state != IN_FETCHING || !in->has_begun || cursor->failed || from != in->message->from ||
         id != in->manifest.id || is_complete(in, in->expected) || at.file != in->expected.file ||
         at.offset != in->expected.offset || in->arrived_count == TRANSFER_REQUESTS_MAX)
-        return;         /* asked for twice, or of an earlier arrival */
+        return; /* asked for twice, or of an earlier arrival */
     uint64_t rest = in->manifest.files[at.file].size - at.offset;
     if (cursor->rest.size != (rest < TRANSFER_CHUNK_BYTES ? rest : TRANSFER_CHUNK_BYTES))
         return;
@@ -281,8 +285,9 @@ static bool is_at_work(const struct transfer_in *in)
     return (in->state == IN_FETCHING || in->state == IN_FINISHING) && in->work.in_flight;
 }
 
-/* Returns when the sender needs the next sign of life: it gives up a silent receiver, and a slow disk may take long to
- * write or to verify. After TRANSFER_WORK_NS there is none any more, because others want the sender's copy. */
+/* Returns when the sender needs the next sign of life: it gives up a silent receiver, and a slow
+ * disk may take long to write or to verify. After TRANSFER_WORK_NS there is none any more, because
+ * others want the sender's copy. */
 static int64_t next_sign_ns(const struct transfer_in *in)
 {
     int64_t next = in->asked_ns + TRANSFER_RETRY_NS;
@@ -340,7 +345,7 @@ bool transfer_in_turn(struct transfer *transfer)
         in->state = IN_STEPPED;
         common_failed(common, raft_step(common->raft, in->message));
         return true;
-    case IN_STEPPED:        /* its ready came, and did not ask for it */
+    case IN_STEPPED: /* its ready came, and did not ask for it */
         if (!raft_has_ready(common->raft))
             transfer_in_discard(transfer);
         return false;

@@ -1,5 +1,5 @@
-/* Puts a state that has arrived in place: verifies it, makes it durable, and replaces the store when the mark is
- * durable. */
+/* Puts a state that has arrived in place: verifies it, makes it durable, and replaces the store
+ * when the mark is durable. */
 #include "cluster/member/storage/transfer_internal.h"
 
 #include <inttypes.h>
@@ -37,7 +37,8 @@ static void finish_done(struct worker_job *job)
     if (in->work.code != ERR_OK) {
         transfer_in_give_up(transfer, in->work.err.text);
     } else if (!fits(in)) {
-        transfer_in_give_up(transfer, "the state that arrived is of another index than its snapshot");
+        transfer_in_give_up(transfer,
+                            "the state that arrived is of another index than its snapshot");
     } else {
         transfer_in_say_done(transfer, NULL);
         in->state = IN_FINISHED;

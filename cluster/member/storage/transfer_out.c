@@ -1,7 +1,8 @@
 /* Sends a state: makes a copy of the store, and reads the chunks that the receiver asks for.
  *
- * When the receiver is silent for TRANSFER_PATIENCE_NS, the copy is closed and the core learns that the snapshot failed.
- * A copy that the core asked for and did not use is closed after the same time.
+ * When the receiver is silent for TRANSFER_PATIENCE_NS, the copy is closed and the core learns that
+ * the snapshot failed. A copy that the core asked for and did not use is closed after the same
+ * time.
  */
 #include "cluster/member/storage/transfer_internal.h"
 
@@ -71,19 +72,21 @@ static void copy_run(struct worker_job *job)
         home_copy_open(common->home, store_backend(common->store), &out->copy, &out->work.err);
 }
 
-/* Waits longer after each failure, up to 1.6 s, and tells of the first, second, fourth and so on. */
+/* Waits longer after each failure, up to 1.6 s, and tells of the first, second, fourth and so
+ * on. */
 static void back_off(struct transfer *transfer, const char *whom, struct bytes why)
 {
     struct transfer_out *out = &transfer->out;
-    out->again_ns = common_now(transfer->common) + (50 * NS_PER_MS << (out->failures < 5 ? out->failures : 5));
+    out->again_ns =
+        common_now(transfer->common) + (50 * NS_PER_MS << (out->failures < 5 ? out->failures : 5));
     if (!(out->failures & (out->failures + 1)) || out->failures % 256 == 255)
-        common_notice(transfer->common, KV_NOTICE_TRANSFER, "the store cannot be sent to %s: %.*s", whom, (int)why.size,
-                      (const char *)why.data);
+        common_notice(transfer->common, KV_NOTICE_TRANSFER, "the store cannot be sent to %s: %.*s",
+                      whom, (int)why.size, (const char *)why.data);
     out->failures++;
 }
 
-/* Forgets a copy that failed (disk full, or files removed meanwhile) or is wanted no more; the core asks again. Returns
- * false if it is good. */
+/* Forgets a copy that failed (disk full, or files removed meanwhile) or is wanted no more; the core
+ * asks again. Returns false if it is good. */
 static bool copy_failed(struct transfer *transfer)
 {
     struct common *common = transfer->common;
@@ -183,7 +186,8 @@ static void checkpoint_done(struct worker_job *job)
 static void begin(struct transfer *transfer)
 {
     struct common *common = transfer->common;
-    if (transfer->out.state != OUT_IDLE || !common->home || common->stopping || common_now(common) < transfer->out.again_ns)
+    if (transfer->out.state != OUT_IDLE || !common->home || common->stopping ||
+        common_now(common) < transfer->out.again_ns)
         return;
     to_state(transfer, OUT_CHECKPOINT);
     common_wake(common);
@@ -238,8 +242,8 @@ static void chunk_run(struct worker_job *job)
     buf_append_le32(&out->chunk, (uint32_t)chunk->file);
     buf_append_le64(&out->chunk, chunk->offset);
     uint8_t *place = buf_extend(&out->chunk, chunk->size);
-    out->work.code = home_copy_read(out->copy, chunk->file, chunk->offset, place, chunk->size,
-                                    &out->work.err);
+    out->work.code =
+        home_copy_read(out->copy, chunk->file, chunk->offset, place, chunk->size, &out->work.err);
 }
 
 static void chunk_next(struct transfer *transfer);
@@ -254,8 +258,7 @@ static void chunk_done(struct worker_job *job)
     } else if (out->work.code == ERR_OK) {
         (void)transfer_say(transfer, out->to, TRANSFER_KIND_CHUNK, buf_bytes(&out->chunk));
         out->request_count--;
-        memmove(&out->requests[0], &out->requests[1],
-                out->request_count * sizeof out->requests[0]);
+        memmove(&out->requests[0], &out->requests[1], out->request_count * sizeof out->requests[0]);
         chunk_next(transfer);
     } else {
         out_report(transfer, true);
@@ -334,13 +337,15 @@ void transfer_on_done(struct transfer *transfer, raft_id from, struct cursor *cu
     struct transfer_out *out = &transfer->out;
     uint64_t id = cursor_le64(cursor);
     bool arrived = cursor_u8(cursor) == 1;
-    if (cursor->failed || out->state != OUT_SENDING || from != out->to || !out->copy || id != out->copy->manifest.id)
+    if (cursor->failed || out->state != OUT_SENDING || from != out->to || !out->copy ||
+        id != out->copy->manifest.id)
         return;
     if (arrived) {
         out->failures = 0;
         common_end_notice(transfer->common, KV_NOTICE_TRANSFER);
     } else {
-        back_off(transfer, common_name_of(transfer->common, from), cursor->rest.size ? cursor->rest : BYTES_LITERAL("see its log"));
+        back_off(transfer, common_name_of(transfer->common, from),
+                 cursor->rest.size ? cursor->rest : BYTES_LITERAL("see its log"));
     }
     out_report(transfer, !arrived);
 }
@@ -360,7 +365,8 @@ void transfer_out_turn(struct transfer *transfer)
 {
     struct common *common = transfer->common;
     struct transfer_out *out = &transfer->out;
-    bool may_begin = out->state == OUT_CHECKPOINT && !out->work.in_flight && !common_store_is_held(common);
+    bool may_begin =
+        out->state == OUT_CHECKPOINT && !out->work.in_flight && !common_store_is_held(common);
     if (may_begin && !out->needs_token) {
         transfer_job_start(transfer, &out->work, WORKER_WORK, beside_run, beside_done);
     } else if (may_begin && !transfer->applier->token.held) {

@@ -5,7 +5,7 @@
 
 #include "cluster/member/storage/snapshotter.h"
 
-#define LED_TURNS 2     /* of a leader without a store, before it hands over */
+#define LED_TURNS 2 /* of a leader without a store, before it hands over */
 
 void transfer_on_offer(struct transfer *transfer, raft_id from, struct cursor *cursor)
 {
@@ -28,8 +28,8 @@ void transfer_on_offer(struct transfer *transfer, raft_id from, struct cursor *c
     blob_unref(snapshot.data);
 }
 
-/* Returns another voter that has the whole log and a store; NOBODY: there is none yet. It returns each in turn, because
- * one that knows of its own removal never stands for election. */
+/* Returns another voter that has the whole log and a store; NOBODY: there is none yet. It returns
+ * each in turn, because one that knows of its own removal never stands for election. */
 static raft_id successor(const struct transfer *transfer)
 {
     struct raft_status status;
@@ -49,8 +49,8 @@ static raft_id successor(const struct transfer *transfer)
     return next != RAFT_NOBODY ? next : first;
 }
 
-/* Returns another member, each in turn; NOBODY: there is none. Learners too: a learner's store may reach the log where
- * those of the voters do not. */
+/* Returns another member, each in turn; NOBODY: there is none. Learners too: a learner's store may
+ * reach the log where those of the voters do not. */
 static raft_id next_member(struct transfer *transfer)
 {
     struct common *common = transfer->common;
@@ -71,13 +71,13 @@ static void ask_for_store(struct transfer *transfer, raft_id id)
 
 /* Leads without a store.
  *
- *   1. For LED_TURNS it waits for the followers that lack a store, too, to say so: two of them would hand over to each
- *      other for ever.
+ *   1. For LED_TURNS it waits for the followers that lack a store, too, to say so: two of them
+ *      would hand over to each other for ever.
  *   2. Then it hands over to a voter with a store and the whole log.
- *   3. If none takes over, it asks every member for its store: one with a store may know of its own removal, which this
- *      leader has not applied.
- *   4. If this member was removed itself, it steps down: the members that know it ignore this leader, and the others
- *      elect none while they hear it. */
+ *   3. If none takes over, it asks every member for its store: one with a store may know of its own
+ *      removal, which this leader has not applied.
+ *   4. If this member was removed itself, it steps down: the members that know it ignore this
+ *      leader, and the others elect none while they hear it. */
 static void lead_turn(struct transfer *transfer)
 {
     struct common *common = transfer->common;
@@ -114,8 +114,8 @@ void transfer_want_turn(struct transfer *transfer)
         lead_turn(transfer);
     else if (leader != RAFT_NOBODY)
         ask_for_store(transfer, leader);
-    /* Without a leader any member will do: the longest log may be this one, and hold changes of the membership that it
-     * cannot apply without a store, so that it does not stand for election. */
+    /* Without a leader any member will do: the longest log may be this one, and hold changes of the
+     * membership that it cannot apply without a store, so that it does not stand for election. */
     else if (common->leader_lost_ns && now - common->leader_lost_ns > TRANSFER_LEADERLESS_NS)
         ask_for_store(transfer, next_member(transfer));
 }

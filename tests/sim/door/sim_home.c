@@ -1,6 +1,9 @@
 #include "tests/sim/door/sim_home.h"
 
-static struct sim_home *sim_of(const struct home *home) { return container_of(home->ops, struct sim_home, ops); }
+static struct sim_home *sim_of(const struct home *home)
+{
+    return container_of(home->ops, struct sim_home, ops);
+}
 
 static bool fails(struct sim_home *sim, enum sim_home_fault fault)
 {
@@ -11,8 +14,8 @@ static bool fails(struct sim_home *sim, enum sim_home_fault fault)
     return true;
 }
 
-static enum err_code get(struct backend *backend, const struct backend_snapshot *snapshot, struct bytes key, struct buf *ret,
-                         struct err *err)
+static enum err_code get(struct backend *backend, const struct backend_snapshot *snapshot,
+                         struct bytes key, struct buf *ret, struct err *err)
 {
     struct sim_home *sim = container_of(backend->ops, struct sim_home, backend_ops);
     if (sim->is_applying && fails(sim, SIM_HOME_BAD_TABLE))
@@ -20,7 +23,8 @@ static enum err_code get(struct backend *backend, const struct backend_snapshot 
     return sim->real_backend->get(backend, snapshot, key, ret, err);
 }
 
-static enum err_code open_store(struct home *home, bool create, struct backend **ret, struct err *err)
+static enum err_code open_store(struct home *home, bool create, struct backend **ret,
+                                struct err *err)
 {
     struct sim_home *sim = sim_of(home);
     enum err_code code = sim->real->open(home, create, ret, err);
@@ -33,15 +37,16 @@ static enum err_code open_store(struct home *home, bool create, struct backend *
     return ERR_OK;
 }
 
-static enum err_code copy_open(struct home *home, struct backend *backend, struct home_copy **ret, struct err *err)
+static enum err_code copy_open(struct home *home, struct backend *backend, struct home_copy **ret,
+                               struct err *err)
 {
     if (fails(sim_of(home), SIM_HOME_NO_LINKS))
         return err_set(err, ERR_IO, "a table cannot be linked");
     return sim_of(home)->real->copy_open(home, backend, ret, err);
 }
 
-static enum err_code incoming_write(struct home *home, size_t file, uint64_t offset, struct bytes from,
-                                    struct home_position *ret, struct err *err)
+static enum err_code incoming_write(struct home *home, size_t file, uint64_t offset,
+                                    struct bytes from, struct home_position *ret, struct err *err)
 {
     if (fails(sim_of(home), SIM_HOME_LOST_WRITE))
         return err_set(err, ERR_IO, "a table cannot be written");

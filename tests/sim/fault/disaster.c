@@ -1,6 +1,8 @@
-/* Rollbacks, clones and recoveries. They break what the other checkers stand on, so one of them ends a run that has made progress,
- * with whatever members, logs and stores the faults have left. It checks:
- *   - an outcast (an older disk, a clone, a member of a replaced cluster) sends no raft message, ends, and starts no more;
+/* Rollbacks, clones and recoveries. They break what the other checkers stand on, so one of them
+ * ends a run that has made progress, with whatever members, logs and stores the faults have left.
+ * It checks:
+ *   - an outcast (an older disk, a clone, a member of a replaced cluster) sends no raft message,
+ *     ends, and starts no more;
  *   - no other member ends;
  *   - a recovered member has every confirmed write, the old file ids, and much higher revisions. */
 #include <inttypes.h>
@@ -16,14 +18,14 @@
 #include "tests/sim/fault/faults_internal.h"
 
 #define PATIENCE_NS (60 * NS_PER_S)
-#define CALM_NS (8 * NS_PER_S)          /* all that run have met again, and written down what they saw */
+#define CALM_NS (8 * NS_PER_S) /* all that run have met again, and written down what they saw */
 
 struct disaster {
     struct world *world;
-    struct sim_host *voters[WORLD_HOSTS_MAX];       /* that run, in a drawn order */
+    struct sim_host *voters[WORLD_HOSTS_MAX]; /* that run, in a drawn order */
     size_t count, majority;
-    struct sim_host *spare;             /* no member: it holds copies */
-    uint64_t outcasts, mute;            /* hosts that must retire; that must not speak before. A bit each */
+    struct sim_host *spare;  /* no member: it holds copies */
+    uint64_t outcasts, mute; /* hosts that must retire; that must not speak before. A bit each */
     struct kv_request request;
     struct kv_op op;
     struct node_ask ask;
@@ -40,7 +42,8 @@ static void check_written(void *context, uint64_t host, struct bytes bytes)
     struct disaster *disaster = context;
     size_t size;
     if (disaster->mute & bit(host) && frame_measure(bytes, &size))
-        world_fail(disaster->world, "host %" PRIu64 " is rolled back, cloned or replaced, and takes part", host);
+        world_fail(disaster->world,
+                   "host %" PRIu64 " is rolled back, cloned or replaced, and takes part", host);
 }
 
 static void crash(struct disaster *disaster, struct sim_host *host)
@@ -52,14 +55,16 @@ static void crash(struct disaster *disaster, struct sim_host *host)
 static void start(struct disaster *disaster, struct sim_host *host)
 {
     if (host->state == HOST_DOWN && !sim_host_start(host, NULL, 0, 0))
-        world_fail(disaster->world, "host %" PRIu64 " does not start: %s", host->number, host->last_refusal);
+        world_fail(disaster->world, "host %" PRIu64 " does not start: %s", host->number,
+                   host->last_refusal);
 }
 
 static void check_end(struct disaster *disaster, struct sim_host *host, const struct err *err)
 {
     crash(disaster, host);
     if (err->code != ERR_RETIRED || !(disaster->outcasts & bit(host->number)))
-        world_fail(disaster->world, "host %" PRIu64 " ends in a disaster: %s", host->number, err->text);
+        world_fail(disaster->world, "host %" PRIu64 " ends in a disaster: %s", host->number,
+                   err->text);
     else if (sim_host_start(host, NULL, 0, 0))
         world_fail(disaster->world, "host %" PRIu64 " has retired, and starts again", host->number);
     disaster->outcasts &= ~bit(host->number);
@@ -126,7 +131,8 @@ static void await(struct disaster *disaster, const struct sim_host *host)
     disaster->is_answered = false;
     run(disaster, PATIENCE_NS, &disaster->is_answered);
     if (!disaster->is_answered || (disaster->code && disaster->code != ERR_SESSION_LOST))
-        world_stuck(disaster->world, "host %" PRIu64 " does not serve in a disaster: %s", host->number, err_name(disaster->code));
+        world_stuck(disaster->world, "host %" PRIu64 " does not serve in a disaster: %s",
+                    host->number, err_name(disaster->code));
 }
 
 /* Asks again if a leader whose clock is far ahead has ended the session. */
@@ -134,8 +140,11 @@ static void put(struct disaster *disaster, struct sim_host *host)
 {
     disaster->op = (struct kv_op){.kind = KV_OP_PUT, .put.key = BYTES_LITERAL("/disaster")};
     for (disaster->code = ERR_SESSION_LOST; disaster->code && !disaster->world->has_failed;) {
-        disaster->request = (struct kv_request){.kind = KV_TXN, .txn = {.success = &disaster->op, .success_count = 1},
-                                                .timeout_ms = PATIENCE_NS / NS_PER_MS / 2, .done = on_put};
+        disaster->request =
+            (struct kv_request){.kind = KV_TXN,
+                                .txn = {.success = &disaster->op, .success_count = 1},
+                                .timeout_ms = PATIENCE_NS / NS_PER_MS / 2,
+                                .done = on_put};
         kv_submit(node_kv(host->node), &disaster->request);
         await(disaster, host);
     }
@@ -146,8 +155,10 @@ static void announce(struct disaster *disaster, struct sim_host *host)
 {
     if (disaster->world->has_failed)
         return;
-    disaster->ask = (struct node_ask){.kind = NODE_ASK_UPDATE, .member.id = host->identity.member_id,
-                                      .timeout_ms = PATIENCE_NS / NS_PER_MS / 2, .done = on_asked};
+    disaster->ask = (struct node_ask){.kind = NODE_ASK_UPDATE,
+                                      .member.id = host->identity.member_id,
+                                      .timeout_ms = PATIENCE_NS / NS_PER_MS / 2,
+                                      .done = on_asked};
     memcpy(disaster->ask.member.address, host->address, sizeof host->address);
     node_ask(host->node, &disaster->ask);
     await(disaster, host);
@@ -155,7 +166,8 @@ static void announce(struct disaster *disaster, struct sim_host *host)
 
 /* ---- rollbacks and clones: of the first voter ---- */
 
-/* The second voter remembers, and is slow to answer. As many others as can be spared were away, and know nothing. */
+/* The second voter remembers, and is slow to answer. As many others as can be spared were away, and
+ * know nothing. */
 static void roll_back(struct disaster *disaster)
 {
     struct world *world = disaster->world;
@@ -163,7 +175,8 @@ static void roll_back(struct disaster *disaster)
     for (size_t i = disaster->majority; i < disaster->count; i++)
         crash(disaster, disaster->voters[i]);
     sim_host_copy(disaster->spare, host);
-    for (uint64_t starts = faults_below(world, 2) * faults_below(world, LINEAGE_STARTS + 3); starts > 0; starts--) {
+    for (uint64_t starts = faults_below(world, 2) * faults_below(world, LINEAGE_STARTS + 3);
+         starts > 0; starts--) {
         crash(disaster, host);
         start(disaster, host);
         put(disaster, host);
@@ -174,7 +187,8 @@ static void roll_back(struct disaster *disaster)
     if (faults_below(world, 2))
         crash_all(disaster);
     sim_host_copy(host, disaster->spare);
-    for (uint64_t starts = faults_below(world, 20); starts > 0; starts--) {     /* its log grows past what was seen */
+    /* its log grows past what was seen */
+    for (uint64_t starts = faults_below(world, 20); starts > 0; starts--) {
         start(disaster, host);
         crash(disaster, host);
     }
@@ -186,7 +200,8 @@ static void roll_back(struct disaster *disaster)
     faults_count(world, WORLD_rollbacks);
 }
 
-/* A machine comes back with its memory, and has written past what was seen: only its beat is old. */
+/* A machine comes back with its memory, and has written past what was seen: only its beat is
+ * old. */
 static void resume_machine(struct disaster *disaster)
 {
     struct sim_host *host = disaster->voters[0];
@@ -211,7 +226,7 @@ static void clone_running(struct disaster *disaster)
     start(disaster, disaster->spare);
     start_voters(disaster, 1);
     run(disaster, CALM_NS, NULL);
-    if (!disaster->outcasts)            /* else a write would hide it, by making the clone older */
+    if (!disaster->outcasts) /* else a write would hide it, by making the clone older */
         put(disaster, disaster->voters[0]);
     faults_count(disaster->world, WORLD_clones);
 }
@@ -238,8 +253,11 @@ static void move_disk(struct disaster *disaster)
 static enum err_code try_recovery(struct disaster *disaster, struct sim_host *host, struct err *err)
 {
     struct recovery_summary summary;
-    struct opening_options options = {.folder = &disaster->folder, .clock = &host->clock, .seed = rand_u64(&host->rand),
-                                      .level = host->level, .segment_size = SEGMENT_SIZE_MIN};
+    struct opening_options options = {.folder = &disaster->folder,
+                                      .clock = &host->clock,
+                                      .seed = rand_u64(&host->rand),
+                                      .level = host->level,
+                                      .segment_size = SEGMENT_SIZE_MIN};
     enum err_code code = datadir_read_identity(&disaster->folder, err);
     if (!code)
         code = opening_begin(&disaster->opening, &options, err);
@@ -254,7 +272,8 @@ static void recover_folder(struct disaster *disaster, struct sim_host *host)
     static char nowhere[] = "";
     struct world *world = disaster->world;
     struct err err = {0};
-    disaster->folder = (struct datadir){.path = nowhere, .lock_fd = -1, .disk = sim_disk_door(host->disk)};
+    disaster->folder =
+        (struct datadir){.path = nowhere, .lock_fd = -1, .disk = sim_disk_door(host->disk)};
     CHECK(datadir_set_identity(&disaster->folder, &host->identity, &err) == ERR_OK);
     for (uint64_t deaths = faults_below(world, 6); deaths > 0; deaths--) {
         sim_disk_stop(host->disk, sim_disk_calls(host->disk) + 1 + faults_below(world, 150));
@@ -281,12 +300,15 @@ static uint64_t hash_keys(struct store *store)
     CHECK(store_range(store, &all, &arena, &found, &revision, &err) == ERR_OK);
     for (size_t i = 0; i < found.count; i++)
         if (!found.items[i].lease)
-            hash = hash_bytes(hash_bytes(hash + (uint64_t)found.items[i].mod_revision, found.items[i].key), found.items[i].value);
+            hash = hash_bytes(
+                hash_bytes(hash + (uint64_t)found.items[i].mod_revision, found.items[i].key),
+                found.items[i].value);
     arena_release(&arena);
     return hash;
 }
 
-/* All hosts die in the instant of an answer. The old ones come back; a survivor that has moved reaches them a little late. */
+/* All hosts die in the instant of an answer. The old ones come back; a survivor that has moved
+ * reaches them a little late. */
 static void recover(struct disaster *disaster)
 {
     struct world *world = disaster->world;
@@ -306,9 +328,12 @@ static void recover(struct disaster *disaster)
         return;
     struct store *store = node_store(host->node);
     if (hash_keys(store) != hash)
-        world_fail(world, "host %" PRIu64 " is recovered, and has lost a confirmed write", host->number);
-    if (store_client_floor(store) < revision + RESTORE_REVISION_GAP || store_origin(store) != origin)
-        world_fail(world, "host %" PRIu64 " is recovered with old revisions, or new file ids", host->number);
+        world_fail(world, "host %" PRIu64 " is recovered, and has lost a confirmed write",
+                   host->number);
+    if (store_client_floor(store) < revision + RESTORE_REVISION_GAP ||
+        store_origin(store) != origin)
+        world_fail(world, "host %" PRIu64 " is recovered with old revisions, or new file ids",
+                   host->number);
     for (size_t i = 1; i < disaster->count; i++)
         cast_out(disaster, disaster->voters[i], !moves);
     start_voters(disaster, 1);
@@ -318,7 +343,8 @@ static void recover(struct disaster *disaster)
 
 /* ---- the phase ---- */
 
-/* Lists the voters of the core, and ends all other hosts. Returns false if they are too few, or of the first release. */
+/* Lists the voters of the core, and ends all other hosts. Returns false if they are too few, or of
+ * the first release. */
 static bool gather(struct disaster *disaster)
 {
     struct world *world = disaster->world;
@@ -328,7 +354,8 @@ static bool gather(struct disaster *disaster)
     disaster->majority = voters.count / 2 + 1;
     for (size_t i = 0; i < world->host_count; i++) {
         struct sim_host *host = &world->hosts[i];
-        if (!host->node || !(world->core & bit(host->number)) || !raft_id_set_contains(&voters, host->number)) {
+        if (!host->node || !(world->core & bit(host->number)) ||
+            !raft_id_set_contains(&voters, host->number)) {
             crash(disaster, host);
             continue;
         }
@@ -343,7 +370,8 @@ static bool gather(struct disaster *disaster)
 
 void disaster_run(struct world *world)
 {
-    static void (*const kinds[])(struct disaster *) = {roll_back, roll_back, resume_machine, clone_running, move_disk, recover};
+    static void (*const kinds[])(struct disaster *) = {roll_back,     roll_back, resume_machine,
+                                                       clone_running, move_disk, recover};
     struct disaster *disaster = mem_xzalloc(sizeof *disaster);
     disaster->world = world;
     sim_net_on_written(world->net, check_written, disaster);
@@ -357,7 +385,8 @@ void disaster_run(struct world *world)
         kinds[kind](disaster);
     run(disaster, disaster->outcasts ? CALM_NS : 0, NULL);
     if (disaster->outcasts)
-        world_fail(world, "host %d is rolled back, cloned or replaced, and runs on", __builtin_ctzll(disaster->outcasts));
+        world_fail(world, "host %d is rolled back, cloned or replaced, and runs on",
+                   __builtin_ctzll(disaster->outcasts));
     crash_all(disaster);
     sim_net_on_written(world->net, NULL, NULL);
     free(disaster);

@@ -1,4 +1,5 @@
-/* Tokens, passwords, and what is written in signed tokens. The tokens that another library has signed: tests/script/auth. */
+/* Tokens, passwords, and what is written in signed tokens. The tokens that another library has
+ * signed: tests/script/auth. */
 #include "tests/test.h"
 
 #include <unistd.h>
@@ -31,7 +32,7 @@ static void test_tokens(void **state)
     (void)given("c", 3, other);
     tokens_add(&tokens, &one, 1000);
     tokens_add(&tokens, &two, 1050);
-    tokens_add(&tokens, &one, 1050);            /* a repeated entry */
+    tokens_add(&tokens, &one, 1050); /* a repeated entry */
     assert_true(tokens_find(&tokens, a, 1099, &client));
     assert_bytes_equal(client.user, B("a"));
     assert_int_equal(client.revision, 7);
@@ -54,7 +55,7 @@ static void test_passwords(void **state)
     memset(text, 'x', sizeof(text));
     assert_ok(password_hash(B("secret"), PASSWORD_COST_MIN, &hash, &err));
     assert_ok(password_hash(B("secret"), PASSWORD_COST_MIN, &again, &err));
-    assert_false(bytes_equal(buf_bytes(&hash), buf_bytes(&again)));     /* each has its salt */
+    assert_false(bytes_equal(buf_bytes(&hash), buf_bytes(&again))); /* each has its salt */
     assert_true(bytes_starts_with(buf_bytes(&hash), B("$2b$04$")));
     assert_true(password_fits(B("secret"), buf_bytes(&hash)));
     assert_false(password_fits(B("Secret"), buf_bytes(&hash)));
@@ -62,7 +63,8 @@ static void test_passwords(void **state)
     assert_false(password_fits(B("secret\0x"), buf_bytes(&hash)));
     assert_false(password_fits(B("secret"), BYTES_EMPTY));
     assert_false(password_fits(B("secret"), B("$2b$04$CCCCCCCCCCCCCCCCCCCCC.")));
-    assert_err(password_hash(bytes_of(text, sizeof(text)), PASSWORD_COST_MIN, &hash, &err), TOO_BIG);
+    assert_err(password_hash(bytes_of(text, sizeof(text)), PASSWORD_COST_MIN, &hash, &err),
+               TOO_BIG);
     assert_err(password_hash(B("a\0b"), PASSWORD_COST_MIN, &hash, &err), INVALID);
     buf_release(&hash);
     buf_release(&again);
@@ -73,12 +75,15 @@ static void test_passwords(void **state)
 static void test_claims(void **state)
 {
     static const struct {
-        const char *text, *name;        /* name NULL: there is no such member, or text is no object */
+        const char *text, *name; /* name NULL: there is no such member, or text is no object */
         uint64_t revision;
     } cases[] = {
         {"{\"username\":\"a\",\"revision\":3}", "a", 3},
-        {" { \"x\" : [ {\"username\":\"no\"}, 1.5, true ] , \"revision\" : 3e2 , \"username\" : \"b\" } ", "b", 300},
-        {"{\"username\":\"\\u00fc\\\"\\ud83d\\ude00\",\"revision\":0}", "\303\274\"\360\237\230\200", 0},
+        {" { \"x\" : [ {\"username\":\"no\"}, 1.5, true ] , \"revision\" : 3e2 , \"username\" : "
+         "\"b\" } ",
+         "b", 300},
+        {"{\"username\":\"\\u00fc\\\"\\ud83d\\ude00\",\"revision\":0}",
+         "\303\274\"\360\237\230\200", 0},
         {"{\"username\":\"a\",\"username\":\"b\",\"revision\":1}", "b", 1},
         {"{\"username\":7,\"revision\":1}", NULL, 0},
         {"{\"username\":\"a\",\"revision\":\"1\"}", NULL, 0},
@@ -87,7 +92,8 @@ static void test_claims(void **state)
         {"{\"username\":\"a\",\"revision\":1}x", NULL, 0},
         {"{\"username\":\"a\" \"revision\":1}", NULL, 0},
         {"{\"username\":\"\\ud83d\",\"revision\":1}", NULL, 0},
-        {"{\"x\":[[[[[[[[[[[[[[[[[[[[]]]]]]]]]]]]]]]]]]]],\"username\":\"a\",\"revision\":1}", NULL, 0},
+        {"{\"x\":[[[[[[[[[[[[[[[[[[[[]]]]]]]]]]]]]]]]]]]],\"username\":\"a\",\"revision\":1}", NULL,
+         0},
         {"[]", NULL, 0},
         {"", NULL, 0},
     };
@@ -96,7 +102,8 @@ static void test_claims(void **state)
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct bytes text = bytes_of_text(cases[i].text), name = BYTES_EMPTY;
         uint64_t revision = 0;
-        bool found = claims_text(text, "username", &arena, &name) && claims_number(text, "revision", &arena, &revision);
+        bool found = claims_text(text, "username", &arena, &name) &&
+                     claims_number(text, "revision", &arena, &revision);
         if (found != (cases[i].name != NULL))
             fail_msg("%s", cases[i].text);
         if (found)
@@ -109,7 +116,8 @@ static void test_claims(void **state)
 
 static void test_base64(void **state)
 {
-    static const char *const pairs[][2] = {{"", ""}, {"f", "Zg"}, {"fo", "Zm8"}, {"foo", "Zm9v"}, {"\377\376", "__4"}};
+    static const char *const pairs[][2] = {
+        {"", ""}, {"f", "Zg"}, {"fo", "Zm8"}, {"foo", "Zm9v"}, {"\377\376", "__4"}};
     struct buf text = {0};
     (void)state;
     for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
@@ -122,7 +130,7 @@ static void test_base64(void **state)
     }
     assert_false(claims_decode(B("Zg=="), &text));
     assert_false(claims_decode(B("Z"), &text));
-    assert_false(claims_decode(B("Zh"), &text));       /* bits that belong to nothing */
+    assert_false(claims_decode(B("Zh"), &text)); /* bits that belong to nothing */
     buf_release(&text);
 }
 
@@ -140,14 +148,16 @@ static struct jwt *jwt_of(const char *options)
 /* In the working directory. */
 static void make_keys(void)
 {
-    int status = system("exec 2>/dev/null; set -e\n"
-                  "openssl genpkey -algorithm rsa -pkeyopt rsa_keygen_bits:2048 -out rsa\n"
-                  "openssl genpkey -algorithm ed25519 -out ed\n"
-                  "for curve in P-256 P-384 P-521; do\n"
-                  "    openssl genpkey -algorithm ec -pkeyopt ec_paramgen_curve:$curve -out $curve\n"
-                  "done\n"
-                  "for key in rsa ed P-256 P-384 P-521; do openssl pkey -in $key -pubout -out $key.pub; done\n"
-                  "printf 'not so secret' >hmac");
+    int status =
+        system("exec 2>/dev/null; set -e\n"
+               "openssl genpkey -algorithm rsa -pkeyopt rsa_keygen_bits:2048 -out rsa\n"
+               "openssl genpkey -algorithm ed25519 -out ed\n"
+               "for curve in P-256 P-384 P-521; do\n"
+               "    openssl genpkey -algorithm ec -pkeyopt ec_paramgen_curve:$curve -out $curve\n"
+               "done\n"
+               "for key in rsa ed P-256 P-384 P-521; do openssl pkey -in $key -pubout -out "
+               "$key.pub; done\n"
+               "printf 'not so secret' >hmac");
     if (status != 0)
         abort();
 }
@@ -155,8 +165,9 @@ static void make_keys(void)
 static void test_methods(void **state)
 {
     static const char *const methods[][2] = {
-        {"HS256", "hmac"}, {"HS512", "hmac"},  {"RS256", "rsa"},   {"RS384", "rsa"},   {"PS256", "rsa"},
-        {"PS512", "rsa"},  {"ES256", "P-256"}, {"ES384", "P-384"}, {"ES512", "P-521"}, {"EdDSA", "ed"},
+        {"HS256", "hmac"},  {"HS512", "hmac"}, {"RS256", "rsa"},   {"RS384", "rsa"},
+        {"PS256", "rsa"},   {"PS512", "rsa"},  {"ES256", "P-256"}, {"ES384", "P-384"},
+        {"ES512", "P-521"}, {"EdDSA", "ed"},
     };
     struct auth_client client = {B("a \"name\""), 12}, found;
     struct arena arena = {0};
@@ -164,10 +175,12 @@ static void test_methods(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++) {
         struct buf token = {0};
-        (void)snprintf(options, sizeof(options), "sign-method=%s,priv-key=%s,ttl=1m", methods[i][0], methods[i][1]);
+        (void)snprintf(options, sizeof(options), "sign-method=%s,priv-key=%s,ttl=1m", methods[i][0],
+                       methods[i][1]);
         struct jwt *jwt = jwt_of(options), *reader = jwt;
         if (strcmp(methods[i][1], "hmac") != 0) {
-            (void)snprintf(options, sizeof(options), "sign-method=%s,pub-key=%s.pub", methods[i][0], methods[i][1]);
+            (void)snprintf(options, sizeof(options), "sign-method=%s,pub-key=%s.pub", methods[i][0],
+                           methods[i][1]);
             reader = jwt_of(options);
             assert_false(jwt_make(reader, &client, 1000, &token));
         }
@@ -176,7 +189,7 @@ static void test_methods(void **state)
         assert_bytes_equal(found.user, client.user);
         assert_int_equal(found.revision, 12);
         assert_false(jwt_read(reader, buf_bytes(&token), 1060, &arena, &found));
-        for (size_t at = 0; at < token.size; at += 7) {         /* one letter is another one */
+        for (size_t at = 0; at < token.size; at += 7) { /* one letter is another one */
             uint8_t letter = token.data[at];
             token.data[at] = letter == 'A' ? 'B' : 'A';
             assert_false(jwt_read(reader, buf_bytes(&token), 1000, &arena, &found));
@@ -193,7 +206,8 @@ static void test_methods(void **state)
 /* The method is not the token's to choose: "none", or the public key as the secret of an HMAC. */
 static void test_forged(void **state)
 {
-    struct jwt *reader = jwt_of("sign-method=RS256,pub-key=rsa.pub"), *forger = jwt_of("sign-method=HS256,priv-key=rsa.pub");
+    struct jwt *reader = jwt_of("sign-method=RS256,pub-key=rsa.pub"),
+               *forger = jwt_of("sign-method=HS256,priv-key=rsa.pub");
     struct auth_client client = {B("root"), 1}, found;
     struct arena arena = {0};
     struct buf token = {0};
@@ -275,8 +289,9 @@ int main(void)
 {
     char *folder = test_folder_new();
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_tokens),  cmocka_unit_test(test_passwords), cmocka_unit_test(test_claims),
-        cmocka_unit_test(test_base64),  cmocka_unit_test(test_methods),   cmocka_unit_test(test_forged),
+        cmocka_unit_test(test_tokens),  cmocka_unit_test(test_passwords),
+        cmocka_unit_test(test_claims),  cmocka_unit_test(test_base64),
+        cmocka_unit_test(test_methods), cmocka_unit_test(test_forged),
         cmocka_unit_test(test_options), cmocka_unit_test(test_access),
     };
     if (chdir(folder) != 0)

@@ -1,5 +1,6 @@
-/* Users, roles and permissions as entries: each refusal in etcd's words, what a client may do with which rights, and that
- * a store decides the same after it was opened again. Intervals are compared with a plain model. */
+/* Users, roles and permissions as entries: each refusal in etcd's words, what a client may do with
+ * which rights, and that a store decides the same after it was opened again. Intervals are compared
+ * with a plain model. */
 #include "tests/unit/mvcc/tree_fixture.h"
 
 #include "mvcc/store/store_internal.h"
@@ -30,7 +31,8 @@ static const struct auth_client *as(struct tree *tree, const char *user)
 }
 
 /* The text of the refusal; "": it was done. client NULL: the host. */
-static const char *apply_as(struct tree *tree, const struct auth_client *client, struct entry_request request)
+static const char *apply_as(struct tree *tree, const struct auth_client *client,
+                            struct entry_request request)
 {
     request.has_client = client != NULL;
     if (client)
@@ -38,7 +40,8 @@ static const char *apply_as(struct tree *tree, const struct auth_client *client,
     return tree_apply(tree, &request, NULL) ? tree->err.text : "";
 }
 
-static const char *change_as(struct tree *tree, const struct auth_client *client, struct auth_change change)
+static const char *change_as(struct tree *tree, const struct auth_client *client,
+                             struct auth_change change)
 {
     return apply_as(tree, client, (struct entry_request){.kind = ENTRY_AUTH, .auth = change});
 }
@@ -47,9 +50,11 @@ static const char *change_as(struct tree *tree, const struct auth_client *client
 #define DO(...) assert_string_equal(CHANGE(__VA_ARGS__), "")
 #define REFUSED(text, ...) assert_string_equal(CHANGE(__VA_ARGS__), text)
 
-static const char *grant(struct tree *tree, const char *role, const char *key, struct bytes end, unsigned rights)
+static const char *grant(struct tree *tree, const char *role, const char *key, struct bytes end,
+                         unsigned rights)
 {
-    return CHANGE(.action = AUTH_ROLE_GRANT, .role = bytes_of_text(role), .permission = {bytes_of_text(key), end, rights});
+    return CHANGE(.action = AUTH_ROLE_GRANT, .role = bytes_of_text(role),
+                  .permission = {bytes_of_text(key), end, rights});
 }
 
 /* User root, and user u with role r. */
@@ -77,13 +82,15 @@ static void test_refusals(void **state)
     REFUSED("user name not found", .action = AUTH_USER_PASSWORD, .user = B("u"), .hash = B(HASH));
     REFUSED("user name not found", .action = AUTH_USER_DELETE, .user = B("u"));
     REFUSED("user name not found", .action = AUTH_USER_REVOKE, .user = B("u"), .role = B("r"));
-    REFUSED("role is not granted to the user", .action = AUTH_USER_REVOKE, .user = B("root"), .role = B("root"));
+    REFUSED("role is not granted to the user", .action = AUTH_USER_REVOKE, .user = B("root"),
+            .role = B("root"));
     REFUSED("role name is empty", .action = AUTH_ROLE_ADD);
     DO(.action = AUTH_ROLE_ADD, .role = B("r"));
     REFUSED("role name already exists", .action = AUTH_ROLE_ADD, .role = B("r"));
     REFUSED("role name not found", .action = AUTH_ROLE_DELETE, .role = B("s"));
     REFUSED("role name not found", .action = AUTH_ROLE_REVOKE, .role = B("s"));
-    REFUSED("permission is not granted to the role", .action = AUTH_ROLE_REVOKE, .role = B("r"), .permission = {.key = B("a")});
+    REFUSED("permission is not granted to the role", .action = AUTH_ROLE_REVOKE, .role = B("r"),
+            .permission = {.key = B("a")});
     assert_string_equal(grant(tree, "s", "a", BYTES_EMPTY, AUTH_READ), "role name not found");
     assert_string_equal(grant(tree, "r", "a", BYTES_EMPTY, 0), "permission not given");
     assert_string_equal(grant(tree, "r", "", BYTES_EMPTY, AUTH_READ), "invalid auth management");
@@ -91,17 +98,20 @@ static void test_refusals(void **state)
     REFUSED("authentication is not enabled", .action = AUTH_TOKEN, .user = B("root"));
     DO(.action = AUTH_DISABLE);
     DO(.action = AUTH_USER_GRANT, .user = B("root"), .role = B("root"));
-    DO(.action = AUTH_USER_GRANT, .user = B("root"), .role = B("root"));      /* twice is fine */
+    DO(.action = AUTH_USER_GRANT, .user = B("root"), .role = B("root")); /* twice is fine */
     DO(.action = AUTH_ROLE_ADD, .role = B("root"));
     DO(.action = AUTH_ENABLE);
     DO(.action = AUTH_ENABLE);
     REFUSED("invalid auth management", .action = AUTH_USER_DELETE, .user = B("root"));
-    REFUSED("invalid auth management", .action = AUTH_USER_REVOKE, .user = B("root"), .role = B("root"));
+    REFUSED("invalid auth management", .action = AUTH_USER_REVOKE, .user = B("root"),
+            .role = B("root"));
     REFUSED("invalid auth management", .action = AUTH_ROLE_DELETE, .role = B("root"));
     char name[AUTH_NAME_SIZE_MAX + 2] = {0};
     memset(name, 'n', sizeof(name) - 1);
-    REFUSED("user and role names have at most 255 bytes", .action = AUTH_USER_ADD, .user = bytes_of_text(name));
-    REFUSED("user and role names have at most 255 bytes", .action = AUTH_ROLE_ADD, .role = bytes_of_text(name));
+    REFUSED("user and role names have at most 255 bytes", .action = AUTH_USER_ADD,
+            .user = bytes_of_text(name));
+    REFUSED("user and role names have at most 255 bytes", .action = AUTH_ROLE_ADD,
+            .role = bytes_of_text(name));
     tree_free(tree);
 }
 
@@ -116,8 +126,10 @@ static void test_limits(void **state)
         (void)snprintf(name, sizeof(name), "%d", i);
         assert_string_equal(grant(tree, "r", name, BYTES_EMPTY, AUTH_READ), "");
     }
-    assert_string_equal(grant(tree, "r", "x", BYTES_EMPTY, AUTH_READ), "too many permissions in a role");
-    assert_string_equal(grant(tree, "r", "0", BYTES_EMPTY, AUTH_WRITE), "");        /* in the place of another */
+    assert_string_equal(grant(tree, "r", "x", BYTES_EMPTY, AUTH_READ),
+                        "too many permissions in a role");
+    /* in the place of another */
+    assert_string_equal(grant(tree, "r", "0", BYTES_EMPTY, AUTH_WRITE), "");
     DO(.action = AUTH_USER_ADD, .user = B("u"));
     for (int i = 0; i < AUTH_USER_ROLES_MAX; i++) {
         (void)snprintf(name, sizeof(name), "%d", i);
@@ -132,11 +144,16 @@ static void test_limits(void **state)
 
 static const char *op_as(struct tree *tree, const struct auth_client *client, struct kv_op op)
 {
-    return apply_as(tree, client, (struct entry_request){.kind = ENTRY_TXN, .privileged = true,
-                                                         .txn = {.success = &op, .success_count = 1}});
+    return apply_as(tree, client,
+                    (struct entry_request){.kind = ENTRY_TXN,
+                                           .privileged = true,
+                                           .txn = {.success = &op, .success_count = 1}});
 }
 
-static struct kv_op put_of(const char *key) { return (struct kv_op){.kind = KV_OP_PUT, .put.key = bytes_of_text(key)}; }
+static struct kv_op put_of(const char *key)
+{
+    return (struct kv_op){.kind = KV_OP_PUT, .put.key = bytes_of_text(key)};
+}
 
 static struct kv_op range_of(const char *key)
 {
@@ -149,14 +166,15 @@ static void test_clients(void **state)
 {
     struct tree *tree = guarded_new();
     (void)state;
-    assert_string_equal(op_as(tree, &NOBODY, put_of("a")), "");     /* not enabled: everybody, */
-    assert_string_equal(op_as(tree, &NOBODY, put_of(KV_CONFIG_PREFIX "history")), DENIED);  /* but not here */
+    assert_string_equal(op_as(tree, &NOBODY, put_of("a")), ""); /* not enabled: everybody, */
+    /* but not here */
+    assert_string_equal(op_as(tree, &NOBODY, put_of(KV_CONFIG_PREFIX "history")), DENIED);
     assert_string_equal(op_as(tree, &NOBODY, range_of(KV_CONFIG_PREFIX "history")), DENIED);
     enable(tree);
     struct auth_client u = *as(tree, "u"), root = *as(tree, "root");
     assert_string_equal(grant(tree, "r", "w", BYTES_EMPTY, AUTH_WRITE), "");
     assert_string_equal(grant(tree, "r", "b", B("c"), AUTH_READ | AUTH_WRITE), "");
-    assert_string_equal(op_as(tree, NULL, put_of("a")), "");        /* the host */
+    assert_string_equal(op_as(tree, NULL, put_of("a")), ""); /* the host */
     assert_string_equal(op_as(tree, &NOBODY, put_of("w")), "user name is empty");
     assert_string_equal(op_as(tree, as(tree, "stranger"), put_of("w")), DENIED);
     assert_string_equal(op_as(tree, &u, put_of("a")), DENIED);
@@ -200,7 +218,8 @@ static void test_txns(void **state)
         {.success = &fine, .success_count = 1, .failure = &inner, .failure_count = 1},
     };
     for (size_t i = 0; i < ARRAY_COUNT(txns); i++)
-        assert_string_equal(apply_as(tree, &u, (struct entry_request){.kind = ENTRY_TXN, .txn = txns[i]}), DENIED);
+        assert_string_equal(
+            apply_as(tree, &u, (struct entry_request){.kind = ENTRY_TXN, .txn = txns[i]}), DENIED);
     struct kv_op move = {.kind = KV_OP_RENAME, .rename = {.from = B("b1"), .to = B("b2")}};
     assert_string_equal(op_as(tree, NULL, put_of("b1/x")), "");
     assert_string_equal(op_as(tree, &u, move), "");
@@ -208,8 +227,11 @@ static void test_txns(void **state)
     assert_string_equal(op_as(tree, &u, move), DENIED);
     move.rename = (struct kv_rename){.from = B("secret"), .to = B("b3")};
     assert_string_equal(op_as(tree, &u, move), DENIED);
-    assert_string_equal(apply_as(tree, &u, (struct entry_request){.kind = ENTRY_COMPACT, .compact.revision = 2}), DENIED);
-    assert_string_equal(apply_as(tree, &u, (struct entry_request){.kind = ENTRY_SESSION_CLOSE}), "");
+    assert_string_equal(
+        apply_as(tree, &u, (struct entry_request){.kind = ENTRY_COMPACT, .compact.revision = 2}),
+        DENIED);
+    assert_string_equal(apply_as(tree, &u, (struct entry_request){.kind = ENTRY_SESSION_CLOSE}),
+                        "");
     tree_free(tree);
 }
 
@@ -241,7 +263,8 @@ static void test_leases(void **state)
     tree_free(tree);
 }
 
-/* Changes are root's. A credential ends with its password, its user, and when access is disabled. */
+/* Changes are root's. A credential ends with its password, its user, and when access is
+ * disabled. */
 static void test_credentials(void **state)
 {
     struct tree *tree = guarded_new();
@@ -250,14 +273,19 @@ static void test_credentials(void **state)
     enable(tree);
     assert_string_equal(grant(tree, "r", "a", BYTES_EMPTY, AUTH_WRITE), "");
     struct auth_client u = *as(tree, "u"), root = *as(tree, "root");
-    assert_string_equal(change_as(tree, &u, (struct auth_change){.action = AUTH_ROLE_ADD, .role = B("s")}), DENIED);
-    assert_string_equal(change_as(tree, &NOBODY, (struct auth_change){.action = AUTH_DISABLE}), "user name is empty");
-    assert_string_equal(change_as(tree, &root, (struct auth_change){.action = AUTH_ROLE_ADD, .role = B("s")}), "");
+    assert_string_equal(
+        change_as(tree, &u, (struct auth_change){.action = AUTH_ROLE_ADD, .role = B("s")}), DENIED);
+    assert_string_equal(change_as(tree, &NOBODY, (struct auth_change){.action = AUTH_DISABLE}),
+                        "user name is empty");
+    assert_string_equal(
+        change_as(tree, &root, (struct auth_change){.action = AUTH_ROLE_ADD, .role = B("s")}), "");
     assert_string_equal(op_as(tree, &u, put_of("a")), "");
     uint8_t digest[AUTH_DIGEST_SIZE] = {1};
-    struct auth_change token = {.action = AUTH_TOKEN, .user = B("u"), .digest = bytes_of(digest, sizeof(digest))};
+    struct auth_change token = {
+        .action = AUTH_TOKEN, .user = B("u"), .digest = bytes_of(digest, sizeof(digest))};
     assert_string_equal(change_as(tree, &u, token), "");
-    assert_string_equal(change_as(tree, &root, token), "authentication failed, invalid user ID or password");
+    assert_string_equal(change_as(tree, &root, token),
+                        "authentication failed, invalid user ID or password");
     DO(.action = AUTH_USER_PASSWORD, .user = B("u"), .hash = B(HASH));
     assert_string_equal(op_as(tree, &u, put_of("a")), old);
     assert_string_equal(change_as(tree, &u, token), old);
@@ -266,7 +294,8 @@ static void test_credentials(void **state)
     DO(.action = AUTH_USER_DELETE, .user = B("u"));
     DO(.action = AUTH_USER_ADD, .user = B("u"));
     assert_string_equal(op_as(tree, &u, put_of("a")), old);
-    assert_string_equal(change_as(tree, as(tree, "u"), token), "authentication failed, invalid user ID or password");
+    assert_string_equal(change_as(tree, as(tree, "u"), token),
+                        "authentication failed, invalid user ID or password");
     DO(.action = AUTH_DISABLE);
     DO(.action = AUTH_ENABLE);
     assert_string_equal(op_as(tree, &root, put_of("a")), old);
@@ -317,15 +346,19 @@ static void test_installed(void **state)
     uint64_t revision = auth_current(other->store->auth)->revision;
     store_detach(other->store);
     store_detach(tree->store);
-    struct store_options options = {.backend = backend_memory_open(other->memory), .cluster_id = TREE_CLUSTER,
-                                    .member_id = 1, .generation = 1};
+    struct store_options options = {.backend = backend_memory_open(other->memory),
+                                    .cluster_id = TREE_CLUSTER,
+                                    .member_id = 1,
+                                    .generation = 1};
     assert_ok(store_attach(tree->store, &options, NULL));
     assert_true(store_is_guarded(tree->store));
     assert_int_equal(auth_current(tree->store->auth)->revision, revision);
     const struct auth_client *u = as(tree, "u");
-    assert_int_equal(auth_check(auth_current(tree->store->auth), u, AUTH_WRITE, B("a"), BYTES_EMPTY), AUTH_FINE);
-    assert_int_equal(auth_check(auth_current(tree->store->auth), u, AUTH_WRITE, B("b"), BYTES_EMPTY),
-                     AUTH_REFUSED_DENIED);
+    assert_int_equal(
+        auth_check(auth_current(tree->store->auth), u, AUTH_WRITE, B("a"), BYTES_EMPTY), AUTH_FINE);
+    assert_int_equal(
+        auth_check(auth_current(tree->store->auth), u, AUTH_WRITE, B("b"), BYTES_EMPTY),
+        AUTH_REFUSED_DENIED);
     tree_free(tree);
     tree_free(other);
 }
@@ -370,7 +403,8 @@ static void test_level(void **state)
     tree_free(tree);
 }
 
-/* ---- intervals: a role's edges are a, a\0, ... of short keys. Between two edges nothing changes. ---- */
+/* ---- intervals: a role's edges are a, a\0, ... of short keys. Between two edges nothing changes.
+ * ---- */
 
 static const char *const KEYS[] = {"a", "aa", "ab", "b", "ba", "bb", "c"};
 #define KEY_COUNT ARRAY_COUNT(KEYS)
@@ -400,7 +434,7 @@ static bool model_may(const struct model *model, unsigned right, struct bytes ke
 {
     if (!model_may_one(model, right, key))
         return false;
-    for (size_t i = 0; i < 2 * KEY_COUNT; i++) {        /* KEYS[i / 2], and the next key that can be */
+    for (size_t i = 0; i < 2 * KEY_COUNT; i++) { /* KEYS[i / 2], and the next key that can be */
         struct bytes edge = bytes_of(KEYS[i / 2], strlen(KEYS[i / 2]) + i % 2);
         if (end.size && lies_in(edge, key, end) && !model_may_one(model, right, edge))
             return false;
@@ -413,7 +447,9 @@ static struct bytes draw_end(struct rand *rand, size_t key)
     uint64_t which = rand_below(rand, 4);
     if (which == 0)
         return BYTES_EMPTY;
-    return which == 1 || key + 1 == KEY_COUNT ? B("\0") : bytes_of_text(KEYS[key + 1 + rand_below(rand, KEY_COUNT - key - 1)]);
+    return which == 1 || key + 1 == KEY_COUNT
+               ? B("\0")
+               : bytes_of_text(KEYS[key + 1 + rand_below(rand, KEY_COUNT - key - 1)]);
 }
 
 static void compare_all(struct tree *tree, const struct model *model, uint64_t seed)
@@ -424,10 +460,13 @@ static void compare_all(struct tree *tree, const struct model *model, uint64_t s
         for (size_t k = i; k < KEY_COUNT + 1; k++)
             for (unsigned right = AUTH_READ; right <= AUTH_WRITE; right++) {
                 struct bytes key = bytes_of_text(KEYS[i]);
-                struct bytes end = k == i ? BYTES_EMPTY : k == KEY_COUNT ? B("\0") : bytes_of_text(KEYS[k]);
+                struct bytes end = k == i           ? BYTES_EMPTY
+                                   : k == KEY_COUNT ? B("\0")
+                                                    : bytes_of_text(KEYS[k]);
                 bool may = auth_check(table, client, right, key, end) == AUTH_FINE;
                 if (may != model_may(model, right, key, end))
-                    fail_msg("seed %llu: right %u, from %s to %zu", (unsigned long long)seed, right, KEYS[i], k);
+                    fail_msg("seed %llu: right %u, from %s to %zu", (unsigned long long)seed, right,
+                             KEYS[i], k);
             }
 }
 
@@ -447,7 +486,8 @@ static void test_intervals(void **state)
             struct auth_permission one = {bytes_of_text(KEYS[key]), draw_end(&rand, key),
                                           1 + (unsigned)rand_below(&rand, 3)};
             const char *role = model.count % 2 ? "r" : "s";
-            for (size_t i = model.count % 2; i < model.count; i += 2)       /* it takes the place of an equal one */
+            /* it takes the place of an equal one */
+            for (size_t i = model.count % 2; i < model.count; i += 2)
                 if (bytes_equal(model.permissions[i].key, one.key) &&
                     bytes_equal(model.permissions[i].range_end, one.range_end))
                     model.permissions[i].rights = 0;
@@ -462,10 +502,11 @@ static void test_intervals(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_refusals),    cmocka_unit_test(test_limits),  cmocka_unit_test(test_clients),
-        cmocka_unit_test(test_txns),        cmocka_unit_test(test_leases),  cmocka_unit_test(test_credentials),
-        cmocka_unit_test(test_again),       cmocka_unit_test(test_installed),
-             cmocka_unit_test(test_batches), cmocka_unit_test(test_level),
+        cmocka_unit_test(test_refusals),  cmocka_unit_test(test_limits),
+        cmocka_unit_test(test_clients),   cmocka_unit_test(test_txns),
+        cmocka_unit_test(test_leases),    cmocka_unit_test(test_credentials),
+        cmocka_unit_test(test_again),     cmocka_unit_test(test_installed),
+        cmocka_unit_test(test_batches),   cmocka_unit_test(test_level),
         cmocka_unit_test(test_intervals),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

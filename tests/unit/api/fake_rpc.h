@@ -1,5 +1,6 @@
-/* The services without connections: rpc.h's functions are played here. Each test program includes it once. A call keeps
- * what is sent, message by message; its client takes it when the test says so. */
+/* The services without connections: rpc.h's functions are played here. Each test program includes
+ * it once. A call keeps what is sent, message by message; its client takes it when the test says
+ * so. */
 #ifndef TESTS_FAKE_RPC_H
 #define TESTS_FAKE_RPC_H
 
@@ -14,10 +15,10 @@ struct rpc_call {
     const struct rpc_method *method;
     void *user;
     struct api *api;
-    struct buf sent[SENT_MAX];          /* messages */
-    size_t count, next;                 /* next: the first that the test has not looked at */
-    size_t long_left;                   /* of the message that comes in parts */
-    size_t part_max;                    /* largest part of one */
+    struct buf sent[SENT_MAX]; /* messages */
+    size_t count, next;        /* next: the first that the test has not looked at */
+    size_t long_left;          /* of the message that comes in parts */
+    size_t part_max;           /* largest part of one */
     size_t unsent;
     bool is_finished, has_ended;
     enum grpc_status status;
@@ -28,8 +29,14 @@ struct rpc_call {
 
 /* ---- what rpc.h promises ---- */
 
-void **rpc_user(struct rpc_call *call) { return &call->user; }
-void *rpc_context(struct rpc_call *call) { return call->api; }
+void **rpc_user(struct rpc_call *call)
+{
+    return &call->user;
+}
+void *rpc_context(struct rpc_call *call)
+{
+    return call->api;
+}
 const char *rpc_peer(const struct rpc_call *call)
 {
     (void)call;
@@ -51,7 +58,10 @@ struct bytes rpc_certificate(const struct rpc_call *call)
     (void)call;
     return BYTES_EMPTY;
 }
-void rpc_admit(struct rpc_call *call) { (void)call; }
+void rpc_admit(struct rpc_call *call)
+{
+    (void)call;
+}
 struct bytes rpc_header(const struct rpc_call *call, const char *name)
 {
     return call->has_leader && !strcmp(name, "hasleader") ? bytes_of_text(call->has_leader)
@@ -62,7 +72,10 @@ int64_t rpc_time_left(const struct rpc_call *call)
     (void)call;
     return INT64_MAX;
 }
-size_t rpc_unsent(const struct rpc_call *call) { return call->unsent; }
+size_t rpc_unsent(const struct rpc_call *call)
+{
+    return call->unsent;
+}
 
 void rpc_send(struct rpc_call *call, struct bytes head, struct blob *body)
 {
@@ -104,7 +117,8 @@ void rpc_finish(struct rpc_call *call, enum grpc_status status, const char *text
 /* ---- a client ---- */
 
 /* has_leader: the metadata of that name; NULL: none. */
-static inline struct rpc_call *client_call_of(struct api *api, const char *path, const char *has_leader)
+static inline struct rpc_call *client_call_of(struct api *api, const char *path,
+                                              const char *has_leader)
 {
     struct rpc_call *call = mem_xzalloc(sizeof *call);
     call->api = api;
@@ -167,7 +181,10 @@ static inline void *client_next(struct rpc_call *call, const ProtobufCMessageDes
     return ret;
 }
 
-static inline void message_free(void *message) { protobuf_c_message_free_unpacked(message, NULL); }
+static inline void message_free(void *message)
+{
+    protobuf_c_message_free_unpacked(message, NULL);
+}
 
 static inline ProtobufCBinaryData binary_of(const char *text)
 {

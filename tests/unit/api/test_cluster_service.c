@@ -1,4 +1,5 @@
-/* cluster/api/cluster.c and membership_call.c: the members, asked for and changed by etcd's clients. */
+/* cluster/api/cluster.c and membership_call.c: the members, asked for and changed by etcd's
+ * clients. */
 #include "proto/schema/api.pb-c.h"
 #include "tests/unit/api/fake_rpc.h"
 #include "tests/unit/cluster/node_fixture.h"
@@ -7,8 +8,8 @@
 
 static struct api api_of(struct fixture *fixture)
 {
-    return (struct api){.kv = node_kv(fixture->node), .node = fixture->node,
-                        .client_address = "http://here:2379"};
+    return (struct api){
+        .kv = node_kv(fixture->node), .node = fixture->node, .client_address = "http://here:2379"};
 }
 
 static struct rpc_call *ask(struct fixture *fixture, struct api *api, const char *path,
@@ -73,7 +74,7 @@ static void test_add_and_remove(void **state)
     call = add(fixture, &api, "http://node4:7000");
     assert_status(call, GRPC_FAILED_PRECONDITION, "etcdserver: Peer URLs already exists");
     client_free(call);
-    call = add(fixture, &api, "http://node4:7001");     /* another member on that host */
+    call = add(fixture, &api, "http://node4:7001"); /* another member on that host */
     assert_status(call, GRPC_OK, "");
     client_free(call);
     Api__MemberPromoteRequest promote = API__MEMBER_PROMOTE_REQUEST__INIT;
@@ -107,8 +108,14 @@ static void test_bad_urls(void **state)
 {
     struct fixture *fixture = *state;
     struct api api = api_of(fixture);
-    static const char *const bad[] = {"", "node4:7000", "http://", "http://node4", "http://node4:0",
-                                      "http://0.0.0.0:7000", "ftp://node4:7000", "http://a b:1"};
+    static const char *const bad[] = {"",
+                                      "node4:7000",
+                                      "http://",
+                                      "http://node4",
+                                      "http://node4:0",
+                                      "http://0.0.0.0:7000",
+                                      "ftp://node4:7000",
+                                      "http://a b:1"};
     for (size_t i = 0; i < ARRAY_COUNT(bad); i++) {
         struct rpc_call *call = add(fixture, &api, bad[i]);
         assert_status(call, GRPC_INVALID_ARGUMENT, "etcdserver: given member URLs are invalid");
@@ -122,7 +129,8 @@ static void test_move_leader(void **state)
     struct api api = api_of(fixture);
     Api__MoveLeaderRequest request = API__MOVE_LEADER_REQUEST__INIT;
     request.targetid = 99;
-    struct rpc_call *call = ask(fixture, &api, "/etcdserverpb.Maintenance/MoveLeader", &request.base);
+    struct rpc_call *call =
+        ask(fixture, &api, "/etcdserverpb.Maintenance/MoveLeader", &request.base);
     assert_status(call, GRPC_FAILED_PRECONDITION, "etcdserver: bad leader transferee");
     client_free(call);
 }
@@ -145,11 +153,8 @@ static void test_client_leaves(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        MEMBER(test_list),
-        MEMBER(test_add_and_remove),
-        MEMBER(test_bad_urls),
-        MEMBER(test_move_leader),
-        MEMBER(test_client_leaves),
+        MEMBER(test_list),        MEMBER(test_add_and_remove), MEMBER(test_bad_urls),
+        MEMBER(test_move_leader), MEMBER(test_client_leaves),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

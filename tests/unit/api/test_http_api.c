@@ -4,7 +4,8 @@
 static int last_status;
 static char *last_type, *last_body;
 
-void rpc_http_answer(struct rpc *rpc, uint64_t token, int status, const char *type, struct bytes body)
+void rpc_http_answer(struct rpc *rpc, uint64_t token, int status, const char *type,
+                     struct bytes body)
 {
     (void)rpc;
     assert_int_equal(token, 5);
@@ -17,8 +18,8 @@ void rpc_http_answer(struct rpc *rpc, uint64_t token, int status, const char *ty
 
 static void ask(struct fixture *fixture, const char *path, const char *query)
 {
-    struct rpc_http request = {.method = BYTES_LITERAL("GET"), .path = bytes_of_text(path),
-                               .query = bytes_of_text(query)};
+    struct rpc_http request = {
+        .method = BYTES_LITERAL("GET"), .path = bytes_of_text(path), .query = bytes_of_text(query)};
     last_status = 0;
     api_http(&fixture->api, NULL, 5, &request);
 }
@@ -48,11 +49,15 @@ static void test_health(void **state)
     struct fixture *fixture = *state;
     assert_answer(fixture, "/health", "", 200, "{\"health\":\"true\",\"reason\":\"\"}");
     fixture->direct.status.has_quorum = false;
-    assert_answer(fixture, "/health", "", 503, "{\"health\":\"false\",\"reason\":\"RAFT NO LEADER\"}");
-    assert_answer(fixture, "/health", "a=b&serializable=true", 200, "{\"health\":\"true\",\"reason\":\"\"}");
+    assert_answer(fixture, "/health", "", 503,
+                  "{\"health\":\"false\",\"reason\":\"RAFT NO LEADER\"}");
+    assert_answer(fixture, "/health", "a=b&serializable=true", 200,
+                  "{\"health\":\"true\",\"reason\":\"\"}");
     fixture->direct.status.has_quorum = fixture->direct.status.no_space = true;
-    assert_answer(fixture, "/health", "", 503, "{\"health\":\"false\",\"reason\":\"ALARM NOSPACE\"}");
-    assert_answer(fixture, "/health", "exclude=NOSPACE", 200, "{\"health\":\"true\",\"reason\":\"\"}");
+    assert_answer(fixture, "/health", "", 503,
+                  "{\"health\":\"false\",\"reason\":\"ALARM NOSPACE\"}");
+    assert_answer(fixture, "/health", "exclude=NOSPACE", 200,
+                  "{\"health\":\"true\",\"reason\":\"\"}");
 }
 
 static void test_probes(void **state)
@@ -83,11 +88,15 @@ static void test_metrics(void **state)
     ask(fixture, "/metrics", "");
     assert_int_equal(last_status, 200);
     static const char *const wanted[] = {
-        "\netcd_server_has_leader 1\n", "\netcd_server_is_leader 1\n",
-        "\netcd_server_leader_changes_seen_total 1\n", "\netcd_debugging_mvcc_current_revision 2\n",
-        "\netcd_server_quota_backend_bytes 2147483648\n", "\nprocess_resident_memory_bytes ",
+        "\netcd_server_has_leader 1\n",
+        "\netcd_server_is_leader 1\n",
+        "\netcd_server_leader_changes_seen_total 1\n",
+        "\netcd_debugging_mvcc_current_revision 2\n",
+        "\netcd_server_quota_backend_bytes 2147483648\n",
+        "\nprocess_resident_memory_bytes ",
         "\netcd_server_version{server_version=\"3.6.0\"} 1\n",
-        "\ngrpc_server_handled_total{grpc_code=\"OK\",grpc_method=\"Put\",grpc_service=\"etcdserverpb.KV\",",
+        "\ngrpc_server_handled_total{grpc_code=\"OK\",grpc_method=\"Put\",grpc_service="
+        "\"etcdserverpb.KV\",",
         "le=\"+Inf\"} 1\n",
     };
     for (size_t i = 0; i < ARRAY_COUNT(wanted); i++)
@@ -120,7 +129,10 @@ static int release(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        API_TEST(test_version), API_TEST(test_health), API_TEST(test_probes), API_TEST(test_metrics),
+        API_TEST(test_version),
+        API_TEST(test_health),
+        API_TEST(test_probes),
+        API_TEST(test_metrics),
     };
     return cmocka_run_group_tests(tests, NULL, release);
 }

@@ -130,7 +130,7 @@ static void test_long_range(void **state)
     message_free(found);
     client_free(call);
 
-    call = client_call(fixture, "/etcdserverpb.KV/Range");      /* the client leaves in the middle */
+    call = client_call(fixture, "/etcdserverpb.KV/Range"); /* the client leaves in the middle */
     client_send(call, &request.base);
     turn(fixture);
     call->long_left = 0;
@@ -152,7 +152,8 @@ static void test_long_txn_and_delete(void **state)
     free(value);
     Kv__RangeRequest range = KV__RANGE_REQUEST__INIT;
     Kv__DeleteRangeRequest delete = KV__DELETE_RANGE_REQUEST__INIT;
-    Kv__RequestOp read = KV__REQUEST_OP__INIT, nested = KV__REQUEST_OP__INIT, remove = KV__REQUEST_OP__INIT;
+    Kv__RequestOp read = KV__REQUEST_OP__INIT, nested = KV__REQUEST_OP__INIT,
+                  remove = KV__REQUEST_OP__INIT;
     Kv__TxnRequest inner = KV__TXN_REQUEST__INIT, txn = KV__TXN_REQUEST__INIT;
     range.key = delete.key = binary_of("a");
     range.range_end = delete.range_end = binary_of("g");
@@ -264,14 +265,14 @@ static void op_put(Kv__RequestOp *op, Kv__PutRequest *put, const char *key)
 static void test_revisions_in_a_txn(void **state)
 {
     struct fixture *fixture = *state;
-    for (int i = 0; i < 126; i++)           /* 127 and 128 have other sizes */
+    for (int i = 0; i < 126; i++) /* 127 and 128 have other sizes */
         kv_direct_other_put(&fixture->direct, "x", "");
     Kv__RangeRequest range = KV__RANGE_REQUEST__INIT;
     Kv__DeleteRangeRequest delete = KV__DELETE_RANGE_REQUEST__INIT;
     Kv__PutRequest put, inner_put;
     Kv__TxnRequest inner = KV__TXN_REQUEST__INIT, txn = KV__TXN_REQUEST__INIT;
-    Kv__RequestOp read = KV__REQUEST_OP__INIT, remove = KV__REQUEST_OP__INIT, nested = KV__REQUEST_OP__INIT,
-                  write, inner_write;
+    Kv__RequestOp read = KV__REQUEST_OP__INIT, remove = KV__REQUEST_OP__INIT,
+                  nested = KV__REQUEST_OP__INIT, write, inner_write;
     range.key = delete.key = binary_of("a");
     read.request_case = KV__REQUEST_OP__REQUEST_REQUEST_RANGE;
     read.request_range = &range;
@@ -279,7 +280,8 @@ static void test_revisions_in_a_txn(void **state)
     remove.request_delete_range = &delete;
     op_put(&write, &put, "b");
     op_put(&inner_write, &inner_put, "c");
-    Kv__RequestOp *inner_ops[] = {&inner_write}, *ops[] = {&read, &remove, &nested, &read, &write, &remove};
+    Kv__RequestOp *inner_ops[] = {&inner_write},
+                  *ops[] = {&read, &remove, &nested, &read, &write, &remove};
     inner.success = inner_ops;
     inner.n_success = 1;
     nested.request_case = KV__REQUEST_OP__REQUEST_REQUEST_TXN;
@@ -292,7 +294,8 @@ static void test_revisions_in_a_txn(void **state)
     assert_int_equal(answer->responses[0]->response_range->header->revision, 127);
     assert_int_equal(answer->responses[1]->response_delete_range->header->revision, 127);
     assert_int_equal(answer->responses[2]->response_txn->header->revision, 0);
-    assert_int_equal(answer->responses[2]->response_txn->responses[0]->response_put->header->revision, 128);
+    assert_int_equal(
+        answer->responses[2]->response_txn->responses[0]->response_put->header->revision, 128);
     assert_int_equal(answer->responses[3]->response_range->header->revision, 128);
     assert_int_equal(answer->responses[4]->response_put->header->revision, 128);
     assert_int_equal(answer->responses[5]->response_delete_range->header->revision, 128);
@@ -426,8 +429,8 @@ static void test_system_range_is_hidden(void **state)
 {
     struct fixture *fixture = *state;
     static const char *const hostile[] = {
-        ".concordfs/", ".concordfs/x", ".concordfs/config/history", ".concordfs/meta/a",
-        ".concordfs/dir/a", ".concordfs/pin/a",
+        ".concordfs/",       ".concordfs/x",     ".concordfs/config/history",
+        ".concordfs/meta/a", ".concordfs/dir/a", ".concordfs/pin/a",
     };
     kv_direct_other_put(&fixture->direct, ".concordfs/config/history", "86400");
     give(fixture, ".concordfs", "beside");
@@ -470,7 +473,8 @@ static void test_trusted_clients_reach_the_system_range(void **state)
     const struct {
         const char *path;
         const ProtobufCMessage *message;
-    } requests[] = {{"/etcdserverpb.KV/Put", &put_request.base}, {"/etcdserverpb.KV/Range", &range_request.base}};
+    } requests[] = {{"/etcdserverpb.KV/Put", &put_request.base},
+                    {"/etcdserverpb.KV/Range", &range_request.base}};
     for (size_t i = 0; i < ARRAY_COUNT(requests); i++) {
         struct rpc_call *call = client_call(fixture, requests[i].path);
         call->is_trusted = true;

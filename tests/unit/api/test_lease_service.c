@@ -35,7 +35,8 @@ static Kv__LeaseTimeToLiveResponse *time_of(struct fixture *fixture, int64_t id)
     request.keys = true;
     struct rpc_call *call = client_ask(fixture, SERVICE "LeaseTimeToLive", &request.base);
     assert_status(call, GRPC_OK, "");
-    Kv__LeaseTimeToLiveResponse *ret = client_next(call, &kv__lease_time_to_live_response__descriptor);
+    Kv__LeaseTimeToLiveResponse *ret =
+        client_next(call, &kv__lease_time_to_live_response__descriptor);
     client_free(call);
     return ret;
 }
@@ -100,7 +101,8 @@ static void test_grants_that_are_refused(void **state)
 
 static int64_t next_time(struct rpc_call *call, int64_t id)
 {
-    Kv__LeaseKeepAliveResponse *answer = client_next(call, &kv__lease_keep_alive_response__descriptor);
+    Kv__LeaseKeepAliveResponse *answer =
+        client_next(call, &kv__lease_keep_alive_response__descriptor);
     int64_t ret = answer->ttl;
     assert_int_equal(answer->id, id);
     message_free(answer);
@@ -119,10 +121,10 @@ static void test_keep_alive(void **state)
     client_send(call, &request.base);
     turn(fixture);
     assert_int_equal(next_time(call, id), 60);
-    assert_int_equal(next_time(call, 99), 0);       /* missing: no error */
+    assert_int_equal(next_time(call, 99), 0); /* missing: no error */
     assert_false(call->is_finished);
     client_send(call, &request.base);
-    call->method->half_closed(call);                /* what was asked is still answered */
+    call->method->half_closed(call); /* what was asked is still answered */
     assert_false(call->is_finished);
     turn(fixture);
     assert_int_equal(next_time(call, 99), 0);
@@ -136,13 +138,13 @@ static void test_keep_alive_ends(void **state)
     Kv__LeaseKeepAliveRequest request = KV__LEASE_KEEP_ALIVE_REQUEST__INIT;
     struct rpc_call *call = client_call(fixture, SERVICE "LeaseKeepAlive");
     client_send(call, &request.base);
-    client_end(call);                               /* with one on its way */
+    client_end(call); /* with one on its way */
     turn(fixture);
     assert_int_equal(call->count, 0);
     client_free(call);
 
     call = client_call(fixture, SERVICE "LeaseKeepAlive");
-    for (int i = 0; i < 5000; i++)                  /* a flood ends it */
+    for (int i = 0; i < 5000; i++) /* a flood ends it */
         client_send(call, &request.base);
     assert_status(call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");
     turn(fixture);

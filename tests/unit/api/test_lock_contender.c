@@ -1,4 +1,5 @@
-/* cluster/api/lock_contender.c, lock.c and election.c: locks and elections that etcd's servers do for their clients. */
+/* cluster/api/lock_contender.c, lock.c and election.c: locks and elections that etcd's servers do
+ * for their clients. */
 #include "proto/schema/api.pb-c.h"
 #include "tests/unit/api/api_fixture.h"
 
@@ -54,10 +55,11 @@ static void test_lock_in_turns(void **state)
     for (int64_t id = 0xa; id <= 0xd; id++)
         grant(fixture, id);
     assert_locked(lock(fixture, 0xa), "l/a");
-    assert_locked(lock(fixture, 0xa), "l/a");           /* it has it already */
-    struct rpc_call *second = lock(fixture, 0xb), *third = lock(fixture, 0xc), *fourth = lock(fixture, 0xd);
+    assert_locked(lock(fixture, 0xa), "l/a"); /* it has it already */
+    struct rpc_call *second = lock(fixture, 0xb), *third = lock(fixture, 0xc),
+                    *fourth = lock(fixture, 0xd);
     assert_false(second->is_finished);
-    client_free(third);                                 /* leaves the queue, and leaves nothing */
+    client_free(third); /* leaves the queue, and leaves nothing */
     turn(fixture);
     assert_false(exists(fixture, "l/c"));
     assert_false(fourth->is_finished);
@@ -65,7 +67,7 @@ static void test_lock_in_turns(void **state)
     turn(fixture);
     assert_false(fourth->is_finished);
     assert_locked(second, "l/b");
-    kv_direct_expire(&fixture->direct, 0xb);            /* its owner is gone */
+    kv_direct_expire(&fixture->direct, 0xb); /* its owner is gone */
     turn(fixture);
     assert_locked(fourth, "l/d");
 }
@@ -93,7 +95,7 @@ static void test_lock_without_lease(void **state)
     struct rpc_call *call = lock(fixture, 99);
     assert_status(call, GRPC_NOT_FOUND, "etcdserver: requested lease not found");
     client_free(call);
-    call = lock(fixture, 0);                            /* one is granted */
+    call = lock(fixture, 0); /* one is granted */
     assert_status(call, GRPC_OK, "");
     client_free(call);
 }
@@ -147,7 +149,7 @@ static void assert_leader(struct rpc_call *call, const char *value)
 static struct rpc_call *by_leader(struct fixture *fixture, const char *path, Api__LeaderKey *leader,
                                   const char *value)
 {
-    Api__ProclaimRequest request = API__PROCLAIM_REQUEST__INIT;     /* ResignRequest is its beginning */
+    Api__ProclaimRequest request = API__PROCLAIM_REQUEST__INIT; /* ResignRequest is its beginning */
     request.leader = leader;
     request.value = binary_of(value);
     return client_ask(fixture, path, &request.base);
@@ -180,7 +182,7 @@ static void test_election(void **state)
     call = client_ask(fixture, SERVICE "Leader", &who.base);
     assert_leader(call, "uno");
     client_free(call);
-    message_free(elected(campaign(fixture, 0xa, "eins")));      /* again, with another value */
+    message_free(elected(campaign(fixture, 0xa, "eins"))); /* again, with another value */
     call = by_leader(fixture, SERVICE "Resign", first->leader, "");
     assert_status(call, GRPC_OK, "");
     client_free(call);

@@ -23,7 +23,7 @@ static void test_status(void **state)
 {
     struct fixture *fixture = *state;
     Api__StatusResponse *status = status_of(fixture);
-    assert_true(status->dbsize > 0);            /* etcdctl divides by it */
+    assert_true(status->dbsize > 0); /* etcdctl divides by it */
     message_free(status);
     kv_direct_other_put(&fixture->direct, "a", "1");
     fixture->direct.status.raft_term = 5;
@@ -55,7 +55,8 @@ static void test_alarm(void **state)
     known->is_alarmed = known->no_space = true;
     known->member_count = 3;
     for (size_t i = 0; i < 3; i++)
-        known->members[i] = (struct kv_member_status){.id = i + 1, .is_low = i > 0, .is_voter = true};
+        known->members[i] =
+            (struct kv_member_status){.id = i + 1, .is_low = i > 0, .is_voter = true};
     call = client_ask(fixture, SERVICE "Alarm", &request.base);
     answer = client_next(call, &api__alarm_response__descriptor);
     assert_int_equal(answer->n_alarms, 2);
@@ -106,7 +107,8 @@ static void test_hash_kv(void **state)
     Api__HashKVRequest request = API__HASH_KVREQUEST__INIT;
     request.revision = 100000;
     struct rpc_call *call = client_ask(fixture, SERVICE "HashKV", &request.base);
-    assert_status(call, GRPC_OUT_OF_RANGE, "etcdserver: mvcc: required revision is a future revision");
+    assert_status(call, GRPC_OUT_OF_RANGE,
+                  "etcdserver: mvcc: required revision is a future revision");
     client_free(call);
     call = client_ask(fixture, SERVICE "Hash", nothing());
     assert_status(call, GRPC_OK, "");
@@ -168,10 +170,8 @@ static void test_health(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        API_TEST(test_status),
-        API_TEST(test_alarm),
-        API_TEST(test_hash_kv),
-        API_TEST(test_what_is_not_needed),
+        API_TEST(test_status),  API_TEST(test_alarm),
+        API_TEST(test_hash_kv), API_TEST(test_what_is_not_needed),
         API_TEST(test_health),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

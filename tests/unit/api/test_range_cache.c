@@ -110,7 +110,7 @@ static void test_a_kept_answer_is_always_the_right_one(void **state)
     assert_range(fixture, 'x', 'y', 4); /* the same, at a later revision */
     put(fixture, "/a/2", 'z');
     assert_range(fixture, 'x', 'z', 5);
-    assert_int_equal(kept_ranges(fixture), 0);              /* the old one is of no use */
+    assert_int_equal(kept_ranges(fixture), 0); /* the old one is of no use */
     assert_range(fixture, 'x', 'z', 5);
     assert_int_equal(kept_ranges(fixture), 1);
     range_cache_tick(fixture->api.range_cache, RANGE_CACHE_UNUSED_MS + 1);

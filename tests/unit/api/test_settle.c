@@ -1,4 +1,5 @@
-/* What a client changes is answered once programs on this host see it; what it reads is answered at once. */
+/* What a client changes is answered once programs on this host see it; what it reads is answered at
+ * once. */
 #include "tests/unit/api/api_fixture.h"
 
 static struct settle_wait *waiting;

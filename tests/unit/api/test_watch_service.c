@@ -65,10 +65,13 @@ static void assert_refused(struct rpc_call *call, const char *reason)
     message_free(answer);
 }
 
-static void assert_nothing(const struct rpc_call *call) { assert_int_equal(call->next, call->count); }
+static void assert_nothing(const struct rpc_call *call)
+{
+    assert_int_equal(call->next, call->count);
+}
 
-static void create_now(struct fixture *fixture, struct rpc_call *call, Kv__WatchCreateRequest *create,
-                       int64_t id)
+static void create_now(struct fixture *fixture, struct rpc_call *call,
+                       Kv__WatchCreateRequest *create, int64_t id)
 {
     send_create(call, create);
     turn(fixture);
@@ -118,9 +121,9 @@ static void test_cancel_and_ids(void **state)
     assert_refused(call, "mvcc: duplicate watch ID provided on the WatchStream");
     create.watch_id = 0;
     create_now(fixture, call, &create, 0);
-    create_now(fixture, call, &create, 2);      /* 1 is the client's */
+    create_now(fixture, call, &create, 2); /* 1 is the client's */
     send_cancel(call, 0);
-    send_cancel(call, 77);                      /* unknown: no answer */
+    send_cancel(call, 77); /* unknown: no answer */
     kv_direct_other_put(&fixture->direct, "a", "1");
     turn(fixture);
     Kv__WatchResponse *answer = next(call);
@@ -194,7 +197,8 @@ static void test_compacted_by_a_client(void **state)
     range.key = binary_of("a");
     range.revision = 4;
     struct rpc_call *call = client_ask(fixture, "/etcdserverpb.KV/Range", &range.base);
-    assert_status(call, GRPC_OUT_OF_RANGE, "etcdserver: mvcc: required revision has been compacted");
+    assert_status(call, GRPC_OUT_OF_RANGE,
+                  "etcdserver: mvcc: required revision has been compacted");
     client_free(call);
     call = open_stream(fixture);
     Kv__WatchCreateRequest create = on("a", "");
@@ -225,7 +229,8 @@ static void test_filters(void **state)
     create.n_filters = 1;
     create_now(fixture, call, &create, 0);
     /* the same, not packed; and NODELETE */
-    client_send_bytes(call, BYTES_LITERAL("\x0a\x05\x0a\x01" "a\x28\x01"));
+    client_send_bytes(call, BYTES_LITERAL("\x0a\x05\x0a\x01"
+                                          "a\x28\x01"));
     turn(fixture);
     assert_created(call, 1);
     kv_direct_other_put(&fixture->direct, "a", "1");
@@ -255,7 +260,7 @@ static void test_events_are_shared(void **state)
         create_now(fixture, calls[i], &create, 0);
     }
     kv_direct_other_put(&fixture->direct, "a", "1");
-    kv_direct_other_put(&fixture->direct, "a", "2");        /* in the same memory, perhaps */
+    kv_direct_other_put(&fixture->direct, "a", "2"); /* in the same memory, perhaps */
     turn(fixture);
     for (size_t i = 0; i < STREAMS; i++) {
         for (int k = 1; k <= 2; k++) {
@@ -270,11 +275,15 @@ static void test_events_are_shared(void **state)
 
 static struct kv_event event_of(const char *key, kv_rev revision, const char *value)
 {
-    return (struct kv_event){.item = {.key = bytes_of_text(key), .value = bytes_of_text(value),
-                                      .mod_revision = revision, .create_revision = 1, .version = 1}};
+    return (struct kv_event){.item = {.key = bytes_of_text(key),
+                                      .value = bytes_of_text(value),
+                                      .mod_revision = revision,
+                                      .create_revision = 1,
+                                      .version = 1}};
 }
 
-/* The same memory with other contents is another event; the same contents in other memory are the same. */
+/* The same memory with other contents is another event; the same contents in other memory are the
+ * same. */
 static void test_cache(void **state)
 {
     (void)state;
@@ -356,8 +365,9 @@ static void test_fragments(void **state)
     struct kv_op ops[3];
     static const char *const keys[] = {"a", "b", "c"};
     for (size_t i = 0; i < 3; i++)
-        ops[i] = (struct kv_op){.kind = KV_OP_PUT, .put = {.key = bytes_of_text(keys[i]),
-                                                           .value = bytes_of_text(value)}};
+        ops[i] =
+            (struct kv_op){.kind = KV_OP_PUT,
+                           .put = {.key = bytes_of_text(keys[i]), .value = bytes_of_text(value)}};
     kv_direct_other_txn(&fixture->direct, &(struct kv_txn){.success = ops, .success_count = 3});
     free(value);
     do {
@@ -396,7 +406,7 @@ static void test_progress_of_all(void **state)
 {
     struct fixture *fixture = *state;
     struct rpc_call *call = open_stream(fixture);
-    send_progress(call);                        /* no watch: no answer */
+    send_progress(call); /* no watch: no answer */
     turn(fixture);
     assert_nothing(call);
     Kv__WatchCreateRequest create = on("a", "");
@@ -406,7 +416,7 @@ static void test_progress_of_all(void **state)
     kv_direct_other_put(&fixture->direct, "c", "1");
     send_progress(call);
     send_progress(call);
-    create = on("c", "");                       /* created meanwhile, with something to be told first */
+    create = on("c", ""); /* created meanwhile, with something to be told first */
     create.start_revision = 1;
     send_create(call, &create);
     turn(fixture);
@@ -428,7 +438,7 @@ static void test_progress_of_all(void **state)
     assert_true(was_told);
     assert_int_equal(answers, 2);
     send_progress(call);
-    send_cancel(call, 0);                       /* one leaves while it is asked */
+    send_cancel(call, 0); /* one leaves while it is asked */
     turn(fixture);
     message_free(next(call));
     Kv__WatchResponse *answer = next(call);
@@ -459,7 +469,7 @@ static void test_progress_unasked(void **state)
     message_free(answer);
     assert_nothing(call);
     client_free(call);
-    api_tick(&fixture->api, 5000);              /* nobody is there */
+    api_tick(&fixture->api, 5000); /* nobody is there */
 }
 
 static void test_leader_is_lost(void **state)
@@ -486,13 +496,19 @@ static void test_leader_is_lost(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        API_TEST(test_events),          API_TEST(test_cancel_and_ids),
-        API_TEST(test_refusals),        API_TEST(test_resume_and_compacted),
+        API_TEST(test_events),
+        API_TEST(test_cancel_and_ids),
+        API_TEST(test_refusals),
+        API_TEST(test_resume_and_compacted),
         API_TEST(test_compacted_by_a_client),
-        API_TEST(test_filters),         API_TEST(test_events_are_shared),
-        cmocka_unit_test(test_cache),   API_TEST(test_slow_client),
-        API_TEST(test_fragments),       API_TEST(test_progress_of_all),
-        API_TEST(test_progress_unasked), API_TEST(test_leader_is_lost),
+        API_TEST(test_filters),
+        API_TEST(test_events_are_shared),
+        cmocka_unit_test(test_cache),
+        API_TEST(test_slow_client),
+        API_TEST(test_fragments),
+        API_TEST(test_progress_of_all),
+        API_TEST(test_progress_unasked),
+        API_TEST(test_leader_is_lost),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -19,11 +19,15 @@ struct fixture {
     struct applier applier;
 };
 
-static void progressed(struct applier *applier) { (void)applier; }
+static void progressed(struct applier *applier)
+{
+    (void)applier;
+}
 
 static void open_store(struct fixture *fixture, size_t place)
 {
-    struct store_options options = {.cluster_id = 1, .member_id = 1, .generation = 1, .create = true};
+    struct store_options options = {
+        .cluster_id = 1, .member_id = 1, .generation = 1, .create = true};
     fixture->homes[place] = home_memory_new(MIB);
     assert_ok(home_open(home_memory_door(fixture->homes[place]), true, &options.backend, NULL));
     assert_ok(store_open(&fixture->stores[place], &options, NULL));
@@ -64,20 +68,27 @@ static int setup(void **state)
     struct fixture *fixture = mem_xzalloc(sizeof *fixture);
     raft_storage_init(&fixture->storage);
     fixture->storage.initial.voters = (struct raft_id_set){1, {1}};
-    struct raft_config config = {
-        .id = 1, .election_tick = 10, .heartbeat_tick = 1, .log = &fixture->storage.view,
-        .mem = &fixture->mem, .async_storage_writes = true, .max_size_per_message = RAFT_NO_LIMIT,
-        .max_inflight_messages = 4};
+    struct raft_config config = {.id = 1,
+                                 .election_tick = 10,
+                                 .heartbeat_tick = 1,
+                                 .log = &fixture->storage.view,
+                                 .mem = &fixture->mem,
+                                 .async_storage_writes = true,
+                                 .max_size_per_message = RAFT_NO_LIMIT,
+                                 .max_inflight_messages = 4};
     assert_ok(raft_new(&config, &fixture->raft, NULL));
     open_store(fixture, 0);
     open_store(fixture, 1);
     proposer_init(&fixture->proposer, 0, NULL);
     sim_worker_init(&fixture->worker);
     sim_clock_init(&fixture->clock);
-    fixture->applier = (struct applier){
-        .store = fixture->stores[0], .raft = fixture->raft, .mem = &fixture->mem,
-        .proposer = &fixture->proposer, .worker = &fixture->worker.door,
-        .clock = &fixture->clock.door, .progressed = progressed};
+    fixture->applier = (struct applier){.store = fixture->stores[0],
+                                        .raft = fixture->raft,
+                                        .mem = &fixture->mem,
+                                        .proposer = &fixture->proposer,
+                                        .worker = &fixture->worker.door,
+                                        .clock = &fixture->clock.door,
+                                        .progressed = progressed};
     assert_ok(raft_campaign(fixture->raft));
     settle_core(fixture);
     apply(fixture);

@@ -1,5 +1,5 @@
-/* cluster/member/kv/requests.c: a txn that deletes ranges is proposed up to so many keys, and refused
- * above. */
+/* cluster/member/kv/requests.c: a txn that deletes ranges is proposed up to so many keys, and
+ * refused above. */
 #include "cluster/member/node_internal.h"
 #include "tests/unit/cluster/node_fixture.h"
 
@@ -64,8 +64,8 @@ static enum err_code delete_in_two(struct fixture *fixture)
     struct kv_op inner = delete_from("/k002000", "/l");
     struct kv_op ops[] = {delete_from("/k", "/k002000"),
                           {.kind = KV_OP_TXN, .txn = {.success = &inner, .success_count = 1}}};
-    struct call call = {.request = {.kind = KV_TXN, .txn = {.success = ops, .success_count = 2},
-                                    .done = on_done}};
+    struct call call = {
+        .request = {.kind = KV_TXN, .txn = {.success = ops, .success_count = 2}, .done = on_done}};
     kv_submit(node_kv(fixture->node), &call.request);
     settle(fixture);
     assert_true(call.ended);

@@ -15,7 +15,8 @@ static int setup(void **state)
     return 0;
 }
 
-static struct invitation_change change_of(enum invitation_act act, uint8_t number, const char *name, uint64_t time_ns)
+static struct invitation_change change_of(enum invitation_act act, uint8_t number, const char *name,
+                                          uint64_t time_ns)
 {
     struct invitation_change change = {.act = act, .hash = {number, 1}, .time_ns = time_ns};
     snprintf(change.name, sizeof change.name, "%s", name);
@@ -61,7 +62,7 @@ static void test_within_an_hour(void **state)
     assert_ok(make(2, "", BEGIN_NS));
     assert_ok(use(1, "b", BEGIN_NS + HOUR_NS));
     assert_err(use(2, "c", BEGIN_NS + HOUR_NS + 1), DENIED);
-    assert_ok(use(2, "c", BEGIN_NS - 5));                   /* another leader, whose clock is a little behind */
+    assert_ok(use(2, "c", BEGIN_NS - 5)); /* another leader, whose clock is a little behind */
 }
 
 static void test_for_a_name(void **state)
@@ -78,7 +79,7 @@ static void test_so_many_within_an_hour(void **state)
     for (int i = 0; i < INVITATIONS_MAX; i++)
         assert_ok(make((uint8_t)i, "", BEGIN_NS + (uint64_t)i));
     assert_err(make(200, "", BEGIN_NS + HOUR_NS), READ_ONLY);
-    assert_ok(make(200, "", BEGIN_NS + HOUR_NS + 2));       /* two are over */
+    assert_ok(make(200, "", BEGIN_NS + HOUR_NS + 2)); /* two are over */
     assert_int_equal(all.count, INVITATIONS_MAX - 1);
     assert_err(use(1, "b", BEGIN_NS + HOUR_NS), DENIED);
 }
@@ -86,7 +87,8 @@ static void test_so_many_within_an_hour(void **state)
 static void test_wire_form(void **state)
 {
     struct membership membership = {0}, back = {0};
-    struct membership_context context = {.encryption = ENCRYPTION_PREFER, .replaces_key = true}, decoded;
+    struct membership_context context = {.encryption = ENCRYPTION_PREFER, .replaces_key = true},
+                              decoded;
     struct buf encoded = {0};
     struct err err;
     (void)state;
@@ -112,8 +114,9 @@ static void test_wire_form(void **state)
 
 /* ---- the line ---- */
 
-static const char line[] = "concordfs-invitation/1/b/000102030405060708090a0b0c0d0e0f/[fd00::1]:2380="
-                           "ffeeddccbbaa99887766554433221100/host.example:1=00000000000000000000000000000001";
+static const char line[] =
+    "concordfs-invitation/1/b/000102030405060708090a0b0c0d0e0f/[fd00::1]:2380="
+    "ffeeddccbbaa99887766554433221100/host.example:1=00000000000000000000000000000001";
 
 static void test_ticket(void **state)
 {
@@ -134,7 +137,8 @@ static void test_ticket(void **state)
     buf_release(&text);
 }
 
-/* Each part of the line, and each line with one letter changed, is refused or is another sound one. */
+/* Each part of the line, and each line with one letter changed, is refused or is another sound
+ * one. */
 static void test_damaged_tickets(void **state)
 {
     struct ticket ticket;
@@ -143,7 +147,7 @@ static void test_damaged_tickets(void **state)
     size_t second = (size_t)(strrchr(line, '/') - line);
     (void)state;
     for (size_t size = 0; size < sizeof line - 1; size++)
-        if (size != second && size != second + 1)           /* one member less is an invitation, too */
+        if (size != second && size != second + 1) /* one member less is an invitation, too */
             assert_err(ticket_parse(bytes_of(line, size), &ticket, &err), INVALID);
     for (size_t i = 0; i < sizeof line - 1; i++)
         for (int letter = 0; letter < 256; letter++) {

@@ -4,9 +4,11 @@
 #include "cluster/member/rollback/lineage.h"
 #include "wal/wal.h"
 
-static bool contains(const struct lineage *lineage, uint64_t start, uint64_t position, uint64_t beat)
+static bool contains(const struct lineage *lineage, uint64_t start, uint64_t position,
+                     uint64_t beat)
 {
-    return lineage_contains(lineage, &(struct point){9, 900, 5}, &(struct point){start, position, beat});
+    return lineage_contains(lineage, &(struct point){9, 900, 5},
+                            &(struct point){start, position, beat});
 }
 
 static void only_the_own_past_is_contained(void **state)
@@ -28,7 +30,10 @@ static void only_the_own_past_is_contained(void **state)
 
 static void the_largest_note_fits_and_comes_back(void **state)
 {
-    struct lineage lineage = {.sighting_count = RAFT_MEMBERS_MAX, .retirement = RETIRED_CLONE, .retired_by = 3, .retired_time = 4};
+    struct lineage lineage = {.sighting_count = RAFT_MEMBERS_MAX,
+                              .retirement = RETIRED_CLONE,
+                              .retired_by = 3,
+                              .retired_time = 4};
     struct lineage back;
     struct buf note = {0};
     (void)state;
@@ -53,7 +58,8 @@ static void a_report_of_a_later_version_is_read(void **state)
     (void)lineage_report_encode(&report, room);
     struct lineage_report back = lineage_report_decode(bytes_of(room, sizeof room));
     assert_true(back.is_confirmed && !back.is_at_home && back.retirement == RETIRED_OLDER);
-    assert_true(back.voters == 1 && back.own.beat == 4 && back.seen.position == 6 && back.seen_time == 8);
+    assert_true(back.voters == 1 && back.own.beat == 4 && back.seen.position == 6 &&
+                back.seen_time == 8);
     assert_int_equal(lineage_report_decode(bytes_of(room, LINEAGE_REPORT_SIZE - 1)).own.start, 0);
 }
 

@@ -8,7 +8,8 @@ static void put_many(struct fixture *fixture, int first)
 {
     struct kv_op ops[TXN_OPS_MAX];
     char keys[TXN_OPS_MAX][16];
-    struct call call = {.request = {.kind = KV_TXN, .done = on_done,
+    struct call call = {.request = {.kind = KV_TXN,
+                                    .done = on_done,
                                     .txn = {.success = ops, .success_count = TXN_OPS_MAX}}};
     for (int i = 0; i < TXN_OPS_MAX; i++) {
         snprintf(keys[i], sizeof(keys[i]), "/%06d", first + i);
@@ -32,8 +33,8 @@ static int setup_full(void **state)
 static void submit_count(struct fixture *fixture, struct call *call)
 {
     *call = (struct call){.request = {.kind = KV_RANGE, .done = on_done}};
-    call->request.range = (struct kv_range){
-        .key = BYTES_LITERAL("/"), .range_end = BYTES_LITERAL("0"), .limit = 3};
+    call->request.range =
+        (struct kv_range){.key = BYTES_LITERAL("/"), .range_end = BYTES_LITERAL("0"), .limit = 3};
     kv_submit(node_kv(fixture->node), &call->request);
 }
 
@@ -75,7 +76,7 @@ static void one_long_read_runs_at_a_time_and_short_ones_beside_it(void **state)
     struct call first, second, list, get;
     submit_count(fixture, &first);
     submit_count(fixture, &second);
-    assert_true(sim_worker_run_one(&fixture->worker, WORKER_READ));     /* both are too long */
+    assert_true(sim_worker_run_one(&fixture->worker, WORKER_READ)); /* both are too long */
     assert_true(sim_worker_run_one(&fixture->worker, WORKER_READ));
     turn(fixture);
     struct worker_job *job = begin_read(fixture);
@@ -101,8 +102,10 @@ static void a_range_without_a_total_is_answered_at_once(void **state)
 {
     struct fixture *fixture = *state;
     struct call call = {.request = {.kind = KV_RANGE, .done = on_done}};
-    call.request.range = (struct kv_range){.key = BYTES_LITERAL("/"), .range_end = BYTES_LITERAL("0"),
-                                           .limit = RANGE_CHUNK_ROWS, .any_total = true};
+    call.request.range = (struct kv_range){.key = BYTES_LITERAL("/"),
+                                           .range_end = BYTES_LITERAL("0"),
+                                           .limit = RANGE_CHUNK_ROWS,
+                                           .any_total = true};
     kv_submit(node_kv(fixture->node), &call.request);
     turn(fixture);
     assert_true(call.ended);

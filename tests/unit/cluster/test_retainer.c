@@ -44,7 +44,7 @@ static enum err_code put_large(struct fixture *fixture, const char *key, size_t 
     return call.code;
 }
 
-#define SIZE 60000      /* the log of the fixture takes no much larger record */
+#define SIZE 60000 /* the log of the fixture takes no much larger record */
 
 static void a_file_is_written_many_times_the_quota(void **state)
 {
@@ -54,7 +54,7 @@ static void a_file_is_written_many_times_the_quota(void **state)
         assert_ok(put_large(fixture, "/a", SIZE));
     struct store_history history = history_of(fixture);
     assert_int_equal(history.reason, KV_HISTORY_QUOTA);
-    assert_true(history.used > history.limit / 2);      /* what fits stays */
+    assert_true(history.used > history.limit / 2); /* what fits stays */
 }
 
 /* Refused at once, and the history that is left stays. */

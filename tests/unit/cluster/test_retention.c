@@ -9,8 +9,8 @@
 
 static struct store_history sample(uint64_t live, uint64_t history)
 {
-    return (struct store_history){.floor = 1000, .revision = 9000, .limit = 2 * GIB, .live = live,
-                                  .used = live + history};
+    return (struct store_history){
+        .floor = 1000, .revision = 9000, .limit = 2 * GIB, .live = live, .used = live + history};
 }
 
 static void assert_step(const struct store_history *history, kv_rev aged, bool is_disk_low,
@@ -89,7 +89,8 @@ static void a_full_disk_takes_history_that_is_worth_it(void **state)
     assert_step(&little, 0, true, 0, 0);
 }
 
-/* Whatever the numbers are: a step lies in the history, and the steps end with room for what fits. */
+/* Whatever the numbers are: a step lies in the history, and the steps end with room for what
+ * fits. */
 static void steps_end_with_room(void **state)
 {
     (void)state;
@@ -108,7 +109,8 @@ static void steps_end_with_room(void **state)
             double part = (double)(step.revision - history.floor) /
                           (double)(history.revision - history.floor);
             uint64_t bytes = history.used - history.live;
-            history.used -= step.revision == history.revision ? bytes : (uint64_t)(part * (double)bytes);
+            history.used -=
+                step.revision == history.revision ? bytes : (uint64_t)(part * (double)bytes);
             history.floor = step.revision;
         }
         bool fits = history.live + history.refused_bytes <= history.limit;
@@ -137,8 +139,18 @@ static void times_are_read_as_people_type_them(void **state)
     assert_time("2 days 1hour", 2 * 86400 + 3600);
     assert_time("86400", 86400);
     assert_time("0", 0);
-    static const char *const wrong[] = {"", " ", "d", "30x", "-1d", "1.5h", "30d,", "1 2", "3 da",
-                                        "18446744073709551616", "99999999999999999999d", "5 dayss"};
+    static const char *const wrong[] = {"",
+                                        " ",
+                                        "d",
+                                        "30x",
+                                        "-1d",
+                                        "1.5h",
+                                        "30d,",
+                                        "1 2",
+                                        "3 da",
+                                        "18446744073709551616",
+                                        "99999999999999999999d",
+                                        "5 dayss"};
     for (size_t i = 0; i < ARRAY_COUNT(wrong); i++)
         assert_time(wrong[i], -1);
 }
@@ -173,7 +185,8 @@ static void the_default_quota_follows_the_smallest_disk(void **state)
     assert_int_equal(space_quota_for(8 * GIB, 0, 0), 2 * GIB);
     assert_int_equal(space_quota_for(259 * GIB, 2 * GIB, GIB), 25 * GIB);
     assert_int_equal(space_quota_for(40 * GIB, 25 * GIB, GIB), 4 * GIB);
-    assert_int_equal(space_quota_for(40 * GIB, 25 * GIB, 5 * GIB), 10 * GIB);       /* a small new member stops no saves */
+    /* a small new member stops no saves */
+    assert_int_equal(space_quota_for(40 * GIB, 25 * GIB, 5 * GIB), 10 * GIB);
     assert_int_equal(space_quota_for(40 * GIB, 10 * GIB, 9 * GIB), 10 * GIB);
 }
 

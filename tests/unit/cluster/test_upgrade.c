@@ -1,5 +1,6 @@
-/* One member whose program is replaced by a newer one, and the times of files while its clock is corrected. What
- * several members of different versions do is in test_forming.c, tests/script/upgrade and the simulator. */
+/* One member whose program is replaced by a newer one, and the times of files while its clock is
+ * corrected. What several members of different versions do is in test_forming.c,
+ * tests/script/upgrade and the simulator. */
 #include "proto/level.h"
 #include "tests/unit/cluster/node_fixture.h"
 
@@ -28,7 +29,8 @@ static int64_t time_is_ahead(struct fixture *fixture, const char *key)
     kv_submit(node_kv(fixture->node), &call.request);
     settle(fixture);
     assert_ok(call.code);
-    int64_t ahead_ns = call.request.result.range.items[0].mod_time - clock_wall_ns(&fixture->clock.door);
+    int64_t ahead_ns =
+        call.request.result.range.items[0].mod_time - clock_wall_ns(&fixture->clock.door);
     kv_request_release(&call.request);
     return ahead_ns;
 }
@@ -45,7 +47,8 @@ static void a_member_that_is_alone_raises_its_level_at_once(void **state)
     assert_int_equal(level_of(fixture), LEVEL_KNOWN);
 }
 
-/* The level is in the tables before an entry uses it: what is lost by a kill does not bring the old program back. */
+/* The level is in the tables before an entry uses it: what is lost by a kill does not bring the old
+ * program back. */
 static void a_program_that_is_too_old_is_refused(void **state)
 {
     struct fixture *fixture = *state;
@@ -59,7 +62,8 @@ static void a_program_that_is_too_old_is_refused(void **state)
     lose_what_is_not_durable(fixture);
     assert_ok(home_open(home_memory_door(fixture->home), false, &options.backend, &err));
     assert_err(store_open(&store, &options, &err), OUTDATED);
-    snprintf(expected, sizeof(expected), "the cluster uses level %d, and this program knows levels up to 0", LEVEL_KNOWN);
+    snprintf(expected, sizeof(expected),
+             "the cluster uses level %d, and this program knows levels up to 0", LEVEL_KNOWN);
     assert_non_null(strstr(err.text, expected));
 }
 

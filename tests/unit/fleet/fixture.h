@@ -50,11 +50,13 @@ static inline void judge_endings(const char *start, const struct ending *endings
         char *text = mem_xformat("%s%s", start, endings[i].text);
         uint64_t violations = judge(text);
         if (violations != endings[i].violations)
-            fail_msg("%zu: %llu violations: %.*s", i, (unsigned long long)violations, (int)verdict.text.size,
+            fail_msg("%zu: %llu violations: %.*s", i, (unsigned long long)violations,
+                     (int)verdict.text.size,
                      verdict.text.size ? (const char *)verdict.text.data : "");
         free(text);
     }
 }
-#define JUDGE_ENDINGS(start, endings) judge_endings(start, endings, sizeof(endings) / sizeof *(endings))
+#define JUDGE_ENDINGS(start, endings)                                                              \
+    judge_endings(start, endings, sizeof(endings) / sizeof *(endings))
 
 #endif

@@ -42,9 +42,9 @@ static void test_appends_are_read_on(void **state)
     struct sim_file file = opened_at_end(mount, "one\n");
     assert_read_at(mount, &file, 4, "");
     other_put(mount, "one\ntwo\n");
-    assert_read_at(mount, &file, 4, "two\n");                  /* busybox tail reads */
+    assert_read_at(mount, &file, 4, "two\n"); /* busybox tail reads */
     other_put(mount, "one\ntwo\nthree\n");
-    assert_int_equal(sim_getattr(mount, file.node, P1), 0);     /* coreutils tail asks for the size */
+    assert_int_equal(sim_getattr(mount, file.node, P1), 0); /* coreutils tail asks for the size */
     assert_int_equal(mount->attr.st_size, 14);
     assert_read_at(mount, &file, 8, "three\n");
     sim_release(mount, &file);
@@ -64,9 +64,10 @@ static void test_a_rewrite_is_not_read_on(void **state)
     sim_release(mount, &file);
 }
 
-/* `tail -F` over logrotate's copytruncate. It reads exactly what is there, and may never read beyond. */
-/* The kernel asks for the attributes of a new file at once. What another host has written there by then is no reason to
- * write over it. */
+/* `tail -F` over logrotate's copytruncate. It reads exactly what is there, and may never read
+ * beyond. */
+/* The kernel asks for the attributes of a new file at once. What another host has written there by
+ * then is no reason to write over it. */
 static void test_maker_does_not_move(void **state)
 {
     struct sim_mount *mount = *state;
@@ -125,7 +126,8 @@ static void test_who_does_not_ask_keeps_its_version(void **state)
     sim_release(mount, &file);
 }
 
-/* An archive reader looks at the end first, then elsewhere, and may keep the file open for months. */
+/* An archive reader looks at the end first, then elsewhere, and may keep the file open for
+ * months. */
 static void test_an_archive_keeps_its_version(void **state)
 {
     struct sim_mount *mount = *state;
@@ -149,13 +151,17 @@ static void test_a_lock_shows_the_newest(void **state)
     assert_reads(mount, &file, "balance 1");
     other_put(mount, "balance 2");
     assert_reads(mount, &file, "balance 1");
-    struct kernel_request lock = {.kind = KERNEL_SETLK, .node = file.node, .has_handle = true,
-                                  .handle = file.handle, .pid = P1, .lock_owner = 7,
+    struct kernel_request lock = {.kind = KERNEL_SETLK,
+                                  .node = file.node,
+                                  .has_handle = true,
+                                  .handle = file.handle,
+                                  .pid = P1,
+                                  .lock_owner = 7,
                                   .lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_pid = P1}};
     assert_int_equal(sim_mount_wait(mount, sim_mount_send(mount, &lock)), 0);
     assert_reads(mount, &file, "balance 2");
     assert_int_equal(sim_write(mount, &file, 8, "3"), 0);
-    lock.lock.l_type = F_UNLCK;                                 /* publishes */
+    lock.lock.l_type = F_UNLCK; /* publishes */
     assert_int_equal(sim_mount_wait(mount, sim_mount_send(mount, &lock)), 0);
     assert_value(mount, "/f", "balance 3");
     sim_release(mount, &file);

@@ -1,4 +1,5 @@
-/* fs/open: content that could not be saved, in a real folder; and what a simulated mount does with it. */
+/* fs/open: content that could not be saved, in a real folder; and what a simulated mount does with
+ * it. */
 #include "tests/unit/fs/op_file_fixture.h"
 
 #include <dirent.h>
@@ -46,11 +47,18 @@ static int teardown_lost(void **state)
 
 /* ---- the folder ---- */
 
-static void write_record(const struct lost *lost, uint64_t number, const char *name, const char *content)
+static void write_record(const struct lost *lost, uint64_t number, const char *name,
+                         const char *content)
 {
-    struct conflict_record record = {
-        .number = number, .key = BYTES_LITERAL("/a\nb"), .uid = 7, .gid = 8, .mode = 0640, .time = 9, .base = 10,
-        .is_unsettled = true, .reason = BYTES_LITERAL("why")};
+    struct conflict_record record = {.number = number,
+                                     .key = BYTES_LITERAL("/a\nb"),
+                                     .uid = 7,
+                                     .gid = 8,
+                                     .mode = 0640,
+                                     .time = 9,
+                                     .base = 10,
+                                     .is_unsettled = true,
+                                     .reason = BYTES_LITERAL("why")};
     assert_err(conflict_store_write(lost->folder, name, &record, bytes_of_text(content), NULL), OK);
 }
 
@@ -262,9 +270,10 @@ static void test_unknown_outcome(void **state)
             wait_long(lost);
             assert_value(&lost->mount, key, happens ? "bytes" : is_new ? NULL : "before");
             assert_int_equal(conflicts_count(lost->mount.fs), happens ? count - 1 : count);
-            assert_true(has_said(lost, happens ? "\" was saved after all" : "\" was not saved: the conflict"));
+            assert_true(has_said(lost, happens ? "\" was saved after all"
+                                               : "\" was not saved: the conflict"));
             assert_true(happens || !conflicts_get(lost->mount.fs, count - 1)->is_unsettled);
-            blob_unref(lost->mount.direct.delayed);     /* it never comes */
+            blob_unref(lost->mount.direct.delayed); /* it never comes */
             lost->mount.direct.delayed = NULL;
         }
     }
@@ -292,7 +301,8 @@ static void test_no_room(void **state)
 {
     struct lost *lost = *state;
     struct sim_file file = write_new(lost, "f", "bytes");
-    close(open(lost->folder, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));    /* no folder can be made there */
+    /* no folder can be made there */
+    close(open(lost->folder, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
     lost->mount.direct.refuse_writes = ERR_NO_LEADER;
     assert_int_equal(sim_close(&lost->mount, &file), -EROFS);
     sim_mount_settle(&lost->mount);
@@ -313,7 +323,8 @@ static void test_dropped(void **state)
     assert_int_equal(conflicts_count(lost->mount.fs), 2);
     assert_int_equal(sim_lookup(&lost->mount, NODE_ROOT, ".fs", &node), 0);
     assert_int_equal(sim_lookup(&lost->mount, node, "conflicts", &node), 0);
-    struct kernel_request close = {.kind = KERNEL_RELEASEDIR, .node = node, .pid = P1, .has_handle = true};
+    struct kernel_request close = {
+        .kind = KERNEL_RELEASEDIR, .node = node, .pid = P1, .has_handle = true};
     close.handle = sim_opendir(&lost->mount, node, P1);
     assert_int_equal(sim_mount_wait(&lost->mount, sim_mount_send(&lost->mount, &close)), 0);
     assert_int_equal(conflicts_count(lost->mount.fs), 1);
@@ -334,13 +345,15 @@ static void test_limit(void **state)
     assert_int_equal(conflicts_evicted(lost->mount.fs), 2);
     assert_string_equal(conflicts_get(lost->mount.fs, 0)->name, "3");
     assert_true(conflict_store_lacks(lost->folder, "2"));
-    assert_true(has_said(lost, "the conflict \"2\" of \"/a\nb\" is dropped: more than 1000 conflicts"));
+    assert_true(
+        has_said(lost, "the conflict \"2\" of \"/a\nb\" is dropped: more than 1000 conflicts"));
 }
 
 /* Makes another conflict of the file of the first one. */
 static void link_record(const struct lost *lost, int number)
 {
-    char *first = mem_xformat("%s/1", lost->folder), *path = mem_xformat("%s/%d", lost->folder, number);
+    char *first = mem_xformat("%s/1", lost->folder),
+         *path = mem_xformat("%s/%d", lost->folder, number);
     assert_int_equal(link(first, path), 0);
     free(first);
     free(path);
@@ -349,7 +362,8 @@ static void link_record(const struct lost *lost, int number)
 static void test_limit_of_bytes(void **state)
 {
     struct lost *lost = *state;
-    struct conflict_record record = {.number = 1, .key = BYTES_LITERAL("/a"), .reason = BYTES_LITERAL("why")};
+    struct conflict_record record = {
+        .number = 1, .key = BYTES_LITERAL("/a"), .reason = BYTES_LITERAL("why")};
     int count = CONFLICT_BYTES_MAX / MIB;
     char *content = mem_xzalloc(MIB);
     assert_err(conflict_store_write(lost->folder, "1", &record, bytes_of(content, MIB), NULL), OK);

@@ -35,7 +35,8 @@ static void test_child_between(void **state)
     assert_true(flush_publishes(&flush, &shell));
 }
 
-/* A parent opens the file, hands it to a child, and closes its own copy: then the child's close publishes. */
+/* A parent opens the file, hands it to a child, and closes its own copy: then the child's close
+ * publishes. */
 static void test_handed_on(void **state)
 {
     (void)state;
@@ -43,8 +44,8 @@ static void test_handed_on(void **state)
     struct flush_facts nothing_yet = {.by_opener = true};
     struct flush_facts child = {.is_dirty = true, .wrote = true};
     assert_false(flush_publishes(&flush, &nothing_yet));
-    assert_false(flush_publishes(&flush, &child));              /* the parent has it still */
-    assert_false(flush_publishes(&flush, &nothing_yet));        /* now it has handed it on */
+    assert_false(flush_publishes(&flush, &child));       /* the parent has it still */
+    assert_false(flush_publishes(&flush, &nothing_yet)); /* now it has handed it on */
     assert_true(flush_publishes(&flush, &child));
     assert_int_equal(flush.opener, FLUSH_OPENER_IS_OUT);
 }
@@ -65,19 +66,17 @@ static void test_while_saving(void **state)
 {
     (void)state;
     struct flush flush = {0};
-    struct flush_facts bare = {.by_opener = true, .is_dirty = true, .is_bare = true, .is_saving = true};
+    struct flush_facts bare = {
+        .by_opener = true, .is_dirty = true, .is_bare = true, .is_saving = true};
     assert_true(flush_publishes(&flush, &bare));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_echo),
-        cmocka_unit_test(test_empty),
-        cmocka_unit_test(test_child_between),
-        cmocka_unit_test(test_handed_on),
-        cmocka_unit_test(test_opener_is_gone),
-        cmocka_unit_test(test_while_saving),
+        cmocka_unit_test(test_echo),           cmocka_unit_test(test_empty),
+        cmocka_unit_test(test_child_between),  cmocka_unit_test(test_handed_on),
+        cmocka_unit_test(test_opener_is_gone), cmocka_unit_test(test_while_saving),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

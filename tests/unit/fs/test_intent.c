@@ -11,8 +11,9 @@
 static bool changes(long number, unsigned long first, unsigned long second, unsigned long third)
 {
     char text[128];
-    snprintf(text, sizeof(text), "%ld 0x%lx 0x%lx 0x%lx 0x0 0x0 0x0 0x7fff16c54fd0 0x7fcb6eba2011\n", number,
-             first, second, third);
+    snprintf(text, sizeof(text),
+             "%ld 0x%lx 0x%lx 0x%lx 0x0 0x0 0x0 0x7fff16c54fd0 0x7fcb6eba2011\n", number, first,
+             second, third);
     return intent_in_syscall(text);
 }
 
@@ -54,8 +55,8 @@ static void test_other_texts(void **state)
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
         assert_false(intent_in_syscall(texts[i]));
     assert_false(intent_is_change(0));
-    assert_false(intent_is_change(5000100));            /* no thread has that number */
-    assert_false(intent_is_change((pid_t)syscall(SYS_gettid)));     /* it reads */
+    assert_false(intent_is_change(5000100));                    /* no thread has that number */
+    assert_false(intent_is_change((pid_t)syscall(SYS_gettid))); /* it reads */
 }
 
 int main(void)

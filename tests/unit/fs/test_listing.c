@@ -30,13 +30,18 @@ static long number_of(const char *name)
     return strncmp(name, "stays-", 6) != 0 || strlen(name) != 11 ? -1 : strtol(name + 6, NULL, 10);
 }
 
-/* One READDIR from *offset on, which moves behind its last entry. Counts in seen, and keeps the offset of each
- * "stays-N" in offsets unless that is NULL. False: the end. */
-static bool read_on(struct sim_mount *mount, uint64_t node, uint64_t handle, off_t *offset, size_t room,
-                    unsigned *seen, off_t *offsets)
+/* One READDIR from *offset on, which moves behind its last entry. Counts in seen, and keeps the
+ * offset of each "stays-N" in offsets unless that is NULL. False: the end. */
+static bool read_on(struct sim_mount *mount, uint64_t node, uint64_t handle, off_t *offset,
+                    size_t room, unsigned *seen, off_t *offsets)
 {
-    struct kernel_request request = {.kind = KERNEL_READDIR, .node = node, .handle = handle, .pid = P1,
-                                     .has_handle = true, .offset = *offset, .size = room};
+    struct kernel_request request = {.kind = KERNEL_READDIR,
+                                     .node = node,
+                                     .handle = handle,
+                                     .pid = P1,
+                                     .has_handle = true,
+                                     .offset = *offset,
+                                     .size = room};
     assert_int_equal(sim_mount_wait(mount, sim_mount_send(mount, &request)), 0);
     struct bytes rest = buf_bytes(&mount->data);
     bool some = rest.size > 0;
@@ -56,8 +61,8 @@ static bool read_on(struct sim_mount *mount, uint64_t node, uint64_t handle, off
 
 static void close_directory(struct sim_mount *mount, uint64_t node, uint64_t handle)
 {
-    struct kernel_request request = {.kind = KERNEL_RELEASEDIR, .node = node, .handle = handle,
-                                     .has_handle = true, .pid = P1};
+    struct kernel_request request = {
+        .kind = KERNEL_RELEASEDIR, .node = node, .handle = handle, .has_handle = true, .pid = P1};
     assert_int_equal(sim_mount_wait(mount, sim_mount_send(mount, &request)), 0);
 }
 
@@ -75,9 +80,10 @@ static void list_all(struct sim_mount *mount, uint64_t node, size_t count, off_t
     close_directory(mount, node, handle);
 }
 
-/* From behind name number on: exactly the later ones follow; in a listing that changes, earlier ones may. */
-static void check_rest(struct sim_mount *mount, uint64_t node, uint64_t handle, size_t number, off_t offset,
-                       bool changes)
+/* From behind name number on: exactly the later ones follow; in a listing that changes, earlier
+ * ones may. */
+static void check_rest(struct sim_mount *mount, uint64_t node, uint64_t handle, size_t number,
+                       off_t offset, bool changes)
 {
     unsigned *seen = calloc(NAMES, sizeof(*seen));
     while (read_on(mount, node, handle, &offset, 9000, seen, NULL))
@@ -91,7 +97,8 @@ static void check_rest(struct sim_mount *mount, uint64_t node, uint64_t handle, 
     free(seen);
 }
 
-/* Pages of a cached listing are dropped: the kernel asks new handles, and old ones, for any offset. */
+/* Pages of a cached listing are dropped: the kernel asks new handles, and old ones, for any
+ * offset. */
 static void check_seeks(struct sim_mount *mount, uint64_t node, struct rand *rand)
 {
     static off_t offsets[NAMES];

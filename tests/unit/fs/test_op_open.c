@@ -13,7 +13,8 @@ static struct sim_file opened(struct sim_mount *mount, int flags)
     return file;
 }
 
-/* A kernel inode stays with the version that is read there; one that is only written holds nothing fast. */
+/* A kernel inode stays with the version that is read there; one that is only written holds nothing
+ * fast. */
 static void test_readers_alone_keep_a_version(void **state)
 {
     struct sim_mount *mount = *state;
@@ -32,7 +33,8 @@ static void test_readers_alone_keep_a_version(void **state)
     sim_release(mount, &file);
 }
 
-/* wait(); stat(): a rewrite is seen by nobody until it is saved, so a LOOKUP after RELEASE waits for that. */
+/* wait(); stat(): a rewrite is seen by nobody until it is saved, so a LOOKUP after RELEASE waits
+ * for that. */
 static void test_a_released_rewrite_is_awaited(void **state)
 {
     struct sim_mount *mount = *state;
@@ -41,8 +43,8 @@ static void test_a_released_rewrite_is_awaited(void **state)
     assert_int_equal(sim_flush(mount, &file, P2), 0);
     mount->direct.hold_writes = true;
     sim_release(mount, &file);
-    struct kernel_request request = {.kind = KERNEL_LOOKUP, .node = NODE_ROOT, .pid = P2,
-                                     .name = BYTES_LITERAL("f")};
+    struct kernel_request request = {
+        .kind = KERNEL_LOOKUP, .node = NODE_ROOT, .pid = P2, .name = BYTES_LITERAL("f")};
     struct sim_call *call = sim_mount_send(mount, &request);
     sim_mount_settle(mount);
     assert_false(call->answered);
@@ -51,7 +53,8 @@ static void test_a_released_rewrite_is_awaited(void **state)
     assert_int_equal(mount->attr.st_size, 9);
 }
 
-/* A name that is not saved yet has no version that a rewrite could leave to others: all see it empty at once. */
+/* A name that is not saved yet has no version that a rewrite could leave to others: all see it
+ * empty at once. */
 static void test_a_pending_name_is_emptied_for_all(void **state)
 {
     struct sim_mount *mount = *state;

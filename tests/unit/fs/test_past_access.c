@@ -1,21 +1,28 @@
-/* The past shows the modes of then, and the permissions of today count as well. The files belong to user and group
- * 1000. */
+/* The past shows the modes of then, and the permissions of today count as well. The files belong to
+ * user and group 1000. */
 #include "tests/unit/fs/op_file_fixture.h"
 
 #define OWNER 1000
 #define OTHER 2000
 
-static int ask(struct sim_mount *mount, enum kernel_kind kind, uint64_t node, const char *name, uid_t uid, pid_t pid)
+static int ask(struct sim_mount *mount, enum kernel_kind kind, uint64_t node, const char *name,
+               uid_t uid, pid_t pid)
 {
-    struct kernel_request request = {.kind = kind, .node = node, .name = bytes_of_text(name), .uid = uid, .gid = uid,
-                                     .pid = pid, .size = 100};
+    struct kernel_request request = {.kind = kind,
+                                     .node = node,
+                                     .name = bytes_of_text(name),
+                                     .uid = uid,
+                                     .gid = uid,
+                                     .pid = pid,
+                                     .size = 100};
     return sim_mount_wait(mount, sim_mount_send(mount, &request));
 }
 
 /* OPEN by uid, and RELEASE. */
 static int opens(struct sim_mount *mount, uint64_t node, uid_t uid, pid_t pid)
 {
-    struct kernel_request request = {.kind = KERNEL_OPEN, .node = node, .uid = uid, .gid = uid, .pid = pid};
+    struct kernel_request request = {
+        .kind = KERNEL_OPEN, .node = node, .uid = uid, .gid = uid, .pid = pid};
     struct sim_call *call = sim_mount_send(mount, &request);
     while (!call->answered)
         kv_direct_turn(&mount->direct);
@@ -37,13 +44,17 @@ static uint64_t found(struct sim_mount *mount, uint64_t parent, const char *name
 static void change_mode(struct sim_mount *mount, uint64_t parent, const char *name, mode_t mode)
 {
     struct stat attr = {.st_mode = mode};
-    assert_int_equal(sim_setattr(mount, found(mount, parent, name), NULL, KERNEL_SET_MODE, &attr, P1), 0);
+    assert_int_equal(
+        sim_setattr(mount, found(mount, parent, name), NULL, KERNEL_SET_MODE, &attr, P1), 0);
 }
 
 /* As chown and chmod of the root user. */
-static void change_owner(struct sim_mount *mount, const char *name, uid_t uid, gid_t gid, mode_t mode)
+static void change_owner(struct sim_mount *mount, const char *name, uid_t uid, gid_t gid,
+                         mode_t mode)
 {
-    struct kernel_request request = {.kind = KERNEL_SETATTR, .node = found(mount, NODE_ROOT, name), .pid = P1,
+    struct kernel_request request = {.kind = KERNEL_SETATTR,
+                                     .node = found(mount, NODE_ROOT, name),
+                                     .pid = P1,
                                      .set = KERNEL_SET_UID | KERNEL_SET_GID,
                                      .attr = {.st_uid = uid, .st_gid = gid, .st_mode = mode}};
     assert_int_equal(sim_mount_wait(mount, sim_mount_send(mount, &request)), 0);
@@ -86,7 +97,7 @@ static void test_groups(void **state)
     change_owner(mount, "f", 7, 50, 0640);
     assert_int_equal(opens(mount, f, OWNER, P1), -EACCES);
     assert_int_equal(opens(mount, f, 50, P1), 0);
-    change_owner(mount, "f", 7, 50, 0604);              /* the group is shut out */
+    change_owner(mount, "f", 7, 50, 0604); /* the group is shut out */
     assert_int_equal(opens(mount, f, OWNER, P1), 0);
     assert_int_equal(opens(mount, f, 50, P1), -EACCES);
 }
@@ -112,7 +123,8 @@ static void test_a_directory_on_the_path(void **state)
     assert_int_equal(ask(mount, KERNEL_LOOKUP, deep, "g", OWNER, P1), 0);
     /* The same from within the directory, and after it is gone. */
     uint64_t live = found(mount, found(mount, NODE_ROOT, "d"), "sub");
-    assert_int_equal(ask(mount, KERNEL_LOOKUP, past_of(mount, live, then), "f", OTHER, P1), -EACCES);
+    assert_int_equal(ask(mount, KERNEL_LOOKUP, past_of(mount, live, then), "f", OTHER, P1),
+                     -EACCES);
     assert_int_equal(sim_rename(mount, "d", "e"), 0);
     assert_int_equal(opens(mount, f, OTHER, P1), -EACCES);
     assert_int_equal(opens(mount, f, OWNER, P1), 0);
@@ -127,7 +139,8 @@ static void test_files_that_are_gone(void **state)
     kv_direct_other_put(&mount->direct, "/open", "1");
     kv_rev then = kv_direct_other_put(&mount->direct, "/gone", "1");
     uint64_t past = past_of(mount, NODE_ROOT, then);
-    uint64_t gone = found(mount, past, "gone"), moved = found(mount, past, "moved"), open = found(mount, past, "open");
+    uint64_t gone = found(mount, past, "gone"), moved = found(mount, past, "moved"),
+             open = found(mount, past, "open");
     change_mode(mount, NODE_ROOT, "gone", 0600);
     change_mode(mount, NODE_ROOT, "moved", 0600);
     change_mode(mount, NODE_ROOT, "open", 0600);
@@ -174,7 +187,8 @@ static void test_without_a_quorum(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WITH_MOUNT(test_a_file_that_was_closed), WITH_MOUNT(test_groups), WITH_MOUNT(test_a_directory_on_the_path),
-        WITH_MOUNT(test_files_that_are_gone),    WITH_MOUNT(test_without_a_quorum)};
+        WITH_MOUNT(test_a_file_that_was_closed), WITH_MOUNT(test_groups),
+        WITH_MOUNT(test_a_directory_on_the_path), WITH_MOUNT(test_files_that_are_gone),
+        WITH_MOUNT(test_without_a_quorum)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,6 @@
-/* Permissions that another host changes between the kernel's own check and the request. A call that is refused gets
- * ESTALE first, because the kernel then walks again and checks by the newest attributes; here the second call is the
- * test's own. */
+/* Permissions that another host changes between the kernel's own check and the request. A call that
+ * is refused gets ESTALE first, because the kernel then walks again and checks by the newest
+ * attributes; here the second call is the test's own. */
 #include "tests/unit/fs/op_file_fixture.h"
 
 #include "fs/open/permits.h"
@@ -18,24 +18,32 @@ static int ask_as(struct sim_mount *mount, uid_t uid, struct kernel_request requ
     return sim_mount_wait(mount, sim_mount_send(mount, &request));
 }
 
-static int name_as(struct sim_mount *mount, uid_t uid, enum kernel_kind kind, uint64_t parent, const char *name)
+static int name_as(struct sim_mount *mount, uid_t uid, enum kernel_kind kind, uint64_t parent,
+                   const char *name)
 {
-    return ask_as(mount, uid, (struct kernel_request){.kind = kind, .node = parent, .name = bytes_of_text(name),
-                                                      .mode = 0755, .data = bytes_of_text("target")});
+    return ask_as(mount, uid,
+                  (struct kernel_request){.kind = kind,
+                                          .node = parent,
+                                          .name = bytes_of_text(name),
+                                          .mode = 0755,
+                                          .data = bytes_of_text("target")});
 }
 
-static int rename_as(struct sim_mount *mount, uid_t uid, uint64_t from, const char *name, uint64_t to,
-                     const char *new_name)
+static int rename_as(struct sim_mount *mount, uid_t uid, uint64_t from, const char *name,
+                     uint64_t to, const char *new_name)
 {
-    return ask_as(mount, uid, (struct kernel_request){.kind = KERNEL_RENAME, .node = from, .new_parent = to,
-                                                      .name = bytes_of_text(name),
-                                                      .new_name = bytes_of_text(new_name)});
+    return ask_as(mount, uid,
+                  (struct kernel_request){.kind = KERNEL_RENAME,
+                                          .node = from,
+                                          .new_parent = to,
+                                          .name = bytes_of_text(name),
+                                          .new_name = bytes_of_text(new_name)});
 }
 
 static int open_as(struct sim_mount *mount, uid_t uid, uint64_t node, int flags)
 {
-    struct kernel_request request = {.kind = KERNEL_OPEN, .node = node, .flags = flags, .pid = P1, .uid = uid,
-                                     .gid = uid};
+    struct kernel_request request = {
+        .kind = KERNEL_OPEN, .node = node, .flags = flags, .pid = P1, .uid = uid, .gid = uid};
     struct sim_call *call = sim_mount_send(mount, &request);
     sim_mount_settle(mount);
     struct sim_file file = {node, call->answer.open.handle, flags, P1};
@@ -48,8 +56,9 @@ static int open_as(struct sim_mount *mount, uid_t uid, uint64_t node, int flags)
 
 static int set_as(struct sim_mount *mount, uid_t uid, uint64_t node, unsigned set, struct stat attr)
 {
-    return ask_as(mount, uid, (struct kernel_request){.kind = KERNEL_SETATTR, .node = node, .set = set,
-                                                      .attr = attr});
+    return ask_as(
+        mount, uid,
+        (struct kernel_request){.kind = KERNEL_SETATTR, .node = node, .set = set, .attr = attr});
 }
 
 static uint64_t found(struct sim_mount *mount, uint64_t parent, const char *name)
@@ -59,18 +68,20 @@ static uint64_t found(struct sim_mount *mount, uint64_t parent, const char *name
     return node;
 }
 
-/* Another host writes the record of what stands at key, and with a value that, too. created: of the file that the record
- * is for; 0: it is made now. */
-static kv_rev other_writes(struct sim_mount *mount, const char *key, const char *value, struct meta meta)
+/* Another host writes the record of what stands at key, and with a value that, too. created: of the
+ * file that the record is for; 0: it is made now. */
+static kv_rev other_writes(struct sim_mount *mount, const char *key, const char *value,
+                           struct meta meta)
 {
     struct buf record_key = {0}, record = {0};
     (meta.type == META_DIRECTORY ? meta_directory_key : meta_key)(&record_key, bytes_of_text(key));
     meta_encode(&meta, &record);
     struct kv_op ops[] = {
         {.kind = KV_OP_PUT, .put = {.key = buf_bytes(&record_key), .value = buf_bytes(&record)}},
-        {.kind = KV_OP_PUT, .put = {.key = bytes_of_text(key), .value = bytes_of_text(value ? value : "")}}};
-    kv_rev revision = kv_direct_other_txn(&mount->direct,
-                                          &(struct kv_txn){.success = ops, .success_count = value ? 2 : 1});
+        {.kind = KV_OP_PUT,
+         .put = {.key = bytes_of_text(key), .value = bytes_of_text(value ? value : "")}}};
+    kv_rev revision = kv_direct_other_txn(
+        &mount->direct, &(struct kv_txn){.success = ops, .success_count = value ? 2 : 1});
     buf_release(&record_key);
     buf_release(&record);
     return revision;
@@ -78,18 +89,25 @@ static kv_rev other_writes(struct sim_mount *mount, const char *key, const char 
 
 static struct meta owned(enum meta_type type, uid_t uid, mode_t mode, kv_rev created)
 {
-    return (struct meta){.type = type, .has_mode = true, .mode = mode, .has_owner = true, .uid = uid, .gid = uid,
+    return (struct meta){.type = type,
+                         .has_mode = true,
+                         .mode = mode,
+                         .has_owner = true,
+                         .uid = uid,
+                         .gid = uid,
                          .for_create = created};
 }
 
 /* A new file, in the place of an older one. */
-static kv_rev other_makes(struct sim_mount *mount, const char *key, const char *value, uid_t uid, mode_t mode)
+static kv_rev other_makes(struct sim_mount *mount, const char *key, const char *value, uid_t uid,
+                          mode_t mode)
 {
     kv_direct_other_delete(&mount->direct, key);
     return other_writes(mount, key, value, owned(META_FILE, uid, mode, 0));
 }
 
-static void other_changes(struct sim_mount *mount, const char *key, kv_rev created, uid_t uid, mode_t mode)
+static void other_changes(struct sim_mount *mount, const char *key, kv_rev created, uid_t uid,
+                          mode_t mode)
 {
     other_writes(mount, key, NULL, owned(META_FILE, uid, mode, created));
 }
@@ -104,7 +122,8 @@ static void other_folder(struct sim_mount *mount, const char *key, uid_t uid, mo
 static void test_rules(void **state)
 {
     (void)state;
-    const struct caller user = {USER, USER, 0}, guest = {GUEST, GUEST, 0}, member = {GUEST, USER, 0}, root = {0, 0, 0};
+    const struct caller user = {USER, USER, 0}, guest = {GUEST, GUEST, 0},
+                        member = {GUEST, USER, 0}, root = {0, 0, 0};
     struct stat file = {.st_mode = S_IFREG | 0640, .st_uid = USER, .st_gid = USER};
     assert_true(access_permits(&user, &file, BYTES_EMPTY, R_OK | W_OK));
     assert_true(access_permits(&member, &file, BYTES_EMPTY, R_OK));
@@ -112,7 +131,7 @@ static void test_rules(void **state)
     assert_false(access_permits(&guest, &file, BYTES_EMPTY, R_OK));
     assert_true(access_permits(&root, &file, BYTES_EMPTY, R_OK | W_OK));
     assert_false(access_permits(&root, &file, BYTES_EMPTY, X_OK));
-    file.st_mode = S_IFREG | 0047;                      /* the first class that fits is the one that counts */
+    file.st_mode = S_IFREG | 0047; /* the first class that fits is the one that counts */
     assert_false(access_permits(&user, &file, BYTES_EMPTY, R_OK));
     assert_false(access_permits(&member, &file, BYTES_EMPTY, W_OK));
     assert_true(access_permits(&guest, &file, BYTES_EMPTY, R_OK | W_OK | X_OK));
@@ -130,12 +149,12 @@ static void test_rules_of_changes(void **state)
     const struct caller user = {USER, USER, 0}, guest = {GUEST, GUEST, 0}, root = {0, 0, 0};
     struct stat file = {.st_mode = S_IFREG | 06755, .st_uid = USER, .st_gid = GUEST};
     struct access_change change = {.sets_mode = true, .mode = 02755};
-    assert_int_equal(access_change(&guest, &file, &change), 0);         /* a write clears such bits */
+    assert_int_equal(access_change(&guest, &file, &change), 0); /* a write clears such bits */
     change.mode = 0700;
     assert_int_equal(access_change(&guest, &file, &change), EPERM);
     change.mode = 06711;
     assert_int_equal(access_change(&user, &file, &change), 0);
-    assert_int_equal(change.mode, 04711);                               /* set-gid of a group that is not the caller's */
+    assert_int_equal(change.mode, 04711); /* set-gid of a group that is not the caller's */
 
     change = (struct access_change){.sets_uid = true, .uid = GUEST};
     assert_int_equal(access_change(&user, &file, &change), EPERM);
@@ -165,7 +184,7 @@ static void test_open_of_a_file_that_was_closed(void **state)
     other_changes(mount, "/f", created, 0, 0600);
     assert_int_equal(open_as(mount, USER, node, O_RDONLY), -ESTALE);
     assert_int_equal(open_as(mount, USER, node, O_RDONLY), -EACCES);
-    found(mount, NODE_ROOT, "f");                       /* another's walk: ours was checked before */
+    found(mount, NODE_ROOT, "f"); /* another's walk: ours was checked before */
     assert_int_equal(open_as(mount, USER, node, O_RDONLY), -EACCES);
     assert_int_equal(open_as(mount, 0, node, O_RDWR), 0);
     assert_int_equal(open_as(mount, USER, node, O_RDONLY), -ESTALE);
@@ -202,7 +221,8 @@ static void test_folder_that_was_closed(void **state)
     assert_int_equal(rename_as(mount, GUEST, d, "f", NODE_ROOT, "f"), -EACCES);
     assert_int_equal(name_as(mount, USER, KERNEL_MKDIR, d, "new"), 0);
     other_folder(mount, "/d", 0, 0755);
-    assert_int_equal(sim_create_below(mount, d, "late", O_WRONLY | O_CREAT, 0644, P1, &file), -EACCES);
+    assert_int_equal(sim_create_below(mount, d, "late", O_WRONLY | O_CREAT, 0644, P1, &file),
+                     -EACCES);
     assert_value(mount, "/d/f", "1");
 }
 
@@ -217,7 +237,7 @@ static void test_pending_name_of_another(void **state)
     other_makes(mount, "/f", "secret", 0, 0600);
     assert_int_equal(sim_fsync(mount, &file), -EACCES);
     assert_reads(mount, &file, "mine");
-    found(mount, NODE_ROOT, "f");                       /* this host shows the file that has the name */
+    found(mount, NODE_ROOT, "f"); /* this host shows the file that has the name */
     assert_int_equal(mount->attr.st_uid, 0);
     sim_close(mount, &file);
     assert_value(mount, "/f", "secret");
@@ -259,10 +279,10 @@ static void test_sticky_folder(void **state)
     uint64_t tmp = found(mount, NODE_ROOT, "tmp");
     found(mount, tmp, "f");
     found(mount, tmp, "mine");
-    other_changes(mount, "/tmp/f", created, 0, 0644);           /* chown alone */
+    other_changes(mount, "/tmp/f", created, 0, 0644); /* chown alone */
     assert_int_equal(name_as(mount, USER, KERNEL_UNLINK, tmp, "f"), -ESTALE);
     assert_int_equal(name_as(mount, USER, KERNEL_UNLINK, tmp, "f"), -EPERM);
-    other_makes(mount, "/tmp/f", "root's", 0, 0666);            /* another file */
+    other_makes(mount, "/tmp/f", "root's", 0, 0666); /* another file */
     assert_int_equal(name_as(mount, USER, KERNEL_UNLINK, tmp, "f"), -EPERM);
     assert_int_equal(rename_as(mount, USER, tmp, "f", tmp, "g"), -EPERM);
     assert_int_equal(rename_as(mount, USER, tmp, "mine", tmp, "f"), -EPERM);

@@ -1,4 +1,5 @@
-/* A quota without room: programs are told by open and write, because few look at what close says. */
+/* A quota without room: programs are told by open and write, because few look at what close
+ * says. */
 #include "tests/unit/fs/op_file_fixture.h"
 
 #include "proto/base/limits.h"
@@ -17,7 +18,8 @@ static void fill_quota(struct kv_direct *direct, size_t left)
     free(fill);
 }
 
-/* echo 9090 > NAME. Returns true if it was saved; a refusal comes from open or write, never from close. */
+/* echo 9090 > NAME. Returns true if it was saved; a refusal comes from open or write, never from
+ * close. */
 static bool echo(struct sim_mount *mount, const char *name)
 {
     struct sim_file file;

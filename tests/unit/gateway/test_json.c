@@ -31,18 +31,24 @@ static void assert_refused(const struct schema *schema, const char *text, const 
 static void test_names_are_those_of_the_proto_or_in_camel_case(void **state)
 {
     (void)state;
-    assert_turns_into(&schema_range_request, "{\"key\":\"YQ==\",\"range_end\":\"Yg==\"}", "{\"key\":\"YQ==\",\"range_end\":\"Yg==\"}");
-    assert_turns_into(&schema_range_request, "{\"key\":\"YQ==\",\"rangeEnd\":\"Yg\"}", "{\"key\":\"YQ==\",\"range_end\":\"Yg==\"}");
-    assert_turns_into(&schema_range_request, "{\"rangeend\":\"Yg\",\"other\":[{}],\"key\":null}", "{}");
-    assert_turns_into(&schema_member_update_request, "{\"ID\":\"18446744073709551615\",\"peerURLs\":[\"a\",\"\\u00fc\"]}",
+    assert_turns_into(&schema_range_request, "{\"key\":\"YQ==\",\"range_end\":\"Yg==\"}",
+                      "{\"key\":\"YQ==\",\"range_end\":\"Yg==\"}");
+    assert_turns_into(&schema_range_request, "{\"key\":\"YQ==\",\"rangeEnd\":\"Yg\"}",
+                      "{\"key\":\"YQ==\",\"range_end\":\"Yg==\"}");
+    assert_turns_into(&schema_range_request, "{\"rangeend\":\"Yg\",\"other\":[{}],\"key\":null}",
+                      "{}");
+    assert_turns_into(&schema_member_update_request,
+                      "{\"ID\":\"18446744073709551615\",\"peerURLs\":[\"a\",\"\\u00fc\"]}",
                       "{\"ID\":\"18446744073709551615\",\"peerURLs\":[\"a\",\"\xc3\xbc\"]}");
 }
 
 static void test_numbers_come_as_numbers_or_text(void **state)
 {
     (void)state;
-    assert_turns_into(&schema_lease_request, "{\"ID\":\"-9223372036854775808\"}", "{\"ID\":\"-9223372036854775808\"}");
-    assert_turns_into(&schema_lease_request, "{\"ID\":9007199254740993}", "{\"ID\":\"9007199254740993\"}");
+    assert_turns_into(&schema_lease_request, "{\"ID\":\"-9223372036854775808\"}",
+                      "{\"ID\":\"-9223372036854775808\"}");
+    assert_turns_into(&schema_lease_request, "{\"ID\":9007199254740993}",
+                      "{\"ID\":\"9007199254740993\"}");
     assert_turns_into(&schema_lease_request, "{\"ID\":1e3}", "{\"ID\":\"1000\"}");
     assert_refused(&schema_lease_request, "{\"ID\":1.5}", "invalid value for int64 field ID");
     assert_refused(&schema_lease_request, "{\"ID\":\"1 \"}", "field ID");
@@ -73,8 +79,9 @@ static void test_bytes_are_base64(void **state)
 
 static void test_txns_nest(void **state)
 {
-    static const char txn[] = "{\"compare\":[{\"target\":\"CREATE\",\"key\":\"YQ==\"}],"
-                              "\"success\":[{\"request_txn\":{\"success\":[{\"request_put\":{\"key\":\"YQ==\"}}]}}]}";
+    static const char txn[] =
+        "{\"compare\":[{\"target\":\"CREATE\",\"key\":\"YQ==\"}],"
+        "\"success\":[{\"request_txn\":{\"success\":[{\"request_put\":{\"key\":\"YQ==\"}}]}}]}";
     (void)state;
     assert_turns_into(&schema_txn_request, txn, txn);
     assert_refused(&schema_txn_request, "{\"success\":{}}", "message field success");
@@ -108,8 +115,9 @@ static void test_etcdctl_writes_go_s_choices(void **state)
     (void)state;
     json_write(&schema_txn_response, bytes_of(answer, sizeof(answer) - 1), JSON_ETCDCTL, &text);
     buf_append_u8(&text, 0);
-    assert_string_equal((char *)text.data,
-                        "{\"succeeded\":true,\"responses\":[{\"Response\":{\"ResponseRange\":{\"count\":5}}}]}");
+    assert_string_equal(
+        (char *)text.data,
+        "{\"succeeded\":true,\"responses\":[{\"Response\":{\"ResponseRange\":{\"count\":5}}}]}");
     buf_release(&text);
 }
 

@@ -1,5 +1,5 @@
-/* mvcc/store/compact.c: what its steps free, against a simple model; how many rows they touch; walks that an older
- * program began. */
+/* mvcc/store/compact.c: what its steps free, against a simple model; how many rows they touch;
+ * walks that an older program began. */
 #include "mvcc/store/store.h"
 
 #include "mvcc/index/revision.h"
@@ -12,8 +12,9 @@
 #define KEY_SIZE 8
 #define OPS_MAX 12
 
-/* ---- a backend in memory that keeps deleted rows, as LevelDB's tables do, and counts how often an iterator moves, over
- * deleted rows too. Each value begins with a byte: 0 the row is deleted, 1 it is there ---- */
+/* ---- a backend in memory that keeps deleted rows, as LevelDB's tables do, and counts how often an
+ * iterator moves, over deleted rows too. Each value begins with a byte: 0 the row is deleted, 1 it
+ * is there ---- */
 
 struct graves_backend {
     struct backend backend;
@@ -32,9 +33,8 @@ static struct graves_backend *graves_of(struct backend *backend)
     return container_of(backend, struct graves_backend, backend);
 }
 
-static enum err_code graves_get(struct backend *backend,
-                                       const struct backend_snapshot *snapshot, struct bytes key,
-                                       struct buf *ret, struct err *err)
+static enum err_code graves_get(struct backend *backend, const struct backend_snapshot *snapshot,
+                                struct bytes key, struct buf *ret, struct err *err)
 {
     struct backend *below = graves_of(backend)->below;
     struct buf found = {0};
@@ -48,7 +48,7 @@ static enum err_code graves_get(struct backend *backend,
 }
 
 static enum err_code graves_write(struct backend *backend, const struct backend_op *ops,
-                                         size_t count, struct err *err)
+                                  size_t count, struct err *err)
 {
     struct backend *below = graves_of(backend)->below;
     struct arena arena = {0};
@@ -58,8 +58,8 @@ static enum err_code graves_write(struct backend *backend, const struct backend_
         value[0] = !ops[i].is_delete;
         if (ops[i].value.size)
             memcpy(value + 1, ops[i].value.data, ops[i].value.size);
-        marked[i] = (struct backend_op){.key = ops[i].key,
-                                        .value = bytes_of(value, ops[i].value.size + 1)};
+        marked[i] =
+            (struct backend_op){.key = ops[i].key, .value = bytes_of(value, ops[i].value.size + 1)};
     }
     enum err_code code = below->ops->write(below, marked, count, err);
     arena_release(&arena);
@@ -96,7 +96,10 @@ static enum err_code graves_forget_logs(struct backend *backend, struct err *err
     return graves_of(backend)->below->ops->forget_logs(graves_of(backend)->below, err);
 }
 
-static void graves_close(struct backend *backend) { backend_close(graves_of(backend)->below); }
+static void graves_close(struct backend *backend)
+{
+    backend_close(graves_of(backend)->below);
+}
 
 static struct graves_iterator *graves_iterator_of(const struct backend_iterator *iterator)
 {
@@ -106,7 +109,8 @@ static struct graves_iterator *graves_iterator_of(const struct backend_iterator 
 static void graves_pass(struct graves_iterator *self, void (*move)(struct backend_iterator *))
 {
     struct backend_iterator *below = self->below;
-    for (++*self->moves; below->ops->valid(below) && !below->ops->value(below).data[0]; ++*self->moves)
+    for (++*self->moves; below->ops->valid(below) && !below->ops->value(below).data[0];
+         ++*self->moves)
         move(below);
 }
 
@@ -182,7 +186,7 @@ static const struct backend_iterator_ops graves_iterator_ops = {
 };
 
 static struct backend_iterator *graves_iterator_new(struct backend *backend,
-                                                           const struct backend_snapshot *snapshot)
+                                                    const struct backend_snapshot *snapshot)
 {
     struct graves_backend *graves = graves_of(backend);
     struct graves_iterator *self = mem_xzalloc(sizeof(*self));
@@ -215,7 +219,7 @@ static void graves_init(struct graves_backend *graves)
 struct change {
     struct revision revision;
     int key;
-    uint64_t size;                      /* of the value */
+    uint64_t size; /* of the value */
     bool is_delete, is_forgotten;
 };
 
@@ -225,7 +229,7 @@ struct world {
     struct rand rand;
     struct change changes[CHANGES_MAX];
     size_t count;
-    int newest[KEYS];                   /* its change, from 1; 0: none */
+    int newest[KEYS]; /* its change, from 1; 0: none */
     kv_rev floor;
 };
 
@@ -259,7 +263,8 @@ static bool is_live(const struct world *world, int key)
     return world->newest[key] && !world->changes[world->newest[key] - 1].is_delete;
 }
 
-static void note(struct world *world, int key, struct revision revision, bool is_delete, uint64_t size)
+static void note(struct world *world, int key, struct revision revision, bool is_delete,
+                 uint64_t size)
 {
     assert_true(world->count < CHANGES_MAX);
     world->changes[world->count++] =
@@ -276,8 +281,8 @@ static uint64_t model_compact(struct world *world, kv_rev target)
         struct change *change = &world->changes[i];
         if (change->revision.main > target || change->is_forgotten)
             continue;
-        change->is_forgotten = is_superseded[change->key] ||
-                               (change->is_delete && change->revision.main < target);
+        change->is_forgotten =
+            is_superseded[change->key] || (change->is_delete && change->revision.main < target);
         is_superseded[change->key] = true;
         bytes += change->is_forgotten ? KEY_SIZE + change->size : 0;
     }
@@ -298,21 +303,22 @@ static void random_txn(struct world *world)
     for (size_t i = 0; i < wanted; i++) {
         int key = (int)rand_below(&world->rand, KEYS);
         bool is_delete = is_live(world, key) && rand_chance(&world->rand, 1, 2);
-        if (is_used[key])                   /* a txn changes a key once */
+        if (is_used[key]) /* a txn changes a key once */
             continue;
         uint64_t size = is_delete ? 0 : rand_below(&world->rand, sizeof(value));
         struct bytes at = name(names[count], "/m", key);
-        ops[count++] = is_delete ? (struct kv_op){.kind = KV_OP_DELETE, .del = {.key = at}}
-                                 : (struct kv_op){.kind = KV_OP_PUT,
-                                                  .put = {.key = at, .value = bytes_of(value, size)}};
+        ops[count++] = is_delete
+                           ? (struct kv_op){.kind = KV_OP_DELETE, .del = {.key = at}}
+                           : (struct kv_op){.kind = KV_OP_PUT,
+                                            .put = {.key = at, .value = bytes_of(value, size)}};
         is_used[key] = true;
         note(world, key, revision, is_delete, size);
         revision.sub++;
     }
     struct store_result result;
     if (count)
-        assert_ok(fixture_txn(world->store, &(struct kv_txn){.success = ops, .success_count = count},
-                              &result));
+        assert_ok(fixture_txn(world->store,
+                              &(struct kv_txn){.success = ops, .success_count = count}, &result));
     if (count)
         arena_release(&result.arena);
 }
@@ -358,7 +364,8 @@ static void frees_what_the_model_does(void **state)
         for (int i = 0; i < 100; i++)
             random_txn(world);
         kv_rev newest = store_revision(world->store);
-        kv_rev target = newest - (kv_rev)rand_below(&world->rand, (uint32_t)(newest - world->floor));
+        kv_rev target =
+            newest - (kv_rev)rand_below(&world->rand, (uint32_t)(newest - world->floor));
         assert_ok(fixture_compact(world->store, target));
         assert_int_equal(walk(world, target, round % 2), model_compact(world, target));
         fixture_validate(world->store);
@@ -393,7 +400,8 @@ static void delete_all(struct store *store)
     assert_ok(fixture_op(store, op, NULL));
 }
 
-/* Each step of a compaction moves over the same number of rows, however many others came before it. */
+/* Each step of a compaction moves over the same number of rows, however many others came before
+ * it. */
 static void check_steps(struct world *world)
 {
     uint64_t second = 0, steps = 0;

@@ -73,7 +73,7 @@ static void revisions_are_found_by_time(void **state)
     struct member *member = *state;
     kv_rev found;
     assert_ok(store_revision_at(member->store, 5000, 1000, &found, NULL));
-    assert_int_equal(found, 0);         /* nothing has a time yet */
+    assert_int_equal(found, 0); /* nothing has a time yet */
     for (int i = 0; i < 300; i++)
         fixture_put(member->store, B("/a"), B("1"));
     for (kv_rev want = 2; want <= 301; want += 7) {
@@ -213,7 +213,7 @@ static void clients_compact_nothing_of_others(void **state)
 
 /* ---- what compactions have deleted takes no disk space for long ---- */
 
-#define ROUND 100       /* writes of nearly 1 MiB between two compactions */
+#define ROUND 100 /* writes of nearly 1 MiB between two compactions */
 
 static uint64_t disk_bytes(const struct store *store)
 {
@@ -240,8 +240,9 @@ static void deleted_versions_take_no_space(void **state)
     rand_init(&rand, 1);
     for (int i = 0; i < 5 * ROUND; i++) {
         for (size_t k = 0; k < ARRAY_COUNT(value); k++)
-            value[k] = rand_u64(&rand);         /* what does not get smaller in a table */
-        fixture_put(store, i % 2 ? BYTES_LITERAL("/a") : BYTES_LITERAL("/b"), bytes_of(value, sizeof(value)));
+            value[k] = rand_u64(&rand); /* what does not get smaller in a table */
+        fixture_put(store, i % 2 ? BYTES_LITERAL("/a") : BYTES_LITERAL("/b"),
+                    bytes_of(value, sizeof(value)));
         if (i % ROUND != ROUND - 1)
             continue;
         kv_rev revision = store_revision(store);

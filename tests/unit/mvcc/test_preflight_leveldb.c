@@ -1,4 +1,5 @@
-/* A filesystem without hard links, and a LevelDB that does not compress: both stand in front of the real calls here. */
+/* A filesystem without hard links, and a LevelDB that does not compress: both stand in front of the
+ * real calls here. */
 #include "tests/test.h"
 
 #include <dlfcn.h>
@@ -27,7 +28,10 @@ leveldb_options_t *leveldb_options_create(void)
     return options;
 }
 
-static void count_line(void *context, const char *line) { *(int *)context += strstr(line, "no hard links") ? 1 : 100; }
+static void count_line(void *context, const char *line)
+{
+    *(int *)context += strstr(line, "no hard links") ? 1 : 100;
+}
 
 static void what_is_missing_is_found(void **state)
 {

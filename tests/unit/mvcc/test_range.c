@@ -1,4 +1,5 @@
-/* Ranges of random stores against what follows from all items of the interval: filtered, sorted and cut by hand. */
+/* Ranges of random stores against what follows from all items of the interval: filtered, sorted and
+ * cut by hand. */
 #include <stdlib.h>
 
 #include "mvcc/index/unchanged.h"
@@ -28,7 +29,8 @@ static void put_some(struct world *world)
         if (rand_below(&world->rand, 5) == 0)
             fixture_delete(world->store, buf_bytes(&key));
         else
-            fixture_put(world->store, buf_bytes(&key), bytes_of(large, rand_below(&world->rand, 8) * 200));
+            fixture_put(world->store, buf_bytes(&key),
+                        bytes_of(large, rand_below(&world->rand, 8) * 200));
         buf_release(&key);
     }
 }
@@ -53,14 +55,20 @@ static bool is_wanted(const struct kv_range *range, const struct kv_item *item)
            (!range->max_create_revision || item->create_revision <= range->max_create_revision);
 }
 
-static int64_t order_of(const struct kv_range *range, const struct kv_item *a, const struct kv_item *b)
+static int64_t order_of(const struct kv_range *range, const struct kv_item *a,
+                        const struct kv_item *b)
 {
     switch (range->sort_target) {
-    case KV_SORT_VERSION: return a->version - b->version;
-    case KV_SORT_CREATE: return a->create_revision - b->create_revision;
-    case KV_SORT_MOD: return a->mod_revision - b->mod_revision;
-    case KV_SORT_VALUE: return bytes_compare(a->value, b->value);
-    case KV_SORT_KEY: break;
+    case KV_SORT_VERSION:
+        return a->version - b->version;
+    case KV_SORT_CREATE:
+        return a->create_revision - b->create_revision;
+    case KV_SORT_MOD:
+        return a->mod_revision - b->mod_revision;
+    case KV_SORT_VALUE:
+        return bytes_compare(a->value, b->value);
+    case KV_SORT_KEY:
+        break;
     }
     return bytes_compare(a->key, b->key);
 }
@@ -120,7 +128,8 @@ static size_t expect(const struct kv_range *range, struct kv_range_result *all, 
 
 static void check(struct world *world, const struct kv_range *range)
 {
-    struct kv_range plain = {.key = range->key, .range_end = range->range_end, .revision = range->revision};
+    struct kv_range plain = {
+        .key = range->key, .range_end = range->range_end, .revision = range->revision};
     struct kv_range_result all = read_range(world, &plain), got = read_range(world, range);
     int64_t total;
     size_t count = expect(range, &all, &total);
@@ -144,14 +153,16 @@ static void check(struct world *world, const struct kv_range *range)
 static kv_rev draw_revision(struct world *world)
 {
     bool is_set = rand_below(&world->rand, 4) == 0;
-    return is_set ? 1 + (kv_rev)rand_below(&world->rand, (uint64_t)store_revision(world->store)) : 0;
+    return is_set ? 1 + (kv_rev)rand_below(&world->rand, (uint64_t)store_revision(world->store))
+                  : 0;
 }
 
 static struct kv_range draw(struct world *world)
 {
     static const int64_t limits[] = {0, 1, 2, 5, 31, 32, 33, 64, 100, 1000};
     struct rand *rand = &world->rand;
-    struct kv_range range = {.key = B("/"), .range_end = B("0"),
+    struct kv_range range = {.key = B("/"),
+                             .range_end = B("0"),
                              .limit = limits[rand_below(rand, ARRAY_COUNT(limits))],
                              .revision = draw_revision(world),
                              .min_mod_revision = draw_revision(world),
@@ -209,7 +220,8 @@ static bool change_some(struct world *world, const struct kv_range *range)
             fixture_delete(world->store, B(name));
         else
             fixture_put(world->store, B(name), B("x"));
-        has_changed |= store_revision(world->store) > before && name[0] >= (char)range->key.data[0] &&
+        has_changed |= store_revision(world->store) > before &&
+                       name[0] >= (char)range->key.data[0] &&
                        name[0] < (char)range->range_end.data[0];
     }
     return has_changed;
@@ -246,14 +258,14 @@ static void test_what_is_not_certain_is_read_again(void **state)
         fixture_put(world.store, B("/c"), B("1"));
     assert_true(is_unchanged(&world, range, known));
     fixture_put(world.store, B("/c"), B("1"));
-    assert_false(is_unchanged(&world, range, known));       /* too much to look through */
+    assert_false(is_unchanged(&world, range, known)); /* too much to look through */
     known = store_revision(world.store);
     fixture_put(world.store, B("/c"), B("1"));
     fixture_put(world.store, B(".concordfs/meta//a"), B(""));
     assert_true(is_unchanged(&world, range, known));
     assert_true(is_unchanged(&world, (struct kv_range){.key = B("."), .range_end = B("/")}, known));
     assert_ok(fixture_compact(world.store, store_revision(world.store)));
-    assert_false(is_unchanged(&world, range, known));       /* what has changed may be forgotten */
+    assert_false(is_unchanged(&world, range, known)); /* what has changed may be forgotten */
     arena_release(&world.arena);
     store_close(world.store);
 }

@@ -22,10 +22,10 @@ static inline void certificate_add(X509 *to, X509 *issuer, int kind, const char 
     X509_EXTENSION_free(extension);
 }
 
-/* A certificate for a common name and hosts ("DNS:two"; NULL: an authority's), signed by issuer (NULL: by itself), that
- * ends so many seconds from now. */
-static inline struct certificate certificate_make(const char *name, const char *hosts, const struct certificate *issuer,
-                                                  long seconds)
+/* A certificate for a common name and hosts ("DNS:two"; NULL: an authority's), signed by issuer
+ * (NULL: by itself), that ends so many seconds from now. */
+static inline struct certificate certificate_make(const char *name, const char *hosts,
+                                                  const struct certificate *issuer, long seconds)
 {
     static long serial;
     struct certificate made = {EVP_EC_gen("P-256"), X509_new()};
@@ -35,8 +35,8 @@ static inline struct certificate certificate_make(const char *name, const char *
     X509_gmtime_adj(X509_getm_notBefore(made.x509), -3600);
     X509_gmtime_adj(X509_getm_notAfter(made.x509), seconds);
     X509_set_pubkey(made.x509, made.key);
-    X509_NAME_add_entry_by_txt(X509_get_subject_name(made.x509), "CN", MBSTRING_ASC, (const unsigned char *)name, -1,
-                               -1, 0);
+    X509_NAME_add_entry_by_txt(X509_get_subject_name(made.x509), "CN", MBSTRING_ASC,
+                               (const unsigned char *)name, -1, -1, 0);
     X509_set_issuer_name(made.x509, X509_get_subject_name(by->x509));
     if (hosts)
         certificate_add(made.x509, by->x509, NID_subject_alt_name, hosts);

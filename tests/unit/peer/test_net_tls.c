@@ -1,4 +1,5 @@
-/* Encrypted streams over the simulated net: what is written arrives, and only between those who trust each other. */
+/* Encrypted streams over the simulated net: what is written arrives, and only between those who
+ * trust each other. */
 #include "tests/unit/peer/certificates.h"
 
 #include <stdlib.h>
@@ -10,7 +11,7 @@
 
 struct talker {
     struct net *net;
-    struct net_stream *stream;              /* NULL after closed */
+    struct net_stream *stream; /* NULL after closed */
     struct buf got;
     int connected, closed;
     struct err why;
@@ -21,7 +22,7 @@ struct world {
     struct sim_net *sim;
     struct net *server, *client;
     struct net_listener *listener;
-    struct talker here, there;              /* the client's end and the server's */
+    struct talker here, there; /* the client's end and the server's */
     struct certificate authority, other_authority;
     int64_t now;
     char said[512];
@@ -29,8 +30,14 @@ struct world {
 
 /* ---- both ends ---- */
 
-static void on_connected(void *context) { ((struct talker *)context)->connected++; }
-static void on_read(void *context, struct bytes from) { buf_append(&((struct talker *)context)->got, from); }
+static void on_connected(void *context)
+{
+    ((struct talker *)context)->connected++;
+}
+static void on_read(void *context, struct bytes from)
+{
+    buf_append(&((struct talker *)context)->got, from);
+}
 
 static void on_closed(void *context, const struct err *why)
 {
@@ -40,7 +47,8 @@ static void on_closed(void *context, const struct err *why)
     talker->stream = NULL;
 }
 
-static const struct net_events events = {.connected = on_connected, .read = on_read, .closed = on_closed};
+static const struct net_events events = {
+    .connected = on_connected, .read = on_read, .closed = on_closed};
 
 static bool on_accepted(void *context, struct net_stream *stream, struct net_handler *ret_handler)
 {
@@ -58,7 +66,8 @@ static void on_said(void *context, const char *line)
 
 static void run(struct world *world)
 {
-    for (int64_t next; (next = sim_net_next_ns(world->sim)) != INT64_MAX && next < world->now + 60 * NS_PER_S;)
+    for (int64_t next;
+         (next = sim_net_next_ns(world->sim)) != INT64_MAX && next < world->now + 60 * NS_PER_S;)
         sim_net_advance(world->sim, next);
 }
 
@@ -74,8 +83,8 @@ static const char *in_folder(const struct world *world, const char *name)
 }
 
 /* A certificate and its key, in NAME.pem and NAME.key. */
-static void issue(const struct world *world, const char *name, const char *hosts, const struct certificate *by,
-                  long seconds)
+static void issue(const struct world *world, const char *name, const char *hosts,
+                  const struct certificate *by, long seconds)
 {
     char file[64];
     struct certificate made = certificate_make(name, hosts, by, seconds);
@@ -133,8 +142,10 @@ static void serve(struct world *world, bool trusts_clients)
     struct err err;
     const struct tls_files files = {in_folder(world, "server.pem"), in_folder(world, "server.key"),
                                     trusts_clients ? in_folder(world, "authority.pem") : NULL};
-    const struct net_tls_options options = {
-        .below = sim_net_host(world->sim, 2), .server = &files, .say = on_said, .say_context = world};
+    const struct net_tls_options options = {.below = sim_net_host(world->sim, 2),
+                                            .server = &files,
+                                            .say = on_said,
+                                            .say_context = world};
     const struct net_acceptor acceptor = {on_accepted, world};
     assert_ok(net_tls_new(&world->server, &options, &err));
     assert_ok(net_listen(world->server, "two:1", &acceptor, &world->listener, &err));
@@ -148,7 +159,8 @@ static void dial(struct world *world, const char *name, const char *authority)
     char certificate[64], key[64];
     snprintf(certificate, sizeof(certificate), "%s.pem", name ? name : "");
     snprintf(key, sizeof(key), "%s.key", name ? name : "");
-    const struct tls_files files = {name ? in_folder(world, certificate) : NULL, name ? in_folder(world, key) : NULL,
+    const struct tls_files files = {name ? in_folder(world, certificate) : NULL,
+                                    name ? in_folder(world, key) : NULL,
                                     in_folder(world, authority)};
     const struct net_tls_options options = {.below = sim_net_host(world->sim, 1), .client = &files};
     const struct net_handler handler = {&events, &world->here};
@@ -181,11 +193,12 @@ static void test_what_is_written_arrives(void **state)
 {
     struct world *world = *state;
     struct buf name = {0};
-    const struct sim_net_faults pieces = {.delay_min_ns = 1000, .delay_max_ns = 9000, .fragment = 900};
+    const struct sim_net_faults pieces = {
+        .delay_min_ns = 1000, .delay_max_ns = 9000, .fragment = 900};
     sim_net_set_faults(world->sim, &pieces);
     serve(world, true);
     dial(world, "client", "authority.pem");
-    say(&world->here, 100000, 3);                           /* before the stream is there */
+    say(&world->here, 100000, 3); /* before the stream is there */
     run(world);
     assert_int_equal(world->here.connected, 1);
     assert_heard(&world->there, 100000, 3);
@@ -288,7 +301,8 @@ static void test_bad_files_are_named(void **state)
     const struct net_tls_options options = {.below = sim_net_host(world->sim, 2), .server = &files};
     assert_err(net_tls_new(&net, &options, &err), INVALID);
     assert_non_null(strstr(err.text, "client.key"));
-    files = (struct tls_files){in_folder(world, "missing.pem"), in_folder(world, "client.key"), NULL};
+    files =
+        (struct tls_files){in_folder(world, "missing.pem"), in_folder(world, "client.key"), NULL};
     assert_err(net_tls_new(&net, &options, &err), IO);
     assert_non_null(strstr(err.text, "missing.pem"));
     files = (struct tls_files){in_folder(world, "server.pem"), NULL, NULL};
@@ -316,10 +330,14 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(test_what_is_written_arrives),     TEST(test_a_client_without_a_certificate),
-        TEST(test_a_client_of_another_authority), TEST(test_an_expired_certificate),
-        TEST(test_a_server_of_another_authority), TEST(test_a_server_with_another_name),
-        TEST(test_a_renewed_certificate),       TEST(test_bad_files_are_named),
+        TEST(test_what_is_written_arrives),
+        TEST(test_a_client_without_a_certificate),
+        TEST(test_a_client_of_another_authority),
+        TEST(test_an_expired_certificate),
+        TEST(test_a_server_of_another_authority),
+        TEST(test_a_server_with_another_name),
+        TEST(test_a_renewed_certificate),
+        TEST(test_bad_files_are_named),
         TEST(test_what_is_no_tls),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -14,7 +14,9 @@ static void give_key(raft_id id, uint8_t number)
     const struct tls_member own = {.secret = &secret};
     struct err err;
     net_tls_free(nets[id]);
-    assert_ok(net_tls_new(&nets[id], &(struct net_tls_options){.below = sim_net_host(sim, id), .member = &own}, &err));
+    assert_ok(net_tls_new(&nets[id],
+                          &(struct net_tls_options){.below = sim_net_host(sim, id), .member = &own},
+                          &err));
     keys[id] = nets[id]->key;
 }
 
@@ -95,7 +97,7 @@ static void test_another_key_at_a_known_address(void **state)
     assert_false(status_of(1, 2).connected);
     assert_non_null(strstr(status_of(1, 2).last_error, "another key"));
     assert_int_equal(members[2].hello_from, 0);
-    assert_true(members[1].strangers > 0);              /* 2 has tried, too */
+    assert_true(members[1].strangers > 0); /* 2 has tried, too */
     assert_int_equal(members[2].why, PEER_REFUSED_KEY);
 }
 
@@ -112,10 +114,10 @@ static void test_a_replaced_key(void **state)
     peers_set_encryption(members[2].peers, ENCRYPTION_REQUIRE);
     run_ms(2000);
     assert_false(status_of(1, 2).connected || status_of(1, 2).heard);
-    peers_set_key(members[1].peers, 2, &keys[2]);       /* an operator has said so */
+    peers_set_key(members[1].peers, 2, &keys[2]); /* an operator has said so */
     run_ms(2000);
     assert_true(status_of(1, 2).encrypted);
-    peers_set_key(members[1].peers, 2, &keys[3]);       /* and once more: the connections end */
+    peers_set_key(members[1].peers, 2, &keys[3]); /* and once more: the connections end */
     run_ms(20);
     assert_false(status_of(1, 2).connected || status_of(1, 2).heard);
 }
@@ -144,7 +146,7 @@ static void test_a_stranger_with_a_key(void **state)
     assert_false(status_of(1, 3).heard);
     assert_true(members[1].strangers > 0);
     assert_int_equal(members[3].why, PEER_REFUSED_KEY);
-    assert_null(strstr(members[3].refused_text, "0000"));       /* no id */
+    assert_null(strstr(members[3].refused_text, "0000")); /* no id */
     assert_int_equal(members[1].hello_from, 2);
     assert_talks(1, 2);
 }
@@ -156,8 +158,8 @@ static struct bytes report_nothing(struct peers_witness *witness, raft_id to)
     return BYTES_EMPTY;
 }
 
-static enum peer_refusal refuse_as_clone(struct peers_witness *witness, raft_id from, bool is_outgoing, struct bytes report,
-                                         struct err *err)
+static enum peer_refusal refuse_as_clone(struct peers_witness *witness, raft_id from,
+                                         bool is_outgoing, struct bytes report, struct err *err)
 {
     (void)witness;
     (void)from;
@@ -167,7 +169,8 @@ static enum peer_refusal refuse_as_clone(struct peers_witness *witness, raft_id 
     return PEER_REFUSED_CLONE;
 }
 
-/* Check that listening at the address of a member whose key is not known yet is not enough to stop the caller. */
+/* Check that listening at the address of a member whose key is not known yet is not enough to stop
+ * the caller. */
 static void test_a_stranger_cannot_retire_a_member(void **state)
 {
     (void)state;
@@ -188,8 +191,14 @@ struct caller {
     bool is_closed;
 };
 
-static void on_connected(void *context) { (void)context; }
-static void on_read(void *context, struct bytes from) { buf_append(&((struct caller *)context)->got, from); }
+static void on_connected(void *context)
+{
+    (void)context;
+}
+static void on_read(void *context, struct bytes from)
+{
+    buf_append(&((struct caller *)context)->got, from);
+}
 static void on_closed(void *context, const struct err *why)
 {
     (void)why;
@@ -199,11 +208,13 @@ static void on_closed(void *context, const struct err *why)
 /* Host 4 sends these bytes to member 1 in plain text. */
 static void call(struct caller *caller, struct buf *from)
 {
-    static const struct net_events events = {.connected = on_connected, .read = on_read, .closed = on_closed};
+    static const struct net_events events = {
+        .connected = on_connected, .read = on_read, .closed = on_closed};
     struct net *net = sim_net_host(sim, 4);
     struct err err;
     *caller = (struct caller){0};
-    assert_ok(net_connect(net, "one", &(struct net_handler){&events, caller}, &caller->stream, &err));
+    assert_ok(
+        net_connect(net, "one", &(struct net_handler){&events, caller}, &caller->stream, &err));
     assert_ok(net_write(net, caller->stream, from));
     run_ms(2 * NET_SILENCE_MAX_MS);
     assert_true(caller->is_closed);
@@ -218,9 +229,15 @@ static void test_a_stranger_in_plain_text(void **state)
     trust(1, 2);
     run_ms(20);
     /* Even who knows all ids. */
-    frame_hello_encode(&(struct frame_hello){.version = FRAME_VERSION, .level = LEVEL_KNOWN, .cluster_id = CLUSTER,
-                                             .from = 2, .to = 1, .generation = 1002}, &hello);
-    buf_append_format(&noise, "GET / HTTP/1.1\r\nHost: one\r\n\r\nand so on, for longer than a header");
+    frame_hello_encode(&(struct frame_hello){.version = FRAME_VERSION,
+                                             .level = LEVEL_KNOWN,
+                                             .cluster_id = CLUSTER,
+                                             .from = 2,
+                                             .to = 1,
+                                             .generation = 1002},
+                       &hello);
+    buf_append_format(&noise,
+                      "GET / HTTP/1.1\r\nHost: one\r\n\r\nand so on, for longer than a header");
     call(&caller, &hello);
     assert_ok(frame_header_decode(caller.got.data, &header, NULL));
     assert_int_equal(header.kind, FRAME_REFUSED);
@@ -259,7 +276,8 @@ static void test_connections_are_replaced_under_way(void **state)
     assert_talks(1, 2);
     assert_talks(2, 1);
     for (raft_id id = 1; id <= 2; id++)
-        assert_int_equal(members[id].lost[3 - id][PEER_RAFT] + members[id].refused + members[id].strangers, 0);
+        assert_int_equal(
+            members[id].lost[3 - id][PEER_RAFT] + members[id].refused + members[id].strangers, 0);
 }
 
 /* Member 4 has a program that cannot encrypt. */
@@ -292,13 +310,16 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_members_prove_their_keys, setup_keys, teardown_keys),
-        cmocka_unit_test_setup_teardown(test_another_key_at_a_known_address, setup_keys, teardown_keys),
+        cmocka_unit_test_setup_teardown(test_another_key_at_a_known_address, setup_keys,
+                                        teardown_keys),
         cmocka_unit_test_setup_teardown(test_a_replaced_key, setup_keys, teardown_keys),
         cmocka_unit_test_setup_teardown(test_a_removed_member, setup_keys, teardown_keys),
         cmocka_unit_test_setup_teardown(test_a_stranger_with_a_key, setup_keys, teardown_keys),
-        cmocka_unit_test_setup_teardown(test_a_stranger_cannot_retire_a_member, setup_keys, teardown_keys),
+        cmocka_unit_test_setup_teardown(test_a_stranger_cannot_retire_a_member, setup_keys,
+                                        teardown_keys),
         cmocka_unit_test_setup_teardown(test_a_stranger_in_plain_text, setup_keys, teardown_keys),
-        cmocka_unit_test_setup_teardown(test_connections_are_replaced_under_way, setup_keys, teardown_keys),
+        cmocka_unit_test_setup_teardown(test_connections_are_replaced_under_way, setup_keys,
+                                        teardown_keys),
         cmocka_unit_test_setup_teardown(test_an_older_program, setup_keys, teardown_keys),
         cmocka_unit_test_setup_teardown(test_a_member_that_is_behind, setup_keys, teardown_keys),
     };

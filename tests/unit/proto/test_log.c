@@ -1,4 +1,5 @@
-/* Log lines as they arrive on standard error: a file here, which JOURNAL_STREAM names or does not. */
+/* Log lines as they arrive on standard error: a file here, which JOURNAL_STREAM names or does
+ * not. */
 #include "tests/test.h"
 
 #include <sys/stat.h>
@@ -59,7 +60,9 @@ static void text_stays_text(void **state)
         {"a\n<0>b", "a\\x0a<0>b"},
         {"\x1b[2J\r\t\x7f", "\\x1b[2J\\x0d\\x09\\x7f"},
         {"caf\xc3\xa9 \xe2\x82\xac", "caf\xc3\xa9 \xe2\x82\xac"},
-        {"\xc2\x9b" "2J", "\\xc2\\x9b2J"},      /* a control character of two bytes */
+        {"\xc2\x9b"
+         "2J",
+         "\\xc2\\x9b2J"}, /* a control character of two bytes */
         {"caf\xe9", "caf\\xe9"},
         {"100%s \\n", "100%s \\n"},
         {"", ""},

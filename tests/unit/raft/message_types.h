@@ -1,4 +1,5 @@
-/* What is true of each type of message, written out: tests compare the core's own answers with it. */
+/* What is true of each type of message, written out: tests compare the core's own answers with
+ * it. */
 #ifndef TESTS_UNIT_RAFT_MESSAGE_TYPES_H
 #define TESTS_UNIT_RAFT_MESSAGE_TYPES_H
 
@@ -7,9 +8,9 @@
 #include "cluster/raft/raft.h"
 
 static const struct message_type {
-    bool is_local;      /* never comes from the network */
-    bool is_response;   /* refused from a sender that is not a member */
-    bool may_be_own;    /* a member may receive it from itself */
+    bool is_local;    /* never comes from the network */
+    bool is_response; /* refused from a sender that is not a member */
+    bool may_be_own;  /* a member may receive it from itself */
 } message_types[] = {
     [RAFT_MSG_HUP] = {true, false, false},
     [RAFT_MSG_BEAT] = {true, false, false},

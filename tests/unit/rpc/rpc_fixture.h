@@ -1,5 +1,6 @@
-/* A client by nghttp2's client session, joined to a connection of rpc.h without I/O; and methods that record what they
- * get. pump moves bytes both ways, cut into pieces of client.piece bytes, until both sides are quiet. */
+/* A client by nghttp2's client session, joined to a connection of rpc.h without I/O; and methods
+ * that record what they get. pump moves bytes both ways, cut into pieces of client.piece bytes,
+ * until both sides are quiet. */
 #ifndef TESTS_RPC_FIXTURE_H
 #define TESTS_RPC_FIXTURE_H
 
@@ -17,7 +18,7 @@
 struct answer {
     struct buf request;
     size_t sent;
-    bool ends;                          /* the client half-closes behind request */
+    bool ends; /* the client half-closes behind request */
     bool is_deferred;
     char status[8], type[40], grpc_status[8], text[200], encodings[20];
     struct buf data;
@@ -29,13 +30,13 @@ struct answer {
 struct client {
     struct rpc *rpc;
     nghttp2_session *session;
-    struct answer *answers;             /* by stream id / 2 */
-    size_t piece;                       /* 0: whatever there is */
+    struct answer *answers; /* by stream id / 2 */
+    size_t piece;           /* 0: whatever there is */
     int64_t now_ms;
-    bool is_deaf;                       /* it does not read */
+    bool is_deaf; /* it does not read */
     bool is_gone_away;
     uint32_t goaway_error;
-    enum err_code code;                 /* of rpc_receive */
+    enum err_code code; /* of rpc_receive */
     size_t pings;
 };
 
@@ -57,7 +58,8 @@ static void on_begin(struct rpc_call *call)
     seen.call = call;
     seen.time_left = rpc_time_left(call);
     struct bytes token = rpc_header(call, "token");
-    (void)snprintf(seen.token, sizeof(seen.token), "%.*s", (int)token.size, token.data ? (const char *)token.data : "");
+    (void)snprintf(seen.token, sizeof(seen.token), "%.*s", (int)token.size,
+                   token.data ? (const char *)token.data : "");
     assert_null(*rpc_user(call));
     *rpc_user(call) = mem_xstrdup("user");
 }
@@ -158,8 +160,9 @@ static void copy_text(char *to, size_t size, const uint8_t *from, size_t from_si
     (void)snprintf(to, size, "%.*s", (int)from_size, from);
 }
 
-static int client_on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name, size_t name_size,
-                            const uint8_t *value, size_t value_size, uint8_t flags, void *context)
+static int client_on_header(nghttp2_session *session, const nghttp2_frame *frame,
+                            const uint8_t *name, size_t name_size, const uint8_t *value,
+                            size_t value_size, uint8_t flags, void *context)
 {
     (void)session, (void)flags;
     struct answer *answer = answer_of(context, frame->hd.stream_id);
@@ -192,15 +195,16 @@ static int client_on_frame(nghttp2_session *session, const nghttp2_frame *frame,
     return 0;
 }
 
-static int client_on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, const uint8_t *data, size_t size,
-                          void *context)
+static int client_on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id,
+                          const uint8_t *data, size_t size, void *context)
 {
     (void)session, (void)flags;
     buf_append(&answer_of(context, stream_id)->data, bytes_of(data, size));
     return 0;
 }
 
-static int client_on_closed(nghttp2_session *session, int32_t stream_id, uint32_t error, void *context)
+static int client_on_closed(nghttp2_session *session, int32_t stream_id, uint32_t error,
+                            void *context)
 {
     (void)session;
     struct answer *answer = answer_of(context, stream_id);
@@ -209,8 +213,8 @@ static int client_on_closed(nghttp2_session *session, int32_t stream_id, uint32_
     return 0;
 }
 
-static ssize_t client_on_read(nghttp2_session *session, int32_t stream_id, uint8_t *to, size_t size, uint32_t *flags,
-                              nghttp2_data_source *source, void *context)
+static ssize_t client_on_read(nghttp2_session *session, int32_t stream_id, uint8_t *to, size_t size,
+                              uint32_t *flags, nghttp2_data_source *source, void *context)
 {
     (void)session, (void)source;
     struct answer *answer = answer_of(context, stream_id);
@@ -283,7 +287,8 @@ static bool client_listen(struct client *client)
     }
     bool has_any = taken.size > 0;
     if (has_any)
-        assert_int_equal(nghttp2_session_mem_recv(client->session, taken.data, taken.size), taken.size);
+        assert_int_equal(nghttp2_session_mem_recv(client->session, taken.data, taken.size),
+                         taken.size);
     buf_release(&taken);
     return has_any;
 }
@@ -302,7 +307,8 @@ static void pump(struct client *client)
 
 static nghttp2_nv header_of(const char *name, const char *value)
 {
-    return (nghttp2_nv){(uint8_t *)name, (uint8_t *)value, strlen(name), strlen(value), NGHTTP2_NV_FLAG_NONE};
+    return (nghttp2_nv){(uint8_t *)name, (uint8_t *)value, strlen(name), strlen(value),
+                        NGHTTP2_NV_FLAG_NONE};
 }
 
 static void append_message(struct buf *to, struct bytes message)
@@ -314,14 +320,19 @@ static void append_message(struct buf *to, struct bytes message)
 }
 
 /* Begins a call with one more header (NULL: none), and returns its stream. */
-static int32_t client_begin(struct client *client, const char *path, const char *name, const char *value)
+static int32_t client_begin(struct client *client, const char *path, const char *name,
+                            const char *value)
 {
-    nghttp2_nv headers[] = {header_of(":method", "POST"), header_of(":scheme", "http"), header_of(":path", path),
+    nghttp2_nv headers[] = {header_of(":method", "POST"),
+                            header_of(":scheme", "http"),
+                            header_of(":path", path),
                             header_of(":authority", "member"),
-                            header_of("te", "trailers"), header_of("content-type", "application/grpc"),
+                            header_of("te", "trailers"),
+                            header_of("content-type", "application/grpc"),
                             header_of(name ? name : "user-agent", name ? value : "test")};
     nghttp2_data_provider provider = {.read_callback = client_on_read};
-    int32_t id = nghttp2_submit_request(client->session, NULL, headers, ARRAY_COUNT(headers), &provider, NULL);
+    int32_t id = nghttp2_submit_request(client->session, NULL, headers, ARRAY_COUNT(headers),
+                                        &provider, NULL);
     assert_true(id > 0);
     return id;
 }

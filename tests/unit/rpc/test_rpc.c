@@ -76,7 +76,8 @@ static void test_unknown_method(void **state)
     client_close(&client);
 }
 
-static struct answer *call_with(struct client *client, const char *path, const char *name, const char *value)
+static struct answer *call_with(struct client *client, const char *path, const char *name,
+                                const char *value)
 {
     int32_t id = client_begin(client, path, name, value);
     client_send(client, id, BYTES_LITERAL("x"), true);
@@ -91,9 +92,11 @@ static void test_compression(void **state)
     client_open(&client, NULL);
     struct answer *answer = call_with(&client, "/t/Echo", "grpc-encoding", "gzip");
     assert_string_equal(answer->grpc_status, "12");
-    assert_string_equal(answer->text, "grpc: Decompressor is not installed for grpc-encoding \"gzip\"");
+    assert_string_equal(answer->text,
+                        "grpc: Decompressor is not installed for grpc-encoding \"gzip\"");
     assert_string_equal(answer->encodings, "identity");
-    assert_string_equal(call_with(&client, "/t/Echo", "grpc-encoding", "identity")->grpc_status, "0");
+    assert_string_equal(call_with(&client, "/t/Echo", "grpc-encoding", "identity")->grpc_status,
+                        "0");
 
     int32_t id = client_begin(&client, "/t/Echo", NULL, NULL);
     client_send(&client, id, BYTES_LITERAL("x"), true);
@@ -109,7 +112,8 @@ static void test_message_count(void **state)
     (void)state;
     struct client client;
     client_open(&client, NULL);
-    int32_t none = client_begin(&client, "/t/Echo", NULL, NULL), two = client_begin(&client, "/t/Echo", NULL, NULL);
+    int32_t none = client_begin(&client, "/t/Echo", NULL, NULL),
+            two = client_begin(&client, "/t/Echo", NULL, NULL);
     int32_t half = client_begin(&client, "/t/Chat", NULL, NULL);
     client_end(&client, none);
     client_send(&client, two, BYTES_LITERAL("1"), false);
@@ -126,9 +130,11 @@ static void test_message_count(void **state)
 
 static const char *http_status(struct client *client, const char *method, const char *type)
 {
-    nghttp2_nv headers[] = {header_of(":method", method), header_of(":scheme", "http"), header_of(":path", "/t/Echo"),
-                            header_of(":authority", "member"), header_of("content-type", type)};
-    int32_t id = nghttp2_submit_request(client->session, NULL, headers, ARRAY_COUNT(headers), NULL, NULL);
+    nghttp2_nv headers[] = {header_of(":method", method), header_of(":scheme", "http"),
+                            header_of(":path", "/t/Echo"), header_of(":authority", "member"),
+                            header_of("content-type", type)};
+    int32_t id =
+        nghttp2_submit_request(client->session, NULL, headers, ARRAY_COUNT(headers), NULL, NULL);
     pump(client);
     return answer_of(client, id)->status;
 }
@@ -208,7 +214,8 @@ static void test_held(void **state)
         rpc_admit(held);
         pump(&client);
         assert_int_equal(answer_of(&client, id)->data.size, 2 * (4 + 5));
-        id = client_begin(&client, "/t/Echo", NULL, NULL);      /* finished while it is held: it does not begin */
+        /* finished while it is held: it does not begin */
+        id = client_begin(&client, "/t/Echo", NULL, NULL);
         client_send(&client, id, BYTES_LITERAL("x"), true);
         pump(&client);
         rpc_finish(held, GRPC_UNAUTHENTICATED, "who");
@@ -230,14 +237,10 @@ static void test_held(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_held),
-        cmocka_unit_test(test_unary),
-        cmocka_unit_test(test_error),
-        cmocka_unit_test(test_stream),
-        cmocka_unit_test(test_unknown_method),
-        cmocka_unit_test(test_compression),
-        cmocka_unit_test(test_message_count),
-        cmocka_unit_test(test_no_grpc),
+        cmocka_unit_test(test_held),           cmocka_unit_test(test_unary),
+        cmocka_unit_test(test_error),          cmocka_unit_test(test_stream),
+        cmocka_unit_test(test_unknown_method), cmocka_unit_test(test_compression),
+        cmocka_unit_test(test_message_count),  cmocka_unit_test(test_no_grpc),
         cmocka_unit_test(test_many_headers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -9,7 +9,10 @@
 
 /* ---- the server: it answers each message with itself, twice if it is a stream ---- */
 
-static void on_begin(struct rpc_call *call) { (void)call; }
+static void on_begin(struct rpc_call *call)
+{
+    (void)call;
+}
 
 static void on_echo(struct rpc_call *call, struct bytes message)
 {
@@ -26,11 +29,18 @@ static void on_chat(struct rpc_call *call, struct bytes message)
     rpc_send(call, message, NULL);
 }
 
-static void on_chat_over(struct rpc_call *call) { rpc_finish(call, GRPC_OK, NULL); }
+static void on_chat_over(struct rpc_call *call)
+{
+    rpc_finish(call, GRPC_OK, NULL);
+}
 
 static const struct rpc_method methods[] = {
     {.path = "/t/Echo", .begin = on_begin, .message = on_echo, .ended = on_begin, .is_unary = true},
-    {.path = "/t/Chat", .begin = on_begin, .message = on_chat, .half_closed = on_chat_over, .ended = on_begin},
+    {.path = "/t/Chat",
+     .begin = on_begin,
+     .message = on_chat,
+     .half_closed = on_chat_over,
+     .ended = on_begin},
 };
 
 static const struct rpc_method *find(void *context, struct bytes path)
@@ -70,7 +80,8 @@ static void on_ended(struct rpc_ask *ask, enum grpc_status status, struct bytes 
     struct heard *heard = container_of(ask, struct heard, ask);
     heard->ended++;
     heard->status = status;
-    snprintf(heard->text, sizeof(heard->text), "%.*s", (int)text.size, text.data ? (const char *)text.data : "");
+    snprintf(heard->text, sizeof(heard->text), "%.*s", (int)text.size,
+             text.data ? (const char *)text.data : "");
 }
 
 static int setup(void **state)
@@ -99,12 +110,14 @@ static void pump(struct joined *joined)
     for (bool any = true; any;) {
         struct buf up = {0}, down = {0};
         any = rpc_client_take(joined->client, &up);
-        for (struct bytes from = buf_bytes(&up), part; from.size; from = bytes_skip(from, part.size)) {
+        for (struct bytes from = buf_bytes(&up), part; from.size;
+             from = bytes_skip(from, part.size)) {
             part = bytes_of(from.data, from.size < joined->piece ? from.size : joined->piece);
             assert_ok(rpc_receive(joined->server, part, 1, &err));
         }
         any |= rpc_take(joined->server, &down, 100000);
-        for (struct bytes from = buf_bytes(&down), part; from.size; from = bytes_skip(from, part.size)) {
+        for (struct bytes from = buf_bytes(&down), part; from.size;
+             from = bytes_skip(from, part.size)) {
             part = bytes_of(from.data, from.size < joined->piece ? from.size : joined->piece);
             assert_ok(rpc_client_receive(joined->client, part, &err));
         }

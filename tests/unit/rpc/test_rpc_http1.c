@@ -1,4 +1,5 @@
-/* Requests over HTTP/1.1: whole or in pieces, one behind the other, answered now or later, and those that are refused. */
+/* Requests over HTTP/1.1: whole or in pieces, one behind the other, answered now or later, and
+ * those that are refused. */
 #include "tests/test.h"
 
 #include "cluster/rpc/rpc.h"
@@ -8,8 +9,8 @@
 
 static struct fixture {
     struct rpc *rpc;
-    struct buf seen;                    /* "METHOD path?query [authorization] body;" */
-    bool is_late;                       /* the answer comes later, for token */
+    struct buf seen; /* "METHOD path?query [authorization] body;" */
+    bool is_late;    /* the answer comes later, for token */
     uint64_t token;
     struct buf answers;
 } fixture;
@@ -75,10 +76,12 @@ static void test_requests(void **state)
     for (size_t piece = 1; piece < 100; piece += 7) {
         begin();
         send_pieces("GET /he%61lth?a=%20 HTTP/1.1\r\nHost: m\r\nAuthorization:  me \r\n\r\n"
-                    "POST /p HTTP/1.1\r\nContent-Length: 4\r\n\r\nbodyPUT / HTTP/1.1\r\n\r\n", piece);
+                    "POST /p HTTP/1.1\r\nContent-Length: 4\r\n\r\nbodyPUT / HTTP/1.1\r\n\r\n",
+                    piece);
         assert_text(&fixture.seen, "GET /health?a=%20 [me] ;POST /p? [] body;PUT /? [] ;");
-        assert_text(&fixture.answers, OK_HEAD "Content-Length: 2\r\n\r\nok" OK_HEAD "Content-Length: 2\r\n\r\nok" OK_HEAD
-                    "Content-Length: 2\r\n\r\nok");
+        assert_text(&fixture.answers,
+                    OK_HEAD "Content-Length: 2\r\n\r\nok" OK_HEAD
+                            "Content-Length: 2\r\n\r\nok" OK_HEAD "Content-Length: 2\r\n\r\nok");
         assert_false(rpc_is_over(fixture.rpc));
         end();
     }
@@ -119,7 +122,8 @@ static void test_late_answer(void **state)
     rpc_http_answer(fixture.rpc, fixture.token, 200, "text/plain", BYTES_EMPTY);
     take();
     assert_text(&fixture.seen, "GET /1? [] ;GET /2? [] ;");
-    assert_text(&fixture.answers, "HTTP/1.1 503 Service Unavailable\r\nContent-Type: text/plain\r\nContent-Length: 2\r\n\r\nno");
+    assert_text(&fixture.answers, "HTTP/1.1 503 Service Unavailable\r\nContent-Type: "
+                                  "text/plain\r\nContent-Length: 2\r\n\r\nno");
     end();
 }
 
@@ -177,8 +181,9 @@ static void test_idle(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_requests), cmocka_unit_test(test_head_and_close), cmocka_unit_test(test_last_body),
-        cmocka_unit_test(test_late_answer), cmocka_unit_test(test_expect), cmocka_unit_test(test_refused),
+        cmocka_unit_test(test_requests),  cmocka_unit_test(test_head_and_close),
+        cmocka_unit_test(test_last_body), cmocka_unit_test(test_late_answer),
+        cmocka_unit_test(test_expect),    cmocka_unit_test(test_refused),
         cmocka_unit_test(test_idle),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -70,7 +70,8 @@ static void test_too_large(void **state)
     client_open(&client, NULL);
     struct answer *answer = client_call(&client, "/t/Echo", buf_bytes(&text));
     assert_string_equal(answer->grpc_status, "8");
-    assert_string_equal(answer->text, "grpc: received message larger than max (2097153 vs. 2097152)");
+    assert_string_equal(answer->text,
+                        "grpc: received message larger than max (2097153 vs. 2097152)");
     assert_int_equal(seen.messages, 0);
     assert_message(client_call(&client, "/t/Echo", BYTES_LITERAL("next")), BYTES_LITERAL("next"));
     client_close(&client);
@@ -79,7 +80,8 @@ static void test_too_large(void **state)
 
 /* ---- clients that do not read ---- */
 
-/* It gets no further requests through than its window has room for, and drained runs when it reads again. */
+/* It gets no further requests through than its window has room for, and drained runs when it reads
+ * again. */
 static void test_deaf_client(void **state)
 {
     (void)state;
@@ -152,7 +154,8 @@ static void test_message_in_parts(void **state)
     rpc_send_long(seen.call, 8);
     rpc_send_part(seen.call, part);
     pump(&client);
-    rpc_finish(seen.call, GRPC_INTERNAL, "it cannot be read");      /* no status can follow half a message */
+    /* no status can follow half a message */
+    rpc_finish(seen.call, GRPC_INTERNAL, "it cannot be read");
     pump(&client);
     assert_true(answer_of(&client, id)->is_closed);
     assert_int_equal(answer_of(&client, id)->error, NGHTTP2_CANCEL);
@@ -211,12 +214,13 @@ static void test_cancel(void **state)
     client_open(&client, NULL);
     int32_t id = client_begin(&client, "/t/Silent", NULL, NULL);
     pump(&client);
-    assert_int_equal(nghttp2_submit_rst_stream(client.session, NGHTTP2_FLAG_NONE, id, NGHTTP2_CANCEL), 0);
+    assert_int_equal(
+        nghttp2_submit_rst_stream(client.session, NGHTTP2_FLAG_NONE, id, NGHTTP2_CANCEL), 0);
     pump(&client);
     assert_int_equal(seen.ended, 1);
     (void)client_begin(&client, "/t/Silent", NULL, NULL);
     pump(&client);
-    client_close(&client);              /* checks that the other one has ended, too */
+    client_close(&client); /* checks that the other one has ended, too */
 }
 
 static void test_shut_down(void **state)
@@ -347,8 +351,10 @@ static void flood(size_t size, uint8_t type, uint8_t stream, bool needs_headers)
     begin_flood(&client, &bytes);
     if (needs_headers) {
         /* :method POST, :scheme http, :path, :authority, content-type */
-        static const char request[] = "\x83\x86\x44\x09/t/Silent\x41\x01m\x5f\x10" "application/grpc";
-        append_frame(&bytes, sizeof(request) - 1, NGHTTP2_HEADERS, type == NGHTTP2_DATA ? NGHTTP2_FLAG_END_HEADERS : 0, 1);
+        static const char request[] = "\x83\x86\x44\x09/t/Silent\x41\x01m\x5f\x10"
+                                      "application/grpc";
+        append_frame(&bytes, sizeof(request) - 1, NGHTTP2_HEADERS,
+                     type == NGHTTP2_DATA ? NGHTTP2_FLAG_END_HEADERS : 0, 1);
         memcpy(bytes.data + bytes.size - (sizeof(request) - 1), request, sizeof(request) - 1);
     }
     client_feed(&client, buf_bytes(&bytes));
@@ -426,7 +432,8 @@ static void test_resets(void **state)
     client_close(&client);
 }
 
-/* gRPC clients ping after what they get, to measure the way: as often as they are answered, it is fine. */
+/* gRPC clients ping after what they get, to measure the way: as often as they are answered, it is
+ * fine. */
 static void test_pings_between_answers(void **state)
 {
     (void)state;

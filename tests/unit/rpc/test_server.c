@@ -1,4 +1,5 @@
-/* A server and its clients on a simulated net: whatever breaks or stops, each call ends once on both sides. */
+/* A server and its clients on a simulated net: whatever breaks or stops, each call ends once on
+ * both sides. */
 #include "tests/test.h"
 
 #include "cluster/rpc/rpc_client.h"
@@ -12,8 +13,8 @@
 
 static struct client {
     struct net *net;
-    struct net_stream *stream;          /* NULL: closed */
-    struct rpc_client *rpc;             /* NULL: it says nothing */
+    struct net_stream *stream; /* NULL: closed */
+    struct rpc_client *rpc;    /* NULL: it says nothing */
     struct rpc_ask asks[ASKS];
     size_t ended[ASKS], bytes;
     enum grpc_status status[ASKS];
@@ -24,11 +25,14 @@ static struct rpc_server *server;
 static int64_t now_ns, alarm_ms;
 static bool wants_flush, is_closed;
 static size_t begun, ended;
-static struct rpc_call *held;           /* the last call of Hold */
+static struct rpc_call *held; /* the last call of Hold */
 
 /* ---- the server ---- */
 
-static void on_begin(struct rpc_call *call) { begun++, held = call; }
+static void on_begin(struct rpc_call *call)
+{
+    begun++, held = call;
+}
 
 static void on_ended(struct rpc_call *call)
 {
@@ -42,19 +46,33 @@ static void on_echo(struct rpc_call *call, struct bytes message)
     rpc_finish(call, GRPC_OK, NULL);
 }
 
-static void on_held(struct rpc_call *call, struct bytes message) { (void)call, (void)message; }
+static void on_held(struct rpc_call *call, struct bytes message)
+{
+    (void)call, (void)message;
+}
 
 static const struct rpc_method *find(void *context, struct bytes path)
 {
-    static const struct rpc_method echo = {.begin = on_begin, .message = on_echo, .ended = on_ended, .is_unary = true};
-    static const struct rpc_method hold = {.begin = on_begin, .message = on_held, .ended = on_ended};
+    static const struct rpc_method echo = {
+        .begin = on_begin, .message = on_echo, .ended = on_ended, .is_unary = true};
+    static const struct rpc_method hold = {
+        .begin = on_begin, .message = on_held, .ended = on_ended};
     (void)context;
     return bytes_equal(path, BYTES_LITERAL("/t/Echo")) ? &echo : &hold;
 }
 
-static int64_t now_ms(void) { return now_ns / NS_PER_MS; }
-static void set_alarm(void *context, int64_t at_ms) { (void)context, alarm_ms = at_ms; }
-static void want_flush(void *context) { (void)context, wants_flush = true; }
+static int64_t now_ms(void)
+{
+    return now_ns / NS_PER_MS;
+}
+static void set_alarm(void *context, int64_t at_ms)
+{
+    (void)context, alarm_ms = at_ms;
+}
+static void want_flush(void *context)
+{
+    (void)context, wants_flush = true;
+}
 
 static void on_server_closed(void *context)
 {
@@ -75,7 +93,10 @@ static void client_flush(struct client *client)
     buf_release(&out);
 }
 
-static void on_connected(void *context) { (void)context; }
+static void on_connected(void *context)
+{
+    (void)context;
+}
 
 static void on_read(void *context, struct bytes from)
 {
@@ -91,7 +112,10 @@ static void on_stream_closed(void *context, const struct err *why)
     ((struct client *)context)->stream = NULL;
 }
 
-static void on_message(struct rpc_ask *ask, struct bytes message) { (void)ask, (void)message; }
+static void on_message(struct rpc_ask *ask, struct bytes message)
+{
+    (void)ask, (void)message;
+}
 
 static void on_ask_ended(struct rpc_ask *ask, enum grpc_status status, struct bytes text)
 {
@@ -136,18 +160,24 @@ static void run_for(int64_t ms)
 
 static int setup(void **state)
 {
-    static const struct net_events events = {.connected = on_connected, .read = on_read, .closed = on_stream_closed};
+    static const struct net_events events = {
+        .connected = on_connected, .read = on_read, .closed = on_stream_closed};
     (void)state;
     sim = sim_net_new(1);
     now_ns = NS_PER_S;
     begun = ended = 0;
     wants_flush = is_closed = false;
     alarm_ms = INT64_MAX;
-    struct rpc_server_options options = {.net = sim_net_host(sim, 1), .address = "member", .host = {.find = find},
-                                         .now_ms = now_ms, .set_alarm = set_alarm, .want_flush = want_flush};
+    struct rpc_server_options options = {.net = sim_net_host(sim, 1),
+                                         .address = "member",
+                                         .host = {.find = find},
+                                         .now_ms = now_ms,
+                                         .set_alarm = set_alarm,
+                                         .want_flush = want_flush};
     assert_ok(rpc_server_open(&server, &options, NULL));
     for (size_t i = 0; i < CLIENTS; i++) {
-        clients[i] = (struct client){.net = sim_net_host(sim, i + 2), .rpc = rpc_client_new("member")};
+        clients[i] =
+            (struct client){.net = sim_net_host(sim, i + 2), .rpc = rpc_client_new("member")};
         struct net_handler handler = {&events, &clients[i]};
         assert_ok(net_connect(clients[i].net, "member", &handler, &clients[i].stream, NULL));
     }
@@ -200,8 +230,8 @@ static void test_client_vanishes(void **state)
     assert_int_equal(rpc_server_connections(server), CLIENTS - 1);
 }
 
-/* What is sent outside of a callback leaves with the next flush; a client that does not take it costs the server no more
- * than is sent. */
+/* What is sent outside of a callback leaves with the next flush; a client that does not take it
+ * costs the server no more than is sent. */
 static void test_client_that_does_not_take(void **state)
 {
     (void)state;
@@ -233,7 +263,7 @@ static void test_stop(void **state)
     struct rpc_call *second = held;
     rpc_server_close(server, 500, on_server_closed);
     run_for(100);
-    assert_int_equal(rpc_server_connections(server), 2);        /* the third has no call */
+    assert_int_equal(rpc_server_connections(server), 2); /* the third has no call */
     rpc_finish(second, GRPC_OK, NULL);
     run_for(100);
     assert_int_equal(ended, 1);
@@ -246,7 +276,8 @@ static void test_stop(void **state)
 static void test_silent_client(void **state)
 {
     (void)state;
-    static const struct net_events events = {.connected = on_connected, .read = on_read, .closed = on_stream_closed};
+    static const struct net_events events = {
+        .connected = on_connected, .read = on_read, .closed = on_stream_closed};
     struct client silent = {.net = sim_net_host(sim, 9)};
     struct net_handler handler = {&events, &silent};
     assert_ok(net_connect(silent.net, "member", &handler, &silent.stream, NULL));
@@ -261,8 +292,11 @@ static void test_silent_client(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SERVER_TEST(test_calls), SERVER_TEST(test_client_vanishes), SERVER_TEST(test_client_that_does_not_take),
-        SERVER_TEST(test_stop),  SERVER_TEST(test_silent_client),
+        SERVER_TEST(test_calls),
+        SERVER_TEST(test_client_vanishes),
+        SERVER_TEST(test_client_that_does_not_take),
+        SERVER_TEST(test_stop),
+        SERVER_TEST(test_silent_client),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

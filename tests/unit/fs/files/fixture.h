@@ -1,4 +1,5 @@
-/* What the tests of large files, links and locks share: a simulated mount at LEVEL_FILES, whose store is checked at the end. */
+/* What the tests of large files, links and locks share: a simulated mount at LEVEL_FILES, whose
+ * store is checked at the end. */
 #ifndef TESTS_UNIT_FILES_FIXTURE_H
 #define TESTS_UNIT_FILES_FIXTURE_H
 
@@ -48,7 +49,8 @@ static inline int64_t count_keys(struct sim_mount *mount, const char *prefix, in
     struct kv_range_result found;
     kv_rev revision;
     kv_prefix_end(&end, bytes_of_text(prefix));
-    struct kv_range range = {.key = bytes_of_text(prefix), .range_end = buf_bytes(&end), .keys_only = true};
+    struct kv_range range = {
+        .key = bytes_of_text(prefix), .range_end = buf_bytes(&end), .keys_only = true};
     assert_ok(store_range(mount->direct.store, &range, &arena, &found, &revision, NULL));
     if (ret_lease)
         *ret_lease = found.count ? found.items[0].lease : 0;

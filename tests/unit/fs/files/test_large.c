@@ -1,11 +1,12 @@
-/* Files in pieces: what they read like, what a change costs, and that no piece is lost or left over. */
+/* Files in pieces: what they read like, what a change costs, and that no piece is lost or left
+ * over. */
 #include "proto/pieces.h"
 #include "tests/unit/fs/files/fixture.h"
 
 #define SIZE_MAX_TRIED (3UL * MIB)
 
 static struct rand chance;
-static struct buf model;                /* what the file should hold */
+static struct buf model; /* what the file should hold */
 
 static void model_resize(size_t size)
 {
@@ -15,7 +16,8 @@ static void model_resize(size_t size)
     model.size = size;
 }
 
-static void write_both(struct sim_mount *mount, const struct sim_file *file, size_t offset, size_t size)
+static void write_both(struct sim_mount *mount, const struct sim_file *file, size_t offset,
+                       size_t size)
 {
     const char *text = letters(&chance, size);
     assert_int_equal(sim_write(mount, file, (off_t)offset, text), 0);
@@ -42,11 +44,13 @@ static void assert_saved(struct sim_mount *mount)
     buf_release(&value);
 }
 
-static void assert_part(struct sim_mount *mount, const struct sim_file *file, size_t offset, size_t size)
+static void assert_part(struct sim_mount *mount, const struct sim_file *file, size_t offset,
+                        size_t size)
 {
     struct bytes rest = bytes_skip(buf_bytes(&model), offset);
     assert_int_equal(sim_read(mount, file, (off_t)offset, size), 0);
-    assert_true(bytes_equal(buf_bytes(&mount->data), bytes_of(rest.data, rest.size < size ? rest.size : size)));
+    assert_true(bytes_equal(buf_bytes(&mount->data),
+                            bytes_of(rest.data, rest.size < size ? rest.size : size)));
 }
 
 static void pieces_go_ahead_and_appear_at_close(void **state)
@@ -65,7 +69,8 @@ static void pieces_go_ahead_and_appear_at_close(void **state)
     assert_int_equal(writes(mount), before + 1);
     kv_direct_expire(&mount->direct, lease);
     struct kv_op all = {.kind = KV_OP_DELETE,
-                        .del = {.key = BYTES_LITERAL(KV_PIECE_PREFIX), .range_end = BYTES_LITERAL(KV_PIECE_PREFIX "g")}};
+                        .del = {.key = BYTES_LITERAL(KV_PIECE_PREFIX),
+                                .range_end = BYTES_LITERAL(KV_PIECE_PREFIX "g")}};
     kv_direct_other_txn(&mount->direct, &(struct kv_txn){.success = &all, .success_count = 1});
     assert_saved(mount);
 }
@@ -121,7 +126,8 @@ static void appends_of_two_writers_stay_a_short_list(void **state)
     struct sim_mount *mount = *state;
     struct sim_file files[2] = {begin(mount, O_WRONLY | O_APPEND, 2)};
     assert_int_equal(sim_fsync(mount, &files[0]), 0);
-    struct kv_op again = {.kind = KV_OP_PUT, .put = {.key = BYTES_LITERAL("/f"), .ignore_value = true}};
+    struct kv_op again = {.kind = KV_OP_PUT,
+                          .put = {.key = BYTES_LITERAL("/f"), .ignore_value = true}};
     kv_direct_other_txn(&mount->direct, &(struct kv_txn){.success = &again, .success_count = 1});
     assert_int_equal(sim_open_path(mount, "f", O_WRONLY | O_APPEND, SECOND, &files[1]), 0);
     for (int i = 0; i < 200; i++) {
@@ -135,13 +141,17 @@ static void appends_of_two_writers_stay_a_short_list(void **state)
     assert_in_range(count_keys(mount, KV_PIECE_PREFIX, NULL), 9, 18);
 }
 
-/* Saves while the txn with this number, of pieces or of the list, is lost, late, or loses its answer. */
-static void save_with_fault(struct sim_mount *mount, const struct sim_file *file, uint64_t number, uint64_t fault)
+/* Saves while the txn with this number, of pieces or of the list, is lost, late, or loses its
+ * answer. */
+static void save_with_fault(struct sim_mount *mount, const struct sim_file *file, uint64_t number,
+                            uint64_t fault)
 {
     struct kv_direct *direct = &mount->direct;
     uint64_t until = writes(mount) + number;
-    struct sim_call *call = sim_mount_send(
-        mount, &(struct kernel_request){.kind = KERNEL_FSYNC, .node = file->node, .has_handle = true, .handle = file->handle});
+    struct sim_call *call = sim_mount_send(mount, &(struct kernel_request){.kind = KERNEL_FSYNC,
+                                                                           .node = file->node,
+                                                                           .has_handle = true,
+                                                                           .handle = file->handle});
     while (writes(mount) < until && kv_direct_turn(direct)) {
     }
     direct->refuse_writes = fault == 0 ? ERR_TIMEOUT : ERR_OK;
@@ -196,7 +206,9 @@ static void random_changes_with_faults_read_like_a_buffer(void **state)
 static void malformed_lists_have_no_size(void **state)
 {
     (void)state;
-    assert_int_equal(piece_list_size(BYTES_LITERAL("\x02\x01\x00" "\x00\x00\x05")), PIECE_SIZE + 5);
+    assert_int_equal(piece_list_size(BYTES_LITERAL("\x02\x01\x00"
+                                                   "\x00\x00\x05")),
+                     PIECE_SIZE + 5);
     assert_int_equal(piece_list_size(BYTES_LITERAL("\x02\x01")), 0);
     assert_int_equal(piece_list_size(BYTES_LITERAL("\x00\x01\x05")), 0);
     assert_int_equal(piece_list_size(BYTES_LITERAL("\x02\x02\x80\x80\x40")), 0);

@@ -14,15 +14,18 @@ static uint64_t node_at(struct sim_mount *mount, const char *name)
 
 static int link_to(struct sim_mount *mount, const char *from, const char *to)
 {
-    struct kernel_request request = {
-        .kind = KERNEL_LINK, .node = node_at(mount, from), .new_parent = NODE_ROOT, .new_name = bytes_of_text(to)};
+    struct kernel_request request = {.kind = KERNEL_LINK,
+                                     .node = node_at(mount, from),
+                                     .new_parent = NODE_ROOT,
+                                     .new_name = bytes_of_text(to)};
     return sim_mount_wait(mount, sim_mount_send(mount, &request));
 }
 
 static void other_renames(struct sim_mount *mount, const char *from, const char *to, bool is_link)
 {
-    struct kv_op op = {.kind = KV_OP_RENAME,
-                       .rename = {bytes_of_text(from), bytes_of_text(to), true, !is_link, false, is_link}};
+    struct kv_op op = {
+        .kind = KV_OP_RENAME,
+        .rename = {bytes_of_text(from), bytes_of_text(to), true, !is_link, false, is_link}};
     kv_direct_other_txn(&mount->direct, &(struct kv_txn){.success = &op, .success_count = 1});
 }
 
@@ -66,7 +69,7 @@ static void a_mount_of_a_cluster_with_an_old_member_makes_none(void **state)
 static const char *const keys[NAMES] = {"/a", "/b", "/c", "/d", "/e"};
 
 struct model {
-    int file[NAMES];                    /* 0: no such name */
+    int file[NAMES]; /* 0: no such name */
     char text[NAMES][2000];
     int files;
 };
@@ -98,12 +101,14 @@ static void change_content(struct sim_mount *mount, struct model *model, int nam
         kv_direct_other_put(&mount->direct, keys[name], text);
         return;
     }
-    assert_int_equal(sim_open_path(mount, keys[name] + 1, O_WRONLY | O_CREAT | O_TRUNC, FIRST, &file), 0);
+    assert_int_equal(
+        sim_open_path(mount, keys[name] + 1, O_WRONLY | O_CREAT | O_TRUNC, FIRST, &file), 0);
     assert_int_equal(sim_write(mount, &file, 0, text), 0);
     assert_int_equal(sim_close(mount, &file), 0);
 }
 
-static void change_names(struct sim_mount *mount, struct model *model, int from, int to, bool is_other)
+static void change_names(struct sim_mount *mount, struct model *model, int from, int to,
+                         bool is_other)
 {
     bool links = !model->file[to], moves = !links && model->file[to] != model->file[from];
     node_at(mount, keys[from] + 1);
@@ -116,7 +121,9 @@ static void change_names(struct sim_mount *mount, struct model *model, int from,
     else if (links)
         assert_int_equal(link_to(mount, keys[from] + 1, keys[to] + 1), 0);
     else
-        assert_int_equal(moves ? sim_rename(mount, keys[from] + 1, keys[to] + 1) : sim_unlink(mount, keys[from] + 1), 0);
+        assert_int_equal(moves ? sim_rename(mount, keys[from] + 1, keys[to] + 1)
+                               : sim_unlink(mount, keys[from] + 1),
+                         0);
     if (links || moves)
         model_copy(model, from, to);
     if (!links)

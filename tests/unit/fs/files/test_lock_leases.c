@@ -21,8 +21,12 @@ static struct sim_file open_file(struct sim_mount *mount)
 
 static struct sim_call *lock_begin(struct sim_mount *mount, const struct sim_file *file, int how)
 {
-    return sim_mount_send(mount, &(struct kernel_request){.kind = KERNEL_FLOCK, .node = file->node, .has_handle = true,
-                                                          .handle = file->handle, .lock_owner = file->handle, .lock_op = how});
+    return sim_mount_send(mount, &(struct kernel_request){.kind = KERNEL_FLOCK,
+                                                          .node = file->node,
+                                                          .has_handle = true,
+                                                          .handle = file->handle,
+                                                          .lock_owner = file->handle,
+                                                          .lock_op = how});
 }
 
 static int lock(struct sim_mount *mount, const struct sim_file *file, int how)
@@ -35,9 +39,13 @@ static void other_locks(struct sim_mount *mount, const struct sim_file *file, bo
     struct arena arena = {0};
     struct buf value = {0};
     if (holds)
-        lock_encode(&(struct lock){.kind = LOCK_KIND_FLOCK, .is_write = true, .owner = 1, .end = LOCK_OFFSET_LAST}, &value);
+        lock_encode(
+            &(struct lock){
+                .kind = LOCK_KIND_FLOCK, .is_write = true, .owner = 1, .end = LOCK_OFFSET_LAST},
+            &value);
     uint64_t ino = node_by_id(&mount->fs->nodes, file->node)->told.attr.st_ino;
-    struct kv_op op = {.kind = KV_OP_PUT, .put = {.key = table_key(ino, 7, &arena), .value = buf_bytes(&value)}};
+    struct kv_op op = {.kind = KV_OP_PUT,
+                       .put = {.key = table_key(ino, 7, &arena), .value = buf_bytes(&value)}};
     kv_direct_other_txn(&mount->direct, &(struct kv_txn){.success = &op, .success_count = 1});
     buf_release(&value);
     arena_release(&arena);
@@ -53,7 +61,7 @@ static void a_waiter_asks_nothing_until_the_holder_leaves(void **state)
     sim_mount_settle(mount);
     uint64_t requests = mount->direct.requests;
     pass_time(mount);
-    assert_int_equal(mount->direct.requests, requests + 1);     /* the lease is renewed */
+    assert_int_equal(mount->direct.requests, requests + 1); /* the lease is renewed */
     kv_direct_other_put(&mount->direct, "/f", "theirs");
     other_locks(mount, &file, false);
     assert_int_equal(sim_mount_wait(mount, call), 0);
@@ -131,8 +139,13 @@ static void locks_are_published_when_a_second_member_comes(void **state)
 
 static int lock_bytes(struct sim_mount *mount, const struct sim_file *file, short type)
 {
-    struct kernel_request request = {.kind = KERNEL_SETLK, .node = file->node, .has_handle = true, .handle = file->handle,
-                                     .pid = file->pid, .lock_owner = (uint64_t)file->pid, .lock.l_type = type};
+    struct kernel_request request = {.kind = KERNEL_SETLK,
+                                     .node = file->node,
+                                     .has_handle = true,
+                                     .handle = file->handle,
+                                     .pid = file->pid,
+                                     .lock_owner = (uint64_t)file->pid,
+                                     .lock.l_type = type};
     return sim_mount_wait(mount, sim_mount_send(mount, &request));
 }
 
@@ -143,7 +156,9 @@ static void a_database_is_taken_over_with_all_its_files(void **state)
     struct sim_file log, memory;
     set_alone(mount, false);
     assert_int_equal(sim_open_path(mount, "db-wal", O_RDWR | O_CREAT, FIRST, &log), 0);
-    assert_int_equal(sim_setattr(mount, log.node, &log, KERNEL_SET_MODE, &(struct stat){.st_mode = 0600}, FIRST), 0);
+    assert_int_equal(
+        sim_setattr(mount, log.node, &log, KERNEL_SET_MODE, &(struct stat){.st_mode = 0600}, FIRST),
+        0);
     assert_int_equal(sim_open_path(mount, "db-shm", O_RDWR | O_CREAT, FIRST, &memory), 0);
     kv_direct_other_put(&mount->direct, "/db-wal", "one row");
     assert_int_equal(lock_bytes(mount, &memory, F_WRLCK), 0);
@@ -182,7 +197,9 @@ static void the_users_of_a_database_share_its_nodes(void **state)
     assert_int_equal(lock_bytes(mount, &early_memory, F_RDLCK), -ENOLCK);
     assert_int_equal(sim_close(mount, &early), 0);
     assert_int_equal(lock_bytes(mount, &early_memory, F_RDLCK), 0);
-    assert_int_equal(sim_close(mount, &early_memory) + sim_close(mount, &late_memory) + sim_close(mount, &late), 0);
+    assert_int_equal(sim_close(mount, &early_memory) + sim_close(mount, &late_memory) +
+                         sim_close(mount, &late),
+                     0);
 }
 
 static void a_failed_upgrade_keeps_the_read_lock(void **state)
@@ -190,11 +207,16 @@ static void a_failed_upgrade_keeps_the_read_lock(void **state)
     struct sim_mount *mount = *state;
     struct sim_file file = open_file(mount);
     assert_int_equal(lock_bytes(mount, &file, F_RDLCK), 0);
-    const struct locked *locked = table_find(mount->fs->locks, node_by_id(&mount->fs->nodes, file.node));
+    const struct locked *locked =
+        table_find(mount->fs->locks, node_by_id(&mount->fs->nodes, file.node));
     kv_direct_other_put(&mount->direct, "/f", "theirs");
-    struct sim_call *call = sim_mount_send(mount, &(struct kernel_request){
-        .kind = KERNEL_SETLK, .node = file.node, .has_handle = true, .handle = file.handle,
-        .lock_owner = locked->held.items[0].owner, .lock.l_type = F_WRLCK});
+    struct sim_call *call =
+        sim_mount_send(mount, &(struct kernel_request){.kind = KERNEL_SETLK,
+                                                       .node = file.node,
+                                                       .has_handle = true,
+                                                       .handle = file.handle,
+                                                       .lock_owner = locked->held.items[0].owner,
+                                                       .lock.l_type = F_WRLCK});
     while (!locked->held.items[0].is_write)
         assert_true(kv_direct_turn(&mount->direct));
     mount->direct.refuse_reads = ERR_TIMEOUT;

@@ -5,7 +5,10 @@
 #include "proto/base/mem.h"
 #include "proto/base/rand.h"
 
-static struct shares *shares_of(const struct sim_mount *mount) { return &mount->fs->handles->shares; }
+static struct shares *shares_of(const struct sim_mount *mount)
+{
+    return &mount->fs->handles->shares;
+}
 
 static bool has_said(const struct sim_mount *mount, const char *text)
 {
@@ -20,7 +23,8 @@ static char *text_of(size_t size, char character)
 }
 
 /* A saved file that process rewrites, with so much in it. */
-static int rewrite(struct sim_mount *mount, int number, pid_t process, const char *text, struct sim_file *ret)
+static int rewrite(struct sim_mount *mount, int number, pid_t process, const char *text,
+                   struct sim_file *ret)
 {
     char name[16];
     snprintf(name, sizeof(name), "%d", number);
@@ -31,7 +35,8 @@ static int rewrite(struct sim_mount *mount, int number, pid_t process, const cha
     return sim_write(mount, ret, 0, text);
 }
 
-/* Without a disk. One program fills its share, which leaves others theirs; what it holds can be saved. */
+/* Without a disk. One program fills its share, which leaves others theirs; what it holds can be
+ * saved. */
 static void test_leaves_room(void **state)
 {
     struct sim_mount *mount = *state;
@@ -46,7 +51,7 @@ static void test_leaves_room(void **state)
     struct sim_file other;
     assert_int_equal(rewrite(mount, 1000, P1, large, &other), -ENOSPC);
     assert_int_equal(sim_close(mount, &other), 0);
-    assert_false(has_said(mount, "process"));       /* once is enough */
+    assert_false(has_said(mount, "process")); /* once is enough */
     assert_int_equal(rewrite(mount, 1001, P2, large, &other), 0);
     assert_int_equal(sim_close(mount, &other), 0);
     assert_int_equal(rewrite(mount, 1002, P3, "small", &other), 0);
@@ -71,7 +76,8 @@ static void test_small_files_fit(void **state)
     assert_int_equal(rewrite(mount, 0, P1, half, &files[0]), 0);
     assert_int_equal(rewrite(mount, 1, P1, half, &files[1]), 0);
     assert_int_equal(rewrite(mount, 2, P1, "x", &files[2]), -ENOSPC);
-    assert_int_equal(sim_truncate(mount, files[1].node, &files[1], STAGED_KEPT_BYTES, P1), 0);      /* zeros take no room */
+    /* zeros take no room */
+    assert_int_equal(sim_truncate(mount, files[1].node, &files[1], STAGED_KEPT_BYTES, P1), 0);
     assert_int_equal(sim_truncate(mount, files[1].node, &files[1], STAGED_KEPT_BYTES / 2, P1), 0);
     for (int i = 0; i < 3; i++)
         assert_int_equal(sim_close(mount, &files[i]), 0);
@@ -81,7 +87,8 @@ static void test_small_files_fit(void **state)
     free(half);
 }
 
-/* Large files that a killed program leaves behind are saved some at a time, and small ones do not wait for them. */
+/* Large files that a killed program leaves behind are saved some at a time, and small ones do not
+ * wait for them. */
 static void test_large_ones_wait(void **state)
 {
     struct sim_mount *mount = *state;
@@ -96,7 +103,8 @@ static void test_large_ones_wait(void **state)
     assert_int_equal(sim_close(mount, &small), 0);
     assert_value(mount, "/40", "small");
     assert_value(mount, "/39", "");
-    assert_int_equal(rewrite(mount, 39, P2, "newer", &small), 0);      /* its OPEN waits for the older save */
+    /* its OPEN waits for the older save */
+    assert_int_equal(rewrite(mount, 39, P2, "newer", &small), 0);
     assert_int_equal(sim_close(mount, &small), 0);
     sim_mount_settle(mount);
     assert_value(mount, "/38", large);
@@ -122,7 +130,8 @@ static void forget_contents(struct sim_mount *mount, const char *large)
         assert_int_equal(sim_close(mount, &files[i]), 0);
 }
 
-/* What is saved is held for nobody. A program that goes on with its file finds it, wherever that is now. */
+/* What is saved is held for nobody. A program that goes on with its file finds it, wherever that is
+ * now. */
 static void test_goes_on_after_a_save(void **state)
 {
     struct sim_mount *mount = *state;
@@ -163,26 +172,30 @@ struct random {
     struct rand rand;
     struct sim_file files[FILES];
     bool is_open[FILES];
-    char *text;                             /* of 300 KiB */
+    char *text; /* of 300 KiB */
 };
 
 static void open_one(struct random *random, size_t at)
 {
-    static const int flags[] = {O_WRONLY | O_CREAT, O_WRONLY | O_CREAT | O_TRUNC, O_RDWR | O_CREAT | O_APPEND};
+    static const int flags[] = {O_WRONLY | O_CREAT, O_WRONLY | O_CREAT | O_TRUNC,
+                                O_RDWR | O_CREAT | O_APPEND};
     static const pid_t processes[] = {P1, P2, P3};
     char name[] = {(char)('a' + rand_below(&random->rand, 4)), '\0'};
-    random->is_open[at] = sim_open_path(random->mount, name, flags[rand_below(&random->rand, 3)],
-                                        processes[rand_below(&random->rand, 3)], &random->files[at]) == 0;
+    random->is_open[at] =
+        sim_open_path(random->mount, name, flags[rand_below(&random->rand, 3)],
+                      processes[rand_below(&random->rand, 3)], &random->files[at]) == 0;
 }
 
 static void write_some(struct random *random, const struct sim_file *file)
 {
-    size_t size = (size_t)rand_below(&random->rand, rand_chance(&random->rand, 1, 2) ? 100 : 300 * KIB);
+    size_t size =
+        (size_t)rand_below(&random->rand, rand_chance(&random->rand, 1, 2) ? 100 : 300 * KIB);
     off_t offset = (off_t)rand_below(&random->rand, 200 * KIB);
     (void)sim_write(random->mount, file, offset, random->text + 300 * KIB - size);
 }
 
-/* It is removed, or another host changes or removes it: then what is staged here may become a conflict. */
+/* It is removed, or another host changes or removes it: then what is staged here may become a
+ * conflict. */
 static void interfere(struct random *random)
 {
     char key[] = {'/', (char)('a' + rand_below(&random->rand, 4)), '\0'};
@@ -204,17 +217,28 @@ static void step(struct random *random)
         return;
     }
     switch (rand_below(&random->rand, 8)) {
-    case 0: (void)sim_truncate(mount, file->node, file, (off_t)rand_below(&random->rand, 400 * KIB), file->pid); break;
-    case 1: (void)sim_fsync(mount, file); break;
-    case 2: interfere(random); break;
-    case 3: sim_mount_expire_timers(mount); break;
+    case 0:
+        (void)sim_truncate(mount, file->node, file, (off_t)rand_below(&random->rand, 400 * KIB),
+                           file->pid);
+        break;
+    case 1:
+        (void)sim_fsync(mount, file);
+        break;
+    case 2:
+        interfere(random);
+        break;
+    case 3:
+        sim_mount_expire_timers(mount);
+        break;
     case 4:
         if (rand_chance(&random->rand, 1, 2))
             (void)sim_flush(mount, file, file->pid);
         sim_release(mount, file);
         random->is_open[at] = false;
         break;
-    default: write_some(random, file); break;
+    default:
+        write_some(random, file);
+        break;
     }
 }
 
@@ -231,8 +255,8 @@ static void run(struct sim_mount *mount, uint64_t seed)
     sim_mount_expire_timers(mount);
     const struct shares *shares = shares_of(mount);
     if (shares->all.count != 1 || shares->disk != 0)
-        fail_msg("seed %llu: %zu shares, %llu bytes on the disk", (unsigned long long)seed, shares->all.count,
-                 (unsigned long long)shares->disk);
+        fail_msg("seed %llu: %zu shares, %llu bytes on the disk", (unsigned long long)seed,
+                 shares->all.count, (unsigned long long)shares->disk);
     assert_int_equal(mount->fs->handles->turns.bytes, 0);
     free(random.text);
 }
@@ -263,7 +287,8 @@ static void take_all(struct share *share, uint64_t size)
     assert_false(share_take_disk(share, 1));
 }
 
-/* The first program gets half of the disk's part, the second half of what is left; nothing is written here. */
+/* The first program gets half of the disk's part, the second half of what is left; nothing is
+ * written here. */
 static void test_limit_on_the_disk(void **state)
 {
     struct sim_mount *mount = *state;
@@ -271,7 +296,8 @@ static void test_limit_on_the_disk(void **state)
     sim_mount_restart(mount, folder);
     struct share *one = share_of(shares_of(mount), 1), *two = share_of(shares_of(mount), 2);
     struct spill *spill = share_spill(one);
-    if (spill && spill_room(spill, STAGED_DISK_KEPT) > STAGED_BYTES_MAX) {     /* else the disk is the limit */
+    /* else the disk is the limit */
+    if (spill && spill_room(spill, STAGED_DISK_KEPT) > STAGED_BYTES_MAX) {
         take_all(one, STAGED_BYTES_MAX / 2);
         take_all(two, STAGED_BYTES_MAX / 4);
     }
@@ -286,12 +312,9 @@ static void test_limit_on_the_disk(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WITH_MOUNT(test_leaves_room),
-        WITH_MOUNT(test_small_files_fit),
-        WITH_MOUNT(test_large_ones_wait),
-        WITH_MOUNT(test_goes_on_after_a_save),
-        WITH_MOUNT(test_counters),
-        WITH_MOUNT(test_limit_on_the_disk),
+        WITH_MOUNT(test_leaves_room),     WITH_MOUNT(test_small_files_fit),
+        WITH_MOUNT(test_large_ones_wait), WITH_MOUNT(test_goes_on_after_a_save),
+        WITH_MOUNT(test_counters),        WITH_MOUNT(test_limit_on_the_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
