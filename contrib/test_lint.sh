@@ -2,7 +2,7 @@
 # Plants the same mistakes in old, moved and new files of a small repository, and wants lint to report
 # the new ones alone. Skipped where lint's commands are missing: it would install them.
 set -eu
-for command in git clang clang-tidy shellcheck mypy pyflakes3; do
+for command in git clang clang-format clang-tidy shellcheck mypy pyflakes3; do
     command -v "$command" >/dev/null || { echo "no $command here"; exit 77; }
 done
 folder=$(mktemp -d)
@@ -33,7 +33,7 @@ says() { # a line that lint's last output holds
     failures=$((failures + 1))
 }
 plant() { # stem: one mistake for each check on files, with a name so that no two files are alike
-    printf 'int %s(int a);\nint %s(int a)\n{\n    int *b = 0;\n    return a ? *b : 0;\n}\n' \
+    printf 'int in_%s(int a);\nint in_%s(int a)\n{\n    int *b = 0;\n    return a ? *b : 0;\n}\n' \
         "$1" "$1" >"$1.c"
     printf "#!/bin/sh\\n# %s\\necho \$1\\n" "$1" >"$1"
     printf '#!/usr/bin/env python3\n# %s\nprint(%s)\n' "$1" "$1" >"$1.py"
@@ -45,11 +45,12 @@ build_says() { # what the clang build prints
 
 mkdir contrib build
 cp "$SRCDIR/contrib/lint" "$SRCDIR/contrib/lib.sh" "$SRCDIR/contrib/variant" contrib
-cp "$SRCDIR/.clang-tidy" .
+cp "$SRCDIR/.clang-tidy" "$SRCDIR/.clang-format" .
 build_says ''
 printf 'build\nout\n' >.gitignore
 git init -q
 plant old
+echo 'int  old;' >old.h
 plant goes
 commit
 since=$(git rev-parse HEAD)
@@ -76,6 +77,11 @@ git mv new.c renamed.c
 wants 1 'renamed.c:5 new:3 new.py:3 new.py:3'
 git rm -qf renamed.c new new.py
 wants 0 ''
+
+echo 'int  badly_formatted;' >new.h
+wants 1 'new.h:1'
+says '^FAIL: clang-format$'
+rm new.h
 
 # A warning of the build is a finding in any file.
 build_says "$folder/old.c:1:1: warning: x"
