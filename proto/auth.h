@@ -1,8 +1,8 @@
-/* Users, roles and permissions as etcd has them (api/authpb, api/etcdserverpb): the changes that
- * are asked for, and the reasons for refusing, with etcd's texts and statuses. One list of both for
- * the store, which decides, and the API, which tells clients.
+/* Users, roles and permissions as defined by etcd (api/authpb, api/etcdserverpb): the types of
+ * change and the reasons for rejecting a request, with etcd's messages and status codes. Both lists
+ * are shared by the store, which makes the decision, and the API, which reports it to clients.
  *
- * Who has the role "root" may do everything. Any thread; nothing here keeps state.
+ * A user with the role "root" has all permissions. Stateless; any thread.
  */
 #ifndef PROTO_AUTH_H
 #define PROTO_AUTH_H

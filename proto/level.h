@@ -1,27 +1,29 @@
-/* Levels: the rules that the members of a cluster use in their log and store. This is the one list
- * of them.
+/* Feature levels, which select the rules that the members of a cluster apply to their log and store
+ * (etcd: cluster version). This is the only list of them.
  *
- * Members of several versions serve in one cluster. All of them must read each log entry alike. So
- * a new kind of entry, a new field of an entry, or a new rule of applying gets a level, and is used
- * only from that level on:
+ * A cluster may contain members of different versions, and all must interpret each log entry
+ * identically. A new entry type, entry field or apply rule is therefore assigned a feature level
+ * and is used only from that level on:
  *
- *     each member     tells the highest level that its program knows when it connects
+ *     each member     reports its highest supported level when it connects
  *                     (cluster/peer/frame.h)
- *     the leader      raises the cluster's level when every member, learners too, has told a higher
- *                     one (cluster/member/upgrade.h)
- *     the entry       that raises it is a change of the membership, in which the level is kept
- *                     (cluster/membership/membership.h, M7)
+ *     the leader      raises the cluster's level once all members, including learners, have
+ *                     reported a higher one (cluster/member/upgrade.h)
+ *     the entry       that raises the level is a membership change, because the level is stored
+ *                     in the membership (cluster/membership/membership.h, M7)
  *
  * Invariants
- *   - Applying an entry depends on the replicated level alone, never on what the program knows.
- *   - A level never falls.
- *   - A program that does not know the cluster's level is refused: when it joins, when it connects
- *     to a member, and when it opens its store.
- *   - Below LEVEL_TIMES log and store are those of the first release: its program may be installed
- *     again.
+ *   - Applying an entry depends only on the replicated level, never on the levels that the program
+ *     supports.
+ *   - The level never decreases.
+ *   - A program that does not support the cluster's level is rejected when it joins, when it
+ *     connects to a member, and when it opens its store.
+ *   - Below LEVEL_TIMES, the log and store have the format of the first release, so a downgrade to
+ *     that release is possible.
  *
- * To add a rule: add a level, unless LEVEL_KNOWN was never released. Ask store->level where the
- * rule is applied, and common->membership.level, or proposer->level, where an entry is made.
+ * To add a rule, add a level, unless LEVEL_KNOWN has not been released yet. Check store->level
+ * where the rule is applied, and common->membership.level or proposer->level where an entry is
+ * created.
  */
 #ifndef PROTO_LEVEL_H
 #define PROTO_LEVEL_H

@@ -1,12 +1,16 @@
-/* Large values. Their bytes stand in pieces, which are keys of the system range; the value's own
- * key has a list of extents.
+/* The format of large values. The data is stored in chunks ("pieces" in names), which are keys in
+ * the system range. The value's own key holds a list of extents.
  *
  *     .concordfs/piece/00000000000000a1 = 256 KiB     put with a lease while the file is written
  *     .concordfs/piece/00000000000000a7 = 4 KiB       a page that was changed later
  *     /db = a1[0, 8192) a7[0, 4096) a1[12288, 262144) zeros[1 MiB]
  *
- * A list has three varints for each extent: its piece's id less that of the last piece before it
- * (zigzag), its offset in the piece plus 1 (0: zeros, without a piece), its size (0: PIECE_SIZE).
+ * A list encodes each extent as three varints:
+ *
+ *   - the chunk id minus the id of the previous chunk in the list (zigzag encoded);
+ *   - the offset in the chunk plus 1 (0: a run of zeros, without a chunk);
+ *   - the size (0: PIECE_SIZE).
+ *
  * Pure.
  */
 #ifndef PROTO_PIECES_H

@@ -1,6 +1,7 @@
-/* Reads requests from their wire form, which is etcd's, under bounds. Keys and values borrow from
- * it, all else lives in the decoder's arena. What is read into is zeroed before. CORRUPT is the one
- * error: a wire error, a field that is not known, or more than the bounds. */
+/* Decodes requests from etcd's wire format and enforces limits on them. Keys and values point into
+ * the input; everything else is allocated in the decoder's arena. The caller must zero the output
+ * struct first. The only error is CORRUPT: malformed input, an exceeded limit, or an unknown field.
+ * Unknown fields in client requests (is_of_client) are skipped instead. */
 #ifndef PROTO_REQUEST_H
 #define PROTO_REQUEST_H
 

@@ -1,4 +1,5 @@
-/* Keys for tests that need many: small ones in one folder, through a member's socket. */
+/* Creates many small keys in one folder through a member's socket, for tests that need a populated
+ * store. */
 #ifndef TESTS_FILL_H
 #define TESTS_FILL_H
 

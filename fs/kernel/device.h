@@ -1,5 +1,5 @@
-/* What is said to /dev/fuse directly, because only some versions of libfuse can say it. Older
- * kernels ignore both flags. */
+/* Direct writes to /dev/fuse, for protocol features that only some versions of libfuse support.
+ * Older kernels ignore both flags used here (FUSE_DIRECT_IO_ALLOW_MMAP, FUSE_EXPIRE_ONLY). */
 #ifndef FS_KERNEL_DEVICE_H
 #define FS_KERNEL_DEVICE_H
 

@@ -1,5 +1,5 @@
-/* Invalidation: observes the kv, and has the notifier tell the kernel which names and attributes
- * have been changed by others. Loop thread alone. */
+/* Kernel cache invalidation. Observes the kv and, through the notifier, invalidates the names and
+ * attributes that other clients have changed. Loop thread only. */
 #ifndef FS_INVALIDATE_H
 #define FS_INVALIDATE_H
 

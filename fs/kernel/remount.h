@@ -1,12 +1,13 @@
-/* Mounting where a mount stands whose daemon died, so that the folder below is never visible: a
- * program that saves in between gets ENOTCONN, and no file lands where no mount shows it.
+/* Replaces a mount whose daemon has died, without ever exposing the underlying folder. A program
+ * that saves a file in the meantime gets ENOTCONN, so no file is written where a mount would hide
+ * it.
  *
  *     folder <- dead               "<-": is covered by
  *     folder <- new <- dead        move_mount(2) puts the new mount beneath the dead one: Linux 6.5
- *     folder <- new                the dead one is taken away
+ *     folder <- new                the dead mount is detached
  *
- * An older kernel gets the new mount on top: folder <- dead <- new. Taking the dead one away would
- * take the new one along, so it stays until the new one is unmounted.
+ * On older kernels the new mount is placed on top: folder <- dead <- new. Detaching the dead mount
+ * would also detach the new one, so it remains until the new one is unmounted.
  */
 #ifndef FS_REMOUNT_H
 #define FS_REMOUNT_H

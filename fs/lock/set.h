@@ -1,4 +1,4 @@
-/* A set of locks, and the rules of fcntl(2) and flock(2) for it. Pure. */
+/* A set of file locks with the semantics of fcntl(2) and flock(2). Pure. */
 #ifndef FS_LOCK_SET_H
 #define FS_LOCK_SET_H
 

@@ -1,6 +1,7 @@
-/* Databases whose processes share memory through a mapped file: SQLite in WAL mode ("NAME-shm") and
- * LMDB ("lock.mdb", "NAME.mdb-lock"). They take shared locks on it and trust that all holders see
- * the same memory, which is true on one host only. Pure. */
+/* Detects databases whose processes share memory through a mapped file: SQLite in WAL mode
+ * ("NAME-shm") and LMDB ("lock.mdb", "NAME.mdb-lock"). The processes take shared locks on that file
+ * and assume that all lock holders see the same memory, which is true only within one host. Pure.
+ */
 #ifndef FS_LOCK_SHARED_H
 #define FS_LOCK_SHARED_H
 

@@ -1,28 +1,32 @@
-/* The locks of a mount, by file, and how they hold across hosts.
+/* The lock table of a mount, indexed by file, and the protocol that enforces locks across hosts.
  *
  * Each mount publishes its locks on a file as one key, KV_LOCK_PREFIX + file id + '/' + lease,
- * which hangs on that lease. All requests for a file are served in rounds, one at a time:
+ * which is attached to that lease. All requests for a file are processed in rounds, one round at a
+ * time:
  *
- *     read the keys of the file ──▶ decide ──▶ put the own key, if no other was put since ──▶
- *     answer
+ *     read the file's keys ──▶ decide ──▶ put this mount's key, ──▶ respond
+ *                                         unless another key was
+ *                                         put since the read
  *
- * A request that has to wait is decided again when a key of its file changes. A member that is
- * alone publishes nothing; it does so before a second one is admitted (KV_ADMIT_MS).
+ * A blocked request is evaluated again when one of the file's keys changes. The only member of a
+ * cluster does not publish its locks; it publishes them before a second member is admitted
+ * (KV_ADMIT_MS).
  *
  * Invariants
- *   L1  a lock is published before it is granted, and ends here before it ends for others.
- *   L2  a save to a file with published locks compares that their key exists. If the lease has
- *       expired they are lost: saves and new locks are refused until their owners have given them
- *       up.
- *   L3  of a file of shared memory (shared.h), one host at a time has POSIX locks.
- *   L4  after another host has changed such a database, a write lock on its shared memory comes
- *       first: its owner sets that up again. A read lock would mean that its owner trusts what is
- *       there.
- *   L5  all processes that use such a database have each of its files open at one node: only then
- *       do they share pages and image. One that opened a file before another host changed it may
- *       have an older node, and is refused.
+ *   L1  A lock is published before it is granted, and is released locally before other hosts see
+ *       the release.
+ *   L2  A save to a file with published locks requires that their key exists. If the lease has
+ *       expired, the locks are lost: saves and new locks are rejected until the owners have
+ *       released the lost locks.
+ *   L3  Only one host at a time holds POSIX locks on a shared memory file (shared.h).
+ *   L4  After another host has changed such a database, the first lock on its shared memory file
+ *       must be a write lock, whose owner reinitializes the memory. The owner of a read lock would
+ *       rely on the stale contents.
+ *   L5  All processes that use such a database have each of its files open through the same node;
+ *       otherwise they would not share pages and image. A process that opened a file before another
+ *       host changed it may have an older node, and is rejected.
  *
- * Loop thread alone.
+ * Loop thread only.
  */
 #ifndef FS_LOCK_TABLE_H
 #define FS_LOCK_TABLE_H

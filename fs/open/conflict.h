@@ -1,21 +1,21 @@
-/* Conflicts: content that programs have written and that could not be saved. close(2) is answered
- * when the conflict is durable in the data folder (conflict_store.h), and .fs/conflicts/ shows it
- * until it is dropped.
+/* Conflicts: content that programs wrote but that could not be saved. close(2) returns once the
+ * conflict is durable in the data folder (conflict_store.h). The conflict is listed in
+ * .fs/conflicts/ until it is dropped.
  *
- *                   saved in a later try, or found in history
- *        ┌──────────────────────────────────────────────────────▶ gone
- *   staged bytes ──▶ conflict, unsettled ──▶ conflict ──▶ dropped by its owner, or the oldest one
- *        at a limit └───────────────────────────────────▲
+ *                   saved by a retry, or found in the history
+ *        ┌─────────────────────────────────────────────────────▶ deleted
+ *   staged bytes ──▶ conflict, unresolved ──▶ conflict ──▶ dropped by its owner, or evicted
+ *        └───────────────────────────────────────▲         at a limit, oldest first
  *
- * It is unsettled while it is not known whether the save happened (attempt.h). The mount finds out
- * when the quorum is back. What did not happen stays a conflict: close has returned an error, so
- * nothing publishes it by itself.
+ * A conflict is unresolved (is_unsettled) while the outcome of the save is unknown (attempt.h). The
+ * mount resolves it when the quorum is restored. If the save did not take effect, the conflict
+ * remains: close has returned an error, so the content is never published automatically.
  *
  * Invariants
- *   C1  a conflict is shown once it is durable.
- *   C2  work on the folder is done one piece at a time, in order, never on the loop.
+ *   C1  A conflict is listed once it is durable.
+ *   C2  Operations on the folder run one at a time, in order, and never on the loop thread.
  *
- * Loop thread alone.
+ * Loop thread only.
  */
 #ifndef FS_CONFLICT_H
 #define FS_CONFLICT_H

@@ -1,16 +1,22 @@
-/* Records of content that could not be saved, one file each in the folder DATA/conflicts. The mount
- * writes them (conflict.h); "concordfs conflicts" reads them, also while no member runs.
+/* On-disk records of content that could not be saved, one file per record in DATA/conflicts. The
+ * mount writes them (conflict.h). "concordfs conflicts" reads them, even if no member is running.
  *
- * A file is the 8 bytes "cfslost1", the size of the head (4 bytes, little endian), the head's
- * CRC-32C (4 bytes), the head, the content. The head has the fields of struct conflict_record in
- * protobuf's wire form, and the size and the CRC-32C of the content.
+ * File format:
+ *
+ *     8 bytes    "cfslost1"
+ *     4 bytes    size of the header, little endian
+ *     4 bytes    CRC-32C of the header
+ *     header     in protobuf wire format: the fields of struct conflict_record, and the size and
+ *                CRC-32C of the content
+ *     content
  *
  * Invariants
- *   S1  a record is complete and durable, its name included, before it has its name: it is written
- *       as ".new-NUMBER".
- *   S2  the folder has mode 0700, each file 0600.
+ *   S1  A record is written as ".new-NUMBER" and gets its final name only when it is complete and
+ *       durable. The name is made durable as well.
+ *   S2  The folder has mode 0700, and each file has mode 0600.
  *
- * Blocks on the disk. Any thread; no two calls at once change the same record.
+ * The functions block on disk I/O. Any thread, but concurrent calls must not modify the same
+ * record.
  */
 #ifndef FS_CONFLICT_STORE_H
 #define FS_CONFLICT_STORE_H

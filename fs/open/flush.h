@@ -1,17 +1,24 @@
-/* Whether a FLUSH publishes. It comes with every close(2) of a descriptor, also of a copy: a
- * shell's `echo 8080 > f` is OPEN, SETATTR(size 0), FLUSH, WRITE, FLUSH, because dup2 closes the
- * first descriptor; and a forked child sends FLUSH for a file that its parent goes on writing.
+/* Decides whether a FLUSH publishes the staged changes.
  *
- *   from another process while the opener has it   answered at once; the bytes stay staged
- *   from the opener, a bare truncate               the first one waits: a WRITE is to be expected
- *   from the opener, otherwise dirty               one txn
- *   from the opener, nothing dirty                 after a WRITE or another process's FLUSH the
- *                                                  opener has handed the file on
- *   the opener has handed it on, or has ended      each one that finds something dirty: one txn
+ * The kernel sends FLUSH for every close(2), including that of a duplicated descriptor. In a shell,
+ * `echo 8080 > f` produces OPEN, SETATTR(size 0), FLUSH, WRITE, FLUSH, because dup2 closes the
+ * first descriptor. A forked child sends FLUSH for a file that its parent is still writing. The
+ * opener is the process that opened the file.
  *
- * What is left is published by FSYNC, by RELEASE, or by the timers of image.c.
+ *   FLUSH                                       result
+ *   from another process, while the opener      returns immediately; the data stays staged
+ *     still uses the file
+ *   from the opener, after only a truncate      the first one is not published, because a WRITE
+ *                                               is expected, unless a save is already running
+ *   from the opener, with other changes         one transaction
+ *   from the opener, without changes            after a WRITE or another process's FLUSH, marks
+ *                                               the file as handed over
+ *   after a handover or the opener's exit       one transaction if there are changes
  *
- * Pure: no kv, no clock. */
+ * Remaining changes are published by FSYNC, by RELEASE, or by the timers in image.c.
+ *
+ * Pure: uses neither the kv nor a clock.
+ */
 #ifndef FS_FLUSH_H
 #define FS_FLUSH_H
 

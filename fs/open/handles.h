@@ -1,14 +1,14 @@
-/* What all open files of a mount share: the table of handles, the images, their contents, the kept
- * conflicts; and the handle itself, an open file description. For the files of this room and
- * fs/request/op_file.c.
+/* State shared by all open files of a mount: the handle table, the images, their contents and the
+ * retained conflicts. Also defines the handle, which is an open file description. Internal to this
+ * folder and fs/request/op_file.c.
  *
  * Invariants
- *   H1  a handle is in its image's list and holds a reference on the image until RELEASE.
- *   H2  all handles of a node at one version share its image, node->shared, but for those that
- *       rewrite the file
- *   H3  one save of a node at a time (node->saver).
+ *   H1  A handle is in its image's list and holds a reference to the image until RELEASE.
+ *   H2  All handles of a node at the same version share one image, node->shared, except for handles
+ *       that rewrite the file.
+ *   H3  At most one save of a node runs at a time (node->saver).
  *
- * Loop thread alone.
+ * Loop thread only.
  */
 #ifndef FS_HANDLES_H
 #define FS_HANDLES_H

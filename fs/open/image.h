@@ -1,19 +1,20 @@
-/* An image: one file's bytes and attributes as programs of this host see them. It stands on a
- * version (`file`; `content` has its bytes once they were read). With the first change its
- * `staging` begins, and reads go there. A save (save.h) publishes what is staged and moves the
- * image on to the version it made.
+/* An image holds the content and attributes of one file as programs on this host see them. It is
+ * based on a stored version (`file`; `content` holds its bytes once they have been read). The first
+ * change starts `staging`, which then serves reads. A save (save.h) publishes the staged changes
+ * and rebases the image on the resulting version.
  *
- * Handles (handle.h) are open file descriptions; each shows one image. Handles at one version share
- * an image, so that an update in place is seen by all programs of this host at once, as on a local
- * disk; other hosts see it when it is saved. A rewrite (OPEN with O_TRUNC) has an image of its own,
- * and appears whole, here and elsewhere.
+ * Handles (handle.h) are open file descriptions; each refers to one image. Handles at the same
+ * version share an image, so an in-place update is immediately visible to all programs on this
+ * host, as on a local disk. Other hosts see it once it is saved. A rewrite (OPEN with O_TRUNC) has
+ * a private image and becomes visible atomically, on this host and on others.
  *
  * Invariants
- *   G1  an image holds a reference on its node as long as it lives.
- *   G2  it lives while a handle shows it or a save of it runs.
- *   G3  node->pinned_revision is the version of the node's unchanged images that are read.
+ *   G1  An image holds a reference to its node throughout its lifetime.
+ *   G2  An image exists while a handle refers to it or a save of it is running.
+ *   G3  node->pinned_revision is the base version of the node's images that are open for reading.
+ *       Rewrites, removed files and pending names pin no version.
  *
- * Loop thread alone.
+ * Loop thread only.
  */
 #ifndef FS_IMAGE_H
 #define FS_IMAGE_H

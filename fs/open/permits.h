@@ -1,12 +1,15 @@
-/* Current permissions. The kernel checks a call by attributes that it received earlier; another
- * host may have changed them since. So what a request is based on is compared in its txn, or looked
- * up, and where owner, group or mode may be others than the kernel's, the caller is checked again,
- * here.
+/* Permission checks against current attributes.
  *
- * A call that this refuses gets ESTALE first: the kernel walks its path again, once, and checks it
- * by the newest attributes. In the walk after that it gets the error of a local disk.
+ * The kernel checks a call against cached attributes, which another host may have changed since. A
+ * request therefore compares the state it depends on in its transaction, or looks it up. If the
+ * owner, group or mode may differ from the kernel's copy, the caller is checked again here.
  *
- * Each function returns false when it has answered op. Loop thread alone.
+ * A rejected call first gets ESTALE, which makes the kernel resolve the path once more and check it
+ * against the latest attributes. If the retry is also rejected, it gets the error that a local
+ * filesystem would return.
+ *
+ * The permits_ functions that return bool return false if they have responded to op. Loop thread
+ * only.
  */
 #ifndef FS_PERMITS_H
 #define FS_PERMITS_H

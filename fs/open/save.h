@@ -1,36 +1,37 @@
-/* Saving an image: one txn that publishes what is staged.
+/* Saves an image: publishes its staged changes in one transaction. The main state transitions are
+ * (save_moves in save.c lists all):
  *
- *              another image of the node is saved, or many large ones
- *   IDLE ──────────────────▶ QUEUED ─────────┐
- *    │                                       ▼
- *    ├──▶ LOOKING ◀────────────────────── PAUSED        lost races, BUSY, a rename in flight
- *    │     │  │  └──▶ SETTLING ──▶ FOLLOWING            an unknown outcome; renames of the file
+ *   IDLE ──▶ QUEUED                          another image of the node is being saved, or many
+ *    ├─────────┘                             large images are
+ *    ├──▶ LOOKING ◀─────────────▶ PAUSED     lost races, BUSY, a rename in flight
+ *    │     │  │  └──▶ SETTLING ──▶ FOLLOWING resolves an unknown outcome; follows renames
  *    │     ▼  ▼          │             │
- *    │   READING ◀───────┴─────────────┘                the newest content, to replay on it
+ *    │   READING ◀───────┴─────────────┘     reads the latest content, to replay changes on it
  *    │     │
- *    ├──▶ SENDING                                       the pieces of a large file
+ *    ├──▶ SENDING                            uploads the chunks of a large file
  *    │     │
- *    └──▶ COMMITTING ──▶ IDLE                           or again LOOKING, after a lost race
+ *    └──▶ COMMITTING ──▶ IDLE                or back to LOOKING, after a lost race
  *
- * Any state ends in IDLE when the save fails; in between it is KEEPING while the bytes are written
- * to the data folder (conflict.h).
+ * A failed save returns to IDLE from any state. It passes through KEEPING while the content is
+ * written to the data folder (conflict.h).
  *
- * The frozen list is replayed on the version the image stands on, and the txn compares that this
- * version is still the newest. If it is not, the newest one decides:
+ * The frozen list of changes is replayed on the image's base version, and the transaction requires
+ * that this version is still the latest. If it is not, the result depends on the latest version and
+ * on the kind of change:
  *
- *   the file is gone        the image lives on for its handles alone; the bytes are kept as a
+ *   file deleted            the image remains for its handles only; the content is kept as a
  *                           conflict
- *   truncate-and-rewrite    replaces any version: the last close wins, whole
- *   appends                 are replayed on the newest version: no line is lost
- *   writes in place         are replayed when every version in between was made by this mount; else
- *                           ESTALE, and the bytes are kept in .fs/conflicts/
+ *   truncate and rewrite    replaces any version entirely: the last close wins
+ *   appends                 are replayed on the latest version, so no line is lost
+ *   in-place writes         are replayed if this mount created all intervening versions; otherwise
+ *                           the save fails with ESTALE and the content is kept in .fs/conflicts/
  *
- * Renames of the file by this mount are followed (moves.h). An image whose name was made by CREATE
- * and is not committed (node->pending) makes the name in its txn, under the rules of tree.h. When
- * the outcome of a txn is not known its list stays frozen, and the next save first finds out
- * (attempt.h).
+ * A save follows renames of the file by this mount (moves.h). If the name comes from CREATE and is
+ * not yet committed (node->pending), the same transaction creates it, under the rules in tree.h. If
+ * the outcome of a transaction is unknown, its list stays frozen, and the next save first resolves
+ * the outcome (attempt.h).
  *
- * Loop thread alone.
+ * Loop thread only.
  */
 #ifndef FS_SAVE_H
 #define FS_SAVE_H

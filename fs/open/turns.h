@@ -1,12 +1,12 @@
-/* Which saves run: one of a node at a time, so that images of one mount do not race each other; and
- * few large ones.
+/* Schedules saves. Each node has at most one running save, so that the images of a mount do not
+ * race with each other. The number of concurrent large saves is also limited.
  *
- * A large content is copied for its txn and for the log. Those that a program leaves behind when it
- * is killed would take the memory, and small saves of others would come behind all of them. So
- * large ones wait for room; those that somebody waits for come first. An image that waits for room
- * has its node's turn, so that the last close of a file wins.
+ * Large content is copied for its transaction and for the log. Without a limit, the large saves
+ * left behind by a killed program would exhaust memory and delay the small saves of other programs.
+ * Large saves therefore wait for capacity, and those that a request is waiting for start first. An
+ * image that waits for capacity remains its node's saver, so that the last close of a file wins.
  *
- * Loop thread alone.
+ * Loop thread only.
  */
 #ifndef FS_TURNS_H
 #define FS_TURNS_H

@@ -1,5 +1,5 @@
-/* The life of a filesystem: opened over a kv, attached to a kernel, stopped, closed. Loop thread
- * alone. */
+/* The life cycle of a filesystem: open it on a kv, attach it to the kernel, stop it, close it. Loop
+ * thread only. */
 #ifndef FS_FILESYSTEM_H
 #define FS_FILESYSTEM_H
 

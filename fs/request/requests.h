@@ -1,5 +1,5 @@
-/* The functions that answer requests, one for each kind; dispatch.c hands requests to them. Each
- * ends the op with exactly one op_answer_*. */
+/* Request handlers, one for each request type, called by dispatch.c. Each handler completes the op
+ * with exactly one op_answer_* call. */
 #ifndef FS_REQUESTS_H
 #define FS_REQUESTS_H
 

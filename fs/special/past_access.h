@@ -1,14 +1,16 @@
-/* Permissions of today for the past.
+/* Applies current permissions to old revisions.
  *
- * The past shows the modes and owners of then, and the kernel checks these. Beside that, the caller
- * needs the permissions of today: to search each directory on the path below .snapshot/REV, that
- * one included, and to read what it opens. They are those of what stands at the same keys in the
- * live tree. What was removed, moved or replaced since keeps the permissions it had last; where
- * nothing stands today, what stood there last counts as well. The superuser passes, as does a
- * caller with the capabilities for it (fs/tree/access.h).
+ * An old revision shows the modes and owners at that revision, and the kernel checks those. In
+ * addition, the caller needs current permission to search each directory on the path from
+ * .snapshot/REV down, including that directory, and to read the file it opens. Current permissions
+ * are those of the same keys in the live tree. A file or directory that has since been removed,
+ * moved or replaced keeps its last permissions. If a key no longer exists, the permissions of the
+ * last file or directory at that key also apply. The superuser and callers with the corresponding
+ * capabilities bypass the check (fs/tree/access.h).
  *
- * The decision is made by state behind the mount's read barrier: a mount with strict reads needs a
- * quorum for it. */
+ * The check reads state after the mount's read barrier, so a mount with strict reads needs a quorum
+ * for it.
+ */
 #ifndef FS_PAST_ACCESS_H
 #define FS_PAST_ACCESS_H
 

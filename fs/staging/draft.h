@@ -1,7 +1,7 @@
-/* A draft: the bytes of one piece, in memory or in the spill (spill.h), counted in a program's
- * share (share.h).
+/* A draft holds the bytes of one chunk, in memory or in the spill file (spill.h). They are charged
+ * to a program's share (share.h).
  *
- * Loop thread alone.
+ * Loop thread only.
  */
 #ifndef FS_DRAFT_H
 #define FS_DRAFT_H

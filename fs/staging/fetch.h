@@ -1,5 +1,5 @@
-/* Reads bytes of a rope, and gets the pieces that are not here from the member's own store: it
- * needs no quorum. Loop thread alone. */
+/* Reads a byte range of a rope. Chunks that the mount does not hold are fetched from the member's
+ * local store, which needs no quorum. Loop thread only. */
 #ifndef FS_FETCH_H
 #define FS_FETCH_H
 

@@ -1,6 +1,6 @@
-/* All bytes of a rope in one place, for a conflict. Large content goes to a file without a name in
- * the data folder, which is then mapped: it takes no memory that the kernel cannot reclaim. Loop
- * thread alone; any thread may read the bytes. */
+/* A contiguous copy of a rope, used to record a conflict. Large content is written to an unnamed
+ * file in the data folder and then mapped, so it uses only memory that the kernel can reclaim. Loop
+ * thread only, but any thread may read the bytes. */
 #ifndef FS_FLAT_H
 #define FS_FLAT_H
 

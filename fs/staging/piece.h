@@ -1,13 +1,13 @@
-/* A piece: up to PIECE_SIZE_MAX bytes of file content, on this host or in the store
- * (proto/pieces.h).
+/* A chunk (struct piece): up to PIECE_SIZE_MAX bytes of file content, held on this host or in the
+ * store (proto/pieces.h).
  *
  *     OPEN ──▶ SEALED ──▶ QUEUED ──▶ SENT ──▶ PUBLISHED
- *                 ▲──────────┘ it could not be sent
+ *                 ▲──────────┘ the upload failed
  *
- * Up to QUEUED it has its bytes. From SENT on it has an id, and its bytes only while they are
- * cached.
+ * Up to and including QUEUED, a chunk holds its bytes. From SENT on, it has an id and holds its
+ * bytes only while they are cached.
  *
- * Loop thread alone.
+ * Loop thread only.
  */
 #ifndef FS_PIECE_H
 #define FS_PIECE_H

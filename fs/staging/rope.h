@@ -1,19 +1,21 @@
-/* A rope: the content of a file as a row of extents, each a part of a piece (piece.h), or zeros.
- * Copying, cutting and appending move no bytes, so they work on content that is in the store.
+/* A rope represents file content as a sequence of extents. Each extent is either part of a chunk
+ * (piece.h) or a run of zeros. Copying, truncating and appending move no bytes, so they also work
+ * on content that is in the store.
  *
  *     offsets   0            8192    12288               262144
- *     extents   | piece a    | b     | piece a           | zeros       |
+ *     extents   | chunk a    | b     | chunk a           | zeros       |
  *
- * The offsets are divided into windows of PIECE_SIZE. A new piece ends with its window. A window in
- * which many extents begin is crowded: writing its bytes again makes them one.
+ * Offsets are divided into windows of PIECE_SIZE bytes. A new chunk does not extend past the end of
+ * its window. A window in which many extents begin is "crowded"; rewriting its bytes merges them
+ * into one extent.
  *
  * Invariants
- *   R1  extents follow each other from 0 to size; none is empty; each holds a reference on its
- *       piece.
- *   R2  what one rope has got from another is sealed, so a write to either leaves the other as it
- *       is.
+ *   R1  Extents are contiguous from 0 to size. None is empty, and each holds a reference to its
+ *       chunk.
+ *   R2  Chunks copied from another rope are sealed, so a write to either rope does not affect the
+ *       other.
  *
- * Zeroed memory is an empty rope. No I/O but that of drafts. Loop thread alone.
+ * Zeroed memory is an empty rope. Performs no I/O except through drafts. Loop thread only.
  */
 #ifndef FS_ROPE_H
 #define FS_ROPE_H

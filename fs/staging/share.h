@@ -1,17 +1,18 @@
-/* Shares: how much unsaved content each program may hold, so that none uses up what all need.
+/* Shares limit the unsaved content of each program, so that no program can exhaust the space that
+ * all programs need.
  *
- *     a program may hold as much as is still free: one alone half of all, the second a third, and
- *     there is always room for the next
- *     STAGED_KEPT_BYTES of each program fit in any case
+ *   - A program may hold as much as remains free. A single program can use half of the total, two
+ *     programs a third each, and space always remains for the next one.
+ *   - Each program, up to STAGED_KEPT_PROCESSES at once, can always hold STAGED_KEPT_BYTES.
  *
- * This holds for memory and for the disk (spill.h) apart. Content is in memory while its program's
- * share of that has room, so that ordinary saves touch no disk. Unsaved content also ends before
- * the disk of the log is nearly full.
+ * Memory and disk (spill.h) are accounted separately. Content stays in memory while it fits in the
+ * program's memory share, so ordinary saves do not use the spill file. Further content is also
+ * rejected before the disk that holds the log becomes nearly full.
  *
- * A program is a process (process.h). What it holds counts for it as long as it is unsaved, also
- * after its end.
+ * A program is a process (process.h). Content is charged to it for as long as the content is
+ * unsaved, even after the process has exited.
  *
- * Loop thread alone.
+ * Loop thread only.
  */
 #ifndef FS_SHARE_H
 #define FS_SHARE_H

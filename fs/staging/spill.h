@@ -1,11 +1,11 @@
-/* The spill: a file in the data folder for unsaved content that would take too much memory. It has
- * no name, so that nothing is left of it when the daemon is killed.
+/* The spill file holds unsaved content that would use too much memory. It is an unnamed file in the
+ * data folder, so nothing is left behind if the daemon is killed.
  *
- * It is divided into slots of SPILL_SLOT_SIZE, one for each piece. A slot takes room on the disk as
- * far as it is written, and none once it is given back. It is written with pwrite(2) and read
- * through a mapping: a full disk is an error of the write, never a signal.
+ * The file is divided into slots of SPILL_SLOT_SIZE bytes, one per chunk. A slot uses disk space
+ * only for the part that has been written, and none after it is released. Slots are written with
+ * pwrite(2) and read through a mapping, so a full disk causes a write error, never a signal.
  *
- * Loop thread alone.
+ * Loop thread only.
  */
 #ifndef FS_SPILL_H
 #define FS_SPILL_H

@@ -1,14 +1,14 @@
-/* Sends pieces to the store, in the order of asking, and deletes those that were sent in vain.
- * Until a save publishes them they hang on a lease of the mount, so they go UPLOAD_LEASE_S after
- * its daemon has died.
+/* Uploads chunks to the store in the order requested, and deletes uploaded chunks that are no
+ * longer needed. Until a save publishes them, chunks are attached to a lease of the mount, so they
+ * are deleted UPLOAD_LEASE_S seconds after its daemon dies.
  *
  * Invariants
- *   U1  a piece keeps its bytes until the store has confirmed it. After a failure it is sent again
- *       under another id.
- *   U2  at most UPLOAD_TXNS_MAX txns of about UPLOAD_TXN_BYTES are in flight: a small save waits
- *       behind no more.
+ *   U1  A chunk keeps its bytes until the store has acknowledged it. After a failure, it is sent
+ *       again with a new id.
+ *   U2  At most UPLOAD_TXNS_MAX transactions of about UPLOAD_TXN_BYTES each are in flight, which
+ *       bounds the delay for a small save.
  *
- * Loop thread alone.
+ * Loop thread only.
  */
 #ifndef FS_UPLOAD_H
 #define FS_UPLOAD_H

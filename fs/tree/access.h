@@ -1,8 +1,9 @@
-/* The permission rules of Linux, for a caller and attributes. Pure, but for what /proc says of
- * the caller: it is read only where user, group and mode alone do not allow something.
+/* The Linux permission rules, applied to a caller and file attributes. Pure, except that the
+ * caller's groups and capabilities are read from /proc when uid, gid and mode are not sufficient to
+ * grant access.
  *
- * The kernel checks every call by the attributes that it received last. These rules repeat its
- * checks where newer attributes are known (fs/open/permits.h).
+ * The kernel checks every call against the attributes it last received. These functions repeat its
+ * checks when newer attributes are known (fs/open/permits.h).
  */
 #ifndef FS_ACCESS_H
 #define FS_ACCESS_H

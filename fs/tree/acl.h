@@ -1,8 +1,9 @@
-/* POSIX ACLs (acl(5)) as extended attributes, in the kernel's form: version 2 (4 bytes), then for
- * each entry its tag (2), permissions (2) and id (4), little endian.
+/* POSIX ACLs (acl(5)) as extended attributes in the kernel's format: the version, 2 (4 bytes),
+ * followed by each entry's tag (2 bytes), permissions (2 bytes) and id (4 bytes), all little
+ * endian.
  *
- * In an access ACL the entries for owner, mask and others are the file's mode. What is stored for
- * them does not count, so chmod changes the mode alone. Pure.
+ * In an access ACL, the owner, mask and other entries are derived from the file mode. Their stored
+ * values are ignored, so chmod changes only the mode. Pure.
  */
 #ifndef FS_ACL_H
 #define FS_ACL_H

@@ -1,7 +1,9 @@
-/* What a name is looked up for. The kernel resolves the path of mkdir(2), unlink(2) or open(2) by
- * look-ups that do not say so. Without a quorum such a look-up fails: with EROFS for a call that
- * changes something, as the change itself would, and with ETIMEDOUT for one that reads. The system
- * call that the caller is in tells them apart. */
+/* Determines the purpose of a lookup from the system call that the caller is executing.
+ *
+ * The kernel resolves the path of mkdir(2), unlink(2) or open(2) with lookups that do not identify
+ * the call. Without a quorum, such a lookup fails: with EROFS for a modifying call, as the
+ * modification itself would, and with ETIMEDOUT for a reading call.
+ */
 #ifndef FS_INTENT_H
 #define FS_INTENT_H
 

@@ -1,5 +1,5 @@
-/* A lease of a mount: granted when its owner needs one, kept alive while it does, and revoked after
- * that. Loop thread alone. */
+/* A lease held by a mount. It is granted on demand, kept alive while its owner needs it, and then
+ * revoked. Loop thread only. */
 #ifndef FS_MOUNT_LEASE_H
 #define FS_MOUNT_LEASE_H
 

@@ -1,16 +1,17 @@
-/* A task: one piece of work over the kv. It holds the request in flight, the memory that answers
- * live in, and the file that was looked up last. A kernel request (op.h) is made of one; a save
- * (fs/open/save.h) is one without a kernel request.
+/* A task is a unit of work on the kv. It holds the request in flight, the memory for responses, and
+ * the result of the last file lookup. Each kernel request (op.h) contains a task; a save
+ * (fs/open/save.h) is a task without a kernel request.
  *
- * Steps: a function submits one kv request and names the step that runs with its outcome.
+ * A task runs in steps: each function submits one kv request and names the step that handles its
+ * result.
  *
  * Invariants
- *   K1  one kv request at a time; its answer (task->kv) lives until the next task_prepare or the
- *       end.
- *   K2  task->arena lives until task_clear.
- *   K3  after an interrupt each kv request ends soon with CANCELED.
+ *   K1  At most one kv request is in flight. Its response (task->kv) is valid until the next
+ *       task_prepare or the end of the task.
+ *   K2  Memory in task->arena is valid until task_clear.
+ *   K3  After an interrupt, every kv request completes promptly with CANCELED.
  *
- * Loop thread alone.
+ * Loop thread only.
  */
 #ifndef FS_TASK_H
 #define FS_TASK_H

@@ -1,4 +1,4 @@
-/* The rules for the extended attributes of one file. Pure. */
+/* Lookup and validation of a file's extended attributes. Pure. */
 #ifndef FS_XATTR_H
 #define FS_XATTR_H
 

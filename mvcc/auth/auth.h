@@ -1,16 +1,16 @@
-/* Users, roles and permissions of a store: rows that entries change, and a table of them in memory
- * (table.h).
+/* The users, roles and permissions of a store. Log entries modify them as rows, and an in-memory
+ * table mirrors the rows (table.h).
  *
- *     entry --> auth_apply --> rows in the batch, and the writer's table --(the batch is
- *     written)--> the published table
+ *     entry --> auth_apply --> rows in the batch, --(batch is written)--> published table
+ *                              and the writer's table
  *
  * Invariants
- *   U1  the writer's table is what the rows say, after auth_load and after each auth_apply.
- *   U2  readers see the table of whole batches, as they do of everything else.
+ *   U1  The writer's table matches the rows after auth_load and after each auth_apply.
+ *   U2  Readers see the table only as of a complete batch, as with all other state.
  *
- * Never: clocks, passwords in clear, tokens. Those of this member are in cluster/api/auth.
+ * This module never handles clocks, plaintext passwords or tokens; see cluster/api/auth for those.
  *
- * Threads: the writer, but for auth_get.
+ * Threads: writer only, except for auth_get.
  */
 #ifndef MVCC_AUTH_H
 #define MVCC_AUTH_H

@@ -1,5 +1,4 @@
-/* Users and roles as rows of the store (mvcc/FORMAT), and back. Any thread; nothing here keeps
- * state. */
+/* Encodes users and roles as store rows (mvcc/FORMAT) and decodes them. Stateless; any thread. */
 #ifndef MVCC_AUTH_ROWS_H
 #define MVCC_AUTH_ROWS_H
 

@@ -1,19 +1,18 @@
-/* Users, roles, and what they may: a table in memory, as the rows of the store have it (auth.h).
- * Who applies and who answers clients ask the same functions, so a request is judged alike wherever
- * that is done.
+/* The in-memory table of users, roles and permissions, which mirrors the rows of the store
+ * (auth.h). The apply path and the client API call the same functions, so both authorize a request
+ * identically.
  *
- *     user --(names)--> roles --> permissions: an interval of keys, and the rights to read or write
- *     it
+ *     user --(role names)--> roles --> permissions: a key range, with read or write access
  *
  * Invariants
- *   T1  a table that has a second reference does not change, nor does a user or role that a second
- *       table has.
- *   T2  a credential counts from the revision on at which its user was created, or got its
- *       password, or access was enabled: whoever was known to be that user before is not any more.
- *   T3  keys of the system range are for the role root alone, and for nobody while access is not
- *       enabled.
+ *   T1  A table with more than one reference is immutable, as is a user or role that belongs to
+ *       more than one table.
+ *   T2  Creating a user, setting the password of a user, or enabling authentication invalidates all
+ *       credentials for that user that date from an earlier revision.
+ *   T3  Only the root role can access keys in the system range. While authentication is disabled,
+ *       no client can.
  *
- * Threads: tables are read by any thread that has a reference.
+ * Threads: any thread that holds a reference may read a table.
  */
 #ifndef MVCC_AUTH_TABLE_H
 #define MVCC_AUTH_TABLE_H

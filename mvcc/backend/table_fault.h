@@ -1,9 +1,10 @@
-/* LevelDB maps its tables, so a sector that cannot be read is a SIGBUS. The handler puts a page of
- * zeros there. The checksum of the block then fails, and the read ends with CORRUPT like any other
- * of damaged bytes.
+/* Handles read errors in LevelDB table files. LevelDB maps these files, so an unreadable sector
+ * raises SIGBUS. The handler maps a page of zeros in its place. The block checksum then fails, and
+ * the read returns CORRUPT, as for any other damaged data.
  *
- * Filter and index of a table are checked only when it is opened. Zeros there would hide rows, so
- * the process ends. */
+ * The filter and index of a table are verified only when the table is opened. Zeros there would
+ * hide rows, so a fault in them terminates the process.
+ */
 #ifndef MVCC_TABLE_FAULT_H
 #define MVCC_TABLE_FAULT_H
 

@@ -1,4 +1,5 @@
-/* What the filesystem of a data folder, or the LevelDB of this host, cannot do. */
+/* Startup checks for features that the data folder's filesystem or this host's LevelDB may lack:
+ * hard links and snappy compression. */
 #ifndef MVCC_PREFLIGHT_H
 #define MVCC_PREFLIGHT_H
 

@@ -1,6 +1,7 @@
-/* The rows of a store for a backup, and a new cluster's store from them.
+/* Selects the store rows that belong in a backup, and builds the store of a new cluster from them.
  *
- * Never: files, checksums, the membership. cluster/member/backup has those.
+ * This module never handles files, checksums or the membership; see cluster/member/backup for
+ * those.
  */
 #ifndef MVCC_RESTORE_H
 #define MVCC_RESTORE_H

@@ -1,4 +1,4 @@
-/* Reads values that stand in pieces (proto/pieces.h). Threads and errors as in index.h. */
+/* Reads values that are stored in chunks (proto/pieces.h). Threads and errors are as in index.h. */
 #ifndef MVCC_LARGE_H
 #define MVCC_LARGE_H
 

@@ -1,4 +1,5 @@
-/* The cluster settings as numbers. Keys, bounds and defaults are in config.c and limits.h. */
+/* The cluster settings in numeric form. Their keys, bounds and defaults are defined in config.c and
+ * limits.h. */
 #ifndef MVCC_SETTINGS_H
 #define MVCC_SETTINGS_H
 

@@ -1,5 +1,5 @@
-/* Says whether anything of a range has changed since a revision, from what column r has of each
- * change. Any thread: whoever holds the view. */
+/* Determines whether a key range is unchanged since a revision, using the change records in column
+ * r. Any thread that holds the view. */
 #ifndef MVCC_UNCHANGED_H
 #define MVCC_UNCHANGED_H
 

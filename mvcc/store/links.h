@@ -1,15 +1,17 @@
-/* Hard links, from LEVEL_FILES on. The names of a file are ordinary keys, each with a record of its
- * own, so reading needs no rule for them. A txn changes one name, and at its end the store makes
- * the others equal.
+/* Hard links, available from LEVEL_FILES. Each name of a file is an ordinary key with its own
+ * record, so reads need no special handling. A transaction modifies one name, and the store
+ * propagates the change to the other names at the end of the transaction.
  *
- * Invariants, after each txn
- *   K1  column n lists, by file id, exactly the keys whose record has a count of links. A file
- *       stays listed when only one name is left: a mount that has it open by another name finds it
- *       so.
- *   K2  these keys have one value row, and records that say the same; the count is their number.
- *   K3  their value counts once among the live bytes.
+ * Invariants, after each transaction
+ *   K1  Column n lists, by file id, exactly the keys whose record has a link count. A file stays
+ *       listed when only one name remains, so that a mount that opened it by another name can still
+ *       find it.
+ *   K2  The keys of a file share one value row and have equivalent records. The link count equals
+ *       the number of keys.
+ *   K3  The shared value is counted once in the live bytes.
  *
- * Threads: the writer, but for what takes a view. Errors of all: IO, CORRUPT.
+ * Threads: writer only, except for functions that take a view. All functions can return IO and
+ * CORRUPT.
  */
 #ifndef MVCC_LINKS_H
 #define MVCC_LINKS_H

@@ -1,19 +1,18 @@
-/* The life of pieces (proto/pieces.h), from LEVEL_FILES on.
+/* The life cycle of chunks (proto/pieces.h), available from LEVEL_FILES.
  *
- *     put with a lease ──▶ unpublished ── a list names it ──▶ published, without a lease ── no live
- *                               list does ──▶ deleted └── its writer deletes it, or the lease ends
- *                               ──────────────────────────────────────▲
+ *     put with                     a list        published,     no live list
+ *     a lease ──▶ unpublished ── refers to it ──▶ no lease ──── refers to it ──▶ deleted
+ *                      └── its writer deletes it, or the lease ends ─────────────────▲
  *
- * A piece is a key, so quota, history, compaction and copies of the store need no rule of their own
- * for it.
+ * A chunk is a key, so quota, history, compaction and store copies need no special handling for it.
  *
  * Invariants
- *   P1  column p counts the live keys whose lists name a piece. A piece has a lease if and only if
- *       it has no count.
- *   P2  a piece never changes, and no request deletes a published one.
- *   P3  at each revision, the pieces of every live list are live.
+ *   P1  Column p counts the live keys whose lists refer to a chunk. A chunk has a lease if and only
+ *       if it has no count.
+ *   P2  A chunk is immutable, and no request can delete a published chunk.
+ *   P3  At every revision, all chunks of every live list are live.
  *
- * Threads: the writer. Errors of all: IO, CORRUPT.
+ * Threads: writer only. All fallible functions can return IO and CORRUPT.
  */
 #ifndef MVCC_PIECES_H
 #define MVCC_PIECES_H

@@ -1,6 +1,6 @@
-/* An intrusive hash table: links inside the members' structs, found by a 64-bit hash that the owner
- * gives (hash.h). Zeroed memory is an empty table. The table allocates its buckets alone; the
- * members are the owner's.
+/* An intrusive hash table. Links are embedded in the elements and are looked up by a 64-bit hash
+ * that the caller supplies (hash.h). Zeroed memory is an empty table. The table allocates only its
+ * buckets; the caller owns the elements.
  *
  *     HASH_TABLE_FOR_HASH(link, &table, hash_u64(id)) {
  *         struct session *session = container_of(link, struct session, by_id);
@@ -8,8 +8,9 @@
  *             return session;
  *     }
  *
- * Different members may have equal hashes, and equal members may stand in one table: the owner
- * compares. Buckets double when there are as many members, which costs one pass over all links.
+ * Different elements may have the same hash, and a table may contain equal elements, so the caller
+ * compares them. The number of buckets doubles when the element count reaches it, which costs one
+ * pass over all links.
  */
 #ifndef PROTO_BASE_HASH_TABLE_H
 #define PROTO_BASE_HASH_TABLE_H

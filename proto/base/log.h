@@ -1,9 +1,9 @@
-/* Log lines: what the daemon writes to standard error for the operator. Any thread; allocates
- * nothing, so that it also works when memory is exhausted.
+/* Writes the daemon's log messages to standard error. Any thread. Allocates no memory, so it also
+ * works when memory is exhausted.
  *
- * A line is "concordfs: TEXT". If standard error is connected to the systemd journal
- * (JOURNAL_STREAM, systemd.exec(5)), it begins with the level as "<N>", which the journal takes off
- * (sd-daemon(3)).
+ * Each line has the form "concordfs: TEXT". If standard error is connected to the systemd journal
+ * (JOURNAL_STREAM, systemd.exec(5)), the line is prefixed with the log level as "<N>", which the
+ * journal strips (sd-daemon(3)).
  */
 #ifndef PROTO_BASE_LOG_H
 #define PROTO_BASE_LOG_H

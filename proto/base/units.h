@@ -1,5 +1,6 @@
-/* Amounts as people type them. Spaces, line ends and case do not count. Each function returns false
- * for what is no such amount, or does not fit 64 bits. Pure. */
+/* Parses human-readable counts, sizes and durations. Case is ignored, as are spaces and newlines
+ * around numbers and units. Each parser returns false if the input is invalid or the value does not
+ * fit in 64 bits. Pure. */
 #ifndef PROTO_UNITS_H
 #define PROTO_UNITS_H
 

@@ -1,5 +1,5 @@
-/* What the kinds of clients share (client.c): the mount, the history that they write, and the lines
- * of files. */
+/* Declarations shared by all types of fleet client (client.c): access to the mount, history
+ * recording, and reading and writing the lines of test files. */
 #ifndef TESTS_FLEET_CLIENT_H
 #define TESTS_FLEET_CLIENT_H
 

@@ -1,5 +1,6 @@
-/* A client of etcd's API at a port of this host, for one call after the other. Whoever includes it
- * defines nothing more; trouble ends the program with status 2. */
+/* A synchronous etcd API client for a port on the local host; it makes one call at a time. The
+ * header is self-contained: the including file needs no further definitions. A connection or
+ * protocol error exits the program with status 2. */
 #ifndef TESTS_MOUNT_ASKING_H
 #define TESTS_MOUNT_ASKING_H
 

@@ -1,4 +1,5 @@
-/* Faults of the disk under a member's stores, in front of any home (mvcc/home/home.h). */
+/* Injects disk faults into a member's stores by wrapping any implementation of the store directory
+ * (mvcc/home/home.h). */
 #ifndef TESTS_SIM_SIM_HOME_H
 #define TESTS_SIM_SIM_HOME_H
 

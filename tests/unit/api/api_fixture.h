@@ -1,4 +1,5 @@
-/* The services over a kv without raft, and fake_rpc.h. */
+/* Test fixture that runs the API services on a kv without Raft, using the fake RPC layer in
+ * fake_rpc.h. */
 #ifndef TESTS_API_FIXTURE_H
 #define TESTS_API_FIXTURE_H
 

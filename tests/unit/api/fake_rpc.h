@@ -1,6 +1,6 @@
-/* The services without connections: rpc.h's functions are played here. Each test program includes
- * it once. A call keeps what is sent, message by message; its client takes it when the test says
- * so. */
+/* A fake implementation of rpc.h, for testing the API services without connections. Include it once
+ * per test program. A call records each message sent on it, and the test controls when the client
+ * consumes the messages. */
 #ifndef TESTS_FAKE_RPC_H
 #define TESTS_FAKE_RPC_H
 

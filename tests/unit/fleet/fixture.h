@@ -1,4 +1,4 @@
-/* Judging of planted histories, for the tests of the fleet's judge. */
+/* Runs the fleet's history checker on hand-written histories, for the checker's unit tests. */
 #ifndef TESTS_UNIT_FLEET_FIXTURE_H
 #define TESTS_UNIT_FLEET_FIXTURE_H
 

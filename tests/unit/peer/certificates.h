@@ -1,4 +1,4 @@
-/* Certificates for tests: made as they are needed, in files of a folder. */
+/* Generates test certificates on demand and writes them to files. */
 #ifndef TESTS_UNIT_CERTIFICATES_H
 #define TESTS_UNIT_CERTIFICATES_H
 

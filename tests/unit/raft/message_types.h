@@ -1,5 +1,5 @@
-/* What is true of each type of message, written out: tests compare the core's own answers with
- * it. */
+/* The expected properties of each Raft message type. Tests compare the results of the Raft core
+ * with this table. */
 #ifndef TESTS_UNIT_RAFT_MESSAGE_TYPES_H
 #define TESTS_UNIT_RAFT_MESSAGE_TYPES_H
 

@@ -1,6 +1,6 @@
-/* A client by nghttp2's client session, joined to a connection of rpc.h without I/O; and methods
- * that record what they get. pump moves bytes both ways, cut into pieces of client.piece bytes,
- * until both sides are quiet. */
+/* An nghttp2 client session connected in memory to an rpc.h connection, and test methods that
+ * record their input. pump transfers data in both directions until both sides are idle; the server
+ * receives it in chunks of client.piece bytes. */
 #ifndef TESTS_RPC_FIXTURE_H
 #define TESTS_RPC_FIXTURE_H
 

@@ -1,5 +1,5 @@
-/* What the tests of large files, links and locks share: a simulated mount at LEVEL_FILES, whose
- * store is checked at the end. */
+/* Fixture for the tests of large files, hard links and locks: a simulated mount at LEVEL_FILES,
+ * whose store is validated at teardown. */
 #ifndef TESTS_UNIT_FILES_FIXTURE_H
 #define TESTS_UNIT_FILES_FIXTURE_H
 
