@@ -1,9 +1,9 @@
-/* etcd's API (version 3.6): its services as methods of rpc.h, done by a kv and a member.
+/* The etcd API (version 3.6): its services as rpc.h methods, implemented by a kv and a member.
  *
- * The meaning of keys, txns, watches and leases is the kv's, which has etcd's semantics and texts;
- * here requests and answers are translated, and errors become gRPC's status with the exact texts
- * that clients compare. A file of the filesystem is the key of its path, and what a client puts is
- * a file.
+ * The kv defines the behavior of keys, transactions, watches and leases, with etcd's semantics and
+ * messages. This layer translates requests and responses, and maps errors to gRPC statuses with the
+ * exact messages that clients compare. A file's path is its key, and a key that a client puts
+ * appears as a file.
  *
  * Loop thread only.
  */

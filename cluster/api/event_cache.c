@@ -1,5 +1,5 @@
-/* An event is told by key and revision: there is one of them at most (kv.h), so two lists with
- * equal keys, revisions and previous versions are equal, whatever memory they lie in. */
+/* Key and revision identify at most one event (kv.h). Two lists with equal keys, revisions and
+ * previous versions are therefore equal, regardless of where they are stored. */
 #include "cluster/api/event_cache.h"
 
 #include <stdlib.h>

@@ -1,6 +1,6 @@
-/* Events in etcd's wire form, written once however many watches are told them: watches of one
- * pattern get the same events one after the other, so the last few lists are kept. Loop thread
- * only. */
+/* Cache of watch events in etcd's wire format, so that events are encoded once for all watches that
+ * receive them. Watches on the same pattern receive the same events consecutively, so the last few
+ * event lists are kept. Loop thread only. */
 #ifndef CLUSTER_API_EVENT_CACHE_H
 #define CLUSTER_API_EVENT_CACHE_H
 

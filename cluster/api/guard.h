@@ -1,18 +1,20 @@
-/* Who a client is, and whether it may do what it asks: the one place where that is decided before
- * and after the store is asked. What is written, the store judges itself where it applies the entry
+/* Authentication and authorization of clients. All checks before and after a request to the store
+ * are made here. The store itself authorizes writes when it applies the entry
  * (mvcc/store/permit.c).
  *
- *     headers -> guard_admit -> begin of the method -> guard_authenticate -> guard_set_user -> kv
- *     -> guard_check_read -> answer
+ *     headers -> guard_admit -> method's begin -> guard_authenticate -> guard_set_user
+ *             -> kv -> guard_check_read -> response
  *
- * A client shows a token in the header "token" or "authorization", or is the common name of its
- * certificate. Those of the local socket are trusted (rpc_is_trusted). While access is not enabled
- * everybody may do everything outside of the system range.
+ * A client is identified by a token in the "token" or "authorization" header, or by the common name
+ * of its certificate. Clients of the local socket are trusted if they run as root or as the
+ * member's user (rpc_is_trusted). While authentication is disabled, every client has full access
+ * outside the system range.
  *
- * A token may have been given by another member a moment ago: a call with one that is not known is
- * held until this member's state is as new as any answer given before.
+ * Another member may have just issued a token. A call with an unknown token is therefore held until
+ * this member's state is at least as new as every earlier response.
  *
- * Loop thread only. */
+ * Loop thread only.
+ */
 #ifndef CLUSTER_API_GUARD_H
 #define CLUSTER_API_GUARD_H
 

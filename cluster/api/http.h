@@ -1,4 +1,4 @@
-/* Parts of the answers over HTTP/1.1. Loop thread only. */
+/* Helpers for HTTP/1.1 responses: the content of /metrics. Loop thread only. */
 #ifndef CLUSTER_API_HTTP_H
 #define CLUSTER_API_HTTP_H
 

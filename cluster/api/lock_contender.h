@@ -1,11 +1,12 @@
-/* One of several who want the same: etcd's recipe for locks and elections, done for a client.
+/* A contender for a lock or an election. Runs etcd's recipe on behalf of a client:
  *
- *     name/LEASE is created by each who wants name. The one with the lowest create revision has it;
- *     every other one waits until the key that was created just before its own is deleted, and
- *     looks again.
+ *     Each contender for NAME creates the key NAME/LEASE. The key with the lowest create revision
+ *     holds the lock. Every other contender waits until the key created just before its own is
+ *     deleted, and then checks again.
  *
- * A key hangs on its owner's lease, so an owner that is gone loses it. The key of a client that
- * leaves while it waits is deleted. Loop thread only. */
+ * Each key is attached to its owner's lease, so an owner that disappears loses the lock. If a
+ * client disconnects while waiting, its key is deleted. Loop thread only.
+ */
 #ifndef CLUSTER_API_LOCK_CONTENDER_H
 #define CLUSTER_API_LOCK_CONTENDER_H
 
@@ -20,7 +21,7 @@ struct lock_contender {
     int64_t lease;
     kv_rev created;  /* create revision of key; 0: it is not there yet */
     kv_rev revision; /* of the answer */
-    /* sends the answer; the contest is gone when it returns */
+    /* sends the answer; the contender is freed when it returns */
     void (*won)(struct lock_contender *contender);
     /* its own */
     struct arena arena;
@@ -37,7 +38,7 @@ struct lock_contender {
  * granted. */
 void lock_contender_begin(struct rpc_call *call, struct bytes name, struct bytes value,
                           int64_t lease, void (*won)(struct lock_contender *contender));
-/* For struct rpc_method: the state of the call is the struct contest, or NULL. */
+/* For struct rpc_method: the state of the call is the struct lock_contender, or NULL. */
 void lock_contender_ended(struct rpc_call *call);
 
 /* Fills in a range for the key below prefix that was created first, which has it. */

@@ -1,5 +1,5 @@
-/* A unary call that asks the leader for a change of the membership (node_ask), whoever ends first.
- * Loop thread only. */
+/* A unary call that requests a membership change from the leader (node_ask). Either the call or the
+ * request may end first. Loop thread only. */
 #ifndef CLUSTER_API_MEMBERSHIP_CALL_H
 #define CLUSTER_API_MEMBERSHIP_CALL_H
 

@@ -1,18 +1,19 @@
-/* Answers to ranges, kept in the form in which they are sent. Many programs ask for the same keys
- * every few seconds, and seldom has one of them changed: then the kept answer is sent again, and
- * nothing is read or written anew.
+/* Cache of encoded range responses. Many programs read the same keys every few seconds, and the
+ * keys rarely change. In that case the cached response is sent again, without reading or encoding
+ * the range.
  *
- *     range_cache_find           -> its revision goes along with the request
- *                                (kv_range.known_revision)
- *     answer: is_unchanged  -> range_cache_find once more, and the body that was kept is sent
- *     another answer        -> range_cache_keep
+ *     range_cache_find     -> the cached revision is passed with the request
+ *                             (kv_range.known_revision)
+ *     result is_unchanged  -> range_cache_find again, and the cached body is sent
+ *     any other result     -> range_cache_keep
  *
  * Invariants
- *   - Equal bytes of a request have equal answers, but for the header, while nothing of the range
- * changes.
- *   - An answer is kept when it has been given twice in a row, so that neither whoever reads
- * everything once, nor a range that changes all the time, costs anything.
- *   - Memory: RANGE_CACHE_BYTES_MAX in all; what nobody asks for goes after RANGE_CACHE_UNUSED_MS.
+ *   - While a range is unchanged, byte-identical requests have identical responses, except for the
+ *     header.
+ *   - A response is cached only when it repeats a recent one, so a one-time scan or a constantly
+ *     changing range costs nothing.
+ *   - The cache holds at most RANGE_CACHE_BYTES_MAX. An unused entry is evicted after
+ *     RANGE_CACHE_UNUSED_MS.
  *
  * Loop thread only.
  */

@@ -1,5 +1,5 @@
-/* What the answers of all services share: the header, and errors with the status and the exact text
- * that etcd's clients compare. Loop thread only. */
+/* Response handling shared by all services: the response header, and errors with the status and the
+ * exact message that etcd clients compare. Loop thread only. */
 #ifndef CLUSTER_API_REPLY_H
 #define CLUSTER_API_REPLY_H
 

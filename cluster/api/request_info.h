@@ -1,4 +1,4 @@
-/* What a request asks for, gathered in one pass over all its operations. Any thread. */
+/* Properties of a request, collected in one pass over all its operations. Any thread. */
 #ifndef CLUSTER_API_REQUEST_INFO_H
 #define CLUSTER_API_REQUEST_INFO_H
 

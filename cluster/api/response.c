@@ -1,5 +1,5 @@
-/* The size of what is nested is computed at each level: txns are nested TXN_DEPTH_MAX deep at
- * most. */
+/* The size of nested messages is recomputed at each level. Transactions are nested at most
+ * TXN_DEPTH_MAX deep. */
 #include "cluster/api/response.h"
 
 #include "proto/base/wire.h"

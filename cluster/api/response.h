@@ -1,5 +1,5 @@
-/* Writes what a kv answers in etcd's wire form: each byte once, into memory of the right size. Any
- * thread. */
+/* Encodes kv results in etcd's wire format. Each byte is written once, into a buffer of the right
+ * size. Any thread. */
 #ifndef CLUSTER_API_RESPONSE_H
 #define CLUSTER_API_RESPONSE_H
 

@@ -1,4 +1,4 @@
-/* From a path to its method: the most frequent ones first. */
+/* Maps a request path to its method. The most frequently used methods are tried first. */
 #include "cluster/api/services.h"
 
 static const struct service *const services[] = {

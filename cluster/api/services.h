@@ -1,4 +1,4 @@
-/* The services: each file of this room that has one lists its methods here. */
+/* The gRPC services. Each file in this folder that implements one exports its method table here. */
 #ifndef CLUSTER_API_SERVICES_H
 #define CLUSTER_API_SERVICES_H
 

@@ -1,9 +1,10 @@
-/* A unary call that a kv request answers: it keeps the message, the request and its answer for as
- * long as they are needed, whoever ends first.
+/* A unary call that is served by a kv request. It keeps the message, the request and its result for
+ * as long as they are needed, whether the call or the request ends first.
  *
  *     message -> unary_new -> (decode, fill in request) -> unary_submit -> answer
  *
- * Loop thread only. */
+ * Loop thread only.
+ */
 #ifndef CLUSTER_API_UNARY_H
 #define CLUSTER_API_UNARY_H
 
@@ -29,7 +30,7 @@ struct unary {
     bool was_submitted;            /* once: further requests are the service's own */
     struct guard guard;            /* who asks; */
     bool is_for_all;               /* whoever that is, and whatever token it shows */
-    const struct kv_range *unread; /* see is_unread; in arena */
+    const struct kv_range *unread; /* see defer_denied_range; in arena */
     bool was_old;                  /* it was asked for again, as who the client is now */
     struct worker_job job;         /* see unary_work */
     void (*work)(struct unary *unary), (*worked)(struct unary *unary);

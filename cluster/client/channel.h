@@ -1,7 +1,7 @@
-/* A stream of bytes to a server: over TCP or a local socket, encrypted or plain. Only channel_open
- * waits for the server; afterwards one call of channel_turn is one look at the socket.
+/* A byte stream to a server, over TCP or a local socket, with or without TLS. Only channel_open
+ * waits for the server; after that, each call of channel_turn polls the socket once.
  *
- * One thread. It raises no SIGPIPE.
+ * Single-threaded. Never raises SIGPIPE.
  */
 #ifndef CLUSTER_CHANNEL_H
 #define CLUSTER_CHANNEL_H

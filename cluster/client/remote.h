@@ -1,24 +1,23 @@
-/* A server of etcd's API, as commands see it: one of our members, or plain etcd; over TCP, or on a
- * local socket.
+/* The etcd API client used by commands. The server is a concordfs member or etcd itself, reached
+ * over TCP or a local socket.
  *
  *     remote_open(&remote, &options, &err);
  *     remote_ask(remote, "/etcdserverpb.KV/Range", request, REMOTE_REPEATED, &answer, &err);
  *
- * Of several endpoints the first that answers is used, and another one when its connection breaks.
- * A request that may change something is sent once: if the answer does not come, it may have
- * happened.
+ * The client uses the first endpoint that responds, and fails over to another when the connection
+ * breaks. A request that may change state is sent only once; if no response arrives, its outcome is
+ * unknown.
  *
- * A stream (watch, keep-alive) belongs to one connection. Its messages are read by
- * remote_stream_take, after remote_turn has been told to run the connection.
+ * A stream (watch, keep-alive) belongs to one connection. Call remote_turn to run the connection,
+ * then remote_stream_take to read the messages.
  *
- * Errors have the server's text without "etcdserver: ", and these codes:
- *   NO_LEADER            nobody answers, or there is no leader: nothing has happened
- *   TIMEOUT              no answer came in time, or the connection broke: it may have happened
- *   NOT_FOUND, EXISTS, INVALID, DENIED, COMPACTED, FUTURE, NO_SPACE, BUSY, NOT_CAPABLE   what the
- *                                                                                        server
- *                                                                                        says
+ * Errors carry the server's message without the "etcdserver: " prefix, and one of these codes:
+ *   NO_LEADER   no endpoint responds, or there is no leader; the request had no effect
+ *   TIMEOUT     no response in time, or the connection broke; the outcome is unknown
+ *   NOT_FOUND, EXISTS, INVALID, DENIED, COMPACTED, FUTURE, NO_SPACE, BUSY, NOT_CAPABLE
+ *               as reported by the server
  *
- * One thread.
+ * Single-threaded.
  */
 #ifndef CLUSTER_REMOTE_H
 #define CLUSTER_REMOTE_H

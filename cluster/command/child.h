@@ -1,4 +1,4 @@
-/* A program that a command runs: for each event of a watch, or while a lock is held. */
+/* A child process that a command runs for each watch event, or while it holds a lock. */
 #ifndef CLUSTER_CHILD_H
 #define CLUSTER_CHILD_H
 

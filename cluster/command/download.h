@@ -1,4 +1,4 @@
-/* Fetches a backup from a server of etcd's API into a file. Blocks. */
+/* Downloads a backup from an etcd API server to a file. Blocking. */
 #ifndef CLUSTER_DOWNLOAD_H
 #define CLUSTER_DOWNLOAD_H
 

@@ -1,10 +1,10 @@
-/* The options that say which server a command talks to, and as whom. All commands that talk to one
- * have them, with etcdctl's names; each can also stand in the environment: CONCORDFS_ENDPOINTS for
- * --endpoints, and so on. An option comes before the environment, and --data before
- * CONCORDFS_ENDPOINTS.
+/* Connection and credential options, shared by all commands that contact a server. They have
+ * etcdctl's names. Each can also be set in the environment: CONCORDFS_ENDPOINTS for --endpoints,
+ * and so on. An option overrides the environment, and --data overrides CONCORDFS_ENDPOINTS.
  *
- *     static const struct option options[] = {FLAGS, {"prefix", no_argument, NULL, OPTION_PREFIX},
- *     {0}}; struct flags flags;
+ *     static const struct option options[] = {
+ *         FLAGS, {"prefix", no_argument, NULL, OPTION_PREFIX}, {0}};
+ *     struct flags flags;
  *     flags_init(&flags, "get");
  *     while (.. getopt_long ..)
  *         default: status = flags_take(&flags, option, argv);

@@ -1,7 +1,7 @@
-/* Load on a server of etcd's API: many clients on some connections, each with one request at a
- * time.
+/* Load generator for an etcd API server. Many clients share a number of connections, and each
+ * client has one request in flight at a time.
  *
- * Runs in the calling thread, without libuv: the load is to cost little beside the server.
+ * Runs in the calling thread without libuv, to keep its own cost small compared to the server's.
  */
 #ifndef CLUSTER_LOAD_H
 #define CLUSTER_LOAD_H

@@ -1,4 +1,4 @@
-/* What the commands for a stopped member share. */
+/* Helpers shared by the commands that operate on a stopped member. */
 #ifndef CLUSTER_REPAIR_H
 #define CLUSTER_REPAIR_H
 

@@ -1,5 +1,5 @@
-/* The texts of "status" and "member list" as JSON, each on one line. The command converts them, so
- * that members of every version can be asked. */
+/* Converts the text output of "status" and "member list" to single-line JSON. The conversion is
+ * done by the command, so it works with members of every version. */
 #ifndef CLUSTER_CLIENT_REPORT_H
 #define CLUSTER_CLIENT_REPORT_H
 

@@ -1,9 +1,10 @@
-/* Commands that are one question to a server of etcd's API, and the print of its answer: "lease
- * grant 60", "user add NAME". They print what etcdctl prints.
+/* Commands that send one request to an etcd API server and print the response, such as "lease grant
+ * 60" and "user add NAME". Their output matches etcdctl's.
  *
  *     static const struct rpc_command_action actions[] = {
  *         {"grant", "TTL", 1, 1, "/etcdserverpb.Lease/LeaseGrant", &schema_lease_grant_response,
- *         grant_fill, grant_print}, {0}};
+ *          grant_fill, grant_print},
+ *         {0}};
  *     static const struct rpc_command_spec command = {"lease", help, options, actions};
  *     int cmd_lease(int argc, char **argv) { return rpc_command_run(&command, argc, argv); }
  */

@@ -1,12 +1,12 @@
-/* A lease that is kept alive while something else goes on, for locks and elections: while it lives,
- * a key of this process is there.
+/* A lease that is kept alive during other work, for locks and elections. This process's key exists
+ * for as long as the lease does.
  *
  *     session_open(&session, remote, 10, &err);
- *     while (session_turn(&session, -1)) ...      streams of the same remote go on, too
- *     session_close(&session);                    the lease ends, and its keys go
+ *     while (session_turn(&session, -1)) ...      also runs other streams of the same remote
+ *     session_close(&session);                    revokes the lease, which deletes its keys
  *
- * It is lost as soon as the server may have ended it: TTL after the last renewal that was answered
- * had been sent.
+ * The session is considered lost as soon as the lease may have expired on the server: one TTL after
+ * the last acknowledged renewal was sent.
  */
 #ifndef CLUSTER_SESSION_H
 #define CLUSTER_SESSION_H

@@ -1,6 +1,5 @@
-/* Signals for commands that run until somebody ends them: they are noted, and end what waits; the
- * command then cleans up. One thread.
- */
+/* Signal handling for commands that run until they are terminated. A signal is recorded and
+ * interrupts the current wait; the command then cleans up. Single-threaded. */
 #ifndef CLUSTER_SIGNALS_H
 #define CLUSTER_SIGNALS_H
 

@@ -1,5 +1,5 @@
-/* The text of a txn, as etcdctl reads it: comparisons, an empty line, what is done if they hold, an
- * empty line, what is done else.
+/* Parses a transaction in etcdctl's text format: the comparisons, an empty line, the operations on
+ * success, an empty line, and the operations on failure.
  *
  *     mod("/app/port") > "0"
  *

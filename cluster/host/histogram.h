@@ -1,5 +1,5 @@
-/* How long things took: counts by powers of two, as monitoring wants them. Zeroed memory is an
- * empty one. */
+/* A latency histogram with power-of-two buckets, for monitoring. Zeroed memory is an empty
+ * histogram. */
 #ifndef CLUSTER_HISTOGRAM_H
 #define CLUSTER_HISTOGRAM_H
 

@@ -1,16 +1,17 @@
-/* Requests of people and joiners to change the membership. The leader decides; each member passes
- * them on.
+/* Membership requests from operators and joining hosts. Any member forwards them to the leader,
+ * which decides.
  *
- *     asker (any member)                         leader
+ *     requester (any member)                     leader
  *     asks_submit ── waiting                     ask_judge
- *        │  ASK, again every ASK_RETRY_MS ──────▶   refused ──────────┐
- *        │                                          a change ─────────┤ when it is applied
- *        ◀──────────────────────────── ANSWER ───────────────────────┘
+ *        │  ASK, again every ASK_RETRY_MS ──────▶   rejected ──────────┐
+ *        │                                          a change ──────────┤ when it is applied
+ *        ◀──────────────────────────── ANSWER ─────────────────────────┘
  *
- * A repeated ASK finds its work under way, or its request fulfilled: both are fine. When the leader
- * goes, its work ends with it or is finished by the change that it submitted. It reports no
- * failure: the asker asks the next leader. A change that another one overtook was judged by an old
- * membership: it is not answered, and the next ASK is judged anew.
+ * Repeating an ASK is safe: the request is either in progress or already fulfilled. When the leader
+ * is lost, its work is either dropped or completed by the change that it submitted. No failure is
+ * reported; the requester retries with the next leader. A change that another one overtook was
+ * validated against an outdated membership. It gets no response, and the next ASK is validated
+ * again.
  */
 #ifndef CLUSTER_ASK_H
 #define CLUSTER_ASK_H

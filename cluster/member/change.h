@@ -1,13 +1,14 @@
-/* Changes of the membership: proposed until they are seen in the log.
+/* Membership changes, which are proposed repeatedly until they are applied.
  *
- * The leader may drop a change (one is pending) or put an empty entry in its place, and a forwarded
- * one may be lost. So it is proposed again every 500 ms, and the log may hold several copies, some
- * of them late. Each copy names the membership that the change was decided on: the first one
- * applied changes it and ends the request, and every member refuses the others (membership.h, M6).
+ * The leader may drop a change (because another is pending) or replace it with an empty entry, and
+ * a forwarded change may be lost. A change is therefore proposed again every 500 ms, and the log
+ * may contain several copies, some of them late. Each copy identifies the membership that the
+ * change was based on. The first copy to be applied changes that membership and completes the
+ * request; every member rejects the others (membership.h, M6).
  *
- * A member that is alone ceases to say so (admits_ns) when a change is requested, and proposes it
- * when the cache timeouts that a mount was given for being alone have run out (proto/kv.h,
- * KV_ALONE_MS).
+ * A sole member with a mount stops reporting that it is alone (admits_ns) when a change other than
+ * an update is requested. It proposes the change only after the cache timeouts that its mount was
+ * granted for being alone have expired (proto/kv.h, KV_ALONE_MS).
  */
 #ifndef CLUSTER_CHANGE_H
 #define CLUSTER_CHANGE_H

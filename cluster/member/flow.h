@@ -1,10 +1,11 @@
-/* The way of an entry through this member: core -> log -> core -> store.
+/* The path of an entry through this member: Raft core -> log -> Raft core -> store.
  *
- * Hands out what the core says in a raft_ready: entries and hard state to the logwriter, committed
- * entries to the applier, messages to the peers, read states to reads and leases. Then flushes and
- * applies, on the loop if it is alone with the work (token.h), and asks the core again.
+ * Dispatches the core's output (raft_ready): entries and hard state to the logwriter, committed
+ * entries to the applier, messages to the peers, and read states to reads and leases. It then
+ * flushes and applies, on the loop thread if there is no concurrent work (token.h), and polls the
+ * core again.
  *
- * Messages to peers are with the kernel before the loop flushes or applies by itself.
+ * Messages to peers are handed to the kernel before the loop thread itself flushes or applies.
  */
 #ifndef CLUSTER_FLOW_H
 #define CLUSTER_FLOW_H

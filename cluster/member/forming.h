@@ -1,11 +1,11 @@
-/* A cluster that begins from a list: no member promises anything before each knows the data folder
- * of each other.
+/* Bootstraps a cluster from a list of initial members. No member makes a Raft promise until it and
+ * every other member know each other's data folder.
  *
- * A hello in either direction tells a generation, which is kept before it is answered. So an
- * answered connection of this member means that the other has kept this one's generation, and this
- * one the other's. When that holds for all first members, no folder of the list can be emptied
- * unnoticed, and this member may vote. It is then formed for ever, whatever the others still wait
- * for.
+ * A hello in either direction carries the sender's generation, which the receiver persists before
+ * it responds. So once an outgoing connection gets a response, each side has stored the other's
+ * generation. When this is true for all initial members, none of their folders can be emptied
+ * undetected, and this member may vote. It is then permanently formed, even if other members are
+ * still waiting.
  */
 #ifndef CLUSTER_FORMING_H
 #define CLUSTER_FORMING_H

@@ -1,10 +1,10 @@
-/* Contact with all other members. Raft's messages go to and from the leader alone.
+/* Probes all other members. Raft itself exchanges messages only with the leader.
  *
- * Twice a second a member tells all others that it is there. If it has no leader, they answer with
- * the addresses at which they reach the rest: the log, which has the addresses, does not reach it
- * then.
+ * Twice a second, a member sends a probe to all others. If it has no leader, they respond with the
+ * addresses at which they reach the other voters, because it cannot receive those addresses through
+ * the log then.
  *
- * It writes one line to the log when a member or the quorum is lost, and one when it is back.
+ * The prober logs one message when a member or the quorum is lost, and one when it returns.
  */
 #ifndef CLUSTER_PROBER_H
 #define CLUSTER_PROBER_H

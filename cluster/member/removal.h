@@ -1,9 +1,10 @@
-/* This member's own removal from the cluster.
+/* Handles this member's own removal from the cluster.
  *
- * It learns of it by the entry that it applies, or from peers that refuse it. Then it serves no
- * request any more, but votes and acknowledges until a majority of the voters has told it: until
- * then they may not know that the removal is committed, and may need it for that (of two members
- * the leader leaves; the other cannot learn it alone). Then it fails with REMOVED.
+ * The member learns of its removal by applying the entry, or from peers that reject it. It then
+ * stops serving requests, but continues to vote and acknowledge until a majority of the other
+ * voters has confirmed the removal. Until then they may not know that the removal is committed, and
+ * may need this member to find out. (If the leader of a two-member cluster leaves, the other member
+ * cannot find out alone.) It then fails with REMOVED.
  */
 #ifndef CLUSTER_REMOVAL_H
 #define CLUSTER_REMOVAL_H

@@ -1,7 +1,9 @@
-/* Time of the raft core: its ticks, and an early pre-vote after the leader's connection was reset.
+/* Timing of the Raft core: its ticks, and an early pre-vote after the connection to the leader is
+ * reset.
  *
- * A member that is alone and leads needs no ticks; a forming one gets none. A leader whose loop
- * stalled for half an election timeout steps down: the others may have elected another one.
+ * A sole member that is the leader needs no ticks, and a member that is still forming gets none. A
+ * leader whose loop stalled for half an election timeout steps down, because the others may have
+ * elected a new leader.
  */
 #ifndef CLUSTER_TICKS_H
 #define CLUSTER_TICKS_H

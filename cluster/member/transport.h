@@ -1,10 +1,13 @@
-/* The member's connections to its peers: messages to and from the core, frames to and from parts.
+/* The member's peer transport. Carries messages to and from the Raft core, and frames to and from
+ * parts.
  *
- * A leader stamps the proposals of other members here, before the core sees them. A member that
- * forwards one leaves its stamp alone. So no proposer's clock is used.
+ * The leader timestamps proposals from other members here, before the core receives them. A member
+ * that forwards a proposal does not change its timestamp. The proposer's clock is therefore never
+ * used.
  *
- * Removed members are told so only when a restart of this member would not forget it: it makes them
- * end, and a member that came back without knowing it might need their vote.
+ * A removed member is notified only once this member would still know of the removal after a
+ * restart. The notification makes the removed member exit, and a member that restarted without
+ * knowing of the removal might need its vote.
  */
 #ifndef CLUSTER_TRANSPORT_H
 #define CLUSTER_TRANSPORT_H

@@ -1,15 +1,16 @@
-/* Whom the members believe: their keys, and whether connections are encrypted.
+/* Trust between members: their keys, and whether connections are encrypted.
  *
- * The membership has both (membership.h). This part tells them to the peers (peer.h), and as the
- * leader it writes down:
- *   - the key of a member that has none yet, as soon as that member is connected encrypted,
- *   - ENCRYPTION_REQUIRE for a new cluster, when all members are.
- * A new cluster is one of whose first members the leader drew its key before it began (is_founder).
- * An older one stays as it is until an operator chooses: "concordfs member encryption".
+ * Both are stored in the membership (membership.h). This part passes them to the peers (peer.h). On
+ * the leader, it also records:
+ *   - the key of a member that has none yet, as soon as that member has an encrypted connection,
+ *   - ENCRYPTION_REQUIRE for a new cluster, once all members have encrypted connections.
+ * A cluster is new if its leader is an initial member that generated its key before the cluster
+ * started (is_founder). An older cluster keeps its setting until an operator runs "concordfs member
+ * encryption".
  *
- * A member that was away may not know the leader, or the leader's key. Where encryption is
- * required, it refuses the leader's connection then, and asks the members that it does know who the
- * others are.
+ * A member that was offline may not know the leader or the leader's key. If encryption is required,
+ * it then rejects the leader's connection and requests the current membership from the members that
+ * it does know.
  */
 #ifndef CLUSTER_TRUST_H
 #define CLUSTER_TRUST_H

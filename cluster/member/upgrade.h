@@ -1,14 +1,14 @@
-/* Raises the cluster's level (proto/level.h) when every member knows a higher one.
+/* Raises the cluster's feature level (proto/level.h) when every member supports a higher one.
  *
- * A member tells the level that it knows when it connects, so an upgraded member tells its new one
- * after its restart, and one whose upgrade was undone the old one. The leader proposes the lowest
- * of them: as a change of the membership, which counts only while the members are those that it was
- * decided on. Members that it does not hear keep the level where it is; a reserved place does not,
- * because the folder that joins as it is checked then.
+ * A member reports its supported level when it connects. After a restart, an upgraded member
+ * therefore reports its new level, and a downgraded member its old one. The leader proposes the
+ * lowest reported level as a membership change, which takes effect only if the membership is still
+ * the one that it was based on. An unreachable member prevents the increase. A reserved slot does
+ * not, because the data folder that fills it is checked when it joins.
  *
- * Before this member uses the new rules in its own entries, the level is durable in its tables. The
- * program of the first release reads those when it starts, and refuses them. It would pass over the
- * entry in the log.
+ * This member makes the level durable in its tables before it uses the new rules in its own
+ * entries. The first release reads the tables at startup and rejects them, whereas it would skip
+ * the log entry.
  */
 #ifndef CLUSTER_UPGRADE_H
 #define CLUSTER_UPGRADE_H

@@ -1,10 +1,11 @@
-/* Invitations: each lets one host become a member, once, within an hour.
+/* Invitations. Each allows one host to join the cluster, once, within an hour.
  *
- * Replicated state, a part of the membership. The log has the hash of an invitation's secret alone;
- * the secret is in the line that "concordfs member invite" prints (ticket.h). The times are the
- * leader's clock when it decided, and stand in the entries, so that all members judge alike.
+ * Invitations are replicated as part of the membership. The log contains only the hash of the
+ * secret; the secret itself is in the line that "concordfs member invite" prints (ticket.h). Times
+ * are taken from the leader's clock when it decides and are stored in the entries, so all members
+ * reach the same result.
  *
- * One that was used is kept until its time is over, so that whoever comes with it again is told so.
+ * A used invitation is kept until it expires, so that a second attempt is reported as a reuse.
  *
  * Pure.
  */

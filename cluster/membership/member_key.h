@@ -1,7 +1,7 @@
-/* What is known of a member's public key: the first half of its SHA-256. Whoever wants to pass for
- * the member would have to find another key with the same 128 bits.
+/* The fingerprint of a member's public key: the first half of its SHA-256. Impersonating the member
+ * would require finding another key with the same 128 bits.
  *
- * Pure. The key pair itself is known to cluster/net/key_tls.h alone.
+ * Pure. Only cluster/net/key_tls.h handles the key pair itself.
  */
 #ifndef CLUSTER_MEMBER_KEY_H
 #define CLUSTER_MEMBER_KEY_H

@@ -1,9 +1,9 @@
-/* The line that "concordfs member invite" prints and --join reads: where the members are, how to
- * know them, and the secret of an invitation (invitation.h).
+/* The line that "concordfs member invite" prints and --join reads. It contains the addresses and
+ * key fingerprints of members, and the secret of an invitation (invitation.h).
  *
  *     concordfs-invitation/1/NAME/SECRET/HOST:PORT=KEY/HOST:PORT=KEY
  *
- * NAME is "-" for an invitation of any name. SECRET and KEY are hexadecimal.
+ * NAME is "-" if the invitation is valid for any name. SECRET and KEY are hexadecimal.
  *
  * Pure.
  */

@@ -1,9 +1,9 @@
-/* A member's own key pair, and hashes of secrets.
+/* A member's own key pair, and hashing of secrets.
  *
- * The pair is Ed25519's; its secret half is 32 bytes of chance. What others know of the public half
- * is a member_key.
+ * The key pair is Ed25519, and its private key is 32 random bytes. Other members know the public
+ * key by its fingerprint, a member_key.
  *
- * Any thread, no state kept.
+ * Stateless; any thread.
  */
 #ifndef CLUSTER_KEY_TLS_H
 #define CLUSTER_KEY_TLS_H

@@ -1,13 +1,14 @@
-/* A net (net.h) whose streams are encrypted: TLS 1.2 or later over the streams of another net.
+/* A net (net.h) with encrypted streams: TLS 1.2 or later over the streams of another net.
  *
- * Who connects is accepted once the handshake has succeeded, so strangers never reach the acceptor.
- * At most TLS_HANDSHAKES_MAX are under way; then the oldest ends. A stream ends when the other
- * side's certificate expires, with the next bytes that come or go.
+ * An incoming connection is accepted only after a successful handshake, so unauthenticated peers
+ * never reach the acceptor. At most TLS_HANDSHAKES_MAX handshakes are in progress; beyond that, the
+ * oldest is aborted. After the peer's certificate expires, the stream is closed on the next send or
+ * receive.
  *
- * With a member's key pair it is a net that knows keys: a listener takes streams in plain text,
- * too, and tells them by their first bytes.
+ * With a member's key pair, the net supports keys (net.h). A listener then also accepts plaintext
+ * streams, which it recognizes by their first bytes.
  *
- * An address of a client is also the name that the server's certificate must have.
+ * The address that a client connects to is also the name that the server's certificate must have.
  *
  * Loop thread only.
  */

@@ -1,6 +1,6 @@
-/* Certificates and keys as OpenSSL wants them. The files are read again when they have changed, so
- * that a certificate is renewed by replacing its file; a new file that is no good is told once, and
- * the one before stays in use.
+/* Loads certificates and keys for OpenSSL. The files are reloaded when they change, so a
+ * certificate is renewed by replacing its file. If a new file is invalid, this is logged once and
+ * the previous one stays in use.
  *
  * Loop thread only.
  */

@@ -1,5 +1,5 @@
-/* What an SSL reads from and writes to, without a copy in between: it reads bytes where they lie,
- * and writes to the end of a buffer.
+/* The input and output of an SSL object, without an intermediate copy. It reads received bytes in
+ * place and appends its output to a buffer.
  *
  * Loop thread only.
  */

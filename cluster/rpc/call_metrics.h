@@ -1,4 +1,4 @@
-/* Counts the calls of each method, and how long they took, for /metrics. Loop thread only. */
+/* Call counters and latencies per method, for /metrics. Loop thread only. */
 #ifndef CLUSTER_RPC_CALL_METRICS_H
 #define CLUSTER_RPC_CALL_METRICS_H
 

@@ -1,4 +1,5 @@
-/* Decodes percent escapes, of paths and of gRPC's messages. What is no escape stays as it is. */
+/* Decodes percent escapes in paths and gRPC messages. Anything that is not a valid escape is left
+ * unchanged. */
 #ifndef CLUSTER_RPC_PERCENT_H
 #define CLUSTER_RPC_PERCENT_H
 

@@ -1,25 +1,26 @@
-/* One connection of a client: gRPC calls over HTTP/2, or plain requests over HTTP/1.1. It does no
- * I/O and knows no clock: whoever has the stream (server.h, a test, a fuzzer) hands over what came,
- * takes what is to be sent, and tells the time.
+/* The server side of one client connection: gRPC calls over HTTP/2, or plain HTTP/1.1 requests. It
+ * does no I/O and reads no clock. The caller (server.h, a test, a fuzzer) passes in received bytes
+ * and the current time, and takes the bytes to send.
  *
- *     bytes of the client -> rpc_receive -> begin, message, half_closed, ended of a method ->
- *     rpc_send, rpc_finish
- *                            rpc_take    -> bytes to the client
+ *     received bytes -> rpc_receive -> a method's begin, message, half_closed, ended
+ *                    -> rpc_send, rpc_finish -> rpc_take -> bytes to send
  *
- * What begins with HTTP/2's preface is HTTP/2, all else HTTP/1.1. nghttp2 does frames, header
- * compression and flow control.
+ * A connection that starts with the HTTP/2 preface is HTTP/2; any other is HTTP/1.1. nghttp2
+ * handles framing, header compression and flow control.
  *
  * Invariants
- *   R1  ended runs exactly once for each call whose begin has run; the call is gone when it
+ *   R1  ended runs exactly once for each call whose begin has run. The call is freed when ended
  *       returns.
- *   R2  no callback runs inside rpc_send or rpc_finish. Callbacks run in rpc_receive, rpc_take,
+ *   R2  No callback runs inside rpc_send or rpc_finish. Callbacks run in rpc_receive, rpc_take,
  *       rpc_tick, rpc_admit and rpc_free.
- *   R3  a method's message gets whole messages, in their order, each at most RPC_MESSAGE_SIZE_MAX.
- *   R4  memory is bounded: by the calls of one connection (RPC_CALLS_MAX), by what a call may have
- *       received and not taken (its window), and by rpc_unsent, which senders heed.
- *   R5  a client that asks for much and reads nothing is served RPC_LARGE_MAX large answers.
- *   R6  a client that floods (settings, pings, resets, continuations, empty frames) loses its
- *       connection.
+ *   R3  A method's message callback receives complete messages, in order, each of at most
+ *       RPC_MESSAGE_SIZE_MAX.
+ *   R4  Memory is bounded by the calls per connection (RPC_CALLS_MAX), by the bytes that a call may
+ *       have received but not consumed (its window), and by rpc_unsent, which senders must respect.
+ *   R5  A client that requests much data and reads none is served at most RPC_LARGE_MAX large
+ *       responses.
+ *   R6  A client that floods the connection (settings, pings, resets, continuations, empty frames)
+ *       is disconnected.
  *
  * Loop thread only.
  */

@@ -1,5 +1,5 @@
-/* The other end of rpc.h: a client's connection, and many calls on it at once. It does no I/O:
- * whoever has the stream hands over what came, and takes what is to be sent.
+/* The client counterpart of rpc.h: one connection with many concurrent calls. It does no I/O. The
+ * caller passes in received bytes and takes the bytes to send.
  *
  *     struct rpc_ask ask = {.message = on_message, .ended = on_ended};
  *     rpc_client_call(client, &ask, "/etcdserverpb.KV/Put");
@@ -7,8 +7,8 @@
  *     ...                                         rpc_client_take, rpc_client_receive
  *
  * Invariants
- *   - ended runs exactly once for each call, and the struct is the caller's again then. It may
- *     begin the next call, but not in rpc_client_free.
+ *   - ended runs exactly once for each call, and returns ownership of the struct to the caller. It
+ *     may start the next call, except during rpc_client_free.
  *   - Callbacks run in rpc_client_receive, rpc_client_take and rpc_client_free.
  */
 #ifndef CLUSTER_RPC_CLIENT_H

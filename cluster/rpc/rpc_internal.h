@@ -1,11 +1,11 @@
-/* The connection behind rpc.h. rpc.c decides which protocol it has; rpc_call.c has what a method
- * does with a call, rpc_frame.c cuts what came into messages, *_nghttp2.c talk to nghttp2,
- * rpc_http1.c is HTTP/1.1.
+/* Internals of an rpc.h connection. rpc.c detects the protocol, rpc_call.c implements a method's
+ * operations on a call, rpc_frame.c splits received bytes into messages, *_nghttp2.c use nghttp2,
+ * and rpc_http1.c implements HTTP/1.1.
  *
- * Windows: a call may send RPC_WINDOW_SIZE bytes that its method has not got. A message that needs
- * more is let in whole, as long as all that were let in so have no more than RPC_LET_IN_MAX
- * together; the others wait for their turn. So each message that was let in can end, and memory is
- * bounded.
+ * Flow control: on each call, the client may send RPC_WINDOW_SIZE bytes that the method has not yet
+ * received. A message that needs more is admitted as a whole, as long as the extra window of all
+ * such messages totals at most RPC_LET_IN_MAX; the others wait in order. Every admitted message can
+ * therefore complete, and memory is bounded.
  */
 #ifndef CLUSTER_RPC_INTERNAL_H
 #define CLUSTER_RPC_INTERNAL_H

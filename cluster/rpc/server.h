@@ -1,10 +1,9 @@
-/* Serves clients: a listener of a net (cluster/net/net.h), and a connection (rpc.h) for each
- * stream.
+/* The RPC server: a listener on a net (cluster/net/net.h), and one connection (rpc.h) per stream.
  *
- * Nothing is written inside a callback: whatever a turn of the loop has brought leaves in one write
- * for each client, in rpc_server_flush. No more than RPC_STREAM_UNSENT_MAX waits in a stream. What
- * calls want to send beyond that stays with them, and so do the windows that would let the client
- * ask for more.
+ * Nothing is written inside a callback. rpc_server_flush sends the output of a loop iteration in
+ * one write per client. At most RPC_STREAM_UNSENT_MAX is queued in a stream. Further output stays
+ * queued in the calls, which also withhold the window updates that would let the client send more
+ * requests.
  *
  * Loop thread only.
  */

@@ -1,7 +1,6 @@
-/* Clients of etcd: a server (cluster/rpc/server.h) with the services of cluster/api, on the
- * member's loop and a net of its own, whose streams are given up less soon than those between
- * members. They come to the port of --listen-client, if there is one, and through the local socket
- * (socket.h).
+/* Serves etcd clients: a server (cluster/rpc/server.h) with the services of cluster/api. It runs on
+ * the member's loop and has its own net, whose streams time out later than those between members.
+ * Clients connect to the --listen-client port, if one is set, or to the local socket (socket.h).
  *
  * Loop thread only.
  */

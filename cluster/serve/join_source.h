@@ -1,7 +1,7 @@
-/* What --join names: the address of a member, or where an invitation is.
+/* Interprets the argument of --join: a member's address, or the location of an invitation.
  *
  * An invitation is a secret, so it is read from a file or from standard input. On the command line
- * every user of the host could see it.
+ * it would be visible to every user of the host.
  */
 #ifndef CLUSTER_JOIN_SOURCE_H
 #define CLUSTER_JOIN_SOURCE_H

@@ -1,4 +1,4 @@
-/* From a backup to the data folder of a new cluster's only member. Blocks; any thread. */
+/* Restores a backup into the data folder of a new single-member cluster. Blocking; any thread. */
 #ifndef CLUSTER_RESTORING_H
 #define CLUSTER_RESTORING_H
 

@@ -1,5 +1,5 @@
-/* The steps of opening.c that recovery.c takes, too. All act as the member that the folder's
- * identity names in memory. */
+/* The steps of opening.c that recovery.c also uses. All of them act as the member named by the
+ * folder's in-memory identity. */
 #ifndef CLUSTER_OPENING_INTERNAL_H
 #define CLUSTER_OPENING_INTERNAL_H
 

@@ -1,9 +1,9 @@
-/* The secret half of the member's key pair, and since when it has one.
+/* The member's private key, and whether it predates the cluster.
  *
- *   DATA/key    text: "secret HEX", and "founder" if this is one of the first members of a cluster
- *               and drew it before the cluster began; a checksum last. Only its owner may read it
+ *   DATA/key    text: "secret HEX"; "founder" if this is an initial member that generated the key
+ *               before the cluster started; a checksum last. Readable only by its owner.
  *
- * Never: sends it anywhere. No state kept.
+ * This module never transmits the key. Stateless.
  */
 #ifndef CLUSTER_OWN_KEY_H
 #define CLUSTER_OWN_KEY_H

@@ -1,14 +1,15 @@
-/* Makes the data folder of a survivor that of a new cluster of one. On doors alone, like opening.h.
+/* Converts a surviving member's data folder into that of a new single-member cluster. Like
+ * opening.h, it does I/O only through interfaces.
  *
- *     1. DATA/former gets the old members and the new ids. From here on no member starts from the
- *        folder.
- *     2. Every entry of the log is applied, committed or not: the lost majority may have confirmed
- *        it.
- *     3. One batch gives the store the new ids and a much higher revision.
- *     4. The log is made anew, with a membership of one.
- *     5. DATA/identity gets the new ids.
+ *     1. The old members and the new IDs are written to DATA/former. From this point, no member
+ *        starts from the folder.
+ *     2. Every log entry is applied, committed or not, because the lost majority may have
+ *        acknowledged it.
+ *     3. One batch gives the store the new IDs and a much higher revision.
+ *     4. The log is recreated with a membership of one.
+ *     5. The new IDs are written to DATA/identity.
  *
- * After a crash in any step the same calls go on with the same ids.
+ * After a crash in any step, repeating the same calls resumes the recovery with the same IDs.
  */
 #ifndef CLUSTER_RECOVERY_H
 #define CLUSTER_RECOVERY_H

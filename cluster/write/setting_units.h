@@ -1,6 +1,6 @@
-/* Settings as people type them: "30d" instead of seconds, "1 GiB" instead of bytes. The proposer
- * turns them into the decimal number that is stored, because every member, also one with an older
- * program, checks the stored value. */
+/* Settings with units: "30d" instead of seconds, "1 GiB" instead of bytes. The proposer converts
+ * them to the decimal number that is stored, because every member, including one that runs an older
+ * version, validates the stored value. */
 #ifndef CLUSTER_SETTING_UNITS_H
 #define CLUSTER_SETTING_UNITS_H
 

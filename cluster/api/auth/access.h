@@ -1,11 +1,12 @@
-/* Who a client is: tokens and passwords of one member. What a user may do is the store's to say
+/* Client authentication on one member: passwords and tokens. Permissions are defined by the store
  * (mvcc/auth).
  *
- *     a password --(a worker compares it)--> a token --(header of later calls)--> a user
+ *     password --(verified by a worker)--> token --(header of later calls)--> user
  *
- * Two kinds of tokens, as in etcd: simple ones (tokens.h), and signed ones (jwt.h).
+ * As in etcd, there are two kinds of tokens: simple (tokens.h) and signed (jwt.h).
  *
- * Loop thread only. */
+ * Loop thread only.
+ */
 #ifndef CLUSTER_ACCESS_H
 #define CLUSTER_ACCESS_H
 

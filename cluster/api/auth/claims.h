@@ -1,5 +1,5 @@
-/* What a JSON Web Token says (RFC 7519): a flat object of JSON, of which a few members are read.
- * Any thread. */
+/* The claims of a JSON Web Token (RFC 7519): a flat JSON object, of which only a few members are
+ * read. Any thread. */
 #ifndef CLUSTER_CLAIMS_H
 #define CLUSTER_CLAIMS_H
 

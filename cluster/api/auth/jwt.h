@@ -1,9 +1,10 @@
-/* Signed tokens (JSON Web Tokens, RFC 7515 and 7519), as etcd makes and reads them: whoever has the
- * key can say who a client is, and members need not remember anything.
+/* Signed tokens (JSON Web Tokens, RFC 7515 and 7519), compatible with etcd's. Any holder of the key
+ * can authenticate a client, so members keep no token state.
  *
  *     {"alg":METHOD,"typ":"JWT"} . {"exp":SECONDS,"revision":N,"username":NAME} . signature
  *
- * Methods: HS, RS, PS and ES with 256, 384 or 512; EdDSA. Loop thread only. */
+ * Signing methods: HS, RS, PS and ES with 256, 384 or 512 bits, and EdDSA. Loop thread only.
+ */
 #ifndef CLUSTER_JWT_H
 #define CLUSTER_JWT_H
 

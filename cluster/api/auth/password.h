@@ -1,5 +1,5 @@
-/* Passwords as bcrypt hashes, by the system's crypt(3). A hash takes a tenth of a second of one
- * core, by intention: not for the loop. Any thread; nothing here keeps state. */
+/* Password hashing with bcrypt, using the system's crypt(3). Hashing is deliberately slow (a tenth
+ * of a second of CPU time), so it must not run on the loop thread. Stateless; any thread. */
 #ifndef CLUSTER_PASSWORD_H
 #define CLUSTER_PASSWORD_H
 

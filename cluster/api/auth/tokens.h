@@ -1,11 +1,13 @@
-/* Simple tokens: who has shown a password gets a random word, and is known by it until it has not
- * been used for a while. Words are given through the log (struct store_token), so each member knows
- * all of them; what it keeps, and what stands in the log, is their SHA-256. After a restart, or
- * without the entry, a member knows a word no more, and its client logs in again.
+/* Simple tokens: random bearer tokens that are issued at login and expire when idle.
  *
- * At most TOKENS_MAX are kept; then the one that was not used for longest ends.
+ * Only their SHA-256 is stored, in memory and in the log. It is replicated through the log (struct
+ * store_token), so every member knows all tokens. A member that has restarted or has missed the
+ * entry does not recognize the token, and the client logs in again.
  *
- * Loop thread only. */
+ * At most TOKENS_MAX tokens are kept; beyond that, the least recently used one is evicted.
+ *
+ * Loop thread only.
+ */
 #ifndef CLUSTER_TOKENS_H
 #define CLUSTER_TOKENS_H
 

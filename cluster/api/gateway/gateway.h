@@ -1,9 +1,9 @@
-/* etcd's API over HTTP/1.1: POST /v3/kv/range with a message of JSON asks for KV.Range.
+/* The etcd API over HTTP/1.1. For example, POST /v3/kv/range with a JSON body calls KV.Range.
  *
- * The gateway is a client of the services, over gRPC in memory: each request has a connection of
- * its own with the same host, so limits, users and semantics are those of every client. Its answers
- * are translated. Streams (/v3/watch, ...) are one object on each line, in chunks, for as long as
- * both sides want.
+ * The gateway is an in-memory gRPC client of the services. Each request gets its own connection to
+ * the same rpc_host, so limits, authentication and semantics are the same as for any other client.
+ * Responses are translated to JSON. Streams (/v3/watch, ...) use chunked encoding with one object
+ * per line, and stay open until either side ends them.
  *
  * Loop thread only.
  */

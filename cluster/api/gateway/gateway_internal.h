@@ -1,4 +1,4 @@
-/* What the files of the gateway share. */
+/* Declarations shared by the gateway's source files. */
 #ifndef CLUSTER_GATEWAY_INTERNAL_H
 #define CLUSTER_GATEWAY_INTERNAL_H
 

@@ -1,4 +1,4 @@
-/* Messages as JSON, in the forms that etcd's clients know. */
+/* Conversion between protobuf messages and the JSON formats that etcd clients use. */
 #ifndef CLUSTER_GATEWAY_JSON_H
 #define CLUSTER_GATEWAY_JSON_H
 

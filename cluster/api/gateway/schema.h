@@ -1,7 +1,5 @@
-/* What the fields of etcd's messages are called, and what they hold: for those who turn messages
- * into text, and text into messages. The one list of them is in schema.c; the numbers are those of
- * proto/schema. Static.
- */
+/* Field names and types of etcd's messages, for converting messages to and from text. They are
+ * listed only in schema.c; the field numbers match proto/schema. All data is static. */
 #ifndef CLUSTER_GATEWAY_SCHEMA_H
 #define CLUSTER_GATEWAY_SCHEMA_H
 

@@ -1,13 +1,12 @@
-/* The file format of a backup. Numbers are little endian.
+/* The backup file format. Numbers are little-endian.
  *
  *     "concordfs backup 1\n"
  *     revision, compacted revision, time, level      8 bytes each
- *     key size (4), value size (4), key, value       for each row (mvcc/FORMAT), in the order of
- *                                                    keys
- *     8 zero bytes, and more up to a multiple of 512
- *     SHA-256 of all that
+ *     key size (4), value size (4), key, value       for each row (mvcc/FORMAT), in key order
+ *     8 zero bytes, then zero padding to a multiple of 512
+ *     SHA-256 of all preceding bytes
  *
- * Threads: a writer belongs to one thread at a time.
+ * A writer may be used by only one thread at a time.
  */
 #ifndef CLUSTER_BACKUP_ARCHIVE_H
 #define CLUSTER_BACKUP_ARCHIVE_H

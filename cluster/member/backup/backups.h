@@ -1,9 +1,10 @@
-/* Backups of a running member. A worker reads one chunk at a time, and only when the receiver asks
- * for it.
+/* Online backups of a member. A worker reads one chunk at a time, and only when the receiver
+ * requests it.
  *
  * Invariants
- *   - A backup shows the store as it was at backup_open, whatever is written or compacted later.
- *   - No backup keeps a member from stopping, or from replacing its store: it fails instead.
+ *   - A backup contains the store as of backup_open, regardless of later writes and compactions.
+ *   - A backup never prevents a member from stopping or from replacing its store; the backup fails
+ *     instead.
  *
  * Loop thread only.
  */

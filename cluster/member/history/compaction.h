@@ -1,16 +1,17 @@
-/* Compaction of the store: a walk over its rows, one step at a time, while no batch is applied.
+/* Store compaction: an incremental scan of the store's rows. Each step runs while no batch is being
+ * applied.
  *
- * Every member walks by itself. The leader then proposes how many bytes its own walk has freed,
- * until that entry is applied: it may be lost with its leader. A member that freed another number
- * has diverged.
+ * Every member scans independently. The leader then proposes the number of bytes that its own scan
+ * freed. It repeats the proposal until it is applied, because the entry can be lost in a leader
+ * change. A member that freed a different number has diverged.
  *
- * While entries are applied, a step is due when as much time has passed as the last one took, or as
- * many entries were applied as a step has rows. So a walk takes half of the time at most, unless it
- * would fall behind the writers. The more compactions wait, the sooner the next step is due: a slow
- * member applies later instead of keeping more and more history.
+ * While entries are being applied, the next step is due after as much time as the last step took,
+ * or after as many entries as a step has rows. A scan therefore uses at most half of the time,
+ * unless it would fall behind the writers. The more compactions are pending, the sooner the next
+ * step is due, so a slow member delays applying instead of accumulating history.
  *
- * A request for a physical compaction is answered when the walk has ended and the quota has its
- * bytes; with TIMEOUT if the quorum is lost meanwhile.
+ * A physical compaction request completes when the scan has finished and the freed bytes are
+ * credited to the quota. It fails with TIMEOUT if the quorum is lost in the meantime.
  */
 #ifndef CLUSTER_COMPACTION_H
 #define CLUSTER_COMPACTION_H

@@ -1,7 +1,7 @@
-/* Frees the disk space of what compactions have deleted, piece by piece, beside the store's writer.
- * Each member does so by itself; mvcc/store/reclaim.c says when and why.
+/* Reclaims the disk space of rows deleted by compaction, in chunks and concurrently with the
+ * store's writer. Each member does this independently; mvcc/store/reclaim.c explains when and why.
  *
- * Loop thread, except the run of the job.
+ * Loop thread only, except for the job's run function.
  */
 #ifndef CLUSTER_RECLAIMER_H
 #define CLUSTER_RECLAIMER_H

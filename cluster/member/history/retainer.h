@@ -1,19 +1,19 @@
-/* Automatic compaction: the leader shortens the history as retention.h decides, one compaction at a
+/* Automatic compaction. The leader trims the history according to retention.h, one compaction at a
  * time.
  *
- *     decide --(ENTRY_COMPACT)--> walk on every member --(ENTRY_COMPACTED)--> the quota has its
- *     bytes --> decide
+ *     decide --(ENTRY_COMPACT)--> scan on every member
+ *            --(ENTRY_COMPACTED)--> freed bytes are credited to the quota --> decide
  *
- * A new leader goes on from its own store. Requests that the quota refused, and that fit without
- * history, wait in the proposer (propose.h, crowded) and are proposed again when there is room. If
- * the leader does nothing for them for RETAINER_PATIENCE_NS, because it runs an older program, the
- * member that has them proposes the compaction.
+ * A new leader continues from the state of its own store. Requests that exceeded the quota, but
+ * would fit without the history, wait in the proposer (propose.h, crowded) and are proposed again
+ * when space is available. If the leader does not compact for them within RETAINER_PATIENCE_NS,
+ * because it runs an older version, the member that holds them proposes the compaction.
  *
- * A leader's clock that jumps ahead must not delete the history. So age is measured by a time that
- * begins at the newest stamp of the store, and follows the clock at most RETAINER_CLOCK_RATE times
- * as fast as time passes.
+ * A forward jump of the leader's clock must not delete the history. Age is therefore measured with
+ * a separate clock that starts at the store's newest timestamp and follows the wall clock at no
+ * more than RETAINER_CLOCK_RATE times the rate of elapsed time.
  *
- * Loop thread, except the run of the job.
+ * Loop thread only, except for the job's run function.
  */
 #ifndef CLUSTER_RETAINER_H
 #define CLUSTER_RETAINER_H

@@ -1,17 +1,17 @@
-/* Retention: how far the history is shortened next, as a pure function of what a leader knows.
+/* Retention policy: computes the next compaction as a pure function of the leader's state.
  *
- * History older than the setting "history" goes. Younger history goes only for want of room, the
- * oldest first, in steps:
+ * History older than the "history" setting is deleted. Newer history is deleted only to free space,
+ * oldest first and in steps:
  *
  *     quota:   [ live | history ....................| free ]
- *                     |<- RETENTION_SHARE of what live data leaves ->|
+ *                     |<- RETENTION_SHARE_NUMERATOR/4 of the space left by live data ->|
  *
- *   - above that share, so that a writer at full speed finds room while a step is under way;
- *   - below it if the quota refused a write that fits without history;
+ *   - above that share, so that a writer at full speed still has space while a step is in progress;
+ *   - below that share, if a write exceeded the quota but would fit without the history;
  *   - while disks are nearly full.
  *
- * What live data needs and history cannot free is never a reason: then the write is refused, and
- * the history stays.
+ * If live data needs more space than deleting history can free, the write is rejected and the
+ * history is kept.
  */
 #ifndef CLUSTER_RETENTION_H
 #define CLUSTER_RETENTION_H

@@ -1,22 +1,22 @@
-/* Reads of this member: each waits until the local state is as new as any answer given before
- * (ReadIndex).
+/* Linearizable reads on this member (ReadIndex). Each read waits until the local state is at least
+ * as new as every earlier response.
  *
  *     waiting --round begins--> asking --confirmed--> confirmed --applied >= index--> served
  *
- * One round is in flight; requests that arrive meanwhile wait for the next (etcd
- * server/etcdserver/read). A member that is alone and leads needs no round. Serializable reads are
- * served at once.
+ * One round is in flight at a time; requests that arrive during it wait for the next (etcd
+ * server/etcdserver/read). A sole member that is the leader needs no round. Serializable reads are
+ * served immediately.
  *
- * No read waits for a long one. What a read costs is known when it is done, so it is tried in three
- * places, and begins anew in the next one when it took too many steps:
+ * A long read never blocks short ones. The cost of a read is known only afterwards, so it is tried
+ * in up to three stages, and restarts in the next stage when it exceeds the step limit:
  *
- *     loop        READ_LOOP_STEPS     not if many rows are asked for, nor ranges and lists for a
- *                                     second after a slow one
+ *     loop        READ_LOOP_STEPS     skipped if many rows are requested; ranges and lists also
+ *                                     skip it for one second after a slow read
  *     a worker    READ_SHORT_STEPS    the lane has two threads
- *     a worker    any number          one at a time, in the order in which they turned out to be
- *                                     long: the other thread is left to the short ones
+ *     a worker    no limit            one at a time, in the order in which they were found to be
+ *                                     long; the other thread stays free for short reads
  *
- * An answer goes to the proposer's list, so no callback runs inside reads_submit.
+ * Results are queued on the proposer's list, so no callback runs inside reads_submit.
  */
 #ifndef CLUSTER_READS_H
 #define CLUSTER_READS_H

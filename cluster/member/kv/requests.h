@@ -1,14 +1,15 @@
-/* Requests to this member's kv: accepted or refused, proposed, repeated, timed out, answered.
+/* The life cycle of requests to this member's kv: admission, proposal, retry, timeout and response.
  *
- * Writes go to the proposer, reads to reads.h. All answers are in the proposer's list;
- * requests_deliver calls the callbacks, so none runs inside its own submit.
+ * Writes go to the proposer, and reads to reads.h. All results are queued on the proposer's list.
+ * requests_deliver runs the callbacks, so none runs inside its own submit.
  *
- * A proposal that is not seen in the log for PROPOSAL_PATIENCE_NS is proposed again: the message,
- * or the leader, was lost, or the core had no room. Copies are harmless (propose.h).
+ * A proposal that does not appear in the log within PROPOSAL_PATIENCE_NS is proposed again: the
+ * message or the leader was lost, or the Raft core was at capacity. Duplicates are harmless
+ * (propose.h).
  *
- * A txn that deletes ranges is proposed when their keys have been counted: with more than
- * DELETE_KEYS_MAX it would hold up every other write, and is refused. The entries of members that
- * do not count are applied all the same.
+ * A transaction that deletes ranges is proposed only after their keys are counted. With more than
+ * DELETE_KEYS_MAX keys it would stall all other writes, so it is rejected. Entries from members
+ * that do not perform this check are still applied.
  */
 #ifndef CLUSTER_REQUESTS_H
 #define CLUSTER_REQUESTS_H

@@ -1,8 +1,8 @@
 /* Drives the watches of this member (mvcc/watch/watch.h).
  *
- * The applier tells each batch to the hub, on the loop, before the answers of the batch. Late
- * watches catch up in turns: the loop reads one chunk for them at the end of a turn while reading
- * is quick; longer readings go to a worker, one at a time.
+ * The applier passes each batch to the hub on the loop thread, before the batch's responses are
+ * delivered. Lagging watches catch up incrementally. While reads are fast, the loop reads one chunk
+ * for them at the end of each iteration; longer reads run on a worker, one at a time.
  */
 #ifndef CLUSTER_WATCHES_H
 #define CLUSTER_WATCHES_H

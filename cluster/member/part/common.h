@@ -1,15 +1,15 @@
-/* What all parts of a member share: its doors, core, log and store, the membership, and whether it
- * lives.
+/* State shared by all parts of a member: its interfaces, Raft core, log, store, membership and life
+ * cycle state.
  *
- * struct node owns it; each part has a pointer to it. What only one or two parts need is wired into
- * them instead.
+ * struct node owns it, and each part has a pointer to it. A dependency of only one or two parts is
+ * wired directly into them instead.
  *
  * Invariants
- *   - Parts read the fields and change them by the functions below. The comments name the writer of
- *     each field that changes after the opening.
+ *   - Parts read the fields directly and modify them through the functions below. The comments name
+ *     the writer of each field that changes after the member is opened.
  *   - fault_code is set once and never cleared.
  *
- * Loop thread only; jobs of parts may use home, store and worker within the rules of their headers.
+ * Loop thread only. Jobs of parts may use home, store and worker as their headers permit.
  */
 #ifndef CLUSTER_COMMON_H
 #define CLUSTER_COMMON_H
@@ -48,7 +48,7 @@ struct common {
     struct raftlog raftlog;
     struct membership membership; /* as applied last; written by the applier */
 
-    struct peers *peers; /* written by links.c; NULL: there are none, or they are closed */
+    struct peers *peers; /* written by transport.c; NULL: there are none, or they are closed */
     bool peers_closing;  /* likewise */
 
     raft_id leader;           /* as the core reported it last; these two are written by flow.c */

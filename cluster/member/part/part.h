@@ -1,28 +1,27 @@
-/* The form of a part of a member, and the turn that calls it.
+/* The interface of a member's parts, and the loop iteration ("turn") that calls them.
  *
- * A member (struct node) is made of parts. Each part owns one struct, which holds
- *   - common: what all parts share (common.h),
- *   - pointers to the other parts that it calls, and callbacks into parts that it must not know,
+ * A member (struct node) consists of parts. Each part owns one struct, which holds
+ *   - common: the state shared by all parts (common.h),
+ *   - pointers to the parts that it calls, and callbacks into parts that it must not depend on,
  *   - its own state.
- * Its header has its contract and one `extern const struct part_ops x_part`. The table in
- * cluster/member/node_turn.c has one line for each part. The loops over that table are the only
- * callers of these functions.
+ * Its header contains its contract and one `extern const struct part_ops x_part`. The table in
+ * cluster/member/node_turn.c has one row per part. Only the loops over that table call these
+ * functions.
  *
- * A turn calls one function of each part after the other, in the order of the table:
+ * An iteration runs the following phases. Each phase calls the parts in table order:
  *
- *     begin       once          time has passed, peers are read
+ *     begin       once          handles elapsed time, reads from peers
  *     work        each round    requests -> entries -> log -> store
- *     answer      each round    after faults of log and store are known
- *     deliver     each round    callbacks of finished requests; from the last part to the first
- *     end         once          work that can wait for the end of the turn
+ *     answer      each round    after log and store faults are known
+ *     deliver     each round    callbacks of finished requests; in reverse table order
+ *     end         once          work that can wait until the end of the iteration
  *
- * Another round follows while the last one did something.
+ * Rounds repeat as long as the previous round made progress.
  *
  * Invariants
- *   - A part writes its own fields only. It changes another part by that part's functions.
- *   - A failed member runs neither begin, work, answer nor end. fail, deliver and is_idle still
- *     run.
- *   - These functions return at once when the part has nothing to do.
+ *   - A part writes only its own fields. It modifies another part through that part's functions.
+ *   - A failed member does not run begin, work, answer or end. fail, deliver and is_idle still run.
+ *   - These functions return immediately when the part has nothing to do.
  *
  * Loop thread only.
  */

@@ -1,11 +1,11 @@
-/* The cluster that "concordfs recover" has replaced.
+/* The record of the previous cluster, which "concordfs recover" replaced.
  *
  *   DATA/former   text: "successor CLUSTER MEMBER GENERATION", "self MEMBER GENERATION",
- *                 "encryption N", a line "cluster ID" for each replaced cluster, the last one
- *                 first, and "member ID KEY ADDRESS NAME" for the members of the last one
+ *                 "encryption N", one line "cluster ID" per replaced cluster, most recent first,
+ *                 and "member ID KEY ADDRESS NAME" for each member of the most recent one
  *
- * It is written before a recovery changes anything. The recovery is complete when DATA/identity
- * names the successor.
+ * The file is written before a recovery changes anything else. The recovery is complete when
+ * DATA/identity names the successor.
  */
 #ifndef CLUSTER_FORMER_H
 #define CLUSTER_FORMER_H

@@ -1,21 +1,21 @@
-/* The starts that a disk has lived through, and what other members have seen of them. Pure.
+/* The start history of a disk, and the last positions seen by peers (sightings). Pure.
  *
  *     the disk       start 7f ... 900 | start c2 ... 1400 | start 19 ... 1500 (now)
- *     a peer saw     c2 at 1300: on this disk.    c2 at 1450, or 55 at 1450: not on it, so the disk
- *                                                 is older
+ *     a peer saw     c2 at 1300:                 on this disk
+ *                    c2 at 1450, or 55 at 1450:  not on this disk, so it was rolled back
  *
- * A position is one of the log (wal_position), and is told only when it is durable. So a crash
- * loses nothing that was seen. A virtual machine that is resumed with its memory keeps its start,
- * and may write past what was seen before it notices. Its beat shows that: it counts round trips,
- * which need connections that live.
+ * A position is a log position (wal_position). It is reported only once it is durable, so a crash
+ * loses nothing that a peer has seen. A virtual machine that is resumed from a memory snapshot
+ * keeps its start, and may write past the position seen before it detects the rollback. Its beat
+ * reveals this case: the beat counts round trips, which require live connections.
  *
- * Numbers have 8 bytes and are little endian. Later versions append to a report, and give a note
- * another version.
- *     note     version 1 (1 byte), retirement (1), count of starts (1); unless it serves: by whom,
- *              when; the base; for each start: number, position; for each sighting: id, start,
- *              position, beat, time
+ * Numbers are 8 bytes, little-endian, unless a size is given. Later versions may append to a
+ * report, and must change the version of a note.
+ *     note     version 1 (1 byte), retirement (1), count of starts (1); if retired: by which
+ *              member, time; the base; for each start: number, position; for each sighting: id,
+ *              start, position, beat, time
  *     report   flags (1 byte), retirement (1), voters; the sender's start, position, beat; the
- *              receiver's, and their time
+ *              receiver's start, position, beat as last seen, and the time of that sighting
  */
 #ifndef CLUSTER_LINEAGE_H
 #define CLUSTER_LINEAGE_H

@@ -1,7 +1,9 @@
-/* Tells the members of a replaced cluster to stop, if the survivor has left its old address. At
- * that address they would come by themselves, and be refused (peers_options.former_ids).
+/* Notifies the members of a replaced cluster that they must stop, if the survivor has moved from
+ * its old address. At the old address they would connect on their own and be rejected
+ * (peers_options.former_ids).
  *
- * It calls each old address until a member of the new cluster has that name or address.
+ * The notifier keeps connecting to each old member until a member of the new cluster has the same
+ * name or address.
  */
 #ifndef CLUSTER_RECOVERY_NOTIFIER_H
 #define CLUSTER_RECOVERY_NOTIFIER_H

@@ -1,24 +1,26 @@
-/* Finds a member whose disk is older than what it has acknowledged, and a second process of one
- * member.
+/* Rollback detection: detects a member whose disk is older than the state it has acknowledged, and
+ * a second process that runs as the same member.
  *
- * Each hello and each frame of messages has a report (lineage.h): how far the sender is, and how
- * far it has seen the receiver. The receiver looks for that in its own past. If it is not there,
- * the receiver retires: it notes that in its log, tells the others, and ends. No later start serves
- * from that folder.
+ * Every hello and every message frame carries a report (lineage.h) with the sender's position and
+ * the last position that it has seen of the receiver. The receiver looks up the latter in its own
+ * start history. If it is missing, the receiver retires: it records this in its log, notifies the
+ * other members, and exits. No later start serves from that folder.
  *
  * Invariants
- *   W1  No raft message leaves on a new connection before the disk is confirmed (witness_gate.c).
- *   W2  A position is told only when it is durable, and only on a confirmed connection. So a
- *       process that never served leaves no trace, and cannot make another one look older.
- *   W3  A member judges itself alone. A report that comes late is still in its past, so no delay
- *       retires a sound member.
- *   W4  Sightings are written with the next flush: at once for a new start, else within
- *       WITNESS_KEEP_NS.
- *   W5  While a connection to one process of a member is open, no other process is accepted, unless
- *       it has the better right: it is confirmed, or else at the address of the membership.
+ *   W1  No Raft message is sent on a new connection until the disk is confirmed (witness_gate.c).
+ *   W2  A position is reported only when it is durable, and only on a confirmed connection. A
+ *       process that never served therefore leaves no trace, and cannot make another process appear
+ *       rolled back.
+ *   W3  A member validates only itself. A delayed report is still within its start history, so no
+ *       delay can retire a healthy member.
+ *   W4  Positions seen of peers are written with the next flush: immediately for a new start,
+ *       otherwise within WITNESS_KEEP_NS.
+ *   W5  While a connection to one process of a member is open, another process is accepted only if
+ *       it takes precedence: by being confirmed or, failing that, by running at the address
+ *       recorded in the membership.
  *
- * Members of the first release send no reports. They confirm everything, and nothing is known of
- * them.
+ * Members of the first release send no reports. They confirm every disk, and nothing is known about
+ * their own.
  *
  * Loop thread only.
  */

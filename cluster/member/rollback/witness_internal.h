@@ -1,4 +1,4 @@
-/* What witness.c, witness_gate.c and witness_texts.c share. */
+/* Declarations shared by witness.c, witness_gate.c and witness_texts.c. */
 #ifndef CLUSTER_WITNESS_INTERNAL_H
 #define CLUSTER_WITNESS_INTERNAL_H
 

@@ -1,12 +1,14 @@
-/* Exchanges positions with the other members and applies the rule of divergence.h.
+/* Store hash check: exchanges store positions with the other members and applies the rule in
+ * divergence.h.
  *
- * About once a second, when something was applied, a leader tells its position; each member answers
- * with its own position at that index when it has applied it. All members hear all answers.
+ * About once a second, if entries were applied, the leader broadcasts its position. Each member
+ * responds with its own position at that index once it has applied it. All members receive all
+ * responses.
  *
- * A member that finds its own store to be wrong fences itself: it condemns the store (home_judge),
- * so that no start opens it again, and fails with DIVERGED. It does not vote on: a process that is
- * known to go wrong is not trusted with the rest, and its log keeps what it promised until it comes
- * back.
+ * A member that finds its own store diverged fences itself: it marks the store as condemned
+ * (home_judge), so that no later start opens it, and fails with DIVERGED. It also stops voting,
+ * because a process known to be faulty cannot be trusted with anything else. Its log preserves its
+ * promises until it returns.
  */
 #ifndef CLUSTER_COMPARER_H
 #define CLUSTER_COMPARER_H

@@ -1,16 +1,17 @@
-/* Marks in the log of what the store's tables hold, and the release of the log up to there.
+/* Writes snapshot marks, which record in the log how much the store's tables contain, and releases
+ * the log up to the mark.
  *
- * The store's tables are the checkpoint. When LevelDB has dropped the log file of its own that was
- * current at index A, everything up to A is in synced tables (mvcc/store/checkpoint.c), and the
- * member's log need not hold it. The order is that of etcd I3: tables durable -> mark in the log ->
- * flush -> release of old segments.
+ * The store's tables are the checkpoint. Once LevelDB has deleted its own log file that was current
+ * at index A, everything up to A is in synced tables (mvcc/store/checkpoint.c), and the member's
+ * log no longer needs it. The order follows etcd I3: tables durable -> mark in the log -> flush ->
+ * release of old segments.
  *
- * Once a second while anything is applied, and after 2 MiB of entries, a worker looks for that A; a
- * rollover of the write buffer (16 MiB) moves it.
- * A mark costs one record in a flush that is due anyway or soon. The same look measures the disk,
- * for space.h and reopen.h.
+ * A worker determines A once a second while entries are being applied, and after every 2 MiB of
+ * entries. A advances when the write buffer (16 MiB) rolls over. A mark costs one record in a flush
+ * that is already due or soon will be. The same job measures disk space for space.h and reopen.h.
  *
- * It remembers which configuration holds from which index on, as far back as a mark may refer to.
+ * The snapshotter also tracks the index from which each configuration is in effect, as far back as
+ * a mark may refer.
  */
 #ifndef CLUSTER_SNAPSHOTTER_H
 #define CLUSTER_SNAPSHOTTER_H

@@ -1,19 +1,22 @@
-/* Room on the disks of all members: the reserve, the members that are low, and the alarm (design 7,
- * "disk full").
+/* Disk space across the cluster: the reserve, the members that are low on space, and the alarm
+ * (design 7, "disk full").
  *
- *     plenty      the reserve is made (home.h)
- *     low         below SPACE_LOW, until twice that is free; or log or store was refused room. The
- *                 member tells the others at once, and once a second while it lasts.
- *     refused     the reserve is given back, and log and store try again
+ *     plenty      the reserve is allocated (home.h)
+ *     low         free space fell below SPACE_LOW and has not yet reached twice that, or the log
+ *                 or store ran out of space. The member notifies the others immediately, and then
+ *                 once a second while the condition lasts.
+ *     refused     a write ran out of space: the reserve is released, and the log and store retry
  *
- * While the leader is low, or a majority of the voters is, the leader proposes to raise the alarm
- * in the store (store_alarm): writes that need room are refused everywhere, those that free it go
- * on. A single low member of several is left behind by the others: it stops when it is refused,
- * stays, and catches up. So a low leader hands over if a majority has room.
+ * While the leader or a majority of the voters is low, the leader proposes raising the alarm in the
+ * store (store_alarm). All members then reject writes that need space, and still accept writes that
+ * free it. If only one of several members is low, the others continue without it: it pauses when it
+ * runs out of space, remains a member, and catches up later. A leader that is low therefore
+ * transfers leadership if a majority has space.
  *
- * The snapshotter measures, once a second while anything is applied or space_is_watched.
+ * The snapshotter measures free space once a second while entries are being applied or
+ * space_is_watched returns true.
  *
- * Loop thread, except the run of the job.
+ * Loop thread only, except for the job's run function.
  */
 #ifndef CLUSTER_SPACE_H
 #define CLUSTER_SPACE_H
