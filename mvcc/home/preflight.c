@@ -32,8 +32,7 @@ void preflight_check(const char *data_folder, void (*say)(void *context, const c
 {
     if (lacks_links(data_folder))
         say(context, "the filesystem of the data folder has no hard links, so this member cannot "
-                     "send its store to another one: "
-                     "move the folder to ext4, XFS or btrfs");
+                     "send its store to another one: move the folder to ext4, XFS or btrfs");
     if (lacks_snappy(data_folder))
         say(context, "LevelDB was built without snappy, so stores of other hosts look damaged "
                      "here: install a LevelDB with snappy");

@@ -3,13 +3,13 @@
  *
  *   IDLE -> FETCHING -> FINISHING -> FINISHED -> STEPPED -> MARKED -> INSTALLING -> IDLE
  *              |            |            |          |         |
- *              `------------+------------+----------'         | (one that the member fetched by
- *                                                             itself goes
- *                                        |                    |  from FINISHED to MARKED: its log
- *                                                                has all
- *                                        v                    |  that the store holds)
- *                                    DISCARDING               '
- *        the sender is silent; the files are no good; the core ignores the snapshot
+ *              `------------+------------+----------'
+ *                                        |  the sender is silent, the files are damaged,
+ *                                        v  or the core ignores the snapshot
+ *                                    DISCARDING
+ *
+ * A store that the member fetched by itself goes from FINISHED to MARKED: its log has everything
+ * that the store holds.
  */
 #include "cluster/member/storage/transfer_internal.h"
 
