@@ -54,8 +54,7 @@ static inline enum err_code level_check(unsigned used, unsigned known, struct er
         return ERR_OK;
     return err_set(err, ERR_OUTDATED,
                    "the cluster uses level %u, and this program knows levels up to %u: start this "
-                   "member with the "
-                   "newer version of concordfs that the other members have",
+                   "member with the newer version of concordfs that the other members have",
                    used, known);
 }
 

@@ -17,8 +17,7 @@ static enum err_code judge_level(const struct common *common, const struct ask_f
         return ERR_OK;
     return err_set(err, ERR_DENIED,
                    "the cluster uses level %u, and the program of \"%s\" knows levels up to %u: "
-                   "install the version of "
-                   "concordfs there that the members have, then join again",
+                   "install the version of concordfs there that the members have, then join again",
                    used, ask->member.name, ask->level);
 }
 

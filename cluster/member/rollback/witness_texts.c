@@ -29,14 +29,13 @@ enum err_code witness_explain(const struct witness *witness, struct err *err)
     else if (lineage->retirement == RETIRED_CLONE)
         (void)err_set(err, ERR_RETIRED,
                       "this data folder is a copy: another process of \"%s\" was running at %s. To "
-                      "make it a new "
-                      "member: ssh %s concordfs member invite NAME | concordfs rejoin --data %s",
+                      "make it a new member: ssh %s concordfs member invite NAME | concordfs "
+                      "rejoin --data %s",
                       name, when, by, data);
     else
         (void)err_set(err, ERR_RETIRED,
                       "the cluster of \"%s\" was replaced by \"concordfs recover\", as \"%s\" told "
-                      "at %s. To come "
-                      "back as a new member: " REJOIN " --data %s",
+                      "at %s. To come back as a new member: " REJOIN " --data %s",
                       name, by, when, "SURVIVOR", name, data);
     buf_release(&room);
     return ERR_RETIRED;
