@@ -8,6 +8,7 @@ bin_PROGRAMS =
 noinst_LIBRARIES =
 noinst_HEADERS =
 noinst_PROGRAMS =
+check_LIBRARIES =
 check_PROGRAMS =
 check_SCRIPTS =
 dist_check_SCRIPTS =

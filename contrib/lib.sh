@@ -56,6 +56,19 @@ need() {
 
 jobs() { nproc 2>/dev/null || echo 2; }
 
+# Reads the output of make, and prints a line for each quarter of STEPS compiled files.
+show_progress() { # STEPS
+    compiled=0 shown=0
+    [ "$1" -eq 0 ] || say "compiling $1 files"
+    while read -r step _; do
+        [ "$step" = CC ] && [ "$compiled" -lt "$1" ] || continue
+        compiled=$((compiled + 1))
+        [ $((compiled * 4 / $1)) -gt "$shown" ] || continue
+        shown=$((compiled * 4 / $1))
+        say "compiled $((shown * 25)) %"
+    done
+}
+
 build() {
     folder=$1
     shift
@@ -72,6 +85,10 @@ build() {
             die "configure failed; all it said is in $folder/configure.out"
         }
     fi
-    say "building"
-    make -s -j"$(jobs)" all || die "the build failed"
+    steps=$(make -n all 2>/dev/null | grep -c '"  CC  ' || true)
+    rm -f make.failed
+    { make -j"$(jobs)" all 2>&1 || touch make.failed; } | tee make.out | show_progress "$steps"
+    [ -e make.failed ] || return 0
+    grep -vE '^  [A-Z]+ +[^ ]+$' make.out | tail -n 40 >&2
+    die "the build failed; its output is in $folder/make.out"
 }

@@ -17,6 +17,7 @@ libfs_a_SOURCES += \
 	fs/kernel/beneath.c fs/kernel/beneath.h fs/kernel/invalidate.c fs/kernel/invalidate.h \
 	fs/kernel/device.c fs/kernel/device.h \
 	fs/kernel/follow.c fs/kernel/follow.h fs/kernel/kernel_fuse.c \
+	fs/kernel/mount_error.c fs/kernel/mount_error.h \
 	fs/kernel/notify.c fs/kernel/notify.h fs/kernel/remount.c fs/kernel/remount.h \
 	fs/kernel/replay.c fs/kernel/replay.h fs/kernel/watchers.c fs/kernel/watchers.h
 

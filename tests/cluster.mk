@@ -6,7 +6,7 @@ CLUSTER_LDADD = $(CLUSTER_LIBS) $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) $(NET_LIBS) $
 EXTRA_DIST += tests/sim/door/sim_worker.h
 
 # a net without a kernel
-noinst_LIBRARIES += libsimnet.a
+check_LIBRARIES += libsimnet.a
 libsimnet_a_SOURCES = \
 	tests/sim/door/sim_net.c tests/sim/door/sim_net.h \
 	tests/sim/door/sim_net_faults.c tests/sim/door/sim_net_internal.h

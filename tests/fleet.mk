@@ -1,5 +1,5 @@
 # Linearizability through real mounts: clients on every host of a fleet, faults, and a judge of what they saw.
-noinst_LIBRARIES += libfleet.a
+check_LIBRARIES += libfleet.a
 libfleet_a_SOURCES = tests/fleet/history.c tests/fleet/history.h \
 	tests/fleet/check.c tests/fleet/check.h tests/fleet/search.c tests/fleet/names.c tests/fleet/appends.c \
 	tests/fleet/locks.c

@@ -43,7 +43,7 @@ tests_unit_fs_test_mount_options_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_test_mount_options_LDADD = libfs.a libbase.a $(CMOCKA_LIBS)
 
 # a mount without a kernel and without a member
-noinst_LIBRARIES += libsimmount.a
+check_LIBRARIES += libsimmount.a
 libsimmount_a_SOURCES = \
 	tests/sim/door/kv_direct.c tests/sim/door/kv_direct.h \
 	tests/sim/door/sim_kernel.c tests/sim/door/sim_kernel.h \

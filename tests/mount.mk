@@ -54,7 +54,7 @@ EXTRA_DIST += tests/mount/older.c tests/mount/stall.c
 
 MOUNT_TESTS = \
 	tests/mount/00-ledger.sh \
-	tests/mount/01-mount.sh \
+	tests/mount/01-mount.sh tests/mount/02-setup.sh \
 	tests/mount/10-cp.sh \
 	tests/mount/11-rsync.sh \
 	tests/mount/12-tar.sh \
@@ -106,7 +106,7 @@ MOUNT_TESTS = \
 	tests/mount/88-lock-faults.sh \
 	tests/mount/90-fleet-check.sh
 dist_check_SCRIPTS += $(MOUNT_TESTS)
-EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/README.md tests/README.md tests/mount/hold.py tests/mount/sqlite.py tests/mount/lib.sh tests/mount/three.sh tests/mount/tree.sh tests/mount/crash-loop \
+EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/b54eea7.tar.xz tests/released/README.md tests/README.md tests/mount/hold.py tests/mount/sqlite.py tests/mount/lib.sh tests/mount/three.sh tests/released/levels.sh tests/mount/tree.sh tests/mount/crash-loop \
 	tests/mount/fleet-kills tests/mount/full tests/mount/upgrade \
 	tests/mount/large.py tests/mount/locker.py tests/mount/operations.py
 TESTS += $(MOUNT_TESTS)
@@ -133,15 +133,18 @@ fleet-kills: all $(MOUNT_HELPERS)
 power-soak: all $(check_PROGRAMS) $(check_DATA)
 	$(soak) power $(ROUNDS) '$(abs_top_builddir)/power-soak.count'
 
-# make upgrade-check: members and mounts of the first release and of this program in one cluster. The old program is
-# built from the history, once; OLD_CONCORDFS=/path/to/concordfs names one that is there.
-FIRST_RELEASE = 7c238c9
-OLD_CONCORDFS = $(abs_top_builddir)/released-$(FIRST_RELEASE)/concordfs
+# make upgrade-check: members and mounts of each release and of this program in one cluster. The old programs are
+# built from the history, once. RELEASES=b54eea7 selects one; OLD_CONCORDFS=/path/to/concordfs names an existing one.
+RELEASES = 7c238c9 b54eea7
+OLD_CONCORDFS = $(RELEASES:%=$(abs_top_builddir)/released-%/concordfs)
 .PHONY: upgrade-check
-$(abs_top_builddir)/released-$(FIRST_RELEASE)/concordfs:
+$(RELEASES:%=$(abs_top_builddir)/released-%/concordfs):
 	rm -rf $(@D) && $(MKDIR_P) $(@D)
-	git -C $(srcdir) archive $(FIRST_RELEASE) | tar -x -C $(@D)
-	cd $(@D) && autoreconf -i >build.out 2>&1 && ./configure -q CC='$(CC)' && $(MAKE) -s
+	git -C $(srcdir) archive $(@D:$(abs_top_builddir)/released-%=%) | tar -x -C $(@D)
+	cd $(@D) && autoreconf -i >build.out 2>&1 && ./configure -q CC='$(CC)' && $(MAKE) -s >>build.out
 upgrade-check: all tests/mount/ledger $(OLD_CONCORDFS)
-	SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/script/upgrade $(OLD_CONCORDFS)
-	$(soak_environment) CI=true $(SHELL) $(srcdir)/tests/mount/upgrade $(OLD_CONCORDFS)
+	@for old in $(OLD_CONCORDFS); do \
+	  echo "== upgrade from $$old"; \
+	  SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/script/upgrade $$old && \
+	  $(soak_environment) CI=true $(SHELL) $(srcdir)/tests/mount/upgrade $$old || exit 1; \
+	done

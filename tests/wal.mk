@@ -1,5 +1,5 @@
 # Tests of wal.
-noinst_LIBRARIES += libsimdisk.a
+check_LIBRARIES += libsimdisk.a
 libsimdisk_a_SOURCES = tests/sim/door/sim_disk.c tests/sim/door/sim_disk.h
 noinst_HEADERS += tests/unit/wal/wal_fixture.h tests/unit/wal/wal_model.h
 

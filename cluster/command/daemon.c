@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "cluster/serve/join_source.h"
@@ -154,7 +155,10 @@ int daemon_run(struct daemon *daemon, int (*run)(void *context), void *context)
     }
     if (child > 0) {
         close(ends[1]);
-        return wait_for_child(daemon, ends[0]);
+        int status = wait_for_child(daemon, ends[0]);
+        if (status != CMD_OK)
+            waitpid(child, NULL, 0);    /* so that a retry finds the data folder unlocked */
+        return status;
     }
     close(ends[0]);
     daemon->ready_fd = ends[1];

@@ -19,6 +19,7 @@
 
 #include "fs/kernel/device.h"
 #include "fs/kernel/follow.h"
+#include "fs/kernel/mount_error.h"
 #include "fs/kernel/remount.h"
 #include "fs/tree/fs.h"
 #include "proto/base/check.h"
@@ -646,9 +647,12 @@ enum err_code kernel_open(struct kernel **ret, const struct kernel_options *opti
         free(door);
         return err_set(err, ERR_INVALID, "the mount options of \"%s\" were refused", options->mountpoint);
     }
-    if (!mount_session(door)) {
+    struct mount_error capture;
+    mount_error_begin(&capture);
+    enum err_code code = mount_error_end(&capture, mount_session(door), options->mountpoint, err);
+    if (code != ERR_OK) {
         kernel_close(&door->kernel);
-        return err_set(err, ERR_INVALID, "\"%s\" could not be mounted", options->mountpoint);
+        return code;
     }
     door->mounted = true;
     door->device = device_of(options->mountpoint);

@@ -1,7 +1,8 @@
 #!/bin/sh
-# What earlier releases have stored opens whole, after a clean stop and after a kill (tests/released/README.md).
+# What earlier releases have stored opens whole, after a clean stop, after a kill and from a backup
+# (tests/released/README.md).
 . "$(dirname "$0")/lib.sh"
-need_command xz
+need_command xz getfattr
 
 list() { # FOLDER
     cd "$1" || exit 1
@@ -9,17 +10,37 @@ list() { # FOLDER
     find . -type f -print0 | LC_ALL=C sort -z | xargs -0 sha256sum
 }
 
+list_more() {
+    cd "$mnt" || exit 1
+    find . -type f -links +1 -printf '%P %n\n' | LC_ALL=C sort
+    getfattr -d -m '^(user\.note|trusted\.t|system\.posix)' -e hex app/port blob empty
+    concordfs get --prefix outside/
+    concordfs get .concordfs/config/history
+    concordfs user get alice
+    concordfs role get app
+    concordfs get -w fields outside/leased | grep Lease
+}
+
 for archive in "$SRCDIR"/tests/released/*.tar.xz; do
     release=$(basename "$archive" .tar.xz)
     mkdir "$work/$release"
     tar -C "$work/$release" -xf "$archive" || die "cannot unpack $archive"
-    for state in clean killed; do
+    states="clean killed"
+    if [ -f "$work/$release/backup" ]; then
+        ends 0 "$program" snapshot restore --data "$work/$release/restored" "$work/$release/backup"
+        states="$states restored"
+    fi
+    for state in $states; do
         data=$work/$release/$state
         start_mount
         (list "$mnt") >"$work/now"
         silent "$release, $state: files that differ" diff "$work/now" "$work/$release/now.txt"
         (list "$mnt/.snapshot/$(cat "$work/$release/rev")") >"$work/then"
         silent "$release, $state: files of the past that differ" diff "$work/then" "$work/$release/then.txt"
+        if [ -f "$work/$release/more.txt" ]; then
+            (list_more) >"$work/more"
+            silent "$release, $state: other state that differs" diff "$work/more" "$work/$release/more.txt"
+        fi
         echo new >"$mnt/new" || wrong "$release, $state: nothing can be saved"
         stop_mount
         start_mount

@@ -1,0 +1,51 @@
+#!/bin/sh
+# contrib/run, with the program that is already built, and the reasons of mounts that fail.
+# shellcheck disable=SC2317 # functions are called through ends, silent and refuses
+. "$(dirname "$0")/lib.sh"
+need_command unshare setpriv
+chmod 755 "$work"
+as_user() { setpriv --reuid 1234 --regid 1234 --clear-groups "$@"; }
+
+# A source tree whose build compiles eight files, on a system that has all packages.
+mkdir -p "$work/top/contrib" "$work/top/build" "$work/bin"
+cp "$SRCDIR/contrib/run" "$SRCDIR/contrib/lib.sh" "$work/top/contrib"
+cp "$program" "$work/top/build/concordfs"
+printf 'all: 1 2 3 4 5 6 7 8\n1 2 3 4 5 6 7 8:\n\t@echo "  CC      " $@.o\n' >"$work/top/build/Makefile"
+ln -s /bin/true "$work/bin/autoreconf"
+printf '#!/bin/sh\necho install ok installed\n' >"$work/bin/dpkg-query"
+chmod +x "$work/bin/dpkg-query"
+sudo_run() { # UID
+    MAKEFLAGS='' PATH=$work/bin:$PATH SUDO_UID=$1 SUDO_GID=$1 "$work/top/contrib/run" "$mnt" --data "$data"
+}
+
+say "--- a new filesystem belongs to the user who called sudo, and an existing one keeps its owner"
+ends 0 sudo_run 1234
+is 4 "$(grep -c '^== compiled' "$work/out")" "lines of progress"
+grep -q "data  *$data\$" "$work/out" || wrong "the data folder is not named: $(cat "$work/out")"
+silent "the user saves" as_user touch "$mnt/file"
+ends 0 sudo_run 1234
+grep -q 'already mounted' "$work/out" || wrong "a second run: $(cat "$work/out")"
+"$program" umount "$mnt"
+ends 0 sudo_run 4321
+is 1234:1234 "$(stat -c %u:%g "$mnt")" "the owner after a run by another user"
+"$program" umount "$mnt"
+
+say "--- a build that fails shows the error"
+printf 'all:\n\t@echo "a.c:1: error: planted"; false\n' >"$work/top/build/Makefile"
+refuses "error: planted" sudo_run 1234
+
+say "--- a mount that fails names the reason"
+mount_after() { # COMMAND [PREFIX..]: runs COMMAND in a new mount namespace, and mounts there
+    first=$1
+    shift
+    unshare -m sh -c "$first"' && exec "$@"' sh "$@" "$work/top/build/concordfs" mount --data "$work/own/data" "$mnt"
+}
+empty_dev='mount -t tmpfs none /dev && mknod -m 666 /dev/null c 1 3'
+install -d -o 1234 "$work/own"
+refuses "/dev/fuse: Permission denied; mount as root" mount_after "$empty_dev && mknod -m 600 /dev/fuse c 10 229" \
+    setpriv --reuid 1234 --regid 1234 --clear-groups
+refuses "fusermount3: .*$mnt" mount_after "$empty_dev && mknod -m 666 /dev/fuse c 10 229" \
+    setpriv --reuid 1234 --regid 1234 --clear-groups
+rm -r "$work/own/data"
+refuses "/dev/fuse: No such file or directory; run \"modprobe fuse\"" mount_after "$empty_dev"
+finish
