@@ -267,10 +267,10 @@ libcluster_a_SOURCES += \
 EXTRA_DIST += proto/schema/member.proto
 libcluster_a_CFLAGS = $(AM_CFLAGS) $(UV_CFLAGS) $(NGHTTP2_CFLAGS) $(JANSSON_CFLAGS)
 dist_man_MANS += cluster/concordfs.8
-EXTRA_DIST += cluster/README.md cluster/host/README.md cluster/membership/README.md cluster/net/README.md cluster/peer/README.md cluster/rpc/README.md cluster/access/README.md cluster/answer/README.md cluster/api/README.md cluster/gateway/README.md \
-	cluster/write/README.md cluster/part/README.md cluster/member/README.md cluster/start/README.md \
-	cluster/backup/README.md cluster/trust/README.md cluster/contact/README.md cluster/witness/README.md \
-	cluster/repair/README.md cluster/serve/README.md cluster/client/README.md cluster/command/README.md
+EXTRA_DIST += cluster/README.md cluster/host/README.md cluster/membership/README.md \
+	cluster/net/README.md cluster/rpc/README.md cluster/client/README.md cluster/peer/README.md \
+	cluster/write/README.md cluster/member/README.md cluster/api/README.md cluster/start/README.md \
+	cluster/serve/README.md cluster/command/README.md
 
 # libraft.a: the pure core. It knows proto/base and nothing else.
 noinst_LIBRARIES += libraft.a
