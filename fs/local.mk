@@ -64,6 +64,8 @@ libfs_a_SOURCES += \
 EXTRA_DIST += fs/README.md fs/tree/README.md fs/kernel/README.md fs/open/README.md fs/lock/README.md fs/special/README.md \
 	fs/request/README.md fs/program/README.md
 
+dist_man_MANS += fs/concordfs.7
+
 # the program
 bin_PROGRAMS += concordfs
 concordfs_SOURCES = fs/program/main.c fs/program/cmd_mount.c fs/program/cmd_mount.h \

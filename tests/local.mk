@@ -44,3 +44,4 @@ include tests/sim.mk
 include tests/bench.mk
 include tests/fuzz.mk
 include tests/etcd.mk
+include tests/manual.mk

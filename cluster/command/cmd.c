@@ -108,10 +108,33 @@ int cmd_run(const struct command *table, int argc, char **argv)
     return CMD_USAGE;
 }
 
+static const char *const group_titles[CMD_GROUP_COUNT] = {
+    [CMD_GROUP_FILESYSTEM] = "Filesystem",
+    [CMD_GROUP_MEMBERS] = "Members",
+    [CMD_GROUP_KEYS] = "Keys",
+    [CMD_GROUP_COORDINATION] = "Coordination",
+    [CMD_GROUP_ACCESS] = "Authentication",
+    [CMD_GROUP_RECOVERY] = "Backup and recovery",
+    [CMD_GROUP_MONITORING] = "Monitoring and diagnosis",
+};
+
+static void list_group(const struct command *table, enum cmd_group group)
+{
+    enum { NAME_WIDTH = 9, ARGUMENTS_WIDTH = 26 };
+    bool has_title = false;
+    for (const struct command *row = table; row->name; row++) {
+        if (row->group != group)
+            continue;
+        if (!has_title)
+            printf("\n%s:\n", group_titles[group]);
+        has_title = true;
+        printf("  %-*s  %-*s  %s\n", NAME_WIDTH, row->name, ARGUMENTS_WIDTH, row->arguments,
+               row->help);
+    }
+}
+
 void cmd_list(const struct command *table)
 {
-    for (const struct command *row = table; row->name; row++) {
-        int width = printf("  %s %s", row->name, row->arguments);
-        printf("%*s%s\n", width < 30 ? 30 - width : 1, "", row->help);
-    }
+    for (enum cmd_group group = 0; group < CMD_GROUP_COUNT; group++)
+        list_group(table, group);
 }

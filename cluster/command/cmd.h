@@ -22,7 +22,20 @@ enum cmd_exit {
     CMD_REMOVED = 4,        /* mount, serve: it was removed from its cluster, and need not be started again */
 };
 
+/* The sections of "concordfs --help", in the order in which they are printed. */
+enum cmd_group {
+    CMD_GROUP_FILESYSTEM,
+    CMD_GROUP_MEMBERS,
+    CMD_GROUP_KEYS,
+    CMD_GROUP_COORDINATION,
+    CMD_GROUP_ACCESS,
+    CMD_GROUP_RECOVERY,
+    CMD_GROUP_MONITORING,
+    CMD_GROUP_COUNT
+};
+
 struct command {
+    enum cmd_group group;
     const char *name;       /* "get" */
     const char *arguments;  /* "KEY [END]", for the one-line help */
     const char *help;       /* "print keys and their values" */
@@ -55,35 +68,49 @@ int cmd_auth(int argc, char **argv);
 int cmd_user(int argc, char **argv);
 int cmd_role(int argc, char **argv);
 
-/* Rows for the program's table: X(name, function, arguments, help). */
+/* Rows for the program's table: X(group, name, function, arguments, help). */
 #define CLUSTER_COMMANDS(X)                                                                        \
-    X("status", cmd_status, "[DIR]", "print the state of a member: leader, revision, quota")       \
-    X("health", cmd_health, "[DIR]", "tell by one line and the exit status whether a member serves") \
-    X("get", cmd_get, "KEY [END]", "print keys and their values")                                  \
-    X("put", cmd_put, "KEY [VALUE]", "store a value, or the data from standard input")             \
-    X("del", cmd_del, "KEY [END]", "delete keys")                                                  \
-    X("ls", cmd_ls, "[KEY]", "list keys like a directory")                                         \
-    X("compact", cmd_compact, "REVISION", "delete history before a revision")                      \
-    X("txn", cmd_txn, "< TXN", "do several things at once, if conditions hold")                    \
-    X("watch", cmd_watch, "KEY [END] [-- COMMAND..]", "print changes, or run a command for each")     \
-    X("lock", cmd_lock, "NAME [-- COMMAND..]", "run a command while nobody else has the lock")     \
-    X("elect", cmd_elect, "NAME VALUE", "lead an election, or watch one")                          \
-    X("lease", cmd_lease, "grant|revoke|timetolive|list|keep-alive", "keys that go when nobody renews them")   \
-    X("alarm", cmd_alarm, "list|disarm", "print or end what stops all writes")                     \
-    X("auth", cmd_auth, "enable|disable|status", "make clients log in")                            \
-    X("user", cmd_user, "add|delete|get|list|passwd|..", "users of etcd's API")                    \
-    X("role", cmd_role, "add|delete|get|list|..", "what users may read and write")                 \
-    X("member", cmd_member, "list|add|remove|promote|transfer",                                    \
-      "list or change the members of the cluster")                                                 \
-    X("snapshot", cmd_snapshot, "save|status|restore FILE", "save, check or restore a backup")     \
-    X("rebuild", cmd_rebuild, "[--keep] [--data DIR]",                                             \
-      "replace the store of a stopped member by a copy from the leader")                           \
-    X("rejoin", cmd_rejoin, "[--data DIR] [FILE]", "set a member's data aside, and join as a new one") \
-    X("recover", cmd_recover, "[--yes] [--data DIR]", "go on with one member when the majority is lost") \
-    X("serve", cmd_serve, "[-f] [OPTION..]", "run a member without a mount")                       \
-    X("stop", cmd_stop, "[DIR]", "stop a member")                                                  \
-    X("wal", cmd_wal, "dump [DIR]", "print the records of a member's log")                         \
-    X("bench", cmd_bench, "put|get|range|txn|watch|lease", "measure a server of etcd's API")
+    X(CMD_GROUP_MEMBERS, "serve", cmd_serve, "[-f] [OPTION..]", "run a member without a mount")    \
+    X(CMD_GROUP_MEMBERS, "stop", cmd_stop, "[DIR]", "stop a member")                               \
+    X(CMD_GROUP_MEMBERS, "member", cmd_member, "list|invite|remove|..",                            \
+      "list, invite or change the members of the cluster")                                         \
+    X(CMD_GROUP_MONITORING, "status", cmd_status, "[DIR]",                                         \
+      "print the state of a member: leader, revision, quota")                                      \
+    X(CMD_GROUP_MONITORING, "health", cmd_health, "[DIR]", "check that a member serves requests")  \
+    X(CMD_GROUP_MONITORING, "alarm", cmd_alarm, "list|disarm",                                     \
+      "list or clear the alarms that block writes")                                                \
+    X(CMD_GROUP_MONITORING, "wal", cmd_wal, "dump [DIR]", "print the records of a member's log")   \
+    X(CMD_GROUP_MONITORING, "bench", cmd_bench, "put|get|range|txn|..",                            \
+      "measure a server of the etcd API")                                                          \
+    X(CMD_GROUP_KEYS, "get", cmd_get, "KEY [END]", "print keys and their values")                  \
+    X(CMD_GROUP_KEYS, "put", cmd_put, "KEY [VALUE]",                                               \
+      "store a value, or the data from standard input")                                            \
+    X(CMD_GROUP_KEYS, "del", cmd_del, "KEY [END]", "delete keys")                                  \
+    X(CMD_GROUP_KEYS, "ls", cmd_ls, "[KEY]", "list keys like a directory")                         \
+    X(CMD_GROUP_KEYS, "txn", cmd_txn, "< TXN",                                                     \
+      "run several operations atomically, if conditions hold")                                     \
+    X(CMD_GROUP_KEYS, "watch", cmd_watch, "KEY [END] [-- COMMAND..]",                              \
+      "print changes, or run a command for each")                                                  \
+    X(CMD_GROUP_KEYS, "compact", cmd_compact, "REVISION", "delete history before a revision")      \
+    X(CMD_GROUP_COORDINATION, "lock", cmd_lock, "NAME [-- COMMAND..]",                             \
+      "run a command under a cluster-wide lock")                                                   \
+    X(CMD_GROUP_COORDINATION, "elect", cmd_elect, "NAME VALUE",                                    \
+      "campaign in an election, or observe one")                                                   \
+    X(CMD_GROUP_COORDINATION, "lease", cmd_lease, "grant|revoke|list|..",                          \
+      "manage leases, which delete their keys on expiry")                                          \
+    X(CMD_GROUP_ACCESS, "auth", cmd_auth, "enable|disable|status",                                 \
+      "require etcd clients to authenticate")                                                      \
+    X(CMD_GROUP_ACCESS, "user", cmd_user, "add|delete|list|..", "manage users")                    \
+    X(CMD_GROUP_ACCESS, "role", cmd_role, "add|delete|list|..",                                    \
+      "manage roles and their permissions")                                                        \
+    X(CMD_GROUP_RECOVERY, "snapshot", cmd_snapshot, "save|status|restore FILE",                    \
+      "save, check or restore a backup")                                                           \
+    X(CMD_GROUP_RECOVERY, "rebuild", cmd_rebuild, "[--keep] [--data DIR]",                         \
+      "replace a stopped member's store with the leader's")                                        \
+    X(CMD_GROUP_RECOVERY, "rejoin", cmd_rejoin, "[--data DIR] [FILE]",                             \
+      "set a member's data aside, and join as a new member")                                       \
+    X(CMD_GROUP_RECOVERY, "recover", cmd_recover, "[--yes] [--data DIR]",                          \
+      "continue with one member when the majority is lost")
 
 /* ---- what the commands share (cmd.c) ---- */
 
@@ -114,7 +141,7 @@ int cmd_finish(const char *command, int status);
 /* Runs the row called argv[0] of a table that ends with a row without a name. An unknown word is
  * CMD_USAGE. */
 int cmd_run(const struct command *table, int argc, char **argv);
-/* One line for each row. */
+/* Prints one line for each row, under the title of its group. Groups without rows are skipped. */
 void cmd_list(const struct command *table);
 
 #endif

@@ -8,21 +8,24 @@
 #include "proto/base/check.h"
 
 static const struct command commands[] = {
-    {"mount", "[-f] [-o OPTION,...] [--data DATA] DIR", "mount the cluster's files", cmd_mount},
-    {"umount", "[-l] DIR", "unmount DIR and stop its member", cmd_umount},
-    {"conflicts", "[list|restore|drop]", "list, restore or drop content that could not be saved", cmd_conflicts},
-#define ROW(name, function, arguments, help) {name, arguments, help, function},
+    {CMD_GROUP_FILESYSTEM, "mount", "[-f] [-o OPTION,...] DIR",
+     "start a member and mount the cluster's files on DIR", cmd_mount},
+    {CMD_GROUP_FILESYSTEM, "umount", "[-l] DIR", "unmount DIR and stop its member", cmd_umount},
+    {CMD_GROUP_FILESYSTEM, "conflicts", "[list|restore|drop]",
+     "list, restore or drop content that could not be saved", cmd_conflicts},
+#define ROW(group, name, function, arguments, help) {group, name, arguments, help, function},
     CLUSTER_COMMANDS(ROW)
 #undef ROW
-    {NULL, NULL, NULL, NULL},
+    {0},
 };
 
 static int print_help(void)
 {
     printf("usage: concordfs COMMAND [ARGUMENTS]\n\n"
-           "Replicated filesystem with a snapshot of every revision.\n\n");
+           "Replicated filesystem with a snapshot of every revision.\n");
     cmd_list(commands);
-    printf("\n\"concordfs COMMAND --help\" describes one command; the manual page is concordfs(8).\n");
+    printf("\n\"concordfs COMMAND --help\" describes one command.\n"
+           "Manual pages: concordfs(8) for commands and options, concordfs(7) for the filesystem.\n");
     return cmd_finish("help", CMD_OK);
 }
 

@@ -439,10 +439,10 @@ static void test_no_member_is_a_sentence(void **state)
 /* ---- the table ---- */
 
 static const struct command table[] = {
-#define ROW(name, function, arguments, help) {name, arguments, help, function},
+#define ROW(group, name, function, arguments, help) {group, name, arguments, help, function},
     CLUSTER_COMMANDS(ROW)
 #undef ROW
-    {NULL, NULL, NULL, NULL},
+    {0},
 };
 
 static int run_table(int argc, char **argv) { return cmd_run(table, argc, argv); }
@@ -478,7 +478,9 @@ static void test_the_table_is_listed_and_an_unknown_word_refused(void **state)
 {
     struct said said = run_with(NULL, list_table, BYTES_EMPTY, no_words);
     (void)state;
-    assert_non_null(strstr(said.out, "  get KEY [END]               print keys and their values\n"));
+    assert_non_null(strstr(
+        said.out, "\nKeys:\n  get        KEY [END]                   print keys and their values\n"));
+    assert_null(strstr(said.out, "Filesystem:")); /* this table has no such command */
     said_free(&said);
     assert_says(NULL, run_table, CMD_USAGE, "", WORDS(W("gett")));
 }
