@@ -1,5 +1,5 @@
 # Setting up (run, check), and the checks on the house itself.
-EXTRA_DIST += contrib/README.md contrib/TOUR.md contrib/arrows contrib/check contrib/conditions.py contrib/cover contrib/fleet contrib/format contrib/lib.sh \
+EXTRA_DIST += contrib/README.md contrib/arrows contrib/check contrib/conditions.py contrib/cover contrib/fleet contrib/format contrib/lib.sh \
 	contrib/lint contrib/mutate contrib/mutate.equivalent contrib/run contrib/tidy contrib/variant
 dist_check_SCRIPTS += contrib/test_tidy.sh contrib/test_house.sh contrib/test_lint.sh contrib/test_mutate.sh
 TESTS += contrib/test_tidy.sh contrib/test_house.sh contrib/test_lint.sh contrib/test_mutate.sh
@@ -68,6 +68,9 @@ fuzz:
 
 clean-local:
 	rm -rf asan ubsan tsan lint cover cover-raft mutants mutate fuzz variant-source
+
+dist_doc_DATA = contrib/doc/architecture.md contrib/doc/deploy.md contrib/doc/etcd.md contrib/doc/monitoring.md \
+	contrib/doc/performance.md contrib/doc/recovery.md contrib/doc/security.md contrib/doc/tour.md
 
 completiondir = $(datarootdir)/bash-completion/completions
 dist_completion_DATA = contrib/completion/concordfs

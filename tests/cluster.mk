@@ -191,9 +191,12 @@ UNIT += tests/unit/cluster/test_commands
 tests_unit_cluster_test_commands_CFLAGS = $(UNIT_CFLAGS) $(UV_CFLAGS)
 tests_unit_cluster_test_commands_LDADD = $(CLUSTER_LDADD)
 
-# The tours of contrib/TOUR.md
-dist_check_SCRIPTS += tests/script/tour tests/script/tour-fleet
-TESTS += tests/script/tour tests/script/tour-fleet
+# The commands of README.md and of the guides in contrib/doc
+GUIDE_TESTS = tests/script/tour tests/script/tour-fleet tests/script/guide-readme tests/script/guide-deploy \
+	tests/script/guide-recovery tests/script/guide-security tests/script/guide-etcd tests/script/guide-monitoring
+dist_check_SCRIPTS += $(GUIDE_TESTS)
+TESTS += $(GUIDE_TESTS)
+EXTRA_DIST += tests/script/guide.sh
 
 # etcd's API, over a kv without raft; rpc.h is played by the fixture
 noinst_HEADERS += tests/unit/api/api_fixture.h tests/unit/api/fake_rpc.h

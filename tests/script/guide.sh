@@ -1,0 +1,192 @@
+# shellcheck shell=bash
+# Runs the commands of a Markdown page and checks their output. A test sources this file first.
+#
+#   need_tools TOOL..        skips the test if one is missing;  need_network: if it cannot create namespaces
+#   make_hosts HOST..        creates the hosts for prompts such as "a$ "
+#   make_cluster             creates hosts a, b and c with the cluster of deploy.md
+#   on HOST COMMAND          runs a shell command on a host
+#   run_page FILE [SECTION]  runs FILE, or its section "## SECTION"; the first wrong command ends the test
+#   finish COUNT             fails if fewer commands ran, or if a mount is left outside the hosts
+#
+# Only "console" fences are run. A line that begins with a prompt is a command, continued after a trailing "\". The
+# lines up to the next command are its complete output, in which "..." matches any text. A command that has no
+# output on the page must also exit with 0.
+#
+# Commands after "$ " run in the shell of the test, in a new home folder. A command after "a$ " runs in a new shell on
+# host a. The Nth host has the addresses 10.0.0.N, 10.1.0.N and 10.2.0.N, and its own name, home folder, /mnt and
+# /var/lib. "ssh HOST COMMAND" works between hosts. Their network is not connected to that of the machine.
+set -u
+: "${SRCDIR:=$(cd "$(dirname "$0")/../.." && pwd)}" "${BUILDDIR:=$PWD}" "${CI:=}"
+: "${WAIT_S:=30}"
+
+fail() {
+    printf 'wrong: %s\n' "$*"
+    exit 1
+}
+skip() {
+    [ "$CI" != true ] || fail "cannot run here, and CI requires it: $*"
+    echo "skipped: $*"
+    exit 77
+}
+need_tools() {
+    local tool
+    for tool in "$@"; do command -v "$tool" >/dev/null || skip "there is no $tool"; done
+}
+need_network() {
+    local error
+    [ "$(id -u)" = 0 ] || skip "must be root"
+    need_tools ip nsenter unshare
+    error=$(unshare --net sh -c 'ip link add name b type bridge && ip link add name v type veth' 2>&1) ||
+        skip "no network namespaces: $error"
+}
+[ -c /dev/fuse ] || skip "there is no /dev/fuse"
+[ -x "$BUILDDIR/concordfs" ] || fail "there is no $BUILDDIR/concordfs"
+
+work=$(mktemp -d "${TMPDIR:-/tmp}/concordfs-${0##*/}-XXXXXX")
+# FLEET: there may be other fleets on this machine.
+export BUILDDIR HOME=$work PATH=$BUILDDIR:$PATH LC_ALL=C FLEET=$work/fleet
+unset XDG_STATE_HOME "${!CONCORDFS_@}" "${!ETCDCTL_@}" http_proxy https_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY all_proxy
+cd "$work" || exit 1
+host_names=() hub_pid='' command_count=0
+
+mounts() { awk -v below="$work/" 'index($5, below) == 1 { print $5 }' /proc/self/mountinfo; }
+clean_up() {
+    local host mount
+    cd /
+    [ ! -d "$FLEET" ] || "$SRCDIR/contrib/fleet" down
+    for mount in $(mounts); do concordfs umount -l "$mount" || umount -l "$mount"; done
+    # A killed daemon can remain in the kernel, so members are stopped first.
+    for host in "${host_names[@]}"; do
+        on "$host" 'findmnt -nr -t fuse.concordfs -o TARGET | grep ^/mnt/ | xargs -rn1 concordfs stop' >/dev/null 2>&1
+    done
+    [ -z "$hub_pid" ] || { kill -9 "$hub_pid" && wait "$hub_pid"; } 2>/dev/null
+    rm -rf "$work"
+}
+trap clean_up EXIT
+trap 'exit 1' INT TERM
+
+# --- hosts ---
+
+# The hub has the bridge between the hosts and their common PID namespace: all their processes end with it.
+in_hub() {
+    local ns=/proc/$hub_pid/ns
+    nsenter --net="$ns/net" --mount="$ns/mnt" --pid="$ns/pid_for_children" "$@"
+}
+on() { in_hub "$work/bin/ssh" "$@"; }
+wait_for_file() {
+    local deadline=$((SECONDS + WAIT_S))
+    until [ -e "$1" ]; do
+        [ "$SECONDS" -lt "$deadline" ] || fail "$1 does not appear"
+        sleep 0.02
+    done
+}
+make_hub() {
+    # shellcheck disable=SC2016
+    unshare --net --mount --pid --kill-child --mount-proc bash -ec '
+        ip link add name bridge up type bridge
+        touch "$1"
+        sleep 900 & wait' - "$work/hub" &
+    hub_pid=$!
+    wait_for_file "$work/hub"
+}
+make_host() { # HOST NUMBER
+    local folder=$work/hosts/$1
+    mkdir -p "$folder"/{home,mnt,lib}
+    # shellcheck disable=SC2016
+    in_hub unshare --net --mount --uts bash -ec '
+        mount --bind "$3/mnt" /mnt
+        mount --bind "$3/lib" /var/lib
+        hostname "$1"
+        ip link add name eth0 up type veth peer name "to-$1" netns 1
+        for network in 0 1 2; do ip address add "10.$network.0.$2/24" dev eth0; done
+        ip link set dev lo up
+        sleep 900 &
+        echo $! >"$3/pid"' - "$1" "$2" "$folder" || fail "host $1 does not start"
+    in_hub ip link set dev "to-$1" master bridge up || fail "host $1 has no network"
+    host_names+=("$1")
+}
+make_hosts() {
+    local host
+    need_network
+    # A copy, because the build folder may be below /mnt or /var/lib.
+    install -D "$BUILDDIR/concordfs" "$work/bin/concordfs"
+    cat >"$work/bin/ssh" <<END
+#!/bin/bash
+export HOME="$work/hosts/\$1/home" PATH="$work/bin:\$PATH"
+exec nsenter --target "\$(<"$work/hosts/\$1/pid")" --net --mount --uts bash -c "cd; \${*:2}"
+END
+    chmod +x "$work/bin/ssh"
+    make_hub
+    for host in "$@"; do make_host "$host" $((${#host_names[@]} + 1)); done
+}
+make_cluster() {
+    make_hosts a b c
+    run_page contrib/doc/deploy.md "Create a cluster"
+    command_count=0
+}
+
+# --- pages ---
+
+# These commands depend on a state that is reached asynchronously, and are safe to repeat. They are repeated until
+# their output is that of the page.
+is_repeatable() {
+    case $1 in
+    *' dig '* | 'diff <('* | 'concordfs status'* | 'concordfs health'* | 'concordfs member list'*) return 0 ;;
+    'concordfs member encryption require' | *' member invite --replace '*) return 0 ;;
+    'curl '*/health | 'curl '*/readyz* | 'curl '*/metrics*) return 0 ;;
+    esac
+    return 1
+}
+output_matches() { # EXPECTED
+    local pattern=${1//\\/\\\\}
+    pattern=${pattern//\*/\\*}
+    pattern=${pattern//\?/\\?}
+    pattern=${pattern//\[/\\[}
+    pattern=${pattern//\(/\\(}
+    pattern=${pattern//.../*}
+    # shellcheck disable=SC2053
+    [[ $(<"$work/out") == $pattern ]]
+}
+# The variables have a prefix because the commands of the page run in this shell and set their own.
+run_command() { # HOST COMMAND EXPECTED
+    local guide_status guide_expected guide_deadline=$((SECONDS + WAIT_S))
+    guide_expected=$(printf %s "$3")
+    command_count=$((command_count + 1))
+    printf '[%2d s] %s$ %s\n' "$SECONDS" "$1" "$2"
+    while :; do
+        # A new file: a background process of an earlier command may still write to the old one.
+        rm -f "$work/out"
+        if [ -n "$1" ]; then on "$1" "$2"; else eval "$2"; fi >"$work/out" 2>&1 </dev/null 3<&-
+        guide_status=$?
+        if output_matches "$guide_expected" && [[ -n $guide_expected || $guide_status = 0 ]]; then return; fi
+        if ! is_repeatable "$2" || [ "$SECONDS" -ge "$guide_deadline" ]; then break; fi
+        sleep 0.1
+    done
+    fail "$(printf 'exit status %s\n--- the page has:\n%s\n--- it printed:\n%s' "$guide_status" "$guide_expected" \
+        "$(<"$work/out")")"
+}
+run_page() {
+    local guide_line guide_host='' guide_command='' guide_output=''
+    awk -v section="${2-}" 'BEGIN { inside = section == "" }
+        /^## / && section != "" { inside = $0 == "## " section }
+        /^```/ { fence = inside && $0 == "```console"; next }
+        fence' "$SRCDIR/$1" >"$work/lines"
+    while IFS= read -r guide_line <&3; do
+        if [[ $guide_command == *\\ ]]; then
+            guide_command+=$'\n'$guide_line
+        elif [[ $guide_line =~ ^[a-z]*\$\  ]]; then
+            [ -z "$guide_command" ] || run_command "$guide_host" "$guide_command" "$guide_output"
+            guide_host=${guide_line%%\$*} guide_command=${guide_line#*\$ } guide_output=''
+        else
+            guide_output+=$guide_line$'\n'
+        fi
+    done 3<"$work/lines"
+    [ -n "$guide_command" ] || fail "$1 has no commands${2:+ in the section \"$2\"}"
+    run_command "$guide_host" "$guide_command" "$guide_output"
+}
+finish() {
+    [ -z "$(mounts)" ] || fail "the page leaves its mount behind"
+    [ ! -e "$FLEET" ] || fail "the page leaves its fleet behind"
+    [ "$command_count" -ge "$1" ] || fail "$command_count commands ran, expected at least $1"
+    echo "$command_count commands passed"
+}
