@@ -61,7 +61,7 @@ libfs_a_SOURCES += \
 	fs/program/mount_options.c fs/program/mount_options.h \
 	fs/program/mountpoint.c fs/program/mountpoint.h
 
-EXTRA_DIST += fs/README.md fs/tree/README.md fs/kernel/README.md fs/open/README.md fs/lock/README.md fs/special/README.md \
+EXTRA_DIST += fs/README.md fs/tree/README.md fs/kernel/README.md fs/staging/README.md fs/open/README.md fs/lock/README.md fs/special/README.md \
 	fs/request/README.md fs/program/README.md
 
 dist_man_MANS += fs/concordfs.7
