@@ -74,7 +74,7 @@ build() {
     folder=$1
     shift
     say "preparing the build in $folder"
-    mkdir -p "$folder"
+    mkdir -p "$folder" && [ -w "$folder" ] && [ -w "$top" ] || die "cannot write to $top and $folder"
     ( cd "$top" && autoreconf -i >"$folder/autoreconf.out" 2>&1 ) || {
         cat "$folder/autoreconf.out" >&2
         die "autoreconf failed"
@@ -86,7 +86,7 @@ build() {
             die "configure failed; all it said is in $folder/configure.out"
         }
     fi
-    steps=$(make -n all 2>/dev/null | grep -c '"  CC  ' || true)
+    steps=$(make -n -o config.h all-am 2>/dev/null | grep -c '"  CC  ' || true)
     rm -f make.failed
     { make -j"$(jobs)" all 2>&1 || touch make.failed; } | tee make.out | show_progress "$steps"
     [ -e make.failed ] || return 0

@@ -10,7 +10,7 @@ as_user() { setpriv --reuid 1234 --regid 1234 --clear-groups "$@"; }
 mkdir -p "$work/top/contrib" "$work/top/build" "$work/bin"
 cp "$SRCDIR/contrib/run" "$SRCDIR/contrib/lib.sh" "$work/top/contrib"
 cp "$program" "$work/top/build/concordfs"
-printf 'all: 1 2 3 4 5 6 7 8\n1 2 3 4 5 6 7 8:\n\t@echo "  CC      " $@.o\n' >"$work/top/build/Makefile"
+printf 'all all-am: 1 2 3 4 5 6 7 8\n1 2 3 4 5 6 7 8:\n\t@echo "  CC      " $@.o\n' >"$work/top/build/Makefile"
 ln -s /bin/true "$work/bin/autoreconf"
 printf '#!/bin/sh\necho install ok installed\n' >"$work/bin/dpkg-query"
 chmod +x "$work/bin/dpkg-query"
@@ -29,6 +29,13 @@ grep -q 'already mounted' "$work/out" || wrong "a second run: $(cat "$work/out")
 ends 0 sudo_run 4321
 is 1234:1234 "$(stat -c %u:%g "$mnt")" "the owner after a run by another user"
 "$program" umount "$mnt"
+
+say "--- relative paths with spaces"
+odd_run() { (cd "$work" && MAKEFLAGS='' PATH=$work/bin:$PATH top/contrib/run "a/it's cfg" --data "my data"); }
+ends 0 odd_run
+[ -f "$work/my data/identity" ] || wrong "the data folder is elsewhere: $(cat "$work/out")"
+ends 0 odd_run
+ends 0 sh -c "$(sed -n 's/^  unmount  //p' "$work/out")"
 
 say "--- a build that fails shows the error"
 printf 'all:\n\t@echo "a.c:1: error: planted"; false\n' >"$work/top/build/Makefile"

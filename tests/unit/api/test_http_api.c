@@ -95,8 +95,8 @@ static void test_metrics(void **state)
         "\netcd_server_quota_backend_bytes 2147483648\n",
         "\nprocess_resident_memory_bytes ",
         "\netcd_server_version{server_version=\"3.6.0\"} 1\n",
-        "\ngrpc_server_handled_total{grpc_code=\"OK\",grpc_method=\"Put\",grpc_service="
-        "\"etcdserverpb.KV\",",
+        ("\ngrpc_server_handled_total{grpc_code=\"OK\",grpc_method=\"Put\","
+         "grpc_service=\"etcdserverpb.KV\","),
         "le=\"+Inf\"} 1\n",
     };
     for (size_t i = 0; i < ARRAY_COUNT(wanted); i++)
