@@ -38,8 +38,10 @@ enum level {
     /* values in pieces, hard links, locks; every mount enforces ACLs; a default quota; swapped
      * addresses; all members hear each other */
     LEVEL_FILES = 3,
+    /* the leases of mounts are protected from clients; locks work when space is short */
+    LEVEL_MOUNTS = 4,
 
-    LEVEL_KNOWN = LEVEL_FILES /* the highest one that this program knows */
+    LEVEL_KNOWN = LEVEL_MOUNTS /* the highest one that this program knows */
 };
 
 /* The field of an encoded membership that has the level (schema/member.proto). The store reads it

@@ -1,4 +1,4 @@
-/* Fixture for the tests of large files, hard links and locks: a simulated mount at LEVEL_FILES,
+/* Fixture for the tests of large files, hard links and locks: a simulated mount at LEVEL_KNOWN,
  * whose store is validated at teardown. */
 #ifndef TESTS_UNIT_FILES_FIXTURE_H
 #define TESTS_UNIT_FILES_FIXTURE_H
@@ -13,7 +13,7 @@
 static inline int setup_files(void **state)
 {
     setup(state);
-    kv_direct_set_level(&((struct sim_mount *)*state)->direct, LEVEL_FILES);
+    kv_direct_set_level(&((struct sim_mount *)*state)->direct, LEVEL_KNOWN);
     return 0;
 }
 
