@@ -6,6 +6,7 @@ libcluster_a_SOURCES =
 # host: clock, threads, data folder
 libcluster_a_SOURCES += \
 	cluster/host/clock.c cluster/host/clock.h \
+	cluster/host/configured.c cluster/host/configured.h \
 	cluster/host/datadir.c cluster/host/datadir.h \
 	cluster/host/histogram.h \
 	cluster/host/net_address.c cluster/host/net_address.h \

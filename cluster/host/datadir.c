@@ -24,7 +24,7 @@ char *datadir_default(void)
 {
     const char *state = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
     if (geteuid() == 0)
-        return mem_xstrdup("/var/lib/concordfs");
+        return mem_xstrdup(DATADIR_OF_ROOT);
     if (state && state[0] == '/')
         return mem_xformat("%s/concordfs", state);
     if (home && home[0] == '/')

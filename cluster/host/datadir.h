@@ -32,6 +32,7 @@
 #include "wal/disk.h"
 
 #define DATADIR_FORMAT 1
+#define DATADIR_OF_ROOT "/var/lib/concordfs"    /* the default data folder of root */
 
 struct identity {
     uint64_t cluster_id, member_id;
