@@ -44,4 +44,5 @@ include tests/sim.mk
 include tests/bench.mk
 include tests/fuzz.mk
 include tests/etcd.mk
+include tests/differ.mk
 include tests/manual.mk

@@ -1,0 +1,100 @@
+"""Starts and stops the members: one alone, and three on loopback, each with a mount."""
+
+import contextlib
+import os
+import shutil
+import socket
+import subprocess
+import tempfile
+import time
+
+from .compare import Places
+from .program import HOSTS
+
+LAYOUTS = {"one": ["one"] * len(HOSTS), "three": list(HOSTS)}
+START_SECONDS = 60
+LOG_LINE_COUNT = 20
+
+
+def pick_ports(count: int) -> list[int]:
+    """Return free ports below the range that the kernel uses for outgoing connections."""
+    ports: list[int] = []
+    for port in range(10000 + os.getpid() % 5000 * count, 32768):
+        with socket.socket() as probe, contextlib.suppress(OSError):
+            probe.bind(("127.0.0.1", port))
+            ports.append(port)
+        if len(ports) == count:
+            return ports
+    raise RuntimeError("no free ports on 127.0.0.1")
+
+
+class Mounts:
+    def __init__(self, program: str, options: str, log_folder: str) -> None:
+        self.command = [program, "mount", "-f", *(["-o", options] if options else [])]
+        self.log_folder = log_folder
+        self.folder = tempfile.mkdtemp(prefix="concordfs-differ-")
+        self.daemons: dict[str, subprocess.Popen[bytes]] = {}
+
+    def path(self, name: str) -> str:
+        return os.path.join(self.folder, name)
+
+    def log_path(self, name: str) -> str:
+        return os.path.join(self.log_folder, name + ".log")
+
+    def start(self, layouts: list[str], timeout: float) -> Places:
+        os.mkdir(self.path("disk"))
+        if "one" in layouts:
+            self.start_member("one", [])
+        if "three" in layouts:
+            ports = zip(HOSTS, pick_ports(len(HOSTS)))
+            cluster = ",".join(f"{host}=127.0.0.1:{port}" for host, port in ports)
+            for host in HOSTS:
+                self.start_member(host, ["--name", host, "--cluster", cluster])
+        deadline = time.monotonic() + START_SECONDS
+        while problem := self.find_problem(START_SECONDS):
+            has_ended = any(daemon.poll() is not None for daemon in self.daemons.values())
+            if has_ended or time.monotonic() > deadline:
+                raise RuntimeError(problem)
+            time.sleep(0.05)
+        mounts = {layout: [self.path(name) for name in LAYOUTS[layout]] for layout in layouts}
+        return Places(self.path("disk"), mounts, timeout)
+
+    def start_member(self, name: str, arguments: list[str]) -> None:
+        os.mkdir(self.path(name))
+        command = [*self.command, "--data", self.path(name + ".data"), *arguments, self.path(name)]
+        with open(self.log_path(name), "wb") as log:
+            self.daemons[name] = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log,
+                                                  stderr=log, start_new_session=True)
+
+    def serves(self, name: str, timeout: float) -> bool:
+        script = 'test -f "$1/.fs/revision" && echo >"$1/serves-$2"'
+        probe = subprocess.Popen(["sh", "-c", script, "-", self.path(name), name],
+                                 stderr=subprocess.DEVNULL)
+        try:
+            return probe.wait(timeout) == 0
+        except subprocess.TimeoutExpired:
+            probe.kill()
+            return False
+
+    def find_problem(self, timeout: float) -> str:
+        """Describe a member that has ended or does not serve, or return ""."""
+        for name, daemon in self.daemons.items():
+            if daemon.poll() is not None:
+                return f'member "{name}" ended with status {daemon.returncode}{self.log_end(name)}'
+        for name in self.daemons:
+            if not self.serves(name, timeout):
+                return f'member "{name}" does not serve{self.log_end(name)}'
+        return ""
+
+    def log_end(self, name: str) -> str:
+        with open(self.log_path(name), errors="replace") as log:
+            return "; its log ends with:\n" + "".join(log.readlines()[-LOG_LINE_COUNT:])
+
+    def close(self) -> None:
+        for name, daemon in self.daemons.items():
+            daemon.kill()
+            # --force aborts the connection, which frees a daemon that waits for its own mount.
+            subprocess.run(["umount", "--force", "--lazy", "--no-canonicalize", self.path(name)],
+                           stderr=subprocess.DEVNULL, check=False)
+            daemon.wait()
+        shutil.rmtree(self.folder, ignore_errors=True)

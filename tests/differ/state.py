@@ -1,0 +1,81 @@
+"""The objects of the model: files, open files, maps and processes. No content is kept."""
+
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from .locks import INFINITY, Lock, LockTable
+
+
+@dataclass(eq=False)
+class File:
+    creator_host: str
+    size: int = 0
+    # Other hosts can open the file without O_CREAT.
+    is_announced: bool = True
+    # Changed under an exclusive lock that is still held.
+    is_changed: bool = False
+    locks: LockTable = field(default_factory=LockTable)
+    opens: list["OpenFile"] = field(default_factory=list)
+    # The open files whose O_TRUNC is not visible to others yet.
+    truncators: list["OpenFile"] = field(default_factory=list)
+    # The rewrite that has to become visible before the exclusive lock ends.
+    rewriter: "OpenFile | None" = None
+
+    def hidden_by(self) -> list["OpenFile"]:
+        """Return the only open files that show the file as a local disk does, or [] if all do."""
+        return [self.rewriter] if self.rewriter else self.truncators
+
+
+@dataclass(eq=False)
+class OpenFile:
+    """An open file description, shared by dup, fork and mmap."""
+
+    file: File
+    flags: list[str]
+    opener: "Process"
+    position: int = 0
+    # Opened with O_TRUNC, and no lock was taken through it.
+    is_rewrite: bool = False
+    # A rewrite of a file that was changed in another way since its process last got a lock.
+    is_superseded: bool = False
+
+    def can_read(self) -> bool:
+        return "wronly" not in self.flags
+
+    def can_write(self) -> bool:
+        return "rdonly" not in self.flags
+
+
+class Map(NamedTuple):
+    opened: OpenFile
+    start: int
+    end: int
+
+
+@dataclass(eq=False)
+class Process:
+    name: str
+    fds: dict[str, OpenFile] = field(default_factory=dict)
+    maps: dict[str, Map] = field(default_factory=dict)
+
+    @property
+    def host(self) -> str:
+        return self.name[0]
+
+    def opens(self) -> list[OpenFile]:
+        return [*self.fds.values(), *(each.opened for each in self.maps.values())]
+
+    def owners(self) -> list[object]:
+        """Return the lock owners that this process acts for."""
+        return [self, *self.opens()]
+
+    def holds(self, file: File, exclusive: bool, start: int = 0, end: int = INFINITY) -> bool:
+        return file.locks.covers(self.owners(), exclusive, start, end)
+
+
+class Request(NamedTuple):
+    """A lock that a process requests through an open file."""
+
+    process: Process
+    opened: OpenFile
+    lock: Lock
