@@ -46,8 +46,8 @@ static enum err_code posix_error(struct disk *disk, struct err *err, int errnum,
                                  const char *name)
 {
     if (errnum == EEXIST)
-        return err_set(err, ERR_EXISTS, "cannot %s \"%s/%s\": it exists", verb,
-                       posix_of(disk)->path, name);
+        return err_set_path(err, ERR_EXISTS, "cannot %s \"%s/%s\": it exists", verb,
+                            posix_of(disk)->path, name);
     return err_set_errno(err, errnum, "cannot %s \"%s/%s\"", verb, posix_of(disk)->path, name);
 }
 

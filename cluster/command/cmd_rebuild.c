@@ -38,7 +38,7 @@ static enum err_code judge(const struct datadir *folder, enum home_verdict verdi
                            struct err *err)
 {
     struct home *home = NULL;
-    enum err_code code = home_leveldb_new(folder->path, &home, err);
+    enum err_code code = home_leveldb_new(folder->anchor->route, &home, err);
     if (code == ERR_OK)
         code = home_judge(home, verdict, err);
     home_leveldb_free(home);

@@ -106,7 +106,7 @@ static enum err_code recover(struct datadir *folder, bool is_sure, struct err *e
 {
     struct opening *opening = mem_xzalloc(sizeof *opening);
     struct home *home = NULL;
-    enum err_code code = home_leveldb_new(folder->path, &home, err);
+    enum err_code code = home_leveldb_new(folder->anchor->route, &home, err);
     if (!code)
         code = opening_begin(opening,
                              &(struct opening_options){.folder = folder,

@@ -106,13 +106,12 @@ static enum err_code rejoin(const char *data, struct start_options *given, struc
         code = repair_become_owner(&folder, err);
     if (!code && folder.has_identity)
         code = leave(&folder, *given, start, err);
-    char *path = code ? NULL : mem_xstrdup(folder.path);
-    datadir_close(&folder);
+    struct anchor *anchor = datadir_unlock(&folder);
     if (!code)
-        code = join(path, given, err);
+        code = join(anchor->route, given, err);
     if (!code)
         printf("this host is a new member: start it as usual\n");
-    free(path);
+    anchor_close(anchor);
     free(start);
     return code;
 }

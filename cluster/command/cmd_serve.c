@@ -67,7 +67,7 @@ static void on_first_answer(struct kv_request *request, enum err_code code)
         kv_submit(member_kv(serve->member), request);   /* its state is still arriving */
         return;
     }
-    char *line = mem_xformat("serving, data in \"%s\"%s", serve->daemon.data_path,
+    char *line = mem_xformat("serving, data in \"%s\"%s", serve->daemon.data->name,
                              code == ERR_OK ? "" : " (without a quorum yet)");
     say(serve, code == ERR_OK ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING, line);
     free(line);
@@ -120,14 +120,15 @@ static int start(struct serve *serve, const char *data)
     char *path;
     enum err_code code = daemon_choose_folder(data, &path, &err);
     if (code == ERR_OK)
-        code = daemon_try_folder(path, &serve->options.start, &err);
+        code = daemon_try_folder(&serve->daemon, path, &serve->options.start, &err);
     int status = CMD_OK;
     if (code != ERR_OK) {
         status = cmd_fail("serve", code, &err);
     } else {
-        serve->options.data_path = serve->daemon.data_path = path;
+        serve->options.data_path = serve->daemon.data->route;
         status = daemon_run(&serve->daemon, run, serve);
     }
+    anchor_close(serve->daemon.data);
     free(path);
     return status;
 }

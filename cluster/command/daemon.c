@@ -72,8 +72,8 @@ void daemon_tell(struct daemon *daemon, int status, const char *sentence)
 /* From here on stderr is DATA/log. */
 static void say_into_log(const struct daemon *daemon)
 {
-    char *path = mem_xformat("%s/log", daemon->data_path);
-    char *aside = mem_xformat("%s/log.1", daemon->data_path);
+    char *path = mem_xformat("%s/log", daemon->data->route);
+    char *aside = mem_xformat("%s/log.1", daemon->data->route);
     struct stat found;
     if (stat(path, &found) == 0 && found.st_size > LOG_SIZE_MAX)
         rename(path, aside);
@@ -145,7 +145,7 @@ int daemon_run(struct daemon *daemon, int (*run)(void *context), void *context)
     pid_t child = -1;
     signal(SIGPIPE, SIG_IGN);
     signal(SIGHUP, SIG_IGN);
-    table_fault_catch();
+    table_fault_catch(daemon->data->route);
     daemon->ready_fd = -1;
     if (daemon->foreground)
         return run(context);
@@ -215,7 +215,7 @@ static enum err_code try_access(const struct start *start, struct err *err)
 /* Adds the reason to DATA/log, if there is one: at a boot nobody reads standard error, and the manual says to look there. */
 static void log_refusal(const struct datadir *folder, const char *text)
 {
-    char *path = datadir_path(folder, "log");
+    char *path = datadir_route(folder, "log");
     int log = open(path, O_WRONLY | O_APPEND | O_NOFOLLOW | O_CLOEXEC), own = log < 0 ? -1 : dup(STDERR_FILENO);
     if (own >= 0) {
         dup2(log, STDERR_FILENO);
@@ -228,7 +228,7 @@ static void log_refusal(const struct datadir *folder, const char *text)
     free(path);
 }
 
-enum err_code daemon_try_folder(const char *data_path, struct start_options *options,
+enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path, struct start_options *options,
                                 struct err *err)
 {
     struct datadir folder = {.lock_fd = -1};
@@ -242,7 +242,7 @@ enum err_code daemon_try_folder(const char *data_path, struct start_options *opt
         code = try_access(start, err);
     if (code != ERR_OK && folder.has_identity)
         log_refusal(&folder, err->text);
-    datadir_close(&folder);
+    daemon->data = datadir_unlock(&folder);
     free(start);
     return code;
 }

@@ -14,14 +14,14 @@
 
 struct daemon {
     const char *command;        /* "mount" */
-    const char *data_path;      /* borrowed */
+    struct anchor *data;        /* the data folder, from daemon_try_folder; the caller closes it */
     bool foreground;
     bool keeps_group;           /* until it serves: an automounter lets only its own process group reach the mount point */
     int ready_fd;               /* the parent waits on its other end; -1: nobody does */
 };
 
 /* Calls run(context) here, or in a child in the background. Returns the exit status: run's, or what the
- * child told. The folder of data_path exists. */
+ * child told. After daemon_try_folder. */
 int daemon_run(struct daemon *daemon, int (*run)(void *context), void *context);
 
 /* A line for the operator: on standard error, or with the time in DATA/log. */
@@ -94,8 +94,8 @@ bool daemon_take_option(int option, const char *value, struct start_options *ret
     "      --peer LIST        also look for these members there, in this run: NAME=H:P,...\n"
 
 /* The folder exists and is free, and the options fit it: refused while the user listens. An invitation that --join names is
- * read, if the folder is nobody's yet. */
-enum err_code daemon_try_folder(const char *data_path, struct start_options *options,
+ * read, if the folder is nobody's yet. Sets daemon->data, so that the daemon uses the folder that was checked. */
+enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path, struct start_options *options,
                                 struct err *err) MUST_USE;
 /* Chooses the data folder: named, or the default one if that is NULL. *ret_path is absolute, in memory that the caller
  * frees. INVALID: it is empty (an unset variable of a script, which would mean the working directory), or there is no

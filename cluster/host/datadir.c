@@ -37,6 +37,11 @@ char *datadir_path(const struct datadir *dir, const char *name)
     return mem_xformat("%s/%s", dir->path, name);
 }
 
+char *datadir_route(const struct datadir *dir, const char *name)
+{
+    return mem_xformat("%s/%s", dir->anchor->route, name);
+}
+
 static enum err_code make_folders(const char *path, struct err *err)
 {
     char *partial = mem_xstrdup(path);
@@ -58,7 +63,7 @@ static enum err_code make_folders(const char *path, struct err *err)
 
 static enum err_code take_lock(struct datadir *dir, struct err *err)
 {
-    char *path = datadir_path(dir, "lock");
+    char *path = datadir_route(dir, "lock");
     enum err_code code = ERR_OK;
     dir->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (dir->lock_fd < 0) {
@@ -130,19 +135,29 @@ enum err_code datadir_read_identity(struct datadir *dir, struct err *err)
     return code;
 }
 
+static enum err_code open_folder(struct datadir *dir, const char *path, struct err *err)
+{
+    enum err_code code = make_folders(path, err);
+    if (code != ERR_OK)
+        return code;
+    dir->anchor = anchor_open(path);
+    if (!dir->anchor)
+        return errno == ENOTDIR || errno == ENOENT ? err_set(err, ERR_INVALID, "\"%s\" is not a folder", path)
+                                                   : err_set_errno(err, errno, "open \"%s\"", path);
+    dir->path = realpath(dir->anchor->name, NULL);
+    if (!dir->path)
+        dir->path = mem_xstrdup(dir->anchor->name);
+    return ERR_OK;
+}
+
 enum err_code datadir_open(struct datadir *dir, const char *path, struct err *err)
 {
     *dir = (struct datadir){.lock_fd = -1};
-    struct stat stat_buffer;
-    enum err_code code = make_folders(path, err);
-    if (code == ERR_OK && (stat(path, &stat_buffer) != 0 || !S_ISDIR(stat_buffer.st_mode)))
-        code = err_set(err, ERR_INVALID, "\"%s\" is not a folder", path);
-    if (code == ERR_OK && !(dir->path = realpath(path, NULL)))
-        code = err_set_errno(err, errno, "resolve \"%s\"", path);
+    enum err_code code = open_folder(dir, path, err);
     if (code == ERR_OK)
         code = take_lock(dir, err);
     if (code == ERR_OK)
-        code = disk_posix_new(dir->path, &dir->disk, err);
+        code = disk_posix_new(dir->anchor->route, &dir->disk, err);
     if (code == ERR_OK)
         code = datadir_read_identity(dir, err);
     if (code != ERR_OK)
@@ -155,8 +170,17 @@ void datadir_close(struct datadir *dir)
     disk_posix_free(dir->disk);
     if (dir->path && dir->lock_fd >= 0)
         close(dir->lock_fd);
+    anchor_close(dir->anchor);
     free(dir->path);
     *dir = (struct datadir){.lock_fd = -1};
+}
+
+struct anchor *datadir_unlock(struct datadir *dir)
+{
+    struct anchor *anchor = dir->anchor;
+    dir->anchor = NULL;
+    datadir_close(dir);
+    return anchor;
 }
 
 /* ---- clearing ---- */
@@ -220,7 +244,7 @@ enum err_code datadir_clear_stores(struct datadir *dir, struct err *err)
     const char *names[] = {"store", "current", "arrival", "verdict"};
     enum err_code code = ERR_OK;
     for (size_t i = 0; code == ERR_OK && i < ARRAY_COUNT(names); i++) {
-        char *path = datadir_path(dir, names[i]);
+        char *path = datadir_route(dir, names[i]);
         code = datadir_remove_tree(path, err);
         free(path);
     }
@@ -278,7 +302,7 @@ enum err_code datadir_set_aside(struct datadir *dir, char **ret_path, struct err
     snprintf(aside, sizeof aside, "aside-%016" PRIx64, dir->identity.member_id);
     *ret_path = datadir_path(dir, aside);
     add_name(&found, mem_xstrdup(WAL));
-    enum err_code code = make_folders(*ret_path, err);
+    enum err_code code = disk_make_folder(dir->disk, aside, err);
     if (code == ERR_OK)
         code = disk_list(dir->disk, "", note_store, &found, err);
     for (size_t i = 0; i < ARRAY_COUNT(rest); i++)

@@ -19,6 +19,9 @@
  * A folder counts as a member's once its identity stands; before that nothing in it was promised to
  * anyone, so a first start that died halfway is cleared and begun again. Any thread, no state kept.
  *
+ * The path is resolved once. All files are opened through that open folder (proto/base/anchor.h), so a member never
+ * touches a folder that is later mounted, moved or linked there.
+ *
  * The small files and the log are reached by the door to the disk alone, so that the simulator can lose what
  * was not synced of them; folder, lock and stores are the system's.
  */
@@ -28,6 +31,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "proto/base/anchor.h"
 #include "proto/base/err.h"
 #include "wal/disk.h"
 
@@ -41,14 +45,16 @@ struct identity {
 };
 
 struct datadir {
-    char *path;                     /* absolute; what messages call it */
+    char *path;                     /* absolute; for messages only: it may lead elsewhere by now */
+    struct anchor *anchor;          /* the folder that was locked; its route opens the files */
     int lock_fd;                    /* -1: not open */
     struct disk *disk;              /* its files: datadir_open's, or (tests) somebody's own */
     bool has_identity;
     struct identity identity;
 };
 
-/* Creates the folder (0700) and its parents as needed, takes the lock, reads the identity. Errors:
+/* Creates the folder (0700) and its parents as needed, takes the lock, reads the identity. path may be the route of an
+ * anchor. Errors:
  *   BUSY      another process holds the lock (text names its process id)
  *   INVALID   the path is no folder
  *   CORRUPT   the identity is damaged or of a format we do not know (text says what to do)
@@ -56,6 +62,8 @@ struct datadir {
 enum err_code datadir_open(struct datadir *dir, const char *path, struct err *err) MUST_USE;
 /* Gives up the lock. Harmless on a zeroed or closed one. */
 void datadir_close(struct datadir *dir);
+/* Does the same, but gives the caller the anchor, so that the same folder can be opened again. NULL: it was not open. */
+struct anchor *datadir_unlock(struct datadir *dir);
 
 /* What datadir_open does last: whose the folder is. Errors: CORRUPT, IO. */
 enum err_code datadir_read_identity(struct datadir *dir, struct err *err) MUST_USE;
@@ -75,8 +83,10 @@ enum err_code datadir_drop_identity(struct datadir *dir, struct err *err) MUST_U
 enum err_code datadir_set_aside(struct datadir *dir, char **ret_path, struct err *err) MUST_USE;
 /* Removes a file, or a folder with all in it; none there is fine. */
 enum err_code datadir_remove_tree(const char *path, struct err *err) MUST_USE;
-/* DATA/name; the caller frees it. */
+/* DATA/name, for messages; the caller frees it. */
 char *datadir_path(const struct datadir *dir, const char *name);
+/* Returns the path that opens name in the locked folder, until datadir_close; the caller frees it. */
+char *datadir_route(const struct datadir *dir, const char *name);
 
 /* Where a member keeps its data when nobody says: /var/lib/concordfs for root, else
  * $XDG_STATE_HOME/concordfs or ~/.local/state/concordfs. The caller frees it; NULL without $HOME. */

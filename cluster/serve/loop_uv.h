@@ -19,7 +19,7 @@ struct member;
 struct uv_loop_s;
 
 struct member_options {
-    const char *data_path;      /* created when it is missing */
+    const char *data_path;      /* created when it is missing; may be the route of an anchor */
     struct start_options start; /* who it is among others, and where it listens */
     int64_t timeo_ms;           /* 0: TIMEO_DEFAULT_MS */
     bool socket;                /* serve DATA/sock */

@@ -130,7 +130,7 @@ static void socket_http(void *context, int fd, struct bytes first, bool is_privi
 
 static enum err_code open_socket(struct member *member, struct err *err)
 {
-    member->socket_path = datadir_path(&member->folder, "sock");
+    member->socket_path = datadir_route(&member->folder, "sock");
     struct socket_options options = {
         .path = member->socket_path,
         .kv = node_kv(member->node),
@@ -255,10 +255,10 @@ enum err_code open_member(struct member *member, const struct member_options *op
     if (code == ERR_OK && opening_is_first(&member->opening))
         code = datadir_clear_stores(&member->folder, err);
     if (code == ERR_OK)
-        code = home_leveldb_new(member->folder.path, &member->home, err);
+        code = home_leveldb_new(member->folder.anchor->route, &member->home, err);
     if (code != ERR_OK)
         return code;
-    preflight_check(member->folder.path, say_warning, member);
+    preflight_check(member->folder.anchor->route, say_warning, member);
     code = open_net(member, err);
     if (code != ERR_OK)
         return code;

@@ -12,7 +12,7 @@ static enum err_code fill(struct opening *opening, FILE *file, struct archive_su
 {
     struct home *home = NULL;
     struct backend *backend = NULL;
-    enum err_code code = home_leveldb_new(opening->options.folder->path, &home, err);
+    enum err_code code = home_leveldb_new(opening->options.folder->anchor->route, &home, err);
     if (!code)
         code = home_open(home, true, &backend, err);
     if (!code)

@@ -625,8 +625,8 @@ enum err_code socket_open(struct socket **ret, struct uv_loop_s *loop,
 {
     int fd = bind_path(options->path);
     if (fd < 0)
-        return err_set(err, ERR_IO, "cannot make the socket \"%s\": %s", options->path,
-                       strerror(errno));
+        return err_set_path(err, ERR_IO, "cannot make the socket \"%s\": %s", options->path,
+                            strerror(errno));
     struct socket *server = mem_xzalloc(sizeof(*server));
     server->options = *options;
     server->path = mem_xstrdup(options->path);
@@ -642,8 +642,8 @@ enum err_code socket_open(struct socket **ret, struct uv_loop_s *loop,
         result = uv_listen((uv_stream_t *)&server->pipe, BACKLOG, on_connection);
     if (result < 0) {
         socket_close(server, ignore_closed, NULL);
-        return err_set(err, ERR_IO, "cannot listen on \"%s\": %s", options->path,
-                       uv_strerror(result));
+        return err_set_path(err, ERR_IO, "cannot listen on \"%s\": %s", options->path,
+                            uv_strerror(result));
     }
     *ret = server;
     return ERR_OK;

@@ -8,6 +8,7 @@
 #include "fs/open/conflict_store.h"
 #include "fs/open/handles.h"
 #include "fs/staging/flat.h"
+#include "proto/base/anchor.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
@@ -199,7 +200,7 @@ static void add_record(struct conflicts *conflicts, const struct conflict_file *
     struct err err;
     if (file->code != ERR_OK) {
         say(conflicts->fs, LOG_LEVEL_WARNING,
-            mem_xformat("the conflict \"%s/%s\" cannot be read: %s", conflicts->folder, file->name,
+            mem_xformat("the conflict \"%s/%s\" cannot be read: %s", anchor_show(conflicts->folder).text, file->name,
                         err_text(file->code)));
         return;
     }
@@ -227,7 +228,7 @@ static void read_folder(struct conflicts *conflicts)
     if (cleaned)
         say(conflicts->fs, LOG_LEVEL_NOTICE,
             mem_xformat("%zu conflicts in \"%s\" were not written to their end, and are removed", cleaned,
-                        conflicts->folder));
+                        anchor_show(conflicts->folder).text));
     if (conflict_store_list(conflicts->folder, &files, &err) != ERR_OK) {
         say(conflicts->fs, LOG_LEVEL_WARNING, mem_xstrdup(err.text));
         return;

@@ -260,7 +260,7 @@ enum err_code conflict_store_read(const char *folder, const char *name, struct c
     *ret = (struct conflict_record){0};
     if (!read_head(fd, ret, &sum) || (ret_content && !read_content(fd, ret, ret_content)))
         code = errno ? fail(err, "read", folder, name)
-                     : err_set(err, ERR_CORRUPT, "\"%s/%s\" is damaged", folder, name);
+                     : err_set_path(err, ERR_CORRUPT, "\"%s/%s\" is damaged", folder, name);
     close(fd);
     if (code != ERR_OK)
         conflict_record_release(ret);

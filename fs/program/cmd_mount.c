@@ -185,7 +185,7 @@ static void unmount(struct mount *mount)
     kernel_unmount(mount->kernel);
     if (mountpoint_clear(mount->mountpoint, &err) != ERR_OK)
         say(mount, LOG_LEVEL_WARNING, err.text);
-    mount_note_end(mount->data_path, mount->mountpoint);
+    mount_note_end(mount->daemon.data->route, mount->mountpoint);
 }
 
 static void set_stop_by(struct mount *mount)
@@ -250,7 +250,7 @@ static enum err_code open_kernel(struct mount *mount, struct err *err)
     enum err_code code = kernel_open(&mount->kernel, &kernel_options, mount->fs, err);
     free(fsname);
     struct err unnoted;
-    if (code == ERR_OK && mount_note_write(mount->data_path, mount->mountpoint, &unnoted) != ERR_OK)
+    if (code == ERR_OK && mount_note_write(mount->daemon.data->route, mount->mountpoint, &unnoted) != ERR_OK)
         say(mount, LOG_LEVEL_WARNING, unnoted.text);
     return code == ERR_OK ? fs_attach(mount->fs, mount->kernel, err) : code;
 }
@@ -258,7 +258,7 @@ static enum err_code open_kernel(struct mount *mount, struct err *err)
 static enum err_code open_all(struct mount *mount, struct err *err)
 {
     struct member_options member_options = {
-        .data_path = mount->data_path, .start = mount->start,
+        .data_path = mount->daemon.data->route, .start = mount->start,
         .timeo_ms = mount->options.fs.timeo_ms, .socket = true, .log = say,
         .progress = progress, .log_context = mount};
     enum err_code code = member_open(&mount->member, &member_options, err);
@@ -268,7 +268,7 @@ static enum err_code open_all(struct mount *mount, struct err *err)
     mount->stop_alarm.fire = on_stop_alarm;
     mount->loop = (struct fs_loop){.set_alarm = set_alarm, .submit = submit_job, .say = say_of_fs};
     mount->options.fs.mountpoint = mount->mountpoint;
-    mount->options.fs.data_path = mount->data_path;
+    mount->options.fs.data_path = mount->daemon.data->route;
     code = fs_open(&mount->fs, &mount->options.fs, member_kv(mount->member), &mount->loop, NULL, err);
     return code == ERR_OK ? open_kernel(mount, err) : code;
 }
@@ -448,14 +448,14 @@ static int mount_with(int (*read_arguments)(struct mount *mount, int argc, char 
         take_member_options(&mount.options, &mount.start);
         enum err_code code = choose_paths(&mount, argv[optind], &err);
         if (code == ERR_OK)
-            code = daemon_try_folder(mount.data_path, &mount.start, &err);
-        mount.daemon.data_path = mount.data_path;
+            code = daemon_try_folder(&mount.daemon, mount.data_path, &mount.start, &err);
         if (code != ERR_OK)
             status = cmd_fail("mount", code, &err);
         else
             status = daemon_run(&mount.daemon, run, &mount);
     }
     mount_options_release(&mount.options);
+    anchor_close(mount.daemon.data);
     free(mount.mountpoint);
     free(mount.data_path);
     return status;

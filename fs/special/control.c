@@ -7,6 +7,7 @@
 #include "fs/open/conflict.h"
 #include "fs/special/stream.h"
 #include "fs/tree/cache.h"
+#include "proto/base/anchor.h"
 #include "proto/base/mem.h"
 #include "proto/status.h"
 
@@ -39,7 +40,7 @@ static void status_text(struct fs *fs, struct buf *ret)
 {
     struct kv_status status;
     kv_status_get(fs->kv, &status);
-    status_format(ret, &status, fs->options.data_path);
+    status_format(ret, &status, fs->options.data_path ? anchor_show(fs->options.data_path).text : NULL);
     buf_append_format(ret, "mount: %s, reads %s, prefix \"%s\"\n", fs->options.mountpoint,
                       fs->options.reads == FS_READS_LOCAL ? "local" : "strict", fs->options.prefix);
     buf_append_format(ret, "requests: %" PRIu64 ", %" PRIu64 " of them refused, %" PRIu32

@@ -5,6 +5,7 @@
 
 #include "fs/tree/fs.h"
 #include "fs/tree/process.h"
+#include "proto/base/anchor.h"
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
@@ -134,7 +135,7 @@ struct spill *share_spill(struct share *share)
     shares->lacks_spill = !shares->spill;
     if (shares->lacks_spill)
         say(shares, mem_xformat("unsaved content stays in memory: no file can be mapped in \"%s\"",
-                                shares->fs->options.data_path));
+                                anchor_show(shares->fs->options.data_path).text));
     return shares->spill;
 }
 

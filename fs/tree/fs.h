@@ -38,7 +38,7 @@ struct fs_options {
     mode_t fmask, dmask;                /* taken from 0666 and 0777 of files without a record */
     uint64_t file_size_max;             /* 0: the cluster's setting; else the smaller counts */
     const char *mountpoint;             /* as the notifier reaches it */
-    const char *data_path;              /* of the member; conflicts are kept in it. NULL: in memory */
+    const char *data_path;              /* route to the data folder (anchor.h), for conflicts. NULL: in memory */
 };
 
 /* Work that may wait for a disk. Embedded in its owner's struct, in flight until done is called. */

@@ -67,7 +67,7 @@ static enum err_code error_of(char *text, const char *what, struct err *err)
     enum err_code code = strstr(text, "Corruption") ? ERR_CORRUPT
                          : is_of_full_disk(text)    ? ERR_NO_SPACE
                                                     : ERR_IO;
-    err_set(err, code, "%s: %s", what, text);
+    err_set_path(err, code, "%s: %s", what, text);
     leveldb_free(text);
     return code;
 }
@@ -173,7 +173,7 @@ static enum err_code folder_lock(const char *folder, int *ret, struct err *err)
     if (fd < 0)
         code = err_set_errno(err, errno, "open '%s'", path);
     else if (flock(fd, LOCK_EX | LOCK_NB) != 0)
-        code = err_set(err, ERR_IO, "the store in '%s' is open in another process", folder);
+        code = err_set_path(err, ERR_IO, "the store in '%s' is open in another process", folder);
     if (code && fd >= 0)
         close(fd);
     free(path);
@@ -264,7 +264,7 @@ static enum err_code leveldb_door_log_current(struct backend *backend, uint64_t 
     uint64_t highest = 0;
     enum err_code code = for_each_log(self->folder, &highest, log_highest, err);
     if (!code && highest == 0)
-        code = err_set(err, ERR_IO, "the store in '%s' has no log file", self->folder);
+        code = err_set_path(err, ERR_IO, "the store in '%s' has no log file", self->folder);
     if (!code)
         *ret = highest;
     return code;
@@ -459,7 +459,7 @@ static enum err_code folder_prepare(const struct backend_leveldb_options *option
     enum err_code code = ERR_OK;
     bool exists = access(current, F_OK) == 0;
     if (!exists && !options->create)
-        code = err_set(err, ERR_NOT_FOUND, "no store in '%s'", options->folder);
+        code = err_set_path(err, ERR_NOT_FOUND, "no store in '%s'", options->folder);
     else if (!exists && mkdir(options->folder, 0700) != 0 && errno != EEXIST)
         code = err_set_errno(err, errno, "make folder '%s'", options->folder);
     free(current);

@@ -17,6 +17,7 @@
 #define LINE_SIZE (PATH_MAX + 128)
 
 static size_t page_size;
+static const char *data_route;
 
 /* Takes a hexadecimal number, and the character behind it. */
 static uintptr_t take_hex(const char **at)
@@ -58,6 +59,22 @@ static bool find_mapping(uintptr_t address, char line[LINE_SIZE])
     return is_found;
 }
 
+/* Opens the table that the kernel calls path. Another folder may be mounted over that path, so the
+ * part below the data folder is opened through the route. */
+static int open_table(const char *path)
+{
+    char name[PATH_MAX];
+    ssize_t size = readlink(data_route, name, sizeof(name));
+    if (size <= 0 || strncmp(path, name, (size_t)size) != 0 || path[size] != '/')
+        return open(path, O_RDONLY | O_CLOEXEC);
+    int folder = open(data_route, O_PATH | O_CLOEXEC);
+    if (folder < 0)
+        return -1;
+    int fd = openat(folder, path + size + 1, O_RDONLY | O_CLOEXEC);
+    close(folder);
+    return fd;
+}
+
 /* Returns an offset before which the table has data blocks only; 0: it cannot be read. A table ends
  * with filter, list of filters, index, and a footer that begins with the offset of that list. The
  * filter has its bits, 4 bytes for each 2 KiB of data, and the size of the bits (LevelDB's
@@ -66,7 +83,7 @@ static uint64_t find_data_end(const char *path)
 {
     enum { FOOTER_SIZE = 48, FILTER_TAIL_SIZE = 10 };
     uint8_t footer[FOOTER_SIZE] = {0}, bits_size[4] = {0};
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int fd = open_table(path);
     if (fd < 0)
         return 0;
     bool is_read = pread(fd, footer, FOOTER_SIZE, lseek(fd, -FOOTER_SIZE, SEEK_END)) == FOOTER_SIZE;
@@ -115,9 +132,10 @@ static void on_fault(int number, siginfo_t *info, void *context)
     errno = saved;
 }
 
-void table_fault_catch(void)
+void table_fault_catch(const char *route)
 {
     struct sigaction action = {.sa_sigaction = on_fault, .sa_flags = SA_SIGINFO};
+    data_route = route;
     page_size = (size_t)sysconf(_SC_PAGESIZE);
     sigaction(SIGBUS, &action, NULL);
 }

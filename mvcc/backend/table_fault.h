@@ -9,7 +9,8 @@
 #define MVCC_TABLE_FAULT_H
 
 /* Installs the handler for the process. It names the table on standard error. Any other SIGBUS
- * still ends the process. */
-void table_fault_catch(void);
+ * still ends the process. route leads to the data folder (proto/base/anchor.h), and is borrowed
+ * while a store is open. */
+void table_fault_catch(const char *route);
 
 #endif

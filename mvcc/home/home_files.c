@@ -166,7 +166,7 @@ enum err_code files_read_at(const char *path, uint64_t offset, void *to, size_t 
         if (got < 0 && errno != EINTR)
             code = files_failed(err, "read", path);
         else if (got == 0)
-            code = err_set(err, ERR_IO, "'%s' is shorter than it was", path);
+            code = err_set_path(err, ERR_IO, "'%s' is shorter than it was", path);
         if (got > 0) {
             place += got;
             offset += (uint64_t)got;

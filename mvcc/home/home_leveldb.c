@@ -151,7 +151,7 @@ static enum err_code pointed(const struct leveldb_home *self, const char *name,
     enum err_code code = files_read(path, &text, err);
     buf_append_u8(&text, 0);
     if (!code && !pointed_parse((const char *)text.data, name, ret_number, ret_id))
-        code = err_set(err, ERR_CORRUPT, "'%s' is damaged: it names no folder of a store", path);
+        code = err_set_path(err, ERR_CORRUPT, "'%s' is damaged: it names no folder of a store", path);
     free(path);
     buf_release(&text);
     return code;
@@ -310,9 +310,9 @@ static enum err_code room_check(struct home *home, const struct home_manifest *m
     enum err_code code = door_room(home, &total, &room, err);
     if (code || room >= need)
         return code;
-    return err_set(err, ERR_NO_SPACE,
-                   "a store of %" PRIu64 " MiB arrives, and '%s' has room for %" PRIu64 " MiB",
-                   need / MIB, self_of(home)->path, room / MIB);
+    return err_set_path(err, ERR_NO_SPACE,
+                        "a store of %" PRIu64 " MiB arrives, and '%s' has room for %" PRIu64 " MiB",
+                        need / MIB, self_of(home)->path, room / MIB);
 }
 
 static enum err_code arrival_start(struct leveldb_home *self, const struct home_manifest *manifest,
@@ -507,7 +507,7 @@ static enum err_code arrival_verify(struct leveldb_home *self, const char *folde
         code = rows_read(backend, err);
     backend_close(backend);
     if (code == ERR_NOT_FOUND)
-        code = err_set(err, ERR_CORRUPT, "what has arrived in '%s' is no store", folder);
+        code = err_set_path(err, ERR_CORRUPT, "what has arrived in '%s' is no store", folder);
     return code;
 }
 
@@ -544,7 +544,7 @@ static enum err_code door_incoming_open(struct home *home, struct backend **ret,
     struct backend_leveldb_options options = {.folder = folder};
     enum err_code code = backend_leveldb_open(ret, &options, err);
     if (code == ERR_NOT_FOUND)
-        code = err_set(err, ERR_CORRUPT, "the store that has arrived in '%s' is gone", folder);
+        code = err_set_path(err, ERR_CORRUPT, "the store that has arrived in '%s' is gone", folder);
     free(folder);
     return code;
 }
@@ -648,8 +648,8 @@ static enum err_code door_reserve(struct home *home, struct err *err)
     if (!reserve_is_whole(path)) {
         code = door_room(home, &total, &room, err);
         if (!code && room < HOME_RESERVE_SIZE + SPACE_LOW)
-            code = err_set(err, ERR_NO_SPACE, "'%s' has too little room to set some aside",
-                           self->path);
+            code = err_set_path(err, ERR_NO_SPACE, "'%s' has too little room to set some aside",
+                                self->path);
         if (!code)
             code = reserve_make(self, path, err);
     }
@@ -715,8 +715,8 @@ static enum err_code current_load(struct leveldb_home *self, struct err *err)
         return code == ERR_NOT_FOUND ? ERR_OK : code;
     code = is_folder(self, number, &is_there, err);
     if (!code && !is_there)
-        code = err_set(err, ERR_CORRUPT, "'%s/" CURRENT "' names the folder store-%" PRIu64
-                       ", which is gone", self->path, number);
+        code = err_set_path(err, ERR_CORRUPT, "'%s/" CURRENT "' names the folder store-%" PRIu64
+                            ", which is gone", self->path, number);
     self->current = number;
     return code;
 }
@@ -747,8 +747,8 @@ static enum err_code verdict_load(struct leveldb_home *self, struct err *err)
     if (number != self->current)
         return remove_in(self, VERDICT, err);
     if (verdict != HOME_CONDEMNED && verdict != HOME_TO_FETCH)
-        return err_set(err, ERR_CORRUPT, "'%s/" VERDICT "' has a verdict that is not known here",
-                       self->path);
+        return err_set_path(err, ERR_CORRUPT, "'%s/" VERDICT "' has a verdict that is not known here",
+                            self->path);
     self->verdict = (enum home_verdict)verdict;
     return ERR_OK;
 }

@@ -102,7 +102,7 @@ static enum err_code current_read(const char *store, struct version *version, st
     struct bytes name = bytes_of(text.data, text.size ? text.size - 1 : 0);
     if (!code && (name.size >= HOME_NAME_SIZE || !is_manifest_name(name) ||
                   text.data[name.size] != '\n'))
-        code = err_set(err, ERR_CORRUPT, "'%s' names no MANIFEST", path);
+        code = err_set_path(err, ERR_CORRUPT, "'%s' names no MANIFEST", path);
     if (!code) {
         memcpy(version->manifest_name, name.data, name.size);
         version->manifest_name[name.size] = '\0';
@@ -144,8 +144,8 @@ static enum err_code link_sized(const char *from, const char *to, uint64_t size,
     if (stat(to, &found) != 0)
         return files_failed(err, "look at", to);
     if ((uint64_t)found.st_size != size)
-        return err_set(err, ERR_CORRUPT, "'%s' has %lld bytes, its MANIFEST says %llu", from,
-                       (long long)found.st_size, (unsigned long long)size);
+        return err_set_path(err, ERR_CORRUPT, "'%s' has %lld bytes, its MANIFEST says %llu", from,
+                            (long long)found.st_size, (unsigned long long)size);
     return ERR_OK;
 }
 
@@ -211,8 +211,8 @@ static enum err_code link_tables(const char *store, struct backend *backend, con
     for (int i = 0; (code == ERR_NOT_FOUND || code == ERR_CORRUPT) && i < TRIES_MAX; i++)
         code = link_once(store, backend, folder, ret, err);
     if (code == ERR_NOT_FOUND)
-        code = err_set(err, ERR_CORRUPT, "the store in '%s' lacks a table that its MANIFEST names",
-                       store);
+        code = err_set_path(err, ERR_CORRUPT, "the store in '%s' lacks a table that its MANIFEST names",
+                            store);
     return code;
 }
 
@@ -240,8 +240,8 @@ enum err_code leveldb_copy_fits(const char *folder, const struct home_manifest *
     struct version version;
     enum err_code code = version_read(folder, &version, err);
     if (!code && !is_whole(&version, manifest))
-        code = err_set(err, ERR_CORRUPT,
-                       "what has arrived in '%s' is not what its MANIFEST names", folder);
+        code = err_set_path(err, ERR_CORRUPT,
+                            "what has arrived in '%s' is not what its MANIFEST names", folder);
     version_release(&version);
     return code;
 }

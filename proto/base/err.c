@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/base/anchor.h"
 #include "proto/base/check.h"
 
 static const struct {
@@ -59,6 +60,27 @@ enum err_code err_set(struct err *err, enum err_code code, const char *format, .
     return code;
 }
 
+static void format_with_paths(struct err *err, const char *format, va_list args)
+    __attribute__((format(printf, 2, 0)));
+
+static void format_with_paths(struct err *err, const char *format, va_list args)
+{
+    vsnprintf(err->text, sizeof err->text, format, args);
+    snprintf(err->text, sizeof err->text, "%.*s", (int)sizeof err->text - 1, anchor_show(err->text).text);
+}
+
+enum err_code err_set_path(struct err *err, enum err_code code, const char *format, ...)
+{
+    if (err) {
+        va_list args;
+        va_start(args, format);
+        format_with_paths(err, format, args);
+        va_end(args);
+        err->code = code;
+    }
+    return code;
+}
+
 static enum err_code code_of_errno(int errnum)
 {
     switch (errnum) {
@@ -80,10 +102,10 @@ enum err_code err_set_errno(struct err *err, int errnum, const char *format, ...
     if (err) {
         va_list args;
         va_start(args, format);
-        int used = vsnprintf(err->text, sizeof err->text, format, args);
+        format_with_paths(err, format, args);
         va_end(args);
-        if (used >= 0 && (size_t)used < sizeof err->text)
-            snprintf(err->text + used, sizeof err->text - (size_t)used, ": %s", strerror(errnum));
+        size_t used = strlen(err->text);
+        snprintf(err->text + used, sizeof err->text - used, ": %s", strerror(errnum));
         err->code = code;
     }
     return code;

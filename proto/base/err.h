@@ -92,7 +92,11 @@ enum grpc_status err_grpc(enum err_code code);
 enum err_code err_set(struct err *err, enum err_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* As err_set for a failed system call: appends ": " and the errno's text. ENOSPC and EDQUOT give
+/* As err_set for a text with paths of files: shows the name of an anchor instead of its route (anchor.h). */
+enum err_code err_set_path(struct err *err, enum err_code code, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* As err_set_path for a failed system call: appends ": " and the errno's text. ENOSPC and EDQUOT give
  * NO_SPACE, ENOENT gives NOT_FOUND, ENOMEM gives NO_MEMORY, everything else IO. */
 enum err_code err_set_errno(struct err *err, int errnum, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

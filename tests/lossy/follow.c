@@ -218,7 +218,12 @@ bool follow_path(int at, const char *path, char *ret)
     char whole[2 * PATH_MAX], base[PATH_MAX];
     if (!root_size || !path)
         return false;
-    if (*path == '/') {
+    int size = 0;
+    if (sscanf(path, "/proc/self/fd/%d%n", &at, &size) == 1) {      /* the route of an anchor */
+        if (!path_of_descriptor(at, base))
+            return false;
+        snprintf(whole, sizeof(whole), "%s%s", base, path + size);
+    } else if (*path == '/') {
         snprintf(whole, sizeof(whole), "%s", path);
     } else {
         if (at == AT_FDCWD ? !getcwd(base, sizeof(base)) : !path_of_descriptor(at, base))
