@@ -8,6 +8,8 @@ libcluster_a_SOURCES += \
 	cluster/host/clock.c cluster/host/clock.h \
 	cluster/host/configured.c cluster/host/configured.h \
 	cluster/host/datadir.c cluster/host/datadir.h \
+	cluster/host/founding.c cluster/host/founding.h \
+	cluster/host/path.c cluster/host/path.h \
 	cluster/host/histogram.h \
 	cluster/host/net_address.c cluster/host/net_address.h \
 	cluster/host/settler.h \

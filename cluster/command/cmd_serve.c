@@ -44,6 +44,11 @@ static void progress(void *context, const char *line)
     daemon_progress(&((struct serve *)context)->daemon, line);
 }
 
+static void announce(void *context, const char *line)
+{
+    daemon_announce(&((struct serve *)context)->daemon, line);
+}
+
 static void stop(struct serve *serve)
 {
     serve->stopping = true;
@@ -120,7 +125,7 @@ static int start(struct serve *serve, const char *data)
     char *path;
     enum err_code code = daemon_choose_folder(data, &path, &err);
     if (code == ERR_OK)
-        code = daemon_try_folder(&serve->daemon, path, &serve->options.start, &err);
+        code = daemon_try_folder(&serve->daemon, path, NULL, &serve->options.start, &err);
     int status = CMD_OK;
     if (code != ERR_OK) {
         status = cmd_fail("serve", code, &err);
@@ -136,7 +141,7 @@ static int start(struct serve *serve, const char *data)
 int cmd_serve(int argc, char **argv)
 {
     struct serve serve = {.daemon = {.command = "serve"},
-                          .options = {.socket = true, .log = say, .progress = progress}};
+                          .options = {.socket = true, .log = say, .progress = progress, .announce = announce}};
     const char *data = NULL;
     int option;
     serve.options.log_context = &serve;

@@ -10,13 +10,15 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cluster/host/founding.h"
 #include "cluster/serve/join_source.h"
 #include "mvcc/backend/table_fault.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 
 #define LOG_SIZE_MAX (1 * MIB)      /* of DATA/log, then it is put aside once */
-#define PROGRESS_MARK 'p'           /* on the pipe: a line follows; any other byte is the status */
+#define PROGRESS_MARK 'p'           /* on the pipe: a line of progress follows */
+#define NOTICE_MARK 'n'             /* a line follows that stays on the terminal; any other byte is the status */
 
 /* ---- what is said ---- */
 
@@ -39,15 +41,27 @@ static void write_pipe(int fd, const void *from, size_t size)
         continue;
 }
 
+/* A line break inside, as a path may have one, would make the parent read the next byte as the status. */
+static void send_line(const struct daemon *daemon, char mark, const char *line)
+{
+    char *message = mem_xformat("%c%.*s\n", mark, (int)strcspn(line, "\n"), line);
+    write_pipe(daemon->ready_fd, message, strlen(message));
+    free(message);
+}
+
+void daemon_announce(const struct daemon *daemon, const char *line)
+{
+    daemon_say(daemon, LOG_LEVEL_NOTICE, line);
+    if (daemon->ready_fd >= 0)
+        send_line(daemon, NOTICE_MARK, line);
+}
+
 void daemon_progress(const struct daemon *daemon, const char *line)
 {
-    if (daemon->ready_fd >= 0) {
-        char *message = mem_xformat("%c%s\n", PROGRESS_MARK, line);
-        write_pipe(daemon->ready_fd, message, strlen(message));
-        free(message);
-    } else if (daemon->foreground) {
+    if (daemon->ready_fd >= 0)
+        send_line(daemon, PROGRESS_MARK, line);
+    else if (daemon->foreground)
         show(line);
-    }
 }
 
 void daemon_tell(struct daemon *daemon, int status, const char *sentence)
@@ -105,7 +119,7 @@ static void read_line(FILE *pipe, char *to, size_t size)
     to[used] = 0;
 }
 
-/* Lines of progress, then a status byte and a sentence. No status: the child died. */
+/* Notices and lines of progress, then a status byte and a sentence. No status: the child died. */
 static int listen_to_child(const struct daemon *daemon, FILE *pipe)
 {
     char line[ERR_TEXT_SIZE + 1];
@@ -113,11 +127,13 @@ static int listen_to_child(const struct daemon *daemon, FILE *pipe)
     bool shown = false;
     while (status < 0 && (kind = getc(pipe)) != EOF) {
         bool is_progress = kind == PROGRESS_MARK;
-        if (!is_progress)
+        if (!is_progress && kind != NOTICE_MARK)
             status = kind;
         read_line(pipe, line, sizeof(line));
         if (is_progress)
             show(line);
+        else if (kind == NOTICE_MARK)
+            log_write(LOG_LEVEL_NOTICE, false, line);
         shown |= is_progress;
     }
     if (shown && isatty(STDERR_FILENO))
@@ -228,16 +244,20 @@ static void log_refusal(const struct datadir *folder, const char *text)
     free(path);
 }
 
-enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path, struct start_options *options,
-                                struct err *err)
+enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path, const char *mountpoint,
+                                struct start_options *options, struct err *err)
 {
     struct datadir folder = {.lock_fd = -1};
     struct start *start = mem_xzalloc(sizeof *start);
-    enum err_code code = datadir_open(&folder, data_path, err);
+    enum err_code code = founding_check_disk(data_path, err);
+    if (code == ERR_OK)
+        code = datadir_open(&folder, data_path, err);
     if (code == ERR_OK && !folder.has_identity && options->join)
         code = join_source_read(options, err);
     if (code == ERR_OK)
         code = start_decide(start, options, &folder, err);
+    if (code == ERR_OK && start_founds_cluster(start))
+        code = founding_check(&folder, mountpoint, err);
     if (code == ERR_OK)
         code = try_access(start, err);
     if (code != ERR_OK && folder.has_identity)

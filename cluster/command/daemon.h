@@ -26,6 +26,8 @@ int daemon_run(struct daemon *daemon, int (*run)(void *context), void *context);
 
 /* A line for the operator: on standard error, or with the time in DATA/log. */
 void daemon_say(const struct daemon *daemon, enum log_level level, const char *line);
+/* Logs a line, and also prints it on standard error of the command that waits. */
+void daemon_announce(const struct daemon *daemon, const char *line);
 /* How far it is: on the terminal of whoever waits. */
 void daemon_progress(const struct daemon *daemon, const char *line);
 /* It serves (CMD_OK), or ends with that status and sentence: the parent goes. Once; later calls are passed
@@ -94,9 +96,10 @@ bool daemon_take_option(int option, const char *value, struct start_options *ret
     "      --peer LIST        also look for these members there, in this run: NAME=H:P,...\n"
 
 /* The folder exists and is free, and the options fit it: refused while the user listens. An invitation that --join names is
- * read, if the folder is nobody's yet. Sets daemon->data, so that the daemon uses the folder that was checked. */
-enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path, struct start_options *options,
-                                struct err *err) MUST_USE;
+ * read, if the folder is nobody's yet. Sets daemon->data, so that the daemon uses the folder that was checked. Refuses
+ * what founding.h lists; mountpoint may be NULL. */
+enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path, const char *mountpoint,
+                                struct start_options *options, struct err *err) MUST_USE;
 /* Chooses the data folder: named, or the default one if that is NULL. *ret_path is absolute, in memory that the caller
  * frees. INVALID: it is empty (an unset variable of a script, which would mean the working directory), or there is no
  * default. */

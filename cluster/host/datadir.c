@@ -113,6 +113,14 @@ static enum err_code identity_parse(const char *text, const char *path, struct i
     return ERR_OK;
 }
 
+bool datadir_may_have_identity(const char *path)
+{
+    char *file = mem_xformat("%s/" IDENTITY, path);
+    bool may_exist = access(file, F_OK) == 0 || errno != ENOENT;
+    free(file);
+    return may_exist;
+}
+
 enum err_code datadir_read_identity(struct datadir *dir, struct err *err)
 {
     char *path = datadir_path(dir, IDENTITY), *text = NULL;

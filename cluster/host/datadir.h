@@ -6,6 +6,7 @@
  *   DATA/generations  which folder each other member has (cluster/membership/generations.h)
  *   DATA/options    text: where it listens and is reached, whether it stays a learner (cluster/start/start.h)
  *   DATA/joining    text: what a member that is yet to join asks for, until its identity stands
+ *   DATA/restoring  a restore has begun and not finished (cluster/host/founding.h)
  *   DATA/former     text: the cluster that a recovery has replaced (cluster/member/rollback/former.h)
  *   DATA/aside-ID/  the data folder of the member that this host was before it joined again
  *   DATA/wal/       the log
@@ -65,6 +66,8 @@ void datadir_close(struct datadir *dir);
 /* Does the same, but gives the caller the anchor, so that the same folder can be opened again. NULL: it was not open. */
 struct anchor *datadir_unlock(struct datadir *dir);
 
+/* Returns true unless the folder at path certainly has no identity. Creates and locks nothing. */
+bool datadir_may_have_identity(const char *path);
 /* What datadir_open does last: whose the folder is. Errors: CORRUPT, IO. */
 enum err_code datadir_read_identity(struct datadir *dir, struct err *err) MUST_USE;
 /* Removes what an unfinished first start left of the log and of what it knew of others. Only without an

@@ -30,6 +30,8 @@ struct member_options {
     void (*log)(void *context, enum log_level level, const char *line);
     /* How far a joiner is, about once a second, for a terminal. NULL: nobody looks. */
     void (*progress)(void *context, const char *line);
+    /* The line that reports a new cluster, from member_open. NULL: it is not reported. */
+    void (*announce)(void *context, const char *line);
     void *log_context;
 };
 

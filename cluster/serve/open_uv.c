@@ -244,6 +244,20 @@ static enum err_code open_net(struct member *member, struct err *err)
 
 /* ---- all of it ---- */
 
+/* The cluster exists once the identity does, even if the rest of the start fails. */
+static void announce_founding(const struct member *member, const struct member_options *options)
+{
+    const struct start *start = &member->opening.start;
+    if (!options->announce || !start_founds_cluster(start) || !member->folder.has_identity)
+        return;
+    const char *data = member->folder.anchor->name;
+    char *line = start->kind == START_ALONE
+                     ? mem_xformat("created a new cluster of one member, data in \"%s\"", data)
+                     : mem_xformat("creating a new cluster of %zu members, data in \"%s\"", start->first.count, data);
+    options->announce(options->log_context, line);
+    free(line);
+}
+
 enum err_code open_member(struct member *member, const struct member_options *options,
                           struct err *err)
 {
@@ -269,6 +283,7 @@ enum err_code open_member(struct member *member, const struct member_options *op
         return code;
     ask(member);
     code = finish(member, options, err);
+    announce_founding(member, options);
     if (code != ERR_OK)
         return code;
     opening_begin_arrival(&member->opening, member->node, &member->arrival);

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "cluster/host/founding.h"
 #include "cluster/start/opening.h"
 #include "cluster/start/own_key.h"
 #include "proto/base/mem.h"
@@ -36,7 +37,9 @@ static enum err_code restore(struct datadir *folder, FILE *file, const char *nam
                                       .level = LEVEL_KNOWN};
     struct own_key key;
     struct err ignored;
-    enum err_code code = opening_begin(opening, &options, err);
+    enum err_code code = founding_begin_restore(folder, err);
+    if (!code)
+        code = opening_begin(opening, &options, err);
     if (!code && opening->start.kind != START_ALONE)
         code = err_set(err, ERR_EXISTS,
                        "\"%s\" has begun to join a cluster; name a new folder with --data",
@@ -47,6 +50,8 @@ static enum err_code restore(struct datadir *folder, FILE *file, const char *nam
         code = own_key_open(&key, &opening->start, folder, err);
     if (!code)
         code = fill(opening, file, ret, err);
+    if (!code)
+        founding_end_restore(folder);
     if (code == ERR_CORRUPT || code == ERR_NO_SPACE)
         (void)!datadir_clear_stores(folder, &ignored);
     free(opening);
@@ -57,7 +62,9 @@ enum err_code restoring_run(FILE *file, const char *data_path, const char *name,
                             struct archive_summary *ret, struct err *err)
 {
     struct datadir folder = {.lock_fd = -1};
-    enum err_code code = datadir_open(&folder, data_path, err);
+    enum err_code code = founding_check_disk(data_path, err);
+    if (!code)
+        code = datadir_open(&folder, data_path, err);
     if (!code && folder.has_identity)
         code = err_set(err, ERR_EXISTS,
                        "\"%s\" has the data of member \"%s\"; name a new folder with --data",

@@ -91,6 +91,10 @@ static inline void start_leave(struct start *start, const struct identity *ident
 /* The identity stands: nobody joins any more. */
 enum err_code start_joined(const struct datadir *folder, struct err *err) MUST_USE;
 
+static inline bool start_founds_cluster(const struct start *start)
+{
+    return start->kind == START_ALONE || start->kind == START_FORM;
+}
 /* Returns true if an address that this host does not have is waited for: the network may not be up yet. A new one may be a
  * mistake, and is refused. */
 static inline bool start_waits_for_addresses(const struct start *start)

@@ -18,6 +18,7 @@
 #include "cluster/command/cmd.h"
 #include "cluster/command/daemon.h"
 #include "cluster/host/datadir.h"
+#include "cluster/host/path.h"
 #include "cluster/serve/loop_uv.h"
 #include "fs/kernel/notify.h"
 #include "fs/open/handle.h"
@@ -62,6 +63,11 @@ static void say(void *context, enum log_level level, const char *line)
 static void progress(void *context, const char *line)
 {
     daemon_progress(&((struct mount *)context)->daemon, line);
+}
+
+static void announce(void *context, const char *line)
+{
+    daemon_announce(&((struct mount *)context)->daemon, line);
 }
 
 /* ---- the loop of a mount ---- */
@@ -260,7 +266,7 @@ static enum err_code open_all(struct mount *mount, struct err *err)
     struct member_options member_options = {
         .data_path = mount->daemon.data->route, .start = mount->start,
         .timeo_ms = mount->options.fs.timeo_ms, .socket = true, .log = say,
-        .progress = progress, .log_context = mount};
+        .progress = progress, .announce = announce, .log_context = mount};
     enum err_code code = member_open(&mount->member, &member_options, err);
     if (code != ERR_OK)
         return code;
@@ -402,7 +408,7 @@ static enum err_code choose_paths(struct mount *mount, const char *directory, st
         code = mount_note_let_go(mount->data_path, err);
     if (code == ERR_OK)
         code = mountpoint_prepare(directory, &mount->mountpoint, err);
-    if (code == ERR_OK && mountpoint_holds(mount->mountpoint, mount->data_path))
+    if (code == ERR_OK && path_is_within(mount->data_path, mount->mountpoint))
         code = err_set(err, ERR_INVALID, "the data folder \"%s\" lies in its own mount \"%s\"",
                        mount->data_path, mount->mountpoint);
     return code;
@@ -437,6 +443,13 @@ static int parse_for_helper(struct mount *mount, int argc, char **argv, bool *re
     return CMD_OK;
 }
 
+/* Returns the mount point that may belong to a configured member. NULL: mount(8) runs a line of fstab for an ordinary user,
+ * whose default data folder is not the one that the line has for root. */
+static const char *claimed_mountpoint(const struct mount *mount)
+{
+    return mount->daemon.keeps_group && geteuid() != 0 ? NULL : mount->mountpoint;
+}
+
 static int mount_with(int (*read_arguments)(struct mount *mount, int argc, char **argv, bool *ret_done), int argc, char **argv)
 {
     struct mount mount = {.daemon = {.command = "mount", .ready_fd = -1}};
@@ -448,7 +461,7 @@ static int mount_with(int (*read_arguments)(struct mount *mount, int argc, char 
         take_member_options(&mount.options, &mount.start);
         enum err_code code = choose_paths(&mount, argv[optind], &err);
         if (code == ERR_OK)
-            code = daemon_try_folder(&mount.daemon, mount.data_path, &mount.start, &err);
+            code = daemon_try_folder(&mount.daemon, mount.data_path, claimed_mountpoint(&mount), &mount.start, &err);
         if (code != ERR_OK)
             status = cmd_fail("mount", code, &err);
         else

@@ -79,38 +79,6 @@ bool mountpoint_is_ours(const char *path)
 
 /* ---- paths ---- */
 
-/* As realpath, of a path whose last names may be missing. The caller frees it; NULL: too long. */
-static char *resolve(const char *path)
-{
-    char *head = mem_xstrdup(path), *rest = mem_xstrdup(""), *real;
-    while (!(real = realpath(*head ? head : "/", NULL))) {
-        char *slash = strrchr(head, '/');
-        char *longer = mem_xformat("/%s%s", slash ? slash + 1 : head, rest);
-        free(rest);
-        rest = longer;
-        if (slash) {
-            *slash = 0;
-            continue;
-        }
-        real = realpath(".", NULL);
-        break;
-    }
-    char *whole = real ? mem_xformat("%s%s", strcmp(real, "/") ? real : "", rest) : NULL;
-    free(real);
-    free(head);
-    free(rest);
-    return whole;
-}
-
-bool mountpoint_holds(const char *folder, const char *path)
-{
-    char *real = resolve(path);
-    size_t size = strlen(folder);
-    bool holds = real && strncmp(real, folder, size) == 0 && (real[size] == '/' || real[size] == 0);
-    free(real);
-    return holds;
-}
-
 /* The absolute path of something that cannot be looked into: its parent's, and its name. */
 static char *resolve_dead(const char *path)
 {

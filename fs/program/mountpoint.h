@@ -11,9 +11,6 @@
  * INVALID no folder; EXISTS a live mount of ours is there. */
 enum err_code mountpoint_prepare(const char *path, char **ret_path, struct err *err) MUST_USE;
 
-/* Whether path, which need not exist yet, lies in folder (an absolute path without links) or is it. */
-bool mountpoint_holds(const char *folder, const char *path);
-
 /* Whether a filesystem of ours is mounted on this absolute path (in /proc/self/mountinfo). */
 bool mountpoint_is_ours(const char *path);
 /* Likewise, and the minor number of its device. */

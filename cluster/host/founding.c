@@ -1,0 +1,147 @@
+#include "cluster/host/founding.h"
+
+#include <limits.h>
+#include <mntent.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cluster/host/configured.h"
+#include "cluster/host/path.h"
+#include "cluster/host/textfile.h"
+#include "proto/base/mem.h"
+
+#define FSTAB "/etc/fstab"
+#define MOUNTS "/proc/self/mounts"
+#define RESTORING "restoring"
+
+/* ---- the disk ---- */
+
+/* Returns the mount point of the first line of the table at file that matches path, or NULL. The
+ * caller frees it. */
+static char *find_line(const char *file,
+                       bool (*matches)(const struct mntent *line, const char *path),
+                       const char *path)
+{
+    FILE *table = setmntent(file, "re");
+    if (!table)
+        return NULL;
+    struct mntent line;
+    char strings[4 * PATH_MAX], *found = NULL;
+    while (!found && getmntent_r(table, &line, strings, sizeof(strings)))
+        if (matches(&line, path))
+            found = mem_xstrdup(line.mnt_dir);
+    endmntent(table);
+    return found;
+}
+
+static bool is_mount_on(const struct mntent *line, const char *path)
+{
+    return strcmp(line->mnt_dir, path) == 0;
+}
+
+static bool is_mounted(const char *path)
+{
+    char *found = find_line(MOUNTS, is_mount_on, path);
+    bool is_found = found != NULL;
+    free(found);
+    return is_found;
+}
+
+/* Resolves only mount points that are not in the table as written, because a path through an
+ * unreachable network filesystem would block. The root is not in the table of a chroot. */
+static bool is_missing_disk_of(const struct mntent *line, const char *path)
+{
+    if (line->mnt_dir[0] != '/' || strcmp(line->mnt_type, MNTTYPE_SWAP) == 0 ||
+        strcmp(line->mnt_type, MNTTYPE_IGNORE) == 0 || is_mounted(line->mnt_dir) ||
+        !path_is_within(path, line->mnt_dir))
+        return false;
+    char *real = realpath(line->mnt_dir, NULL);
+    bool is_missing = !real || (strcmp(real, "/") != 0 && !is_mounted(real));
+    free(real);
+    return is_missing;
+}
+
+enum err_code founding_check_disk(const char *path, struct err *err)
+{
+    if (datadir_may_have_identity(path) || access(MOUNTS, R_OK) != 0)
+        return ERR_OK;
+    char *missing = find_line(FSTAB, is_missing_disk_of, path);
+    if (!missing)
+        return ERR_OK;
+    err_set(err, ERR_INVALID,
+            "\"%s\" is in " FSTAB " but not mounted, and the data folder \"%s\" is on it: mount it "
+                                  "first (in fstab: x-systemd.requires-mounts-for=%s)",
+            missing, path, missing);
+    free(missing);
+    return ERR_INVALID;
+}
+
+/* ---- the mount point ---- */
+
+/* Returns a member that is configured for mountpoint, or NULL if there is none or one of them has
+ * the data folder data. */
+static const struct configured_member *find_other_owner(const struct configured *configured,
+                                                        const char *mountpoint, const char *data)
+{
+    const struct configured_member *owner = NULL;
+    for (size_t i = 0; i < configured->count; i++) {
+        const struct configured_member *member = &configured->members[i];
+        if (!member->mountpoint || !path_is_same(member->mountpoint, mountpoint))
+            continue;
+        if (path_is_same(member->data, data))
+            return NULL;
+        owner = member;
+    }
+    return owner;
+}
+
+static enum err_code check_mountpoint(const char *mountpoint, const char *data, struct err *err)
+{
+    struct configured configured;
+    configured_read(&configured);
+    const struct configured_member *owner = find_other_owner(&configured, mountpoint, data);
+    enum err_code code = ERR_OK;
+    if (owner)
+        code = err_set(err, ERR_INVALID,
+                       "\"%s\" belongs to the member in %s, so no cluster is created for it: start "
+                       "that member (--data %s), or choose another mount point",
+                       mountpoint, owner->source, owner->data);
+    configured_release(&configured);
+    return code;
+}
+
+/* ---- restores ---- */
+
+enum err_code founding_begin_restore(const struct datadir *folder, struct err *err)
+{
+    struct disk_file *file = NULL;
+    enum err_code code = disk_open(folder->disk, RESTORING, DISK_CREATE, 0, &file, NULL, err);
+    disk_close(folder->disk, file);
+    return code == ERR_OK || code == ERR_EXISTS ? disk_sync_folder(folder->disk, "", err) : code;
+}
+
+void founding_end_restore(const struct datadir *folder)
+{
+    struct err ignored;
+    (void)!textfile_remove(folder->disk, RESTORING, &ignored);
+}
+
+static bool has_unfinished_restore(const struct datadir *folder)
+{
+    char *route = datadir_route(folder, RESTORING);
+    bool exists = access(route, F_OK) == 0;
+    free(route);
+    return exists;
+}
+
+enum err_code founding_check(const struct datadir *folder, const char *mountpoint, struct err *err)
+{
+    if (has_unfinished_restore(folder))
+        return err_set(err, ERR_INVALID,
+                       "a restore into \"%s\" did not finish: run \"concordfs snapshot restore\" "
+                       "again, or empty the folder to create an empty cluster",
+                       folder->path);
+    return mountpoint ? check_mountpoint(mountpoint, folder->path, err) : ERR_OK;
+}

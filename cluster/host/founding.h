@@ -1,0 +1,28 @@
+/* Checks that keep a start from founding a cluster by accident. A start on an empty data folder
+ * founds one, and programs would then save into an empty cluster instead of the real one. It is
+ * refused:
+ *
+ *   - below a mount point of fstab whose filesystem is not mounted yet;
+ *   - in a folder where a restore has failed or was interrupted;
+ *   - for a mount point that is configured with another data folder (configured.h).
+ *
+ * Each refusal is INVALID, and its text says what to do. Blocking; any thread.
+ */
+#ifndef CLUSTER_FOUNDING_H
+#define CLUSTER_FOUNDING_H
+
+#include "cluster/host/datadir.h"
+
+/* Refuses a new data folder at path whose disk is not mounted, also for a join or a restore: the
+ * disk would hide it. Call this before datadir_open, which creates the folder. */
+enum err_code founding_check_disk(const char *path, struct err *err) MUST_USE;
+/* Checks that a cluster may be founded in folder, for a mount on mountpoint unless that is NULL. */
+enum err_code founding_check(const struct datadir *folder, const char *mountpoint,
+                             struct err *err) MUST_USE;
+
+/* Marks the folder durably, before a restore changes anything. Errors: IO, NO_SPACE. */
+enum err_code founding_begin_restore(const struct datadir *folder, struct err *err) MUST_USE;
+/* Removes the mark. One that stays has no effect, because the folder has its identity. */
+void founding_end_restore(const struct datadir *folder);
+
+#endif

@@ -1,0 +1,46 @@
+#include "cluster/host/path.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base/mem.h"
+
+/* Works as realpath, but the last components may be missing, and the root is the empty string. The
+ * caller frees the result; NULL: too long. */
+static char *resolve(const char *path)
+{
+    char *head = mem_xstrdup(path), *rest = mem_xstrdup(""), *real;
+    while (!(real = realpath(*head ? head : "/", NULL))) {
+        char *slash = strrchr(head, '/');
+        char *longer = mem_xformat("/%s%s", slash ? slash + 1 : head, rest);
+        free(rest);
+        rest = longer;
+        if (slash) {
+            *slash = 0;
+            continue;
+        }
+        real = realpath(".", NULL);
+        break;
+    }
+    char *whole = real ? mem_xformat("%s%s", strcmp(real, "/") ? real : "", rest) : NULL;
+    free(real);
+    free(head);
+    free(rest);
+    return whole;
+}
+
+bool path_is_within(const char *path, const char *folder)
+{
+    char *inner = resolve(path), *outer = resolve(folder);
+    size_t size = outer ? strlen(outer) : 0;
+    bool is_within = inner && outer && strncmp(inner, outer, size) == 0 &&
+                     (inner[size] == '/' || inner[size] == 0);
+    free(inner);
+    free(outer);
+    return is_within;
+}
+
+bool path_is_same(const char *one, const char *other)
+{
+    return path_is_within(one, other) && path_is_within(other, one);
+}
