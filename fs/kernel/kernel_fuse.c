@@ -9,6 +9,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
@@ -723,20 +724,18 @@ void kernel_unmount(struct kernel *kernel)
     fuse_session_unmount(door->session);
 }
 
-/* /sys/fs/fuse/connections/N/abort, where N is the minor of the mount's device. */
 void kernel_abort(struct kernel *kernel)
 {
     struct kernel_fuse *door = container_of(kernel, struct kernel_fuse, kernel);
-    if (!door->mounted || door->device == 0)
+    if (!door->mounted)
         return;
-    char path[64];
-    snprintf(path, sizeof(path), "/sys/fs/fuse/connections/%u/abort", minor(door->device));
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
-    if (fd < 0)
-        return;
-    ssize_t written = write(fd, "1", 1);
-    (void)written;
-    close(fd);
+    door->mounted = false;
+    /* Closing the device is not enough while a thread of ours is blocked in a write to it. If the connection has ended
+     * already, its number may belong to another mount by now. */
+    if (door->device != 0 && poll(&(struct pollfd){.fd = kernel_fd(kernel)}, 1, 0) == 0)
+        (void)remount_abort(door->options.mountpoint, minor(door->device));
+    disconnect(kernel);
+    fuse_session_unmount(door->session);
 }
 
 void kernel_close(struct kernel *kernel)

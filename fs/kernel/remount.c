@@ -5,7 +5,9 @@
 #include <pthread.h>
 #include <sched.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <sys/mount.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -29,6 +31,42 @@ bool remount_is_dead(const char *path)
     struct statvfs probe; /* stat may be answered from what the kernel remembers */
     /* ECONNABORTED: it died while this request was waiting for it. */
     return statvfs(path, &probe) != 0 && (errno == ENOTCONN || errno == ECONNABORTED);
+}
+
+/* ---- aborting ---- */
+
+static bool abort_by_fusectl(unsigned device)
+{
+    char path[64];
+    snprintf(path, sizeof(path), "/sys/fs/fuse/connections/%u/abort", device);
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    bool is_done = write(fd, "1", 1) == 1;
+    close(fd);
+    return is_done;
+}
+
+/* A forced unmount aborts the connection first, and then fails because root keeps the mount busy.
+ * None of these calls sends a request to the mount. */
+static bool abort_by_force(const char *mountpoint, unsigned device)
+{
+    int root = open(mountpoint, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    if (root < 0)
+        return false;
+    char path[32];
+    snprintf(path, sizeof(path), "/proc/self/fd/%d", root);
+    struct statx found;
+    bool is_done = statx(root, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE, &found) == 0 &&
+                   found.stx_dev_major == 0 && found.stx_dev_minor == device &&
+                   umount2(path, MNT_FORCE) != 0 && errno == EBUSY;
+    close(root);
+    return is_done;
+}
+
+bool remount_abort(const char *mountpoint, unsigned device)
+{
+    return abort_by_fusectl(device) || abort_by_force(mountpoint, device);
 }
 
 /* ---- a mount that stands nowhere ---- */

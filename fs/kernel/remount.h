@@ -17,6 +17,10 @@
 /* Whether the daemon of the mount at path has died. */
 bool remount_is_dead(const char *path);
 
+/* Makes the mount at mountpoint a dead one without unmounting it: all its requests fail, including
+ * those that are waiting. device is its minor number. Returns false if the system refuses. */
+bool remount_abort(const char *mountpoint, unsigned device);
+
 /* Replaces the dead mount at mountpoint, an absolute path. do_mount(context) mounts there and
  * returns 0 if it did. It runs on another thread, in a mount namespace where the dead mount is
  * gone. False: it failed, or the system refuses (no CAP_SYS_ADMIN, Linux before 5.2); the dead

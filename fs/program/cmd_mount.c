@@ -47,7 +47,9 @@ struct mount {
     struct member_poll poll;
     struct member_alarm alarm, stop_alarm;
     struct kv_request first;    /* tells that the mount serves */
-    bool polling, stopping, unmounted;
+    unsigned device;            /* minor number of the mount */
+    bool polling, stopping, disconnected;
+    bool unmounts;              /* the stop was requested; otherwise a dead mount stays */
     bool fs_has_ended;          /* jobs that end later are nobody's */
     int64_t stop_by_ms;
     uint32_t saves;             /* that were running when stop_by_ms was set */
@@ -72,7 +74,7 @@ static void announce(void *context, const char *line)
 
 /* ---- the loop of a mount ---- */
 
-static void mount_stop(struct mount *mount);
+static void mount_stop(struct mount *mount, bool unmounts);
 
 static void on_alarm(struct member_alarm *alarm)
 {
@@ -124,17 +126,23 @@ static void stop_polling(struct mount *mount)
     mount->polling = false;
 }
 
+static bool is_mounted(const struct mount *mount)
+{
+    unsigned device;
+    return mountpoint_device(mount->mountpoint, &device) && device == mount->device;
+}
+
 static void on_readable(struct member_poll *poll)
 {
     struct mount *mount = container_of(poll, struct mount, poll);
     if (!kernel_readable(mount->kernel))
-        mount_stop(mount);                      /* unmounted from outside */
+        mount_stop(mount, !is_mounted(mount));  /* unmounted from outside, or only aborted */
 }
 
 static void on_signal(void *context, int number)
 {
     (void)number;
-    mount_stop(context);
+    mount_stop(context, true);
 }
 
 /* The notifier is done on its own thread; who waits for it lives on the loop's. */
@@ -151,7 +159,7 @@ static void on_settled(void *context)
     free(settling);
 }
 
-static void on_asked_to_stop(void *context) { mount_stop(context); }
+static void on_asked_to_stop(void *context) { mount_stop(context, true); }
 
 static void settle(const struct mount *mount, bool watchers, void (*settled)(void *argument), void *argument)
 {
@@ -182,15 +190,24 @@ static bool is_told(void *context)
 
 /* ---- stopping: no new request, save what is staged, unmount, then the member ---- */
 
-static void unmount(struct mount *mount)
+/* Unless the stop was requested, the mount stays and gives errors, so that no program saves into the bare folder. */
+static void disconnect(struct mount *mount)
 {
     struct err err;
-    if (!mount->kernel || mount->unmounted)
+    if (!mount->kernel || mount->disconnected)
         return;
-    mount->unmounted = true;
-    kernel_unmount(mount->kernel);
-    if (mountpoint_clear(mount->mountpoint, &err) != ERR_OK)
-        say(mount, LOG_LEVEL_WARNING, err.text);
+    mount->disconnected = true;
+    if (mount->unmounts) {
+        kernel_unmount(mount->kernel);
+        if (mountpoint_clear(mount->mountpoint, &err) != ERR_OK)
+            say(mount, LOG_LEVEL_WARNING, err.text);
+    } else {
+        kernel_abort(mount->kernel);
+        char *line = mem_xformat("\"%s\" gives errors until it is mounted again; \"concordfs umount %s\" removes the mount",
+                                 mount->mountpoint, mount->mountpoint);
+        daemon_announce(&mount->daemon, line);
+        free(line);
+    }
     mount_note_end(mount->daemon.data->route, mount->mountpoint);
 }
 
@@ -209,12 +226,13 @@ static void on_stop_alarm(struct member_alarm *alarm)
         member_alarm_set(mount->member, alarm, STOP_LOOK_MS);
         return;
     }
-    unmount(mount);
+    disconnect(mount);
     member_stop(mount->member);
 }
 
-static void mount_stop(struct mount *mount)
+static void mount_stop(struct mount *mount, bool unmounts)
 {
+    mount->unmounts |= unmounts;
     if (mount->stopping)
         return;
     mount->stopping = true;
@@ -245,6 +263,10 @@ static void on_first_answer(struct kv_request *request, enum err_code code)
 static enum err_code open_kernel(struct mount *mount, struct err *err)
 {
     const struct mount_options *options = &mount->options;
+    /* Root replaces a dead mount in kernel_open. The helper that mounts for other users needs a free folder. */
+    enum err_code code = geteuid() == 0 ? ERR_OK : mountpoint_clear(mount->mountpoint, err);
+    if (code != ERR_OK)
+        return code;
     char *fsname = mem_xformat("concordfs:%s", options->fs.prefix);
     struct kernel_options kernel_options = {
         .mountpoint = mount->mountpoint, .fsname = fsname, .allow_other = options->allow_other,
@@ -253,12 +275,15 @@ static enum err_code open_kernel(struct mount *mount, struct err *err)
         .readdirplus = options->fs.reads == FS_READS_LOCAL || fs_status(mount->fs)->alone,
         .cache_symlinks = options->fs.read_only, .no_exec = options->no_exec, .is_sync = options->is_sync,
         .debug = options->debug};
-    enum err_code code = kernel_open(&mount->kernel, &kernel_options, mount->fs, err);
+    code = kernel_open(&mount->kernel, &kernel_options, mount->fs, err);
     free(fsname);
+    if (code != ERR_OK)
+        return code;
     struct err unnoted;
-    if (code == ERR_OK && mount_note_write(mount->daemon.data->route, mount->mountpoint, &unnoted) != ERR_OK)
+    (void)mountpoint_device(mount->mountpoint, &mount->device);
+    if (mount_note_write(mount->daemon.data->route, mount->mountpoint, &unnoted) != ERR_OK)
         say(mount, LOG_LEVEL_WARNING, unnoted.text);
-    return code == ERR_OK ? fs_attach(mount->fs, mount->kernel, err) : code;
+    return fs_attach(mount->fs, mount->kernel, err);
 }
 
 static enum err_code open_all(struct mount *mount, struct err *err)
@@ -282,13 +307,11 @@ static enum err_code open_all(struct mount *mount, struct err *err)
 static void close_all(struct mount *mount, enum err_code ended)
 {
     struct err err = {0};
-    stop_polling(mount);
     kv_request_release(&mount->first);
     if (mount->member && mount->fs) {
         member_alarm_stop(mount->member, &mount->alarm);
         member_alarm_stop(mount->member, &mount->stop_alarm);
     }
-    unmount(mount);
     if (mount->fs && fs_is_idle(mount->fs))     /* else the process takes it along */
         fs_close(mount->fs);
     mount->fs_has_ended = true;
@@ -325,6 +348,8 @@ static int run(void *context)
     enum err_code code = open_all(mount, &err);
     if (code == ERR_OK)
         code = serve(mount, &err);
+    stop_polling(mount);
+    disconnect(mount);
     if (code != ERR_OK)
         say(mount, LOG_LEVEL_ERROR, err.text);
     daemon_tell(&mount->daemon, daemon_exit(code), code != ERR_OK ? err.text : NULL);

@@ -6,10 +6,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mount.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "fs/kernel/remount.h"
 #include "fs/program/mountpoint.h"
 #include "fs/tree/process.h"
 #include "proto/base/limits.h"
@@ -83,27 +83,10 @@ char *mount_note_find(const char *data)
 
 /* ---- breaking ---- */
 
-static bool abort_connection(unsigned device)
-{
-    char path[64];
-    snprintf(path, sizeof(path), "/sys/fs/fuse/connections/%u/abort", device);
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
-    bool done = fd >= 0 && write(fd, "1", 1) == 1;
-    if (fd >= 0)
-        close(fd);
-    return done;
-}
-
 static bool is_mounted(const struct note *note)
 {
     unsigned device = 0;
     return mountpoint_device(note->mountpoint, &device) && device == note->device;
-}
-
-/* Where fusectl is not mounted. Looking the path up asks the mount nothing. */
-static bool unmount_by_force(const struct note *note)
-{
-    return is_mounted(note) && umount2(note->mountpoint, MNT_FORCE | MNT_DETACH | UMOUNT_NOFOLLOW) == 0;
 }
 
 static enum err_code wait_for_end(const struct note *note, const char *state, struct err *err)
@@ -125,7 +108,7 @@ enum err_code mount_note_let_go(const char *data, struct err *err)
     bool was_killed = note.device && process_is_stuck(note.process, note.start);
     if (!was_killed)
         return is_mounted(&note) ? ERR_OK : wait_for_end(&note, "no longer serves", err);
-    if (!abort_connection(note.device) && !unmount_by_force(&note))
+    if (!remount_abort(note.mountpoint, note.device))
         return err_set(err, ERR_DENIED,
                        "process %d was killed while it served \"%s\", and the kernel still holds it: end it "
                        "with \"umount -f %s\", as root or as who mounted it",

@@ -15,7 +15,7 @@
 /* This process serves the mount on that absolute path. A note that cannot be written costs the next start
  * its help, nothing else. Errors: IO, NO_SPACE, DENIED; INVALID nothing of ours is mounted there. */
 enum err_code mount_note_write(const char *data, const char *mountpoint, struct err *err) MUST_USE;
-/* The mount has been taken away, and this process ends. */
+/* The mount has been taken away or aborted, and this process ends. */
 void mount_note_end(const char *data, const char *mountpoint);
 
 /* Waits until the noted process has ended, MOUNT_NOTE_WAIT_MS at most, if its mount has gone or it was killed; in

@@ -166,8 +166,6 @@ static enum err_code prepare_dead(const char *path, char **ret_path, struct err 
     enum err_code code = ERR_OK;
     if (!real || !mountpoint_is_ours(real))
         code = err_set(err, ERR_INVALID, "the daemon of another filesystem died and left its mount on \"%s\"", path);
-    else if (geteuid() != 0)
-        code = mountpoint_clear(real, err);
     if (code == ERR_OK)
         *ret_path = real;
     else

@@ -6,8 +6,8 @@
 
 #include "proto/base/err.h"
 
-/* Gives the absolute path of the folder, which the caller frees. A mount whose daemon died stays there if this is
- * root, for kernel_open to replace; the helper that mounts for others needs a free folder. Errors: NOT_FOUND;
+/* Gives the absolute path of the folder, which the caller frees. A mount whose daemon died stays there, so that a
+ * start that fails does not uncover the folder. Errors: NOT_FOUND;
  * INVALID no folder; EXISTS a live mount of ours is there. */
 enum err_code mountpoint_prepare(const char *path, char **ret_path, struct err *err) MUST_USE;
 

@@ -165,8 +165,8 @@ int kernel_fd(struct kernel *kernel);       /* to be polled for reading */
 bool kernel_readable(struct kernel *kernel);
 /* Unmounts, after which the fd ends. Requests in flight may still be answered. */
 void kernel_unmount(struct kernel *kernel);
-/* Ends every request that waits in the kernel for us, so that no thread of ours stays in a system call
- * on our own mount. */
+/* Ends the connection instead of unmounting: the mount stays, also after kernel_close, and fails every request with
+ * ENOTCONN. No thread of ours stays in a system call on it. */
 void kernel_abort(struct kernel *kernel);
 void kernel_close(struct kernel *kernel);   /* NULL is fine; no op in flight */
 
