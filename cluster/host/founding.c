@@ -70,12 +70,12 @@ enum err_code founding_check_disk(const char *path, struct err *err)
     char *missing = find_line(FSTAB, is_missing_disk_of, path);
     if (!missing)
         return ERR_OK;
-    err_set(err, ERR_INVALID,
+    err_set(err, ERR_IO,
             "\"%s\" is in " FSTAB " but not mounted, and the data folder \"%s\" is on it: mount it "
-                                  "first (in fstab: x-systemd.requires-mounts-for=%s)",
+            "first (in fstab: x-systemd.requires-mounts-for=%s)",
             missing, path, missing);
     free(missing);
-    return ERR_INVALID;
+    return ERR_IO;
 }
 
 /* ---- the mount point ---- */

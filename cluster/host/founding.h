@@ -6,7 +6,7 @@
  *   - in a folder where a restore has failed or was interrupted;
  *   - for a mount point that is configured with another data folder (configured.h).
  *
- * Each refusal is INVALID, and its text says what to do. Blocking; any thread.
+ * The text of each refusal says what to do. Blocking; any thread.
  */
 #ifndef CLUSTER_FOUNDING_H
 #define CLUSTER_FOUNDING_H
@@ -14,9 +14,11 @@
 #include "cluster/host/datadir.h"
 
 /* Refuses a new data folder at path whose disk is not mounted, also for a join or a restore: the
- * disk would hide it. Call this before datadir_open, which creates the folder. */
+ * disk would hide it. Call this before datadir_open, which creates the folder. Errors: IO, because
+ * a later start may succeed. */
 enum err_code founding_check_disk(const char *path, struct err *err) MUST_USE;
-/* Checks that a cluster may be founded in folder, for a mount on mountpoint unless that is NULL. */
+/* Checks that a cluster may be founded in folder, for a mount on mountpoint unless that is NULL.
+ * Errors: INVALID. */
 enum err_code founding_check(const struct datadir *folder, const char *mountpoint,
                              struct err *err) MUST_USE;
 

@@ -1,0 +1,78 @@
+#!/bin/sh
+# While a member runs, the path of its data folder comes to lead to another member's folder: by a mount, a rename, or a
+# symbolic link. The member goes on in its own folder, and touches nothing in the other.
+. "$(dirname "$0")/lib.sh"
+need_command python3
+data=$work/data/top/member own=$work/own/member
+# shellcheck disable=SC2154
+trap 'status=$?; umount -l "$work/data/top" "$work/own" 2>/dev/null || true; clean_up $status' EXIT
+
+# shellcheck disable=SC2317
+by_mount() { mount --bind "$work/other" "$work/data/top"; }
+# shellcheck disable=SC2317
+by_rename() { mv "$work/data/top" "$work/moved" && mv "$work/other" "$work/data/top"; }
+# shellcheck disable=SC2317
+by_link() { ln -sfn "$work/other" "$work/data/top"; }
+fingerprint() { (cd "$1" && find . -printf '%p %y %s %T@ %C@ %n\n' | sort); }
+make_conflict() {
+    python3 -c "
+import os, subprocess, sys
+mine = os.open(sys.argv[1], os.O_WRONLY)
+os.write(mine, b'unsaved')
+subprocess.run(sys.argv[2:], check=True)
+os.close(mine)" "$mnt/file" "$program" put --data "$own" /file theirs >/dev/null 2>&1 || true
+}
+
+mkdir "$work/own"
+head -c 20000000 /dev/urandom >"$work/large" # more than LevelDB buffers
+start_mount
+echo other >"$mnt/file"
+stop_mount
+: >"$data/sock"
+mv "$work/data/top" "$work/template"
+
+for change in by_mount by_rename by_link; do
+    rm -rf "$work/data/top" "$work/other" "$work/moved"
+    cp -a "$work/template" "$work/other"
+    if [ "$change" = by_link ]; then
+        mkdir "$work/moved"
+        ln -s "$work/moved" "$work/data/top"
+    fi
+    ends 0 "$program" mount --data "$data" "$mnt"
+    daemon=$(cat "$data/lock")
+    mount --bind "$work/data/top" "$work/own"
+    mount --make-private "$work/own"
+    "$change"
+    before=$(fingerprint "$data")
+
+    echo old >"$mnt/file"
+    silent "a large file, $change" cp "$work/large" "$mnt/large"
+    make_conflict
+    is "$data" "$(status_of data)" "the folder in the status, $change"
+    ends 0 "$program" snapshot save --data "$own" "$work/backup"
+    ends 0 "$program" stop --data "$own"
+    is "$before" "$(fingerprint "$data")" "the other folder, $change"
+    [ ! -e "$own/sock" ] || wrong "the member's socket stays, $change"
+    ! grep /proc/self "$own/log" || wrong "the log shows a route, $change"
+
+    ends 0 "$program" mount --data "$own" "$mnt"
+    daemon=$(cat "$own/lock")
+    silent "the large file after a restart, $change" cmp "$work/large" "$mnt/large"
+    is unsaved "$(cat "$mnt"/.fs/conflicts/*)" "the conflict, $change"
+    ends 0 "$program" umount "$mnt"
+    daemon=
+    umount "$work/own"
+    [ "$change" != by_mount ] || umount "$work/data/top"
+done
+
+# Messages of the log, the store and LevelDB name the folder as it was given.
+for damage in wal store/CURRENT current; do
+    rm -rf "$work/damaged"
+    cp -a "$work/template/member" "$work/damaged"
+    rm -rf "${work:?}/damaged/$damage"
+    echo MANIFEST-999999 >"$work/damaged/$damage"
+    ends 1 "$program" mount --data "$work/damaged" "$mnt"
+    grep -q "$work/damaged/[cMsw]" "$work/err" || wrong "no file is named for $damage: $(cat "$work/err")"
+    ! grep /proc/self "$work/err" || wrong "a route is shown for $damage"
+done
+finish

@@ -1,0 +1,72 @@
+#!/bin/sh
+# A member that stops by itself leaves a mount that gives errors, so that no program saves into the bare folder. The commands
+# that repair the member work beside that mount, and a requested stop unmounts.
+. "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/three.sh"
+
+ends_by_itself() { # HOST STATUS
+    got=0
+    wait "$(pid_of "$1")" || got=$?
+    is "$2" "$got" "the exit status of $1"
+    gives_errors "$1"
+}
+gives_errors() { refuses "not connected" dd if=/dev/null of="$(at "$1")/saved"; }
+is_bare() {
+    ! grep -q " $(at "$1") " /proc/self/mountinfo || wrong "$1 is still mounted"
+    silent "the folder below the mount of $1" ls -A "$(at "$1")"
+}
+comes_up() {
+    start "$1"
+    until_serves "$1" "$(now_ms)"
+}
+
+form
+
+# Its connection is aborted: a forced unmount fails, because the mount is in use.
+exec 7<"$(at c)"
+refuses busy umount -f "$(at c)"
+ends_by_itself c 0
+exec 7<&-
+comes_up c
+
+# It is removed. A start that fails does not uncover the folder either.
+ends 0 "$program" member remove --data "$(data_of a)" c
+ends_by_itself c 4
+grep -q "concordfs umount $(at c)" "$work/c/log" || wrong "the log does not say how to remove the mount"
+ends 4 "$program" mount --data "$(data_of c)" "$(at c)"
+gives_errors c
+silent "the list of conflicts" "$program" conflicts --data "$(data_of c)"
+"$program" member invite --data "$(data_of a)" | "$program" rejoin --data "$(data_of c)" >/dev/null || fail "c does not rejoin"
+comes_up c
+ends 0 "$program" stop --data "$(data_of c)"
+is_bare c
+
+# Its cluster was replaced, which it learns while it starts.
+kill_hosts a b
+ends 0 "$program" umount "$(at b)"
+ends 0 "$program" recover --yes --data "$(data_of a)"
+comes_up a
+start b
+ends_by_itself b 1
+ends 0 "$program" umount "$(at b)"
+is_bare b
+
+kill "$(pid_of a)"
+wait "$(pid_of a)" || wrong "a requested stop ended with status $?"
+is_bare a
+
+# Its disk fails.
+use_lossy_disk "$work/image"
+start_mount
+stop_mount
+MOUNT_ENV="$MOUNT_ENV LOSSY_FAIL=200+:EIO:write"
+start_mount
+while date | dd of="$mnt/file" conv=fsync 2>/dev/null && kill -0 "$daemon" 2>/dev/null; do :; done
+wait "$daemon" && wrong "a member whose disk failed ended with status 0"
+daemon=
+refuses "not connected" dd if=/dev/null of="$mnt/saved"
+MOUNT_ENV=
+start_mount
+stop_mount
+silent "the folder below the mount" ls -A "$mnt"
+finish
