@@ -42,6 +42,33 @@ static void a_folder_is_made_and_remembers(void **state)
     datadir_close(&dir);
 }
 
+static void files_stay_in_the_folder_that_was_locked(void **state)
+{
+    char *base = *state, path[512], moved[512], expected[1200];
+    struct datadir dir;
+    struct err err;
+    snprintf(path, sizeof path, "%s/data", base);
+    snprintf(moved, sizeof moved, "%s/moved", base);
+    assert_ok(datadir_open(&dir, path, &err));
+    write_text(path, "current", "own", 0);
+    assert_int_equal(rename(path, moved), 0);
+    assert_int_equal(mkdir(path, 0700), 0);
+    write_text(path, "current", "other", 0);
+
+    assert_ok(datadir_clear_stores(&dir, &err));
+    snprintf(expected, sizeof expected, "%s/current", moved);
+    assert_int_not_equal(access(expected, F_OK), 0);
+    snprintf(expected, sizeof expected, "%s/current", path);
+    assert_int_equal(access(expected, F_OK), 0);
+
+    /* A longer descriptor number is not this route. */
+    const char *route = dir.anchor->route;
+    err_set_path(&err, ERR_IO, "%s/a, %s, %s0", route, route, route);
+    snprintf(expected, sizeof expected, "%s/a, %s, %s0", path, path, route);
+    assert_string_equal(err.text, expected);
+    datadir_close(&dir);
+}
+
 static void a_second_start_hears_who_holds_it(void **state)
 {
     struct datadir dir, other;
@@ -157,6 +184,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         IN_FOLDER(a_folder_is_made_and_remembers),
+        IN_FOLDER(files_stay_in_the_folder_that_was_locked),
         IN_FOLDER(a_second_start_hears_who_holds_it),
         IN_FOLDER(a_full_disk_is_named),
         IN_FOLDER(every_damaged_byte_of_the_identity_is_refused),
