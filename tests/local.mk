@@ -40,6 +40,7 @@ include tests/cluster.mk
 include tests/fs.mk
 include tests/mount.mk
 include tests/fleet.mk
+include tests/databases.mk
 include tests/sim.mk
 include tests/bench.mk
 include tests/fuzz.mk
