@@ -133,6 +133,7 @@ static enum err_code open_socket(struct member *member, struct err *err)
     member->socket_path = datadir_route(&member->folder, "sock");
     struct socket_options options = {
         .path = member->socket_path,
+        .data_path = member->folder.path,
         .kv = node_kv(member->node),
         .context = member,
         .stop = socket_stop,

@@ -45,6 +45,7 @@ struct socket_member_call {
 
 struct socket_options {
     const char *path;           /* of the socket; a stale one is replaced. Copied */
+    const char *data_path;      /* the data folder that the status names; borrowed until closed; may be NULL */
     struct kv *kv;              /* borrowed until closed */
     void *context;              /* of the calls below, each on the loop thread */
     /* One screen of text for "concordfs status": appended. NULL: status_format of kv_status_get. */

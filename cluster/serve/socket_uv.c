@@ -304,15 +304,11 @@ static void call_submit(struct call *call, enum kv_kind kind)
     kv_submit(call->connection->server->options.kv, &call->kv);
 }
 
-/* The socket stands in the data folder. */
 static void format_own_status(const struct socket_options *options, struct buf *ret)
 {
     struct kv_status status;
-    const char *slash = strrchr(options->path, '/');
-    char *folder = slash ? mem_xformat("%.*s", (int)(slash - options->path), options->path) : NULL;
     kv_status_get(options->kv, &status);
-    status_format(ret, &status, folder);
-    free(folder);
+    status_format(ret, &status, options->data_path);
 }
 
 static void call_status(struct call *call)

@@ -348,7 +348,7 @@ static inline struct fake_member *fake_member_start(void)
     assert_int_equal(uv_loop_init(&member->loop), 0);
     assert_int_equal(uv_async_init(&member->loop, &member->wake, fake_on_wake), 0);
     char *path = mem_xformat("%s/sock", member->folder);
-    struct socket_options options = {.path = path, .kv = &member->kv, .context = member,
+    struct socket_options options = {.path = path, .data_path = member->folder, .kv = &member->kv, .context = member,
                                      .stop = fake_stop, .settle = fake_settle, .http = fake_http};
     if (socket_open(&member->socket, &member->loop, &options, &err) != ERR_OK)
         fail_msg("%s", err.text);
