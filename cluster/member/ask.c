@@ -186,12 +186,19 @@ static bool is_sure(const struct asks *asks)
     return raft_configuration_is_current(asks->common->raft) && !common_is_ending(asks->common);
 }
 
+/* Returns true if a request of this kind must wait for what a start still has to record. It is repeated. */
+static bool is_early(const struct asks *asks, uint32_t kind)
+{
+    return kind == NODE_ASK_INVITE && trust_delays_invitation(asks->trust);
+}
+
 static void asked(struct asks *asks, raft_id from, const struct ask_frame *ask)
 {
     struct ask_verdict verdict;
     struct err err = {0};
     bool is_about_trust = ask->kind >= NODE_ASK_INVITE;
-    if (!is_sure(asks) || is_at_work(asks, from, ask->number) || (is_about_trust && trust_is_beginning(asks->trust)))
+    if (!is_sure(asks) || is_at_work(asks, from, ask->number) || is_early(asks, ask->kind) ||
+        (is_about_trust && trust_is_beginning(asks->trust)))
         return;
     bool is_led_already =
         ask->kind == NODE_ASK_TRANSFER && ask->member.id == asks->common->identity.member_id;
@@ -241,6 +248,8 @@ static void try(struct asks *asks, struct node_ask *ask, int64_t now)
     raft_id leader = raft_leader(common->raft);
     struct buf body = {0};
     ask->tried_ns = now;
+    if (is_early(asks, ask->kind))
+        return;
     ask->was_sent = true;
     if (leader == common->identity.member_id) {
         asked(asks, leader, &frame);

@@ -1,5 +1,6 @@
 /* Opens a member: wires its parts to each other, and starts the core from log and store. */
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "cluster/member/node_internal.h"
@@ -447,6 +448,7 @@ static enum err_code open_parts(struct node *node, const struct node_options *op
     logwriter_begin(&node->writer, options->recovery);
     node->requests.replay_end = raftlog_last(&common->raftlog);
     const char *address = options->address ? options->address : options->listen_address;
+    snprintf(node->trust.address, sizeof node->trust.address, "%s", address ? address : "");
     code = witness_open(&node->witness, address, err);
     if (code == ERR_OK)
         code = prober_check_hints(&node->prober, options->hints, options->hint_count, err);

@@ -300,6 +300,20 @@ bool trust_is_beginning(const struct trust *trust)
     return true;
 }
 
+bool trust_delays_invitation(const struct trust *trust)
+{
+    const struct membership *membership = &trust->common->membership;
+    if (membership->level < LEVEL_ACCESS || !member_key_is_set(&trust->key) || !trust->address[0])
+        return false;
+    if (trust->common->is_alone)
+        return !member_key_equal(&membership->members[0].key, &trust->key) ||
+               strcmp(membership->members[0].address, trust->address) != 0;
+    for (size_t i = 0; i < membership->count; i++)
+        if (membership->members[i].address[0] && member_key_is_set(&membership->members[i].key))
+            return false;
+    return true;
+}
+
 /* The ports of one host's loopback belong to that host: whoever connects there could read the data
  * folder, too. */
 static bool is_on_this_host(const struct ask_frame *ask)

@@ -28,6 +28,7 @@ struct trust {
     const struct proposer *proposer; /* its level: from LEVEL_ACCESS on keys may stand in entries */
     struct member_key key;           /* this member's own; zeros: it has none, and all this rests */
     bool is_founder;
+    char address[MEMBER_ADDRESS_SIZE]; /* where the others reach this process; "": nowhere */
 
     bool is_settled;      /* nothing is left to be written down */
     int64_t again_ns;     /* then it is looked at again, or proposed again */
@@ -49,6 +50,9 @@ static inline bool trust_may_name_keys(const struct trust *trust)
 {
     return trust->proposer->level >= LEVEL_ACCESS;
 }
+/* Returns true while an invitation could not name a member to contact, because the membership does
+ * not have its current key and address yet. Both are recorded shortly after a start. */
+bool trust_delays_invitation(const struct trust *trust);
 /* Appends the names of members that are not connected encrypted, or whose key is not known. */
 void trust_missing(const struct trust *trust, struct buf *ret);
 /* Accepts this key from that member until the membership changes: an operator says so, and the

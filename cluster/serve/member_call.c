@@ -131,8 +131,8 @@ static enum err_code print_ticket(struct work *work, struct socket_member_call *
 {
     ticket_add_doors(&work->ticket, node_membership(work->node), node_id(work->node));
     if (!work->ticket.count)
-        return err_set(&call->err, ERR_NOT_CAPABLE, "the members do not know each other's keys yet: run \"concordfs member "
-                       "encryption prefer\" first");
+        return err_set(&call->err, ERR_NOT_CAPABLE, "the key and address of no member are recorded yet: check "
+                       "\"concordfs status\", and try again");
     ticket_format(&work->ticket, &call->text);
     buf_append_u8(&call->text, '\n');
     return ERR_OK;
