@@ -84,6 +84,7 @@ enum socket_member_action {
     SOCKET_MEMBER_ENCRYPT,      /* target: accept, prefer, require, or "" to ask */
     SOCKET_MEMBER_KEY,          /* address: its key in hexadecimal */
     SOCKET_MEMBER_UPDATE,
+    SOCKET_MEMBER_DEMOTE,
 };
 
 #define SOCKET_WORD_SIZE 320    /* a name, an id or an address, with its NUL */

@@ -1,10 +1,13 @@
 #include "proto/status.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <time.h>
 
 #include "proto/base/limits.h"
 #include "proto/level.h"
+
+#define VOTERS_ADVISED_MAX 5
 
 void status_format_time(struct buf *ret, kv_time time)
 {
@@ -111,6 +114,25 @@ static void format_missing(struct buf *ret, const struct kv_status *status)
         buf_append_u8(ret, '\n');
 }
 
+bool status_advise_on_voters(size_t voters, char ret[ERR_TEXT_SIZE])
+{
+    snprintf(ret, ERR_TEXT_SIZE,
+             "the cluster has %zu voters, so nothing can be saved unless %zu of them run. Keep three or five: join "
+             "further hosts with --learner, and make a voter a learner with \"concordfs member demote NAME\"",
+             voters, voters / 2 + 1);
+    return voters > VOTERS_ADVISED_MAX;
+}
+
+static void format_advice(struct buf *ret, const struct kv_status *status)
+{
+    char advice[ERR_TEXT_SIZE];
+    size_t voters = 0;
+    for (size_t i = 0; i < status->member_count; i++)
+        voters += status->members[i].is_voter;
+    if (status_advise_on_voters(voters, advice))
+        format_line_text(ret, "advice", advice);
+}
+
 static void format_notices(struct buf *ret, const struct kv_status *status)
 {
     static const char *const names[KV_NOTICE_COUNT] = {[KV_NOTICE_OLDER] = "older disk", [KV_NOTICE_WAITING] = "waiting",
@@ -199,6 +221,7 @@ void status_format(struct buf *ret, const struct kv_status *status, const char *
     format_missing(ret, status);
     format_alarm(ret, status);
     format_notices(ret, status);
+    format_advice(ret, status);
     format_store(ret, status);
     format_log(ret, status);
     buf_append_format(ret, "clock: ");

@@ -13,6 +13,9 @@
  * is printed as '?'), NULL for a mount without a member: the line is left out. Any thread. */
 void status_format(struct buf *ret, const struct kv_status *status, const char *data_folder);
 
+/* Returns true if a cluster with that many voters has more than are advisable, and writes the advice to ret. */
+bool status_advise_on_voters(size_t voters, char ret[ERR_TEXT_SIZE]);
+
 /* Appends how many conflicts there are, and the command for them; nothing when there are none. */
 void status_format_conflicts(struct buf *ret, size_t count);
 

@@ -13,6 +13,7 @@ static const char help[] =
     "       concordfs member [OPTION..] update [--force] MEMBER HOST:PORT\n"
     "       concordfs member [OPTION..] remove [--force] MEMBER\n"
     "       concordfs member [OPTION..] promote MEMBER\n"
+    "       concordfs member [OPTION..] demote MEMBER\n"
     "       concordfs member [OPTION..] transfer MEMBER\n"
     "       concordfs member [OPTION..] encryption [accept|prefer|require]\n"
     "       concordfs member [OPTION..] key [MEMBER KEY]\n"
@@ -28,6 +29,7 @@ static const char help[] =
     "                      another stopped one, which gets the old address\n"
     "  remove              remove a member permanently: its id is never used again, and it stops\n"
     "  promote             make a learner a voter (a joining member requests this itself)\n"
+    "  demote              make a voter a learner, until it is promoted again\n"
     "  transfer            make a voter the leader\n"
     "  encryption          print or choose how the members connect to each other: in plain text\n"
     "                      (accept), encrypted if the other one can (prefer), only encrypted (require)\n"
@@ -68,6 +70,7 @@ static const struct action {
     {"update", SOCKET_MEMBER_UPDATE, 2, false, "updated"},
     {"remove", SOCKET_MEMBER_REMOVE, 1, false, "removed"},
     {"promote", SOCKET_MEMBER_PROMOTE, 1, false, "promoted"},
+    {"demote", SOCKET_MEMBER_DEMOTE, 1, false, "demoted"},
     {"transfer", SOCKET_MEMBER_TRANSFER, 1, false, "leads now:"},
     {"encryption", SOCKET_MEMBER_ENCRYPT, 1, true, "encryption:"},
     {"key", SOCKET_MEMBER_KEY, 2, true, "new key of"},
@@ -117,7 +120,7 @@ static int run(const struct remote_options *where, bool force, bool replaces, bo
     int status = CMD_OK;
     if (!action)
         return count ? cmd_usage("member", "unknown action: \"%s\"", words[0])
-                     : cmd_usage("member", "list, invite, add, remove, promote, transfer, encryption or key is missing");
+                     : cmd_usage("member", "list, invite, add, remove, promote, demote, transfer, encryption or key is missing");
     bool has_words = count > 1 || !action->is_optional;
     if (has_words && count - 1 != action->words)
         return cmd_usage("member", count - 1 > action->words ? "too many arguments"

@@ -27,6 +27,7 @@ static const char help[] =
     "  --data DIR          the member's data folder\n"
     "  --name NAME         another name\n"
     "  --listen H:P        another address; --advertise H:P: where the others reach it\n"
+    "  --learner           stay a learner, which does not vote\n"
     "\n"
     "Examples:\n"
     "  ssh a concordfs member invite --replace b | concordfs rejoin && concordfs mount /cfg\n"
@@ -39,6 +40,7 @@ static const struct option options[] = {
     {"name", required_argument, NULL, DAEMON_NAME},
     {"listen", required_argument, NULL, DAEMON_LISTEN},
     {"advertise", required_argument, NULL, DAEMON_ADVERTISE},
+    {"learner", no_argument, NULL, DAEMON_LEARNER},
     {"help", no_argument, NULL, 'h'},
     {0},
 };

@@ -76,7 +76,7 @@ static void on_first_answer(struct kv_request *request, enum err_code code)
                              code == ERR_OK ? "" : " (without a quorum yet)");
     say(serve, code == ERR_OK ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING, line);
     free(line);
-    daemon_tell(&serve->daemon, CMD_OK, NULL);
+    daemon_tell(&serve->daemon, CMD_OK, member_warning(serve->member));
 }
 
 static enum err_code run_member(struct serve *serve, struct err *err)

@@ -142,6 +142,8 @@ static int listen_to_child(const struct daemon *daemon, FILE *pipe)
         fprintf(stderr, "concordfs %s: the daemon ended before it served\n", daemon->command);
     else if (status != CMD_OK)
         fprintf(stderr, "concordfs %s: %s\n", daemon->command, line);
+    else if (line[0])
+        fprintf(stderr, "concordfs %s: warning: %s\n", daemon->command, line);
     return status < 0 ? CMD_FAILED : status;
 }
 

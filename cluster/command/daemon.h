@@ -30,7 +30,7 @@ void daemon_say(const struct daemon *daemon, enum log_level level, const char *l
 void daemon_announce(const struct daemon *daemon, const char *line);
 /* How far it is: on the terminal of whoever waits. */
 void daemon_progress(const struct daemon *daemon, const char *line);
-/* It serves (CMD_OK), or ends with that status and sentence: the parent goes. Once; later calls are passed
+/* It serves (CMD_OK; a sentence is a warning), or ends with that status and sentence: the parent goes. Once; later calls are passed
  * over. */
 void daemon_tell(struct daemon *daemon, int status, const char *sentence);
 

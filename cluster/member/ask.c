@@ -160,6 +160,11 @@ static bool is_at_work(const struct asks *asks, raft_id from, uint64_t number)
 static void work_begin(struct asks *asks, raft_id from, const struct ask_frame *ask,
                        const struct ask_verdict *verdict)
 {
+    if (verdict->successor != RAFT_NOBODY) {        /* the requester asks again, and reaches that one */
+        common_failed(asks->common, raft_transfer_leader(asks->common->raft, verdict->successor));
+        common_wake(asks->common);
+        return;
+    }
     struct ask_work *work = mem_xzalloc(sizeof *work);
     work->asks = asks;
     work->from = from;
@@ -243,7 +248,7 @@ static void try(struct asks *asks, struct node_ask *ask, int64_t now)
     struct common *common = asks->common;
     struct ask_frame frame = {.number = ask->number, .kind = ask->kind, .force = ask->force,
                               .member = ask->member, .level = ask->level, .invitation = ask->invitation,
-                              .encryption = ask->encryption};
+                              .encryption = ask->encryption, .is_automatic = ask->is_automatic};
     snprintf(frame.origin, sizeof frame.origin, "%s", ask->origin ? ask->origin : "");
     raft_id leader = raft_leader(common->raft);
     struct buf body = {0};
@@ -253,6 +258,13 @@ static void try(struct asks *asks, struct node_ask *ask, int64_t now)
     ask->was_sent = true;
     if (leader == common->identity.member_id) {
         asked(asks, leader, &frame);
+        return;
+    }
+    struct peer_status peer;
+    struct err err = {0};
+    if (ask->kind == NODE_ASK_DEMOTE && common_hears(common, leader, &peer) &&
+        ask_check_demotion_level(peer.level, &err) != ERR_OK) {     /* that leader does not know the request */
+        finish(asks, ask, err.code, err.text, ask->id);
         return;
     }
     ask_frame_encode(&frame, &body);

@@ -118,10 +118,39 @@ static enum err_code judge_promote(const struct common *common, const struct cha
                                    const struct ask_frame *ask, struct ask_verdict *ret,
                                    struct err *err)
 {
+    if (ask->is_automatic && membership_is_demoted(&common->membership, ask->member.id))
+        return err_set(err, ERR_READ_ONLY,
+                       "this member was demoted; \"concordfs member promote\" undoes that");
     enum err_code code = change_check_promote(view, ask->member.id, err);
     if (code == ERR_OK && !membership_is_voter(&common->membership, ask->member.id))
         want(ret, RAFT_CHANGE_ADD_VOTER, ask->member.id);
     return code;
+}
+
+/* Earlier versions cannot store the mark, and such a learner would request its vote again. */
+enum err_code ask_check_demotion_level(uint64_t level, struct err *err)
+{
+    if (level >= LEVEL_MOUNTS)
+        return ERR_OK;
+    return err_set(err, ERR_NOT_CAPABLE,
+                   "demoting needs feature level %d: upgrade and start all members, or use "
+                   "\"concordfs member remove\" and let that host join again with --learner",
+                   LEVEL_MOUNTS);
+}
+
+static enum err_code judge_demote(const struct asks *asks, const struct change_view *view,
+                                  raft_id id, struct ask_verdict *ret, struct err *err)
+{
+    enum err_code code = change_check_demote(view, id, err);
+    if (code == ERR_OK)
+        code = ask_check_demotion_level(view->membership->level, err);
+    if (code != ERR_OK || membership_is_demoted(view->membership, id))
+        return code;
+    if (id == asks->common->identity.member_id)
+        ret->successor = change_find_successor(view, id);
+    ret->members.demoted = id;
+    want(ret, RAFT_CHANGE_ADD_LEARNER, id);
+    return ERR_OK;
 }
 
 /* Returns true if this member is connected with the member of that id, at that address. */
@@ -249,6 +278,9 @@ enum err_code ask_judge(const struct asks *asks, const struct ask_frame *from,
         break;
     case NODE_ASK_PROMOTE:
         code = judge_promote(common, &view, ask, ret, err);
+        break;
+    case NODE_ASK_DEMOTE:
+        code = judge_demote(asks, &view, ask->member.id, ret, err);
         break;
     case NODE_ASK_UPDATE:
         code = judge_update(common, ask, ret, err);

@@ -167,13 +167,15 @@ enum node_ask_kind {
     NODE_ASK_INVITE,    /* invitation: its hash, and the name that it is for */
     NODE_ASK_ENCRYPT,   /* encryption; REQUIRE only if every member is connected encrypted */
     NODE_ASK_KEY,       /* it proves member.key from now on */
+    NODE_ASK_DEMOTE,    /* it is a learner until an operator promotes it. A leader transfers its leadership first */
 };
 
 struct node_ask {
     enum node_ask_kind kind;
-    struct membership_member member;    /* id alone for REMOVE, PROMOTE, TRANSFER */
+    struct membership_member member;    /* id alone for REMOVE, PROMOTE, DEMOTE, TRANSFER */
     unsigned level;                     /* ADD of a joiner: the highest one that its program knows */
     bool force;                         /* REMOVE: even so */
+    bool is_automatic;                  /* PROMOTE: the learner itself asks; refused if it was demoted */
     struct invitation_change invitation;    /* ADD of a joiner: USE, or nothing; INVITE */
     enum encryption encryption;         /* ENCRYPT */
     const char *origin;                 /* ADD of a joiner: the address that it connected from; NULL: not known */
@@ -192,7 +194,7 @@ struct node_ask {
 /* The callback runs once, on the loop, never inside this call. A request that is fulfilled already is OK. Errors:
  *   DENIED                       the joiner is not admitted (trust.h), or its program does not know the cluster's level;
  *                                nothing happened
- *   NOT_CAPABLE                  INVITE, ENCRYPT, KEY: some member's program is too old for it
+ *   NOT_CAPABLE                  INVITE, ENCRYPT, KEY, DEMOTE: some member's program is too old for it
  *   NOT_FOUND, READ_ONLY, BUSY   as change_check.h says; nothing happened
  *   INVALID, EXISTS              as membership_check says; nothing happened
  *   NO_LEADER, CLOSING           nothing happened

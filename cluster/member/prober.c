@@ -137,5 +137,19 @@ static bool end(void *part)
     return false;
 }
 
-const struct part_ops prober_part = {
-    .end = end, .on_frame = on_frame, .frame_first = KIND_HERE, .frame_last = KIND_WHERE};
+static void on_membership(void *part, raft_index since)
+{
+    struct prober *prober = part;
+    size_t voters = prober->common->membership.configuration.voters.count;
+    char advice[ERR_TEXT_SIZE];
+    (void)since;
+    if (voters > prober->voter_count && status_advise_on_voters(voters, advice))
+        common_say(prober->common, LOG_LEVEL_WARNING, "%s", advice);
+    prober->voter_count = voters;
+}
+
+const struct part_ops prober_part = {.end = end,
+                                     .on_membership = on_membership,
+                                     .on_frame = on_frame,
+                                     .frame_first = KIND_HERE,
+                                     .frame_last = KIND_WHERE};

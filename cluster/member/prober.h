@@ -4,7 +4,8 @@
  * addresses at which they reach the other voters, because it cannot receive those addresses through
  * the log then.
  *
- * The prober logs one message when a member or the quorum is lost, and one when it returns.
+ * The prober logs one message when a member or the quorum is lost, and one when it returns. It
+ * also warns when the number of voters grows beyond the advisable one.
  */
 #ifndef CLUSTER_PROBER_H
 #define CLUSTER_PROBER_H
@@ -18,6 +19,7 @@ struct prober {
     int64_t began_ns, next_ns;
     struct raft_id_set said_missing;
     int64_t said_lost_ns; /* since when there is no quorum, as the log says; 0: it does not */
+    size_t voter_count;   /* of the previous membership */
 };
 
 extern const struct part_ops prober_part;

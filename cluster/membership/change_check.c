@@ -39,7 +39,8 @@ static enum err_code check_majority(struct majority majority, const char *what,
                    is_or_are(majority.needed));
 }
 
-enum err_code change_check_remove(const struct change_view *view, raft_id id, struct err *err)
+/* Checks the voters that remain without that member. what names the change in the message. */
+static enum err_code check_without(const struct change_view *view, raft_id id, const char *what, struct err *err)
 {
     struct raft_id_set voters = view->membership->configuration.voters;
     const struct membership_member *member;
@@ -50,7 +51,32 @@ enum err_code change_check_remove(const struct change_view *view, raft_id id, st
     if (voters.count == 0)
         return err_set(err, ERR_READ_ONLY,
                        "%s is the only voter: nobody could be elected without it", member->name);
-    return check_majority(majority_of(view, &voters), "removing", member, "leaves", err);
+    return check_majority(majority_of(view, &voters), what, member, "leaves", err);
+}
+
+enum err_code change_check_remove(const struct change_view *view, raft_id id, struct err *err)
+{
+    return check_without(view, id, "removing", err);
+}
+
+enum err_code change_check_demote(const struct change_view *view, raft_id id, struct err *err)
+{
+    return check_without(view, id, "demoting", err);
+}
+
+raft_id change_find_successor(const struct change_view *view, raft_id leader)
+{
+    raft_id best = RAFT_NOBODY;
+    raft_index best_match = 0;
+    for (size_t i = 0; i < view->matched.count; i++) {
+        raft_id id = view->matched.ids[i];
+        if (id != leader && view->match[i] >= best_match && membership_is_voter(view->membership, id) &&
+            raft_id_set_contains(&view->reachable, id)) {
+            best = id;
+            best_match = view->match[i];
+        }
+    }
+    return best;
 }
 
 static enum err_code check_lag(const struct change_view *view,

@@ -19,6 +19,11 @@ struct change_view {
 /* Removing a member. NOT_FOUND: there is none. READ_ONLY: too few voters would be left, or none. */
 enum err_code change_check_remove(const struct change_view *view, raft_id id,
                                   struct err *err) MUST_USE;
+/* Making a learner of a voter. Errors as for removing it. OK also when it is one. */
+enum err_code change_check_demote(const struct change_view *view, raft_id id,
+                                  struct err *err) MUST_USE;
+/* Returns the reachable voter, other than the leader, that has the most entries; RAFT_NOBODY: there is none. */
+raft_id change_find_successor(const struct change_view *view, raft_id leader);
 /* Making a voter of a learner. NOT_FOUND: there is none. BUSY: it is not reachable or too far behind, which
  * may pass. READ_ONLY: too few of the voters would be reachable. OK also when it is one. */
 enum err_code change_check_promote(const struct change_view *view, raft_id id,

@@ -256,6 +256,17 @@ void membership_update(struct membership *membership, const struct raft_conf_cha
     }
 }
 
+/* M11. */
+static void update_demoted(struct membership *membership, raft_id added)
+{
+    const struct raft_id_set *learners = &membership->configuration.learners;
+    struct raft_id_set demoted = {0};
+    for (size_t i = 0; i < learners->count; i++)
+        if (learners->ids[i] == added || membership_is_demoted(membership, learners->ids[i]))
+            CHECK(raft_id_set_add(&demoted, learners->ids[i]));
+    membership->demoted = demoted;
+}
+
 void membership_apply(struct membership *membership, raft_index index,
                       const struct membership_context *context,
                       const struct raft_conf_state *configuration)
@@ -271,6 +282,7 @@ void membership_apply(struct membership *membership, raft_index index,
     add_all(membership, &configuration->voters, context);
     add_all(membership, &configuration->voters_outgoing, context);
     add_all(membership, &configuration->learners, context);
+    update_demoted(membership, context->demoted);
 }
 
 /* ---- the wire form ---- */
@@ -303,6 +315,8 @@ void membership_encode(const struct membership *membership, struct buf *ret)
     wire_put_some_u64(ret, LEVEL_FIELD, membership->level);
     wire_put_some_u64(ret, 6, membership->encryption);
     invitations_encode(&membership->invitations, 7, ret);
+    for (size_t i = 0; i < membership->demoted.count; i++)
+        wire_put_u64(ret, 8, membership->demoted.ids[i]);
 }
 
 void membership_context_encode(const struct membership_context *context, struct buf *ret)
@@ -316,6 +330,7 @@ void membership_context_encode(const struct membership_context *context, struct 
     wire_put_some_u64(ret, 6, context->encryption);
     wire_put_some_u64(ret, 7, context->replaces_key);
     invitation_change_encode(&context->invitation, 8, ret);
+    wire_put_some_u64(ret, 9, context->demoted);
 }
 
 static void text_take(struct cursor *cursor, const struct wire_field *field, char *to, size_t size)
@@ -376,6 +391,13 @@ static void take_removed(struct cursor *cursor, const struct wire_field *field,
         note_removed(ret, id);
 }
 
+static void take_demoted(struct cursor *cursor, const struct wire_field *field, struct membership *ret)
+{
+    raft_id id = wire_u64(cursor, field);
+    if (id == 0 || !raft_id_set_add(&ret->demoted, id))
+        cursor->failed = true;
+}
+
 /* M1 and M2. */
 static bool is_sound(const struct membership *membership)
 {
@@ -414,6 +436,7 @@ enum err_code membership_decode(struct bytes from, struct membership *ret, struc
         case LEVEL_FIELD: ret->level = wire_below(&cursor, &field, UINT32_MAX); break;
         case 6: ret->encryption = (enum encryption)wire_below(&cursor, &field, ENCRYPTION_COUNT - 1); break;
         case 7: invitations_take(&cursor, &field, &ret->invitations); break;
+        case 8: take_demoted(&cursor, &field, ret); break;
         }
     if (!cursor.failed && is_sound(ret))
         return ERR_OK;
@@ -438,6 +461,7 @@ enum err_code membership_context_decode(struct bytes from, struct membership_con
         case 6: ret->encryption = (enum encryption)wire_below(&cursor, &field, ENCRYPTION_COUNT - 1); break;
         case 7: ret->replaces_key = wire_bool(&cursor, &field); break;
         case 8: invitation_change_take(&cursor, &field, &ret->invitation); break;
+        case 9: ret->demoted = wire_u64(&cursor, &field); break;
         }
     return cursor.failed ? ERR_CORRUPT : ERR_OK;
 }

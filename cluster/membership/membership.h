@@ -23,6 +23,7 @@
  *   M8  a member's key is replaced only where the change says so: an operator did (context.replaces_key).
  *   M9  an invitation admits one member, once, within INVITATION_MAX_NS (invitation.h).
  *   M10 from LEVEL_FILES on, an update may take the address of the member in its second record, which gets the old one.
+ *   M11 from LEVEL_MOUNTS on, a change may mark a learner as demoted. The mark ends when it votes again or is removed.
  *
  * Threads: none of its own; a struct belongs to whoever holds it.
  */
@@ -65,6 +66,7 @@ struct membership {
     unsigned level;                 /* rules in use; stored by membership_encode where it is not LEVEL_FIRST */
     enum encryption encryption;     /* this one and the next are stored likewise */
     struct invitations invitations;
+    struct raft_id_set demoted;     /* learners that do not request a vote themselves (M11) */
 };
 
 void membership_release(struct membership *membership);
@@ -79,6 +81,10 @@ const struct membership_member *membership_find_word(const struct membership *me
 bool membership_was_removed(const struct membership *membership, raft_id id);
 /* Whether it counts in some majority: a voter of either half of the configuration. */
 bool membership_is_voter(const struct membership *membership, raft_id id);
+static inline bool membership_is_demoted(const struct membership *membership, raft_id id)
+{
+    return raft_id_set_contains(&membership->demoted, id);
+}
 
 /* What a configuration entry's context says beside the change itself. */
 struct membership_context {
@@ -87,6 +93,7 @@ struct membership_context {
     unsigned level;                 /* raises the level to this one; lower: changes nothing */
     enum encryption encryption;     /* UNDECIDED: stays as it is */
     bool replaces_key;              /* M8 */
+    raft_id demoted;                /* M11; 0: nobody */
     struct invitation_change invitation;    /* USE: by the member that it adds or updates, the first record */
     size_t count;                   /* of those it adds or updates: others are passed over */
     struct membership_member members[RAFT_CHANGES_MAX];

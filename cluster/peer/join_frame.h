@@ -50,6 +50,7 @@ struct ask_frame {
     char origin[NET_ADDRESS_TEXT_SIZE];     /* likewise; "": not known */
     struct invitation_change invitation;    /* of an ADD by a joiner that has one; of an INVITE. time_ns is the leader's */
     enum encryption encryption;             /* of an ENCRYPT */
+    bool is_automatic;                      /* of a PROMOTE */
 };
 
 struct answer_frame {

@@ -323,6 +323,8 @@ bool member_is_behind(const struct member *member)
     return arrival_is_behind(&member->arrival);
 }
 
+const char *member_warning(struct member *member) { return arrival_warning(&member->arrival); }
+
 void member_stop_now(struct member *member)
 {
     begin_stop(member);

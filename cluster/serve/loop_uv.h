@@ -46,6 +46,8 @@ const char *member_data_path(const struct member *member);      /* absolute */
 struct uv_loop_s *member_loop(struct member *member);
 /* It has joined and has not caught up yet: what it is asked waits for a state that is on its way. */
 bool member_is_behind(const struct member *member);
+/* See arrival_warning. */
+const char *member_warning(struct member *member);
 
 /* Runs until member_stop, or until a fault ends the member: then its code, and err says why (REMOVED: it is
  * no member any more). On return every request has been answered. */

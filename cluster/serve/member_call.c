@@ -152,6 +152,9 @@ static void on_done(struct node_ask *ask, enum err_code code)
         code = print_ticket(work, call);
     else if (code == ERR_OK)
         buf_append_format(&call->text, "%016" PRIx64 "\n", ask->id);
+    else if (code == ERR_NO_LEADER && ask->kind == NODE_ASK_DEMOTE)
+        err_set(&call->err, code, "no leader: a demotion needs a quorum. Start enough of the voters that \"concordfs status\" "
+                "names as missing; if they are lost, see \"concordfs recover --help\"");
     else
         call->err = ask->err;
     call->work = NULL;
@@ -214,6 +217,7 @@ static enum err_code make_ask(struct node *node, struct socket_member_call *call
     case SOCKET_MEMBER_UPDATE: ask->kind = NODE_ASK_UPDATE; return make_update(node, call, ask);
     case SOCKET_MEMBER_REMOVE: ask->kind = NODE_ASK_REMOVE; break;
     case SOCKET_MEMBER_PROMOTE: ask->kind = NODE_ASK_PROMOTE; break;
+    case SOCKET_MEMBER_DEMOTE: ask->kind = NODE_ASK_DEMOTE; break;
     case SOCKET_MEMBER_TRANSFER: ask->kind = NODE_ASK_TRANSFER; break;
     case SOCKET_MEMBER_INVITE: return make_invitation(work, call);
     case SOCKET_MEMBER_ENCRYPT: return make_encrypt(call, ask);

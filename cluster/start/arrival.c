@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "proto/base/limits.h"
+#include "proto/status.h"
 
 #define RETRY_NS (300 * NS_PER_MS)      /* a step that did not come about: an election */
 #define PROGRESS_NS (1 * NS_PER_S)
@@ -11,7 +12,8 @@
 
 void arrival_init(struct arrival *arrival, const struct arrival_options *options)
 {
-    *arrival = (struct arrival){.options = *options};
+    *arrival = (struct arrival){
+        .options = *options, .began_as_voter = membership_is_voter(node_membership(options->node), options->self)};
 }
 
 static int64_t now_of(const struct arrival *arrival)
@@ -22,6 +24,12 @@ static int64_t now_of(const struct arrival *arrival)
 /* ---- what is to be done ---- */
 
 enum step { STEP_NONE, STEP_CATCH_UP, STEP_VOTE, STEP_ADDRESS };
+
+static bool wants_vote(const struct arrival *arrival)
+{
+    return !arrival->options.stays_learner &&
+           !membership_is_demoted(node_membership(arrival->options.node), arrival->options.self);
+}
 
 static enum step step_of(const struct arrival *arrival)
 {
@@ -39,7 +47,7 @@ static enum step step_of(const struct arrival *arrival)
     if (self && arrival->options.address[0] &&
         strcmp(self->address, arrival->options.address) != 0)
         return STEP_ADDRESS;
-    return self && !is_voter && !arrival->options.stays_learner ? STEP_VOTE : STEP_NONE;
+    return self && !is_voter && wants_vote(arrival) ? STEP_VOTE : STEP_NONE;
 }
 
 bool arrival_is_behind(const struct arrival *arrival)
@@ -48,6 +56,14 @@ bool arrival_is_behind(const struct arrival *arrival)
 }
 
 /* ---- what is said ---- */
+
+const char *arrival_warning(struct arrival *arrival)
+{
+    const struct membership *membership = node_membership(arrival->options.node);
+    size_t voters = membership->configuration.voters.count + !membership_is_voter(membership, arrival->options.self);
+    bool is_new_voter = !arrival->began_as_voter && wants_vote(arrival);
+    return is_new_voter && status_advise_on_voters(voters, arrival->warning) ? arrival->warning : NULL;
+}
 
 static void say(struct arrival *arrival, enum log_level level, const char *line)
 {
@@ -128,7 +144,7 @@ static void on_asked(struct node_ask *ask, enum err_code code)
 static void ask(struct arrival *arrival, enum node_ask_kind kind)
 {
     arrival->in_flight = true;
-    arrival->ask = (struct node_ask){.kind = kind, .done = on_asked};
+    arrival->ask = (struct node_ask){.kind = kind, .is_automatic = true, .done = on_asked};
     arrival->ask.member.id = arrival->options.self;
     snprintf(arrival->ask.member.address, sizeof arrival->ask.member.address, "%s",
              arrival->options.address);

@@ -1,7 +1,7 @@
 /* What a member does for itself once it is open: it catches up, asks for its vote, and tells the others where
  * it is reached now; and it says how far it is.
  *
- *     learner, or not yet told that it is one:  catching up -> asking to vote (unless it stays a learner)
+ *     learner, or not yet told that it is one:  catching up -> asking to vote (unless it stays a learner, or was demoted)
  *     voter: nothing, but a new address is announced
  *
  * Each step is asked for again until it is so; none is remembered: what the membership says is the state.
@@ -32,12 +32,14 @@ struct arrival {
     bool is_current;                /* caught up once */
     bool in_flight;                 /* current or ask */
     bool is_stopping;
+    bool began_as_voter;
     struct kv_request current;
     struct node_ask ask;
     int64_t next_ns;                /* then the next step is tried */
     int64_t progress_ns;
     char last_line[ERR_TEXT_SIZE];
     int64_t said_ns;
+    char warning[ERR_TEXT_SIZE];
 };
 
 void arrival_init(struct arrival *arrival, const struct arrival_options *options);
@@ -46,6 +48,9 @@ void arrival_turn(struct arrival *arrival);
 int64_t arrival_next_wake_ns(const struct arrival *arrival);
 /* It is behind: what it is asked now may wait for a state that is still on its way. */
 bool arrival_is_behind(const struct arrival *arrival);
+/* Returns a warning for the user who started this member if it becomes one voter too many, else NULL. Call it once
+ * the member has caught up. Borrowed until the next call. */
+const char *arrival_warning(struct arrival *arrival);
 /* Nothing new is begun; what is in flight ends with the node. */
 void arrival_stop(struct arrival *arrival);
 bool arrival_is_idle(const struct arrival *arrival);

@@ -257,7 +257,7 @@ static void on_first_answer(struct kv_request *request, enum err_code code)
                              code == ERR_OK ? "" : " (without a quorum yet)");
     say(mount, code == ERR_OK ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING, line);
     free(line);
-    daemon_tell(&mount->daemon, CMD_OK, NULL);
+    daemon_tell(&mount->daemon, CMD_OK, member_warning(mount->member));
 }
 
 static enum err_code open_kernel(struct mount *mount, struct err *err)

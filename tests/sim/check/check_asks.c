@@ -15,6 +15,8 @@ static void check_one(struct world *world, const struct membership *membership, 
     if ((world->promoted & bit(id)) && !is_gone && !(world->demoted & bit(id)) &&
         !membership_is_voter(membership, id))
         world_fail(world, "somebody was told that %" PRIu64 " votes, and it does not", id);
+    if ((world->kept_learners & bit(id)) && membership_is_voter(membership, id))
+        world_fail(world, "somebody was told that %" PRIu64 " is demoted, and it votes", id);
 }
 
 void check_asks(struct world *world)

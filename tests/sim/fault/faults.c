@@ -342,7 +342,7 @@ static const struct {
     {SIM_emptied, damage_empty},
     {SIM_silent_flip, silent_damage},
     {SIM_add, operator_add}, {SIM_remove, operator_remove}, {SIM_promote, operator_promote},
-    {SIM_joint, operator_change_two}, {SIM_transfer, operator_transfer},
+    {SIM_demote, operator_demote}, {SIM_joint, operator_change_two}, {SIM_transfer, operator_transfer},
     {SIM_stop, stops_ask}, {SIM_move, move_one}, {SIM_store_error, fail_store},
 };
 

@@ -73,6 +73,7 @@ size_t joiners_unknown(struct world *world);
 void operator_add(struct world *world);
 void operator_remove(struct world *world);
 void operator_promote(struct world *world);
+void operator_demote(struct world *world);
 void operator_change_two(struct world *world);
 void operator_transfer(struct world *world);
 int64_t operator_next_ns(const struct world *world);

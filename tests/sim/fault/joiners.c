@@ -69,7 +69,8 @@ bool joiners_is_pending(struct world *world, const struct sim_host *host)
         return false;
     return !host->join->identity_stood || !membership ||
            !membership_find(membership, host->number) ||
-           (!host->join->stays_learner && !membership_is_voter(membership, host->number));
+           (!host->join->stays_learner && !membership_is_demoted(membership, host->number) &&
+            !membership_is_voter(membership, host->number));
 }
 
 size_t joiners_unknown(struct world *world)

@@ -52,6 +52,8 @@ static void ended(struct fault_change *change, enum err_code code)
     world->change = NULL;
     if (err_kind(code) == ERR_KIND_UNKNOWN)
         note_doubt(world, &change->change.change);
+    if (err_kind(code) == ERR_KIND_UNKNOWN && change->ask.kind == NODE_ASK_DEMOTE)
+        world->operator.doubtful |= bit(change->ask.member.id);
     if (code == ERR_OK) {
         faults_count(world, change->purpose.kind);
         world->operator.owed += change->purpose.removes_refused;
@@ -75,6 +77,7 @@ static void note_answer(struct world *world, const struct node_ask *ask)
     case NODE_ASK_ADD: world->added |= bit(ask->id); break;
     case NODE_ASK_PROMOTE: world->promoted |= bit(ask->id); break;
     case NODE_ASK_REMOVE: world->removed |= bit(ask->id); break;
+    case NODE_ASK_DEMOTE: world->kept_learners |= bit(ask->id) & ~world->operator_promoted; break;
     case NODE_ASK_UPDATE:
     case NODE_ASK_INVITE:
     case NODE_ASK_ENCRYPT:
@@ -134,6 +137,10 @@ static void submit(struct world *world, const struct raft_conf_change *what, str
         if (what->changes[i].type == RAFT_CHANGE_ADD_LEARNER &&
             membership_find(world_membership(world), what->changes[i].id))
             world->demoted |= bit(what->changes[i].id);
+    for (size_t i = 0; i < what->count; i++)
+        if (what->changes[i].type == RAFT_CHANGE_ADD_VOTER)
+            world->operator_promoted |= bit(what->changes[i].id);
+    world->kept_learners &= ~world->operator_promoted;
     for (size_t i = 0; i < what->count; i++)
         change->change.members.members[change->change.members.count++] =
             record_of(world, what->changes[i].id);
@@ -239,20 +246,40 @@ void operator_remove(struct world *world)
         submit_one(world, RAFT_CHANGE_REMOVE, id, (struct purpose){.kind = WORLD_removals});
 }
 
-/* Whoever asks for that must hear a refusal. */
-static void promote_nobody(struct world *world)
+/* Sends a request about one member from a host that is up. Returns false if there is none. */
+static bool ask_about(struct world *world, enum node_ask_kind kind, uint64_t id, enum world_fault counted)
 {
     struct sim_host *host = faults_draw_host(world, faults_is_up);
-    if (!host || (int64_t)faults_below(world, 1000) >= PARAM(world->params, asks))
-        return;
+    if (!host)
+        return false;
     struct fault_change *change = mem_xzalloc(sizeof *change);
     change->world = world;
-    change->purpose.kind = WORLD_promotions;
-    change->ask.kind = NODE_ASK_PROMOTE;
-    change->ask.member = sim_host_record(NOBODY);
+    change->purpose.kind = counted;
+    change->ask.kind = kind;
+    change->ask.member = sim_host_record(id);
     change->ask.done = ask_done;
     world->change = change;
     node_ask(host->node, &change->ask);
+    return true;
+}
+
+/* Whoever asks for that must hear a refusal. */
+static void promote_nobody(struct world *world)
+{
+    if ((int64_t)faults_below(world, 1000) < PARAM(world->params, asks))
+        (void)ask_about(world, NODE_ASK_PROMOTE, NOBODY, WORLD_promotions);
+}
+
+/* Any member: the leader, a learner, one that is down, or the last voter, which must be refused. */
+void operator_demote(struct world *world)
+{
+    const struct membership *membership = world_membership(world);
+    if (!is_settled(world, membership) || world->change)
+        return;
+    uint64_t id = membership->members[faults_below(world, membership->count)].id;
+    if ((membership->count == 1 || may_remove(world, membership, id)) &&
+        ask_about(world, NODE_ASK_DEMOTE, id, WORLD_demotions))
+        world->demoted |= bit(id);
 }
 
 void operator_promote(struct world *world)

@@ -67,6 +67,7 @@
     X(add, 0, 100, "a host joins")                                                                 \
     X(remove, 0, 100, "")                                                                          \
     X(promote, 0, 100, "")                                                                         \
+    X(demote, 0, 60, "")                                                                           \
     X(joint, 0, 60, "two changes at once")                                                         \
     X(transfer, 0, 80, "of leadership")                                                            \
     X(emptied, 0, 40, "a voter's data folder, and its first start again; where they form")         \

@@ -31,7 +31,7 @@
     X(rebuilt_stores) X(elections) X(lease_renewals) X(lease_expiries)         \
     X(upgrades) X(shortened_histories) X(crowded_writes) X(moves) X(refused_flushes) X(bad_tables)   \
     X(failed_links) X(lost_writes) X(unreadable_arrivals) X(rollbacks) X(resumed_machines) X(clones)  \
-    X(moved_disks) X(recoveries) X(deaths_recovering)
+    X(moved_disks) X(recoveries) X(deaths_recovering) X(demotions)
 
 enum world_fault {
 #define X(name) WORLD_##name,
@@ -107,6 +107,8 @@ struct world {
     uint64_t denied;                /* hosts that were not let in, a bit each */
     uint64_t voting;                /* hosts that joined and were seen to vote, a bit each */
     uint64_t demoted;               /* who was ever asked to give its vote up again, a bit each */
+    uint64_t operator_promoted;     /* whose promotion an operator ever asked for, a bit each */
+    uint64_t kept_learners;         /* the others of which an operator was told that they are demoted */
     struct checks *checks;
     struct clients *clients;
     struct world_totals totals;
