@@ -143,6 +143,7 @@ libcluster_a_SOURCES += \
 	cluster/member/ask.c cluster/member/ask.h \
 	cluster/member/ask_judge.c \
 	cluster/member/change.c cluster/member/change.h \
+	cluster/member/mismatch.c cluster/member/mismatch.h \
 	cluster/member/prober.c cluster/member/prober.h \
 	cluster/member/flow.c cluster/member/flow.h \
 	cluster/member/forming.c cluster/member/forming.h \

@@ -369,6 +369,7 @@ struct kv_member_status {
     bool is_voter, is_leader, is_self;
     bool is_low;                                /* its disk is nearly full */
     uint64_t match_index;
+    const char *mismatch;                       /* why no connection to it comes about; like notices */
     int64_t last_contact_ns;                    /* how long ago; 0: itself, or never */
 };
 

@@ -140,6 +140,14 @@ static void format_notices(struct buf *ret, const struct kv_status *status)
     for (size_t i = 0; i < KV_NOTICE_COUNT; i++)
         if (status->notices[i])
             format_line_text(ret, names[i], status->notices[i]);
+    for (size_t i = 0; i < status->member_count; i++) {
+        const struct kv_member_status *member = &status->members[i];
+        if (!member->mismatch)
+            continue;
+        buf_append_format(ret, "peer ");
+        format_name(ret, member);
+        format_line_text(ret, "", member->mismatch);
+    }
 }
 
 /* "history: since 2026-11-20T09:00:00.000Z, shortened: quota nearly full" */

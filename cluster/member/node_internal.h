@@ -4,6 +4,7 @@
 #define CLUSTER_NODE_INTERNAL_H
 
 #include "cluster/member/backup/backups.h"
+#include "cluster/member/mismatch.h"
 #include "cluster/member/prober.h"
 #include "cluster/member/rollback/recovery_notifier.h"
 #include "cluster/member/rollback/witness.h"
@@ -70,6 +71,7 @@ struct node {
     struct reclaimer reclaimer;
     struct comparer comparer;
     struct prober prober;
+    struct mismatches mismatches;
     struct witness witness;
     struct recovery_notifier recovery_notifier;
     struct space space;

@@ -39,6 +39,7 @@ static void member_status(const struct node *node, const struct membership_membe
         .is_leader = raft_leader(common->raft) == member->id,
         .is_self = member->id == common->identity.member_id,
         .is_low = space_is_low(&node->space, member->id),
+        .mismatch = mismatches_get(&node->mismatches, member->id),
     };
     memcpy(ret->name, member->name, sizeof ret->name);
     if (ret->is_self)
@@ -65,7 +66,7 @@ static void error_status(const struct node *node, struct kv_status *ret)
     if (common->fault_code != ERR_OK)
         text = common->fault.text;
     else if (common->is_removed)
-        text = err_text(ERR_REMOVED);
+        text = node->removal.err.text;
     else if (node_was_refused_room(node))
         text = "the disk is full: only deleting works";
     if (text)

@@ -21,6 +21,7 @@ static const struct {
     PART(removal),           /* of this member */
     PART(trust),             /* keys, and encrypted connections */
     PART(prober),            /* with all other members */
+    PART(mismatches),        /* of peers: refusals and strangers */
     PART(witness),           /* of older disks and clones */
     PART(recovery_notifier), /* of a recovery */
     PART(leases),

@@ -9,8 +9,14 @@ void removal_told(struct removal *removal, raft_id told_by)
     common->is_removed = true;
     if (told_by != RAFT_NOBODY && !raft_id_set_add(&removal->told_by, told_by))
         TRACE(common->trace, "removed, and more say so than can be members");
-    if (!was_known)
-        TRACE(common->trace, "removed told-by=%" PRIu64, told_by);
+    if (was_known)
+        return;
+    TRACE(common->trace, "removed told-by=%" PRIu64, told_by);
+    err_set(&removal->err, ERR_REMOVED,
+            "member %016" PRIx64
+            " was removed from its cluster and never comes back; to join as a new member: "
+            "ssh MEMBER concordfs member invite | concordfs rejoin --data %s",
+            common->identity.member_id, common_data_path(common));
 }
 
 /* Returns true if a majority of the other voters has told it. They have applied the removal, so
@@ -31,16 +37,8 @@ static void begin(void *part)
 {
     struct removal *removal = part;
     struct common *common = removal->common;
-    raft_id self = common->identity.member_id;
-    struct err err = {0};
-    if (!common->is_removed || !majority_told(removal))
-        return;
-    enum err_code code = err_set(
-        &err, ERR_REMOVED,
-        "member %016" PRIx64 " was removed from its cluster and never comes back; with another, "
-        "empty data directory this host can join as a new member",
-        self);
-    common_fail(common, code, &err);
+    if (common->is_removed && majority_told(removal))
+        common_fail(common, ERR_REMOVED, &removal->err);
 }
 
 static void on_membership(void *part, raft_index since)

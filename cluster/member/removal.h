@@ -15,6 +15,7 @@
 struct removal {
     struct common *common;
     struct raft_id_set told_by;
+    struct err err; /* the message for the operator, once the member is removed */
 };
 
 extern const struct part_ops removal_part;

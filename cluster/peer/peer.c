@@ -374,6 +374,7 @@ void peers_status(const struct peers *peers, size_t place, struct peer_status *r
         .queued_bytes = peer->messages.bytes,
         .dropped = peer->dropped,
         .last_error = connected ? "" : peer->last_error,
+        .mismatch = !connected && peer_has_mismatch(peer, clock_monotonic_ns(peers->options.clock)) ? &peer->mismatch : NULL,
     };
 }
 

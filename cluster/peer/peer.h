@@ -213,6 +213,17 @@ int64_t peers_next_wake_ns(const struct peers *peers);
 
 /* ---- looking in ---- */
 
+/* Why tries to connect to a peer fail although a process answers at its address. */
+struct peer_mismatch {
+    enum peer_refusal why;      /* 0: there was none since the last connection */
+    bool is_refusal;            /* that process refuses this member; otherwise this member rejects that process */
+    int64_t first_ns, last_ns;  /* monotonic; the first and the latest of an unbroken series */
+    char address[MEMBER_ADDRESS_SIZE];
+    char text[ERR_TEXT_SIZE];
+};
+/* A series ends when no mismatch occurs for this time: several tries at each address of a peer. */
+#define PEER_MISMATCH_NS (5 * NS_PER_S)
+
 struct peer_status {
     raft_id id;
     const char *address;        /* that is tried; borrowed until the next call; "": it only connects to us */
@@ -230,6 +241,7 @@ struct peer_status {
     size_t queued_messages, queued_bytes;
     uint64_t dropped;           /* messages, since peers_new */
     const char *last_error;     /* borrowed; "" when connected: why not */
+    const struct peer_mismatch *mismatch;   /* borrowed; NULL: none at present */
 };
 
 /* Known peers (set, or heard of and not removed), ascending by id. */

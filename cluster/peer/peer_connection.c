@@ -144,6 +144,18 @@ static void after_failure(struct connection *connection, struct peer *peer, cons
         lane_failed(peers, peer, connection->channel, connection->opened_ns, text);
 }
 
+void connection_note_mismatch(const struct connection *connection, enum peer_refusal why, bool is_refusal, const char *text)
+{
+    struct peer *peer = connection->peer;
+    int64_t now = peers_now(connection->peers);
+    if (connection->channel != PEER_RAFT)
+        return;
+    int64_t first_ns = peer_has_mismatch(peer, now) ? peer->mismatch.first_ns : now;
+    peer->mismatch = (struct peer_mismatch){.why = why, .is_refusal = is_refusal, .first_ns = first_ns, .last_ns = now};
+    snprintf(peer->mismatch.address, sizeof peer->mismatch.address, "%s", peer_place(peer));
+    snprintf(peer->mismatch.text, sizeof peer->mismatch.text, "%s", text);
+}
+
 /* An outgoing connection that is of no use: its lane tries again later. */
 void connection_give_up(struct connection *connection, enum peer_refusal why, const char *text)
 {
@@ -159,10 +171,12 @@ void connection_give_up(struct connection *connection, enum peer_refusal why, co
 /* What came is not what may come. */
 void connection_unfit(struct connection *connection, enum peer_refusal why, const char *text)
 {
-    if (connection->outgoing)
+    if (connection->outgoing) {
+        connection_note_mismatch(connection, why, false, text);
         connection_give_up(connection, 0, text);
-    else
+    } else {
         connection_refuse(connection, why, true, "%s", text);
+    }
 }
 
 void connection_expired(struct connection *connection)
@@ -356,6 +370,8 @@ static void on_closed(void *context, const struct err *why)
     enum peer_channel channel = connection->channel;
     if (connection->state != CONNECTION_ENDING) {
         struct peer *peer = connection->peer;
+        if (connection->outgoing && (why->code == ERR_DENIED || why->code == ERR_NOT_CAPABLE))
+            connection_note_mismatch(connection, why->code == ERR_DENIED ? PEER_REFUSED_KEY : PEER_REFUSED_PLAIN, false, why->text);
         connection->news = !connection->outgoing && connection->state == CONNECTION_OPEN;
         leave(connection);
         connection_move(connection, CONNECTION_ENDING);

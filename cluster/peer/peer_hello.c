@@ -110,7 +110,8 @@ static enum peer_refusal check_former(const struct peers_options *own, const str
     for (size_t i = 0; i < own->former_count; i++)
         if (hello->cluster_id == own->former_ids[i])
             return refuse(hello->report.size ? PEER_REFUSED_RECOVERED : PEER_REFUSED_REMOVED, err,
-                          "member " ID " belongs to the cluster that \"concordfs recover\" has replaced, and is told to stop",
+                          "member " ID " belongs to the cluster that \"concordfs recover\" has replaced, and is told to stop; "
+                          "run \"concordfs rejoin\" there",
                           hello->from);
     return 0;
 }
@@ -278,7 +279,7 @@ static void outgoing_hello(struct connection *connection, const struct frame_hea
     if (!why)
         why = ask_witness(connection, hello, &err);
     if (why) {
-        connection_give_up(connection, 0, err.text);
+        connection_unfit(connection, why, err.text);
         return;
     }
     struct peer *peer = connection->peer;
@@ -289,6 +290,7 @@ static void outgoing_hello(struct connection *connection, const struct frame_hea
     if (connection->channel == PEER_RAFT) {
         peer->tried_ns = connection->opened_ns;
         peer->refusal = 0;
+        peer->mismatch.why = 0;
     }
     peer->lanes[connection->channel].patience_ns = PEER_LOST_MS * NS_PER_MS;
     note_hello(connection, peer, hello);
@@ -326,11 +328,12 @@ void hello_refused(struct connection *connection, struct bytes body)
     uint32_t why;
     raft_id id = connection->id;
     if (frame_refused_decode(body, &why, text) != ERR_OK) {
-        connection_give_up(connection, 0, "a malformed refusal");
+        connection_unfit(connection, PEER_REFUSED_FRAME, "a malformed refusal");
         return;
     }
     if (!is_credible(connection, why))
         why = PEER_REFUSED_NOT_NOW;
+    connection_note_mismatch(connection, (enum peer_refusal)why, true, text);
     connection_give_up(connection, (enum peer_refusal)why, text);
     if (handler->refused)
         handler->refused(handler->context, id, (enum peer_refusal)why, text);

@@ -88,6 +88,7 @@ struct peer {
     int64_t last_contact_ns, tried_ns;
     enum peer_refusal refusal;
     char last_error[ERR_TEXT_SIZE];
+    struct peer_mismatch mismatch;
 };
 
 struct peers {
@@ -116,6 +117,10 @@ static inline const char *peer_place(const struct peer *peer) { return peer->tri
 static inline int64_t peers_now(struct peers *peers)
 {
     return clock_monotonic_ns(peers->options.clock);
+}
+static inline bool peer_has_mismatch(const struct peer *peer, int64_t now_ns)
+{
+    return peer->mismatch.why && now_ns - peer->mismatch.last_ns < PEER_MISMATCH_NS;
 }
 static inline struct bytes peers_report(const struct peers *peers, raft_id to)
 {
@@ -185,6 +190,8 @@ void connection_end(struct connection *connection, bool news);
 /* The same, with a sentence to the other side of an incoming one. */
 void connection_refuse(struct connection *connection, enum peer_refusal why, bool news,
                        const char *format, ...) __attribute__((format(printf, 4, 5)));
+/* Records that an outgoing one has reached a process that is not the peer, or that refuses this member. */
+void connection_note_mismatch(const struct connection *connection, enum peer_refusal why, bool is_refusal, const char *text);
 /* An outgoing one is of no use: its lane tries again later. */
 void connection_give_up(struct connection *connection, enum peer_refusal why, const char *text);
 /* What came is not what may come: given up or refused. */

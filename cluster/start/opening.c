@@ -156,7 +156,7 @@ static enum err_code refuse_log(const struct opening *opening, struct err *err)
         return err_wrap(err, ERR_CORRUPT, "open the log in \"%s\" (\"concordfs wal dump %s\" tells how "
                         "far it is whole)", folder, folder);
     return err_wrap(err, ERR_CORRUPT, "open the log in \"%s\" (this member never votes again: "
-                    "\"concordfs member remove %s\" on another host, then --join with an empty folder)",
+                    "\"concordfs member remove %s\" on another host, then \"concordfs rejoin\" here)",
                     folder, opening->options.folder->identity.name);
 }
 

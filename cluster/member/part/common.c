@@ -5,7 +5,7 @@
 
 void common_say(const struct common *common, enum log_level level, const char *format, ...)
 {
-    char line[ERR_TEXT_SIZE + 512];
+    char line[ERR_TEXT_SIZE + 1024];
     va_list arguments;
     if (!common->say)
         return;

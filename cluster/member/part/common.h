@@ -83,6 +83,16 @@ static inline void common_wake(const struct common *common)
     common->wake(common->wake_context);
 }
 
+/* For messages: replaces a member with a new one on the same host. The arguments are the name of a
+ * member that serves, and that of the member to replace. */
+#define REJOIN_COMMAND "ssh %s concordfs member invite --replace %s | concordfs rejoin"
+
+/* Returns the data folder for messages. */
+static inline const char *common_data_path(const struct common *common)
+{
+    return common->data_path ? common->data_path : "DATA";
+}
+
 /* Sends one line to the operator. */
 void common_say(const struct common *common, enum log_level level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

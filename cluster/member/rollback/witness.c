@@ -278,7 +278,9 @@ static enum peer_refusal check_rival(struct witness *witness, raft_id id,
         peers_reconnect(common->peers, id);
         return 0;
     }
-    (void)err_set(err, ERR_EXISTS, "it is a second process of member \"%s\", which runs at %s",
+    (void)err_set(err, ERR_EXISTS,
+                  "it is a second process of member \"%s\", which runs at %s; stop it, or run "
+                  "\"concordfs rejoin --name NAME\" there",
                   common_name_of(common, id), status.address);
     if (peer->outlived && peer->outlived == report->own.start && peer->report.is_confirmed)
         return PEER_REFUSED_CLONE;

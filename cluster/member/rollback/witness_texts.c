@@ -5,7 +5,6 @@
 #define OLDER                                                                                      \
     "the disk of \"%s\" is older than what it had acknowledged at %s: it was rolled back or "      \
     "copied"
-#define REJOIN "ssh %s concordfs member invite --replace %s | concordfs rejoin"
 
 static const char *format_time(int64_t time, struct buf *room)
 {
@@ -20,12 +19,11 @@ enum err_code witness_explain(const struct witness *witness, struct err *err)
     const struct lineage *lineage = &witness->lineage;
     struct buf room = {0};
     const char *name = common->identity.name, *by = common_name_of(common, lineage->retired_by);
-    const char *when = format_time(lineage->retired_time, &room),
-               *data = common->data_path ? common->data_path : "DATA";
+    const char *when = format_time(lineage->retired_time, &room), *data = common_data_path(common);
     if (lineage->retirement == RETIRED_OLDER)
         (void)err_set(err, ERR_RETIRED,
-                      OLDER ". To come back as a new member: " REJOIN " --data %s", name, when, by,
-                      name, data);
+                      OLDER ". To come back as a new member: " REJOIN_COMMAND " --data %s", name,
+                      when, by, name, data);
     else if (lineage->retirement == RETIRED_CLONE)
         (void)err_set(err, ERR_RETIRED,
                       "this data folder is a copy: another process of \"%s\" was running at %s. To "
@@ -35,7 +33,7 @@ enum err_code witness_explain(const struct witness *witness, struct err *err)
     else
         (void)err_set(err, ERR_RETIRED,
                       "the cluster of \"%s\" was replaced by \"concordfs recover\", as \"%s\" told "
-                      "at %s. To come back as a new member: " REJOIN " --data %s",
+                      "at %s. To come back as a new member: " REJOIN_COMMAND " --data %s",
                       name, by, when, "SURVIVOR", name, data);
     buf_release(&room);
     return ERR_RETIRED;
@@ -60,7 +58,7 @@ void witness_show_older(struct witness *witness)
     struct buf room = {0};
     const char *name = common_name_of(common, shown->id), *when = format_time(shown->time, &room);
     if (left > voters->count / 2)
-        common_notice(common, KV_NOTICE_OLDER, OLDER ". Run there: " REJOIN, name, when,
+        common_notice(common, KV_NOTICE_OLDER, OLDER ". Run there: " REJOIN_COMMAND, name, when,
                       common->identity.name, name);
     else
         common_notice(common, KV_NOTICE_OLDER,
