@@ -80,8 +80,6 @@ static void on_init(void *userdata, struct fuse_conn_info *conn)
                     FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_EXPLICIT_INVAL_DATA | FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK;
     if (door->options.readdirplus)
         want |= FUSE_CAP_READDIRPLUS | FUSE_CAP_READDIRPLUS_AUTO;
-    if (door->options.cache_symlinks)
-        want |= FUSE_CAP_CACHE_SYMLINKS;
     conn->want = want & conn->capable;
     conn->max_write = WRITE_SIZE_MAX;
     conn->max_readahead = WRITE_SIZE_MAX;

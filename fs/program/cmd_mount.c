@@ -273,7 +273,7 @@ static enum err_code open_kernel(struct mount *mount, struct err *err)
         /* what is replayed for watchers passes the kernel; the filesystem refuses everybody else */
         .read_only = options->fs.read_only && !options->fs.inotify, .allow_dev_suid = options->allow_dev_suid,
         .readdirplus = options->fs.reads == FS_READS_LOCAL || fs_status(mount->fs)->alone,
-        .cache_symlinks = options->fs.read_only, .no_exec = options->no_exec, .is_sync = options->is_sync,
+        .no_exec = options->no_exec, .is_sync = options->is_sync,
         .debug = options->debug};
     code = kernel_open(&mount->kernel, &kernel_options, mount->fs, err);
     free(fsname);

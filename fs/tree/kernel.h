@@ -153,7 +153,6 @@ struct kernel_options {
     const char *fsname;
     bool allow_other, read_only, allow_dev_suid, no_exec, is_sync;
     bool readdirplus;               /* entries of listings carry attributes where that saves lookups */
-    bool cache_symlinks;            /* read-only trees alone */
     bool debug;
 };
 
