@@ -404,6 +404,29 @@ bool kv_txn_needs_room(const struct kv_txn *txn)
            needs_room(txn->failure, txn->failure_count);
 }
 
+static bool is_lock_key(struct bytes key) { return bytes_starts_with(key, BYTES_LITERAL(KV_LOCK_PREFIX)); }
+
+static bool are_of_locks(const struct kv_op *ops, size_t count)
+{
+    for (const struct kv_op *op = ops; count > 0; op++, count--) {
+        bool is_put = op->kind == KV_OP_PUT && is_lock_key(op->put.key) && op->put.lease;
+        bool is_delete = op->kind == KV_OP_DELETE && is_lock_key(op->del.key) && !op->del.range_end.size;
+        if (!is_put && !is_delete)
+            return false;
+    }
+    return true;
+}
+
+bool kv_txn_is_of_locks(const struct kv_txn *txn)
+{
+    return txn->success_count && !txn->failure_count && are_of_locks(txn->success, txn->success_count);
+}
+
+bool kv_is_mount_key(struct bytes key)
+{
+    return is_lock_key(key) || bytes_starts_with(key, BYTES_LITERAL(KV_PIECE_PREFIX));
+}
+
 bool kv_is_serializable(const struct kv_request *request)
 {
     switch (request->kind) {

@@ -303,11 +303,16 @@ enum kv_kind {
  *             (etcd: no error, ttl -1); and a put. leased.ttl_s is then 0, or -1 for TIME_TO_LIVE.
  *   EXISTS    "lease already exists": GRANT of an id that is in use
  *   TOO_BIG   "too large lease TTL": GRANT above LEASE_TTL_MAX_S
- *   NO_SPACE  GRANT over the quota, while the alarm is raised, or on a full disk */
+ *   NO_SPACE  GRANT over the quota, while the alarm is raised, or on a full disk
+ *
+ * A mount names an owner in its requests. Its leases hold only locks and unpublished pieces, and do not exist
+ * for clients: LIST omits them, and all other requests without an owner get NOT_FOUND. The owner is stored
+ * from LEVEL_MOUNTS on; before, such a lease is recognised by its keys. */
 struct kv_lease {
     int64_t id;                                 /* GRANT: 0 lets the member pick a positive one */
     int64_t ttl_s;                              /* GRANT: raised to the least there is, see leased */
     bool want_keys;                             /* TIME_TO_LIVE */
+    uint64_t owner;                             /* 0: a client asks. LIST: the leases of this owner */
 };
 
 struct kv_request {
@@ -592,6 +597,11 @@ bool kv_is_serializable(const struct kv_request *request);
  * beside a delete (who removes a name may have to write that of the directory it was in). By the txn alone,
  * so that who proposes and who applies judge alike. Of a txn that kv_validate_txn lets through. */
 bool kv_txn_needs_room(const struct kv_txn *txn);
+/* Returns true if txn only puts and deletes keys below KV_LOCK_PREFIX. From LEVEL_MOUNTS on, such a txn may
+ * overdraw the quota, and passes the alarm. */
+bool kv_txn_is_of_locks(const struct kv_txn *txn);
+/* Returns true if key is of a kind that mounts attach to their leases: a lock or a piece. */
+bool kv_is_mount_key(struct bytes key);
 /* The codes of a watch that is refused (api/v3rpc/watch.go), COMPACTED for a negative start included. */
 enum err_code kv_validate_watch(const struct kv_watch *watch, struct err *err) MUST_USE;
 

@@ -320,6 +320,7 @@ struct blob *entry_request_encode(const struct entry_request *request)
     message.lowest_open = request->lowest_open;
     message.privileged = request->privileged;
     message.time = request->time;
+    message.lease_owner = request->lease_owner;
     if (request->has_client)
         client_build(arena, &request->client, &message);
     entry_build(arena, request, &message);
@@ -777,6 +778,7 @@ static enum err_code entry_decode(struct decoder *decoder, struct bytes from,
         case 2: ret->number = wire_u64(c, f); break;
         case 3: ret->lowest_open = wire_u64(c, f); break;
         case 4: ret->privileged = wire_bool(c, f); break;
+        case 7: ret->lease_owner = wire_u64(c, f); break;
         case ENTRY_TIME: ret->time = (kv_time)wire_fixed64(c, f); break;
         case ENTRY_CLIENT: {
             enum err_code code = client_decode(decoder, wire_bytes(c, f), &ret->client);

@@ -53,6 +53,7 @@ struct entry_request {
     uint64_t compacted_bytes;
     bool alarm_raised;
     uint64_t default_quota;
+    uint64_t lease_owner;       /* kv_lease.owner of a grant, renewal or revocation. From LEVEL_MOUNTS on */
     uint64_t lease_renewed;     /* index of the entry that granted or renewed it last, as the leader saw */
 };
 

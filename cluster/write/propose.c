@@ -140,6 +140,8 @@ static struct blob *encode(const struct proposer *proposer, const struct kv_requ
     };
     if (entry.has_client)
         entry.client = *request->client;
+    if (is_of_lease(request) && proposer->level >= LEVEL_MOUNTS)
+        entry.lease_owner = request->lease.owner;
     switch (request->kind) {
     case KV_TXN:
         entry.kind = ENTRY_TXN;

@@ -199,11 +199,13 @@ static void on_again(struct fs_timer *timer)
 
 void uploads_init(struct uploads *uploads, struct fs *fs)
 {
-    *uploads = (struct uploads){
-        .fs = fs,
-        .pieces.abandoned = on_abandoned,
-        .lease = {.ttl_s = UPLOAD_LEASE_S, .is_needed = needs_lease, .changed = on_lease},
-        .next_id = rand_system_seed() >> 1};
+    *uploads = (struct uploads){.fs = fs,
+                                .pieces.abandoned = on_abandoned,
+                                .lease = {.purpose = MOUNT_LEASE_PIECES,
+                                          .ttl_s = UPLOAD_LEASE_S,
+                                          .is_needed = needs_lease,
+                                          .changed = on_lease},
+                                .next_id = rand_system_seed() >> 1};
     list_init(&uploads->pieces.cached);
     list_init(&uploads->queue);
     list_init(&uploads->waits);

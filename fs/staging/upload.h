@@ -1,6 +1,6 @@
 /* Uploads chunks to the store in the order requested, and deletes uploaded chunks that are no
  * longer needed. Until a save publishes them, chunks are attached to a lease of the mount, so they
- * are deleted UPLOAD_LEASE_S seconds after its daemon dies.
+ * are deleted when the mount starts again, or UPLOAD_LEASE_S seconds after its daemon dies.
  *
  * Invariants
  *   U1  A chunk keeps its bytes until the store has acknowledged it. After a failure, it is sent

@@ -1,13 +1,26 @@
 /* A lease held by a mount. It is granted on demand, kept alive while its owner needs it, and then
- * revoked. Loop thread only. */
+ * revoked.
+ *
+ * Its owner in the store (kv_lease.owner) is derived from the member's id and the purpose, so it is
+ * the same after a restart. A member has one mount at a time. Any other lease of that owner was
+ * therefore left by a daemon that has died, and the mount revokes it as soon as there is a quorum.
+ * A last transaction of that daemon is either applied before, and what it published is no longer
+ * attached to the lease, or it is refused.
+ *
+ * Loop thread only.
+ */
 #ifndef FS_MOUNT_LEASE_H
 #define FS_MOUNT_LEASE_H
 
 #include "fs/tree/task.h"
 
+/* The numbers are part of the stored owner. */
+enum mount_lease_purpose { MOUNT_LEASE_LOCKS = 0, MOUNT_LEASE_PIECES = 1 };
+
 /* Embedded in its owner's struct. */
 struct mount_lease {
     /* set by the owner */
+    enum mount_lease_purpose purpose;
     int64_t ttl_s;
     /* Returns true while the lease has to stay. Once the mount stops it must turn false soon. */
     bool (*is_needed)(struct mount_lease *lease);
@@ -21,6 +34,8 @@ struct mount_lease {
     bool is_wanted;
     struct fs_task task;
     struct fs_timer timer;
+    struct fs_task sweep; /* lists and revokes the leases of earlier daemons */
+    struct fs_timer sweep_timer;
 };
 
 void mount_lease_init(struct mount_lease *lease, struct fs *fs);

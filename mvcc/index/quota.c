@@ -10,13 +10,15 @@
 
 #define QUOTA_ROW BYTES_LITERAL("mquota")
 #define QUOTA_ROW_SIZE 16
+#define OVERDRAFT_ROW BYTES_LITERAL("moverdraft")
 #define LIVE_ROW BYTES_LITERAL("m_live")        /* live bytes, and the quota's row that they belong to */
 #define LIVE_ROW_SIZE (8 + QUOTA_ROW_SIZE)
 
 struct quota {
     uint64_t used, keys, live;                  /* the writer's */
-    bool is_dirty, lacks_live;
-    _Atomic uint64_t used_published, keys_published, live_published;
+    uint64_t overdraft, overdraft_flushed;
+    bool is_dirty, lacks_live, is_overdrawing;
+    _Atomic uint64_t used_published, keys_published, live_published, overdraft_published;
 };
 
 struct quota *quota_new(void) { return mem_xzalloc(sizeof(struct quota)); }
@@ -36,6 +38,17 @@ static enum err_code live_load(struct quota *quota, struct backend *backend, str
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
+static enum err_code overdraft_load(struct quota *quota, struct backend *backend, struct err *err)
+{
+    struct buf row = {0};
+    enum err_code code = backend->ops->get(backend, NULL, OVERDRAFT_ROW, &row, err);
+    if (code == ERR_OK && row.size != 8)
+        code = err_set(err, ERR_CORRUPT, "the overdraft of the store does not decode");
+    quota->overdraft = quota->overdraft_flushed = code ? 0 : get_le64(row.data);
+    buf_release(&row);
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
 enum err_code quota_load(struct quota *quota, struct backend *backend, struct err *err)
 {
     struct buf row = {0};
@@ -47,6 +60,8 @@ enum err_code quota_load(struct quota *quota, struct backend *backend, struct er
         quota->keys = code ? 0 : get_le64(row.data + 8);
         quota->is_dirty = false;
         code = live_load(quota, backend, err);
+        if (!code)
+            code = overdraft_load(quota, backend, err);
         quota_publish(quota);
     }
     buf_release(&row);
@@ -64,12 +79,14 @@ bool quota_fits_live(const struct quota *quota, uint64_t limit, uint64_t bytes)
     return fits(quota->live, limit, bytes, false);
 }
 
+static enum err_code exceeded(struct err *err) { return err_set(err, ERR_NO_SPACE, "mvcc: database space exceeded"); }
+
+/* Locks must not use up the reserve of the writes that free space. */
 enum err_code quota_check(const struct quota *quota, uint64_t limit, uint64_t bytes, bool frees,
                           struct err *err)
 {
-    if (fits(quota->used, limit, bytes, frees))
-        return ERR_OK;
-    return err_set(err, ERR_NO_SPACE, "mvcc: database space exceeded");
+    uint64_t used = frees && quota->overdraft <= quota->used ? quota->used - quota->overdraft : quota->used;
+    return fits(used, limit, bytes, frees) ? ERR_OK : exceeded(err);
 }
 
 /* Never below 0, never round the top. */
@@ -80,9 +97,31 @@ static uint64_t counted(uint64_t sum, int64_t change)
     return sum < UINT64_MAX - (uint64_t)change ? sum + (uint64_t)change : UINT64_MAX;
 }
 
+enum err_code quota_overdraft_begin(struct quota *quota, uint64_t limit, uint64_t bytes, bool is_alarmed,
+                                    struct err *err)
+{
+    if (!is_alarmed && fits(quota->used, limit, bytes, false)) {
+        quota->overdraft = 0;
+        return ERR_OK;
+    }
+    if (bytes && !fits(quota->overdraft, QUOTA_OVERDRAFT_MAX, bytes, false))
+        return exceeded(err);
+    quota->is_overdrawing = true;
+    return ERR_OK;
+}
+
+void quota_overdraft_end(struct quota *quota) { quota->is_overdrawing = false; }
+
+uint64_t quota_overdraft(struct quota *quota)
+{
+    return atomic_load_explicit(&quota->overdraft_published, memory_order_relaxed);
+}
+
 void quota_charge(struct quota *quota, int64_t bytes)
 {
     quota->used = counted(quota->used, bytes);
+    if (quota->is_overdrawing || bytes < 0)
+        quota->overdraft = counted(quota->overdraft, bytes);
     quota->is_dirty = quota->is_dirty || bytes != 0;
 }
 
@@ -109,12 +148,26 @@ void quota_set_live(struct quota *quota, uint64_t bytes)
 
 uint64_t quota_fold(const struct quota *quota, uint64_t hash)
 {
+    if (quota->overdraft)
+        hash = hash_u64(hash ^ quota->overdraft);
     return hash_u64(hash ^ quota->used) ^ quota->keys;
+}
+
+static void overdraft_flush(struct quota *quota, struct batch *batch)
+{
+    if (quota->overdraft == quota->overdraft_flushed)
+        return;
+    if (quota->overdraft)
+        put_le64(batch_put_place(batch, OVERDRAFT_ROW, 8), quota->overdraft);
+    else
+        batch_delete(batch, OVERDRAFT_ROW);
+    quota->overdraft_flushed = quota->overdraft;
 }
 
 void quota_flush(struct quota *quota, struct batch *batch)
 {
     uint8_t row[LIVE_ROW_SIZE];
+    overdraft_flush(quota, batch);
     if (!quota->is_dirty)
         return;
     put_le64(row, quota->live);
@@ -130,6 +183,7 @@ void quota_publish(struct quota *quota)
     atomic_store_explicit(&quota->used_published, quota->used, memory_order_relaxed);
     atomic_store_explicit(&quota->keys_published, quota->keys, memory_order_relaxed);
     atomic_store_explicit(&quota->live_published, quota->live, memory_order_relaxed);
+    atomic_store_explicit(&quota->overdraft_published, quota->overdraft, memory_order_relaxed);
 }
 
 void quota_get(struct quota *quota, uint64_t *ret_used, uint64_t *ret_keys)

@@ -4,6 +4,11 @@
  * Beside it each member counts the live bytes: keys and values of the newest versions. The rest of the quota
  * is history, which a compaction can free. This count decides nothing at apply, and is no part of the hash.
  *
+ * File locks have to work while the quota is full or the alarm is raised, because programs lock before they read
+ * or delete. What locks are charged then is the overdraft, a second replicated counter. It is limited to
+ * QUOTA_OVERDRAFT_MAX, plus the tombstones of those locks. It falls with every byte that is freed, and ends when a
+ * lock fits into the quota again.
+ *
  * Threads: the writer; quota_get from any thread (what quota_publish made visible last).
  */
 #ifndef MVCC_QUOTA_H
@@ -22,6 +27,12 @@ enum err_code quota_load(struct quota *quota, struct backend *backend, struct er
  * QUOTA_RESERVE). NO_SPACE: "mvcc: database space exceeded". */
 enum err_code quota_check(const struct quota *quota, uint64_t limit, uint64_t bytes, bool frees,
                           struct err *err) MUST_USE;
+/* Admits an entry of file locks that adds at most bytes. If they do not fit below limit, or is_alarmed is set, all
+ * charges until quota_overdraft_end add to the overdraft. NO_SPACE: the overdraft is used up. */
+enum err_code quota_overdraft_begin(struct quota *quota, uint64_t limit, uint64_t bytes, bool is_alarmed,
+                                    struct err *err) MUST_USE;
+void quota_overdraft_end(struct quota *quota);
+uint64_t quota_overdraft(struct quota *quota);              /* as published; any thread */
 /* Returns true if bytes more would fit below limit if there were no history. */
 bool quota_fits_live(const struct quota *quota, uint64_t limit, uint64_t bytes);
 void quota_charge(struct quota *quota, int64_t bytes);      /* never below 0: stops there */

@@ -101,6 +101,8 @@ void store_history_get(struct store *store, struct store_history *ret)
         .floor = store->floor,
         .since = store->floor_time,
         .reason = (enum kv_history_reason)store->reason_published,
+        .overdraft = quota_overdraft(store->quota),
+        .is_alarmed = store_alarm(store),
         .refused_bytes = store->refused_published,
     };
     store_quota_get(store, &ret->used, &ret->limit, &keys);

@@ -42,6 +42,8 @@ static void row_put(struct batch *batch, int64_t id, const struct lease_row *row
     buf_append_le64(&value, (uint64_t)row->granted);
     buf_append_le64(&value, (uint64_t)row->renewed);
     buf_append_varint(&value, row->renewal);
+    if (row->owner)
+        buf_append_varint(&value, row->owner);
     batch_put(batch, row_key(key, id), buf_bytes(&value));
     buf_release(&value);
 }
@@ -54,13 +56,14 @@ static enum err_code row_decode(int64_t id, struct bytes value, struct lease_row
     row.granted = (kv_time)cursor_le64(&cursor);
     row.renewed = (kv_time)cursor_le64(&cursor);
     row.renewal = cursor_varint(&cursor);
+    row.owner = cursor.rest.size ? cursor_varint(&cursor) : 0;
     if (cursor.failed || cursor.rest.size || row.ttl_s < 1 || row.ttl_s > LEASE_TTL_MAX_S)
         return err_set(err, ERR_CORRUPT, "lease %lld of the store does not decode", (long long)id);
     *ret = row;
     return ERR_OK;
 }
 
-static enum err_code not_found(struct err *err)
+enum err_code lease_not_found(struct err *err)
 {
     return err_set(err, ERR_NOT_FOUND, "requested lease not found");
 }
@@ -72,7 +75,7 @@ enum err_code lease_row_get(struct batch *batch, int64_t id, struct lease_row *r
     struct bytes value;
     enum err_code code = batch_get(batch, row_key(key, id), &value, err);
     if (code)
-        return code == ERR_NOT_FOUND ? not_found(err) : code;
+        return code == ERR_NOT_FOUND ? lease_not_found(err) : code;
     return row_decode(id, value, ret, err);
 }
 
@@ -86,6 +89,40 @@ void lease_rows_moved(struct batch *batch, struct bytes key, int64_t from, int64
         batch_put(batch, attachment_key(batch, to, key), BYTES_EMPTY);
 }
 
+/* ---- leases of mounts ---- */
+
+/* Leaves iterator anywhere. */
+static bool has_mount_keys(struct view_iterator *iterator, int64_t id)
+{
+    const struct bytes prefixes[] = {BYTES_LITERAL(KV_LOCK_PREFIX), BYTES_LITERAL(KV_PIECE_PREFIX)};
+    uint8_t key[LEASE_ROW_KEY_SIZE];
+    struct buf first = {0};
+    bool found = false;
+    for (size_t i = 0; i < ARRAY_COUNT(prefixes) && !found; i++) {
+        buf_assign(&first, row_key(key, id));
+        buf_append(&first, prefixes[i]);
+        view_iterator_seek(iterator, buf_bytes(&first));
+        found = view_iterator_valid(iterator) && bytes_starts_with(view_iterator_key(iterator), buf_bytes(&first));
+    }
+    buf_release(&first);
+    return found;
+}
+
+enum err_code lease_rows_is_of_mount(const struct view *view, int64_t id, bool *ret, struct err *err)
+{
+    uint8_t key[LEASE_ROW_KEY_SIZE];
+    struct lease_row row = {0};
+    struct view_iterator *iterator = view_iterator_new(view);
+    view_iterator_seek(iterator, row_key(key, id));
+    bool exists = view_iterator_valid(iterator) && bytes_equal(view_iterator_key(iterator), row_key(key, id));
+    enum err_code code = exists ? row_decode(id, view_iterator_value(iterator), &row, err) : ERR_OK;
+    *ret = exists && (row.owner || has_mount_keys(iterator, id));
+    if (!code)
+        code = view_iterator_status(iterator, err);
+    view_iterator_free(iterator);
+    return code;
+}
+
 /* ---- entries ---- */
 
 static int64_t raised(const struct txn *txn, int64_t ttl_s)
@@ -97,7 +134,7 @@ static int64_t raised(const struct txn *txn, int64_t ttl_s)
     return ttl_s < least ? least : ttl_s;
 }
 
-static enum err_code grant_check(struct txn *txn, const struct kv_lease *request, struct err *err)
+static enum err_code grant_check(struct txn *txn, const struct kv_lease *request, uint64_t owner, struct err *err)
 {
     struct lease_row row;
     if (request->id == 0)
@@ -107,6 +144,8 @@ static enum err_code grant_check(struct txn *txn, const struct kv_lease *request
     enum err_code code = lease_row_get(txn->batch, request->id, &row, err);
     if (code != ERR_NOT_FOUND)
         return code ? code : err_set(err, ERR_EXISTS, "lease already exists");
+    if (owner)
+        return txn_overdraw(txn, LEASE_BYTES, err);
     code = alarm_check(txn->store, true, err);
     if (code)
         return code;
@@ -114,29 +153,33 @@ static enum err_code grant_check(struct txn *txn, const struct kv_lease *request
                        err);
 }
 
-enum err_code lease_rows_grant(struct txn *txn, const struct kv_lease *request, raft_index index,
+enum err_code lease_rows_grant(struct txn *txn, const struct kv_lease *request, uint64_t owner, raft_index index,
                                struct lease_change *ret_change, struct err *err)
 {
-    enum err_code code = grant_check(txn, request, err);
+    enum err_code code = grant_check(txn, request, owner, err);
     if (code)
         return code;
     struct lease_row row = {.ttl_s = raised(txn, request->ttl_s),
                             .granted = txn->time,
                             .renewed = txn->time,
-                            .renewal = index};
+                            .renewal = index,
+                            .owner = owner};
     row_put(txn->batch, request->id, &row);
     quota_charge(txn->quota, LEASE_BYTES);
     *ret_change = (struct lease_change){LEASE_GRANTED, request->id, row.ttl_s, index};
     return ERR_OK;
 }
 
-enum err_code lease_rows_renew(struct txn *txn, int64_t id, raft_index index,
+enum err_code lease_rows_renew(struct txn *txn, int64_t id, uint64_t owner, raft_index index,
                                struct lease_change *ret_change, struct err *err)
 {
     struct lease_row row;
     enum err_code code = lease_row_get(txn->batch, id, &row, err);
     if (code)
         return code;
+    if (row.owner && !owner)
+        return lease_not_found(err);
+    row.owner = owner;
     row.renewed = txn->time;
     row.renewal = index;
     row_put(txn->batch, id, &row);
@@ -190,8 +233,7 @@ static enum err_code key_end(struct txn *txn, struct bytes key, int64_t id, stru
     return txn_delete_key(txn, key, &head, true, err);
 }
 
-enum err_code lease_rows_revoke(struct txn *txn, int64_t id, struct lease_change *ret_change,
-                                struct err *err)
+static enum err_code lease_end(struct txn *txn, int64_t id, struct lease_change *ret_change, struct err *err)
 {
     uint8_t key[LEASE_ROW_KEY_SIZE];
     struct lease_row row;
@@ -214,6 +256,18 @@ enum err_code lease_rows_revoke(struct txn *txn, int64_t id, struct lease_change
     return ERR_OK;
 }
 
+enum err_code lease_rows_revoke(struct txn *txn, int64_t id, uint64_t owner, struct lease_change *ret_change,
+                                struct err *err)
+{
+    bool is_hidden = false;
+    enum err_code code = ERR_OK;
+    if (!owner && txn->store->level >= LEVEL_MOUNTS)
+        code = lease_rows_is_of_mount(&txn->view, id, &is_hidden, err);
+    if (code)
+        return code;
+    return is_hidden ? lease_not_found(err) : lease_end(txn, id, ret_change, err);
+}
+
 enum err_code lease_rows_expire(struct txn *txn, int64_t id, raft_index renewal,
                                 struct lease_change *ret_change, struct err *err)
 {
@@ -224,7 +278,7 @@ enum err_code lease_rows_expire(struct txn *txn, int64_t id, raft_index renewal,
         *ret_change = (struct lease_change){.event = LEASE_NONE, .id = id};
         return ERR_OK;
     }
-    return code ? code : lease_rows_revoke(txn, id, ret_change, err);
+    return code ? code : lease_end(txn, id, ret_change, err);
 }
 
 enum err_code lease_rows_repeat(struct txn *txn, const struct kv_lease *request, bool is_grant,
@@ -252,7 +306,7 @@ enum err_code lease_rows_read(const struct view *view, int64_t id, bool want_key
     size_t count = 0;
     enum err_code code = view_get(view, row_key(key, id), arena, &value, err);
     if (code)
-        return code == ERR_NOT_FOUND ? not_found(err) : code;
+        return code == ERR_NOT_FOUND ? lease_not_found(err) : code;
     code = row_decode(id, value, &row, err);
     if (!code && want_keys)
         code = keys_gather(view, id, arena, &first, &count, err);
@@ -307,7 +361,7 @@ void lease_cursor_release(struct lease_cursor *cursor)
     view_iterator_free(cursor->iterator);
 }
 
-enum err_code lease_rows_list(const struct view *view, struct arena *arena,
+enum err_code lease_rows_list(const struct view *view, uint64_t owner, struct arena *arena,
                               struct kv_lease_result *ret, struct err *err)
 {
     struct lease_cursor cursor;
@@ -315,7 +369,8 @@ enum err_code lease_rows_list(const struct view *view, struct arena *arena,
     enum err_code code;
     lease_cursor_init(&cursor, view);
     while (!(code = lease_cursor_next(&cursor, err)) && cursor.found)
-        buf_append(&ids, bytes_of(&cursor.id, sizeof(cursor.id)));
+        if (cursor.row.owner == owner && (owner || !has_mount_keys(cursor.iterator, cursor.id)))
+            buf_append(&ids, bytes_of(&cursor.id, sizeof(cursor.id)));
     lease_cursor_release(&cursor);
     if (!code) {
         *ret = (struct kv_lease_result){.id_count = ids.size / sizeof(int64_t)};

@@ -9,6 +9,8 @@
  *   L2  a lease's id, ttl and grant never change while it lives. The index of the entry that granted or
  *       renewed it last names this life of the id, and this renewal: an expiry proposed before it is
  *       void on every member alike.
+ *   L3  only entries with an owner renew or revoke a lease that has one, and only locks and pieces are attached
+ *       to it (proto/kv.h). A mount's lease from before LEVEL_MOUNTS gets its owner with the next renewal.
  *
  * A lease counts LEASE_BYTES in the quota from its grant to its end; its key rows count nothing, each
  * has a live key that does.
@@ -28,7 +30,11 @@ struct lease_row {
     int64_t ttl_s;
     kv_time granted, renewed;           /* stamps of those entries */
     raft_index renewal;                 /* index of the latter */
+    uint64_t owner;                     /* kv_lease.owner */
 };
+
+/* Returns NOT_FOUND "requested lease not found". */
+enum err_code lease_not_found(struct err *err);
 
 /* NOT_FOUND "requested lease not found". */
 enum err_code lease_row_get(struct batch *batch, int64_t id, struct lease_row *ret,
@@ -41,13 +47,13 @@ void lease_rows_moved(struct batch *batch, struct bytes key, int64_t from, int64
 
 /* The ttl is raised to the least there is: LEASE_TTL_MIN_S, and one and a half election timeouts.
  * INVALID (id 0), TOO_BIG (ttl), EXISTS, NO_SPACE. */
-enum err_code lease_rows_grant(struct txn *txn, const struct kv_lease *request, raft_index index,
+enum err_code lease_rows_grant(struct txn *txn, const struct kv_lease *request, uint64_t owner, raft_index index,
                                struct lease_change *ret_change, struct err *err) MUST_USE;
 /* NOT_FOUND. */
-enum err_code lease_rows_renew(struct txn *txn, int64_t id, raft_index index,
+enum err_code lease_rows_renew(struct txn *txn, int64_t id, uint64_t owner, raft_index index,
                                struct lease_change *ret_change, struct err *err) MUST_USE;
 /* Deletes its keys, in byte order, and its rows. NOT_FOUND. */
-enum err_code lease_rows_revoke(struct txn *txn, int64_t id, struct lease_change *ret_change,
+enum err_code lease_rows_revoke(struct txn *txn, int64_t id, uint64_t owner, struct lease_change *ret_change,
                                 struct err *err) MUST_USE;
 /* As revoke if entry renewal is its last grant or renewal; else nothing, and OK. */
 enum err_code lease_rows_expire(struct txn *txn, int64_t id, raft_index renewal,
@@ -65,8 +71,11 @@ enum err_code lease_rows_read(const struct view *view, int64_t id, bool want_key
                               struct arena *arena, struct kv_lease_result *ret,
                               kv_time *ret_renewed, struct err *err) MUST_USE;
 
-/* The ids, in arena. */
-enum err_code lease_rows_list(const struct view *view, struct arena *arena,
+/* Finds out whether the lease has an owner, a lock or a piece. One that is missing has none. */
+enum err_code lease_rows_is_of_mount(const struct view *view, int64_t id, bool *ret, struct err *err) MUST_USE;
+
+/* The ids of owner, in arena; 0: of the leases that are not those of mounts. */
+enum err_code lease_rows_list(const struct view *view, uint64_t owner, struct arena *arena,
                               struct kv_lease_result *ret, struct err *err) MUST_USE;
 
 /* Rows of leases alone, in the order of their ids read as unsigned. */

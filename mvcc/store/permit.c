@@ -156,7 +156,7 @@ static enum err_code check_all_leases(const struct view *view, const struct auth
         struct bytes row = view_iterator_key(iterator);
         if (row.data[0] != COLUMN_LEASE)
             break;
-        if (row.size > LEASE_ROW_KEY_SIZE)
+        if (row.size > LEASE_ROW_KEY_SIZE && !kv_is_mount_key(bytes_skip(row, LEASE_ROW_KEY_SIZE)))
             refusal = auth_check(table, client, AUTH_READ, bytes_skip(row, LEASE_ROW_KEY_SIZE),
                                  BYTES_EMPTY);
     }

@@ -217,6 +217,21 @@ static int64_t remaining_s(const struct kv_lease_result *lease, kv_time renewed,
     return gone_s < lease->granted_ttl_s ? lease->granted_ttl_s - gone_s : 0;
 }
 
+static enum err_code check_visible(const struct view *view, int64_t id, struct err *err)
+{
+    bool is_of_mount;
+    enum err_code code = lease_rows_is_of_mount(view, id, &is_of_mount, err);
+    return !code && is_of_mount ? lease_not_found(err) : code;
+}
+
+enum err_code store_lease_check_visible(struct store *store, int64_t id, struct err *err)
+{
+    struct view view = view_open(store->backend);
+    enum err_code code = check_visible(&view, id, err);
+    view_release(&view);
+    return code;
+}
+
 enum err_code store_lease(struct store *store, int64_t id, bool want_keys, kv_time now,
                           struct arena *arena, struct kv_lease_result *ret,
                           int64_t *ret_remaining_s, kv_rev *ret_revision, struct err *err)
@@ -226,7 +241,9 @@ enum err_code store_lease(struct store *store, int64_t id, bool want_keys, kv_ti
     enum err_code code = read_begin(store, 0, false, arena, &reading, err);
     if (code)
         return code;
-    code = lease_rows_read(&reading.view, id, want_keys, arena, ret, &renewed, err);
+    code = check_visible(&reading.view, id, err);
+    if (!code)
+        code = lease_rows_read(&reading.view, id, want_keys, arena, ret, &renewed, err);
     view_release(&reading.view);
     if (!code)
         *ret_remaining_s = remaining_s(ret, renewed, now);
@@ -235,14 +252,14 @@ enum err_code store_lease(struct store *store, int64_t id, bool want_keys, kv_ti
     return code;
 }
 
-enum err_code store_lease_list(struct store *store, struct arena *arena,
+enum err_code store_lease_list(struct store *store, uint64_t owner, struct arena *arena,
                                struct kv_lease_result *ret, kv_rev *ret_revision, struct err *err)
 {
     struct reading reading;
     enum err_code code = read_begin(store, 0, false, arena, &reading, err);
     if (code)
         return code;
-    code = lease_rows_list(&reading.view, arena, ret, err);
+    code = lease_rows_list(&reading.view, owner, arena, ret, err);
     view_release(&reading.view);
     if (!code)
         *ret_revision = reading.newest;

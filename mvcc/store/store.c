@@ -462,6 +462,7 @@ static enum err_code txn_end(struct store *store, struct txn *txn, enum err_code
 {
     if (!code)
         code = txn_settle(txn, err);
+    quota_overdraft_end(store->quota);
     hash_table_release(&txn->touched_by_id);
     store->scratch = txn->arena;
     if (txn->sub > 0)
@@ -504,11 +505,11 @@ static enum err_code apply_lease(struct store *store, const struct entry *entry,
     const struct kv_lease *lease = &request->lease;
     enum err_code code;
     if (request->kind == ENTRY_LEASE_GRANT)
-        code = lease_rows_grant(&txn, lease, entry->index, &ret->lease, &ret->err);
+        code = lease_rows_grant(&txn, lease, request->lease_owner, entry->index, &ret->lease, &ret->err);
     else if (request->kind == ENTRY_LEASE_RENEW)
-        code = lease_rows_renew(&txn, lease->id, entry->index, &ret->lease, &ret->err);
+        code = lease_rows_renew(&txn, lease->id, request->lease_owner, entry->index, &ret->lease, &ret->err);
     else if (request->kind == ENTRY_LEASE_REVOKE)
-        code = lease_rows_revoke(&txn, lease->id, &ret->lease, &ret->err);
+        code = lease_rows_revoke(&txn, lease->id, request->lease_owner, &ret->lease, &ret->err);
     else
         code = lease_rows_expire(&txn, lease->id, request->lease_renewed, &ret->lease, &ret->err);
     return answer(ret, txn_end(store, &txn, code, &ret->err), err);
@@ -668,6 +669,7 @@ static enum err_code apply_payload(struct store *store, const struct entry *entr
     code = entry_request_decode(payload, &store->scratch, &request, &ret->err);
     bool is_early = !code && ((request.time && store->level < LEVEL_TIMES) ||
                               (request.kind == ENTRY_QUOTA && store->level < LEVEL_FILES) ||
+                              (request.lease_owner && store->level < LEVEL_MOUNTS) ||
                               ((request.has_client || request.kind == ENTRY_AUTH) && store->level < LEVEL_ACCESS));
     if (code || is_early) {
         /* Every member refuses it alike. */

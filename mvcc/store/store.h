@@ -223,12 +223,14 @@ enum err_code store_time(struct store *store, kv_rev revision, kv_time *ret, str
 
 /* What the store knows of a lease: all but ttl_s, of which ret_remaining_s is a guess: what is left of its
  * time at now, by the stamp of its last renewal, within 0 and the whole of it. NOT_FOUND "requested lease
- * not found". */
+ * not found", also for the lease of a mount. */
 enum err_code store_lease(struct store *store, int64_t id, bool want_keys, kv_time now,
                           struct arena *arena, struct kv_lease_result *ret,
                           int64_t *ret_remaining_s, kv_rev *ret_revision, struct err *err) MUST_USE;
+/* Returns NOT_FOUND, as above, if id is the lease of a mount. IO, CORRUPT. */
+enum err_code store_lease_check_visible(struct store *store, int64_t id, struct err *err) MUST_USE;
 /* ids, as kv.h says. */
-enum err_code store_lease_list(struct store *store, struct arena *arena, struct kv_lease_result *ret,
+enum err_code store_lease_list(struct store *store, uint64_t owner, struct arena *arena, struct kv_lease_result *ret,
                                kv_rev *ret_revision, struct err *err) MUST_USE;
 /* Whether a client may be told of all leases: it must have the right to read all their keys. The refusals of auth_check;
  * IO, CORRUPT. */
@@ -286,6 +288,8 @@ struct store_history {
     kv_time since;                      /* stamp of the floor; 0: nothing was ever compacted */
     enum kv_history_reason reason;
     uint64_t used, live, limit;         /* quota; what is used and not live is history */
+    uint64_t overdraft;                 /* of used: mvcc/index/quota.h */
+    bool is_alarmed;
     uint64_t refused_bytes;             /* of the last txn that the quota refused although the live bytes leave
                                          * room for it; 0: none since one as large fitted */
 };

@@ -338,6 +338,8 @@ static enum err_code check_put(struct txn *txn, const struct kv_put *put, struct
         enum err_code code = lease_row_get(txn->batch, put->lease, &row, err);
         if (code)
             return code;
+        if (row.owner && !kv_is_mount_key(put->key))
+            return lease_not_found(err);
     }
     if (put->ignore_value || put->ignore_lease) {
         enum err_code code = txn_head(txn, put->key, &old, err);
@@ -569,6 +571,12 @@ static enum err_code check_quota(struct txn *txn, const struct weight *weight, s
     return code;
 }
 
+enum err_code txn_overdraw(struct txn *txn, uint64_t bytes, struct err *err)
+{
+    return quota_overdraft_begin(txn->quota, config_current(txn->config)->quota_limit, bytes, txn->store->is_alarmed,
+                                 err);
+}
+
 enum err_code txn_apply(struct txn *txn, const struct kv_txn *request, bool want,
                         struct arena *arena, struct kv_txn_result *ret, struct err *err)
 {
@@ -577,13 +585,14 @@ enum err_code txn_apply(struct txn *txn, const struct kv_txn *request, bool want
     CHECK(txn->sub == 0);
     if (MUTANT(COMPARE_IS_STALE))
         txn->at = txn->store->revision;
-    enum err_code code = alarm_check(txn->store, kv_txn_needs_room(request), err);
+    bool is_of_locks = txn->store->level >= LEVEL_MOUNTS && kv_txn_is_of_locks(request);
+    enum err_code code = alarm_check(txn->store, !is_of_locks && kv_txn_needs_room(request), err);
     if (!code)
         code = decide(txn, request, &path, err);
     if (!code)
         code = check_path(txn, &path, &weight, err);
     if (!code)
-        code = check_quota(txn, &weight, err);
+        code = is_of_locks ? txn_overdraw(txn, weight.bytes, err) : check_quota(txn, &weight, err);
     if (code)
         return code;
     code = do_path(txn, &path, want, arena, ret, err);

@@ -60,6 +60,10 @@ enum err_code txn_put_moved(struct txn *txn, struct bytes key, const struct head
 enum err_code txn_delete_key(struct txn *txn, struct bytes key, const struct head *old,
                              bool with_meta, struct err *err) MUST_USE;
 
+/* Admits an entry that serves file locks and adds at most bytes, whatever quota and alarm say. NO_SPACE: the
+ * overdraft is used up (mvcc/index/quota.h). */
+enum err_code txn_overdraw(struct txn *txn, uint64_t bytes, struct err *err) MUST_USE;
+
 /* ---- the whole ---- */
 
 /* Applies a txn. want: fill in ret (in arena). A RESULT code in the return value is the answer of the

@@ -38,6 +38,7 @@
 #define DELETE_LOOK_KEYS 20000          /* that the command looks at, to find its next parts: members of the first release
                                            count the whole range at each look */
 #define QUOTA_DEFAULT (2048LL * MIB)    /* etcd's default of 2 GiB, counted logically */
+#define QUOTA_OVERDRAFT_MAX (2 * MIB)   /* for file locks while space is short: about 10,000 of them */
 #define QUOTA_RESERVE (1 * MIB)         /* kept for writes that free space when the quota is met */
 #define HISTORY_DEFAULT_S (30LL * 24 * 3600)    /* how far back snapshots go without a pin */
 #define TIMEO_DEFAULT_MS 5000           /* how long a request waits for a quorum */

@@ -29,6 +29,13 @@ static uint64_t excess(const struct store_history *history)
     return bytes > share && bytes > least ? bytes - share : 0;
 }
 
+/* Returns the overdraft of file locks if it has to be freed, so that they go on working. */
+static uint64_t overdrawn(const struct store_history *history)
+{
+    bool is_short = history->is_alarmed || history->used > history->limit;
+    return is_short && history->overdraft > RETENTION_OVERDRAFT ? history->overdraft : 0;
+}
+
 /* Returns the revisions of a step that frees about so many bytes, if all revisions are alike. */
 static kv_rev step_size(const struct store_history *history, uint64_t needed)
 {
@@ -48,6 +55,8 @@ struct retention_step retention_decide(const struct store_history *history, kv_r
     kv_rev furthest = is_at_gap ? history->gap_end : floor + RETENTION_STEP_MAX;
     uint64_t lacks = lacking(history), above = excess(history);
     uint64_t needed = lacks > above ? lacks : above;
+    bool is_for_quota = needed || (overdrawn(history) && !history->is_alarmed);
+    needed = needed ? needed : overdrawn(history);
     if (history->revision <= floor)
         return (struct retention_step){0};
     if (aged > floor)
@@ -57,5 +66,5 @@ struct retention_step retention_decide(const struct store_history *history, kv_r
         return (struct retention_step){0};
     return (struct retention_step){
         is_at_gap ? furthest : smaller(floor + step_size(history, needed), furthest),
-        needed ? KV_HISTORY_QUOTA : KV_HISTORY_DISK};
+        is_for_quota ? KV_HISTORY_QUOTA : KV_HISTORY_DISK};
 }

@@ -8,7 +8,8 @@
  *
  *   - above that share, so that a writer at full speed still has space while a step is in progress;
  *   - below that share, if a write exceeded the quota but would fit without the history;
- *   - while disks are nearly full.
+ *   - while disks are nearly full;
+ *   - when file locks have used RETENTION_OVERDRAFT bytes of their overdraft (mvcc/index/quota.h).
  *
  * If live data needs more space than deleting history can free, the write is rejected and the
  * history is kept.
@@ -27,6 +28,8 @@
 /* history below this part of the quota goes only for a refused write */
 #define RETENTION_LEAST_PARTS 256
 #define RETENTION_DISK_LEAST (1 * MIB) /* less history does not help a full disk */
+/* the rest of the overdraft is for the locks that are taken during the compaction */
+#define RETENTION_OVERDRAFT (QUOTA_OVERDRAFT_MAX / 4)
 /* revisions: a walk of about a second, after which the quota has its bytes */
 #define RETENTION_STEP_MAX 50000
 

@@ -54,8 +54,8 @@ static enum err_code read_lease(struct store *store, struct kv_request *request,
 
 static enum err_code list_leases(struct store *store, struct kv_request *request)
 {
-    enum err_code code = store_lease_list(store, &request->arena, &request->leased,
-                                          &request->revision, &request->err);
+    enum err_code code = store_lease_list(store, request->lease.owner, &request->arena,
+                                          &request->leased, &request->revision, &request->err);
     return code || !request->client ? code
                                     : store_lease_permit(store, request->client, &request->err);
 }

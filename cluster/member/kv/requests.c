@@ -18,6 +18,13 @@ static bool needs_room(const struct kv_request *request)
                                    : request->kind == KV_LEASE_GRANT;
 }
 
+static bool passes_alarm(const struct requests *requests, const struct kv_request *request)
+{
+    return requests->proposer->level >= LEVEL_MOUNTS &&
+           (request->kind == KV_TXN ? kv_txn_is_of_locks(&request->txn)
+                                    : request->lease.owner != 0);
+}
+
 /* Refuses what needs room while the alarm is raised or this member's disk is full: the log must not
  * grow by entries that will be refused. Renewals of leases pass: they are small, and without them a
  * full disk would cost their holders their locks. While the log is replayed, the alarm may be one
@@ -27,7 +34,8 @@ static enum err_code check_room(struct requests *requests, struct kv_request *re
     struct store *store = requests->common->store;
     if (!needs_room(request))
         return ERR_OK;
-    if (store_alarm(store) && store_applied(store) >= requests->replay_end)
+    if (store_alarm(store) && store_applied(store) >= requests->replay_end &&
+        !passes_alarm(requests, request))
         return space_refuse(requests->space, &request->err);
     if (space_was_refused(requests->space))
         return err_set(&request->err, ERR_NO_SPACE, "the disk of this member is full");
@@ -60,6 +68,35 @@ static enum err_code check_level(const struct requests *requests, struct err *er
     return code;
 }
 
+static enum err_code check_attached(struct store *store, const struct kv_txn *txn, struct err *err)
+{
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < txn->success_count + txn->failure_count && !code; i++) {
+        const struct kv_op *op =
+            i < txn->success_count ? &txn->success[i] : &txn->failure[i - txn->success_count];
+        if (op->kind == KV_OP_TXN)
+            code = check_attached(store, &op->txn, err);
+        else if (op->kind == KV_OP_PUT && op->put.lease && !kv_is_mount_key(op->put.key))
+            code = store_lease_check_visible(store, op->put.lease, err);
+    }
+    return code;
+}
+
+/* Refuses a client's use of the lease of a mount while some members run the previous release. From
+ * LEVEL_MOUNTS on, apply does that. */
+static enum err_code check_leases(struct requests *requests, struct kv_request *request)
+{
+    struct store *store = requests->common->store;
+    if (requests->proposer->level != LEVEL_FILES || common_store_is_held(requests->common))
+        return ERR_OK;
+    if (request->kind == KV_TXN)
+        return check_attached(store, &request->txn, &request->err);
+    bool uses_lease = request->kind == KV_LEASE_REVOKE || request->kind == KV_LEASE_KEEP_ALIVE;
+    return uses_lease && !request->lease.owner
+               ? store_lease_check_visible(store, request->lease.id, &request->err)
+               : ERR_OK;
+}
+
 static enum err_code refuse(struct requests *requests, struct kv_request *request)
 {
     enum err_code code = ERR_OK;
@@ -72,6 +109,8 @@ static enum err_code refuse(struct requests *requests, struct kv_request *reques
     else if (request->kind == KV_AUTH ||
              (request->kind == KV_COMPACT && request->compact.for_clients))
         code = check_level(requests, &request->err);
+    if (!code)
+        code = check_leases(requests, request);
     return code ? code : check_room(requests, request);
 }
 

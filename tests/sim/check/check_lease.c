@@ -153,7 +153,7 @@ static void check_store(struct world *world, struct sim_host *host)
     const struct sim_lease *leases = sim_model_leases(model, &count);
     struct arena arena = {0};
     const char *what = NULL;
-    if (store_lease_list(host->node->common.store, &arena, &list, &revision, &err))
+    if (store_lease_list(host->node->common.store, 0, &arena, &list, &revision, &err))
         what = err.text;
     else if (list.id_count != count)
         what = "another number of leases";

@@ -121,6 +121,8 @@ static enum err_code run_lease_write(struct kv_direct *direct, struct kv_request
                                                                              : ENTRY_LEASE_RENEW,
                                   .lease = request->lease};
     struct store_result result = {0};
+    if (direct->status.level >= LEVEL_MOUNTS)
+        entry.lease_owner = request->lease.owner;
     if (entry.kind == ENTRY_LEASE_GRANT && entry.lease.id == 0)
         entry.lease.id = FIRST_LEASE + (int64_t)direct->index;
     apply(direct, &entry, true, &result);
@@ -165,7 +167,7 @@ static enum err_code run_read(struct kv_direct *direct, struct kv_request *reque
         return run_time_to_live(direct, request);
     default:
         CHECK(request->kind == KV_LEASE_LIST);
-        return store_lease_list(store, &request->arena, &request->leased, &request->revision,
+        return store_lease_list(store, request->lease.owner, &request->arena, &request->leased, &request->revision,
                                 &request->err);
     }
 }
@@ -419,6 +421,7 @@ void kv_direct_expire(struct kv_direct *direct, int64_t lease)
 {
     struct entry_request entry = {.kind = ENTRY_LEASE_REVOKE, .lease.id = lease};
     struct store_result result = {0};
+    entry.lease_owner = direct->status.level >= LEVEL_MOUNTS;   /* any owner will do */
     apply(direct, &entry, false, &result);
     CHECK(result.code == ERR_OK);
     arena_release(&result.arena);

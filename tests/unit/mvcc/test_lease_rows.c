@@ -227,14 +227,14 @@ static void the_list_is_in_order(void **state)
     kv_rev revision;
     static const int64_t ids[] = {1, 2, 5, INT64_MAX, INT64_MIN, -1};
     (void)state;
-    assert_ok(store_lease_list(tree->store, &tree->arena, &list, &revision, NULL));
+    assert_ok(store_lease_list(tree->store, 0, &tree->arena, &list, &revision, NULL));
     assert_int_equal(list.id_count, 0);
     for (size_t i = 6; i-- > 0;)
         assert_ok(grant(tree, ids[i], 60));
     put(tree, "/a", "1", 2);
     put(tree, "/b", "1", 2);
     put(tree, "/c", "1", -1);
-    assert_ok(store_lease_list(tree->store, &tree->arena, &list, &revision, NULL));
+    assert_ok(store_lease_list(tree->store, 0, &tree->arena, &list, &revision, NULL));
     assert_int_equal(list.id_count, 6);
     for (size_t i = 0; i < 6; i++)
         assert_true(list.ids[i] == ids[i]);

@@ -100,7 +100,7 @@ static enum err_code read_leases(struct store *store, struct arena *arena, struc
     enum err_code code =
         store_lease(store, 12, true, 0, arena, &lease, &remaining, &revision, err);
     if (!code)
-        code = store_lease_list(store, arena, &lease, &revision, err);
+        code = store_lease_list(store, 0, arena, &lease, &revision, err);
     if (!code)
         code = store_lease_load(store, lessor, 0, err);
     assert_true(code || (lease.id_count == 1 && lessor_count(lessor) == 1));
