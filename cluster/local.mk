@@ -133,6 +133,7 @@ libcluster_a_SOURCES += \
 # member/kv: serving kv requests
 libcluster_a_SOURCES += \
 	cluster/member/kv/deletion.c \
+	cluster/member/kv/large_values.c cluster/member/kv/large_values.h \
 	cluster/member/kv/leases.c cluster/member/kv/leases.h \
 	cluster/member/kv/reads.c cluster/member/kv/reads.h \
 	cluster/member/kv/requests.c cluster/member/kv/requests.h \

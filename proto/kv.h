@@ -366,6 +366,9 @@ struct kv_request {
  *   NOT_CAPABLE        see kv_capabilities; AUTH while a member does not know it
  *   IO, CORRUPT        the member stops */
 
+/* The text of SESSION_LOST for a txn whose answer cannot have a large value. */
+#define KV_VALUE_LOST "the request was applied, but a value of its response is too large or was compacted"
+
 #define KV_MEMBERS_MAX 64           /* as many as a cluster can have */
 
 struct kv_member_status {

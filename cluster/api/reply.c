@@ -103,6 +103,7 @@ static const struct {
     {ERR_CLOSING, GRPC_UNAVAILABLE, NULL, "server stopped"},
     {ERR_BUSY, GRPC_RESOURCE_EXHAUSTED, NULL, "too many requests"},
     {ERR_TIMEOUT, GRPC_UNAVAILABLE, NULL, "request timed out"},
+    {ERR_SESSION_LOST, GRPC_UNAVAILABLE, KV_VALUE_LOST, KV_VALUE_LOST},
     {ERR_SESSION_LOST, GRPC_UNAVAILABLE, NULL,
      "request timed out, possibly due to connection lost"},
     {ERR_CANCELED, GRPC_CANCELLED, NULL, "request canceled"},

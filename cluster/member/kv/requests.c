@@ -1,5 +1,6 @@
 #include "cluster/member/kv/requests.h"
 
+#include "cluster/member/kv/large_values.h"
 #include "proto/level.h"
 
 #define PROPOSAL_REPEAT_NS (50 * NS_PER_MS) /* between two looks for such */
@@ -239,7 +240,7 @@ bool requests_deliver(struct requests *requests)
     struct list *link;
     while ((link = list_pop_front(&answered))) {
         struct kv_request *request = container_of(link, struct kv_request, link);
-        if (compaction_takes(requests->compaction, request))
+        if (compaction_takes(requests->compaction, request) || large_values_take(requests, request))
             continue;
         request->owner = NULL;
         request->done(request, request->err.code);
