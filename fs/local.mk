@@ -35,6 +35,7 @@ libfs_a_SOURCES += \
 	fs/open/handle.c fs/open/handle.h fs/open/handle_attr.c fs/open/handles.h \
 	fs/open/estale.c fs/open/flush.c fs/open/flush.h fs/open/image.c fs/open/image.h fs/open/pending.c \
 	fs/open/moves.c fs/open/moves.h \
+	fs/open/rescue.c fs/open/rescue.h \
 	fs/open/permits.c fs/open/permits.h fs/open/save.c fs/open/save.h fs/open/save_content.c \
 	fs/open/turns.c fs/open/turns.h
 

@@ -75,6 +75,8 @@ struct kv_range {
                                                    this, one above REQUEST_SIZE_MAX is a sentence with its size, unless
                                                    the request is for that one key; TOO_BIG above VALUE_BY_NAME_MAX */
     bool even_deleted;                          /* of one key: its last value, while history has it */
+    bool even_compacted;                        /* of one key, with want_lists: revision may be compacted. The answer has
+                                                   what this member has not deleted yet, which may be nothing */
     kv_rev known_revision;                      /* the asker has the answer as of then: where nothing of
                                                    the range has changed since, is_unchanged is all that it
                                                    hears. 0: it has none. Not with a revision */
@@ -449,6 +451,9 @@ struct kv_observer {
     void (*moved)(struct kv_observer *observer, const struct kv_move *move, kv_rev revision, bool own);
     /* State was replaced or a gap passed, or users and roles begin or cease to count: believe nothing. */
     void (*reset)(struct kv_observer *observer);
+    /* This member is about to delete what the compaction at revision has made unreadable. Until this returns true it
+     * waits and asks again, and all of that can be read with even_compacted and even_deleted. May be NULL. */
+    bool (*may_compact)(struct kv_observer *observer, kv_rev revision);
     /* Call settled(context) once all that was told before has been acted on; from any thread. */
     void (*settle)(struct kv_observer *observer, void (*settled)(void *context), void *context);
 };

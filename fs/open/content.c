@@ -1,10 +1,8 @@
 /* The bytes of versions that handles are pinned to: one copy for all of them.
  *
- * A version is named by key and mod revision. It is read when someone reads the file, usually as the
- * newest one; when the file has moved on meanwhile, as it was at the store's revision that OPEN saw.
- * (Not at its mod revision: a compaction above that keeps the newest version, and refuses the revision.)
- * Once read it is kept while the file is open, so that neither a delete nor a compaction takes it away;
- * beyond CONTENT_BYTES_MAX the longest unused is dropped and read again on demand. A small one stays when
+ * A version is named by key and mod revision, and is read when someone reads the file. Beyond CONTENT_BYTES_MAX the
+ * longest unused is dropped and read again on demand, unless a compaction has deleted it: then it is kept while the
+ * file is open (rescue.h). A small one stays when
  * the file is closed, among the last UNUSED_CONTENTS_MAX: a program that looks into its configuration again
  * and again reads the store once for each version. Of a large file only the list of its pieces is kept. */
 #include <stdlib.h>
@@ -75,7 +73,7 @@ void content_unref(struct handles *handles, struct content *content)
 {
     if (!content || --content->references > 0)
         return;
-    if (!content->is_read || content->rope.size > UNUSED_CONTENT_SIZE_MAX) {
+    if (!content->is_read || content->is_kept || content->rope.size > UNUSED_CONTENT_SIZE_MAX) {
         content_free(handles, content);
         return;
     }
@@ -93,6 +91,8 @@ void contents_release(struct handles *handles)
 
 void content_touch(struct handles *handles, struct content *content)
 {
+    if (content->is_kept)
+        return;
     list_remove(&content->used);
     list_push_back(&handles->used_contents, &content->used);
 }
@@ -119,6 +119,32 @@ void content_fill(struct handles *handles, struct content *content, const struct
     }
 }
 
+enum err_code content_keep(struct handles *handles, struct content *content, const struct kv_item *item,
+                           struct share *share)
+{
+    struct rope rope = {0};
+    enum err_code code = ERR_OK;
+    if (item->is_in_pieces)
+        content_decode(handles, item, &rope);
+    else
+        code = rope_write(&rope, share, 0, item->value);
+    if (!code)
+        content_fill(handles, content, &rope);
+    if (!code && item->is_in_pieces && handles->content_bytes > CONTENT_BYTES_MAX)
+        code = ERR_NO_SPACE;
+    if (!code && !item->is_in_pieces) {     /* it counts in the share from now on */
+        rope_assign(&content->rope, &rope);
+        handles->content_bytes -= content->bytes;
+        content->bytes = 0;
+    }
+    if (!code) {
+        list_remove(&content->used);
+        content->is_kept = true;
+    }
+    rope_release(&rope);
+    return code;
+}
+
 /* ---- reading it ---- */
 
 void content_decode(struct handles *handles, const struct kv_item *item, struct rope *ret)
@@ -131,19 +157,11 @@ void content_decode(struct handles *handles, const struct kv_item *item, struct 
 
 struct load {
     struct image *image;
+    struct content *content;            /* referenced */
     op_step step;
 };
 
 static struct load *load_of(struct fs_op *op) { return op->task.loading; }
-
-static void load_submit(struct fs_op *op, kv_rev revision, op_step step)
-{
-    struct kv_request *request = task_prepare(&op->task, KV_RANGE);
-    request->range = (struct kv_range){.key = arena_copy(&op->task.arena,
-                                                         buf_bytes(&load_of(op)->image->key)),
-                                       .revision = revision, .serializable = true, .want_lists = true};
-    op_submit(op, step);
-}
 
 static void load_end(struct fs_op *op, enum err_code code)
 {
@@ -153,52 +171,61 @@ static void load_end(struct fs_op *op, enum err_code code)
     image_unref(image);
 }
 
-/* Whether the answer is the image's version; then it is kept. */
-static bool load_take(struct fs_op *op)
+static void load_on_read(struct fs_op *op, enum err_code code)
 {
-    struct image *image = load_of(op)->image;
-    const struct kv_range_result *range = &op->task.kv.result.range;
-    if (range->count != 1 || range->items[0].mod_revision != image->content->mod_revision)
-        return false;
+    struct load *load = load_of(op);
+    const struct kv_item *item = code ? NULL : content_item(load->content, &op->task);
     struct rope rope = {0};
-    content_decode(image->handles, &range->items[0], &rope);
-    content_fill(image->handles, image->content, &rope);
-    rope_release(&rope);
-    return true;
-}
-
-static void load_on_past(struct fs_op *op, enum err_code code)
-{
-    if (code == ERR_OK && !load_take(op))
-        code = ERR_COMPACTED;
-    load_end(op, code);
-}
-
-static void load_on_newest(struct fs_op *op, enum err_code code)
-{
-    if (code != ERR_OK || load_take(op)) {
-        load_end(op, code);
+    if (item) {
+        content_decode(load->image->handles, item, &rope);
+        content_fill(load->image->handles, load->content, &rope);
+        rope_release(&rope);
+    }
+    bool has_moved = load->image->content != load->content;     /* by a save or a rename */
+    content_unref(load->image->handles, load->content);
+    if (has_moved && !code && content_load(op, load->image, load->step)) {
+        image_unref(load->image);
         return;
     }
-    load_submit(op, load_of(op)->image->store_revision, load_on_past);
+    load_end(op, code || load->image->content->is_read ? code : ERR_COMPACTED);
+}
+
+struct content *content_of(struct image *image)
+{
+    if (!image->content)
+        image->content = content_get(image->handles, buf_bytes(&image->key), image->file.mod_revision);
+    return image->content;
+}
+
+void content_prepare_read(const struct content *content, struct fs_task *task, kv_rev revision)
+{
+    task_prepare(task, KV_RANGE)->range = (struct kv_range){
+        .key = content->key, .revision = revision, .serializable = true, .want_lists = true, .even_compacted = true};
+}
+
+const struct kv_item *content_item(const struct content *content, const struct fs_task *task)
+{
+    const struct kv_range_result *range = &task->kv.result.range;
+    return range->count == 1 && range->items[0].mod_revision == content->mod_revision ? range->items : NULL;
 }
 
 bool content_load(struct fs_op *op, struct image *image, op_step step)
 {
     struct handles *handles = image->handles;
-    if (!image->content)
-        image->content = content_get(handles, buf_bytes(&image->key), image->file.mod_revision);
+    struct content *content = content_of(image);
     if (image->file.attr.st_size == 0)
-        content_fill(handles, image->content, &(struct rope){0});
-    if (image->content->is_read) {
-        content_touch(handles, image->content);
+        content_fill(handles, content, &(struct rope){0});
+    if (content->is_read) {
+        content_touch(handles, content);
         return false;
     }
     struct load *load = ARENA_NEW(&op->task.arena, struct load);
     load->image = image_ref(image);
     load->step = step;
     op->task.loading = load;
-    bool is_past = image->node->kind == NODE_PAST;
-    load_submit(op, is_past ? image->node->revision : 0, is_past ? load_on_past : load_on_newest);
+    load->content = content;
+    content->references++;
+    content_prepare_read(content, &op->task, content->mod_revision);
+    op_submit(op, load_on_read);
     return true;
 }

@@ -70,7 +70,7 @@ void handles_close(struct fs *fs)
     fs->handles = NULL;
 }
 
-bool handles_are_idle(const struct fs *fs) { return !is_saving(fs) && uploads_are_idle(&fs->handles->uploads); }
+bool handles_are_idle(const struct fs *fs) { return !is_saving(fs) && !fs->handles->rescue && uploads_are_idle(&fs->handles->uploads); }
 
 void handles_stop(struct fs *fs) { mount_lease_check(&fs->handles->uploads.lease); }
 

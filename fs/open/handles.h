@@ -40,6 +40,7 @@ struct content {
     struct bytes key;   /* owned */
     kv_rev mod_revision;
     bool is_read; /* false: not yet, or dropped */
+    bool is_kept; /* the store deletes it, so it is never dropped (rescue.h) */
     struct rope rope;
     uint64_t bytes; /* of memory */
     uint32_t references;
@@ -75,6 +76,8 @@ struct handles {
     uint64_t content_bytes;
     struct shares shares; /* of unsaved content */
     struct uploads uploads;
+    struct rescue *rescue;   /* that runs; NULL: none */
+    kv_rev rescued_revision; /* compactions up to it take nothing from open files */
     struct process_door *processes;
     struct estale estale[ESTALE_THREADS_MAX];
     uint32_t estale_count;
@@ -165,6 +168,16 @@ struct content *content_get(struct handles *handles, struct bytes key, kv_rev mo
 void content_unref(struct handles *handles, struct content *content);
 void contents_release(struct handles *handles); /* those without references; no other is there */
 void content_fill(struct handles *handles, struct content *content, const struct rope *rope);
+/* Keeps the version in item while it has references: a list in memory, a value in share. NO_SPACE,
+ * IO. */
+enum err_code content_keep(struct handles *handles, struct content *content,
+                           const struct kv_item *item, struct share *share) MUST_USE;
+/* Returns image->content, which is made if there is none. */
+struct content *content_of(struct image *image);
+/* Prepares the read of content's key at revision, which may be compacted. */
+void content_prepare_read(const struct content *content, struct fs_task *task, kv_rev revision);
+/* Returns the item in the response to that read; NULL: it is not the version of content. */
+const struct kv_item *content_item(const struct content *content, const struct fs_task *task);
 /* Makes ret the content of an item that was read with want_lists. */
 void content_decode(struct handles *handles, const struct kv_item *item, struct rope *ret);
 void content_touch(struct handles *handles, struct content *content);

@@ -5,6 +5,7 @@
 #include "fs/kernel/invalidate.h"
 #include "fs/kernel/notify.h"
 #include "fs/open/handle.h"
+#include "fs/open/rescue.h"
 #include "fs/lock/op_lock.h"
 #include "fs/request/requests.h"
 #include "fs/special/control.h"
@@ -72,6 +73,7 @@ enum err_code fs_attach(struct fs *fs, struct kernel *kernel, struct err *err)
     enum err_code code = notify_open(fs, err);
     if (code == ERR_OK)
         invalidate_start(fs);
+    fs->observer.may_compact = rescue_may_compact;
     return code;
 }
 

@@ -21,6 +21,13 @@ static void finish(struct fs_task *task, enum err_code code)
     free(fetch);
 }
 
+void fetch_piece(struct fs_task *task, const struct piece *piece, task_step step)
+{
+    task_prepare(task, KV_RANGE)->range = (struct kv_range){
+        .key = piece_key(piece->id, &task->arena), .serializable = true, .even_deleted = true};
+    task_submit(task, step);
+}
+
 static void on_read(struct fs_task *task, enum err_code code);
 
 static void go_on(struct fs_task *task)
@@ -30,11 +37,7 @@ static void go_on(struct fs_task *task)
         const struct extent *extent = &fetch->missing.extents[fetch->next];
         if (!extent->piece || extent_read(extent, fetch->bytes + extent->start))
             continue;
-        struct kv_request *request = task_prepare(task, KV_RANGE);
-        request->range = (struct kv_range){.key = piece_key(extent->piece->id, &task->arena),
-                                           .serializable = true,
-                                           .even_deleted = true};
-        task_submit(task, on_read);
+        fetch_piece(task, extent->piece, on_read);
         return;
     }
     finish(task, ERR_OK);

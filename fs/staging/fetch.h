@@ -10,6 +10,8 @@
  * deleted, and history does not have it any more. */
 typedef void (*fetch_step)(struct fs_task *task, enum err_code code, struct bytes bytes);
 
+/* Submits the read of a stored piece. The response has no item if it was compacted. */
+void fetch_piece(struct fs_task *task, const struct piece *piece, task_step step);
 /* Reads up to size bytes at offset, as rope has them now. step may run before this returns. */
 void fetch_range(struct fs_task *task, const struct rope *rope, uint64_t offset, uint64_t size,
                  fetch_step step);

@@ -23,7 +23,7 @@ static void enlist(struct piece *piece, struct pieces *pieces)
 
 static void drop_bytes(struct piece *piece)
 {
-    if (piece->of && piece->draft)
+    if (piece->of && piece->draft && !piece->is_kept)
         piece->of->cached_bytes -= draft_bytes(piece->draft).size;
     list_remove(&piece->link);
     draft_free(piece->draft);
@@ -69,7 +69,7 @@ void piece_unref(struct piece *piece)
 
 struct bytes piece_bytes(struct piece *piece)
 {
-    if (piece->of) {
+    if (piece->of && !piece->is_kept) {
         list_remove(&piece->link);
         list_push_back(&piece->of->cached, &piece->link);
     }
@@ -87,6 +87,21 @@ void piece_cache(struct piece *piece, struct bytes bytes)
     CHECK(draft_write(piece->draft, 0, bytes) == ERR_OK);
     pieces->cached_bytes += bytes.size;
     list_push_back(&pieces->cached, &piece->link);
+}
+
+enum err_code piece_keep(struct piece *piece, struct share *share, struct bytes bytes)
+{
+    CHECK(piece->state == PIECE_PUBLISHED && !piece->is_kept);
+    struct draft *draft = draft_new(share);
+    enum err_code code = draft_write(draft, 0, bytes);
+    if (code != ERR_OK) {
+        draft_free(draft);
+        return code;
+    }
+    drop_bytes(piece);
+    piece->draft = draft;
+    piece->is_kept = true;
+    return ERR_OK;
 }
 
 void piece_on_sent(struct piece *piece, struct pieces *pieces)

@@ -5,7 +5,7 @@
  *                 ▲──────────┘ the upload failed
  *
  * Up to and including QUEUED, a chunk holds its bytes. From SENT on, it has an id and holds its
- * bytes only while they are cached.
+ * bytes only while they are cached, or if it was kept because the store deletes it.
  *
  * Loop thread only.
  */
@@ -40,6 +40,7 @@ struct pieces {
 struct piece {
     enum piece_state state;
     uint32_t references;
+    bool is_kept;        /* draft is not in the cache, and stays */
     struct draft *draft; /* NULL: the bytes are not here */
     struct list link;    /* in the queue of upload.c, or in the cache */
     uint64_t id;
@@ -62,6 +63,9 @@ static inline bool piece_is_stored(const struct piece *piece)
 struct bytes piece_bytes(struct piece *piece);
 /* Keeps bytes, which the store has for piece, for a while. */
 void piece_cache(struct piece *piece, struct bytes bytes);
+/* Keeps the bytes of a PUBLISHED piece for its whole life, charged to share. Errors as draft_write.
+ */
+enum err_code piece_keep(struct piece *piece, struct share *share, struct bytes bytes) MUST_USE;
 /* Notes that the store has a QUEUED piece by its id, and frees its bytes. */
 void piece_on_sent(struct piece *piece, struct pieces *pieces);
 /* Notes that a saved value names a stored piece. */

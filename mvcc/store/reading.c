@@ -106,9 +106,14 @@ static enum err_code read_range(const struct reader *reader, const struct kv_ran
                                 struct kv_range_result *ret, kv_rev *ret_revision)
 {
     struct reading reading;
-    enum err_code code = reader_begin(reader, range->revision, false, &reading);
+    CHECK(!range->even_compacted || range->want_lists);     /* a list may have lost pieces */
+    enum err_code code = reader_begin(reader, range->even_compacted ? 0 : range->revision, false, &reading);
     if (code)
         return code;
+    if (range->even_compacted) {
+        reading.at = range->revision;
+        code = range_check_revision(range->revision, 0, reading.newest, reader->err);
+    }
     bool is_unchanged = false;
     if (range->known_revision && !range->revision)
         code = range_is_unchanged(&reading.view, range, reading.floor, reading.newest, reader->arena, &is_unchanged,

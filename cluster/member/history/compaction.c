@@ -1,6 +1,7 @@
 #include "cluster/member/history/compaction.h"
 
-#define COMPACTED_REPEAT_NS NS_PER_S /* far longer than an entry takes to be applied */
+#define COMPACTED_REPEAT_NS NS_PER_S        /* far longer than an entry takes to be applied */
+#define OBSERVER_REPEAT_NS (10 * NS_PER_MS) /* between two requests for its consent */
 
 void compaction_init(struct compaction *compaction)
 {
@@ -174,6 +175,18 @@ static bool may_walk(const struct compaction *compaction)
            !common_store_is_held(common);
 }
 
+/* Returns true if the mount has copied what its open files need from the next walk. */
+static bool observer_consents(struct compaction *compaction)
+{
+    struct common *common = compaction->common;
+    struct kv_observer *observer = compaction->applier->observer;
+    if (!observer || !observer->may_compact ||
+        observer->may_compact(observer, store_compact_next(common->store)))
+        return true;
+    compaction->consent_ns = common_now(common) + OBSERVER_REPEAT_NS;
+    return false;
+}
+
 static bool end(void *part)
 {
     struct compaction *compaction = part;
@@ -184,9 +197,10 @@ static bool end(void *part)
     if (may_walk(compaction)) {
         tell_owed(compaction);
         answer_credited(compaction);
-        if (is_due(compaction) && token->held)
+        bool goes_on = is_due(compaction) && observer_consents(compaction);
+        if (goes_on && token->held)
             token->is_reserved = true;
-        else if (is_due(compaction))
+        else if (goes_on)
             step_start(compaction);
     }
     /* Entries that waited for a step that is not due any more. */
@@ -207,6 +221,7 @@ static int64_t next_wake_ns(const void *part)
     bool waits = may_walk(compaction) && !compaction->applier->token.held &&
                  store_compact_pending(compaction->common->store);
     int64_t step_ns = waits ? 2 * compaction->ended_ns - compaction->began_ns : INT64_MAX;
+    step_ns = step_ns > compaction->consent_ns ? step_ns : compaction->consent_ns;
     int64_t patience_ns = patience_end_ns(compaction);
     return step_ns < patience_ns ? step_ns : patience_ns;
 }

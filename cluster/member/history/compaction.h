@@ -10,6 +10,9 @@
  * unless it would fall behind the writers. The more compactions are pending, the sooner the next
  * step is due, so a slow member delays applying instead of accumulating history.
  *
+ * A scan waits until the mount of this member has copied what its open files need
+ * (kv_observer.may_compact).
+ *
  * A physical compaction request completes when the scan has finished and the freed bytes are
  * credited to the quota. It fails with TIMEOUT if the quorum is lost in the meantime.
  */
@@ -35,6 +38,7 @@ struct compaction {
     uint64_t walked_bytes;
     int64_t began_ns, ended_ns; /* the last step */
     raft_index ended_applied;   /* what was applied then */
+    int64_t consent_ns;         /* the observer has refused, and is asked again then */
     kv_rev told_revision;       /* proposed last as ENTRY_COMPACTED, */
     raft_term told_term;        /* in this term; */
     int64_t tell_again_ns;      /* proposed again then if the store still owes it */

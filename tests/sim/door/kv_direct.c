@@ -427,14 +427,24 @@ void kv_direct_expire(struct kv_direct *direct, int64_t lease)
     arena_release(&result.arena);
 }
 
-void kv_direct_compact(struct kv_direct *direct, kv_rev revision)
+void kv_direct_announce_compaction(struct kv_direct *direct, kv_rev revision)
 {
     struct entry_request entry = {.kind = ENTRY_COMPACT, .compact = {.revision = revision}};
     struct store_result result = {0};
-    struct err err = {0};
     apply(direct, &entry, false, &result);
     CHECK(result.code == ERR_OK);
     arena_release(&result.arena);
+}
+
+void kv_direct_compact(struct kv_direct *direct, kv_rev revision)
+{
+    kv_direct_announce_compaction(direct, revision);
+    kv_direct_walk(direct);
+}
+
+void kv_direct_walk(struct kv_direct *direct)
+{
+    struct err err = {0};
     for (bool done = false; !done;) {
         kv_rev compacted;
         uint64_t bytes;

@@ -58,7 +58,11 @@ kv_rev kv_direct_other_delete(struct kv_direct *direct, const char *key);
 kv_rev kv_direct_other_txn(struct kv_direct *direct, const struct kv_txn *txn);
 /* The time of a lease is over, as its leader finds: no clock here finds it by itself. */
 void kv_direct_expire(struct kv_direct *direct, int64_t lease);
+/* Compacts without the observer's consent, as when a member receives a new store. */
 void kv_direct_compact(struct kv_direct *direct, kv_rev revision);
+/* The two halves of that: the entry, and the deletions. */
+void kv_direct_announce_compaction(struct kv_direct *direct, kv_rev revision);
+void kv_direct_walk(struct kv_direct *direct);
 /* The txn that was delayed comes now; nothing when there is none. */
 void kv_direct_apply_delayed(struct kv_direct *direct);
 
