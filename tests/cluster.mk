@@ -137,6 +137,11 @@ tests_unit_cluster_test_node_company_SOURCES = tests/unit/cluster/test_node_comp
 tests_unit_cluster_test_node_company_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_node_company_LDADD = $(CLUSTER_LDADD)
 
+UNIT += tests/unit/cluster/test_mount_requests
+tests_unit_cluster_test_mount_requests_SOURCES = tests/unit/cluster/test_mount_requests.c tests/sim/door/sim_worker.c
+tests_unit_cluster_test_mount_requests_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_cluster_test_mount_requests_LDADD = $(CLUSTER_LDADD)
+
 UNIT += tests/unit/cluster/test_deletes
 tests_unit_cluster_test_deletes_SOURCES = tests/unit/cluster/test_deletes.c tests/sim/door/sim_worker.c
 tests_unit_cluster_test_deletes_CFLAGS = $(UNIT_CFLAGS)

@@ -96,6 +96,7 @@ MOUNT_TESTS = \
 	tests/mount/66-locks.sh tests/mount/67-signals.sh \
 	tests/mount/68-boot.sh tests/mount/69-disks.sh tests/mount/70-recover.sh \
 	tests/mount/71-path-changes.sh tests/mount/72-founding.sh tests/mount/73-stops-by-itself.sh \
+	tests/mount/79-store.sh \
 	tests/mount/80-kill.sh \
 	tests/mount/81-power.sh \
 	tests/mount/82-fleet-kills.sh \

@@ -86,6 +86,10 @@ UNIT += tests/unit/mvcc/test_alarm
 tests_unit_mvcc_test_alarm_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_mvcc_test_alarm_LDADD = $(MVCC_LIBS)
 
+UNIT += tests/unit/mvcc/test_mount_leases
+tests_unit_mvcc_test_mount_leases_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_mvcc_test_mount_leases_LDADD = $(MVCC_LIBS)
+
 # Leases: deadlines, and rows.
 UNIT += tests/unit/mvcc/test_lease tests/unit/mvcc/test_lease_rows
 tests_unit_mvcc_test_lease_CFLAGS = $(UNIT_CFLAGS)

@@ -143,7 +143,7 @@ static const char *lease_differs(const struct sim_model *model, struct store *st
     return NULL;
 }
 
-static void check_store(struct world *world, struct sim_host *host)
+static void check_store(struct world *world, struct sim_host *host, uint64_t owner)
 {
     const struct sim_model *model = checks_of(world)->model;
     struct kv_lease_result list;
@@ -153,14 +153,19 @@ static void check_store(struct world *world, struct sim_host *host)
     const struct sim_lease *leases = sim_model_leases(model, &count);
     struct arena arena = {0};
     const char *what = NULL;
-    if (store_lease_list(host->node->common.store, 0, &arena, &list, &revision, &err))
+    if (store_lease_list(host->node->common.store, owner, &arena, &list, &revision, &err))
         what = err.text;
-    else if (list.id_count != count)
+    size_t listed = 0;
+    for (size_t i = 0; i < count && !what; i++) {
+        if (leases[i].owner != owner)
+            continue;
+        if (listed == list.id_count || list.ids[listed++] != leases[i].id)
+            what = "other leases";
+        else if (!owner)
+            what = lease_differs(model, host->node->common.store, &leases[i], &arena);
+    }
+    if (!what && listed != list.id_count)
         what = "another number of leases";
-    for (size_t i = 0; i < count && !what; i++)
-        what = list.ids[i] != leases[i].id
-                   ? "other leases"
-                   : lease_differs(model, host->node->common.store, &leases[i], &arena);
     if (what)
         world_fail(world, "host %" PRIu64 " at the end: %s", host->number, what);
     arena_release(&arena);
@@ -174,7 +179,9 @@ void check_leases_end(struct world *world, bool is_quiet)
     for (size_t i = 0; i < world->host_count && !world->has_failed; i++) {
         struct sim_host *host = &world->hosts[i];
         if (world_serves(world, host) && (world->core & bit(host->number)) &&
-            store_applied(host->node->common.store) == checks->replayed)
-            check_store(world, host);
+            store_applied(host->node->common.store) == checks->replayed) {
+            check_store(world, host, 0);
+            check_store(world, host, SIM_LEASE_OWNER);
+        }
     }
 }

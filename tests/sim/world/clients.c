@@ -7,6 +7,7 @@
 #include "cluster/member/node_internal.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
+#include "tests/sim/world/sim_model.h"
 
 #define NOWHERE_NS (20 * NS_PER_MS)     /* before a client looks again for a member that is up */
 #define LEASE_TTL_MAX 4
@@ -187,6 +188,9 @@ static void ask_lease(struct world *world, struct client *client, struct operati
 {
     operation->lease = client->lease;
     operation->request.lease.id = client->lease;
+    /* Some clients act as mounts, and now and then as a client that has learnt the id. */
+    if (client->number % 4 == 3 && operation->kind != OP_LEASE_PUT && operation->tag % 8)
+        operation->request.lease.owner = SIM_LEASE_OWNER;
     switch (operation->kind) {
     case OP_LEASE_GRANT:
         operation->request.kind = KV_LEASE_GRANT;

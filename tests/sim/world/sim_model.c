@@ -41,6 +41,7 @@ struct sim_model {
     struct sim_tag *tags;               /* by tag */
     size_t tag_capacity;
     kv_rev revision, floor;
+    uint64_t overdraft;                 /* of used: what mounts took while space was short */
     kv_time clock;
     bool is_alarmed;                    /* what puts, or grants, is refused */
     uint64_t quota, used;               /* bytes */
@@ -258,17 +259,26 @@ static int64_t raised(int64_t ttl_s)
     return ttl_s < least ? least : ttl_s;
 }
 
-static enum err_code lease_grant(struct sim_model *model, int64_t id, int64_t ttl_s, raft_index index)
+static void credit(struct sim_model *model, uint64_t bytes)
+{
+    model->used -= bytes;
+    model->overdraft -= bytes < model->overdraft ? bytes : model->overdraft;
+}
+
+static enum err_code lease_grant(struct sim_model *model, int64_t id, int64_t ttl_s, uint64_t owner, raft_index index)
 {
     if (lease_find(model, id))
         return ERR_EXISTS;
-    if (model->used + LEASE_BYTES > model->quota)
+    bool is_short = model->is_alarmed || model->used + LEASE_BYTES > model->quota;
+    if (is_short && (!owner || model->overdraft + LEASE_BYTES > QUOTA_OVERDRAFT_MAX))
         return ERR_NO_SPACE;
+    if (owner)
+        model->overdraft = is_short ? model->overdraft + LEASE_BYTES : 0;
     size_t place = lease_place(model, id);
     GROW(model->leases, model->lease_count, model->lease_capacity);
     memmove(&model->leases[place + 1], &model->leases[place],
             (model->lease_count - place) * sizeof model->leases[0]);
-    model->leases[place] = (struct sim_lease){id, raised(ttl_s), index};
+    model->leases[place] = (struct sim_lease){id, raised(ttl_s), index, owner};
     model->used += LEASE_BYTES;
     model->lease_count++;
     return ERR_OK;
@@ -284,7 +294,7 @@ static enum err_code lease_end(struct sim_model *model, int64_t id)
         if (version && version->lease == id)
             delete_one(model, model->keys[i]);
     }
-    model->used -= LEASE_BYTES;
+    credit(model, LEASE_BYTES);
     model->lease_count--;
     memmove(&model->leases[place], &model->leases[place + 1],
             (model->lease_count - place) * sizeof model->leases[0]);
@@ -333,9 +343,13 @@ static bool all_hold(const struct sim_model *model, const struct kv_txn *txn)
 
 static enum err_code check_leases(const struct sim_model *model, const struct kv_op *ops, size_t count)
 {
-    for (size_t i = 0; i < count; i++)
-        if (ops[i].kind == KV_OP_PUT && ops[i].put.lease && !lease_find(model, ops[i].put.lease))
+    for (size_t i = 0; i < count; i++) {
+        if (ops[i].kind != KV_OP_PUT || !ops[i].put.lease)
+            continue;
+        const struct sim_lease *lease = lease_find(model, ops[i].put.lease);
+        if (!lease || lease->owner)
             return ERR_NOT_FOUND;
+    }
     return ERR_OK;
 }
 
@@ -357,7 +371,7 @@ static enum err_code check_quota(const struct sim_model *model, const struct kv_
     bool has_put = false;
     for (size_t i = 0; i < count; i++) {
         if (ops[i].kind == KV_OP_DELETE)
-            bound = model->quota + QUOTA_RESERVE;
+            bound = model->quota + QUOTA_RESERVE + model->overdraft;
         if (ops[i].kind != KV_OP_PUT)
             continue;
         bytes += ops[i].put.key.size + ops[i].put.value.size;
@@ -406,7 +420,7 @@ static enum err_code apply_compacted(struct sim_model *model, const struct entry
         if (model->due[i] != request->compact.revision)
             continue;
         model->due[i] = model->due[--model->due_count];
-        model->used -= request->compacted_bytes;
+        credit(model, request->compacted_bytes);
         break;
     }
     return ERR_OK;
@@ -484,9 +498,12 @@ static enum err_code apply_lease(struct sim_model *model, const struct entry_req
     int64_t id = request->lease.id;
     struct sim_lease *lease = lease_find(model, id);
     enum err_code code;
+    bool is_use = request->kind == ENTRY_LEASE_REVOKE || request->kind == ENTRY_LEASE_RENEW;
+    if (is_use && lease && lease->owner && !request->lease_owner)
+        return ERR_NOT_FOUND;
     switch (request->kind) {
     case ENTRY_LEASE_GRANT:
-        code = lease_grant(model, id, request->lease.ttl_s, index);
+        code = lease_grant(model, id, request->lease.ttl_s, request->lease_owner, index);
         return code ? code : lease_event(ret, SIM_LEASE_GRANTED, lease_find(model, id));
     case ENTRY_LEASE_REVOKE:
         if (lease)
@@ -496,6 +513,7 @@ static enum err_code apply_lease(struct sim_model *model, const struct entry_req
         if (!lease)
             return ERR_NOT_FOUND;
         lease->renewed = index;
+        lease->owner = request->lease_owner;
         return lease_event(ret, SIM_LEASE_RENEWED, lease);
     case ENTRY_LEASE_EXPIRE:
         if (!lease || lease->renewed != request->lease_renewed)
@@ -517,11 +535,8 @@ static bool has_put(const struct kv_op *ops, size_t count)
 static bool is_refused(const struct sim_model *model, const struct entry_request *request)
 {
     const struct kv_txn *txn = &request->txn;
-    bool is_grant = request->kind == ENTRY_LEASE_GRANT && request->lease.ttl_s <= LEASE_TTL_MAX_S &&
-                    !lease_find((struct sim_model *)model, request->lease.id);
-    return model->is_alarmed &&
-           (is_grant || (request->kind == ENTRY_TXN && (has_put(txn->success, txn->success_count) ||
-                                                        has_put(txn->failure, txn->failure_count))));
+    return model->is_alarmed && request->kind == ENTRY_TXN &&
+           (has_put(txn->success, txn->success_count) || has_put(txn->failure, txn->failure_count));
 }
 
 static enum err_code apply_request(struct sim_model *model, const struct entry_request *request,

@@ -42,7 +42,9 @@ struct sim_effect {
 struct sim_lease {
     int64_t id, ttl_s;
     raft_index renewed;             /* of the entry that granted or renewed it last */
+    uint64_t owner;                 /* 0, or SIM_LEASE_OWNER */
 };
+#define SIM_LEASE_OWNER 77          /* of the clients that act as mounts */
 
 /* One change of a key, as watches see it. */
 struct sim_event {

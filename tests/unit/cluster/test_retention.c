@@ -33,6 +33,20 @@ static void what_is_young_and_fits_stays(void **state)
     assert_step(&none, 2000, true, 0, 0);
 }
 
+static void the_overdraft_of_locks_is_freed_while_space_is_short(void **state)
+{
+    (void)state;
+    struct store_history history = sample(3 * GIB, RETENTION_OVERDRAFT + 1);
+    history.overdraft = RETENTION_OVERDRAFT;
+    assert_step(&history, 0, false, 0, 0);
+    history.overdraft++;
+    assert_step(&history, 0, false, history.revision, KV_HISTORY_QUOTA);
+    history.limit = 4 * GIB;
+    assert_step(&history, 0, false, 0, 0);
+    history.is_alarmed = true;
+    assert_step(&history, 0, false, history.revision, KV_HISTORY_DISK);
+}
+
 static void what_is_too_old_goes_in_pieces(void **state)
 {
     (void)state;
@@ -194,6 +208,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_is_young_and_fits_stays),
+        cmocka_unit_test(the_overdraft_of_locks_is_freed_while_space_is_short),
         cmocka_unit_test(what_is_too_old_goes_in_pieces),
         cmocka_unit_test(above_its_share_the_oldest_goes),
         cmocka_unit_test(revisions_that_a_restore_skipped_are_one_step),

@@ -14,6 +14,7 @@ static inline int setup_files(void **state)
 {
     setup(state);
     kv_direct_set_level(&((struct sim_mount *)*state)->direct, LEVEL_KNOWN);
+    sim_mount_expire_timers(*state); /* it looks for leases of an earlier daemon */
     return 0;
 }
 

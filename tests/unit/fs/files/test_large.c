@@ -1,5 +1,6 @@
 /* Files in pieces: what they read like, what a change costs, and that no piece is lost or left
  * over. */
+#include "fs/open/handles.h"
 #include "proto/pieces.h"
 #include "tests/unit/fs/files/fixture.h"
 
@@ -121,6 +122,111 @@ static void a_reader_keeps_its_version_while_history_has_it(void **state)
     assert_int_equal(sim_close(mount, &file), 0);
 }
 
+/* Compacts everything as a member does: when the mount consents. */
+static void compact_with_consent(struct sim_mount *mount)
+{
+    struct kv_observer *observer = mount->direct.observer;
+    kv_rev revision = kv_direct_other_put(&mount->direct, "tick", "");
+    kv_direct_announce_compaction(&mount->direct, revision);
+    while (!observer->may_compact(observer, revision))
+        pass_time(mount);
+    kv_direct_walk(&mount->direct);
+}
+
+static struct sim_file open_for_reading(struct sim_mount *mount, const char *path)
+{
+    struct sim_file file;
+    assert_int_equal(sim_open_path(mount, path, O_RDONLY, SECOND, &file), 0);
+    return file;
+}
+
+static void assert_whole(struct sim_mount *mount, const struct sim_file *file)
+{
+    for (size_t offset = 0; offset < model.size; offset += MIB)
+        assert_part(mount, file, offset, MIB);
+}
+
+static uint64_t kept_bytes(const struct sim_mount *mount)
+{
+    return mount->fs->handles->shares.memory + mount->fs->handles->shares.disk;
+}
+
+static void removed_files_stay_readable_after_a_compaction(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file large = begin(mount, O_WRONLY, 3);
+    assert_int_equal(sim_close(mount, &large), 0);
+    kv_direct_other_put(&mount->direct, "/small", "old");
+    large = open_for_reading(mount, "f");
+    struct sim_file small = open_for_reading(mount, "small");
+    compact_with_consent(mount);
+    assert_int_equal(kept_bytes(mount), 0);
+    kv_direct_other_delete(&mount->direct, "/f");
+    kv_direct_other_put(&mount->direct, "/small", "new");
+    compact_with_consent(mount);
+    compact_with_consent(mount);
+    assert_whole(mount, &large);
+    assert_reads(mount, &small, "old");
+    assert_int_equal(sim_close(mount, &large), 0);
+    assert_int_equal(sim_close(mount, &small), 0);
+    assert_int_equal(kept_bytes(mount), 0);
+}
+
+static void a_version_is_readable_while_the_compaction_waits(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    struct sim_file file = open_for_reading(mount, "f");
+    kv_direct_announce_compaction(&mount->direct, kv_direct_other_put(&mount->direct, "/f", "new"));
+    assert_reads(mount, &file, "old");
+    kv_direct_walk(&mount->direct);
+    assert_int_equal(sim_close(mount, &file), 0);
+}
+
+static void pieces_are_kept_when_their_last_owner_goes(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin(mount, O_WRONLY, 3);
+    assert_int_equal(sim_close(mount, &file), 0);
+    file = open_for_reading(mount, "f");
+    struct kv_op rename = {.kind = KV_OP_RENAME,
+                           .rename = {.from = BYTES_LITERAL("/f"), .to = BYTES_LITERAL("/g")}};
+    kv_direct_other_txn(&mount->direct, &(struct kv_txn){.success = &rename, .success_count = 1});
+    compact_with_consent(mount);
+    assert_int_equal(kept_bytes(mount), 0);
+    kv_direct_other_delete(&mount->direct, "/g");
+    compact_with_consent(mount);
+    assert_whole(mount, &file);
+    assert_int_equal(sim_close(mount, &file), 0);
+}
+
+static void a_scratch_file_keeps_its_saved_and_unsaved_parts(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin(mount, O_RDWR, 2);
+    assert_int_equal(sim_fsync(mount, &file), 0);
+    write_both(mount, &file, model.size, MIB);
+    write_both(mount, &file, 100, 4096);
+    assert_int_equal(sim_unlink(mount, "f"), 0);
+    compact_with_consent(mount);
+    assert_whole(mount, &file);
+    assert_int_equal(sim_close(mount, &file), 0);
+}
+
+static void without_space_for_a_copy_the_reader_gets_an_error(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin(mount, O_WRONLY, 2);
+    assert_int_equal(sim_close(mount, &file), 0);
+    file = open_for_reading(mount, "f");
+    kv_direct_other_delete(&mount->direct, "/f");
+    mount->fs->handles->shares.memory += STAGED_BYTES_WITHOUT_DISK_MAX;
+    compact_with_consent(mount);
+    mount->fs->handles->shares.memory -= STAGED_BYTES_WITHOUT_DISK_MAX;
+    assert_int_equal(sim_read(mount, &file, 0, 10), -ESTALE);
+    assert_int_equal(sim_close(mount, &file), 0);
+}
+
 static void appends_of_two_writers_stay_a_short_list(void **state)
 {
     struct sim_mount *mount = *state;
@@ -222,6 +328,11 @@ int main(void)
         WITH_FILES(pieces_that_have_expired_are_not_published),
         WITH_FILES(a_page_costs_a_page),
         WITH_FILES(a_reader_keeps_its_version_while_history_has_it),
+        WITH_FILES(removed_files_stay_readable_after_a_compaction),
+        WITH_FILES(a_version_is_readable_while_the_compaction_waits),
+        WITH_FILES(pieces_are_kept_when_their_last_owner_goes),
+        WITH_FILES(a_scratch_file_keeps_its_saved_and_unsaved_parts),
+        WITH_FILES(without_space_for_a_copy_the_reader_gets_an_error),
         WITH_FILES(appends_of_two_writers_stay_a_short_list),
         WITH_FILES(random_changes_with_faults_read_like_a_buffer),
         cmocka_unit_test(malformed_lists_have_no_size),
