@@ -49,6 +49,7 @@ for change in by_mount by_rename by_link; do
     silent "a large file, $change" cp "$work/large" "$mnt/large"
     make_conflict
     is "$data" "$(status_of data)" "the folder in the status, $change"
+    "$program" status --data "$own" | grep -qxF "data: $data" || wrong "the status command does not name the folder, $change"
     ends 0 "$program" snapshot save --data "$own" "$work/backup"
     ends 0 "$program" stop --data "$own"
     is "$before" "$(fingerprint "$data")" "the other folder, $change"
