@@ -8,6 +8,7 @@
 #include "cluster/host/clock.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
+#include "proto/base/text.h"
 #include "proto/base/wire.h"
 
 struct remote {
@@ -295,21 +296,33 @@ static enum err_code ask_once(struct remote *remote, const char *path, struct by
 }
 
 /* Each connection has a token of its own, so that it is never older than the connection. */
-static enum err_code log_in(struct remote *remote, struct err *err)
+static enum err_code authenticate(struct remote *remote, struct bytes password, struct err *err)
 {
     struct buf request = {0}, answer = {0};
+    struct err why = {0};
     wire_put_some_bytes(&request, 1, bytes_of_text(remote->options.user));
-    wire_put_some_bytes(&request, 2,
-                        bytes_of_text(remote->options.password ? remote->options.password : ""));
+    wire_put_some_bytes(&request, 2, password);
     enum err_code code = ask_once(remote, "/etcdserverpb.Auth/Authenticate", buf_bytes(&request),
-                                  deadline_ms(remote), &answer, err);
+                                  deadline_ms(remote), &answer, &why);
     struct bytes token = wire_find_bytes(buf_bytes(&answer), 2);
     if (code == ERR_OK && token.size)
         rpc_client_set_header(remote->client, "token", token);
     buf_release(&request);
     buf_release(&answer);
-    bool is_off = code == ERR_NOT_CAPABLE && strstr(err->text, "authentication is not enabled");
+    bool is_off = code == ERR_NOT_CAPABLE && strstr(why.text, "authentication is not enabled");
+    if (code != ERR_OK && err)
+        *err = why;
     return is_off ? ERR_OK : code;
+}
+
+/* Passwords are stored without a byte order mark and a line end. etcd and members of version 0.2
+ * do not remove these at a login. */
+static enum err_code log_in(struct remote *remote, struct err *err)
+{
+    struct bytes typed = bytes_of_text(remote->options.password ? remote->options.password : "");
+    struct bytes line = text_strip_line(typed);
+    enum err_code code = authenticate(remote, typed, err);
+    return code == ERR_DENIED && line.size < typed.size ? authenticate(remote, line, err) : code;
 }
 
 static bool may_repeat(enum err_code code, enum remote_repeat repeat)

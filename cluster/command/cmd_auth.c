@@ -5,6 +5,7 @@
 
 #include "cluster/command/rpc_command.h"
 #include "proto/base/mem.h"
+#include "proto/base/text.h"
 
 #define AUTH(method) "/etcdserverpb.Auth/" method
 
@@ -159,7 +160,9 @@ static int fill_password(struct rpc_command *command, const char *name)
     char *password = NULL;
     int status = command->new_password ? CMD_OK : read_new_password(command, name, &password);
     if (status == CMD_OK)
-        put_text(command, 2, command->new_password ? command->new_password : password);
+        wire_put_some_bytes(&command->request, 2,
+                            text_strip_line(bytes_of_text(
+                                command->new_password ? command->new_password : password)));
     free(password);
     return status;
 }

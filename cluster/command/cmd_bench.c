@@ -7,6 +7,7 @@
 #include "cluster/command/cmd.h"
 #include "cluster/command/load.h"
 #include "cluster/client/remote.h"
+#include "proto/base/units.h"
 
 static const char help[] =
     "usage: concordfs bench put|get|range|txn|watch|lease [OPTION..]\n"
@@ -69,6 +70,15 @@ static int take_number(const char *name, long most, long *ret)
     return CMD_OK;
 }
 
+static int take_size(long *ret)
+{
+    uint64_t size;
+    if (!units_bytes(bytes_of_text(optarg), &size) || size < 1 || size > 1000000)
+        return cmd_usage("bench", "--val-size is no size from 1 to 1000000 bytes: \"%s\"", optarg);
+    *ret = (long)size;
+    return CMD_OK;
+}
+
 static int take_option(struct load_options *load, int option, char **argv)
 {
     switch (option) {
@@ -93,7 +103,7 @@ static int take_option(struct load_options *load, int option, char **argv)
     case OPTION_KEYS:
         return take_number("--keys", 99999999, &load->keys);
     case OPTION_SIZE:
-        return take_number("--val-size", 1000000, &load->value_size);
+        return take_size(&load->value_size);
     case OPTION_RATE:
         return take_number("--rate", 10000000, &load->rate);
     default:

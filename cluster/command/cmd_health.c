@@ -122,7 +122,9 @@ int cmd_health(int argc, char **argv)
         }
         if (option != OPTION_TIMEOUT)
             status = flags_take(&flags, option, argv);
-        else if (flags_parse_time(optarg, &timeout_ms) != ERR_OK || !timeout_ms)
+        else
+            status = flags_take_time(&flags, "--timeout", optarg, &timeout_ms);
+        if (status == CMD_OK && !timeout_ms)
             status = cmd_usage("health", "--timeout is no time such as 3s: \"%s\"", optarg);
     }
     if (optind < argc && !flags.remote.data)

@@ -4,6 +4,7 @@
 
 #include "cluster/command/rpc_command.h"
 #include "cluster/command/signals.h"
+#include "proto/base/units.h"
 
 #define LEASE(method) "/etcdserverpb.Lease/" method
 
@@ -46,10 +47,12 @@ static int64_t ttl_of(const struct rpc_command *command)
 
 static int fill_grant(struct rpc_command *command)
 {
-    long long ttl;
-    if (cmd_parse_number(command->words[0], 0, INT64_MAX, &ttl) != ERR_OK)
-        return cmd_usage("lease", "TTL is a number of seconds, not \"%s\"", command->words[0]);
-    wire_put_some_u64(&command->request, 1, (uint64_t)ttl);
+    struct bytes text = bytes_of_text(command->words[0]);
+    uint64_t ttl;
+    if (!units_whole_time(text, 1000, &ttl))
+        return cmd_usage("lease", "TTL is a number of seconds or a time such as 5m, not \"%s\"%s",
+                         command->words[0], units_time_hint(text));
+    wire_put_some_u64(&command->request, 1, ttl);
     return CMD_OK;
 }
 

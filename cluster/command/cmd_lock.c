@@ -15,6 +15,7 @@
 #include "cluster/host/clock.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
+#include "proto/base/units.h"
 
 #define LOCK_TTL_S 10 /* etcdctl's */
 #define ELECT_TTL_S 60
@@ -277,6 +278,18 @@ static int contest_run(struct contest *contest, char **argv,
     return status;
 }
 
+static int take_ttl(struct contest *contest, const char *text)
+{
+    uint64_t ttl_s;
+    if (!units_whole_time(bytes_of_text(text), 1000, &ttl_s) || ttl_s < 1 ||
+        ttl_s > (uint64_t)TTL_MAX_S)
+        return cmd_usage(
+            "lock", "--ttl is a number of seconds from 1 to %d, or a time such as 5m, not \"%s\"%s",
+            TTL_MAX_S, text, units_time_hint(bytes_of_text(text)));
+    contest->ttl_s = (long long)ttl_s;
+    return CMD_OK;
+}
+
 int cmd_lock(int argc, char **argv)
 {
     struct contest contest = {.ttl_s = LOCK_TTL_S};
@@ -290,9 +303,8 @@ int cmd_lock(int argc, char **argv)
         }
         if (option != OPTION_TTL)
             status = flags_take(&contest.flags, option, argv);
-        else if (cmd_parse_number(optarg, 1, TTL_MAX_S, &contest.ttl_s) != ERR_OK)
-            status = cmd_usage("lock", "--ttl is a number of seconds from 1 to %d, not \"%s\"",
-                               TTL_MAX_S, optarg);
+        else
+            status = take_ttl(&contest, optarg);
     }
     if (status == CMD_OK && optind == argc)
         status = cmd_usage("lock", "NAME is missing");

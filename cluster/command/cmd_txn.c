@@ -6,6 +6,7 @@
 #include "cluster/command/rpc_command.h"
 #include "cluster/command/txn_text.h"
 #include "proto/base/limits.h"
+#include "proto/base/text.h"
 
 static const char help[] =
     "usage: concordfs txn [OPTION..] < TXN\n"
@@ -72,12 +73,17 @@ static int read_part(struct txn *txn, uint32_t part)
     if (txn->is_interactive)
         puts(prompts[part - 1]);
     while (code == ERR_OK && (size = getline(&line, &capacity, stdin)) > 0) {
-        if (line[size - 1] == '\n')
-            line[--size] = '\0';
-        if (!line[strspn(line, " \t\r")])
+        struct bytes raw = bytes_of(line, (size_t)size), stripped = text_strip_line(raw);
+        char *text = line + (stripped.data - raw.data);
+        text[stripped.size] = '\0';
+        if (text_is_binary(stripped))
+            code = err_set(&err, ERR_INVALID,
+                           "the txn is UTF-16 or binary; save it as UTF-8, and NUL as \"\\x00\"");
+        else if (!text[strspn(text, " \t\r")])
             break;
-        code = part == 1 ? txn_text_compare(line, &txn->request, &err)
-                         : txn_text_operation(line, part, &txn->request, &err);
+        else
+            code = part == 1 ? txn_text_compare(text, &txn->request, &err)
+                             : txn_text_operation(text, part, &txn->request, &err);
         if (code == ERR_OK && txn->request.size > REQUEST_SIZE_MAX)
             code = err_set(&err, ERR_TOO_BIG, "the txn is larger than %d bytes", REQUEST_SIZE_MAX);
     }

@@ -1,6 +1,5 @@
 #include "cluster/command/flags.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -9,6 +8,8 @@
 #include <unistd.h>
 
 #include "proto/base/mem.h"
+#include "proto/base/text.h"
+#include "proto/base/units.h"
 
 #define TIME_MAX_MS (24 * 3600 * 1000)
 #define PASSWORD_SIZE_MAX 1024
@@ -27,52 +28,22 @@ void flags_release(struct flags *flags)
 
 /* ---- values ---- */
 
-static const struct unit {
-    const char *name;
-    double ms;
-} units[] = {{"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}};
-
-static const struct unit *unit_find(const char *text, size_t size)
+int flags_take_time(const struct flags *flags, const char *name, const char *text, int *ret_ms)
 {
-    for (size_t i = 0; i < ARRAY_COUNT(units); i++)
-        if (strlen(units[i].name) == size && strncmp(units[i].name, text, size) == 0)
-            return &units[i];
-    return size ? NULL : &units[1];
-}
-
-enum err_code flags_parse_time(const char *text, int *ret_ms)
-{
-    double sum = 0;
-    if (!*text)
-        return ERR_INVALID;
-    while (*text) {
-        char *end;
-        if (!isdigit((unsigned char)*text) && *text != '.')
-            return ERR_INVALID;
-        size_t digits = strspn(text, "0123456789.");
-        double number = strtod(text, &end);
-        if (end != text + digits)
-            return ERR_INVALID;
-        size_t size = strspn(end, "hms");
-        const struct unit *unit = unit_find(end, size);
-        if (!unit || (!size && end[size]))
-            return ERR_INVALID;
-        sum += number * unit->ms;
-        text = end + size;
-    }
-    if (sum > TIME_MAX_MS)
-        return ERR_INVALID;
-    *ret_ms = (int)sum;
-    return ERR_OK;
+    uint64_t ms;
+    if (!units_ms(bytes_of_text(text), 1000, &ms) || ms > (uint64_t)TIME_MAX_MS)
+        return cmd_usage(flags->command, "%s is no time such as 5s, up to 1d: \"%s\"%s", name, text,
+                         units_time_hint(bytes_of_text(text)));
+    *ret_ms = (int)ms;
+    return CMD_OK;
 }
 
 static int take_time(const struct flags *flags, const char *name, const char *value, int *ret_ms)
 {
-    if (flags_parse_time(value, ret_ms) != ERR_OK)
-        return cmd_usage(flags->command, "%s is no time such as 5s: \"%s\"", name, value);
-    if (!*ret_ms)
+    int status = flags_take_time(flags, name, value, ret_ms);
+    if (status == CMD_OK && !*ret_ms)
         *ret_ms = -1; /* as in etcdctl, 0 is without limit */
-    return CMD_OK;
+    return status;
 }
 
 /* "NAME:PASSWORD", or a name alone. */
@@ -210,7 +181,9 @@ static enum err_code read_line(int fd, char **ret, struct err *err)
     }
     if (size == sizeof(line))
         return err_set(err, ERR_INVALID, "a password has at most %d bytes", PASSWORD_SIZE_MAX);
-    *ret = mem_xformat("%.*s", (int)size, line);
+    if (text_is_binary(bytes_of(line, size)))
+        return err_set(err, ERR_INVALID, "the password is UTF-16 or binary; save it as UTF-8");
+    *ret = bytes_to_text(text_strip_line(bytes_of(line, size)));
     return ERR_OK;
 }
 

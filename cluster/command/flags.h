@@ -67,9 +67,9 @@ int flags_take(struct flags *flags, int option, char **argv);
 int flags_complete(struct flags *flags);
 void flags_release(struct flags *flags);
 
-/* A time such as "5s", "1m30s" or "500ms"; a number without unit is seconds. INVALID: none, or
- * above a day. */
-enum err_code flags_parse_time(const char *text, int *ret_ms) MUST_USE;
+/* Reads text, the value of the option name, as a time of up to a day; a number without a unit is
+ * seconds. Otherwise prints an error and returns CMD_USAGE. */
+int flags_take_time(const struct flags *flags, const char *name, const char *text, int *ret_ms);
 /* Whether somebody can be asked. */
 bool flags_has_terminal(void);
 /* Asks on the terminal, without echo; prompt NULL: reads one line of standard input. The caller

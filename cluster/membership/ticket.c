@@ -41,18 +41,21 @@ void ticket_format(const struct ticket *ticket, struct buf *ret)
 
 /* ---- reading ---- */
 
-static bool is_blank(uint8_t letter)
+/* Takes the next candidate for an invitation from text: from TICKET_WORD up to a blank or control
+ * character. Returns false if there is none. */
+static bool next_candidate(struct bytes *text, struct bytes *ret)
 {
-    return letter == ' ' || letter == '\t' || letter == '\r' || letter == '\n';
-}
-
-static struct bytes trim(struct bytes text)
-{
-    while (text.size && is_blank(text.data[0]))
-        text = bytes_skip(text, 1);
-    while (text.size && is_blank(text.data[text.size - 1]))
-        text.size--;
-    return text;
+    static const char start[] = TICKET_WORD "/";
+    const uint8_t *at = text->size ? memmem(text->data, text->size, start, sizeof start - 1) : NULL;
+    if (!at)
+        return false;
+    *text = bytes_skip(*text, (size_t)(at - text->data));
+    size_t size = 0;
+    while (size < text->size && at[size] > ' ')
+        size++;
+    *ret = bytes_of(at, size);
+    *text = bytes_skip(*text, size);
+    return true;
 }
 
 /* Takes the next word, up to a slash or the end. Returns false if there is none, or it is too
@@ -92,14 +95,11 @@ static bool take_door(char *word, struct ticket *ret)
     return member_key_parse(key, &door->key);
 }
 
-enum err_code ticket_parse(struct bytes text, struct ticket *ret, struct err *err)
+static enum err_code parse_candidate(struct bytes candidate, struct ticket *ret, struct err *err)
 {
     char word[WORD_MAX];
     struct ticket ticket = {0};
-    struct bytes rest = trim(text);
-    if (!next_word(&rest, word) || strcmp(word, TICKET_WORD) != 0)
-        return err_set(err, ERR_INVALID,
-                       "this is no invitation: \"concordfs member invite\" prints one");
+    struct bytes rest = bytes_skip(candidate, strlen(TICKET_WORD "/"));
     if (!next_word(&rest, word) || strcmp(word, "1") != 0)
         return err_set(err, ERR_INVALID, "this invitation is for another version of concordfs");
     bool is_whole = next_word(&rest, word) && take_name(word, ticket.name) &&
@@ -110,6 +110,18 @@ enum err_code ticket_parse(struct bytes text, struct ticket *ret, struct err *er
         return err_set(err, ERR_INVALID, "this invitation is damaged: copy all of its line");
     *ret = ticket;
     return ERR_OK;
+}
+
+enum err_code ticket_parse(struct bytes text, struct ticket *ret, struct err *err)
+{
+    struct bytes candidate, other;
+    if (!next_candidate(&text, &candidate))
+        return err_set(err, ERR_INVALID,
+                       "this is no invitation: \"concordfs member invite\" prints one");
+    while (next_candidate(&text, &other))
+        if (!bytes_equal(other, candidate))
+            return err_set(err, ERR_INVALID, "there are several invitations: keep only one");
+    return parse_candidate(candidate, ret, err);
 }
 
 bool ticket_is_meant(const char *text)

@@ -30,8 +30,8 @@ struct ticket {
 /* Lists up to TICKET_DOORS_MAX members that can be reached, self first. Their keys are known. */
 void ticket_add_doors(struct ticket *ticket, const struct membership *membership, raft_id self);
 void ticket_format(const struct ticket *ticket, struct buf *ret);
-/* Takes a text as people save it: blanks and empty lines around it are fine. INVALID: it is
- * something else, or only a part of one. */
+/* Reads the invitation in text, and ignores what surrounds it, such as the greeting of a shell.
+ * INVALID: there is none, only a part of one, or several different ones. */
 enum err_code ticket_parse(struct bytes text, struct ticket *ret, struct err *err) MUST_USE;
 /* Whether the text claims to be one. */
 bool ticket_is_meant(const char *text);

@@ -9,6 +9,8 @@
 
 #include "cluster/host/net_address.h"
 
+#define INPUT_SIZE_MAX (1 * MIB) /* an invitation, and what a login shell prints around it */
+
 /* ---- the text ---- */
 
 static bool is_address(const char *typed)
@@ -22,7 +24,7 @@ static bool is_address(const char *typed)
 static enum err_code read_all(int fd, struct buf *ret, const char *name, struct err *err)
 {
     ssize_t size = 1;
-    while (size > 0 && ret->size <= TICKET_TEXT_MAX) {
+    while (size > 0 && ret->size <= INPUT_SIZE_MAX) {
         buf_reserve(ret, TICKET_TEXT_MAX);
         size = read(fd, ret->data + ret->size, TICKET_TEXT_MAX);
         if (size < 0 && errno == EINTR)
@@ -38,6 +40,16 @@ static enum err_code read_all(int fd, struct buf *ret, const char *name, struct 
                          "--join: \"%s\" is empty: did \"concordfs member invite\" fail?", name);
 }
 
+/* Turns the ASCII characters of UTF-16, which PowerShell writes, into single bytes. */
+static void drop_nuls(struct buf *text)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < text->size; i++)
+        if (text->data[i])
+            text->data[kept++] = text->data[i];
+    text->size = kept;
+}
+
 static enum err_code read_text(const char *name, struct buf *ret, struct err *err)
 {
     bool is_input = strcmp(name, "-") == 0;
@@ -49,6 +61,7 @@ static enum err_code read_text(const char *name, struct buf *ret, struct err *er
     enum err_code code = read_all(fd, ret, is_input ? "standard input" : name, err);
     if (!is_input)
         close(fd);
+    drop_nuls(ret);
     return code;
 }
 

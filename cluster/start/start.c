@@ -12,6 +12,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 #include "proto/base/rand.h"
+#include "proto/base/units.h"
 
 /* ---- files ---- */
 
@@ -342,8 +343,10 @@ static enum err_code take_access(struct start *start, const struct start_options
     if (options->token)
         snprintf(start->token, sizeof start->token, "%s", options->token);
     enum err_code code = take_number("--bcrypt-cost", options->password_cost, &cost, err);
-    if (code == ERR_OK)
-        code = take_number("--auth-token-ttl", options->token_ttl_s, &ttl_s, err);
+    if (code == ERR_OK && options->token_ttl_s &&
+        (!units_whole_time(bytes_of_text(options->token_ttl_s), 1000, &ttl_s) || ttl_s > 999999999))
+        code = err_set(err, ERR_INVALID, "--auth-token-ttl: \"%s\" is no number of seconds, and no time such as 5m%s",
+                       options->token_ttl_s, units_time_hint(bytes_of_text(options->token_ttl_s)));
     start->password_cost = (unsigned)cost;
     start->token_ttl_s = (int64_t)ttl_s;
     return code;

@@ -8,15 +8,12 @@
 
 bool setting_units_parse_time(struct bytes from, uint64_t *ret_seconds)
 {
-    uint64_t ms;
-    bool is_time = units_ms(from, 1000, &ms) && ms % 1000 == 0;
-    *ret_seconds = ms / 1000;
-    return is_time;
+    return units_whole_time(from, 1000, ret_seconds);
 }
 
 static bool read_ms(struct bytes from, uint64_t *ret)
 {
-    return units_ms(from, 1, ret);
+    return units_whole_time(from, 1, ret);
 }
 
 static const struct {

@@ -195,7 +195,8 @@ static enum err_code take_word(struct mount_options *options, char *word, struct
     if (!option)
         return err_set(err, ERR_INVALID, "unknown mount option: \"%s\"", word);
     if (!take_value(option, equals ? equals + 1 : NULL, (char *)options + option->offset))
-        return err_set(err, ERR_INVALID, "bad value of a mount option: \"%s\"", word);
+        return err_set(err, ERR_INVALID, "bad value of a mount option: \"%s\"%s", word,
+                       option->kind == DURATION && equals ? units_time_hint(bytes_of_text(equals + 1)) : "");
     return ERR_OK;
 }
 

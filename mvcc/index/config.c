@@ -8,6 +8,7 @@
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
+#include "proto/base/units.h"
 #include "proto/level.h"
 
 /* Below LEVEL_FILES a file has to fit into one request. */
@@ -124,6 +125,13 @@ static bool in_bounds(const struct setting *setting, uint64_t value)
     return value >= setting->smallest && value <= setting->largest;
 }
 
+static bool is_time(const struct setting *setting)
+{
+    return setting->place == offsetof(struct store_settings, history_s) ||
+           setting->place == offsetof(struct store_settings, heartbeat_ms) ||
+           setting->place == offsetof(struct store_settings, election_ms);
+}
+
 enum err_code config_validate(unsigned level, struct bytes name, struct bytes value, struct err *err)
 {
     const struct setting *setting = setting_find(name);
@@ -132,10 +140,11 @@ enum err_code config_validate(unsigned level, struct bytes name, struct bytes va
         return err_set(err, ERR_INVALID, "there is no setting \"%.*s\"",
                        (int)(name.size < 64 ? name.size : 64), (const char *)name.data);
     if (!decimal(value, &number))
-        return err_set(err, ERR_INVALID, "setting \"%s\" must be %s", setting->name,
+        return err_set(err, ERR_INVALID, "setting \"%s\" must be %s%s", setting->name,
                        setting->place == offsetof(struct store_settings, history_s)
                            ? "a time, for example 30d, 12h, 90m, or a number of seconds"
-                           : "a decimal number");
+                           : "a decimal number",
+                       is_time(setting) ? units_time_hint(value) : "");
     if (!in_bounds(setting, number))
         return err_set(err, ERR_INVALID, "setting \"%s\" must be from %llu to %llu", setting->name,
                        (unsigned long long)setting->smallest,

@@ -14,6 +14,7 @@
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
+#include "proto/base/units.h"
 
 #define SECRET_SIZE_MAX (64 * KIB) /* of a file with a key */
 #define TOKEN_SIZE_MAX (16 * KIB)
@@ -90,20 +91,11 @@ static enum err_code options_read(struct bytes from, struct options *ret, struct
     return ERR_OK;
 }
 
-/* "300s", "5m", "1h30m". */
+/* Returns the seconds of "5m" or "1h30m", or 0 if text is invalid. */
 static int64_t ttl_of(const char *text)
 {
-    int64_t sum = 0;
-    while (*text) {
-        char *end;
-        long value = strtol(text, &end, 10);
-        int64_t unit = *end == 's' ? 1 : *end == 'm' ? 60 : *end == 'h' ? 3600 : 0;
-        if (end == text || value < 0 || value > 100000000 || !unit)
-            return 0;
-        sum += value * unit;
-        text = end + 1;
-    }
-    return sum;
+    uint64_t ms;
+    return units_ms(bytes_of_text(text), 0, &ms) ? (int64_t)(ms / 1000) : 0;
 }
 
 /* ---- keys ---- */
@@ -192,7 +184,8 @@ static enum err_code configure(struct jwt *jwt, const struct options *options, s
             "jwt needs sign-method=METHOD: HS256, RS256, PS256, ES256 (or 384, 512), EdDSA");
     jwt->ttl_s = options->ttl ? ttl_of(options->ttl) : JWT_TTL_DEFAULT_S;
     if (jwt->ttl_s <= 0)
-        return err_set(err, ERR_INVALID, "ttl=%s is no time: 300s, 5m and 1h are", options->ttl);
+        return err_set(err, ERR_INVALID, "ttl=%s is no time: 300s, 5m and 1h are%s", options->ttl,
+                       units_time_hint(bytes_of_text(options->ttl)));
     return keys_read(jwt, options, err);
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "proto/base/mem.h"
+#include "proto/base/text.h"
 
 /* The hash of password by the method and salt of setting; NULL: there is none. Lives in data. */
 static const char *hash(struct bytes password, const char *setting, struct crypt_data *data)
@@ -41,7 +42,7 @@ enum err_code password_hash(struct bytes password, unsigned cost, struct buf *re
     return text ? ERR_OK : err_set(err, ERR_INVALID, "the password has a NUL byte");
 }
 
-bool password_fits(struct bytes password, struct bytes with)
+static bool fits_exactly(struct bytes password, struct bytes with)
 {
     struct crypt_data *data = mem_xzalloc(sizeof(*data));
     char *setting = bytes_to_text(with);
@@ -53,4 +54,20 @@ bool password_fits(struct bytes password, struct bytes with)
     free(setting);
     data_free(data);
     return difference == 0;
+}
+
+bool password_fits(struct bytes password, struct bytes with)
+{
+    struct bytes line = text_strip_line(password);
+    uint8_t with_cr[PASSWORD_SIZE_MAX];
+    if (fits_exactly(password, with) ||
+        (line.size && line.size < password.size && fits_exactly(line, with)))
+        return true;
+    if (!line.size || line.size >= sizeof(with_cr))
+        return false;
+    memcpy(with_cr, line.data, line.size);
+    with_cr[line.size] = '\r';
+    bool fits = fits_exactly(bytes_of(with_cr, line.size + 1), with);
+    explicit_bzero(with_cr, sizeof(with_cr));
+    return fits;
 }

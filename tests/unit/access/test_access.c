@@ -58,6 +58,12 @@ static void test_passwords(void **state)
     assert_false(bytes_equal(buf_bytes(&hash), buf_bytes(&again))); /* each has its salt */
     assert_true(bytes_starts_with(buf_bytes(&hash), B("$2b$04$")));
     assert_true(password_fits(B("secret"), buf_bytes(&hash)));
+    assert_true(password_fits(B("\xef\xbb\xbfsecret\r"), buf_bytes(&hash)));
+    assert_false(password_fits(B("secret "), buf_bytes(&hash)));
+    assert_ok(password_hash(B("secret\r"), PASSWORD_COST_MIN, &again, &err)); /* as 0.2 did */
+    assert_true(password_fits(B("secret\r"), buf_bytes(&again)));
+    assert_true(password_fits(B("secret"), buf_bytes(&again)));
+    assert_false(password_fits(B("secre"), buf_bytes(&again)));
     assert_false(password_fits(B("Secret"), buf_bytes(&hash)));
     assert_false(password_fits(BYTES_EMPTY, buf_bytes(&hash)));
     assert_false(password_fits(B("secret\0x"), buf_bytes(&hash)));

@@ -153,12 +153,27 @@ static void times_are_read_as_people_type_them(void **state)
     assert_time("2 days 1hour", 2 * 86400 + 3600);
     assert_time("86400", 86400);
     assert_time("0", 0);
+    assert_time("1.5h", 5400);
+    assert_time("0.1d", 8640);
+    assert_time(".5m", 30);
+    assert_time("1y", 365LL * 86400);
+    assert_time("6 MIN", 360);
+    assert_time("\xef\xbb\xbf"
+                "12H\r\n",
+                12LL * 3600);
     static const char *const wrong[] = {"",
                                         " ",
                                         "d",
                                         "30x",
                                         "-1d",
-                                        "1.5h",
+                                        "6M",
+                                        "1d 6M",
+                                        "1.5s",
+                                        "3.000",
+                                        "1,5h",
+                                        "0.0001s",
+                                        "1.5.5h",
+                                        ".h",
                                         "30d,",
                                         "1 2",
                                         "3 da",
