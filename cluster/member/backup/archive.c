@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
@@ -15,7 +16,8 @@
 #define SUMMARY_SIZE 32
 #define SIZES_SIZE 8
 #define BLOCK_SIZE 512
-#define ROW_SIZE_MAX RECORD_SIZE_MAX /* no row is larger than the entry that wrote it */
+#define ROW_KEY_SIZE_MAX RECORD_SIZE_MAX /* no key is larger than the entry that wrote it */
+#define MAGIC_DAMAGE_MAX 4               /* wrong bytes with which MAGIC is still recognised */
 #define BATCH_ROWS 1024
 #define BATCH_BYTES (1 * MIB)
 
@@ -129,6 +131,7 @@ struct reader {
     EVP_MD_CTX *digest;
     uint64_t size;      /* read so far */
     struct arena arena; /* of one batch of rows */
+    struct buf large;   /* a row of more than BATCH_BYTES, which is the last of its batch */
     struct err *err;
 };
 
@@ -145,7 +148,7 @@ static enum err_code read_raw(struct reader *reader, uint8_t *to, size_t size)
     if (got == size)
         return ERR_OK;
     return ferror(reader->file) ? err_set(reader->err, ERR_IO, "%s", strerror(errno))
-                                : refuse(reader, "cut off");
+                                : refuse(reader, "cut off or damaged");
 }
 
 static enum err_code read_hashed(struct reader *reader, uint8_t *to, size_t size)
@@ -156,30 +159,92 @@ static enum err_code read_hashed(struct reader *reader, uint8_t *to, size_t size
     return code;
 }
 
+/* Reads the rest of the file, whatever its format. Returns true if it ends with its checksum. */
+static bool has_checksum(struct reader *reader)
+{
+    uint8_t block[ARCHIVE_DIGEST_SIZE + 16 * BLOCK_SIZE], digest[ARCHIVE_DIGEST_SIZE];
+    size_t got = fread(block, 1, ARCHIVE_DIGEST_SIZE, reader->file);
+    while (got) {
+        reader->size += got;
+        got =
+            fread(block + ARCHIVE_DIGEST_SIZE, 1, sizeof block - ARCHIVE_DIGEST_SIZE, reader->file);
+        CHECK(EVP_DigestUpdate(reader->digest, block, got));
+        memmove(block, block + got, ARCHIVE_DIGEST_SIZE);
+    }
+    CHECK(EVP_DigestFinal_ex(reader->digest, digest, NULL));
+    return reader->size % BLOCK_SIZE == ARCHIVE_DIGEST_SIZE &&
+           memcmp(block, digest, sizeof digest) == 0;
+}
+
+static enum err_code refuse_head(const struct reader *reader)
+{
+    if (ferror(reader->file))
+        return err_set(reader->err, ERR_IO, "%s", strerror(errno));
+    return err_set(reader->err, ERR_CORRUPT,
+                   "the backup is damaged in its header; use another copy");
+}
+
+static size_t count_magic_errors(struct bytes head)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < head.size && i < sizeof MAGIC - 1; i++)
+        count += head.data[i] != (uint8_t)MAGIC[i];
+    return count;
+}
+
+/* Refuses a file that does not begin with MAGIC. If its whole header is lost, a backup is still
+ * recognised by its size. A device may have no end. */
+static enum err_code refuse_magic(struct reader *reader, struct bytes head)
+{
+    struct stat status;
+    bool is_device = fstat(fileno(reader->file), &status) == 0 && S_ISCHR(status.st_mode);
+    if ((head.size >= sizeof MAGIC && count_magic_errors(head) <= MAGIC_DAMAGE_MAX) ||
+        (!is_device && !has_checksum(reader) && reader->size > BLOCK_SIZE &&
+         reader->size % BLOCK_SIZE == ARCHIVE_DIGEST_SIZE))
+        return refuse_head(reader);
+    return err_set(reader->err, ERR_INVALID,
+                   "not a backup of concordfs; a snapshot of etcd is read by etcdutl");
+}
+
 static enum err_code read_head(struct reader *reader, struct restore_summary *ret)
 {
     uint8_t head[sizeof MAGIC FORMAT - 1 + SUMMARY_SIZE] = {0};
     enum err_code code = read_hashed(reader, head, sizeof head);
-    struct cursor cursor = cursor_of(bytes_of(head, sizeof head));
-    if (code != ERR_IO &&
-        !bytes_equal(cursor_take(&cursor, sizeof MAGIC - 1), BYTES_LITERAL(MAGIC)))
-        return err_set(reader->err, ERR_INVALID,
-                       "not a backup of concordfs; a snapshot of etcd is read by etcdutl");
+    struct bytes got = bytes_of(head, reader->size);
+    if (code != ERR_IO && (!got.size || count_magic_errors(got)))
+        return refuse_magic(reader, got);
     if (code)
         return code;
+    struct cursor cursor = cursor_of(bytes_skip(got, sizeof MAGIC - 1));
     bool is_known = bytes_equal(cursor_take(&cursor, sizeof FORMAT - 1), BYTES_LITERAL(FORMAT));
     ret->revision = (kv_rev)cursor_le64(&cursor);
     ret->floor = (kv_rev)cursor_le64(&cursor);
     ret->time = (kv_time)cursor_le64(&cursor);
     uint64_t level = cursor_le64(&cursor);
     ret->level = (unsigned)level;
-    if (!is_known || level > LEVEL_KNOWN)
-        return err_set(reader->err, ERR_OUTDATED,
-                       "a later version of concordfs wrote this backup; use that version");
-    return ERR_OK;
+    if (is_known && level <= LEVEL_KNOWN)
+        return ERR_OK;
+    if (!has_checksum(reader))
+        return refuse_head(reader);
+    return err_set(reader->err, ERR_OUTDATED,
+                   "a later version of concordfs wrote this backup; use that version");
 }
 
-/* Reads one row into the arena. Its key is empty after the last one. */
+/* A value has no useful limit: the row of a role holds all its permissions. The size may be
+ * damaged, so memory is allocated only for bytes that arrive. */
+static enum err_code read_large(struct reader *reader, uint64_t size)
+{
+    enum err_code code = ERR_OK;
+    buf_clear(&reader->large);
+    while (!code && size) {
+        size_t part = size < BATCH_BYTES ? (size_t)size : BATCH_BYTES;
+        code = read_hashed(reader, buf_extend(&reader->large, part), part);
+        size -= part;
+    }
+    return code;
+}
+
+/* Reads one row, which lives until the next batch. Its key is empty after the last one. */
 static enum err_code read_row(struct reader *reader, struct backend_op *ret)
 {
     uint8_t sizes[SIZES_SIZE];
@@ -188,12 +253,17 @@ static enum err_code read_row(struct reader *reader, struct backend_op *ret)
     if (code || get_le64(sizes) == 0)
         return code;
     uint64_t key_size = get_le32(sizes), value_size = get_le32(sizes + 4);
-    if (key_size == 0 || key_size + value_size > ROW_SIZE_MAX)
+    if (key_size == 0 || key_size > ROW_KEY_SIZE_MAX)
         return refuse(reader, "damaged");
-    uint8_t *row = arena_alloc(&reader->arena, key_size + value_size);
+    uint64_t size = key_size + value_size;
+    uint8_t *row = size > BATCH_BYTES ? NULL : arena_alloc(&reader->arena, size);
+    code = row ? read_hashed(reader, row, size) : read_large(reader, size);
+    if (code)
+        return code;
+    row = row ? row : reader->large.data;
     *ret = (struct backend_op){.key = bytes_of(row, key_size),
                                .value = bytes_of(row + key_size, value_size)};
-    return read_hashed(reader, row, key_size + value_size);
+    return ERR_OK;
 }
 
 static enum err_code read_batch(struct reader *reader, struct backend *backend, bool *ret_more)
@@ -241,6 +311,7 @@ enum err_code archive_read(FILE *file, struct backend *backend, struct archive_s
     if (!code)
         *ret = summary;
     arena_release(&reader.arena);
+    buf_release(&reader.large);
     EVP_MD_CTX_free(reader.digest);
     return code;
 }

@@ -6,6 +6,8 @@
  *     8 zero bytes, then zero padding to a multiple of 512
  *     SHA-256 of all preceding bytes
  *
+ * Later formats must keep the padding and the checksum: they tell a later version from damage.
+ *
  * A writer may be used by only one thread at a time.
  */
 #ifndef CLUSTER_BACKUP_ARCHIVE_H
@@ -35,12 +37,9 @@ struct archive_summary {
     uint8_t digest[ARCHIVE_DIGEST_SIZE];
 };
 
-/* Reads and checks a whole backup in bounded memory, and writes its rows to backend unless that is
- * NULL. Errors, after which backend is of no use:
- *   INVALID    file is no backup of concordfs
- *   OUTDATED   a later version wrote it
- *   CORRUPT    it is cut off or damaged
- *   IO, NO_SPACE */
+/* Reads and checks a whole backup, one batch of rows at a time, and writes its rows to backend
+ * unless that is NULL. Errors, after which backend is of no use: INVALID    file is no backup of
+ * concordfs OUTDATED   a later version wrote it CORRUPT    it is cut off or damaged IO, NO_SPACE */
 enum err_code archive_read(FILE *file, struct backend *backend, struct archive_summary *ret,
                            struct err *err) MUST_USE;
 
