@@ -108,8 +108,8 @@ TESTS += tests/script/members tests/script/recovery tests/script/full-disk \
 	tests/script/addresses tests/script/health tests/script/package tests/script/rollback tests/script/install
 dist_check_SCRIPTS += tests/script/voters tests/script/refusals
 TESTS += tests/script/voters tests/script/refusals
-dist_check_SCRIPTS += tests/script/typed
-TESTS += tests/script/typed
+dist_check_SCRIPTS += tests/script/typed tests/script/frozen
+TESTS += tests/script/typed tests/script/frozen
 EXTRA_DIST += tests/script/lib.sh tests/script/upgrade
 check_PROGRAMS += tests/script/many
 tests_script_many_SOURCES = tests/script/many.c

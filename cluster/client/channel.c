@@ -5,7 +5,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <netdb.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -15,7 +14,7 @@
 #include <unistd.h>
 
 #include "cluster/client/client.h"
-#include "cluster/host/clock.h"
+#include "cluster/client/patience.h"
 #include "cluster/host/net_address.h"
 #include "cluster/net/tls_context.h"
 #include "proto/base/check.h"
@@ -34,17 +33,6 @@ struct channel {
     BIO *from_net, *to_net; /* ssl's */
     uint8_t room[READ_SIZE];
 };
-
-static int64_t now_ms(void)
-{
-    return clock_monotonic_ns(clock_system()) / NS_PER_MS;
-}
-
-static int left_ms(int64_t until_ms)
-{
-    int64_t left = until_ms - now_ms();
-    return left < 0 ? 0 : left > INT_MAX ? INT_MAX : (int)left;
-}
 
 /* ---- endpoints ---- */
 
@@ -89,8 +77,8 @@ static int wait_for(int fd, short events, int64_t until_ms)
     struct pollfd polled = {.fd = fd, .events = events};
     int count;
     do
-        count = poll(&polled, 1, left_ms(until_ms));
-    while (count < 0 && errno == EINTR && left_ms(until_ms));
+        count = poll(&polled, 1, deadline_left_ms(until_ms));
+    while (count < 0 && errno == EINTR && deadline_left_ms(until_ms));
     return count > 0 ? 0 : ETIMEDOUT;
 }
 
@@ -150,9 +138,13 @@ static enum err_code dial(const char *endpoint, const struct net_address *addres
     return ERR_OK;
 }
 
-static enum err_code dial_local(const char *endpoint, const char *path, int *ret, struct err *err)
+static enum err_code dial_local(const char *endpoint, const char *path, int64_t until_ms, int *ret,
+                                struct err *err)
 {
-    int fd = client_connect(path);
+    int fd = client_connect(path, deadline_left_ms(until_ms));
+    if (fd < 0 && errno == EAGAIN)
+        return err_set(err, ERR_NO_LEADER, "\"%s\" accepts no connection; " FROZEN_ADVICE,
+                       endpoint);
     if (fd < 0)
         return err_set(err, errno == EACCES ? ERR_DENIED : ERR_NO_LEADER,
                        "cannot connect to \"%s\": %s", endpoint, strerror(errno));
@@ -322,10 +314,10 @@ static enum err_code greet(struct channel *channel, int64_t until_ms, struct err
             return err_set(err, ERR_DENIED, "no encrypted connection with \"%s\": %s",
                            channel->endpoint, why);
         }
-        if (!left_ms(until_ms))
+        if (!deadline_left_ms(until_ms))
             return err_set(err, ERR_NO_LEADER, "\"%s\" does not answer; it may not be encrypted",
                            channel->endpoint);
-        code = channel_turn(channel, left_ms(until_ms), NULL, &none, err);
+        code = channel_turn(channel, deadline_left_ms(until_ms), NULL, &none, err);
     }
     if (code == ERR_CLOSING)
         err_set(err, code, "\"%s\" has closed the connection; it may not be encrypted",
@@ -350,7 +342,7 @@ static enum err_code open_tls(struct channel *channel, const char *host,
 enum err_code channel_open(struct channel **ret, const char *endpoint,
                            const struct channel_options *options, struct err *err)
 {
-    int64_t until_ms = now_ms() + options->dial_timeout_ms;
+    int64_t until_ms = deadline_after_ms(options->dial_timeout_ms);
     const char *place = endpoint;
     enum scheme scheme = take_scheme(&place);
     struct net_address address = {0};
@@ -358,7 +350,7 @@ enum err_code channel_open(struct channel **ret, const char *endpoint,
     int fd = -1;
     enum err_code code;
     if (scheme == SCHEME_UNIX) {
-        code = dial_local(endpoint, place, &fd, err);
+        code = dial_local(endpoint, place, until_ms, &fd, err);
     } else {
         snprintf(text, sizeof(text), "%.*s", (int)strcspn(place, "/"), place);
         code = net_address_parse(text, &address, err);

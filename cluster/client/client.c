@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -10,12 +11,15 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "cluster/client/bounded.h"
+#include "cluster/client/patience.h"
 #include "cluster/client/remote.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 
 #define CHUNK_ITEMS_FIRST 16
 #define CHUNK_ITEMS_MAX 4096
+#define PROBE_AFTER_MS 1000 /* of silence */
 
 void client_open_fd(struct client *client, int fd)
 {
@@ -29,26 +33,29 @@ void client_close(struct client *client)
     remote_close(client->remote);
     if (client->fd >= 0)
         close(client->fd);
+    free(client->path);
     buf_release(&client->in);
     buf_release(&client->out);
     arena_release(&client->arena);
     *client = (struct client){0};
 }
 
-static void set_patience(int fd, time_t seconds)
+/* The queue of a frozen member fills up, and then connect waits. */
+static void limit_connect(int fd, int timeout_ms)
 {
-    struct timeval limit = {.tv_sec = seconds};
-    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
-    setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
+    struct timeval limit = {.tv_sec = timeout_ms / 1000, .tv_usec = timeout_ms % 1000 * 1000 + 1};
+    if (timeout_ms >= 0)
+        setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
 }
 
 /* A socket's address holds 107 bytes; by the way of an open folder any path fits. */
-static int connect_in(int folder_fd, const char *name)
+static int connect_in(int folder_fd, const char *name, int timeout_ms)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return -1;
+    limit_connect(fd, timeout_ms);
     int size = snprintf(address.sun_path, sizeof(address.sun_path), "/proc/self/fd/%d/%s", folder_fd, name);
     if (size >= (int)sizeof(address.sun_path))
         errno = ENAMETOOLONG;
@@ -60,7 +67,7 @@ static int connect_in(int folder_fd, const char *name)
     return -1;
 }
 
-int client_connect(const char *path)
+int client_connect(const char *path, int timeout_ms)
 {
     const char *slash = strrchr(path, '/');
     char *folder = slash ? mem_xformat("%.*s", (int)(slash - path) + 1, path) : mem_xstrdup(".");
@@ -68,7 +75,7 @@ int client_connect(const char *path)
     free(folder);
     if (folder_fd < 0)
         return -1;
-    fd = connect_in(folder_fd, slash ? slash + 1 : path);
+    fd = connect_in(folder_fd, slash ? slash + 1 : path, timeout_ms);
     int saved = errno;
     close(folder_fd);
     errno = saved;
@@ -81,6 +88,8 @@ static enum err_code refuse(const char *folder, int errnum, struct err *err)
     case ENOENT:
     case ECONNREFUSED:
         return err_set(err, ERR_NO_LEADER, "no member runs on \"%s\"", folder);
+    case EAGAIN:
+        return err_set(err, ERR_NO_LEADER, "the member on \"%s\" accepts no connection; " FROZEN_ADVICE, folder);
     case EACCES:
     case EPERM:
         return err_set(err, ERR_DENIED, "the member on \"%s\" belongs to another user", folder);
@@ -90,29 +99,45 @@ static enum err_code refuse(const char *folder, int errnum, struct err *err)
     }
 }
 
-enum err_code client_open(struct client *client, const char *place, struct err *err)
+enum err_code client_find_within(const char *place, int timeout_ms, char **ret_folder, struct err *err)
+{
+    return bounded_call(client_find_unbounded, place, timeout_ms, ret_folder, err);
+}
+
+enum err_code client_find(const char *place, char **ret_folder, struct err *err)
+{
+    return client_find_within(place, 0, ret_folder, err);
+}
+
+static enum err_code open_socket(struct client *client, const char *place, int timeout_ms, struct err *err)
 {
     char *folder = NULL;
-    enum err_code code = client_find(place, &folder, err);
+    enum err_code code = client_find_within(place, timeout_ms, &folder, err);
     if (code != ERR_OK)
         return code;
     char *path = mem_xformat("%s/sock", folder);
-    int fd = client_connect(path);
+    int fd = client_connect(path, patience_ms(timeout_ms));
     if (fd < 0) {
         code = refuse(folder, errno, err);
+        free(path);
     } else {
-        set_patience(fd, SOCKET_ANSWER_MAX_S);
         client_open_fd(client, fd);
+        client->path = path;
+        client->timeout_ms = timeout_ms;
     }
-    free(path);
     free(folder);
     return code;
+}
+
+enum err_code client_open(struct client *client, const char *place, struct err *err)
+{
+    return open_socket(client, place, 0, err);
 }
 
 enum err_code client_open_at(struct client *client, const struct remote_options *options, struct err *err)
 {
     if (!options->endpoints)
-        return client_open(client, options->data, err);
+        return open_socket(client, options->data, options->command_timeout_ms, err);
     *client = (struct client){.fd = -1};
     enum err_code code = remote_open(&client->remote, options, err);
     client->is_open = client->has_answered = code == ERR_OK;
@@ -123,63 +148,101 @@ static enum err_code broken(ssize_t result, struct err *err)
 {
     if (result == 0)
         return err_set(err, ERR_IO, "the member closed the connection");
-    if (errno == EAGAIN || errno == EWOULDBLOCK)
-        return err_set(err, ERR_TIMEOUT, "no answer from the member in %d s", SOCKET_ANSWER_MAX_S);
     return err_set(err, ERR_IO, "the connection to the member broke: %s", strerror(errno));
+}
+
+/* Requests the status on a second connection, which members of all versions answer during long work. Returns false if
+ * neither connection shows activity in time. own: the first connection. */
+static bool is_alive(const struct client *client, struct pollfd own)
+{
+    int patience = patience_ms(client->timeout_ms);
+    int fd = client_connect(client->path, 0);
+    if (fd < 0 && errno != EAGAIN)
+        return true;    /* it cannot be probed, which is no sign that it is frozen */
+    if (fd >= 0) {
+        struct buf request = {0};
+        socket_request_encode(&(struct socket_request){.kind = SOCKET_STATUS}, &request);
+        (void)send(fd, request.data, request.size, MSG_NOSIGNAL | MSG_DONTWAIT);
+        buf_release(&request);
+    }
+    struct pollfd both[] = {own, {.fd = fd, .events = POLLIN}};
+    bool has_activity = poll(both, ARRAY_COUNT(both), patience) != 0;
+    if (fd >= 0)
+        close(fd);
+    return has_activity;
+}
+
+/* Waits until the connection is ready for events. until_ms: the deadline for a member that is not frozen. */
+static enum err_code wait_for(const struct client *client, short events, int64_t until_ms, struct err *err)
+{
+    struct pollfd own = {.fd = client->fd, .events = events};
+    while (poll(&own, 1, PROBE_AFTER_MS) <= 0) {
+        if (client->path && !is_alive(client, own))
+            return err_set(err, ERR_TIMEOUT, "no answer from the member in %g s; " FROZEN_ADVICE,
+                           patience_ms(client->timeout_ms) / 1000.0);
+        if (!deadline_left_ms(until_ms) && poll(&own, 1, 0) <= 0)
+            return err_set(err, ERR_TIMEOUT, "the member runs, but has not answered in time; --command-timeout 0 waits longer");
+    }
+    return ERR_OK;
 }
 
 /* A member that refuses a connection answers and closes, maybe before all was sent: what it said is
  * still there to be read, so a broken pipe is no failure yet. */
-static enum err_code send_all(int fd, struct bytes from, struct err *err)
+static enum err_code send_all(const struct client *client, struct bytes from, int64_t until_ms, struct err *err)
 {
-    while (from.size) {
-        ssize_t sent = send(fd, from.data, from.size, MSG_NOSIGNAL);
-        if (sent < 0 && errno == EINTR)
-            continue;
-        if (sent < 0 && (errno == EPIPE || errno == ECONNRESET))
-            return ERR_OK;
-        if (sent <= 0)
-            return broken(sent, err);
-        from = bytes_skip(from, (size_t)sent);
+    enum err_code code = ERR_OK;
+    while (code == ERR_OK && from.size) {
+        ssize_t sent = send(client->fd, from.data, from.size, MSG_NOSIGNAL | MSG_DONTWAIT);
+        if (sent > 0)
+            from = bytes_skip(from, (size_t)sent);
+        else if (sent < 0 && (errno == EPIPE || errno == ECONNRESET))
+            break;
+        else
+            code = sent < 0 && errno == EAGAIN ? wait_for(client, POLLOUT, until_ms, err) : broken(sent, err);
     }
-    return ERR_OK;
+    return code;
 }
 
-static enum err_code receive_all(int fd, uint8_t *to, size_t size, struct err *err)
+static enum err_code receive_all(const struct client *client, uint8_t *to, size_t size, int64_t until_ms, struct err *err)
 {
-    while (size) {
-        ssize_t got = recv(fd, to, size, 0);
-        if (got < 0 && errno == EINTR)
-            continue;
-        if (got <= 0)
-            return broken(got, err);
-        to += got;
-        size -= (size_t)got;
+    enum err_code code = ERR_OK;
+    for (size_t done = 0; code == ERR_OK && done < size;) {
+        ssize_t got = recv(client->fd, to + done, size - done, MSG_DONTWAIT);
+        if (got > 0)
+            done += (size_t)got;
+        else
+            code = got < 0 && errno == EAGAIN ? wait_for(client, POLLIN, until_ms, err) : broken(got, err);
     }
-    return ERR_OK;
+    return code;
 }
 
-static enum err_code receive_frame(struct client *client, struct err *err)
+static enum err_code receive_frame(struct client *client, int64_t until_ms, struct err *err)
 {
     uint8_t size_bytes[4];
-    enum err_code code = receive_all(client->fd, size_bytes, sizeof(size_bytes), err);
+    enum err_code code = receive_all(client, size_bytes, sizeof(size_bytes), until_ms, err);
     if (code != ERR_OK)
         return code;
     size_t size = get_le32(size_bytes);
     if (size > SOCKET_RESPONSE_SIZE_MAX)
         return err_set(err, ERR_CORRUPT, "the member's answer claims %zu bytes", size);
     buf_clear(&client->in);
-    return receive_all(client->fd, buf_extend(&client->in, size), size, err);
+    return receive_all(client, buf_extend(&client->in, size), size, until_ms, err);
+}
+
+static int answer_limit_ms(const struct client *client, const struct socket_request *request)
+{
+    if (client->timeout_ms < 0 || (request->kind == SOCKET_COMPACT && request->compact.physical))
+        return -1;
+    return client->timeout_ms > SOCKET_ANSWER_MAX_S * 1000 ? client->timeout_ms : SOCKET_ANSWER_MAX_S * 1000;
 }
 
 static enum err_code ask_socket(struct client *client, const struct socket_request *request, struct err *err)
 {
+    int64_t until_ms = deadline_after_ms(answer_limit_ms(client, request));
     buf_clear(&client->out);
     socket_request_encode(request, &client->out);
-    if (request->kind == SOCKET_COMPACT && request->compact.physical)
-        set_patience(client->fd, 0);
-    enum err_code code = send_all(client->fd, buf_bytes(&client->out), err);
-    return code == ERR_OK ? receive_frame(client, err) : code;
+    enum err_code code = send_all(client, buf_bytes(&client->out), until_ms, err);
+    return code == ERR_OK ? receive_frame(client, until_ms, err) : code;
 }
 
 static void fill_sizes(const struct kv_range_result *range)

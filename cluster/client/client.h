@@ -1,7 +1,7 @@
 /* The commands' side of a member's local socket: find the member, connect, ask, wait for the answer. The same questions can go
  * to a server of etcd's API (remote.h), which answers what it can.
  *
- * Never: libuv, threads, signals. Blocks; one thread.
+ * Never: libuv, threads, signal handlers. Blocks; one thread.
  */
 #ifndef CLUSTER_CLIENT_H
 #define CLUSTER_CLIENT_H
@@ -12,6 +12,8 @@
 struct client {
     int fd;
     bool is_open;
+    char *path;                         /* of the socket, for probes; NULL: unknown */
+    int timeout_ms;                     /* --command-timeout, as patience_ms takes it */
     bool has_answered, can_scan;        /* what the member said in its first answer */
     struct buf in, out;
     struct arena arena;
@@ -27,8 +29,10 @@ struct remote_options;
  *     there; else the data folder of the only concordfs mount of this host.
  * Errors: INVALID there is no such folder, or several mounts so that one must be named, or a mount
  * without a member (its .fs/status has no such line); NO_LEADER no member was found; IO the mount's
- * daemon is gone, or a read failed. */
+ * daemon is gone or frozen, or a read failed. */
 enum err_code client_find(const char *place, char **ret_folder, struct err *err) MUST_USE;
+/* As client_find, with the timeout that patience_ms takes. */
+enum err_code client_find_within(const char *place, int timeout_ms, char **ret_folder, struct err *err) MUST_USE;
 
 /* As client_find, then connects to FOLDER/sock. Errors besides: NO_LEADER the member is not running;
  * DENIED the socket is another user's; IO. */
@@ -36,8 +40,9 @@ enum err_code client_open(struct client *client, const char *place, struct err *
 /* As client_open where options have no endpoints, else as remote_open. Of etcd, ranges, txns and compactions are those of
  * client_call; sizes come with their values, and there are no times. Status and the list of members are shorter texts. */
 enum err_code client_open_at(struct client *client, const struct remote_options *options, struct err *err) MUST_USE;
-/* Connects to a local socket, whose path may be of any length. Returns a descriptor, or -1 with errno. */
-int client_connect(const char *path);
+/* Connects to a local socket, whose path may be of any length. Returns a descriptor, or -1 with errno, which is
+ * EAGAIN if the queue of the socket stays full for timeout_ms (negative: no limit). */
+int client_connect(const char *path, int timeout_ms);
 /* A client on a connected stream socket, which it takes. */
 void client_open_fd(struct client *client, int fd);
 /* Harmless when closed. */
@@ -45,8 +50,9 @@ void client_close(struct client *client);
 
 /* Sends one request and waits for its answer, which lives until the next call or the close. The
  * answer's own failure is returned like any other, with its text in err; ret is filled in then too.
- * Errors besides: TIMEOUT no answer within SOCKET_ANSWER_MAX_S (a physical compaction may take any
- * time); IO the connection broke; CORRUPT the answer makes no sense. After one of these three the
+ * Errors besides: TIMEOUT the member is frozen (patience.h), or it runs and has no answer within
+ * SOCKET_ANSWER_MAX_S or a longer timeout_ms (a physical compaction may take any time);
+ * IO the connection broke; CORRUPT the answer makes no sense. After one of these three the
  * client is of no further use; close it.
  *
  * A range may have any_total and one_of_name. A member of an earlier version does not know them: it
@@ -72,7 +78,10 @@ struct client_header {
 enum err_code client_range(struct client *client, const struct client_range *walk,
                            struct client_header *ret_header, struct err *err) MUST_USE;
 
-/* ---- client_remote.c, for client.c alone ---- */
+/* ---- client_find.c and client_remote.c, for client.c alone ---- */
+
+/* The search of client_find. It blocks on a frozen mount. */
+enum err_code client_find_unbounded(const char *place, char **ret_folder, struct err *err) MUST_USE;
 
 /* Asks the server, and leaves its answer in client->in as the socket would have sent it. */
 enum err_code client_ask_remote(struct client *client, const struct socket_request *request, struct err *err) MUST_USE;

@@ -197,7 +197,7 @@ static enum err_code find_unnamed(const struct mounts *mounts, char **ret_folder
     return err_set(err, ERR_NO_LEADER, "no member runs here; name its folder or mount with --data");
 }
 
-enum err_code client_find(const char *place, char **ret_folder, struct err *err)
+enum err_code client_find_unbounded(const char *place, char **ret_folder, struct err *err)
 {
     struct mounts mounts;
     mounts_read(&mounts);

@@ -1,15 +1,18 @@
 #include "cluster/client/remote.h"
 
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "cluster/client/client.h"
-#include "cluster/host/clock.h"
+#include "cluster/client/patience.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/base/wire.h"
+
+#define PING_AFTER_MS                                                                              \
+    6000 /* of silence; etcd disconnects clients that ping more often than 5 s                     \
+          */
 
 struct remote {
     struct remote_options options;
@@ -22,12 +25,13 @@ struct remote {
     bool is_patience_default, wants_leader;
     bool has_heard; /* something has come on this connection */
     struct err why; /* the connection ended */
+    int patience_ms;
+    bool is_probing; /* the server owes a response to the preface or to a ping */
+    /* Then the server is pinged, or is frozen if is_probing. 0: the probe is not sent yet. */
+    int64_t silence_until_ms;
+    bool has_met_frozen;     /* a server was frozen, and none has been heard since */
+    int64_t frozen_until_ms; /* until then another endpoint may come back, after a restart */
 };
-
-static int64_t now_ms(void)
-{
-    return clock_monotonic_ns(clock_system()) / NS_PER_MS;
-}
 
 /* ---- errors ---- */
 
@@ -118,18 +122,20 @@ const char *remote_endpoint(const struct remote *remote)
     return endpoint_at(remote, remote->current);
 }
 
-static enum err_code connect_to(struct remote *remote, struct err *err)
+static enum err_code connect_to(struct remote *remote, int64_t until_ms, struct err *err)
 {
     const struct remote_options *options = &remote->options;
     const struct channel_options how = {.authority = options->authority,
                                         .certificate = options->certificate,
                                         .key = options->key,
                                         .skips_verification = options->skips_verification,
-                                        .dial_timeout_ms = options->dial_timeout_ms};
+                                        .dial_timeout_ms = deadline_left_ms(until_ms)};
     enum err_code code = channel_open(&remote->channel, remote_endpoint(remote), &how, err);
     if (code != ERR_OK)
         return code;
     remote->has_heard = false;
+    remote->is_probing = true;
+    remote->silence_until_ms = 0;
     char *authority = bytes_to_text(channel_authority(remote_endpoint(remote)));
     remote->client = rpc_client_new(authority);
     free(authority);
@@ -146,26 +152,66 @@ static bool is_absent(enum err_code code)
     return code == ERR_NO_LEADER || code == ERR_TIMEOUT || code == ERR_CLOSING || code == ERR_IO;
 }
 
-/* Asks one after the other, beginning with the one that was used last. What the last one says is
- * the error. */
-static enum err_code reconnect(struct remote *remote, struct err *err)
+static enum err_code give_up_frozen(struct remote *remote, struct err *err)
+{
+    if (!remote->has_met_frozen)
+        remote->frozen_until_ms = deadline_after_ms(remote->count > 1 ? remote->patience_ms : 0);
+    remote->has_met_frozen = true;
+    return err_set(err, ERR_TIMEOUT, "no answer from \"%s\" in time; " FROZEN_ADVICE,
+                   remote_endpoint(remote));
+}
+
+/* The kernel accepts connections for a frozen server, so only its first bytes show that it runs. */
+static enum err_code await_greeting(struct remote *remote, int64_t until_ms, struct err *err)
+{
+    while (remote->client && !remote->has_heard && deadline_left_ms(until_ms))
+        remote_turn(remote, deadline_left_ms(until_ms));
+    if (!remote->client)
+        return err_set(err, remote->why.code, "%s", remote->why.text);
+    return remote->has_heard ? ERR_OK : give_up_frozen(remote, err);
+}
+
+/* Tries each endpoint once, beginning with the one that was used last, and reports the error of the
+ * last one. A single endpoint gets the patience of a request, unless it was frozen before. */
+static enum err_code reconnect(struct remote *remote, int64_t until_ms, struct err *err)
 {
     enum err_code code = remote->client ? ERR_OK : ERR_NO_LEADER;
     for (size_t i = 0; i < remote->count && is_absent(code); i++) {
-        code = connect_to(remote, err);
+        size_t tried = remote->current;
+        int64_t dial_until_ms =
+            deadline_earlier(until_ms, deadline_after_ms(remote->options.dial_timeout_ms));
+        code = connect_to(remote, dial_until_ms, err);
+        if (code == ERR_OK && (remote->count > 1 || remote->has_met_frozen))
+            code = await_greeting(remote, dial_until_ms, err);
         if (code == ERR_OK && remote->options.user)
             code = log_in(remote, err);
         if (code == ERR_OK)
             return code;
+        remote->current = tried;
         leave(remote);
     }
-    return is_absent(code) ? ERR_NO_LEADER : code;
+    if (!is_absent(code))
+        return code;
+    return remote->has_met_frozen && !deadline_left_ms(remote->frozen_until_ms) ? ERR_IO
+                                                                                : ERR_NO_LEADER;
 }
 
 /* A server begins with its settings: a frame of type 4. */
 static bool is_http2(struct bytes first)
 {
     return first.size < 4 || first.data[3] == 4;
+}
+
+/* Pings a server that is silent, and gives up one that stays so. */
+static enum err_code check_silence(struct remote *remote)
+{
+    if (deadline_left_ms(remote->silence_until_ms))
+        return ERR_OK;
+    if (remote->is_probing)
+        return give_up_frozen(remote, &remote->why);
+    remote->is_probing = rpc_client_ping(remote->client);
+    remote->silence_until_ms = remote->is_probing ? 0 : deadline_after_ms(PING_AFTER_MS);
+    return ERR_OK;
 }
 
 void remote_turn(struct remote *remote, int timeout_ms)
@@ -176,8 +222,11 @@ void remote_turn(struct remote *remote, int timeout_ms)
     buf_clear(&remote->came);
     if (rpc_client_take(remote->client, &remote->going))
         channel_put(remote->channel, buf_bytes(&remote->going));
-    enum err_code code =
-        channel_turn(remote->channel, timeout_ms, remote->mask, &remote->came, &remote->why);
+    if (!remote->silence_until_ms)
+        remote->silence_until_ms = deadline_after_ms(remote->patience_ms);
+    int64_t until_ms = deadline_earlier(deadline_after_ms(timeout_ms), remote->silence_until_ms);
+    enum err_code code = channel_turn(remote->channel, deadline_left_ms(until_ms), remote->mask,
+                                      &remote->came, &remote->why);
     if (remote->came.size) {
         enum err_code received =
             rpc_client_receive(remote->client, buf_bytes(&remote->came), &remote->why);
@@ -187,7 +236,11 @@ void remote_turn(struct remote *remote, int timeout_ms)
                         "the member is of an earlier version, whose socket does not know this "
                         "command: upgrade it, or use --endpoints");
         remote->has_heard = true;
+        remote->is_probing = remote->has_met_frozen = false;
+        remote->silence_until_ms = deadline_after_ms(PING_AFTER_MS);
         code = code ? code : received;
+    } else if (code == ERR_OK) {
+        code = check_silence(remote);
     }
     if (code != ERR_OK)
         leave(remote);
@@ -218,7 +271,7 @@ static void on_ended(struct rpc_ask *ask, enum grpc_status status, struct bytes 
 enum err_code remote_stream_open(struct remote *remote, struct remote_stream *stream,
                                  const char *path, struct err *err)
 {
-    enum err_code code = reconnect(remote, err);
+    enum err_code code = reconnect(remote, DEADLINE_NONE, err);
     if (code != ERR_OK)
         return code;
     *stream = (struct remote_stream){
@@ -260,18 +313,6 @@ void remote_stream_close(struct remote_stream *stream)
 
 /* ---- questions ---- */
 
-static int left_ms(int64_t until_ms)
-{
-    int64_t left = until_ms == INT64_MAX ? -1 : until_ms - now_ms();
-    return until_ms == INT64_MAX ? -1 : left < 0 ? 0 : left > INT_MAX ? INT_MAX : (int)left;
-}
-
-static int64_t deadline_ms(const struct remote *remote)
-{
-    int timeout_ms = remote->options.command_timeout_ms;
-    return timeout_ms < 0 ? INT64_MAX : now_ms() + timeout_ms;
-}
-
 static enum err_code ask_once(struct remote *remote, const char *path, struct bytes request,
                               int64_t until_ms, struct buf *ret, struct err *err)
 {
@@ -281,10 +322,11 @@ static enum err_code ask_once(struct remote *remote, const char *path, struct by
     if (code != ERR_OK)
         return code;
     remote_stream_send(&stream, request, true);
-    while (!stream.has_ended && left_ms(until_ms))
-        remote_turn(remote, left_ms(until_ms));
+    while (!stream.has_ended && deadline_left_ms(until_ms))
+        remote_turn(remote, deadline_left_ms(until_ms));
     if (!stream.has_ended)
-        code = err_set(err, ERR_TIMEOUT, "no answer from \"%s\" in time", remote_endpoint(remote));
+        code = err_set(err, ERR_TIMEOUT, "no answer from \"%s\" in time%s", remote_endpoint(remote),
+                       remote->is_probing ? "; " FROZEN_ADVICE : "");
     else if (stream.code != ERR_OK)
         code = err_set(err, stream.code, "%s", stream.err.text);
     else if (remote_stream_take(&stream, &answer))
@@ -302,8 +344,9 @@ static enum err_code authenticate(struct remote *remote, struct bytes password, 
     struct err why = {0};
     wire_put_some_bytes(&request, 1, bytes_of_text(remote->options.user));
     wire_put_some_bytes(&request, 2, password);
-    enum err_code code = ask_once(remote, "/etcdserverpb.Auth/Authenticate", buf_bytes(&request),
-                                  deadline_ms(remote), &answer, &why);
+    enum err_code code =
+        ask_once(remote, "/etcdserverpb.Auth/Authenticate", buf_bytes(&request),
+                 deadline_after_ms(remote->options.command_timeout_ms), &answer, &why);
     struct bytes token = wire_find_bytes(buf_bytes(&answer), 2);
     if (code == ERR_OK && token.size)
         rpc_client_set_header(remote->client, "token", token);
@@ -327,7 +370,8 @@ static enum err_code log_in(struct remote *remote, struct err *err)
 
 static bool may_repeat(enum err_code code, enum remote_repeat repeat)
 {
-    return code == ERR_NO_LEADER || (code == ERR_TIMEOUT && repeat == REMOTE_REPEATED);
+    return (code == ERR_NO_LEADER && repeat != REMOTE_NO_FAILOVER) ||
+           (code == ERR_TIMEOUT && repeat == REMOTE_REPEATED);
 }
 
 /* Another endpoint may have what this one lacks. Each is asked twice at most: an election is over
@@ -335,10 +379,10 @@ static bool may_repeat(enum err_code code, enum remote_repeat repeat)
 enum err_code remote_ask(struct remote *remote, const char *path, struct bytes request,
                          enum remote_repeat repeat, struct buf *ret, struct err *err)
 {
-    int64_t until_ms = deadline_ms(remote);
+    int64_t until_ms = deadline_after_ms(remote->options.command_timeout_ms);
     enum err_code code = ask_once(remote, path, request, until_ms, ret, err);
-    for (size_t i = 1; i < 2 * remote->count && may_repeat(code, repeat) && left_ms(until_ms);
-         i++) {
+    for (size_t i = 1;
+         i < 2 * remote->count && may_repeat(code, repeat) && deadline_left_ms(until_ms); i++) {
         remote_move_on(remote);
         code = ask_once(remote, path, request, until_ms, ret, err);
     }
@@ -371,7 +415,7 @@ static enum err_code find_endpoints(struct remote *remote, struct err *err)
         take_endpoints(remote, options->endpoints);
         return remote->count ? ERR_OK : err_set(err, ERR_INVALID, "no endpoint is given");
     }
-    enum err_code code = client_find(options->data, &folder, err);
+    enum err_code code = client_find_within(options->data, remote->patience_ms, &folder, err);
     if (code == ERR_OK) {
         struct buf path = {0};
         buf_append_format(&path, "unix:%s/sock", folder);
@@ -390,12 +434,13 @@ enum err_code remote_open(struct remote **ret, const struct remote_options *opti
     remote->options = *options;
     if (!options->dial_timeout_ms)
         remote->options.dial_timeout_ms = REMOTE_DIAL_MS;
+    remote->patience_ms = patience_ms(options->command_timeout_ms);
     remote->is_patience_default = !options->command_timeout_ms;
     if (!options->command_timeout_ms)
         remote->options.command_timeout_ms = REMOTE_COMMAND_MS;
     enum err_code code = find_endpoints(remote, err);
     if (code == ERR_OK)
-        code = reconnect(remote, err);
+        code = reconnect(remote, DEADLINE_NONE, err);
     if (code == ERR_OK)
         *ret = remote;
     else
@@ -408,6 +453,11 @@ void remote_want_leader(struct remote *remote)
     remote->wants_leader = true;
     if (remote->client)
         rpc_client_set_header(remote->client, "hasleader", BYTES_LITERAL("true"));
+}
+
+enum err_code remote_connect(struct remote *remote, int timeout_ms, struct err *err)
+{
+    return reconnect(remote, deadline_after_ms(timeout_ms), err);
 }
 
 void remote_move_on(struct remote *remote)

@@ -11,8 +11,11 @@
  * A stream (watch, keep-alive) belongs to one connection. Call remote_turn to run the connection,
  * then remote_stream_take to read the messages.
  *
+ * A silent server is pinged. If it is frozen (patience.h), its connection ends like a broken one.
+ *
  * Errors carry the server's message without the "etcdserver: " prefix, and one of these codes:
  *   NO_LEADER   no endpoint responds, or there is no leader; the request had no effect
+ *   IO          no endpoint responds, and one is frozen; the request had no effect
  *   TIMEOUT     no response in time, or the connection broke; the outcome is unknown
  *   NOT_FOUND, EXISTS, INVALID, DENIED, COMPACTED, FUTURE, NO_SPACE, BUSY, NOT_CAPABLE
  *               as reported by the server
@@ -53,6 +56,9 @@ void remote_close(struct remote *remote);
 void remote_be_patient(struct remote *remote);
 /* Streams that begin from now on end when their server has no leader. */
 void remote_want_leader(struct remote *remote);
+/* Connects unless there is a connection. Dialing ends after timeout_ms, for all endpoints together.
+ */
+enum err_code remote_connect(struct remote *remote, int timeout_ms, struct err *err) MUST_USE;
 /* Ends the connection: the next one goes to the next endpoint. */
 void remote_move_on(struct remote *remote);
 /* Whether there is a connection now; what opens or asks makes one. */
@@ -64,6 +70,7 @@ void remote_set_mask(struct remote *remote, const sigset_t *mask);
 
 enum remote_repeat {
     REMOTE_ONCE,
+    REMOTE_NO_FAILOVER, /* only the current endpoint is asked, even if it has no leader */
     REMOTE_REPEATED, /* it changes nothing, or nothing more: another endpoint may be asked again */
 };
 /* One question and its answer, which is appended to ret. */

@@ -48,9 +48,12 @@ static int lost(struct contest *contest)
 static void ask_for_turn(struct contest *contest, const char *path, const char *value)
 {
     struct buf request = {0};
-    if (remote_stream_open(contest->remote, &contest->turn, path, NULL) != ERR_OK) {
+    struct err err = {0};
+    enum err_code code = remote_stream_open(contest->remote, &contest->turn, path, &err);
+    if (code != ERR_OK) {
         contest->turn.has_ended = true;
-        contest->turn.code = ERR_NO_LEADER;
+        contest->turn.code = code;
+        contest->turn.err = err;
         return;
     }
     wire_put_some_bytes(&request, 1, bytes_of_text(contest->name));

@@ -9,6 +9,7 @@
 #include "cluster/membership/member_key.h"
 #include "cluster/serve/restoring.h"
 #include "proto/base/limits.h"
+#include "proto/base/wire.h"
 
 static const char help[] =
     "usage: concordfs snapshot save [OPTION..] FILE\n"
@@ -43,6 +44,20 @@ static void show_progress(uint64_t size)
         fprintf(stderr, "%" PRIu64 " MiB\r", size / MIB);
 }
 
+/* Returns true if the server cannot confirm that it has all acknowledged writes. A read that a
+ * quorum confirms shows this for etcd and for members of every version. */
+static bool may_be_stale(struct remote *remote)
+{
+    struct buf request = {0}, response = {0};
+    struct err err;
+    wire_put_bytes(&request, 1, BYTES_LITERAL("health"));
+    enum err_code code = remote_ask(remote, "/etcdserverpb.KV/Range", buf_bytes(&request),
+                                    REMOTE_NO_FAILOVER, &response, &err);
+    buf_release(&request);
+    buf_release(&response);
+    return code == ERR_NO_LEADER || code == ERR_TIMEOUT;
+}
+
 static int save(struct flags *flags, const char *path, bool has_history)
 {
     struct remote *remote = NULL;
@@ -54,11 +69,17 @@ static int save(struct flags *flags, const char *path, bool has_history)
     if (status != CMD_OK)
         return status;
     enum err_code code = remote_open(&remote, &flags->remote, &err);
+    bool is_stale = !code && may_be_stale(remote);
     if (!code)
         code = download_backup(remote, path, has_history, show_progress, &err);
     remote_close(remote);
     if (code)
         return cmd_fail_reading("snapshot", code, &err);
+    if (is_stale)
+        fputs("concordfs snapshot: warning: no quorum has confirmed that the member is current, so "
+              "the backup may be stale; "
+              "if other members run, save one from them too\n",
+              stderr);
     if (!is_output)
         printf("Snapshot saved at %s\n", path);
     return CMD_OK;

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/client/patience.h"
 #include "cluster/host/clock.h"
 #include "cluster/rpc/rpc_client.h"
 #include "proto/base/limits.h"
@@ -322,15 +323,22 @@ static enum err_code run(struct load *load, struct err *err)
 {
     long count = load->options->connections;
     enum err_code code = ERR_OK;
+    int64_t frozen_ms = deadline_after_ms(PATIENCE_DEFAULT_MS);
     while (code == ERR_OK && !is_done(load)) {
-        int wait_ms = start_due(load);
+        int64_t until_ms = deadline_earlier(deadline_after_ms(start_due(load)), frozen_ms);
         for (long i = 0; i < count && code == ERR_OK; i++)
             code = connection_write(load, i, err);
-        if (code == ERR_OK && poll(load->polls, (nfds_t)count, wait_ms) < 0 && errno != EINTR)
+        if (code == ERR_OK && poll(load->polls, (nfds_t)count, deadline_left_ms(until_ms)) < 0 &&
+            errno != EINTR)
             code = err_set_errno(err, errno, "poll");
         for (long i = 0; i < count && code == ERR_OK; i++)
-            if (load->polls[i].revents & (POLLIN | POLLHUP | POLLERR))
+            if (load->polls[i].revents & (POLLIN | POLLHUP | POLLERR)) {
                 code = connection_read(load, i, err);
+                frozen_ms = deadline_after_ms(PATIENCE_DEFAULT_MS);
+            }
+        if (code == ERR_OK && !deadline_left_ms(frozen_ms))
+            code = err_set(err, ERR_IO, "no answer from a server in %d s; " FROZEN_ADVICE,
+                           PATIENCE_DEFAULT_MS / 1000);
     }
     return code;
 }

@@ -2,24 +2,19 @@
 
 #include <stdlib.h>
 
+#include "cluster/client/patience.h"
 #include "cluster/command/signals.h"
-#include "cluster/host/clock.h"
 #include "proto/base/limits.h"
 #include "proto/base/wire.h"
 
 #define LEASE(method) "/etcdserverpb.Lease/" method
 #define AGAIN_MS 200 /* after a connection broke */
 
-static int64_t now_ms(void)
-{
-    return clock_monotonic_ns(clock_system()) / NS_PER_MS;
-}
-
 enum err_code session_open(struct session *session, struct remote *remote, int64_t ttl_s,
                            struct err *err)
 {
     struct buf request = {0}, answer = {0};
-    int64_t began_ms = now_ms();
+    int64_t began_ms = deadline_now_ms();
     wire_put_some_u64(&request, 1, (uint64_t)ttl_s);
     enum err_code code =
         remote_ask(remote, LEASE("LeaseGrant"), buf_bytes(&request), REMOTE_ONCE, &answer, err);
@@ -52,12 +47,15 @@ static void renew(struct session *session)
     struct remote_stream *stream = &session->stream;
     struct buf request = {0};
     bool is_open = stream->remote && !stream->has_ended;
-    int64_t now = now_ms();
+    int64_t now = deadline_now_ms();
     if (now < session->next_ms || (is_open && session->sent_ms))
         return;
+    /* Dialing must not delay the news that the lease is lost. */
     if (!is_open &&
-        remote_stream_open(session->remote, stream, LEASE("LeaseKeepAlive"), NULL) != ERR_OK) {
-        session->next_ms = now + AGAIN_MS;
+        (remote_connect(session->remote, deadline_left_ms(session->alive_until_ms), NULL) !=
+             ERR_OK ||
+         remote_stream_open(session->remote, stream, LEASE("LeaseKeepAlive"), NULL) != ERR_OK)) {
+        session->next_ms = deadline_now_ms() + AGAIN_MS;
         return;
     }
     wire_put_u64(&request, 1, (uint64_t)session->lease);
@@ -70,7 +68,7 @@ static void renew(struct session *session)
 bool session_turn(struct session *session, int timeout_ms)
 {
     renew(session);
-    int64_t now = now_ms();
+    int64_t now = deadline_now_ms();
     int64_t until_ms =
         session->sent_ms && !session->stream.has_ended ? session->alive_until_ms : session->next_ms;
     until_ms = until_ms < session->alive_until_ms ? until_ms : session->alive_until_ms;
@@ -81,7 +79,7 @@ bool session_turn(struct session *session, int timeout_ms)
     else
         signals_wait(wait < AGAIN_MS ? wait : AGAIN_MS);
     take_answers(session);
-    return now_ms() < session->alive_until_ms;
+    return deadline_now_ms() < session->alive_until_ms;
 }
 
 void session_close(struct session *session)

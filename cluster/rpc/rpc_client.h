@@ -51,6 +51,8 @@ void rpc_client_send(struct rpc_client *client, struct rpc_ask *ask, struct byte
                      bool is_last);
 /* Ends it soon with CANCELLED. */
 void rpc_client_cancel(struct rpc_client *client, struct rpc_ask *ask);
+/* Sends a PING. Returns false and sends none if no call is open, because etcd forbids that. */
+bool rpc_client_ping(struct rpc_client *client);
 
 /* Other codes than OK: the connection is of no further use. */
 enum err_code rpc_client_receive(struct rpc_client *client, struct bytes from,

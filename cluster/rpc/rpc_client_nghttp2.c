@@ -107,6 +107,12 @@ void rpc_client_cancel(struct rpc_client *client, struct rpc_ask *ask)
                                     NGHTTP2_CANCEL);
 }
 
+bool rpc_client_ping(struct rpc_client *client)
+{
+    return !list_is_empty(&client->asks) &&
+           nghttp2_submit_ping(client->session, NGHTTP2_FLAG_NONE, NULL) == 0;
+}
+
 /* ---- what comes ---- */
 
 static void ask_end(struct rpc_ask *ask, enum grpc_status status)

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "cluster/client/bounded.h"
 #include "cluster/client/client.h"
 #include "cluster/command/cmd.h"
 #include "cluster/command/cmd_print.h"
@@ -85,7 +86,7 @@ static void tell_mount(const struct place *place)
 {
     char *mountpoint = mount_note_find(place->data);
     char *path = mem_xformat("%s/.fs/conflicts", mountpoint ? mountpoint : "");
-    DIR *dir = mountpoint ? opendir(path) : NULL;
+    DIR *dir = mountpoint && bounded_check_mount(mountpoint, NULL) == ERR_OK ? opendir(path) : NULL;
     if (dir)
         closedir(dir);
     free(path);

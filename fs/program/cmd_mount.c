@@ -15,6 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cluster/client/bounded.h"
 #include "cluster/command/cmd.h"
 #include "cluster/command/daemon.h"
 #include "cluster/host/datadir.h"
@@ -432,6 +433,8 @@ static enum err_code choose_paths(struct mount *mount, const char *directory, st
     if (code == ERR_OK)
         code = mount_note_let_go(mount->data_path, err);
     if (code == ERR_OK)
+        code = bounded_check_mount(directory, err);
+    if (code == ERR_OK)
         code = mountpoint_prepare(directory, &mount->mountpoint, err);
     if (code == ERR_OK && path_is_within(mount->data_path, mount->mountpoint))
         code = err_set(err, ERR_INVALID, "the data folder \"%s\" lies in its own mount \"%s\"",
@@ -536,6 +539,18 @@ static bool wait_until_free(const char *data)
     return !is_held;
 }
 
+/* With a slash at its end, the path would be resolved by the frozen daemon. */
+static enum err_code detach_frozen(const char *directory, char **ret_text, struct err *err)
+{
+    char *path = mem_xstrdup(directory);
+    (void)ret_text;
+    for (size_t size = strlen(path); size > 1 && path[size - 1] == '/';)
+        path[--size] = '\0';
+    enum err_code code = mountpoint_unmount(path, true, err);
+    free(path);
+    return code;
+}
+
 static const struct option umount_options[] = {
     {"lazy", no_argument, NULL, 'l'}, {"help", no_argument, NULL, 'h'}, {NULL, 0, NULL, 0},
 };
@@ -558,8 +573,12 @@ int cmd_umount(int argc, char **argv)
     if (argc - optind != 1)
         return cmd_usage("umount", "one DIR is needed");
     struct err err = {0};
-    char *data = data_of(argv[optind]);
-    enum err_code code = mountpoint_unmount(argv[optind], lazy, &err);
+    enum err_code code = bounded_check_mount(argv[optind], &err);
+    char *data = code == ERR_OK ? data_of(argv[optind]) : NULL;
+    if (code == ERR_OK)
+        code = mountpoint_unmount(argv[optind], lazy, &err);
+    else if (lazy)
+        code = bounded_call(detach_frozen, argv[optind], 0, NULL, &err);
     if (code == ERR_OK && data && !wait_until_free(data) && !lazy)
         fputs("concordfs umount: unmounted, but the member still runs. A bind mount or a container may hold the filesystem: "
               "end that, or run \"concordfs stop --data DATA\"\n", stderr);

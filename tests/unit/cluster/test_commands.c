@@ -340,6 +340,27 @@ static void test_compact(void **state)
     SAYS(cmd_compact, CMD_USAGE, "", W("compact"));
 }
 
+static void *answer_late(void *context)
+{
+    struct fake_member *member = context;
+    while (!atomic_load(&member->in_flight))
+        usleep(1000);
+    usleep(3500000);
+    atomic_store(&member->is_holding, false);
+    uv_async_send(&member->wake);
+    return NULL;
+}
+
+static void test_long_work_outlasts_the_timeout_while_probes_are_answered(void **state)
+{
+    struct fake_member *member = *state;
+    pthread_t thread;
+    atomic_store(&member->is_holding, true);
+    assert_int_equal(pthread_create(&thread, NULL, answer_late, member), 0);
+    SAYS(cmd_compact, CMD_OK, "compacted revision 1\n", W("compact"), W("--command-timeout=2s"), W("1"));
+    pthread_join(thread, NULL);
+}
+
 /* The folder's lock is a member's last: stop waits for it. */
 static void test_stop_waits_for_the_lock(void **state)
 {
@@ -522,6 +543,7 @@ int main(void)
         WITH_MEMBER(test_ls_asks_for_what_it_lists_and_not_for_what_lies_below),
         WITH_MEMBER(test_status_is_the_screen),
         WITH_MEMBER(test_compact),
+        WITH_MEMBER(test_long_work_outlasts_the_timeout_while_probes_are_answered),
         WITH_MEMBER(test_stop_waits_for_the_lock),
         WITH_MEMBER(test_a_failure_is_a_sentence_and_a_status),
         WITH_MEMBER(test_wrong_words_are_usage_and_nothing_is_asked),
