@@ -27,9 +27,16 @@ class Generator:
         self.counts: dict[str, int] = {}
         self.features = {name for name, share in FEATURES.items()
                          if self.chance(share) and name not in without}
-        self.kinds = self.random.choice([[kind] for kind in LOCK_OPS] + [["posix", "ofd"]] * 2
-                                        + [list(LOCK_OPS)])
         self.scale = MIB if "large" in self.features else self.random.choice([60, 6000, 150000])
+        kinds = [["posix"], ["ofd"], ["posix", "ofd"]]
+        # Some programs mostly lock a few small records, so that hosts share a page.
+        self.record_size = 0
+        if "range" in self.features and self.chance(0.4):
+            self.record_size = self.random.choice([4, 10, min(1500, self.scale // 8)])
+        else:
+            kinds += [["flock"], list(LOCK_OPS)]
+        self.kinds = self.random.choice(kinds)
+        self.map_share = self.random.choice([0.3, 0.6, 0.9])
         self.process_count = self.random.randint(2, 4)
 
     def chance(self, share: float) -> bool:
@@ -80,6 +87,11 @@ class Generator:
         return offset, min(size, end - offset)
 
     def pick_lock_range(self, process: Process, file: File) -> tuple[int, int]:
+        if self.record_size and self.chance(0.85):
+            middle = min(self.scale // PAGE_SIZE * PAGE_SIZE, file.size - 3 * self.record_size)
+            first = max(0, middle - 3 * self.record_size)
+            index = self.random.randint(0, 6)
+            return first + index * self.record_size, self.record_size if index < 6 else 0
         if "range" not in self.features or self.chance(0.3):
             return 0, 0
         others = [lock for lock in file.locks.held if lock.owner not in process.owners()]
@@ -115,7 +127,9 @@ class Generator:
     def start_process(self) -> None:
         name = self.random.choice(HOSTS) + self.fresh("")
         flags = self.pick_flags(*([] if self.model.names and self.chance(0.8) else ["creat"]))
-        self.emit(name, "open", self.fresh("d"), self.pick_name(), flags)
+        if self.emit(name, "open", self.fresh("d"), self.pick_name(), flags):
+            if "map" in self.features and self.chance(0.5):
+                self.map(self.model.processes[name])
 
     def open(self, process: Process) -> None:
         if len(process.fds) < 5:
@@ -235,7 +249,7 @@ class Generator:
         for _ in range(4 if held else 0):
             file, lock = self.random.choice(held)
             is_change = lock.exclusive and self.chance(0.55)
-            if process.maps and self.chance(0.45):
+            if process.maps and self.chance(self.map_share):
                 if self.access_map(process, file, lock, is_change):
                     return
             elif (self.change if is_change else self.observe)(process, file, lock):
@@ -350,7 +364,8 @@ class Generator:
         weights = self.pick_weights()
         step_count = self.random.randint(30, 110)
         if "create" not in self.features or self.chance(0.3):
-            self.emit(self.random.choice(HOSTS) + "0", "create", "f0", "z", self.pick_size())
+            size = self.pick_size() + 6 * self.record_size
+            self.emit(self.random.choice(HOSTS) + "0", "create", "f0", "z", size)
         for _ in range(ATTEMPT_COUNT_MAX):
             if len(self.steps) >= step_count:
                 break
