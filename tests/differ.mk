@@ -2,7 +2,8 @@
 EXTRA_DIST += tests/differ/README.md tests/differ/run tests/differ/__init__.py tests/differ/__main__.py \
 	tests/differ/compare.py tests/differ/content.py tests/differ/controller.py tests/differ/generate.py \
 	tests/differ/locks.py tests/differ/model.py tests/differ/mounts.py tests/differ/program.py \
-	tests/differ/progress.py tests/differ/shrink.py tests/differ/state.py tests/differ/worker.py
+	tests/differ/progress.py tests/differ/shrink.py tests/differ/state.py tests/differ/worker.py \
+	tests/differ/processes.py tests/differ/check.sh tests/differ/programs
 
 # PROGRAMS is also automake's list of programs. So only a number in it is a count, and "all" cannot be used here.
 .PHONY: fs-differ

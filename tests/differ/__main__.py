@@ -11,10 +11,11 @@ from pathlib import Path
 from typing import Callable, Iterator
 
 from .compare import Difference, Places, compare, format_report
-from .controller import is_failure, prepare_process
+from .controller import is_failure
 from .generate import FEATURES, generate
 from .model import Improper, plan
 from .mounts import LAYOUTS, Mounts
+from .processes import prepare_process
 from .program import Step, parse
 from .progress import Progress
 from .shrink import shrink

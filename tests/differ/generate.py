@@ -339,7 +339,7 @@ class Generator:
     def pick_weights(self) -> dict[Callable[[Process], None], float]:
         actions: list[tuple[Callable[[Process], None], float, str]] = [
             (self.lock, 10, ""), (self.access, 14, ""), (self.unlock, 4, ""), (self.open, 3, ""),
-            (self.close, 1, ""), (self.dup, 0.6, ""), (self.fsync, 0.6, ""), (self.exit, 0.3, ""),
+            (self.close, 1, ""), (self.dup, 0.6, ""), (self.fsync, 0.6, ""), (self.exit, 0.5, ""),
             (self.fork, 1, "fork"), (self.map, 4, "map"), (self.unmap, 0.5, "map"),
             (self.msync, 0.8, "map"), (self.rewrite, 1.5, "rewrite"), (self.link, 1, "link"),
             (self.create, 0.5, "create"), (self.look, 4, "bystander")]

@@ -184,6 +184,8 @@ class Model:
         for opened in dict.fromkeys(process.opens()):
             self.release(process, opened, opened.file in locked)
 
+    do_close_all = do_exit
+
     def release(self, process: Process, opened: OpenFile, was_locked: bool) -> None:
         """End `opened` if `process` has just dropped the last reference to it."""
         if any(opened in each.opens() for each in self.processes.values()):
@@ -403,7 +405,7 @@ class Model:
 
 
 def plan(steps: list[Step]) -> list[Planned]:
-    """Check `steps`, and add the ending: all processes exit, and every host reads every name."""
+    """Check `steps`, and add the ending: everything is closed, and every host reads every name."""
     model = Model()
     planned = []
 
@@ -418,13 +420,13 @@ def plan(steps: list[Step]) -> list[Planned]:
     while model.processes:
         waiting = model.waiter.process if model.waiter else None
         first = min(model.processes.values(), key=lambda process: process is waiting)
-        add(make_step(first.name, "exit"))
+        add(make_step(first.name, "close_all"))
     for name, file in model.names.items():
         if file in model.files:
             model.files.remove(file)
             planned.append(Planned(make_step(file.creator_host + "0", "await_unlocked", name)))
         planned += [Planned(make_step(host + "0", "read_all", name)) for host in HOSTS]
-    return planned
+    return [*planned, Planned(make_step("a0", "close_all"))]
 
 
 def is_proper(steps: list[Step]) -> bool:

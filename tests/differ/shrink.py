@@ -4,8 +4,8 @@ import time
 from typing import Iterator
 
 from .compare import Difference, Places, compare
-from .controller import HANG
 from .model import PAGE_SIZE, is_proper
+from .processes import HANG
 from .program import LOCK_OPS, Step
 
 SECONDS_MAX = 90

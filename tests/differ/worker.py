@@ -1,5 +1,6 @@
 """One process of a program: receives steps, makes the system calls, and sends their results."""
 
+import contextlib
 import ctypes
 import errno
 import fcntl
@@ -35,12 +36,17 @@ def checked(result: int) -> int:
     return result
 
 
+def reap_children() -> None:
+    with contextlib.suppress(ChildProcessError):
+        while os.waitpid(-1, os.WNOHANG)[0]:
+            pass
+
+
 class Worker:
     """The methods named do_OP take the arguments of a step, and return its result or None."""
 
-    def __init__(self, channels: dict[str, socket.socket], number: str) -> None:
-        self.channels = channels  # of all processes, by number
-        self.number = number
+    def __init__(self, channel: socket.socket) -> None:
+        self.channel = channel
         self.folder = ""
         self.fds: dict[str, int] = {}
         self.maps: dict[str, tuple[int, int, int]] = {}  # address, offset, size
@@ -49,10 +55,9 @@ class Worker:
         signal.signal(signal.SIGINT, signal.SIG_DFL)
         signal.signal(signal.SIGTERM, signal.SIG_DFL)
         try:
-            channel = self.channels[self.number]
-            while message := channel.recv(MESSAGE_SIZE_MAX):
+            while message := self.channel.recv(MESSAGE_SIZE_MAX):
                 self.folder, op, arguments = marshal.loads(message)
-                channel.send(self.call(op, arguments).encode())
+                self.channel.send(self.call(op, arguments).encode())
         except ConnectionError:
             pass
         except Exception:
@@ -87,11 +92,15 @@ class Worker:
     def do_close(self, fd: str) -> None:
         os.close(self.fds.pop(fd))
 
-    def do_fork(self, child: str) -> int:
-        pid = os.fork()
-        if pid == 0:
-            self.number = child[1:]
-            self.serve()
+    def do_fork(self) -> int:
+        """Fork a child that serves the channel in the next message."""
+        _, (fd,), _, _ = socket.recv_fds(self.channel, MESSAGE_SIZE_MAX, 1)
+        with socket.socket(fileno=fd) as channel:
+            pid = os.fork()
+            if pid == 0:
+                self.channel.close()
+                self.channel = channel
+                self.serve()
         return pid
 
     def do_exit(self) -> None:
@@ -198,6 +207,13 @@ class Worker:
 
     def do_mkdir(self) -> None:
         os.mkdir(self.folder)
+
+    def do_close_all(self) -> None:
+        for name in list(self.maps):
+            self.do_munmap(name)
+        for fd in list(self.fds):
+            self.do_close(fd)
+        reap_children()
 
     def do_await_unlocked(self, name: str) -> None:
         with open(self.path(name), "r+b", buffering=0) as file:

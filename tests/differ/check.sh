@@ -1,0 +1,11 @@
+#!/bin/sh
+# The programs that once differed from a local disk, and a few generated ones, do not differ.
+. "$(dirname "$0")/../mount/lib.sh"
+
+differ() { "$SRCDIR/tests/differ/run" --concordfs "$program" --output "$work/differ" --timeout 60 "$@"; }
+
+count=30
+[ -z "$FULL" ] || count=1000
+differ "$SRCDIR"/tests/differ/programs/*.txt || wrong "the programs in tests/differ/programs"
+differ --seed 1 --programs "$count" --shrink 1 || wrong "the generated programs"
+finish
