@@ -4,6 +4,8 @@
 #include "proto/level.h"
 
 #define PROPOSAL_REPEAT_NS (50 * NS_PER_MS) /* between two looks for such */
+/* after the level has risen: by then every lease of a mount was renewed, or has expired */
+#define OWNERLESS_LEASE_NS (3600 * NS_PER_S)
 
 void requests_init(struct requests *requests)
 {
@@ -83,12 +85,12 @@ static enum err_code check_attached(struct store *store, const struct kv_txn *tx
     return code;
 }
 
-/* Refuses a client's use of the lease of a mount while some members run the previous release. From
- * LEVEL_MOUNTS on, apply does that. */
+/* Refuses a client's use of a mount's lease that has no owner yet. Apply protects the others. */
 static enum err_code check_leases(struct requests *requests, struct kv_request *request)
 {
     struct store *store = requests->common->store;
-    if (requests->proposer->level != LEVEL_FILES || common_store_is_held(requests->common))
+    if (request->submitted_ns >= requests->ownerless_until_ns ||
+        common_store_is_held(requests->common))
         return ERR_OK;
     if (request->kind == KV_TXN)
         return check_attached(store, &request->txn, &request->err);
@@ -204,6 +206,8 @@ static void begin(void *part)
 {
     struct requests *requests = part;
     int64_t now = common_now(requests->common);
+    if (requests->proposer->level == LEVEL_FILES)
+        requests->ownerless_until_ns = now + OWNERLESS_LEASE_NS;
     repeat_lost(requests, now);
     if (now >= requests->next_expire_ns)
         expire(requests, now);

@@ -40,6 +40,8 @@ struct requests {
     bool may_propose;        /* in this round: applying keeps up, and the store is there */
     int64_t next_expire_ns;  /* no deadline is earlier */
     int64_t repeat_ns;       /* of the next look for proposals that were lost */
+    /* until then, mounts may have leases from before LEVEL_MOUNTS, which have no owner */
+    int64_t ownerless_until_ns;
 };
 
 extern const struct part_ops requests_part;

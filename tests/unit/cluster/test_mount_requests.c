@@ -60,10 +60,14 @@ static enum err_code put(struct fixture *fixture, const char *key, size_t size, 
     return ask(fixture, txn_of(&op, 1));
 }
 
-static void check_protection(struct fixture *fixture)
+static void take_lock(struct fixture *fixture)
 {
     assert_ok(lease(fixture, KV_LEASE_GRANT, OWNER));
     assert_ok(put(fixture, LOCK, 1, LEASE));
+}
+
+static void check_protection(struct fixture *fixture)
+{
     assert_err(lease(fixture, KV_LEASE_TIME_TO_LIVE, 0), NOT_FOUND);
     assert_err(lease(fixture, KV_LEASE_KEEP_ALIVE, 0), NOT_FOUND);
     assert_err(lease(fixture, KV_LEASE_REVOKE, 0), NOT_FOUND);
@@ -74,7 +78,11 @@ static void check_protection(struct fixture *fixture)
 
 static void leases_are_protected_before_and_after_the_upgrade(void **state)
 {
-    check_protection(at_level(state, LEVEL_FILES));
+    take_lock(at_level(state, LEVEL_FILES));
+    check_protection(*state);
+    take_lock(*state);
+    check_protection(at_level(state, LEVEL_MOUNTS));
+    take_lock(*state);
     check_protection(at_level(state, LEVEL_MOUNTS));
 }
 
