@@ -7,9 +7,12 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
+#include "cluster/host/configured.h"
 #include "cluster/host/datadir.h"
+#include "cluster/host/path.h"
 #include "proto/base/mem.h"
 #include "proto/status.h"
 
@@ -117,12 +120,87 @@ static enum err_code read_file(const char *path, struct buf *ret, struct err *er
     }
 }
 
+/* ---- the members that the host is configured to start ---- */
+
+static bool has_file(const char *folder, const char *name)
+{
+    struct stat stat_result;
+    char *path = mem_xformat("%s/%s", folder, name);
+    bool found = lstat(path, &stat_result) == 0;
+    free(path);
+    return found;
+}
+
+static bool has_member(const char *folder) { return has_file(folder, "identity") || has_file(folder, "joining"); }
+
+/* Finds the only configured member that has data, among those for mountpoint unless that is NULL. Errors: NOT_FOUND;
+ * INVALID there are several. */
+static enum err_code find_configured(const char *mountpoint, char **ret_folder, struct err *err)
+{
+    struct configured configured;
+    struct buf folders = {0};
+    const char *first = NULL;
+    enum err_code code = ERR_NOT_FOUND;
+    configured_read(&configured);
+    for (size_t i = 0; i < configured.count; i++) {
+        const struct configured_member *member = &configured.members[i];
+        if (mountpoint && !(member->mountpoint && path_is_same(member->mountpoint, mountpoint)))
+            continue;
+        if (!has_member(member->data) || (first && path_is_same(first, member->data)))
+            continue;
+        buf_append_format(&folders, "%s\"%s\"", first ? ", " : "", member->data);
+        code = first ? ERR_INVALID : ERR_OK;
+        first = first ? first : member->data;
+    }
+    if (code == ERR_OK)
+        *ret_folder = mem_xstrdup(first);
+    if (code == ERR_INVALID)
+        err_set(err, code, "several members; name one with --data: %.*s", (int)folders.size, (const char *)folders.data);
+    buf_release(&folders);
+    configured_release(&configured);
+    return code;
+}
+
+/* Finds the only configured member, if it runs. */
+static enum err_code find_running(char **ret_folder, struct err *err)
+{
+    char *folder = NULL;
+    enum err_code code = find_configured(NULL, &folder, err);
+    if (code == ERR_NOT_FOUND)
+        return err_set(err, ERR_NO_LEADER, "no member runs here; name its folder or mount with --data%s",
+                       geteuid() == 0 ? "" : ", or use the system's members as root");
+    if (code == ERR_OK && !has_file(folder, "sock"))
+        code = err_set(err, ERR_NO_LEADER, "no member runs here; the one on \"%s\" is stopped", folder);
+    if (code == ERR_OK)
+        *ret_folder = folder;
+    else
+        free(folder);
+    return code;
+}
+
+/* ---- from a place to a data folder ---- */
+
+static bool is_dead(const char *path)
+{
+    struct statfs filesystem;   /* unlike stat, never answered from the kernel's cache */
+    return statfs(path, &filesystem) < 0 && (errno == ENOTCONN || errno == ECONNABORTED);
+}
+
+/* Finds the member of a mount whose daemon has ended. */
+static enum err_code folder_of_dead_mount(const char *place, char **ret_folder, struct err *err)
+{
+    enum err_code code = find_configured(place, ret_folder, err);
+    return code == ERR_NOT_FOUND ? err_set(err, ERR_IO, "the daemon of the mount at \"%s\" is gone", place) : code;
+}
+
 static enum err_code folder_of_mount(const char *place, char **ret_folder, struct err *err)
 {
     char *path = mem_xformat("%s/.fs/status", place);
     struct buf text = {0};
     enum err_code code = read_file(path, &text, err);
-    if (code == ERR_OK) {
+    if (code != ERR_OK && is_dead(path)) {
+        code = folder_of_dead_mount(place, ret_folder, err);
+    } else if (code == ERR_OK) {
         struct bytes folder = status_find(buf_bytes(&text), "data");
         if (folder.size)
             *ret_folder = bytes_to_text(folder);
@@ -147,26 +225,19 @@ static enum err_code find_named(const struct mounts *mounts, const char *place, 
 {
     struct stat stat_result;
     if (stat(place, &stat_result) < 0) {
-        if (errno == ENOTCONN || errno == ECONNABORTED)
-            return err_set(err, ERR_IO, "the daemon of the mount at \"%s\" is gone", place);
-        return err_set(err, ERR_INVALID, "cannot use \"%s\": %s", place, strerror(errno));
+        err_set(err, ERR_INVALID, "cannot use \"%s\": %s", place, strerror(errno));
+        return is_dead(place) ? folder_of_dead_mount(place, ret_folder, err) : ERR_INVALID;
     }
     const struct mount *mount = mount_of(mounts, stat_result.st_dev);
     if (mount)
         return folder_of_mount(mount->place, ret_folder, err);
     if (!S_ISDIR(stat_result.st_mode))
         return err_set(err, ERR_INVALID, "not a folder: \"%s\"", place);
+    enum err_code code = has_member(place) ? ERR_NOT_FOUND : find_configured(place, ret_folder, err);
+    if (code != ERR_NOT_FOUND)
+        return code;
     *ret_folder = mem_xstrdup(place);
     return ERR_OK;
-}
-
-static bool has_socket(const char *folder)
-{
-    struct stat stat_result;
-    char *path = mem_xformat("%s/sock", folder);
-    bool found = lstat(path, &stat_result) == 0;
-    free(path);
-    return found;
 }
 
 static bool are_one(const struct mounts *mounts)
@@ -185,7 +256,7 @@ static enum err_code find_unnamed(const struct mounts *mounts, char **ret_folder
     if (here)
         return folder_of_mount(here->place, ret_folder, err);
     char *folder = datadir_default();
-    if (folder && has_socket(folder)) {
+    if (folder && has_file(folder, "sock")) {
         *ret_folder = folder;
         return ERR_OK;
     }
@@ -194,7 +265,7 @@ static enum err_code find_unnamed(const struct mounts *mounts, char **ret_folder
         return folder_of_mount(mounts->items[0].place, ret_folder, err);
     if (mounts->count)
         return err_set(err, ERR_INVALID, "several mounts; name one with --data");
-    return err_set(err, ERR_NO_LEADER, "no member runs here; name its folder or mount with --data");
+    return find_running(ret_folder, err);
 }
 
 enum err_code client_find_unbounded(const char *place, char **ret_folder, struct err *err)
@@ -205,4 +276,20 @@ enum err_code client_find_unbounded(const char *place, char **ret_folder, struct
                                : find_unnamed(&mounts, ret_folder, err);
     mounts_release(&mounts);
     return code;
+}
+
+enum err_code client_find_stopped(const char *place, char **ret_folder, struct err *err)
+{
+    if (place)
+        return client_find(place, ret_folder, err);
+    char *folder = datadir_default();
+    enum err_code code = folder && has_member(folder) ? ERR_NOT_FOUND : find_configured(NULL, ret_folder, err);
+    if (code != ERR_NOT_FOUND) {
+        free(folder);
+        return code;
+    }
+    if (!folder)
+        return err_set(err, ERR_INVALID, "no home folder; name the data folder with --data");
+    *ret_folder = folder;
+    return ERR_OK;
 }

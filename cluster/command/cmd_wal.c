@@ -6,7 +6,6 @@
 
 #include "cluster/client/client.h"
 #include "cluster/command/cmd.h"
-#include "cluster/host/datadir.h"
 #include "proto/base/mem.h"
 #include "wal/dump.h"
 
@@ -47,19 +46,11 @@ static char *log_folder(const char *folder)
     return mem_xstrdup(folder);
 }
 
-static enum err_code find_folder(const char *place, char **ret_folder, struct err *err)
-{
-    if (place)
-        return client_find(place, ret_folder, err);
-    *ret_folder = datadir_default();
-    return *ret_folder ? ERR_OK : err_set(err, ERR_INVALID, "no home folder; name the data folder");
-}
-
 static int dump(const char *place)
 {
     char *folder = NULL, *log = NULL;
     struct err err = {0};
-    enum err_code code = find_folder(place, &folder, &err);
+    enum err_code code = client_find_stopped(place, &folder, &err);
     if (code == ERR_OK) {
         log = log_folder(folder);
         code = wal_dump(log, print_record, NULL, &err);

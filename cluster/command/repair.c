@@ -10,13 +10,9 @@
 
 enum err_code repair_open(const char *place, struct datadir *ret, struct err *err)
 {
-    char *path = place ? NULL : datadir_default();
-    enum err_code code = ERR_OK;
+    char *path = NULL;
     *ret = (struct datadir){.lock_fd = -1};
-    if (place)
-        code = client_find(place, &path, err);
-    else if (!path)
-        code = err_set(err, ERR_INVALID, "no home folder; name the data folder with --data");
+    enum err_code code = client_find_stopped(place, &path, err);
     if (code == ERR_OK)
         code = datadir_open(ret, path, err);
     if (code == ERR_OK && !ret->has_identity)

@@ -12,7 +12,8 @@ static char *resolve(const char *path)
     char *head = mem_xstrdup(path), *rest = mem_xstrdup(""), *real;
     while (!(real = realpath(*head ? head : "/", NULL))) {
         char *slash = strrchr(head, '/');
-        char *longer = mem_xformat("/%s%s", slash ? slash + 1 : head, rest);
+        const char *name = slash ? slash + 1 : head;
+        char *longer = mem_xformat("%s%s%s", *name ? "/" : "", name, rest);
         free(rest);
         rest = longer;
         if (slash) {

@@ -15,7 +15,6 @@
 #include "cluster/client/client.h"
 #include "cluster/command/cmd.h"
 #include "cluster/command/cmd_print.h"
-#include "cluster/host/datadir.h"
 #include "fs/open/conflict_store.h"
 #include "fs/program/mount_note.h"
 #include "proto/base/log.h"
@@ -68,8 +67,8 @@ struct place {
 static enum err_code find_place(const char *data, struct place *ret, struct err *err)
 {
     enum err_code code = client_find(data, &ret->data, err);
-    if (code == ERR_NO_LEADER && !data && (ret->data = datadir_default()) != NULL)
-        code = ERR_OK; /* its member is stopped */
+    if (code == ERR_NO_LEADER)
+        code = client_find_stopped(data, &ret->data, err);
     if (code == ERR_OK)
         ret->folder = mem_xformat("%s/" CONFLICT_FOLDER, ret->data);
     return code;
