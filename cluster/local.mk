@@ -268,6 +268,7 @@ libcluster_a_SOURCES += \
 	cluster/command/report_jansson.c \
 	cluster/command/session.c cluster/command/session.h \
 	cluster/command/signals.c cluster/command/signals.h \
+	cluster/command/supervisor.c cluster/command/supervisor.h \
 	cluster/command/txn_text.c cluster/command/txn_text.h
 
 # What a membership looks like on the wire; written and read by membership.c.

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "cluster/command/daemon.h"
+#include "cluster/command/supervisor.h"
 #include "cluster/serve/loop_uv.h"
 #include "proto/base/mem.h"
 
@@ -76,6 +77,8 @@ static void on_first_answer(struct kv_request *request, enum err_code code)
                              code == ERR_OK ? "" : " (without a quorum yet)");
     say(serve, code == ERR_OK ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING, line);
     free(line);
+    if (!serve->stopping)
+        supervisor_ready();
     daemon_tell(&serve->daemon, CMD_OK, member_warning(serve->member));
 }
 
@@ -128,7 +131,7 @@ static int start(struct serve *serve, const char *data)
         code = daemon_try_folder(&serve->daemon, path, NULL, &serve->options.start, &err);
     int status = CMD_OK;
     if (code != ERR_OK) {
-        status = cmd_fail("serve", code, &err);
+        status = supervisor_status(code, cmd_fail("serve", code, &err));
     } else {
         serve->options.data_path = serve->daemon.data->route;
         status = daemon_run(&serve->daemon, run, serve);

@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cluster/command/supervisor.h"
 #include "cluster/host/founding.h"
 #include "cluster/serve/join_source.h"
 #include "mvcc/backend/table_fault.h"
@@ -288,5 +289,5 @@ enum err_code daemon_choose_folder(const char *named, char **ret_path, struct er
 
 int daemon_exit(enum err_code code)
 {
-    return code == ERR_OK ? CMD_OK : code == ERR_REMOVED ? CMD_REMOVED : CMD_FAILED;
+    return code == ERR_OK ? CMD_OK : code == ERR_REMOVED ? CMD_REMOVED : supervisor_status(code, CMD_FAILED);
 }

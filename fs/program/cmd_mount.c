@@ -18,6 +18,7 @@
 #include "cluster/client/bounded.h"
 #include "cluster/command/cmd.h"
 #include "cluster/command/daemon.h"
+#include "cluster/command/supervisor.h"
 #include "cluster/host/datadir.h"
 #include "cluster/host/path.h"
 #include "cluster/serve/loop_uv.h"
@@ -258,6 +259,8 @@ static void on_first_answer(struct kv_request *request, enum err_code code)
                              code == ERR_OK ? "" : " (without a quorum yet)");
     say(mount, code == ERR_OK ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING, line);
     free(line);
+    if (!mount->stopping)
+        supervisor_ready();
     daemon_tell(&mount->daemon, CMD_OK, member_warning(mount->member));
 }
 
@@ -491,7 +494,7 @@ static int mount_with(int (*read_arguments)(struct mount *mount, int argc, char 
         if (code == ERR_OK)
             code = daemon_try_folder(&mount.daemon, mount.data_path, claimed_mountpoint(&mount), &mount.start, &err);
         if (code != ERR_OK)
-            status = cmd_fail("mount", code, &err);
+            status = supervisor_status(code, cmd_fail("mount", code, &err));
         else
             status = daemon_run(&mount.daemon, run, &mount);
     }
