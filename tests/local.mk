@@ -47,3 +47,4 @@ include tests/fuzz.mk
 include tests/etcd.mk
 include tests/differ.mk
 include tests/manual.mk
+include tests/systemd.mk
