@@ -61,12 +61,17 @@ static bool is_of_full_disk(const char *text)
     return strstr(text, strerror(ENOSPC)) || strstr(text, strerror(EDQUOT));
 }
 
+/* A read past the end of a truncated table is reported as an I/O error with EINVAL. */
+static bool is_of_damage(const char *text)
+{
+    const char *table = strstr(text, ".ldb: ");
+    return strstr(text, "Corruption") || (table && strstr(table, strerror(EINVAL)));
+}
+
 /* Frees LevelDB's text. */
 static enum err_code error_of(char *text, const char *what, struct err *err)
 {
-    enum err_code code = strstr(text, "Corruption") ? ERR_CORRUPT
-                         : is_of_full_disk(text)    ? ERR_NO_SPACE
-                                                    : ERR_IO;
+    enum err_code code = is_of_damage(text) ? ERR_CORRUPT : is_of_full_disk(text) ? ERR_NO_SPACE : ERR_IO;
     err_set_path(err, code, "%s: %s", what, text);
     leveldb_free(text);
     return code;
