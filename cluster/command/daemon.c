@@ -158,10 +158,22 @@ static int wait_for_child(const struct daemon *daemon, int fd)
     return status;
 }
 
+/* Opens /dev/null for each closed standard stream, so that the pipe gets no number that say_into_log replaces. */
+static void fill_standard_streams(void)
+{
+    int fd;
+    do
+        fd = open("/dev/null", O_RDWR);
+    while (fd >= 0 && fd <= STDERR_FILENO);
+    if (fd >= 0)
+        close(fd);
+}
+
 int daemon_run(struct daemon *daemon, int (*run)(void *context), void *context)
 {
     int ends[2];
     pid_t child = -1;
+    fill_standard_streams();
     signal(SIGPIPE, SIG_IGN);
     signal(SIGHUP, SIG_IGN);
     table_fault_catch(daemon->data->route);

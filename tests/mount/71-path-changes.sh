@@ -38,8 +38,8 @@ for change in by_mount by_rename by_link; do
         mkdir "$work/moved"
         ln -s "$work/moved" "$work/data/top"
     fi
-    ends 0 "$program" mount --data "$data" "$mnt"
-    daemon=$(cat "$data/lock")
+    "$program" mount --data "$data" "$mnt" <&- >&- 2>>"$log" # the folder must not get a descriptor that the daemon replaces
+    daemon=$(cat "$data/lock") resolved=$(realpath "$data")
     mount --bind "$work/data/top" "$work/own"
     mount --make-private "$work/own"
     "$change"
@@ -49,7 +49,7 @@ for change in by_mount by_rename by_link; do
     silent "a large file, $change" cp "$work/large" "$mnt/large"
     make_conflict
     is "$data" "$(status_of data)" "the folder in the status, $change"
-    "$program" status --data "$own" | grep -qxF "data: $data" || wrong "the status command does not name the folder, $change"
+    "$program" status --data "$own" | grep -qxF "data: $resolved" || wrong "the status command does not name the folder, $change"
     ends 0 "$program" snapshot save --data "$own" "$work/backup"
     ends 0 "$program" stop --data "$own"
     is "$before" "$(fingerprint "$data")" "the other folder, $change"
@@ -62,8 +62,8 @@ for change in by_mount by_rename by_link; do
     is unsaved "$(cat "$mnt"/.fs/conflicts/*)" "the conflict, $change"
     ends 0 "$program" umount "$mnt"
     daemon=
-    umount "$work/own"
-    [ "$change" != by_mount ] || umount "$work/data/top"
+    umount -l "$work/own"
+    [ "$change" != by_mount ] || umount -l "$work/data/top"
 done
 
 # Messages of the log, the store and LevelDB name the folder as it was given.
