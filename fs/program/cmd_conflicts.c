@@ -67,7 +67,8 @@ struct place {
 static enum err_code find_place(const char *data, struct place *ret, struct err *err)
 {
     enum err_code code = client_find(data, &ret->data, err);
-    if (code == ERR_NO_LEADER)
+    /* IO: the only mount is dead, as after its member has stopped by itself. */
+    if (code == ERR_NO_LEADER || (code == ERR_IO && !data))
         code = client_find_stopped(data, &ret->data, err);
     if (code == ERR_OK)
         ret->folder = mem_xformat("%s/" CONFLICT_FOLDER, ret->data);

@@ -66,6 +66,13 @@ wait "$daemon" && wrong "a member whose disk failed ended with status 0"
 daemon=
 refuses "not connected" dd if=/dev/null of="$mnt/saved"
 MOUNT_ENV=
+# Without --data, as the member of the default folder and with no other mount in view.
+# shellcheck disable=SC2016
+silent "conflicts beside the only mount" unshare -m sh -ec '
+    findmnt -nr -t fuse.concordfs -o TARGET | grep -vxF "$3" | xargs -r umount -l
+    mount -t tmpfs tmpfs /var/lib
+    ln -s "$2" /var/lib/concordfs
+    "$1" conflicts' - "$program" "$data" "$mnt"
 start_mount
 stop_mount
 silent "the folder below the mount" ls -A "$mnt"
