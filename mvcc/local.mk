@@ -28,6 +28,7 @@ libmvcc_a_SOURCES += \
 # store: applying entries, reading, compaction
 libmvcc_a_SOURCES += \
 	mvcc/store/alarm.c mvcc/store/checkpoint.c mvcc/store/clients.c mvcc/store/compact.c mvcc/store/hash.c \
+	mvcc/store/saves.c \
 	mvcc/store/history.c mvcc/store/reclaim.c \
 	mvcc/store/lease.c mvcc/store/lease.h mvcc/store/lease_rows.c mvcc/store/lease_rows.h \
 	mvcc/store/level.c mvcc/store/links.c mvcc/store/links.h mvcc/store/pieces.c mvcc/store/pieces.h \

@@ -106,8 +106,8 @@ dist_check_SCRIPTS += tests/script/members tests/script/recovery tests/script/fu
 TESTS += tests/script/members tests/script/recovery tests/script/full-disk \
 	tests/script/log-levels tests/script/socket tests/script/commands tests/script/gateway tests/script/trust tests/script/restore \
 	tests/script/addresses tests/script/health tests/script/package tests/script/rollback tests/script/install
-dist_check_SCRIPTS += tests/script/voters tests/script/refusals
-TESTS += tests/script/voters tests/script/refusals
+dist_check_SCRIPTS += tests/script/voters tests/script/refusals tests/script/recovered-copy
+TESTS += tests/script/voters tests/script/refusals tests/script/recovered-copy
 dist_check_SCRIPTS += tests/script/typed tests/script/frozen
 TESTS += tests/script/typed tests/script/frozen
 EXTRA_DIST += tests/script/lib.sh tests/script/upgrade

@@ -65,7 +65,7 @@ struct node_options {
     const char *address;                /* where they reach it; NULL: listen_address */
     const char *client_url;             /* where clients of etcd reach it; NULL: nowhere. Borrowed for the call */
     struct generations *generations;    /* borrowed; NULL: every data folder is accepted */
-    const struct former *former;        /* the cluster that a recovery has replaced; borrowed; NULL: none */
+    struct former *former;              /* the cluster that a recovery has replaced; borrowed; NULL: none */
     /* A line to the operator; may be NULL. */
     void (*say)(void *context, enum log_level level, const char *line);
     void *say_context;

@@ -188,6 +188,7 @@ static void wire_upper_parts(struct node *node, const struct node_options *optio
                                          .ticks = &node->ticks,
                                          .trust = &node->trust,
                                          .witness = &node->witness,
+                                         .recovery_notifier = &node->recovery_notifier,
                                          .frame = on_frame};
     node->forming = (struct forming){
         .common = common, .ticks = &node->ticks, .generations = options->generations};
@@ -452,6 +453,8 @@ static enum err_code open_parts(struct node *node, const struct node_options *op
     snprintf(node->trust.address, sizeof node->trust.address, "%s", address ? address : "");
     code = witness_open(&node->witness, address, err);
     if (code == ERR_OK)
+        code = recovery_notifier_check(&node->recovery_notifier, err);
+    if (code == ERR_OK)
         code = prober_check_hints(&node->prober, options->hints, options->hint_count, err);
     if (code == ERR_OK)
         code = transport_open(&node->transport, options, err);
@@ -459,7 +462,7 @@ static enum err_code open_parts(struct node *node, const struct node_options *op
         return code;
     node_membership_changed(node, 0);
     prober_take_hints(&node->prober, options->hints, options->hint_count);
-    recovery_notifier_open(&node->recovery_notifier, options->net, address);
+    recovery_notifier_open(&node->recovery_notifier, address ? options->net : NULL);
     snapshotter_open(&node->snapshotter, options->recovery->mark.index);
     node->flow.term = raft_current_term(common->raft);
     if (common->is_alone && !forming_is_on(&node->forming))

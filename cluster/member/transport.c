@@ -9,7 +9,7 @@
 #include "cluster/member/ticks.h"
 #include "cluster/member/trust.h"
 #include "cluster/member/storage/transfer.h"
-#include "cluster/member/rollback/former.h"
+#include "cluster/member/rollback/recovery_notifier.h"
 #include "cluster/member/rollback/witness.h"
 #include "proto/base/mem.h"
 #include "proto/kv_pb.h"
@@ -135,6 +135,12 @@ static void on_stranger(void *context, const char *address, const char *text)
     trust_say_refused(transport->trust, address, text);
 }
 
+static enum peer_refusal on_former(void *context, uint64_t cluster_id, struct bytes *ret_report)
+{
+    struct transport *transport = context;
+    return recovery_notifier_hello(transport->recovery_notifier, cluster_id, ret_report);
+}
+
 static void on_join(void *context, const struct join_request *request)
 {
     struct transport *transport = context;
@@ -180,7 +186,6 @@ static void on_refused(void *context, raft_id id, enum peer_refusal why, const c
     TRACE(transport->common->trace, "refused by=%" PRIu64 " why=%d: %s", id, (int)why, text);
     if (why == PEER_REFUSED_REMOVED)
         removal_told(transport->removal, id);
-    witness_refused(transport->witness, id, why);
     forming_refused(transport->forming, why, text);
 }
 
@@ -241,9 +246,6 @@ enum err_code transport_open(struct transport *transport, const struct node_opti
         .client_url = options->client_url,
         .trace = common->trace,
         .witness = witness_door(transport->witness),
-        .former_ids = options->former ? options->former->cluster_ids : NULL,
-        .former_count =
-            options->former && !MUTANT(FORMER_NOT_TOLD) ? options->former->cluster_count : 0,
         .handler = {.message = on_message,
                     .frame = on_frame,
                     .unreachable = on_unreachable,
@@ -252,6 +254,7 @@ enum err_code transport_open(struct transport *transport, const struct node_opti
                     .hello = on_hello,
                     .join = on_join,
                     .stranger = on_stranger,
+                    .former = on_former,
                     .context = transport},
     };
     common->peers = peers_new(&peers_options);

@@ -20,6 +20,7 @@
 
 struct asks;
 struct forming;
+struct recovery_notifier;
 struct removal;
 struct ticks;
 struct transfer;
@@ -38,6 +39,7 @@ struct transport {
     struct ticks *ticks;
     struct trust *trust;
     struct witness *witness;
+    struct recovery_notifier *recovery_notifier;
     /* Passes a frame to the part that takes its kind. */
     void (*frame)(struct transport *transport, raft_id from, uint32_t kind, struct bytes bytes);
 

@@ -277,12 +277,21 @@ enum err_code frame_hello_decode(struct bytes body, struct frame_hello *ret)
 void frame_refused_encode(const struct frame_header *ids, uint32_t why, const char *text,
                           struct buf *buf)
 {
+    frame_refused_encode_with(ids, why, text, BYTES_EMPTY, buf);
+}
+
+struct bytes frame_refused_report(struct bytes body) { return wire_find_bytes(body, 3); }
+
+void frame_refused_encode_with(const struct frame_header *ids, uint32_t why, const char *text, struct bytes report,
+                               struct buf *buf)
+{
     struct frame_header header = *ids;
     struct bytes sentence = bytes_of_text(text);
     header.kind = FRAME_REFUSED;
     size_t begin = frame_begin(buf);
     wire_put_some_u64(buf, 1, why);
     wire_put_bytes(buf, 2, sentence);
+    wire_put_some_bytes(buf, 3, report);
     frame_end(buf, begin, &header);
 }
 

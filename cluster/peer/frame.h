@@ -116,6 +116,10 @@ struct frame_hello {
 void frame_hello_encode(const struct frame_hello *hello, struct buf *buf);
 void frame_refused_encode(const struct frame_header *ids, uint32_t why, const char *text,
                           struct buf *buf);
+/* The same, with a report (see peers_witness); and the report of such a body, or nothing. */
+void frame_refused_encode_with(const struct frame_header *ids, uint32_t why, const char *text, struct bytes report,
+                               struct buf *buf);
+struct bytes frame_refused_report(struct bytes body);
 /* INVALID: malformed. */
 enum err_code frame_hello_decode(struct bytes body, struct frame_hello *ret) MUST_USE;
 /* ret_text: printable, a NUL at its end. */

@@ -112,6 +112,9 @@ struct peers_handler {
     void (*join)(void *context, const struct join_request *request);
     /* Somebody at that address was refused for what it proved, or did not, or as of another cluster. Repeated with each attempt. Optional. */
     void (*stranger)(void *context, const char *address, const char *text);
+    /* A hello of another cluster. Returns RECOVERED if this cluster has replaced that one, and may set a report for the
+     * refusal, borrowed until the next call; DOUBT if that is still being decided; else 0. Optional. */
+    enum peer_refusal (*former)(void *context, uint64_t cluster_id, struct bytes *ret_report);
 };
 
 /* Who checks that members are what they were (cluster/member/rollback). Hellos and frames of messages carry its reports, which are
@@ -120,9 +123,11 @@ struct peers_witness {
     /* Returns the report for that peer; borrowed until the next call. */
     struct bytes (*report)(struct peers_witness *witness, raft_id to);
     /* Takes the report of a hello on RAFT that is right in all else. Returns why it is refused, with err; 0: it is not. An
-     * incoming one may call peers_reconnect. Optional. */
+     * incoming one may call peers_reconnect, and may set a report for the refusal, borrowed like the above. Optional. */
     enum peer_refusal (*hello)(struct peers_witness *witness, raft_id from, bool is_outgoing, struct bytes report,
-                               struct err *err);
+                               struct bytes *ret_report, struct err *err);
+    /* Takes the report of a refusal by a peer that could send messages, before handler.refused. Optional. */
+    void (*refused)(struct peers_witness *witness, raft_id by, enum peer_refusal why, struct bytes report);
     /* Takes the report of a frame, before its messages. Optional. */
     void (*heard)(struct peers_witness *witness, raft_id from, struct bytes report);
 };
@@ -140,8 +145,6 @@ struct peers_options {
     struct trace *trace;        /* may be NULL */
     struct peers_handler handler;
     struct peers_witness *witness;      /* borrowed; may be NULL */
-    const uint64_t *former_ids;         /* of the clusters that this one has replaced: their members are told. Borrowed */
-    size_t former_count;
 };
 
 /* ---- life ---- */

@@ -104,24 +104,28 @@ static enum peer_refusal check_level(const struct peers *peers, raft_id from, ui
                   peers->required_level, from, level);
 }
 
-/* Tells the member of a replaced cluster to stop. The first release knows no better reason than a removal. */
-static enum peer_refusal check_former(const struct peers_options *own, const struct frame_hello *hello, struct err *err)
+/* Tells the member of a replaced cluster to stop, or to wait. The first release knows no better reason than a removal. */
+static enum peer_refusal check_former(struct connection *connection, const struct frame_hello *hello, struct err *err)
 {
-    for (size_t i = 0; i < own->former_count; i++)
-        if (hello->cluster_id == own->former_ids[i])
-            return refuse(hello->report.size ? PEER_REFUSED_RECOVERED : PEER_REFUSED_REMOVED, err,
-                          "member " ID " belongs to the cluster that \"concordfs recover\" has replaced, and is told to stop; "
-                          "run \"concordfs rejoin\" there",
-                          hello->from);
-    return 0;
+    const struct peers_options *own = &connection->peers->options;
+    if (hello->cluster_id == own->cluster_id || !own->handler.former)
+        return 0;
+    enum peer_refusal why = own->handler.former(own->handler.context, hello->cluster_id, &connection->refusal_report);
+    if (why == PEER_REFUSED_DOUBT)
+        return refuse(why, err, "a member that \"concordfs recover\" has made runs here, and decides which cluster stops");
+    if (!why)
+        return 0;
+    return refuse(hello->report.size ? PEER_REFUSED_RECOVERED : PEER_REFUSED_REMOVED, err,
+                  "member " ID " belongs to the cluster that \"concordfs recover\" has replaced, and is told to stop; "
+                  "run \"concordfs rejoin\" there", hello->from);
 }
 
-static enum peer_refusal ask_witness(const struct connection *connection, const struct frame_hello *hello, struct err *err)
+static enum peer_refusal ask_witness(struct connection *connection, const struct frame_hello *hello, struct err *err)
 {
     struct peers_witness *witness = connection->peers->options.witness;
     if (!witness || !witness->hello || hello->channel != PEER_RAFT)
         return 0;
-    return witness->hello(witness, hello->from, connection->outgoing, hello->report, err);
+    return witness->hello(witness, hello->from, connection->outgoing, hello->report, &connection->refusal_report, err);
 }
 
 /* What both sides ask of the other's hello; 0: nothing is wrong. */
@@ -132,7 +136,7 @@ static enum peer_refusal hello_check(struct connection *connection,
     struct peers *peers = connection->peers;
     const struct peers_options *own = &peers->options;
     bool was_removed = hello->cluster_id == own->cluster_id && peers_is_removed(peers, hello->from);
-    enum peer_refusal why = check_former(own, hello, err);
+    enum peer_refusal why = check_former(connection, hello, err);
     if (!why && !was_removed)
         why = trust_check(connection, hello->from, err);
     if (why)
@@ -331,6 +335,10 @@ void hello_refused(struct connection *connection, struct bytes body)
         connection_unfit(connection, PEER_REFUSED_FRAME, "a malformed refusal");
         return;
     }
+    struct peers_witness *witness = connection->peers->options.witness;
+    struct err ignored;
+    if (witness && witness->refused && !trust_check(connection, id, &ignored))
+        witness->refused(witness, id, (enum peer_refusal)why, frame_refused_report(body));
     if (!is_credible(connection, why))
         why = PEER_REFUSED_NOT_NOW;
     connection_note_mismatch(connection, (enum peer_refusal)why, true, text);

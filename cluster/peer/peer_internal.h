@@ -50,6 +50,7 @@ struct connection {
     struct peer *peer;              /* NULL: before the hello; ENDING */
     struct frame_reader reader;
     enum peer_refusal refusal;      /* of a header that the reader's check did not like */
+    struct bytes refusal_report;    /* borrowed from the check of a hello until its refusal */
     int64_t deadline_ns;            /* of HELLO and JOINING */
     int64_t opened_ns;              /* outgoing; NEVER_NS: it was not */
 };

@@ -136,6 +136,7 @@ enum err_code recovery_look(struct opening *opening, struct home *home,
         code = apply_up_to(survivor, survivor->log.state.commit, err);
     if (!code) {
         *ret = describe(survivor);
+        ret->is_retired |= former_stops_copy(&opening->former);
         former_add(&opening->former, &folder->identity, &survivor->membership);
         opening->former.successor = opening_draw_identity(opening);
         code = check_need(survivor, &folder->identity, ret, err);
@@ -158,6 +159,12 @@ static enum err_code find_turned(struct store_options options, struct home *home
     return code == ERR_CORRUPT ? ERR_OK : code;
 }
 
+static enum err_code keep_point(struct former *former, struct store *store, struct err *err)
+{
+    former->point = (struct recovery_point){true, store_revision(store), store_clock(store)};
+    return former_write(former, err);
+}
+
 /* Does steps 2 and 3. */
 static enum err_code turn_store(struct opening *opening, struct home *home, struct err *err)
 {
@@ -172,6 +179,8 @@ static enum err_code turn_store(struct opening *opening, struct home *home, stru
         code = apply_up_to(
             survivor, MUTANT(RECOVERY_DROPS_TAIL) ? survivor->log.state.commit : UINT64_MAX, err);
     if (!code)
+        code = keep_point(&opening->former, survivor->applier.store, err);
+    if (!code)
         code = restore_succeed(survivor->applier.store, &options, err);
     survivor_free(survivor);
     return code;
@@ -185,7 +194,7 @@ enum err_code recovery_run(struct opening *opening, struct home *home, struct er
     start_leave(&opening->start, &folder->identity);
     enum err_code code = start_keep(&opening->start, folder, err);
     if (!code)
-        code = former_write(folder, &opening->former, err);
+        code = former_write(&opening->former, err);
     if (!code)
         code = turn_store(opening, home, err);
     if (code)

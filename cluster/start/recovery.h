@@ -4,7 +4,7 @@
  *     1. The old members and the new IDs are written to DATA/former. From this point, no member
  *        starts from the folder.
  *     2. Every log entry is applied, committed or not, because the lost majority may have
- *        acknowledged it.
+ *        acknowledged it. The resulting revision is added to DATA/former.
  *     3. One batch gives the store the new IDs and a much higher revision.
  *     4. The log is recreated with a membership of one.
  *     5. The new IDs are written to DATA/identity.

@@ -300,6 +300,12 @@ void store_history_get(struct store *store, struct store_history *ret);
 enum err_code store_revision_at(struct store *store, kv_time time, kv_rev most, kv_rev *ret,
                                 struct err *err) MUST_USE;
 
+/* Returns true for keys with users' data or settings; false for those that mounts write by themselves, such as locks. */
+bool store_key_holds_saves(struct bytes key);
+/* Returns true if such a key was changed after revision, or after time in one of the last revisions before it. Deletions
+ * of keys with a lease do not count. Also true if history is compacted, very long or unreadable. Any thread. */
+bool store_has_saves_after(struct store *store, kv_rev revision, kv_time time);
+
 /* ---- durability: checkpoints (design: tables are the checkpoint, our log is the log) ---- */
 
 /* The highest applied index that is durable in tables for certain; cheap, may look at a folder: call it

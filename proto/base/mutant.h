@@ -66,6 +66,7 @@
     X(CLONE_ACCEPTED, "a second process of a member takes the place of the first")                 \
     X(RECOVERY_DROPS_TAIL, "recover drops entries that are not known as committed")                \
     X(RECOVERY_WITHOUT_GAP, "a recovered cluster uses the next revision")                          \
+    X(COPY_SAVES_IGNORED, "a recovered member stops although it has saves")                        \
     X(FORMER_NOT_TOLD, "old members are not told of a recovery")                                   \
     /* reads */                                                                                    \
     X(READ_BEFORE_OWN_COMMIT, "a leader answers reads before it commits in its term")              \

@@ -16,13 +16,20 @@ static void parse_line(const char *line, struct former *former)
     struct identity *next = &former->successor;
     struct membership_member member = {0};
     char key[128];
-    uint64_t number;
+    uint64_t number, second;
     if (sscanf(line, "successor " SCAN_ID SCAN_ID SCAN_ID, &next->cluster_id, &next->member_id,
                &next->generation) == 3 ||
         sscanf(line, "self " SCAN_ID SCAN_ID, &former->self, &former->generation) == 2)
         return;
     if (sscanf(line, "encryption " SCAN_ID, &number) == 1 && number < ENCRYPTION_COUNT)
         former->encryption = (enum encryption)number;
+    if (sscanf(line, "voter " SCAN_ID, &number) == 1 && number)
+        (void)!raft_id_set_add(&former->voters, number);
+    if (sscanf(line, "point " SCAN_ID SCAN_ID, &number, &second) == 2)
+        former->point = (struct recovery_point){true, (int64_t)number, (int64_t)second};
+    if (sscanf(line, "verdict " SCAN_ID SCAN_ID, &number, &former->verdict_by) == 2 &&
+        number < FORMER_VERDICT_COUNT)
+        former->verdict = (enum former_verdict)number;
     if (sscanf(line, "cluster " SCAN_ID, &number) == 1 &&
         former->cluster_count < FORMER_CLUSTERS_MAX)
         former->cluster_ids[former->cluster_count++] = number;
@@ -40,6 +47,7 @@ enum err_code former_read(const struct datadir *folder, struct former *ret, stru
     struct buf text = {0};
     enum err_code code = textfile_read(folder->disk, "former", &text, err);
     memset(ret, 0, sizeof *ret);
+    ret->folder = folder;
     buf_append_u8(&text, 0);
     for (char *rest = (char *)text.data; rest;)
         parse_line(strsep(&rest, "\n"), ret);
@@ -53,8 +61,7 @@ enum err_code former_read(const struct datadir *folder, struct former *ret, stru
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
-enum err_code former_write(const struct datadir *folder, const struct former *former,
-                           struct err *err)
+enum err_code former_write(const struct former *former, struct err *err)
 {
     const struct identity *next = &former->successor;
     struct buf text = {0};
@@ -72,7 +79,13 @@ enum err_code former_write(const struct datadir *folder, const struct former *fo
         buf_append_format(&text, "member " ID " %s %s %s\n", member->id, key, member->address,
                           member->name);
     }
-    enum err_code code = textfile_write(folder->disk, "former", buf_bytes(&text), err);
+    for (size_t i = 0; i < former->voters.count; i++)
+        buf_append_format(&text, "voter " ID "\n", former->voters.ids[i]);
+    if (former->point.is_known)
+        buf_append_format(&text, "point " ID " " ID "\n", (uint64_t)former->point.revision,
+                          (uint64_t)former->point.time);
+    buf_append_format(&text, "verdict %d " ID "\n", (int)former->verdict, former->verdict_by);
+    enum err_code code = textfile_write(former->folder->disk, "former", buf_bytes(&text), err);
     buf_release(&text);
     return code;
 }
@@ -87,6 +100,10 @@ void former_add(struct former *former, const struct identity *identity,
     former->self = identity->member_id;
     former->generation = identity->generation;
     former->encryption = membership->encryption;
+    former->voters = membership->configuration.voters;
+    former->point = (struct recovery_point){0};
+    former->verdict = FORMER_UNDECIDED;
+    former->verdict_by = RAFT_NOBODY;
     former->count = 0;
     for (size_t i = 0; i < membership->count; i++)
         if (membership->members[i].address[0])

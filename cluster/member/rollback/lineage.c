@@ -3,7 +3,14 @@
 #include "proto/base/mutant.h"
 
 #define NOTE_VERSION 1
-enum { FLAG_CONFIRMED = 1, FLAG_AT_HOME = 2 };
+enum {
+    FLAG_CONFIRMED = 1,
+    FLAG_AT_HOME = 2,
+    FLAG_RECOVERY = 4,
+    FLAG_RESPONSE = 8,
+    FLAG_LEADER = 16,
+    FLAG_NEWER_SAVES = 32
+};
 
 void lineage_advance(struct lineage *lineage, uint64_t start, uint64_t position)
 {
@@ -48,6 +55,13 @@ static struct point point_take(struct cursor *cursor)
     return point;
 }
 
+static void sighting_append(struct buf *to, const struct sighting *sighting)
+{
+    buf_append_le64(to, sighting->id);
+    point_put(buf_extend(to, POINT_SIZE), &sighting->point);
+    buf_append_le64(to, (uint64_t)sighting->time);
+}
+
 void lineage_encode(const struct lineage *lineage, struct buf *ret)
 {
     buf_append_u8(ret, NOTE_VERSION);
@@ -62,11 +76,11 @@ void lineage_encode(const struct lineage *lineage, struct buf *ret)
         buf_append_le64(ret, lineage->starts[i].start);
         buf_append_le64(ret, lineage->starts[i].position);
     }
-    for (size_t i = 0; i < lineage->sighting_count; i++) {
-        buf_append_le64(ret, lineage->sightings[i].id);
-        point_put(buf_extend(ret, POINT_SIZE), &lineage->sightings[i].point);
-        buf_append_le64(ret, (uint64_t)lineage->sightings[i].time);
-    }
+    /* Version 0.2 can read this form, so the folder stays retired after a downgrade. */
+    if (lineage->has_newer_saves)
+        sighting_append(ret, &(struct sighting){.id = RAFT_NOBODY});
+    for (size_t i = 0; i < lineage->sighting_count && !lineage->has_newer_saves; i++)
+        sighting_append(ret, &lineage->sightings[i]);
 }
 
 bool lineage_decode(struct bytes note, struct lineage *ret)
@@ -91,20 +105,30 @@ bool lineage_decode(struct bytes note, struct lineage *ret)
         sighting->point = point_take(&cursor);
         sighting->time = (int64_t)cursor_le64(&cursor);
     }
+    ret->has_newer_saves = ret->retirement == RETIRED_RECOVERED && ret->sighting_count == 1 &&
+                           ret->sightings[0].id == RAFT_NOBODY;
+    ret->sighting_count -= ret->has_newer_saves;
     return !cursor.failed && !cursor.rest.size;
 }
 
 struct bytes lineage_report_encode(const struct lineage_report *report,
-                                   uint8_t room[LINEAGE_REPORT_SIZE])
+                                   uint8_t room[LINEAGE_REPORT_SIZE_MAX])
 {
     room[0] = (uint8_t)((report->is_confirmed ? FLAG_CONFIRMED : 0) |
-                        (report->is_at_home ? FLAG_AT_HOME : 0));
+                        (report->is_at_home ? FLAG_AT_HOME : 0) |
+                        (report->recovery.is_known ? FLAG_RECOVERY : 0) |
+                        (report->is_response ? FLAG_RESPONSE : 0) |
+                        (report->has_leader ? FLAG_LEADER : 0) |
+                        (report->has_newer_saves ? FLAG_NEWER_SAVES : 0));
     room[1] = (uint8_t)report->retirement;
     put_le64(room + 2, report->voters);
     point_put(room + 10, &report->own);
     point_put(room + 34, &report->seen);
     put_le64(room + 58, (uint64_t)report->seen_time);
-    return bytes_of(room, LINEAGE_REPORT_SIZE);
+    put_le64(room + 66, (uint64_t)report->recovery.revision);
+    put_le64(room + 74, (uint64_t)report->recovery.time);
+    return bytes_of(room,
+                    report->recovery.is_known ? LINEAGE_REPORT_SIZE_MAX : LINEAGE_REPORT_SIZE);
 }
 
 struct lineage_report lineage_report_decode(struct bytes from)
@@ -114,10 +138,18 @@ struct lineage_report lineage_report_decode(struct bytes from)
     struct cursor cursor = cursor_of(bytes_skip(from, 2));
     struct lineage_report report = {.is_confirmed = from.data[0] & FLAG_CONFIRMED,
                                     .is_at_home = from.data[0] & FLAG_AT_HOME,
+                                    .is_response = from.data[0] & FLAG_RESPONSE,
+                                    .has_leader = from.data[0] & FLAG_LEADER,
+                                    .has_newer_saves = from.data[0] & FLAG_NEWER_SAVES,
                                     .retirement = from.data[1]};
     report.voters = cursor_le64(&cursor);
     report.own = point_take(&cursor);
     report.seen = point_take(&cursor);
     report.seen_time = (int64_t)cursor_le64(&cursor);
+    if (from.data[0] & FLAG_RECOVERY) {
+        report.recovery.revision = (int64_t)cursor_le64(&cursor);
+        report.recovery.time = (int64_t)cursor_le64(&cursor);
+        report.recovery.is_known = !cursor.failed && report.recovery.revision >= 0;
+    }
     return report;
 }

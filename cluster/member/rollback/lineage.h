@@ -13,9 +13,10 @@
  * report, and must change the version of a note.
  *     note     version 1 (1 byte), retirement (1), count of starts (1); if retired: by which
  *              member, time; the base; for each start: number, position; for each sighting: id,
- *              start, position, beat, time
+ *              start, position, beat, time. With newer saves, one sighting of id 0 replaces them
  *     report   flags (1 byte), retirement (1), voters; the sender's start, position, beat; the
- *              receiver's start, position, beat as last seen, and the time of that sighting
+ *              receiver's start, position, beat as last seen, and the time of that sighting;
+ *              optionally a recovery point: revision, time
  */
 #ifndef CLUSTER_LINEAGE_H
 #define CLUSTER_LINEAGE_H
@@ -41,6 +42,12 @@ struct sighting {
 /* Why a data folder never serves again. */
 enum retirement { RETIRED_NOT, RETIRED_OLDER, RETIRED_CLONE, RETIRED_RECOVERED, RETIRED_COUNT };
 
+/* The last state that a recovered member shares with its old cluster. */
+struct recovery_point {
+    bool is_known;
+    int64_t revision, time;
+};
+
 struct lineage {
     uint64_t base;                       /* positions up to here are of starts that are forgotten */
     struct point starts[LINEAGE_STARTS]; /* how far each has come, oldest first; without beats */
@@ -50,6 +57,7 @@ struct lineage {
     enum retirement retirement;
     raft_id retired_by;
     int64_t retired_time; /* of the sighting that showed it, else of the retirement */
+    bool has_newer_saves; /* RETIRED_RECOVERED: than the recovered member */
 };
 
 /* Notes that the present start has come to position. */
@@ -69,11 +77,16 @@ struct lineage_report {
     uint64_t voters; /* a hash of the voters that it knows */
     struct point own, seen;
     int64_t seen_time;
+    /* Of a recovery. Without a retirement, the report is a query (recovery_notifier.h). */
+    struct recovery_point recovery;
+    bool is_response; /* to that query; the next two are valid */
+    bool has_leader, has_newer_saves;
 };
 
-#define LINEAGE_REPORT_SIZE 66
+#define LINEAGE_REPORT_SIZE 66 /* without a recovery point */
+#define LINEAGE_REPORT_SIZE_MAX (LINEAGE_REPORT_SIZE + 16)
 struct bytes lineage_report_encode(const struct lineage_report *report,
-                                   uint8_t room[LINEAGE_REPORT_SIZE]);
+                                   uint8_t room[LINEAGE_REPORT_SIZE_MAX]);
 /* Returns zeros for none, or a malformed one. */
 struct lineage_report lineage_report_decode(struct bytes from);
 

@@ -1,5 +1,6 @@
 #include <inttypes.h>
 
+#include "cluster/member/rollback/newer_saves.h"
 #include "cluster/member/rollback/witness_internal.h"
 #include "proto/base/hash.h"
 #include "proto/level.h"
@@ -132,7 +133,8 @@ static struct bytes make_report(struct peers_witness *door, raft_id to)
                                     .is_at_home = witness->is_at_home,
                                     .retirement = witness->lineage.retirement,
                                     .voters = witness->voters,
-                                    .own.start = witness->own.start};
+                                    .own.start = witness->own.start,
+                                    .recovery = witness->recovery};
     if (peer && peer->is_released)
         report.own = witness->own;
     if (peer) {
@@ -146,14 +148,15 @@ static struct bytes make_report(struct peers_witness *door, raft_id to)
  * connection (W2). */
 static void tell(struct witness *witness, raft_id to, uint64_t number)
 {
-    uint8_t frame[8 + LINEAGE_REPORT_SIZE];
+    uint8_t frame[8 + LINEAGE_REPORT_SIZE_MAX];
     struct peer_status peer;
     if (!peers_find(witness->common->peers, to, &peer) || !peer.connected)
         return;
     put_le64(frame, number);
-    memcpy(frame + 8, make_report(&witness->door, to).data, LINEAGE_REPORT_SIZE);
+    struct bytes report = make_report(&witness->door, to);
+    memcpy(frame + 8, report.data, report.size);
     (void)!peers_send_frame(witness->common->peers, to, PEER_RAFT, KIND_REPORT,
-                            bytes_of(frame, sizeof frame));
+                            bytes_of(frame, 8 + report.size));
 }
 
 static void tell_all(struct witness *witness)
@@ -187,12 +190,33 @@ static void retire(struct witness *witness, enum retirement why, raft_id by, int
     owe_note(witness, 0);
 }
 
+static void retire_as_replaced(struct witness *witness, raft_id by,
+                               const struct recovery_point *point)
+{
+    retire(witness, RETIRED_RECOVERED, by, 0);
+    if (witness->lineage.retirement == RETIRED_RECOVERED && point->is_known)
+        witness->recovery = *point;
+}
+
+/* Records whether a replaced member has newer saves. Runs until the member ends, because the only
+ * voter of a cluster can commit until then. */
+static void note_newer_saves(struct witness *witness)
+{
+    if (!witness->recovery.is_known || witness->lineage.has_newer_saves ||
+        common_store_is_held(witness->common) ||
+        !newer_saves_exist(witness->common, &witness->recovery))
+        return;
+    witness->lineage.has_newer_saves = true;
+    witness->is_retirement_noted = false;
+    owe_note(witness, 0);
+}
+
 /* Takes what a report says of this member, and of the end of its sender. */
 static void judge(struct witness *witness, raft_id from, struct witness_peer *peer,
                   const struct lineage_report *report)
 {
     if (report->retirement == RETIRED_RECOVERED)
-        retire(witness, RETIRED_RECOVERED, from, 0);
+        retire_as_replaced(witness, from, &report->recovery);
     else if (!lineage_contains(&witness->lineage, &witness->own, &report->seen))
         retire(witness, RETIRED_OLDER, from, report->seen_time);
     if (peer && report->own.start == peer->outgoing_start)
@@ -288,14 +312,33 @@ static enum peer_refusal check_rival(struct witness *witness, raft_id id,
     return PEER_REFUSED_DOUBT;
 }
 
+/* Responds to the query of a recovered copy (recovery_notifier.h). */
+static struct bytes respond(struct witness *witness, const struct recovery_point *point)
+{
+    const struct common *common = witness->common;
+    struct lineage_report report = {.retirement = witness->lineage.retirement,
+                                    .is_response = true,
+                                    .has_leader = raft_leader(common->raft) != RAFT_NOBODY,
+                                    .has_newer_saves = !common_store_is_held(common) &&
+                                                       newer_saves_exist(common, point)};
+    return lineage_report_encode(&report, witness->report);
+}
+
 static enum peer_refusal on_hello(struct peers_witness *door, raft_id from, bool is_outgoing,
-                                  struct bytes bytes, struct err *err)
+                                  struct bytes bytes, struct bytes *ret_report, struct err *err)
 {
     struct witness *witness = container_of(door, struct witness, door);
     struct lineage_report report = lineage_report_decode(bytes);
     struct witness_peer *peer = meet(witness, from);
     enum peer_refusal why =
         peer && !is_outgoing ? check_rival(witness, from, peer, &report, err) : 0;
+    if (!is_outgoing && report.recovery.is_known && !report.retirement) {
+        *ret_report = respond(witness, &report.recovery);
+        if (why)
+            return why;
+        (void)err_set(err, ERR_BUSY, "it is a recovered copy of a member");
+        return PEER_REFUSED_NOT_NOW;
+    }
     if (why)
         return why;
     if (peer && is_outgoing) {
@@ -315,12 +358,15 @@ static enum peer_refusal on_hello(struct peers_witness *door, raft_id from, bool
     return 0;
 }
 
-void witness_refused(struct witness *witness, raft_id by, enum peer_refusal why)
+static void on_refused(struct peers_witness *door, raft_id by, enum peer_refusal why,
+                       struct bytes bytes)
 {
+    struct witness *witness = container_of(door, struct witness, door);
+    struct lineage_report report = lineage_report_decode(bytes);
     if (why == PEER_REFUSED_CLONE)
         retire(witness, RETIRED_CLONE, by, 0);
     else if (why == PEER_REFUSED_RECOVERED)
-        retire(witness, RETIRED_RECOVERED, by, 0);
+        retire_as_replaced(witness, by, &report.recovery);
     else if (why == PEER_REFUSED_DOUBT && !witness->is_confirmed && !witness_has_retired(witness))
         gate_connected(witness);
 }
@@ -379,6 +425,7 @@ static bool work(void *part)
         !(witness->lineage.sighting_count || witness->round.number || witness_has_retired(witness)))
         return false;
     int64_t now = common_now(common);
+    note_newer_saves(witness);
     if (witness_has_retired(witness) && may_end(witness, now))
         fail(witness);
     else if (witness->round.number && gate_is_passed(witness, now))
@@ -418,7 +465,8 @@ enum err_code witness_open(struct witness *witness, const char *address, struct 
         lineage->start_count = 0;
     if (MUTANT(RETIREMENT_NOT_KEPT))
         lineage->retirement = RETIRED_NOT;
-    witness->door = (struct peers_witness){make_report, on_hello, on_heard};
+    witness->door = (struct peers_witness){
+        .report = make_report, .hello = on_hello, .refused = on_refused, .heard = on_heard};
     witness->own.start = rand_u64(&common->rand) | 1;
     witness->is_at_home =
         !self || !self->address[0] || !address || strcmp(self->address, address) == 0;

@@ -66,7 +66,8 @@ struct witness {
         bool lacks_majority; /* all voters were tried */
     } round;
     struct buf note;
-    uint8_t report[LINEAGE_REPORT_SIZE];
+    struct recovery_point recovery; /* of the recovery that has retired this member */
+    uint8_t report[LINEAGE_REPORT_SIZE_MAX];
 };
 
 extern const struct part_ops witness_part;
@@ -81,8 +82,6 @@ struct peers_witness *witness_door(struct witness *witness);
 void witness_before_flush(struct witness *witness, bool has_promises);
 void witness_after_flush(struct witness *witness);
 void witness_before_close(struct witness *witness);
-/* Takes a peer's refusal of this member. */
-void witness_refused(struct witness *witness, raft_id by, enum peer_refusal why);
 /* Ends the member, because a leader without reports knows of entries that it has acknowledged and
  * lacks. */
 void witness_fail_as_older(struct witness *witness, raft_id by);

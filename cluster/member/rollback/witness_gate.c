@@ -86,7 +86,8 @@ static void say_waiting(struct common *common, raft_id awaited)
                       "this member does not vote before a majority has confirmed its disk");
     else if (peers_find(common->peers, awaited, &peer) && peer.refusal == PEER_REFUSED_DOUBT)
         common_notice(common, KV_NOTICE_WAITING,
-                      "this member does not vote while another process of it is connected");
+                      "this member does not vote while another process of it is connected, or a "
+                      "recovered member decides");
 }
 
 bool gate_is_passed(struct witness *witness, int64_t now)

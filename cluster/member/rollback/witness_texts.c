@@ -33,8 +33,12 @@ enum err_code witness_explain(const struct witness *witness, struct err *err)
     else
         (void)err_set(err, ERR_RETIRED,
                       "the cluster of \"%s\" was replaced by \"concordfs recover\", as \"%s\" told "
-                      "at %s. To come back as a new member: " REJOIN_COMMAND " --data %s",
-                      name, by, when, "SURVIVOR", name, data);
+                      "at %s%s. To come back as a new member: " REJOIN_COMMAND " --data %s",
+                      name, by, when,
+                      lineage->has_newer_saves ? ". This folder has newer saves, which the "
+                                                 "recovered member lacks; rejoin sets them aside"
+                                               : "",
+                      "SURVIVOR", name, data);
     buf_release(&room);
     return ERR_RETIRED;
 }

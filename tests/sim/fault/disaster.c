@@ -4,7 +4,8 @@
  *   - an outcast (an older disk, a clone, a member of a replaced cluster) sends no raft message,
  *     ends, and starts no more;
  *   - no other member ends;
- *   - a recovered member has every confirmed write, the old file ids, and much higher revisions. */
+ *   - a recovered member has every confirmed write, the old file ids, and much higher revisions;
+ *   - of a recovered copy and a working old majority exactly one side stops, and hides no save. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,6 +27,7 @@ struct disaster {
     size_t count, majority;
     struct sim_host *spare;  /* no member: it holds copies */
     uint64_t outcasts, mute; /* hosts that must retire; that must not speak before. A bit each */
+    uint64_t retired, with_newer_saves; /* hosts that have retired; that have said so then */
     struct kv_request request;
     struct kv_op op;
     struct node_ask ask;
@@ -61,6 +63,9 @@ static void start(struct disaster *disaster, struct sim_host *host)
 
 static void check_end(struct disaster *disaster, struct sim_host *host, const struct err *err)
 {
+    disaster->retired |= bit(host->number);
+    if (strstr(err->text, "has newer saves"))
+        disaster->with_newer_saves |= bit(host->number);
     crash(disaster, host);
     if (err->code != ERR_RETIRED || !(disaster->outcasts & bit(host->number)))
         world_fail(disaster->world, "host %" PRIu64 " ends in a disaster: %s", host->number,
@@ -135,33 +140,42 @@ static void await(struct disaster *disaster, const struct sim_host *host)
                     host->number, err_name(disaster->code));
 }
 
+static void submit_put(struct disaster *disaster, struct sim_host *host)
+{
+    disaster->op = (struct kv_op){.kind = KV_OP_PUT, .put.key = BYTES_LITERAL("/disaster")};
+    disaster->request = (struct kv_request){.kind = KV_TXN,
+                                            .txn = {.success = &disaster->op, .success_count = 1},
+                                            .timeout_ms = PATIENCE_NS / NS_PER_MS / 2,
+                                            .done = on_put};
+    kv_submit(node_kv(host->node), &disaster->request);
+}
+
 /* Asks again if a leader whose clock is far ahead has ended the session. */
 static void put(struct disaster *disaster, struct sim_host *host)
 {
-    disaster->op = (struct kv_op){.kind = KV_OP_PUT, .put.key = BYTES_LITERAL("/disaster")};
     for (disaster->code = ERR_SESSION_LOST; disaster->code && !disaster->world->has_failed;) {
-        disaster->request =
-            (struct kv_request){.kind = KV_TXN,
-                                .txn = {.success = &disaster->op, .success_count = 1},
-                                .timeout_ms = PATIENCE_NS / NS_PER_MS / 2,
-                                .done = on_put};
-        kv_submit(node_kv(host->node), &disaster->request);
+        submit_put(disaster, host);
         await(disaster, host);
     }
+}
+
+/* Sends a request about a member through host. An update names the address of host. */
+static void ask(struct disaster *disaster, struct sim_host *host, enum node_ask_kind kind,
+                raft_id id)
+{
+    if (disaster->world->has_failed)
+        return;
+    disaster->ask = (struct node_ask){
+        .kind = kind, .member.id = id, .timeout_ms = PATIENCE_NS / NS_PER_MS / 2, .done = on_asked};
+    memcpy(disaster->ask.member.address, host->address, sizeof host->address);
+    node_ask(host->node, &disaster->ask);
+    await(disaster, host);
 }
 
 /* Does what the program does after a start at a new address. */
 static void announce(struct disaster *disaster, struct sim_host *host)
 {
-    if (disaster->world->has_failed)
-        return;
-    disaster->ask = (struct node_ask){.kind = NODE_ASK_UPDATE,
-                                      .member.id = host->identity.member_id,
-                                      .timeout_ms = PATIENCE_NS / NS_PER_MS / 2,
-                                      .done = on_asked};
-    memcpy(disaster->ask.member.address, host->address, sizeof host->address);
-    node_ask(host->node, &disaster->ask);
-    await(disaster, host);
+    ask(disaster, host, NODE_ASK_UPDATE, host->identity.member_id);
 }
 
 /* ---- rollbacks and clones: of the first voter ---- */
@@ -341,6 +355,139 @@ static void recover(struct disaster *disaster)
     faults_count(world, WORLD_recoveries);
 }
 
+/* Writes without expecting success: the host may stop meanwhile. Returns true if it is confirmed.
+ */
+static bool try_put(struct disaster *disaster, struct sim_host *host)
+{
+    if (!host->node || disaster->world->has_failed)
+        return false;
+    submit_put(disaster, host);
+    disaster->is_answered = false;
+    run(disaster, PATIENCE_NS, &disaster->is_answered);
+    return disaster->is_answered && disaster->code == ERR_OK;
+}
+
+/* Restarts the copy with the verdict that is on its disk. It may refuse to start. */
+static void restart_copy(struct disaster *disaster, struct sim_host *copy)
+{
+    struct err err = {0};
+    if (!sim_host_runs(copy))
+        return;
+    crash(disaster, copy);
+    CHECK(former_read(&disaster->folder, copy->former, &err) == ERR_OK);
+    if (!sim_host_start(copy, NULL, 0, 0))
+        check_end(disaster, copy,
+                  &(struct err){.code = former_stops_copy(copy->former) ? ERR_RETIRED : ERR_IO,
+                                .text = "no start"});
+}
+
+/* Which side has confirmed saves: the old one before the copy starts, or either one at any time. */
+struct meeting {
+    bool old_saved_before, old_saved, copy_saved, copy_tried;
+};
+
+/* Writes on the copy before it reaches anybody. */
+static void save_apart(struct disaster *disaster, struct sim_host *copy, struct meeting *meeting)
+{
+    for (size_t i = 1; i < disaster->count; i++) {
+        sim_net_cut(disaster->world->net, copy->number, disaster->voters[i]->number);
+        sim_net_cut(disaster->world->net, disaster->voters[i]->number, copy->number);
+    }
+    meeting->copy_tried = true;
+    meeting->copy_saved = try_put(disaster, copy);
+    if (faults_below(disaster->world, 2))
+        restart_copy(disaster, copy);
+    world_refresh_cuts(disaster->world);
+}
+
+static void disturb_meeting(struct disaster *disaster, struct sim_host *copy,
+                            struct meeting *meeting)
+{
+    struct world *world = disaster->world;
+    struct sim_host *old = disaster->voters[1 + faults_below(world, disaster->count - 1)];
+    run(disaster, faults_below(world, 2) ? faults_ms(world, 0, 5) : faults_ms(world, 0, 2500),
+        NULL);
+    switch (faults_below(world, 4)) {
+    case 0:
+        meeting->copy_tried = true;
+        meeting->copy_saved |= try_put(disaster, copy);
+        break;
+    case 1:
+        meeting->old_saved |= try_put(disaster, old);
+        break;
+    case 2:
+        restart_copy(disaster, copy);
+        break;
+    default:
+        sim_net_reset(world->net, copy->number, 0);
+    }
+}
+
+static void check_meeting(struct disaster *disaster, const struct sim_host *copy, uint64_t old,
+                          const struct meeting *meeting)
+{
+    struct world *world = disaster->world;
+    bool copy_stopped = disaster->retired == bit(copy->number);
+    if (!copy_stopped && disaster->retired != old)
+        world_fail(world, "a recovered copy met its cluster, and hosts %" PRIx64 " have stopped",
+                   disaster->retired);
+    else if (copy_stopped && meeting->copy_saved)
+        world_fail(world, "a recovered copy has stopped with a confirmed write");
+    else if (!copy_stopped && meeting->old_saved_before && !meeting->copy_tried)
+        world_fail(world, "a majority with newer saves has stopped for an unused copy");
+    else if (!copy_stopped && meeting->old_saved && !disaster->with_newer_saves)
+        world_fail(world, "a majority has stopped, and has not reported its newer saves");
+}
+
+/* Changes the membership so that the others have a quorum without the first voter. */
+static void make_first_dispensable(struct disaster *disaster)
+{
+    struct sim_host *second = disaster->voters[1];
+    for (raft_id id = 1; id <= disaster->world->host_count && !disaster->world->has_failed; id++)
+        if (!world_host(disaster->world, id)->node &&
+            membership_find(node_membership(second->node), id))
+            ask(disaster, second, NODE_ASK_REMOVE, id);
+    run(disaster, CALM_NS, NULL);
+    if (disaster->count == 2)
+        ask(disaster, second, NODE_ASK_DEMOTE, disaster->voters[0]->number);
+    run(disaster, CALM_NS, NULL);
+}
+
+/* A stopped member is recovered while the others go on. Both sides write, or do not, before and
+ * while they meet. */
+static void recover_beside_majority(struct disaster *disaster)
+{
+    struct world *world = disaster->world;
+    struct sim_host *copy = disaster->voters[0];
+    struct meeting meeting = {0};
+    uint64_t old = 0;
+    make_first_dispensable(disaster);
+    if (world->has_failed)
+        return;
+    crash(disaster, copy);
+    recover_folder(disaster, copy);
+    if (faults_below(world, 2))
+        snprintf(copy->address, sizeof copy->address, "h:99");
+    run(disaster, CALM_NS, NULL);
+    meeting.old_saved = meeting.old_saved_before =
+        faults_below(world, 3) && try_put(disaster, disaster->voters[1]);
+    for (size_t i = 1; i < disaster->count; i++)
+        old |= bit(disaster->voters[i]->number);
+    disaster->outcasts = old | bit(copy->number);
+    start(disaster, copy);
+    if (faults_below(world, 2))
+        save_apart(disaster, copy, &meeting);
+    for (uint64_t count = faults_below(world, 4); count > 0; count--)
+        disturb_meeting(disaster, copy, &meeting);
+    run(disaster, 2 * CALM_NS, NULL);
+    disaster->outcasts = 0;
+    if (!world->has_failed)
+        check_meeting(disaster, copy, old, &meeting);
+    if (!world->has_failed)
+        put(disaster, copy->node ? copy : disaster->voters[1]);
+    faults_count(world, copy->node ? WORLD_stopped_majorities : WORLD_stopped_copies);
+}
+
 /* ---- the phase ---- */
 
 /* Lists the voters of the core, and ends all other hosts. Returns false if they are too few, or of
@@ -370,8 +517,9 @@ static bool gather(struct disaster *disaster)
 
 void disaster_run(struct world *world)
 {
-    static void (*const kinds[])(struct disaster *) = {roll_back,     roll_back, resume_machine,
-                                                       clone_running, move_disk, recover};
+    static void (*const kinds[])(struct disaster *) = {
+        roll_back, roll_back, resume_machine,          clone_running,
+        move_disk, recover,   recover_beside_majority, recover_beside_majority};
     struct disaster *disaster = mem_xzalloc(sizeof *disaster);
     disaster->world = world;
     sim_net_on_written(world->net, check_written, disaster);

@@ -62,7 +62,7 @@ struct sim_host {
     struct disk slow_disk;      /* the door in front of it, which costs time */
     struct home *home;
     struct sim_home home_faults;
-    const struct former *former;        /* of its owner, if it was recovered */
+    struct former *former;              /* of its owner, if it was recovered */
     unsigned level;             /* the highest one that its program knows (proto/level.h) */
     bool was_old;               /* it began without levels, and no other one is in use yet */
     struct home_memory *memory; /* NULL: LevelDB in folder */

@@ -31,7 +31,7 @@
     X(rebuilt_stores) X(elections) X(lease_renewals) X(lease_expiries)         \
     X(upgrades) X(shortened_histories) X(crowded_writes) X(moves) X(refused_flushes) X(bad_tables)   \
     X(failed_links) X(lost_writes) X(unreadable_arrivals) X(rollbacks) X(resumed_machines) X(clones)  \
-    X(moved_disks) X(recoveries) X(deaths_recovering) X(demotions)
+    X(moved_disks) X(recoveries) X(deaths_recovering) X(demotions) X(stopped_copies) X(stopped_majorities)
 
 enum world_fault {
 #define X(name) WORLD_##name,

@@ -52,8 +52,13 @@ static void the_largest_note_fits_and_comes_back(void **state)
 
 static void a_report_of_a_later_version_is_read(void **state)
 {
-    uint8_t room[LINEAGE_REPORT_SIZE + 8] = {0};
-    struct lineage_report report = {true, false, RETIRED_OLDER, 1, {2, 3, 4}, {5, 6, 7}, 8};
+    uint8_t room[LINEAGE_REPORT_SIZE_MAX + 8] = {0};
+    struct lineage_report report = {.is_confirmed = true,
+                                    .retirement = RETIRED_OLDER,
+                                    .voters = 1,
+                                    .own = {2, 3, 4},
+                                    .seen = {5, 6, 7},
+                                    .seen_time = 8};
     (void)state;
     (void)lineage_report_encode(&report, room);
     struct lineage_report back = lineage_report_decode(bytes_of(room, sizeof room));
@@ -63,12 +68,26 @@ static void a_report_of_a_later_version_is_read(void **state)
     assert_int_equal(lineage_report_decode(bytes_of(room, LINEAGE_REPORT_SIZE - 1)).own.start, 0);
 }
 
+static void a_recovery_point_extends_a_report(void **state)
+{
+    uint8_t room[LINEAGE_REPORT_SIZE_MAX];
+    struct lineage_report report = {.recovery = {true, 9, 10}};
+    (void)state;
+    struct bytes encoded = lineage_report_encode(&report, room);
+    struct recovery_point back = lineage_report_decode(encoded).recovery;
+    assert_true(back.is_known && back.revision == 9 && back.time == 10);
+    assert_false(lineage_report_decode(bytes_of(room, encoded.size - 1)).recovery.is_known);
+    report.recovery.is_known = false;
+    assert_int_equal(lineage_report_encode(&report, room).size, LINEAGE_REPORT_SIZE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_own_past_is_contained),
         cmocka_unit_test(the_largest_note_fits_and_comes_back),
         cmocka_unit_test(a_report_of_a_later_version_is_read),
+        cmocka_unit_test(a_recovery_point_extends_a_report),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

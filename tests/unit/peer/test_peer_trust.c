@@ -159,12 +159,14 @@ static struct bytes report_nothing(struct peers_witness *witness, raft_id to)
 }
 
 static enum peer_refusal refuse_as_clone(struct peers_witness *witness, raft_id from,
-                                         bool is_outgoing, struct bytes report, struct err *err)
+                                         bool is_outgoing, struct bytes report,
+                                         struct bytes *ret_report, struct err *err)
 {
     (void)witness;
     (void)from;
     (void)is_outgoing;
     (void)report;
+    (void)ret_report;
     (void)err_set(err, ERR_DENIED, "a clone");
     return PEER_REFUSED_CLONE;
 }
