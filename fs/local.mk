@@ -18,6 +18,7 @@ libfs_a_SOURCES += \
 	fs/kernel/device.c fs/kernel/device.h \
 	fs/kernel/follow.c fs/kernel/follow.h fs/kernel/kernel_fuse.c \
 	fs/kernel/mount_error.c fs/kernel/mount_error.h \
+	fs/kernel/pager.c fs/kernel/pager.h \
 	fs/kernel/notify.c fs/kernel/notify.h fs/kernel/remount.c fs/kernel/remount.h \
 	fs/kernel/replay.c fs/kernel/replay.h fs/kernel/watchers.c fs/kernel/watchers.h
 
@@ -34,6 +35,8 @@ libfs_a_SOURCES += \
 	fs/open/conflict_settle.c fs/open/conflict_store.c fs/open/conflict_store.h fs/open/content.c \
 	fs/open/handle.c fs/open/handle.h fs/open/handle_attr.c fs/open/handles.h \
 	fs/open/estale.c fs/open/flush.c fs/open/flush.h fs/open/image.c fs/open/image.h fs/open/pending.c \
+	fs/open/coherence.c fs/open/coherence.h fs/open/inode.c fs/open/inode.h \
+	fs/open/order.c fs/open/order.h fs/open/refusal.c fs/open/refusal.h \
 	fs/open/moves.c fs/open/moves.h \
 	fs/open/rescue.c fs/open/rescue.h \
 	fs/open/permits.c fs/open/permits.h fs/open/save.c fs/open/save.h fs/open/save_content.c \
@@ -42,6 +45,7 @@ libfs_a_SOURCES += \
 # lock: file locks
 libfs_a_SOURCES += \
 	fs/lock/op_lock.c fs/lock/op_lock.h fs/lock/round.c fs/lock/set.c fs/lock/set.h \
+	fs/lock/fence.c fs/lock/fence.h fs/lock/grant.c fs/lock/grant.h fs/lock/release.c fs/lock/release.h \
 	fs/lock/shared.c fs/lock/shared.h fs/lock/table.c fs/lock/table.h
 
 # special: .fs and .snapshot

@@ -4,6 +4,7 @@ EXTRA_DIST += tests/differ/README.md tests/differ/run tests/differ/__init__.py t
 	tests/differ/locks.py tests/differ/model.py tests/differ/mounts.py tests/differ/program.py \
 	tests/differ/progress.py tests/differ/shrink.py tests/differ/state.py tests/differ/worker.py \
 	tests/differ/processes.py tests/differ/check.sh tests/differ/programs
+TESTS += tests/differ/check.sh
 
 # PROGRAMS is also automake's list of programs. So only a number in it is a count, and "all" cannot be used here.
 .PHONY: fs-differ

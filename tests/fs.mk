@@ -140,6 +140,10 @@ UNIT += tests/unit/fs/files/test_links
 tests_unit_fs_files_test_links_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_files_test_links_LDADD = $(SIM_MOUNT_LDADD)
 
+UNIT += tests/unit/fs/files/test_coherence
+tests_unit_fs_files_test_coherence_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fs_files_test_coherence_LDADD = $(SIM_MOUNT_LDADD)
+
 UNIT += tests/unit/fs/files/test_lock_leases
 tests_unit_fs_files_test_lock_leases_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_files_test_lock_leases_LDADD = $(SIM_MOUNT_LDADD)

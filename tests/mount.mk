@@ -97,6 +97,7 @@ MOUNT_TESTS = \
 	tests/mount/68-boot.sh tests/mount/69-disks.sh tests/mount/70-recover.sh \
 	tests/mount/71-path-changes.sh tests/mount/72-founding.sh tests/mount/73-stops-by-itself.sh \
 	tests/mount/79-store.sh \
+	tests/mount/76-coherence.sh tests/mount/77-whole-files.sh \
 	tests/mount/80-kill.sh \
 	tests/mount/81-power.sh \
 	tests/mount/82-fleet-kills.sh \
@@ -110,7 +111,7 @@ MOUNT_TESTS = \
 dist_check_SCRIPTS += $(MOUNT_TESTS)
 EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/b54eea7.tar.xz tests/released/README.md tests/README.md tests/mount/hold.py tests/mount/sqlite.py tests/mount/lib.sh tests/mount/three.sh tests/released/levels.sh tests/mount/tree.sh tests/mount/crash-loop \
 	tests/mount/fleet-kills tests/mount/full tests/mount/upgrade \
-	tests/mount/large.py tests/mount/locker.py tests/mount/operations.py
+	tests/mount/coherence.py tests/mount/large.py tests/mount/locker.py tests/mount/operations.py
 TESTS += $(MOUNT_TESTS)
 
 # make mount-check: these alone. make mount-full: in their long forms, but for those that have passed with

@@ -552,6 +552,7 @@ static int fuse_note(struct kernel *kernel, const struct kernel_note *note)
     switch (note->kind) {
     case KERNEL_NOTE_ENTRY: return device_expire(fuse_session_fd(session), note->node, note->name);
     case KERNEL_NOTE_ATTR: return -fuse_lowlevel_notify_inval_inode(session, note->node, -1, 0);
+    case KERNEL_NOTE_PAGES: return -fuse_lowlevel_notify_inval_inode(session, note->node, 0, 0);
     case KERNEL_NOTE_DELETE:
         return -fuse_lowlevel_notify_delete(session, note->node, note->child, name, note->name.size);
     }

@@ -7,6 +7,7 @@ static const char *const families[][3] = {
     {"-shm", "-wal", ""},
     {"lock.mdb", "data.mdb"},
     {".mdb-lock", ".mdb"},
+    {"-lock", ""}, /* only if its content is that of LMDB */
 };
 
 /* Returns the family of node, with what is before the end in ret_stem; NULL: it is no shared
@@ -24,16 +25,25 @@ static const char *const *family_of(const struct node *node, struct bytes *ret_s
     return NULL;
 }
 
-bool shared_is_memory(const struct node *node)
+enum shared_name shared_by_name(const struct node *node)
 {
     struct bytes stem;
-    return node->kind == NODE_LIVE && family_of(node, &stem);
+    const char *const *family = node->kind == NODE_LIVE ? family_of(node, &stem) : NULL;
+    return !family                                         ? SHARED_NO
+           : family == families[ARRAY_COUNT(families) - 1] ? SHARED_MAYBE
+                                                           : SHARED_YES;
 }
 
-bool shared_covers(const struct node *memory, const struct node *node)
+bool shared_by_content(struct bytes start)
 {
-    struct bytes stem, name = node_name(node);
-    const char *const *family = node->parent == memory->parent ? family_of(memory, &stem) : NULL;
+    const uint32_t magic = 0xBEEFC0DE;
+    return bytes_starts_with(start, bytes_of(&magic, sizeof magic));
+}
+
+bool shared_covers(const struct node *memory, const struct node *folder, struct bytes name)
+{
+    struct bytes stem;
+    const char *const *family = folder == memory->parent ? family_of(memory, &stem) : NULL;
     for (size_t i = 0; family && i < ARRAY_COUNT(families[0]) && family[i]; i++)
         if (bytes_starts_with(name, stem) &&
             bytes_equal(bytes_skip(name, stem.size), bytes_of_text(family[i])))

@@ -5,7 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "fs/lock/fence.h"
 #include "fs/lock/op_lock.h"
+#include "fs/lock/release.h"
 #include "fs/lock/shared.h"
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
@@ -47,7 +49,7 @@ static struct locked *find(const struct fs_locks_table *table, uint64_t ino)
 
 struct locked *table_find(const struct fs_locks_table *table, const struct node *node)
 {
-    return find(table, node->told.attr.st_ino);
+    return node->open->locked ? node->open->locked : find(table, node->told.attr.st_ino);
 }
 
 static void on_again(struct fs_timer *timer)
@@ -55,9 +57,19 @@ static void on_again(struct fs_timer *timer)
     round_start(container_of(timer, struct locked, again));
 }
 
-static struct locked *file_new(struct fs_locks_table *table, struct node *node)
+void table_share(struct locked *file)
 {
-    struct locked *file = mem_xzalloc(sizeof(*file));
+    if (!file->shared)
+        list_push_back(&file->table->shared, &file->of_shared);
+    file->shared = file->node;
+}
+
+struct locked *table_get(struct fs_locks_table *table, struct node *node)
+{
+    struct locked *file = table_find(table, node);
+    if (file)
+        return file;
+    file = mem_xzalloc(sizeof(*file));
     struct list *lists[] = {&file->of_shared, &file->arrived,  &file->released,
                             &file->asking,    &file->granting, &file->releasing};
     for (size_t i = 0; i < ARRAY_COUNT(lists); i++)
@@ -69,20 +81,23 @@ static struct locked *file_new(struct fs_locks_table *table, struct node *node)
     fs_timer_init(&file->again, on_again);
     hash_table_insert(&table->files, &file->by_ino, hash_u64(file->ino));
     list_push_back(&table->all, &file->all);
-    if (shared_is_memory(node)) {
-        file->shared = node_ref(node);
-        list_push_back(&table->shared, &file->of_shared);
-    }
+    file->node = node_ref(node);
+    if (node_is_open(node))
+        node->open->locked = file;
+    if (shared_by_name(node) == SHARED_YES)
+        table_share(file);
     return file;
 }
 
 static void file_free(struct locked *file)
 {
+    if (file->node->open->locked == file)
+        file->node->open->locked = NULL;
     fs_timer_cancel(&file->again);
     hash_table_remove(&file->table->files, &file->by_ino);
     list_remove(&file->all);
     list_remove(&file->of_shared);
-    node_unref(&file->table->fs->nodes, file->shared);
+    node_unref(&file->table->fs->nodes, file->node);
     lock_set_release(&file->held);
     lock_set_release(&file->others);
     buf_release(&file->published);
@@ -92,8 +107,8 @@ static void file_free(struct locked *file)
 
 void table_sweep(struct locked *file)
 {
-    if (!file->held.count && !file->lease && list_is_empty(&file->arrived) &&
-        list_is_empty(&file->asking))
+    if (!file->held.count && !file->lease && !file->unfinished && !file->is_busy &&
+        list_is_empty(&file->arrived) && list_is_empty(&file->asking))
         file_free(file);
 }
 
@@ -135,8 +150,7 @@ static void ask_cancel(struct fs_op *op)
 void table_ask(struct fs_op *op)
 {
     struct fs_locks_table *table = op->task.fs->locks;
-    struct locked *file = table_find(table, op->node);
-    file = file ? file : file_new(table, op->node);
+    struct locked *file = table_get(table, op->node);
     op->locking->lock.ino = file->ino;
     if (table->fs->options.locks == FS_LOCKS_CLUSTER && table_is_local(table) &&
         list_is_empty(&table->alone.link))
@@ -166,6 +180,8 @@ void table_release(struct fs_op *op)
             lock_set_grant(&file->held, &locking->replaced[i]);
     table->count += file->held.count;
     file->is_lost = file->is_lost && file->held.count;
+    if (!file->held.count)
+        release_on_last(file);
     op_park(op, &file->released, release_cancel);
     file = find(table, ino); /* an interrupted op has gone on already */
     if (file)
@@ -227,20 +243,6 @@ static bool needs_lease(struct mount_lease *lease)
     return table->fs->stopping ? table->fs->is_saving(table->fs) : table->files.count > 0;
 }
 
-static bool fence_of(struct fs *fs, const struct node *node, struct arena *arena,
-                     struct bytes *ret_key)
-{
-    const struct locked *file = table_find(fs->locks, node);
-    LIST_FOR_EACH(link, &fs->locks->shared) {
-        const struct locked *memory = container_of(link, struct locked, of_shared);
-        if (memory->held.count && shared_covers(memory->shared, node))
-            file = memory;
-    }
-    *ret_key = file && file->held.count && file->lease ? table_key(file->ino, file->lease, arena)
-                                                       : BYTES_EMPTY;
-    return !file || !file->is_lost;
-}
-
 /* ---- life ---- */
 
 enum err_code locks_open(struct fs *fs, struct err *err)
@@ -255,7 +257,7 @@ enum err_code locks_open(struct fs *fs, struct err *err)
     list_init(&table->shared);
     fs_timer_init(&table->alone, on_alone);
     fs->lock_changed = on_changed;
-    fs->fence = fence_of;
+    fence_open(fs);
     return ERR_OK;
 }
 

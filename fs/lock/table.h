@@ -50,10 +50,13 @@ struct locking {
     /* Goes on when the lock is held, or the release is published. Errors, and GETLK, are answered
      * by the table. */
     void (*next)(struct fs_op *op);
-    /* op_lock.c */
-    bool keeps_lock;
-    uint64_t after, settled;
+    int error; /* of the saves before a release */
+    /* grant.c and release.c */
+    bool keeps_lock, ends_writing, is_named;
+    struct locked *file; /* from the grant to the response */
+    uint64_t after;
     struct image *saving;
+    void (*recognized)(struct fs_op *op, bool is_shared);
 };
 
 /* A file that has locks of this mount, or requests for them. */
@@ -62,10 +65,12 @@ struct locked {
     struct hash_link by_ino;
     struct list all, of_shared;
     uint64_t ino;
-    struct node *shared; /* referenced; NULL: no file of shared memory */
+    struct node *node;   /* of the first request; referenced */
+    struct node *shared; /* node, if it is a file of shared memory; else NULL */
     /* shared: handles up to this number know what other hosts did to the database */
     uint64_t caught_up;
     struct lock_set held;
+    uint32_t unfinished; /* granted locks whose calls have not returned yet */
     bool is_lost;
     int64_t lease;   /* under which a key may stand; 0: none does */
     bool is_certain; /* and its value is: */
@@ -93,6 +98,10 @@ struct fs_locks_table {
 
 /* Returns the file of node; NULL: it has neither locks nor requests. */
 struct locked *table_find(const struct fs_locks_table *table, const struct node *node);
+/* Returns the file of node, which is made if necessary. A request must follow. */
+struct locked *table_get(struct fs_locks_table *table, struct node *node);
+/* Makes file one of shared memory. */
+void table_share(struct locked *file);
 /* Takes a request for op->locking->lock, or a GETLK. Errors: EAGAIN, EDEADLK, EINTR, ENOLCK. */
 void table_ask(struct fs_op *op);
 /* Gives up op->locking->lock. It is not held any more even if others cannot be told yet. */

@@ -1,8 +1,7 @@
 /* Moving a handle to a newer version of its file. It stays at the version it was opened at, so that
- * archive readers and programs that keep a file open for months read one version. It moves in three
- * cases, and size, times and content move together:
+ * archive readers and programs that keep a file open for months read one version. It moves when
+ * the file is locked (coherence.h) and in two other cases; size, times and content move together:
  *
- *   a lock is taken through it             to the newest version
  *   it asks at the end for more            along appends: the newest version begins with its own
  *   it has done so for FOLLOWS_MS          it follows the file (tail -F): to the newest version,
  *                                          also a rewritten or truncated one
@@ -11,15 +10,21 @@
  * moves. The maker of a new file will write from its beginning, and the kernel asks for the
  * attributes as soon as it is made: that does not move it onto what another host has written
  * there. */
+#include "fs/open/coherence.h"
 #include "fs/open/handles.h"
+#include "fs/staging/fetch.h"
 #include "proto/base/check.h"
 
 #define FOLLOWS_MS 1000
+/* An append changes the last chunks only, or turns a whole value into chunks. */
+#define COMPARED_MAX (4 * MIB)
 
 struct catch_up {
-    uint64_t handle;      /* its id: GETATTR does not keep it open */
-    struct image *newest; /* referenced; NULL: not known yet */
-    bool is_locked;
+    uint64_t handle;          /* its id: GETATTR does not keep it open */
+    uint64_t image;           /* the number of the one that it shows */
+    struct image *newest;     /* referenced; NULL: not known yet */
+    uint64_t equal, compared; /* both versions are equal up to here; so many bytes were fetched */
+    struct bytes own;         /* at that offset; in the arena */
     op_step step;
 };
 
@@ -57,43 +62,91 @@ static struct handle *movable_of(const struct fs_op *op)
     return handle && is_movable(handle) ? handle : NULL;
 }
 
-static void finish(struct fs_op *op, enum err_code code)
+static void answer(struct fs_op *op, enum err_code code)
+{
+    (void)code;
+    op->keep.catch_up->step(op, ERR_OK);
+}
+
+/* Errors leave the handle where it is. */
+static void finish(struct fs_op *op)
+{
+    struct image *newest = op->keep.catch_up->newest;
+    bool is_coherent = newest && newest == op->node->open->coherent;
+    if (newest)
+        image_unref(newest);
+    if (!is_coherent || !coherence_update(op, answer))
+        answer(op, ERR_OK);
+}
+
+/* Returns the content of image, unless it was dropped from memory. */
+static const struct rope *rope_of(const struct image *image)
+{
+    return image->content && image->content->is_read ? &image->content->rope : NULL;
+}
+
+static void compare(struct fs_op *op, enum err_code code);
+
+static void on_newest_fetched(struct fs_task *task, enum err_code code, struct bytes bytes)
+{
+    struct fs_op *op = container_of(task, struct fs_op, task);
+    struct catch_up *catch_up = op->keep.catch_up;
+    catch_up->equal += bytes.size;
+    catch_up->compared += bytes.size;
+    compare(op, code == ERR_OK && !bytes_equal(bytes, catch_up->own) ? ERR_CONFLICT : code);
+}
+
+static void on_own_fetched(struct fs_task *task, enum err_code code, struct bytes bytes)
+{
+    struct fs_op *op = container_of(task, struct fs_op, task);
+    struct catch_up *catch_up = op->keep.catch_up;
+    const struct rope *newest = rope_of(catch_up->newest);
+    if (code != ERR_OK || !newest) {
+        finish(op);
+        return;
+    }
+    catch_up->own = arena_copy(&task->arena, bytes);
+    fetch_range(task, newest, catch_up->equal, bytes.size, on_newest_fetched);
+}
+
+/* Moves the handle if the newest version begins with its own. */
+static void compare(struct fs_op *op, enum err_code code)
 {
     struct catch_up *catch_up = op->keep.catch_up;
-    if (catch_up->newest)
-        image_unref(catch_up->newest);
-    catch_up->step(op, catch_up->is_locked && code != ERR_NOT_FOUND ? code : ERR_OK);
-}
-
-static bool begins_with_own(const struct image *newest, const struct image *own)
-{
-    return own->content && own->content->is_read &&
-           rope_has_at(&newest->content->rope, 0, &own->content->rope);
-}
-
-static void on_own_loaded(struct fs_op *op, enum err_code code)
-{
-    const struct catch_up *catch_up = op->keep.catch_up;
     struct handle *handle = movable_of(op);
-    if (code == ERR_OK && handle && begins_with_own(catch_up->newest, handle->image))
-        handle_show(handle, catch_up->newest);
-    finish(op, code);
+    bool is_same = handle && handle->image->number == catch_up->image;
+    const struct rope *own = is_same ? rope_of(handle->image) : NULL;
+    const struct rope *newest = rope_of(catch_up->newest);
+    if (code != ERR_OK || !own || !newest || newest->size < own->size) {
+        finish(op);
+        return;
+    }
+    catch_up->equal = rope_equal_until(own, newest, catch_up->equal);
+    if (catch_up->equal < own->size && catch_up->compared < COMPARED_MAX) {
+        uint64_t size = catch_up->compared ? PIECE_SIZE : 4 * KIB; /* most rewrites differ early */
+        fetch_range(&op->task, own, catch_up->equal, size, on_own_fetched);
+        return;
+    }
+    if (catch_up->equal == own->size)
+        coherence_move(handle, catch_up->newest);
+    finish(op);
 }
 
 static void on_loaded(struct fs_op *op, enum err_code code)
 {
-    const struct catch_up *catch_up = op->keep.catch_up;
+    struct catch_up *catch_up = op->keep.catch_up;
     struct handle *handle = movable_of(op);
-    if (code != ERR_OK || !handle) {
-        finish(op, code);
-        return;
-    }
-    if (catch_up->is_locked || follows(handle)) {
+    if (code != ERR_OK || !handle || handle->image == catch_up->newest ||
+        handle->image->file.mod_revision > catch_up->newest->file.mod_revision) {
+        finish(op);
+    } else if (follows(handle)) {
         handle->has_moved = true;
-        handle_show(handle, catch_up->newest);
-        finish(op, code);
-    } else if (!content_load(op, handle->image, on_own_loaded)) {
-        on_own_loaded(op, ERR_OK);
+        coherence_move(handle, catch_up->newest);
+        finish(op);
+    } else {
+        catch_up->image = handle->image->number;
+        if (!content_load(op, handle->image, compare))
+            compare(op, ERR_OK);
     }
 }
 
@@ -104,13 +157,13 @@ static void on_looked_up(struct fs_op *op, enum err_code code)
     if (code == ERR_OK && handle &&
         !handle_on_found(handle->node, task_looked_key(&op->task), &op->task.file,
                          op->task.kv.revision) &&
-        handle->image == handle->node->shared)
+        handle->image == handle->node->open->shared)
         handle = NULL; /* it is on a newer version than the one that was found */
     bool is_newest = handle && op->task.file.mod_revision == handle->image->file.mod_revision;
     if (code == ERR_OK && is_newest) /* else other handles of this image have yet to move */
         handle->image->checked_revision = op->task.kv.revision;
     if (code != ERR_OK || !handle || is_newest) {
-        finish(op, code);
+        finish(op);
         return;
     }
     catch_up->newest = image_share(op->task.fs->handles, handle->node, &op->task.file,
@@ -119,26 +172,14 @@ static void on_looked_up(struct fs_op *op, enum err_code code)
         on_loaded(op, ERR_OK);
 }
 
-static bool start(struct fs_op *op, struct handle *handle, bool is_locked, op_step step)
-{
-    struct catch_up *catch_up = ARENA_NEW(&op->task.arena, struct catch_up);
-    *catch_up = (struct catch_up){.handle = handle->id, .is_locked = is_locked, .step = step};
-    op->keep.catch_up = catch_up;
-    /* The member has applied what gave the lock, unless that is a local one. */
-    handle_look(op, handle->node, is_locked && op->task.fs->options.locks == FS_LOCKS_LOCAL,
-                on_looked_up);
-    return true;
-}
-
 bool handle_catch_up(struct fs_op *op, struct handle *handle, op_step step)
 {
     note_asked(handle);
-    return is_movable(handle) && !handle->image->made_here &&
-           fs_status(op->task.fs)->revision > handle->image->checked_revision &&
-           start(op, handle, false, step);
-}
-
-bool handle_catch_up_locked(struct fs_op *op, struct handle *handle, op_step step)
-{
-    return is_movable(handle) && start(op, handle, true, step);
+    if (!is_movable(handle) || handle->image->made_here ||
+        fs_status(op->task.fs)->revision <= handle->image->checked_revision)
+        return false;
+    op->keep.catch_up = ARENA_NEW(&op->task.arena, struct catch_up);
+    *op->keep.catch_up = (struct catch_up){.handle = handle->id, .step = step};
+    handle_look(op, handle->node, false, on_looked_up);
+    return true;
 }

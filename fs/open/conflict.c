@@ -439,6 +439,8 @@ static const char *reason_of(const struct image *image, enum err_code code)
         return NOT_KNOWN;
     if (code == ERR_NOT_FOUND)
         return "the file was removed meanwhile";
+    if (code == ERR_CLOSING)
+        return "the mount was stopped before the file was saved";
     if (code == ERR_CONFLICT)
         return "the file was changed meanwhile";
     return err_kind(code) == ERR_KIND_RETRY || err_kind(code) == ERR_KIND_UNKNOWN ? NOT_SAVED : err_text(code);
@@ -580,9 +582,9 @@ static void on_refused_kept(struct image *image, enum err_code code)
     image_unref(image);
 }
 
-void conflict_keep_refused(struct image *image)
+void conflict_keep_refused(struct image *image, enum err_code code)
 {
-    if (!conflict_keep(image_ref(image), ERR_NO_LEADER, on_refused_kept))
+    if (!conflict_keep(image_ref(image), code, on_refused_kept))
         image_unref(image);
 }
 

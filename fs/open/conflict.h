@@ -72,9 +72,8 @@ typedef void (*conflict_kept)(struct image *image, enum err_code code);
  * why it was not saved; NOT_FOUND: the file is gone. True: then(image, OK, or why it is lost)
  * follows when it is durable. False: there is nothing to wait for. The image lives until then. */
 bool conflict_keep(struct image *image, enum err_code code, conflict_kept then);
-/* The same for an image whose next WRITE was refused for want of a quorum. Its writer knows, and
- * waits for nothing. */
-void conflict_keep_refused(struct image *image);
+/* The same for an image whose writer gets an error from its next WRITE, and waits for nothing. */
+void conflict_keep_refused(struct image *image, enum err_code code);
 /* What image had staged is saved: its conflict goes. */
 void conflict_on_saved(struct image *image);
 /* Nobody tries to save image any more: finds out whether its last attempt happened, if that is open

@@ -12,6 +12,11 @@ static struct estale *estale_find(struct handles *handles, pid_t thread)
     return NULL;
 }
 
+bool estale_is_walking(struct handles *handles, pid_t thread)
+{
+    return estale_find(handles, thread) != NULL;
+}
+
 void estale_forget(struct handles *handles, pid_t thread)
 {
     struct estale *found = estale_find(handles, thread);

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 
 #include "fs/open/handles.h"
+#include "fs/open/inode.h"
+#include "fs/open/refusal.h"
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
@@ -35,6 +37,7 @@ enum err_code handles_open(struct fs *fs, struct err *err)
     fs->renamed = on_renamed;
     fs->relinked = on_relinked;
     fs->is_saving = is_saving;
+    inodes_open(fs);
     conflicts_open(fs);
     return ERR_OK;
 }
@@ -80,7 +83,7 @@ void handles_commit_all(struct fs *fs)
 {
     LIST_FOR_EACH_SAFE(link, &fs->handles->images) {
         struct image *image = container_of(link, struct image, all);
-        if (image_is_dirty(image) && !image->removed && !image->refused)
+        if (image_is_dirty(image) && !image->removed && !image->refused && !refusal_on_stop(image))
             image_save(image, NULL, NULL);
     }
 }
@@ -124,7 +127,7 @@ struct handle *handle_by_id(const struct handles *handles, uint64_t id)
     return handle && handle->id == id ? handle : NULL;
 }
 
-struct handle *handle_of(struct fs_op *op)
+struct handle *handle_of(const struct fs_op *op)
 {
     struct handle *handle = op->request.has_handle
                                 ? handle_by_id(op->task.fs->handles, op->request.handle)
@@ -186,7 +189,7 @@ static void image_leave(struct image *image)
     image_unref(image);
 }
 
-struct handle *handle_new(struct image *image, int flags, const struct caller *caller)
+struct handle *handle_new(struct node *node, struct image *image, int flags, const struct caller *caller)
 {
     struct handles *handles = image->handles;
     struct handle *handle = mem_xzalloc(sizeof(*handle));
@@ -196,7 +199,7 @@ struct handle *handle_new(struct image *image, int flags, const struct caller *c
     }
     int access = flags & O_ACCMODE;
     handle->image = image_ref(image);
-    handle->node = node_ref(image->node);
+    handle->node = node_ref(node);
     handle->caller = *caller;
     handle->checked_ms = fs_now_ms();
     handle->flags = flags;
@@ -208,9 +211,10 @@ struct handle *handle_new(struct image *image, int flags, const struct caller *c
     list_push_back(&handle->node->handles, &handle->of_node);
     hash_table_insert(&handles->own, &handle->own, own_hash(handle->node, handle->opener.group));
     count_user(handle, 1);
+    inode_on_opened(handle);
     if (handle->writable)
         image->closed = false;
-    image_update_pins(image->node);
+    image_update_pins(node);
     return handle;
 }
 
@@ -222,6 +226,7 @@ void handle_free(struct handle *handle)
     count_user(handle, -1U);
     list_remove(&handle->of_image);
     list_remove(&handle->of_node);
+    inode_on_closed(handle);
     image_update_pins(handle->node);
     node_unref(&handles->fs->nodes, handle->node);
     free(handle);
@@ -237,6 +242,7 @@ void handle_show(struct handle *handle, struct image *image)
     list_push_back(&image->shown_by, &handle->of_image);
     if (handle->writable)
         image->closed = false;
+    inode_on_moved(handle, old);
     image_update_pins(handle->node);
     image_leave(old);
 }
@@ -251,45 +257,42 @@ void handle_close(struct handle *handle)
 void handle_rewrite(struct handle *handle)
 {
     const struct image *old = handle->image;
-    struct image *image = image_new(old->handles, old->node, &old->file, buf_bytes(&old->key),
+    struct image *image = image_new(old->handles, handle->node, &old->file, buf_bytes(&old->key),
                                     old->store_revision);
     moves_copy(image, old);
     image->is_apart = true;
+    handle->is_joined = false;
     handle_show(handle, image);
     image_unref(image);
 }
 
 /* ---- races with what others do ---- */
 
-static void await_cancel(struct fs_op *op)
-{
-    op_unpark(op);
-    op_answer_errno(op, EINTR);
-}
-
 bool handle_await_commits(struct fs_op *op, struct node *node, op_step step)
 {
-    if (node->commits == 0 || op->task.is_replay)
+    if (node->open->commits == 0 || op->task.is_replay)
         return false;
-    LIST_FOR_EACH(link, &node->images) {
-        struct image *image = container_of(link, struct image, of_node);
+    LIST_FOR_EACH(link, &node->open->images) {
+        struct image *image = container_of(link, struct image, of_file);
         if (image->save.awaited) {
-            image_await(image, op, step, await_cancel);
+            image_await_or_fail(image, op, step);
             return true;
         }
     }
     return false;
 }
 
-void handle_on_removed(struct node *node)
+void handle_on_removed(struct node *node, struct bytes key)
 {
-    LIST_FOR_EACH(link, &node->images) {
-        struct image *image = container_of(link, struct image, of_node);
+    LIST_FOR_EACH(link, &node->open->images) {
+        struct image *image = container_of(link, struct image, of_file);
+        if (image->node != node && !bytes_equal(buf_bytes(&image->place), key))
+            continue;
         image->removed = true;
         image->file.attr.st_nlink = 0;
         fs_timer_cancel(&image->timer);
     }
-    image_update_pins(node);
+    image_update_all_pins(node);
 }
 
 static void unlinked_on_looked_up(struct fs_op *op, enum err_code code)
@@ -298,7 +301,7 @@ static void unlinked_on_looked_up(struct fs_op *op, enum err_code code)
     if (code == ERR_OK)
         handle_on_attr(node, &op->task.file);
     else if (code == ERR_NOT_FOUND)
-        handle_on_removed(node);
+        handle_on_removed(node, handle_key(op, node));
     node_unref(&op->task.fs->nodes, node);
     op_answer_errno(op, 0);
 }
@@ -370,20 +373,20 @@ void handle_follow_since(struct image *image, kv_rev revision)
 /* A save that is past its look has built on the old name; it finds the new one when that fails. */
 static void arrive(struct node *node, struct bytes key, const struct fs_file *file, kv_rev read)
 {
-    LIST_FOR_EACH(link, &node->images) {
-        struct image *image = container_of(link, struct image, of_node);
+    LIST_FOR_EACH(link, &node->open->images) {
+        struct image *image = container_of(link, struct image, of_file);
         bool is_moved = image->file.mod_revision != file->mod_revision || !bytes_equal(buf_bytes(&image->key), key);
         if (is_moved && !image->removed && image->file.origin == file->origin && image->save.state <= SAVE_LOOKING &&
             read >= image->store_revision)
             moves_arrive(image, key, file, read);
     }
-    image_update_pins(node);
+    image_update_all_pins(node);
 }
 
 static void on_relinked(struct node *node, struct bytes key, const struct fs_file *file, kv_rev read)
 {
-    LIST_FOR_EACH(link, &node->images) {
-        struct image *image = container_of(link, struct image, of_node);
+    LIST_FOR_EACH(link, &node->open->images) {
+        struct image *image = container_of(link, struct image, of_file);
         buf_assign(&image->place, key);
         image->removed = false;
     }
@@ -392,18 +395,18 @@ static void on_relinked(struct node *node, struct bytes key, const struct fs_fil
 
 bool handle_on_found(struct node *node, struct bytes key, const struct fs_file *file, kv_rev read)
 {
-    const struct image *shared = node->shared;
+    const struct image *shared = node->open->shared;
     if (node->kind != NODE_LIVE || node->told.attr.st_ino != file->attr.st_ino)
         return true;
     arrive(node, key, file, read);
-    return !shared || shared->file.mod_revision == file->mod_revision || (!node->commits && shared->file.mod_revision <= read);
+    return !shared || shared->file.mod_revision == file->mod_revision || (!node->open->commits && shared->file.mod_revision <= read);
 }
 
 /* An open file that has a name, as far as this mount knows. */
 static const struct image *named_image(const struct node *node)
 {
-    LIST_FOR_EACH(link, &node->images) {
-        const struct image *image = container_of(link, struct image, of_node);
+    LIST_FOR_EACH(link, &node->open->images) {
+        const struct image *image = container_of(link, struct image, of_file);
         if (!image->removed && node->kind == NODE_LIVE)
             return image;
     }
@@ -430,8 +433,8 @@ bool handle_has_moved(struct fs_op *op, struct node *node)
 
 void handle_on_attr(struct node *node, const struct fs_file *file)
 {
-    LIST_FOR_EACH(link, &node->images) {
-        struct image *image = container_of(link, struct image, of_node);
+    LIST_FOR_EACH(link, &node->open->images) {
+        struct image *image = container_of(link, struct image, of_file);
         if (image->removed || image->file.create_revision != file->create_revision)
             continue;
         struct fs_file changed = image->file;

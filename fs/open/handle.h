@@ -19,10 +19,12 @@ void handle_created(struct fs_op *op, struct node *node, struct bytes key);
 
 /* ---- attributes ---- */
 
-/* GETATTR carries no handle. To a process (pid is any thread of it) that holds a dirty or a pinned handle
+/* GETATTR carries a handle only for SEEK_END. Otherwise, to a process that holds a dirty or a pinned handle
  * on the node it is answered for that handle: true, and ret is complete. A dirty one first, else the
  * last opened. For a pending node it is true for everyone. */
-bool handle_attr_for(struct node *node, pid_t pid, struct stat *ret);
+bool handle_attr_for(const struct fs_op *op, struct stat *ret);
+/* Notes the GETATTR op, which shows that the OPENs of its thread have returned. */
+void handle_on_getattr(const struct fs_op *op);
 /* Before that: moves the handle on to a newer version where it follows the file (catch_up.c). True: step runs then. */
 bool handle_attr_catch_up(struct fs_op *op, op_step step);
 /* SETATTR that belongs to a handle: every SETATTR of a size (staged when it comes with a handle, or
@@ -71,9 +73,9 @@ void handle_each_pending(const struct fs *fs, const struct node *directory, hand
  * the last of them has ended. LOOKUP, GETATTR and OPEN ask this first. */
 bool handle_await_commits(struct fs_op *op, struct node *node, op_step step);
 
-/* The file at node has been removed, or replaced by a rename: handles keep their content, and show
+/* The file of node has been removed from key, or replaced by a rename: handles keep their content, and show
  * st_nlink 0; what they write stays here. */
-void handle_on_removed(struct node *node);
+void handle_on_removed(struct node *node, struct bytes key);
 /* Answers an op whose txn has taken the name of node, which may be NULL. An open file goes on under another hard link, or is
  * removed. */
 void handle_answer_unlinked(struct fs_op *op, struct node *node);

@@ -4,30 +4,39 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "fs/open/coherence.h"
 #include "fs/open/handles.h"
+#include "fs/open/inode.h"
+#include "fs/open/order.h"
 #include "fs/open/permits.h"
 #include "fs/tree/cache.h"
 #include "fs/tree/acl.h"
+#include "fs/tree/intent.h"
 #include "fs/tree/xattr.h"
 
 /* ---- what a process sees ---- */
 
-/* The wanted one of this process's handles on the node: of those with unsaved changes if there is one, else of all,
- * the last opened. */
+static int rank(const struct image *image)
+{
+    return image_is_dirty(image) ? 2 : image == image->node->open->coherent;
+}
+
+/* The wanted one of this process's handles on the node: of those with unsaved changes if there is one, else of those
+ * under a lock, else of all, the last opened. */
 static struct handle *find_handle(const struct node *node, pid_t pid, bool (*wants)(const struct handle *))
 {
     struct handle *best = NULL;
     for (struct handle *handle = NULL; (handle = handle_next_own(node, pid, handle)) != NULL;) {
         if (!wants(handle))
             continue;
-        int more = best ? image_is_dirty(handle->image) - image_is_dirty(best->image) : 1;
+        int more = best ? rank(handle->image) - rank(best->image) : 1;
         if (more > 0 || (more == 0 && handle->number > best->number))
             best = handle;
     }
     return best;
 }
 
-static bool wants_any(const struct handle *handle) { return handle != NULL; }
+static bool wants_any(const struct handle *handle) { return !handle->image->owes_truncation; }
 
 /* Takes attribute changes: its file was just made, or it has something to save. */
 static bool wants_staging(const struct handle *handle)
@@ -37,19 +46,26 @@ static bool wants_staging(const struct handle *handle)
 }
 
 /* The handle of an OPEN with O_TRUNC: the kernel asks for size 0 right after it, from the same thread, and says no
- * handle. */
+ * handle. truncate(2) looks the same, but first checks the permission with a GETATTR, because OPEN has invalidated the
+ * attributes. O_TRUNC sends one only for a set-id file, or for a security module. */
 static struct handle *find_fresh(const struct node *node, pid_t pid)
 {
     struct handle *best = NULL;
     for (struct handle *handle = NULL; (handle = handle_next_own(node, pid, handle)) != NULL;) {
         const struct image *image = handle->image;
-        if (!handle->writable || handle->wrote || image->is_apart || image->removed)
-            continue;
-        int more = best ? (handle->caller.thread == pid) - (best->caller.thread == pid) : 1;
-        if (more > 0 || (more == 0 && handle->number > best->number))
+        bool is_fresh = handle->writable && !handle->wrote && !image->is_apart && !image->removed;
+        if (is_fresh && handle->caller.thread == pid && (!best || handle->number > best->number))
             best = handle;
     }
-    return best;
+    bool is_set_id = node->told.attr.st_mode & (S_ISUID | S_ISGID);
+    return best && best->saw_getattr && !is_set_id && !intent_is_open(pid) ? NULL : best;
+}
+
+void handle_on_getattr(const struct fs_op *op)
+{
+    pid_t pid = op->request.pid;
+    for (struct handle *handle = NULL; pid > 0 && (handle = handle_next_own(op->node, pid, handle)) != NULL;)
+        handle->saw_getattr |= handle->caller.thread == pid;
 }
 
 /* The image that this process sees at node: its own, or that of a pending file, which all see. */
@@ -60,12 +76,13 @@ static struct image *image_for(const struct node *node, pid_t pid, bool (*wants)
     const struct handle *handle = find_handle(node, pid, wants);
     if (handle)
         return handle->image;
-    return node->pending ? container_of(node->images.next, struct image, of_node) : NULL;
+    return node->pending ? container_of(node->open->images.next, struct image, of_file) : NULL;
 }
 
-bool handle_attr_for(struct node *node, pid_t pid, struct stat *ret)
+bool handle_attr_for(const struct fs_op *op, struct stat *ret)
 {
-    const struct image *image = image_for(node, pid, wants_any);
+    const struct handle *handle = handle_of(op);
+    const struct image *image = handle ? handle->image : image_for(op->node, op->request.pid, wants_any);
     if (image)
         image_attr(image, ret);
     return image != NULL;
@@ -73,14 +90,15 @@ bool handle_attr_for(struct node *node, pid_t pid, struct stat *ret)
 
 bool handle_attr_catch_up(struct fs_op *op, op_step step)
 {
-    struct handle *handle = find_handle(op->node, op->request.pid, wants_any);
+    struct handle *handle = handle_of(op);
+    handle = handle ? handle : find_handle(op->node, op->request.pid, wants_any);
     return handle && handle_catch_up(op, handle, step);
 }
 
 void handle_overlay(struct fs_op *op, struct node *node, struct meta *meta)
 {
     const struct image *image = image_for(node, op->request.pid, wants_staging);
-    image = image ? image : node->shared;
+    image = image ? image : node->open->shared;
     if (!image)
         return;
     if (node->pending || image->removed)
@@ -143,7 +161,7 @@ static void resize_on_saved(struct fs_op *op, enum err_code code);
 static void resize_end(struct fs_op *op, int error)
 {
     struct image *image = op->keep.resize.image;
-    struct node *node = image->node;
+    struct node *node = op->node;
     struct stat attr;
     if (op->keep.resize.answers_committed)
         attr = image->file.attr;
@@ -165,23 +183,30 @@ static void resize_start(struct fs_op *op)
         resize_end(op, EFBIG);
         return;
     }
-    if (image_begin(op, image, size == 0, resize_on_begun, &code))
+    if (order_await_earlier(op, image, resize_on_begun) || image_begin(op, image, size == 0, resize_on_begun, &code))
         return;
     if (code == ERR_OK && size > staging_view(&image->staging)->size && !image_has_room(image, size, 0))
         code = ERR_NO_SPACE;
-    if (code == ERR_OK)
+    if (code == ERR_OK) {
+        order_on_change(image, handle_of(op));
         code = staging_truncate(&image->staging, size);
+    }
     if (code != ERR_OK) {
         resize_end(op, err_errno(code));
         return;
     }
     image->appends = false;
     stage_attributes(image, &op->request);
+    /* The kernel drops the pages of this node if its size changes. */
+    bool empties = !op->keep.resize.answers_committed && size != op->node->inode.size;
+    inode_on_changed(image, empties ? op->node : NULL);
+    if (empties)
+        inode_on_emptied(op->node);
     image_on_staged(image);
     if (op->keep.resize.saves)
         image_save(image, op, resize_on_saved);
     else
-        resize_end(op, 0);
+        resize_on_saved(op, ERR_OK);
 }
 
 static void resize_on_begun(struct fs_op *op, enum err_code code)
@@ -192,9 +217,15 @@ static void resize_on_begun(struct fs_op *op, enum err_code code)
         resize_end(op, op_errno(op, code, false, false));
 }
 
-static void resize_on_saved(struct fs_op *op, enum err_code code)
+static void resize_on_published(struct fs_op *op, enum err_code code)
 {
     resize_end(op, op_errno(op, code, true, false));
+}
+
+static void resize_on_saved(struct fs_op *op, enum err_code code)
+{
+    if (code != ERR_OK || !coherence_publish(op, op->keep.resize.image, resize_on_published))
+        resize_on_published(op, code);
 }
 
 static void resize_image(struct fs_op *op, struct image *image, bool answer_committed, bool save)
@@ -249,8 +280,10 @@ static void setattr_size(struct fs_op *op)
         }
     } else if (request->attr.st_size == 0) {
         handle = find_fresh(op->node, request->pid);
-        if (handle && !op->node->pending)
+        if (handle && !op->node->pending) {
+            inode_on_truncating(handle);
             handle_rewrite(handle);
+        }
     }
     if (!handle) {
         truncate_start(op, ERR_OK);
@@ -258,7 +291,9 @@ static void setattr_size(struct fs_op *op)
     }
     handle->flush.held_back = false;
     handle->changed = true;
-    resize_image(op, handle->image, !request->has_handle,
+    /* Earlier readers keep the old size. But the kernel takes the position of an append from it. */
+    bool keeps_size = !request->has_handle && (!(handle->flags & O_APPEND) || inode_has_pages(op->node));
+    resize_image(op, handle->image, keeps_size,
                  request->has_handle && handle->flags & (O_SYNC | O_DSYNC));
 }
 

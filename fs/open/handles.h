@@ -4,9 +4,8 @@
  *
  * Invariants
  *   H1  A handle is in its image's list and holds a reference to the image until RELEASE.
- *   H2  All handles of a node at the same version share one image, node->shared, except for handles
- *       that rewrite the file.
- *   H3  At most one save of a node runs at a time (node->saver).
+ *   H2  All handles of a file at the same version share one image, node->open->shared, except for
+ * handles that rewrite the file. H3  At most one save of a file runs at a time (node->open->saver).
  *
  * Loop thread only.
  */
@@ -103,12 +102,19 @@ struct handle {
     /* errno of a refused WRITE: later ones get it too, and what was written is not published; 0:
      * none */
     int refused;
-    int64_t checked_ms;    /* when a save was last found possible (op_file.c) */
-    bool reached_end;      /* by its last READ */
-    bool is_admitted;      /* its process may use the database that it is a file of (fs/lock) */
-    bool has_moved;        /* to a version of another host; fs/lock clears it */
-    int64_t asks_since_ms; /* since when it asks there for more; 0: it does not */
-    struct caller caller;  /* that opened it */
+    int unreported;   /* errno for the next close or fsync: its changes were discarded */
+    uint64_t fills;   /* of its node, when it was opened */
+    bool saw_getattr; /* from the thread that opened it */
+    bool is_creator;  /* it has made the file */
+    bool is_joined;   /* it moves with the other handles of programs that lock (coherence.h) */
+    pid_t locker;     /* the process that locked through it last; 0: none has */
+    pid_t not_inherited_by; /* a process that has locked the file, and does not have this handle */
+    int64_t checked_ms;     /* when a save was last found possible (op_file.c) */
+    bool reached_end;       /* by its last READ */
+    bool is_admitted;       /* its process may use the database that it is a file of (fs/lock) */
+    bool has_moved;         /* to a version of another host; fs/lock clears it */
+    int64_t asks_since_ms;  /* since when it asks there for more; 0: it does not */
+    struct caller caller;   /* that opened it */
     struct process opener;
     struct flush flush;
 };
@@ -117,8 +123,9 @@ struct handle {
 
 /* image is of a file that was at its place at revision: it may have been renamed since. */
 void handle_follow_since(struct image *image, kv_rev revision);
-/* Opens a handle on image, which it takes a reference on. NULL: there are too many. */
-struct handle *handle_new(struct image *image, int flags, const struct caller *caller);
+/* Opens a handle at node on image, and takes a reference on both. NULL: there are too many. */
+struct handle *handle_new(struct node *node, struct image *image, int flags,
+                          const struct caller *caller);
 /* Makes handle show another image, which it takes a reference on. */
 void handle_show(struct handle *handle, struct image *image);
 void handle_free(struct handle *handle);
@@ -129,7 +136,7 @@ void handle_close(struct handle *handle);
 /* The handle with this id; NULL: it was closed. */
 struct handle *handle_by_id(const struct handles *handles, uint64_t id);
 /* The handle that the request names; NULL: there is no such one on this node. */
-struct handle *handle_of(struct fs_op *op);
+struct handle *handle_of(const struct fs_op *op);
 /* Whether no other handle shows the same image. */
 static inline bool handle_is_alone(const struct handle *handle)
 {
@@ -139,9 +146,9 @@ static inline bool handle_is_alone(const struct handle *handle)
  * after NULL the first one. Callers that are not visible from here (thread 0) count as one
  * process. */
 struct handle *handle_next_own(const struct node *node, pid_t thread, const struct handle *handle);
-/* Recomputes node->pinned_revision; of all nodes whose handles show image. */
+/* Recomputes node->pinned_revision; of all nodes of its file. */
 void image_update_pins(struct node *node);
-void image_update_all_pins(const struct image *image);
+void image_update_all_pins(const struct node *node);
 
 /* ---- catch_up.c: moving handles to newer versions ---- */
 
@@ -150,9 +157,6 @@ void handle_note_read(struct handle *handle, bool reached_end, bool has_data);
 /* Moves handle along appends, or to the newest version when it follows the file; step runs then,
  * always with OK. Uses op->keep. False: nothing is to be done, and step is not called. */
 bool handle_catch_up(struct fs_op *op, struct handle *handle, op_step step);
-/* The same to the newest version, whatever it holds: a lock was taken through handle. Here step
- * gets errors. */
-bool handle_catch_up_locked(struct fs_op *op, struct handle *handle, op_step step);
 
 /* ---- estale.c: ESTALE is answered to a thread once, because the kernel retries once ---- */
 
@@ -160,6 +164,8 @@ bool estale_may_answer(struct handles *handles, pid_t thread);
 /* Whether this thread got ESTALE, has walked to node since, and has not arrived yet: it looks for
  * the file that stood there then. */
 bool estale_walked_since(struct handles *handles, pid_t thread, const struct node *node);
+/* Whether this thread got ESTALE, and has not arrived yet. */
+bool estale_is_walking(struct handles *handles, pid_t thread);
 void estale_forget(struct handles *handles, pid_t thread);
 
 /* ---- content.c ---- */

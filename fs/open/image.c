@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "fs/open/handles.h"
+#include "fs/open/inode.h"
 #include "fs/staging/fetch.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
@@ -44,37 +45,42 @@ struct image *image_new(struct handles *handles, struct node *node, const struct
     staging_init(&image->staging, fs_file_size_max(handles->fs));
     fs_timer_init(&image->timer, on_timer);
     save_init(image);
+    node_share(&handles->fs->nodes, node, file->attr.st_ino, true);
     list_push_back(&handles->images, &image->all);
-    list_push_back(&node->images, &image->of_node);
+    list_push_back(&node->open->images, &image->of_file);
     return image;
 }
 
 struct image *image_share(struct handles *handles, struct node *node, const struct fs_file *file,
                           struct bytes key, kv_rev store_revision)
 {
-    struct image *shared = node->shared;
+    node_share(&handles->fs->nodes, node, file->attr.st_ino, true);
+    struct image *shared = node->open->shared;
     if (shared && !shared->removed && shared->file.mod_revision == file->mod_revision) {
         if (!image_is_dirty(shared))
             image_set_file(shared, file); /* its attributes may have changed */
         shared->checked_revision = store_revision;
         return image_ref(shared);
     }
-    node->shared = image_new(handles, node, file, key, store_revision);
+    node->open->shared = image_new(handles, node, file, key, store_revision);
     if (store_revision)
-        handle_follow_since(node->shared, store_revision);
-    return node->shared;
+        handle_follow_since(node->open->shared, store_revision);
+    return node->open->shared;
 }
 
 static void image_free(struct image *image)
 {
     struct handles *handles = image->handles;
     struct node *node = image->node;
-    if (node->shared == image)
-        node->shared = NULL;
+    if (node->open->shared == image)
+        node->open->shared = NULL;
+    if (node->open->coherent == image)
+        node->open->coherent = NULL;
+    inode_on_image_freed(image);
     CHECK(list_is_empty(&image->shown_by));
     fs_timer_cancel(&image->timer);
     list_remove(&image->all);
-    list_remove(&image->of_node);
+    list_remove(&image->of_file);
     staging_release(&image->staging);
     content_unref(handles, image->content);
     buf_release(&image->key);
@@ -180,17 +186,18 @@ void image_update_pins(struct node *node)
     LIST_FOR_EACH(link, &node->handles) {
         const struct handle *handle = container_of(link, struct handle, of_node);
         const struct image *image = handle->image;
-        if (!handle->readable || image->is_apart || image->removed || node->pending)
+        if (!handle->readable || image->is_apart || image->removed || node->pending ||
+            (handle->is_joined && !node->open->coherent))
             continue;
         node->pinned_revision = image->file.mod_revision;
         return;
     }
 }
 
-void image_update_all_pins(const struct image *image)
+void image_update_all_pins(const struct node *node)
 {
-    LIST_FOR_EACH(link, &image->shown_by)
-        image_update_pins(container_of(link, struct handle, of_image)->node);
+    LIST_FOR_EACH(link, &node->open->nodes)
+        image_update_pins(container_of(link, struct node, of_open));
 }
 
 /* A pending name has changed its folder, too. */
@@ -211,9 +218,9 @@ void image_overlay(struct fs *fs, struct node *node, struct fs_file *file)
 {
     if (node->name_made)
         overlay_folder(fs, node, file);
-    const struct image *image = node->shared;
+    const struct image *image = node->open->shared;
     if (image && !image->removed && image_is_dirty(image) &&
-        image->file.mod_revision == file->mod_revision)
+        (image->file.mod_revision == file->mod_revision || image == node->open->coherent))
         lay_unsaved_over(image, &file->attr);
 }
 
@@ -374,7 +381,8 @@ void image_on_staged(struct image *image)
 void image_discard(struct image *image)
 {
     staging_drop(&image->staging);
-    image->needs_base = false;
+    inode_on_changed(image, NULL);
+    image->needs_base = image->yields = false;
     fs_timer_cancel(&image->timer);
 }
 

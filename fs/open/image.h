@@ -12,7 +12,8 @@
  *   G1  An image holds a reference to its node throughout its lifetime.
  *   G2  An image exists while a handle refers to it or a save of it is running.
  *   G3  node->pinned_revision is the base version of the node's images that are open for reading.
- *       Rewrites, removed files and pending names pin no version.
+ *       Rewrites, removed files and pending names pin no version. Nor do joined handles between
+ *       their locks (coherence.h).
  *
  * Loop thread only.
  */
@@ -30,6 +31,7 @@
 #define NEW_PAUSE_MS 1000  /* of a new file's writer, after which other hosts see it */
 #define RETRY_MS 5000      /* after a refused save of appends */
 #define APPEND_BYTES_MAX (64 * KIB)
+#define CHANGER_MANY UINT64_MAX
 
 struct handles;
 struct content;
@@ -37,7 +39,7 @@ struct content;
 struct image {
     struct handles *handles;
     struct node *node;
-    struct list all, of_node;
+    struct list all, of_file;
     struct list shown_by;      /* handles; empty: truncate(2)'s own, or closed and being saved */
     uint32_t readers, writers; /* of them */
     uint64_t number;           /* handles->opened: the order of opening */
@@ -58,15 +60,22 @@ struct image {
      * of its writer publishes */
     bool is_new;
 
+    bool is_provisional; /* new, and nobody has asked for a save or changed it but its creator */
     struct caller maker; /* of a pending name */
 
     /* what is written over it */
     struct staging staging;
-    bool was_changed;            /* the staging has begun, now or before a save */
-    kv_time touched;             /* last write, this host's clock: shown until it is saved */
-    bool appends;                /* the last write was an append */
-    size_t appended;             /* bytes since the last save began */
-    uint64_t unsent;             /* of them, about how many are not on their way to the store */
+    bool was_changed;     /* the staging has begun, now or before a save */
+    uint64_t changes;     /* counts the changes of the view */
+    uint64_t changer;     /* number of the handle that made the staged ones, or CHANGER_MANY */
+    bool is_unlocked;     /* some of them were made without a lock */
+    bool yields;          /* a bare truncation that a later save replaces (coherence.h) */
+    kv_rev changed_after; /* the newest version that was known at the last change */
+    bool owes_truncation; /* another image has taken it over (order.h) */
+    kv_time touched;      /* last write, this host's clock: shown until it is saved */
+    bool appends;         /* the last write was an append */
+    size_t appended;      /* bytes since the last save began */
+    uint64_t unsent;      /* of them, about how many are not on their way to the store */
     uint64_t run_start, run_end; /* what was written last without a seek, and is not on its way */
     int64_t saved_ms;            /* when a save last ended; 0: never */
     struct fs_timer timer;
@@ -132,7 +141,7 @@ void image_on_written(struct image *image, uint64_t offset, uint64_t size);
 void image_begin_empty(struct image *image);
 /* Sets timers after a change was staged. */
 void image_on_staged(struct image *image);
-/* Forgets what is staged: a WRITE was refused. */
+/* Forgets what is staged. */
 void image_discard(struct image *image);
 
 kv_time image_now(void); /* this host's clock */

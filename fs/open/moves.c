@@ -86,8 +86,8 @@ static void take(struct image *image, kv_rev revision, struct bytes key)
 
 void moves_arrive(struct image *image, struct bytes key, const struct fs_file *file, kv_rev read)
 {
-    if (image->node->own_last == image->file.mod_revision)
-        image->node->own_last = file->mod_revision;
+    if (image->node->open->own_last == image->file.mod_revision)
+        image->node->open->own_last = file->mod_revision;
     image_set_file(image, file);
     buf_assign(&image->key, key);
     image->store_revision = read;
@@ -107,8 +107,8 @@ static void on_read(struct fs_task *task, enum err_code code)
     kv_rev revision = moves->items[0].revision, before = image->file.mod_revision;
     if (code == ERR_OK)
         before = range->count ? range->items[0].mod_revision : 0;
-    if (before && before == image->node->own_last)
-        image->node->own_last = revision;
+    if (before && before == image->node->open->own_last)
+        image->node->open->own_last = revision;
     if (before == image->file.mod_revision)
         take(image, revision,
              moves->count > 1 ? buf_bytes(&moves->items[1].key) : buf_bytes(&image->place));

@@ -5,8 +5,8 @@
 /* The image of the pending file. */
 static struct image *pending_image(const struct node *node)
 {
-    CHECK(!list_is_empty(&node->images));
-    return container_of(node->images.next, struct image, of_node);
+    CHECK(!list_is_empty(&node->open->images));
+    return container_of(node->open->images.next, struct image, of_file);
 }
 
 struct node *handle_pending_entry(struct fs *fs, struct node *parent, enum node_step how,
@@ -44,8 +44,8 @@ bool handle_commit_pending_name(struct fs_op *op, struct node *parent, enum node
 
 bool handle_save_next(struct fs_op *op, struct node *node, uint64_t *after, op_step step)
 {
-    LIST_FOR_EACH(link, &node->images) {
-        struct image *image = container_of(link, struct image, of_node);
+    LIST_FOR_EACH(link, &node->open->images) {
+        struct image *image = container_of(link, struct image, of_file);
         bool wanted = save_is_running(&image->save) || node->pending ||
                       (image_is_dirty(image) && !image_is_bare(image));
         if (image->number <= *after || image->removed || !wanted)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "fs/open/handles.h"
+#include "fs/open/inode.h"
 #include "fs/open/permits.h"
 #include "fs/open/turns.h"
 #include "fs/tree/cache.h"
@@ -93,7 +94,7 @@ static bool is_behind(const struct image *image)
     const struct node *node = image->node;
     enum staging_kind kind = image->staging.frozen.kind;
     return (kind == STAGING_APPEND || kind == STAGING_IN_PLACE) &&
-           node->own_last > image->file.mod_revision;
+           node->open->own_last > image->file.mod_revision;
 }
 
 void save_go(struct image *image)
@@ -120,7 +121,7 @@ static void save_announce(struct image *image)
     if (image->save.awaited)
         return;
     image->save.awaited = true;
-    image->node->commits++;
+    image->node->open->commits++;
 }
 
 static void save_start(struct image *image, enum save_scope scope)
@@ -225,17 +226,16 @@ void save_submit(struct image *image)
     struct save *save = &image->save;
     struct fs_task *task = &save->task;
     struct tree tree;
-    struct bytes key = save_key(image), fence;
+    struct bytes key = save_key(image);
+    const struct node *node = image->node;
     save_enter(save, SAVE_COMMITTING);
-    if (!task->fs->fence(task->fs, image->node, &task->arena, &fence)) {
+    tree_init(&tree, task);
+    if (!task->fs->fence(task->fs, &tree, node, node->parent, node_name(node))) {
         image->needs_base = true;
         save_end(image, ERR_CONFLICT);
         return;
     }
     save_make_meta(image);
-    tree_init(&tree, task);
-    if (fence.size)
-        tree_compare(&tree, fence, BYTES_EMPTY, KV_COMPARE_CREATE, KV_GREATER, 0);
     if (save->basis == SAVE_ON_NOTHING) {
         save_compare_folder(image, &tree, key);
         tree_absent(&tree, key);
@@ -260,16 +260,16 @@ void save_submit(struct image *image)
 /* The version made was written here; right after base, which is 0 when it is not known. */
 static void note_own(struct node *node, kv_rev base, kv_rev made)
 {
-    if (node->own_last > made) {            /* it is found out later that it was */
-        if (node->own_first == made && base)
-            node->own_first = base;
+    if (node->open->own_last > made) {            /* it is found out later that it was */
+        if (node->open->own_first == made && base)
+            node->open->own_first = base;
         return;
     }
     if (!base)
-        node->own_first = made;
-    else if (node->own_last != base)
-        node->own_first = base;
-    node->own_last = made;
+        node->open->own_first = made;
+    else if (node->open->own_last != base)
+        node->open->own_first = base;
+    node->open->own_last = made;
 }
 
 /* The file as the txn left it, in save->newest. */
@@ -311,7 +311,7 @@ static void save_on_saved(struct image *image)
     bool was_open = image->attempt.is_open;
     attempt_close(&image->attempt);
     conflict_on_saved(image);
-    image->needs_base = false;
+    image->needs_base = image->yields = false;
     staging_saved(&image->staging, &save->content);
     if (!was_open || !staging_is_live(&image->staging)) {
         save_end(image, ERR_OK);
@@ -332,6 +332,11 @@ static void save_succeed(struct image *image)
     if (save->puts_content)
         note_own(node, save->basis == SAVE_ON_VERSION ? save->newest.mod_revision : 0,
                  item->mod_revision);
+    if (save->puts_content && image->staging.frozen.kind != STAGING_REPLACE &&
+        (save->newest.mod_revision != image->file.mod_revision || image->staging.is_adrift)) {
+        inode_on_changed(image, NULL);  /* merged */
+        image->is_provisional = false;
+    }
     save_update_file(image, item);
     image->store_revision = save->task.kv.revision;
     if (save->puts_content) {
@@ -342,6 +347,9 @@ static void save_succeed(struct image *image)
         handle_on_attr(node, &save->newest);
     }
     node->pending = false;
+    const struct image *shared = node->open->shared;
+    if (!image->is_apart && (!shared || shared->file.mod_revision < image->file.mod_revision))
+        node->open->shared = image;
     cache_own_change(fs, node, &save->newest);
     if (save->scope == SAVE_ALL)
         save_on_saved(image);
@@ -373,7 +381,7 @@ static void save_on_committed(struct fs_task *task, enum err_code code)
 
 static void save_on_removed(struct image *image)
 {
-    handle_on_removed(image->node);
+    handle_on_removed(image->node, save_key(image));
     attempt_close(&image->attempt);
     staging_thaw(&image->staging);
     save_keep(image, ERR_NOT_FOUND, ERR_OK);
@@ -382,8 +390,8 @@ static void save_on_removed(struct image *image)
 static bool is_own_history(const struct image *image)
 {
     const struct node *node = image->node;
-    return node->own_last && node->own_last == image->save.newest.mod_revision &&
-           image->file.mod_revision >= node->own_first;
+    return node->open->own_last && node->open->own_last == image->save.newest.mod_revision &&
+           image->file.mod_revision >= node->open->own_first;
 }
 
 static void save_on_moved(struct fs_task *task, enum err_code code)
@@ -398,6 +406,21 @@ static void save_on_moved(struct fs_task *task, enum err_code code)
     save_rebase(image);
 }
 
+/* Whether in-place changes may be replayed on a newer version. */
+static bool may_merge(const struct image *image)
+{
+    bool is_locked = image == image->node->open->coherent && !image->is_unlocked && !image->needs_base;
+    return is_locked || is_own_history(image);
+}
+
+/* The file was saved after a bare truncation, which therefore has no effect any more. */
+static void save_yield(struct image *image)
+{
+    attempt_close(&image->attempt);
+    image_discard(image);
+    save_end(image, ERR_OK);
+}
+
 static void save_rebase(struct image *image)
 {
     struct save *save = &image->save;
@@ -408,14 +431,17 @@ static void save_rebase(struct image *image)
         moves_follow(image, save_on_moved);
         return;
     }
-    if (kind == STAGING_NONE || (kind == STAGING_REPLACE && !image->needs_base) || is_base) {
+    bool is_later = !is_base && save->newest.origin > image->changed_after;
+    if (image->yields && is_later && kind == STAGING_REPLACE && !staging_is_live(&image->staging)) {
+        save_yield(image);
+    } else if (kind == STAGING_NONE || (kind == STAGING_REPLACE && !image->needs_base) || is_base) {
         /* A version's one successor is found again when the answer is lost: who loses no more than a
          * few races is to be that. */
         bool last_wins = !is_base && save->tries > EAGER_TRIES && !image->attempt.is_open;
         save->basis = last_wins ? SAVE_ON_LIFE : SAVE_ON_VERSION;
         save_build(image);
     } else if (kind == STAGING_APPEND ||
-               (kind == STAGING_IN_PLACE && is_own_history(image))) {
+               (kind == STAGING_IN_PLACE && may_merge(image))) {
         save_build(image);
     } else {
         save_end(image, ERR_CONFLICT);
@@ -572,7 +598,13 @@ static void save_adopt(struct image *image)
     if (!is_ours && image->attempt.is_open)
         save_on_never(image);
     told->st_ino = save->newest.attr.st_ino;
-    if (save->scope == SAVE_NAME)
+    node_share(&image->handles->fs->nodes, node, told->st_ino, true);
+    image->is_provisional &= is_ours;
+    if (!is_ours)
+        inode_on_changed(image, NULL);
+    if (!is_ours && image->yields)
+        save_yield(image);
+    else if (save->scope == SAVE_NAME)
         save_end(image, ERR_OK);
     else if (is_ours && image->attempt.is_open)
         save_settle(image, save->newest.create_revision);
@@ -648,7 +680,7 @@ void save_look_again(struct image *image)
 /* ---- the end ---- */
 
 /* The pending name goes with the only image that could have saved it. */
-void image_give_up_name(struct image *image)
+static void image_give_up_name(struct image *image)
 {
     image->node->pending = false;
     image->removed = true;
@@ -656,7 +688,7 @@ void image_give_up_name(struct image *image)
 }
 
 /* Nobody tries again. What is staged is in a conflict, so the other handles show the saved version. */
-static void save_give_up(struct image *image)
+void image_abandon(struct image *image)
 {
     conflict_on_given_up(image);
     attempt_close(&image->attempt);
@@ -717,15 +749,14 @@ static void save_finish(struct image *image, enum err_code code)
     if (image->staging.is_frozen && save->scope == SAVE_ALL)
         save_fail(image, code);
     if (code != ERR_OK && image->closed && list_is_empty(&save->queued))
-        save_give_up(image);
-    image_update_pins(node);
-    image_update_all_pins(image);
+        image_abandon(image);
+    image_update_all_pins(node);
     run_steps(&image->save.waiting, code);
     if (!save_is_running(save) && !save_goes_on(image, code)) {
         run_steps(&image->save.queued, ERR_OK);
         if (save->awaited) {
             save->awaited = false;
-            node->commits--;
+            node->open->commits--;
         }
         run_steps(&image->save.awaiting, ERR_OK);
         if (!image->closed && staging_is_live(&image->staging) && code == ERR_OK)
@@ -775,8 +806,10 @@ static void save_cancel(struct fs_op *op)
 void image_save(struct image *image, struct fs_op *op, op_step step)
 {
     struct save *save = &image->save;
-    if (op)
+    if (op) {
         op->step = step;
+        image->is_provisional = false;
+    }
     if (save_is_running(save)) {
         bool started = save->state != SAVE_QUEUED;
         bool joins = save->scope == SAVE_NAME ? !staging_is_dirty(&image->staging)
@@ -809,6 +842,7 @@ void image_save_name(struct image *image, struct fs_op *op, op_step step)
 void image_close(struct image *image)
 {
     image->closed = true;
+    image->is_provisional = false;
     fs_timer_cancel(&image->timer);
     bool wanted = !image->removed && image_is_dirty(image) && !image->refused;
     if (wanted || save_is_running(&image->save))
@@ -816,12 +850,22 @@ void image_close(struct image *image)
     if (wanted && !save_is_running(&image->save))
         save_start(image, SAVE_ALL);
     else if (!save_is_running(&image->save) && (image->node->pending || image_is_dirty(image)))
-        save_give_up(image);
+        image_abandon(image);
 }
 
-void image_await(struct image *image, struct fs_op *op, op_step step, void (*cancel)(struct fs_op *op))
+static void await(struct image *image, struct fs_op *op, op_step step, void (*cancel)(struct fs_op *op))
 {
     op->step = step;
-    op_park(op, &image->save.awaiting, cancel);
     turns_hurry(image);
+    op_park(op, &image->save.awaiting, cancel);
 }
+
+void image_await(struct image *image, struct fs_op *op, op_step step) { await(image, op, step, save_cancel); }
+
+static void await_fail(struct fs_op *op)
+{
+    op_unpark(op);
+    op_answer_errno(op, EINTR);
+}
+
+void image_await_or_fail(struct image *image, struct fs_op *op, op_step step) { await(image, op, step, await_fail); }

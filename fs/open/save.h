@@ -23,8 +23,9 @@
  *                           conflict
  *   truncate and rewrite    replaces any version entirely: the last close wins
  *   appends                 are replayed on the latest version, so no line is lost
- *   in-place writes         are replayed if this mount created all intervening versions; otherwise
- *                           the save fails with ESTALE and the content is kept in .fs/conflicts/
+ *   in-place writes         are replayed if they were made under a lock, or if this mount created
+ *                           all intervening versions; otherwise the save fails with ESTALE and the
+ *                           content is kept in .fs/conflicts/
  *
  * A save follows renames of the file by this mount (moves.h). If the name comes from CREATE and is
  * not yet committed (node->pending), the same transaction creates it, under the rules in tree.h. If
@@ -91,7 +92,7 @@ struct save {
     struct list waiting;  /* ops: for this save */
     struct list queued;   /* ops: for the next one */
     struct list awaiting; /* ops: until the saves begun by RELEASE have ended */
-    bool awaited;         /* node->commits counts it */
+    bool awaited;         /* node->open->commits counts it */
 };
 
 struct image;
@@ -112,12 +113,12 @@ void image_save_name(struct image *image, struct fs_op *op, op_step step);
 /* The last handle that could write was closed: publishes what is left. Later LOOKUPs wait for
  * it. */
 void image_close(struct image *image);
-/* A pending name that is not to be saved any more: it goes, and the file lives on for its
- * handles. */
-void image_give_up_name(struct image *image);
-/* Parks op until the saves begun by image_close have ended. */
-void image_await(struct image *image, struct fs_op *op, op_step step,
-                 void (*cancel)(struct fs_op *op));
+/* Gives up what is staged; a failed save has kept it as a conflict. No save runs. */
+void image_abandon(struct image *image);
+/* Parks op until the running saves have ended. step gets OK, or CANCELED after an interrupt. */
+void image_await(struct image *image, struct fs_op *op, op_step step);
+/* The same, but an interrupt ends op with EINTR. */
+void image_await_or_fail(struct image *image, struct fs_op *op, op_step step);
 
 /* ---- for turns.c and save_content.c ---- */
 

@@ -44,19 +44,19 @@ static void take_room(struct image *image)
 
 void turns_take(struct image *image)
 {
-    if (image->node->saver) {
+    if (image->node->open->saver) {
         save_enter(&image->save, SAVE_QUEUED);
         list_push_back(&image->handles->turns.node, &image->save.turn);
         return;
     }
-    image->node->saver = image;
+    image->node->open->saver = image;
     take_room(image);
 }
 
 void turns_give(struct image *image)
 {
-    if (image->node->saver == image)
-        image->node->saver = NULL;
+    if (image->node->open->saver == image)
+        image->node->open->saver = NULL;
     image->handles->turns.bytes -= image->save.large_bytes;
     image->save.large_bytes = 0;
 }
@@ -64,7 +64,7 @@ void turns_give(struct image *image)
 /* Goes on with a save that has waited. */
 static void go_on(struct image *image)
 {
-    image->node->saver = image;
+    image->node->open->saver = image;
     if (image->removed)
         save_end(image, ERR_OK);
     else
@@ -75,7 +75,7 @@ static void next_of_node(struct turns *turns, const struct node *node)
 {
     LIST_FOR_EACH(link, &turns->node) {
         struct image *image = image_of(link);
-        if (image->node != node)
+        if (image->node->open != node->open)
             continue;
         list_remove(link);
         go_on(image);
@@ -101,7 +101,7 @@ static void next_large(struct turns *turns)
 
 void turns_next(struct handles *handles, struct node *node)
 {
-    if (!node->saver)
+    if (!node->open->saver)
         next_of_node(&handles->turns, node);
     next_large(&handles->turns);
 }
@@ -109,7 +109,7 @@ void turns_next(struct handles *handles, struct node *node)
 void turns_hurry(struct image *image)
 {
     struct save *save = &image->save;
-    if (save->state != SAVE_QUEUED || image->node->saver != image)
+    if (save->state != SAVE_QUEUED || image->node->open->saver != image)
         return;
     list_remove(&save->turn);
     list_push_back(&image->handles->turns.soon, &save->turn);

@@ -116,6 +116,15 @@ static void submit_job(struct fs_loop *loop, struct fs_job *of)
     member_work(job->mount->member, &job->job);
 }
 
+static void on_posted(void *context) { on_job_done(context); }
+
+static void post_job(struct fs_loop *loop, struct fs_job *of)
+{
+    struct mount_job *job = mem_xalloc(sizeof(*job));
+    *job = (struct mount_job){.mount = container_of(loop, struct mount, loop), .of = of};
+    member_post(job->mount->member, on_posted, &job->job);
+}
+
 static void say_of_fs(struct fs_loop *loop, enum log_level level, const char *line)
 {
     say(container_of(loop, struct mount, loop), level, line);
@@ -301,7 +310,7 @@ static enum err_code open_all(struct mount *mount, struct err *err)
         return code;
     mount->alarm.fire = on_alarm;
     mount->stop_alarm.fire = on_stop_alarm;
-    mount->loop = (struct fs_loop){.set_alarm = set_alarm, .submit = submit_job, .say = say_of_fs};
+    mount->loop = (struct fs_loop){.set_alarm = set_alarm, .submit = submit_job, .post = post_job, .say = say_of_fs};
     mount->options.fs.mountpoint = mount->mountpoint;
     mount->options.fs.data_path = mount->daemon.data->route;
     code = fs_open(&mount->fs, &mount->options.fs, member_kv(mount->member), &mount->loop, NULL, err);
@@ -316,6 +325,8 @@ static void close_all(struct mount *mount, enum err_code ended)
         member_alarm_stop(mount->member, &mount->alarm);
         member_alarm_stop(mount->member, &mount->stop_alarm);
     }
+    if (mount->fs)
+        fs_detach(mount->fs);
     if (mount->fs && fs_is_idle(mount->fs))     /* else the process takes it along */
         fs_close(mount->fs);
     mount->fs_has_ended = true;
@@ -371,7 +382,8 @@ static void mount_help(void)
            "  -f, --foreground   stay in the foreground, write messages to standard error\n"
            "  -o OPTION,...      prefix=KEY/ timeo=5s reads=strict|local locks=cluster|local ro\n"
            "                     uid=N gid=N fmask=022 dmask=022 max_file_size=1M allow_other\n"
-           "                     noallow_other noexec sync inotify=on|off data=DATA name=NAME\n"
+           "                     noallow_other noexec sync inotify=on|off fence=file|mount\n"
+           "                     data=DATA name=NAME\n"
            "                     listen=H:P advertise=H:P join=H:P learner listen_client=H:P\n"
            "                     cert=FILE key=FILE client_ca=FILE\n"
            "                     peer_cert=FILE peer_key=FILE peer_ca=FILE\n"

@@ -28,6 +28,7 @@ static const struct option options_table[] = {
     {"timeo", DURATION, AT(fs.timeo_ms), 0, NULL},
     {"reads", CHOICE, AT(fs.reads), 0, "strict|local"},
     {"locks", CHOICE, AT(fs.locks), 0, "cluster|local"},
+    {"fence", CHOICE, AT(fs.fence), 0, "file|mount"},
     {"uid", NUMBER, AT(fs.uid), 0, NULL},
     {"gid", NUMBER, AT(fs.gid), 0, NULL},
     {"fmask", OCTAL, AT(fs.fmask), 0, NULL},

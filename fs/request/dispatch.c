@@ -2,7 +2,9 @@
 #include <errno.h>
 
 #include "fs/kernel/notify.h"
+#include "fs/kernel/pager.h"
 #include "fs/lock/op_lock.h"
+#include "fs/open/coherence.h"
 #include "fs/request/requests.h"
 #include "fs/special/control.h"
 #include "fs/special/past_access.h"
@@ -85,9 +87,17 @@ static bool is_vain(const struct fs_op *op)
            fs_quorum_is_lost(fs) && is_changing(fs, op->request.pid);
 }
 
+static void on_prepared(struct fs_op *op, enum err_code code)
+{
+    if (code == ERR_OK)
+        op_table[op->request.kind](op);
+    else
+        op_answer_errno(op, op_errno(op, code, false, false));
+}
+
 void op_dispatch(struct fs_op *op)
 {
-    if (notify_take(op))
+    if (pager_take(op) || notify_take(op))
         return;
     if (is_vain(op))
         op_answer_errno(op, EROFS);
@@ -95,6 +105,6 @@ void op_dispatch(struct fs_op *op)
         control_function(op->request.kind)(op);
     else if (op->node->kind == NODE_PAST)
         past_access(op, op_table[op->request.kind]);
-    else
-        op_table[op->request.kind](op);
+    else if (!coherence_prepare(op, on_prepared))
+        on_prepared(op, ERR_OK);
 }

@@ -4,6 +4,7 @@
 
 #include "fs/kernel/invalidate.h"
 #include "fs/kernel/notify.h"
+#include "fs/kernel/pager.h"
 #include "fs/open/handle.h"
 #include "fs/open/rescue.h"
 #include "fs/lock/op_lock.h"
@@ -70,6 +71,7 @@ enum err_code fs_open(struct fs **ret, const struct fs_options *options, struct 
 enum err_code fs_attach(struct fs *fs, struct kernel *kernel, struct err *err)
 {
     fs->kernel = kernel;
+    pager_open(fs);
     enum err_code code = notify_open(fs, err);
     if (code == ERR_OK)
         invalidate_start(fs);
@@ -101,6 +103,11 @@ void fs_abandon(struct fs *fs)
     }
 }
 
+void fs_detach(struct fs *fs)
+{
+    pager_close(fs);
+}
+
 bool fs_is_idle(const struct fs *fs)
 {
     return list_is_empty(&fs->ops) && handles_are_idle(fs) && locks_are_idle(fs) &&
@@ -112,6 +119,7 @@ void fs_close(struct fs *fs)
     if (!fs)
         return;
     CHECK(list_is_empty(&fs->ops));
+    pager_close(fs);
     if (fs->notify)
         notify_close(fs);
     streams_close(fs);

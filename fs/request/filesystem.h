@@ -17,6 +17,8 @@ enum err_code fs_attach(struct fs *fs, struct kernel *kernel, struct err *err) M
 void fs_stop(struct fs *fs);
 /* The same without saving: the kv has ended, and every request to it has been answered. */
 void fs_abandon(struct fs *fs);
+/* Ends the threads that use the kernel and the loop, after the unmount. fs_close includes this. */
+void fs_detach(struct fs *fs);
 bool fs_is_idle(const struct fs *fs);
 void fs_close(struct fs *fs); /* NULL is fine */
 

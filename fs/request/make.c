@@ -62,6 +62,8 @@ static void make_again(struct fs_op *op, enum err_code code)
     make->meta.rdev = make->rdev;
     struct tree tree;
     tree_init(&tree, &op->task);
+    if (!op_fence(op, &tree, op->node, op->how, op->raw))
+        return;
     tree_parent_permits(&tree, op->node);
     compare_absent(op, &tree, make);
     if (make->type == META_DIRECTORY) {

@@ -61,6 +61,7 @@ void op_getattr(struct fs_op *op)
     case NODE_CONTROL_FILE: answer_virtual(op); break;
     case NODE_SNAPSHOTS: op_look(op, op->node->parent, true, getattr_on_parent); break;
     case NODE_LIVE:
+        handle_on_getattr(op);
         if (node_has_links(op->node) && node_is_open(op->node))
             handle_look(op, op->node, false, getattr_on_links);
         else
@@ -98,7 +99,7 @@ static void getattr_start(struct fs_op *op, enum err_code code)
 {
     (void)code;
     struct stat attr;
-    if (op->node->kind == NODE_LIVE && handle_attr_for(op->node, op->request.pid, &attr))
+    if (op->node->kind == NODE_LIVE && handle_attr_for(op, &attr))
         op_answer_attr(op, op->node, &attr);
     else if (handle_await_commits(op, op->node, getattr_start))
         return;
@@ -248,6 +249,8 @@ static void change_on_stat(struct fs_op *op, enum err_code code)
     }
     struct tree tree;
     tree_init(&tree, &op->task);
+    if (!is_root && !op_fence(op, &tree, op->node->parent, op->node->step, node_name(op->node)))
+        return;
     if (!is_root)
         tree_stands(&tree, key, file);
     tree_record_stands(&tree, key, file);

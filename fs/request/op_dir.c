@@ -176,7 +176,7 @@ static void emit_node(struct filling *filling, enum node_step how, struct bytes 
     struct node *parent = filling->dir->node;
     struct node *old = node_find(&op->task.fs->nodes, parent, parent->kind, how, raw, parent->revision);
     entry->attr = file->attr;
-    bool is_busy = old && (old->commits || old->pending || node_is_open(old));
+    bool is_busy = old && (old->open->commits || old->pending || node_is_open(old));
     if (!filling->plus || parent->kind == NODE_PAST || is_busy || file->meta.links)
         return;
     struct node *node = op_entry_node(op, parent, how, raw, file);
@@ -185,6 +185,7 @@ static void emit_node(struct filling *filling, enum node_step how, struct bytes 
         cache_told(node, file);
         node_identify(&op->task.fs->nodes, node);
         node_looked_up(node);
+        cache_report_size(op, node, &entry->attr);
         entry->node = node->id;
         entry->attr_timeout_ns = cache_attr_timeout(op->task.fs, node, filling->read);
         filling->nodes[filling->node_count++] = node;
@@ -525,6 +526,8 @@ static void rmdir_on_looked_up(struct fs_op *op, enum err_code code)
     } else if (op_name_key(op, &key) && permits_names(op, op->node, &op->task.file.attr)) {
         struct tree tree;
         tree_init(&tree, &op->task);
+        if (!op_fence(op, &tree, op->node, op->how, op->raw))
+            return;
         tree_stands_in(&tree, op->node, key, &op->task.file);
         tree_absent_value(&tree, key);
         tree_empty_below(&tree, key);

@@ -3,8 +3,12 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "fs/open/coherence.h"
 #include "fs/open/handles.h"
 #include "fs/lock/op_lock.h"
+#include "fs/open/inode.h"
+#include "fs/open/order.h"
+#include "fs/open/refusal.h"
 #include "fs/request/requests.h"
 #include "fs/staging/fetch.h"
 #include "fs/tree/cache.h"
@@ -14,21 +18,6 @@
 #define IS_SYNC(flags) (((flags) & O_DSYNC) != 0)     /* O_SYNC holds that bit too */
 
 /* ---- READ ---- */
-
-/* A page fault fills the node's pages, which all its handles share: it may not bring bytes of a version
- * that another handle does not have. (It has no lock owner; read(2) has.) */
-static bool would_mix(const struct fs_op *op, const struct image *image)
-{
-    if (op->request.has_lock_owner || op->node->kind != NODE_LIVE || image->was_changed)
-        return false;
-    LIST_FOR_EACH(link, &op->node->handles) {
-        const struct handle *other = container_of(link, struct handle, of_node);
-        if (other->readable && !other->image->was_changed &&
-            other->image->file.mod_revision != image->file.mod_revision)
-            return true;
-    }
-    return false;
-}
 
 static void read_on_fetched(struct fs_task *task, enum err_code code, struct bytes bytes)
 {
@@ -41,6 +30,8 @@ static void read_on_fetched(struct fs_task *task, enum err_code code, struct byt
 
 static void read_answer(struct fs_op *op, const struct rope *whole)
 {
+    if (inode_is_page_read(op) && op->node->kind == NODE_LIVE)
+        inode_on_page_read(op, op->keep.file.image, whole);
     struct handle *handle = handle_of(op);
     uint64_t offset = (uint64_t)op->request.offset;
     if (handle)
@@ -48,11 +39,13 @@ static void read_answer(struct fs_op *op, const struct rope *whole)
     fetch_range(&op->task, whole, offset, op->request.size, read_on_fetched);
 }
 
+static void read_start(struct fs_op *op, enum err_code code);
+
+/* The handle may have moved meanwhile, and the image may have been written to. */
 static void read_on_loaded(struct fs_op *op, enum err_code code)
 {
-    const struct image *image = op->keep.file.image;
     if (code == ERR_OK)
-        read_answer(op, &image->content->rope);
+        read_start(op, ERR_OK);
     else
         op_answer_errno(op, op_errno(op, code, false, false));
 }
@@ -61,13 +54,13 @@ static void read_start(struct fs_op *op, enum err_code code)
 {
     const struct handle *handle = handle_of(op);
     (void)code;
-    struct image *image = op->keep.file.image = handle->image;
-    if (would_mix(op, image))
+    struct image *image = op->keep.file.image = inode_is_page_read(op) ? inode_page_source(handle) : handle->image;
+    if (!image)
         op_answer_errno(op, EIO);
     else if (image->staging.begun)
         read_answer(op, staging_view(&image->staging));
     else if (!content_load(op, image, read_on_loaded))
-        read_on_loaded(op, ERR_OK);
+        read_answer(op, &image->content->rope);
 }
 
 void op_read(struct fs_op *op)
@@ -92,26 +85,6 @@ static void write_on_checked(struct fs_op *op, enum err_code code);
 static void write_start(struct fs_op *op, enum err_code code);
 static void write_on_saved(struct fs_op *op, enum err_code code);
 
-/* Programs notice errors of write(2), few those of close(2). So a refused WRITE ends the handle: later ones get the
- * same error, and a rewrite or new file is not published in part. An appender loses the refused line alone. */
-static void write_refuse(struct fs_op *op, int error)
-{
-    struct handle *handle = op->keep.file.handle;
-    struct image *image = handle->image;
-    if (!(op->request.flags & O_APPEND)) {
-        handle->refused = error;
-        if (image->is_apart || image->node->pending) {
-            if (error == EROFS)
-                conflict_keep_refused(image);
-            image_discard(image);
-            image->refused = true;
-            if (image->node->pending && !save_is_running(&image->save))
-                image_give_up_name(image);
-        }
-    }
-    op_answer_errno(op, error);
-}
-
 void op_write(struct fs_op *op)
 {
     struct handle *handle = handle_of(op);
@@ -119,11 +92,16 @@ void op_write(struct fs_op *op)
         op_answer_errno(op, EBADF);
         return;
     }
+    struct handle *writer = op->request.is_page ? inode_page_writer(handle) : handle;
+    op->keep.file.handle = handle = writer ? writer : handle;
     if (handle->refused) {
         op_answer_errno(op, handle->refused);
         return;
     }
-    op->keep.file.handle = handle;
+    if (!writer) {
+        refusal_answer(op, EIO);
+        return;
+    }
     if (fs_now_ms() - handle->checked_ms > CHECK_AGAIN_MS && !handle->image->removed) {
         op_keep_data(op);
         write_check(op);
@@ -157,12 +135,12 @@ static void write_on_checked(struct fs_op *op, enum err_code code)
 {
     struct handle *handle = op->keep.file.handle;
     if (code != ERR_OK && code != ERR_NOT_FOUND) {
-        write_refuse(op, code == ERR_CANCELED ? EINTR : EROFS);
+        refusal_answer(op, code == ERR_CANCELED ? EINTR : EROFS);
         return;
     }
     if (code == ERR_NOT_FOUND && handle->image->node->pending) {
         if (bytes_equal(task_looked_key(&op->task), key_to_check(handle->image)))
-            write_refuse(op, ENOENT);
+            refusal_answer(op, ENOENT);
         else                                    /* the folder was renamed while it was looked for */
             write_check(op);
         return;
@@ -208,19 +186,21 @@ static enum err_code write_stage(struct fs_op *op, struct handle *handle)
     if (request->offset < 0)
         return ERR_INVALID;
     uint64_t offset = write_offset(request, image);
-    if (offset + request->data.size > staging->size_max)
+    if (offset + request->data.size > staging->size_max && !request->is_page)
         return ERR_TOO_BIG;
     if (!image_has_room(image, offset + request->data.size, request->data.size))
         return ERR_NO_SPACE;                    /* few programs look at what close says */
-    enum err_code code = appends
-                             ? staging_append(staging, request->data)
-                             : staging_write(staging, (uint64_t)request->offset, request->data);
+    order_on_change(image, handle);
+    enum err_code code = request->is_page ? inode_stage_pages(op, image)
+                         : appends        ? staging_append(staging, request->data)
+                                          : staging_write(staging, offset, request->data);
     if (code != ERR_OK)
         return code;
     drop_set_ids(image, request->uid);
     drop_capabilities(op, image);
     handle->wrote = handle->changed = true;
     image->appends = appends;
+    inode_on_changed(image, op->node);
     image_on_written(image, offset, request->data.size);
     return ERR_OK;
 }
@@ -228,42 +208,58 @@ static enum err_code write_stage(struct fs_op *op, struct handle *handle)
 static void write_start(struct fs_op *op, enum err_code code)
 {
     struct handle *handle = op->keep.file.handle;
+    order_join_appender(handle);
     struct image *image = handle->image;
-    if (code == ERR_OK && image_begin(op, image, false, write_start, &code))
+    if (code == ERR_OK && (order_await_earlier(op, image, write_start) || image_begin(op, image, false, write_start, &code)))
         return;
     if (code == ERR_OK && image_prepare(op, image, write_offset(&op->request, image), write_start))
+        return;
+    if (code == ERR_OK && op->request.is_page && inode_prepare_pages(op, image, write_start))
         return;
     if (code == ERR_OK)
         code = write_stage(op, handle);
     if (code != ERR_OK) {
-        write_refuse(op, op_errno(op, code, true, false));
+        refusal_answer(op, op_errno(op, code, true, false));
         return;
     }
-    size_t size = op->request.data.size;
-    op->keep.file.size = size;
+    op->keep.file.size = op->request.data.size;
     if (IS_SYNC(op->request.flags | handle->flags)) {
         image->touched = image_now();
         image->refused = image->made_here = false;
         image_save(image, op, write_on_saved);
     } else {
         image_on_staged(image);
-        op_answer_count(op, size);
+        write_on_saved(op, ERR_OK);
     }
+}
+
+static void write_answer(struct fs_op *op, enum err_code code)
+{
+    if (code != ERR_OK) {
+        op_answer_errno(op, op_errno(op, code, true, false));
+        return;
+    }
+    if (!op->request.is_page)
+        inode_on_extended(op->node, (uint64_t)op->request.offset + op->keep.file.size);
+    op_answer_count(op, op->keep.file.size);
 }
 
 static void write_on_saved(struct fs_op *op, enum err_code code)
 {
-    if (code == ERR_OK)
-        op_answer_count(op, op->keep.file.size);
-    else
-        op_answer_errno(op, op_errno(op, code, true, false));
+    if (code != ERR_OK || !coherence_publish(op, op->keep.file.handle->image, write_answer))
+        write_answer(op, code);
 }
 
 /* ---- FLUSH, FSYNC, RELEASE ---- */
 
-static void on_saved(struct fs_op *op, enum err_code code)
+/* Returns the errno of a save through the handle of op, or else of earlier changes that were discarded. */
+static int save_error(struct fs_op *op, enum err_code code)
 {
-    op_answer_errno(op, op_errno(op, code, true, false));
+    struct handle *handle = handle_of(op);
+    int error = code == ERR_OK ? handle->unreported : op_errno(op, code, true, false);
+    if (error && process_has(op->task.fs->handles->processes, &handle->opener, op->request.pid))
+        handle->unreported = 0;
+    return error;
 }
 
 /* A close publishes changes of its own handle, not those that other programs are making in the same file. */
@@ -281,12 +277,25 @@ static bool publishes(struct handle *handle, pid_t pid)
         .is_saving = save_is_running(&image->save)});
 }
 
-static void flush_answer(struct fs_op *op) { op_answer_errno(op, op->keep.file.error); }
+static void flush_answer(struct fs_op *op)
+{
+    op_answer_errno(op, op->keep.file.error ? op->keep.file.error : locks_error(op));
+}
 
+static void flush_on_published(struct fs_op *op, enum err_code code)
+{
+    op->keep.file.error = save_error(op, code);
+    if (op->request.kind == KERNEL_FSYNC)
+        op_answer_errno(op, op->keep.file.error);
+    else
+        locks_on_close(op, flush_answer);
+}
+
+/* Also of FSYNC. */
 static void flush_on_saved(struct fs_op *op, enum err_code code)
 {
-    op->keep.file.error = op_errno(op, code, true, false);
-    locks_on_close(op, flush_answer);
+    if (code != ERR_OK || !coherence_publish(op, handle_of(op)->image, flush_on_published))
+        flush_on_published(op, code);
 }
 
 void op_flush(struct fs_op *op)
@@ -297,7 +306,7 @@ void op_flush(struct fs_op *op)
     else if (handle->writable && !handle->refused && publishes(handle, op->request.pid))
         image_save(handle->image, op, flush_on_saved);
     else
-        flush_on_saved(op, ERR_OK);
+        flush_on_published(op, ERR_OK);
 }
 
 void op_fsync(struct fs_op *op)
@@ -308,7 +317,7 @@ void op_fsync(struct fs_op *op)
     else if (handle->refused)
         op_answer_errno(op, handle->refused);
     else
-        image_save(handle->image, op, on_saved);
+        image_save(handle->image, op, flush_on_saved);
 }
 
 static void release_on_unlocked(struct fs_op *op)
@@ -358,6 +367,7 @@ static enum err_code fallocate_stage(struct fs_op *op, struct image *image)
         return ERR_TOO_BIG;
     if (!(mode & FALLOC_FL_KEEP_SIZE) && !image_has_room(image, end, length))
         return ERR_NO_SPACE;
+    order_on_change(image, op->keep.file.handle);
     if (mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE))
         staging_zero(staging, offset, length);
     if (!(mode & FALLOC_FL_KEEP_SIZE) && end > staging_view(staging)->size)
@@ -365,11 +375,19 @@ static enum err_code fallocate_stage(struct fs_op *op, struct image *image)
     return code;
 }
 
+static void fallocate_answer(struct fs_op *op, enum err_code code)
+{
+    if (code == ERR_OK && !(op->request.flags & FALLOC_FL_KEEP_SIZE))
+        inode_on_extended(op->node, (uint64_t)op->request.offset + (uint64_t)op->request.length);
+    op_answer_errno(op, op_errno(op, code, true, false));
+}
+
 static void fallocate_start(struct fs_op *op, enum err_code code)
 {
     struct handle *handle = op->keep.file.handle;
     struct image *image = handle->image;
-    if (code == ERR_OK && image_begin(op, image, false, fallocate_start, &code))
+    if (code == ERR_OK &&
+        (order_await_earlier(op, image, fallocate_start) || image_begin(op, image, false, fallocate_start, &code)))
         return;
     if (code == ERR_OK && image_prepare(op, image, (uint64_t)op->request.offset, fallocate_start))
         return;
@@ -378,9 +396,11 @@ static void fallocate_start(struct fs_op *op, enum err_code code)
     if (code == ERR_OK) {
         handle->wrote = handle->changed = true;
         image->appends = false;
+        inode_on_changed(image, op->node);
         image_on_staged(image);
     }
-    op_answer_errno(op, op_errno(op, code, true, false));
+    if (code != ERR_OK || !coherence_publish(op, image, fallocate_answer))
+        fallocate_answer(op, code);
 }
 
 /* ---- LSEEK: all of a file is data, and a hole follows it ---- */

@@ -62,6 +62,8 @@ static void unlink_on_looked_up(struct fs_op *op, enum err_code code)
         return;
     struct tree tree;
     tree_init(&tree, &op->task);
+    if (!op_fence(op, &tree, op->node, op->how, op->raw))
+        return;
     tree_stands_in(&tree, op->node, key, &op->task.file);
     if (op->task.file.has_key)
         tree_delete(&tree, key);
@@ -186,6 +188,8 @@ static void link_on_source(struct fs_op *op, enum err_code code)
     if (!op_new_name_key(op, &to) || !permits_names(op, op->new_parent, NULL))
         return;
     tree_init(&tree, &op->task);
+    if (!op_fence(op, &tree, op->new_parent, op->new_how, op->new_raw))
+        return;
     tree_stands(&tree, from, &op->task.file);
     tree_parent_permits(&tree, op->new_parent);
     if (op->new_how == STEP_COMPONENT)

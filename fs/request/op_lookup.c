@@ -1,6 +1,7 @@
 /* LOOKUP: a name becomes a node. In a live directory the names of .snapshot and, in the root, .fs
  * are looked at first; everything else is one lookup in the kv, behind a read barrier where the
  * mount's reads are strict. */
+#include "fs/open/inode.h"
 #include "fs/request/requests.h"
 #include "fs/tree/op.h"
 
@@ -72,14 +73,17 @@ static void lookup_absent(struct fs_op *op)
 #define RENAME_MAX_MS 60000         /* longer than any rename(2) is between its two LOOKUPs */
 
 /* rename(2) looks up both names, and does nothing, successfully, if they lead to one node. When another host has just
- * renamed the file from the first name to the second one, they would: so the second one gets a node of its own. */
+ * renamed the file from the first name to the second one, they would: so the second one gets a node of its own.
+ * So does an OPEN that was sent back from a node whose size and pages belong to a rewrite. */
 static struct node *keep_apart(struct fs_op *op, struct node *node)
 {
     struct fs *fs = op->task.fs;
     bool is_recent = node->moved_ms && fs_now_ms() - node->moved_ms < RENAME_MAX_MS;
-    if (!is_recent || node_has_links(node) || !handle_is_renaming(fs, op->request.pid))
+    bool is_taken = estale_is_walking(fs->handles, op->request.pid) && inode_is_taken(node, op->request.pid);
+    if (!is_taken && (!is_recent || node_has_links(node) || !handle_is_renaming(fs, op->request.pid)))
         return node;
     struct node *twin = node_twin(&fs->nodes, node);
+    node_share(&fs->nodes, twin, op->task.file.attr.st_ino, false);
     node_unref(&fs->nodes, node);
     return twin;
 }
@@ -117,6 +121,10 @@ static void lookup_on_linked(struct fs_op *op, enum err_code code)
 static void lookup_present(struct fs_op *op)
 {
     struct nodes *nodes = &op->task.fs->nodes;
+    /* Another host has made the file that is pending here. It is one file, so its handles go on there. */
+    if (S_ISREG(op->task.file.attr.st_mode) && !op->task.is_replay && op->task.tries++ == 0 &&
+        handle_commit_pending_name(op, op->node, op->how, op->raw, lookup_start))
+        return;
     bool is_linked = op->task.file.meta.links && op->node->kind == NODE_LIVE;
     struct node *node = is_linked ? node_of_file(nodes, op->task.file.attr.st_ino) : NULL;
     struct node *there = node ? node_find(nodes, op->node, NODE_LIVE, op->how, op->raw, 0) : NULL;

@@ -1,7 +1,9 @@
 /* OPEN and CREATE. */
 #include <errno.h>
 
+#include "fs/open/coherence.h"
 #include "fs/open/handles.h"
+#include "fs/open/inode.h"
 #include "fs/open/permits.h"
 #include "fs/request/make.h"
 #include "fs/request/requests.h"
@@ -17,10 +19,10 @@ static bool wants_writing(const struct fs_op *op)
 }
 
 /* Opens an image that the caller gives. NULL: there are too many handles. */
-static struct handle *open_image(const struct fs_op *op, struct image *given)
+static struct handle *open_image(const struct fs_op *op, struct node *node, struct image *given)
 {
     struct caller caller = caller_of(op);
-    struct handle *handle = handle_new(given, op->request.flags, &caller);
+    struct handle *handle = handle_new(node, given, op->request.flags, &caller);
     image_unref(given);
     return handle;
 }
@@ -29,12 +31,13 @@ static struct handle *open_image(const struct fs_op *op, struct image *given)
 static struct handle *open_found(struct fs_op *op, struct node *node, struct bytes key)
 {
     return open_image(
-        op, image_share(op->task.fs->handles, node, &op->task.file, key, op->task.kv.revision));
+        op, node,
+        image_share(op->task.fs->handles, node, &op->task.file, key, op->task.kv.revision));
 }
 
 static struct kernel_open open_of(const struct handle *handle)
 {
-    bool is_past = handle->image->node->kind == NODE_PAST;
+    bool is_past = handle->node->kind == NODE_PAST;
     return (struct kernel_open){.handle = handle->id, .direct_io = !is_past, .keep_cache = is_past};
 }
 
@@ -53,7 +56,11 @@ static void open_on_stat(struct fs_op *op, enum err_code code);
 
 void op_open(struct fs_op *op)
 {
-    if (!wants_writing(op) || op_may_change(op, op->node))
+    struct fs *fs = op->task.fs;
+    if (wants_writing(op) &&
+        fs->is_orphan(fs, op->request.pid, op->node->parent, node_name(op->node)))
+        op_answer_errno(op, ESTALE);
+    else if (!wants_writing(op) || op_may_change(op, op->node))
         open_start(op, ERR_OK);
 }
 
@@ -73,19 +80,23 @@ static void open_answer(struct fs_op *op, struct handle *handle)
         return;
     }
     estale_forget(op->task.fs->handles, op->request.pid);
+    if (handle->writable) /* see find_fresh in handle_attr.c */
+        cache_forget_attr(op->task.fs, op->node);
     struct kernel_open open = open_of(handle);
     if (!op_answer_open(op, &open))
         give_up(handle);
 }
 
 /* A file that was replaced between the walk to it and this OPEN, and again between the second walk
- * and the second OPEN: the thread reads what stood there when it looked, as it would have had it
- * been a moment earlier. */
+ * and the second OPEN: the thread opens what stood there when it looked, as it would have had it
+ * been a moment earlier. What it writes becomes a conflict. */
 static void open_replaced(struct fs_op *op)
 {
     struct node *node = op->node;
-    if (wants_writing(op) || !node->told.known || !S_ISREG(node->told.attr.st_mode) ||
-        estale_may_answer(op->task.fs->handles, op->request.pid)) {
+    bool is_first = estale_may_answer(op->task.fs->handles, op->request.pid);
+    bool has_walked = estale_walked_since(op->task.fs->handles, op->request.pid, node);
+    if ((wants_writing(op) && !has_walked) || !node->told.known ||
+        !S_ISREG(node->told.attr.st_mode) || is_first) {
         op_answer_errno(op, ESTALE);
         return;
     }
@@ -93,10 +104,11 @@ static void open_replaced(struct fs_op *op)
                            .has_key = true,
                            .create_revision = node->told.create_revision,
                            .mod_revision = node->told.mod_revision};
+    file.attr.st_nlink = 0;
     struct image *image =
         image_new(op->task.fs->handles, node, &file, task_key(&op->task, node), file.mod_revision);
-    image->removed = true;
-    open_answer(op, open_image(op, image));
+    image->removed = !wants_writing(op);
+    open_answer(op, open_image(op, node, image));
 }
 
 /* The image that was opened last at node. */
@@ -104,7 +116,7 @@ static struct image *last_image(const struct node *node)
 {
     if (!list_is_empty(&node->handles))
         return container_of(node->handles.previous, struct handle, of_node)->image;
-    return container_of(node->images.previous, struct image, of_node);
+    return container_of(node->open->images.previous, struct image, of_file);
 }
 
 /* The kernel names a file that is gone (/proc/self/fd/N of an unlinked one): whoever has it open
@@ -116,15 +128,16 @@ static void open_removed(struct fs_op *op)
         open_replaced(op);
         return;
     }
-    open_answer(op, open_image(op, image_ref(last_image(node))));
+    open_answer(op, open_image(op, node, image_ref(last_image(node))));
 }
 
 /* A file that has no saved version yet: all programs of this host see what its maker writes. */
 static void open_pending(struct fs_op *op)
 {
     struct node *node = op->node;
-    open_answer(op,
-                open_image(op, image_ref(container_of(node->images.next, struct image, of_node))));
+    open_answer(
+        op, open_image(op, node,
+                       image_ref(container_of(node->open->images.next, struct image, of_file))));
 }
 
 static void open_start(struct fs_op *op, enum err_code code)
@@ -162,17 +175,43 @@ static bool open_sends_back(struct fs_op *op, enum err_code code)
     struct node *node = op->node;
     struct fs *fs = op->task.fs;
     bool differs = code == ERR_NOT_FOUND;
-    bool is_shared = code == ERR_OK && node->shared &&
-                     node->shared->file.mod_revision == op->task.file.mod_revision;
+    bool is_shared = code == ERR_OK && node->open->shared &&
+                     node->open->shared->file.mod_revision == op->task.file.mod_revision;
     if (is_shared) /* its size changes with each write */
         node->told.attr.st_size = op->task.file.attr.st_size;
     if (code == ERR_OK)
         differs = cache_differs(node, &op->task.file) ||
                   (node->pinned_revision && node->pinned_revision != op->task.file.mod_revision);
+    differs = differs || (!op->task.is_replay && inode_is_taken(node, op->request.pid));
     if (!differs || node->kind != NODE_LIVE)
         return false;
     cache_forget_attr(fs, node);
     return estale_may_answer(fs->handles, op->request.pid);
+}
+
+static void open_on_updated(struct fs_op *op, enum err_code code)
+{
+    struct handle *handle = op->keep.file.handle;
+    if (code == ERR_OK) {
+        open_answer(op, handle);
+        return;
+    }
+    handle_close(handle);
+    open_fail(op, code);
+}
+
+/* A program that has the file locked gets what its other descriptors show. */
+static void open_permitted(struct fs_op *op)
+{
+    struct image *coherent = coherence_image_for(op);
+    struct handle *handle = coherent ? open_image(op, op->node, image_ref(coherent))
+                                     : open_found(op, op->node, task_key(&op->task, op->node));
+    op->keep.file.handle = handle;
+    if (handle)
+        handle->is_joined = coherent != NULL;
+    bool is_coherent = handle && handle->image == op->node->open->coherent && !op->task.is_replay;
+    if (!is_coherent || !coherence_update(op, open_on_updated))
+        open_answer(op, handle);
 }
 
 static void open_on_stat(struct fs_op *op, enum err_code code)
@@ -188,6 +227,8 @@ static void open_on_stat(struct fs_op *op, enum err_code code)
         open_start(op, ERR_OK);
         return;
     }
+    if (code == ERR_OK && coherence_before_open(op, open_start))
+        return;
     if (open_sends_back(op, code)) {
         op_answer_errno(op, ESTALE);
         return;
@@ -206,7 +247,7 @@ static void open_on_stat(struct fs_op *op, enum err_code code)
     struct fs_file shown = op->task.file;
     image_overlay(op->task.fs, op->node, &shown);
     if (permits_open(op, op->node, &shown))
-        open_answer(op, open_found(op, op->node, task_key(&op->task, op->node)));
+        open_permitted(op);
 }
 
 /* ---- CREATE ---- */
@@ -231,7 +272,7 @@ static void create_answer(struct fs_op *op, struct handle *handle)
         op_answer_errno(op, ENFILE);
         return;
     }
-    struct node *node = handle->image->node;
+    struct node *node = handle->node;
     struct kernel_open open = open_of(handle);
     struct fs_file file = op->task.file;
     if (!op_answer_create(op, node, &file, &open))
@@ -242,7 +283,8 @@ void op_created(struct fs_op *op, struct node *node, struct bytes key)
 {
     struct handle *handle = open_found(op, node, key);
     if (handle)
-        handle->image->made_here = handle->image->is_new = true;
+        handle->is_creator = handle->image->made_here = handle->image->is_new =
+            handle->image->is_provisional = true;
     create_answer(op, handle);
 }
 
@@ -283,7 +325,7 @@ static void create_pending(struct fs_op *op)
 {
     struct fs *fs = op->task.fs;
     struct bytes key;
-    if (!op_name_key(op, &key))
+    if (!op_name_key(op, &key) || !op_fence(op, NULL, op->node, op->how, op->raw))
         return;
     if (!fs_has_room(fs, key, 0, true)) {
         op_answer_errno(op, ENOSPC);
@@ -293,12 +335,14 @@ static void create_pending(struct fs_op *op)
     struct node *node = node_new(&fs->nodes, op->node, NODE_LIVE, op->how, op->raw, 0);
     node->pending = true;
     struct image *image = image_share(fs->handles, node, &op->task.file, key, 0);
-    image->is_new = true;
+    image->is_new = image->is_provisional = true;
     op->node->name_made = image_now();
     image->maker = caller_of(op);
-    struct handle *handle = handle_new(image, op->request.flags, &image->maker);
+    struct handle *handle = handle_new(node, image, op->request.flags, &image->maker);
     if (handle) {
+        handle->is_creator = true;
         create_empty(image, op->request.flags & O_TRUNC);
+        image->yields = op->request.flags & O_TRUNC; /* there was nothing to truncate */
     } else {
         node->pending = false;
         node_remove(&fs->nodes, node);

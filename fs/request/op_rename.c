@@ -205,8 +205,14 @@ static void rename_commit(struct fs_op *op)
     /* The keys each time: another host may have renamed the folders since the last one. */
     if (!op_name_key(op, &rename->from) || !op_new_name_key(op, &rename->to) || !rename_is_permitted(op))
         return;
+    if (bytes_equal(rename->from, rename->to)) {        /* the kernel has found two nodes for the name */
+        op_answer_errno(op, rename->no_replace ? EEXIST : 0);
+        return;
+    }
     struct tree tree;
     tree_init(&tree, &op->task);
+    if (!op_fence(op, &tree, op->node, op->how, op->raw) || !op_fence(op, &tree, op->new_parent, op->new_how, op->new_raw))
+        return;
     compare_permissions(op, &tree, rename);
     tree_parent_permits(&tree, op->new_parent);
     compare_target(op, &tree, rename);

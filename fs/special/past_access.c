@@ -43,7 +43,7 @@ static bool is_asked_about(const struct fs_op *op)
         return (op->request.flags & O_ACCMODE) == O_RDONLY;
     /* else an fstat */
     case KERNEL_GETATTR:
-        return !handle_attr_for(op->node, op->request.pid, &attr);
+        return !handle_attr_for(op, &attr);
     default:
         return false;
     }

@@ -248,6 +248,18 @@ bool rope_has_at(const struct rope *rope, uint64_t offset, const struct rope *pa
     return true;
 }
 
+uint64_t rope_equal_until(const struct rope *left, const struct rope *right, uint64_t start)
+{
+    while (start < left->size && start < right->size) {
+        struct extent wanted = rope_part(left, start, UINT64_MAX),
+                      found = rope_part(right, start, wanted.size);
+        if (!begin_alike(&wanted, &found, found.size))
+            break;
+        start += found.size;
+    }
+    return start;
+}
+
 bool rope_is_same(const struct rope *left, const struct rope *right)
 {
     bool is_same = left->count == right->count;

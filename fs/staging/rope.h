@@ -72,6 +72,9 @@ void rope_flatten(const struct rope *rope, struct buf *ret);
 /* Returns true if rope is known to have all of part at offset: by the same pieces, or by equal
  * bytes that are here. */
 bool rope_has_at(const struct rope *rope, uint64_t offset, const struct rope *part);
+/* Returns the first offset from start on at which two ropes are not known to be equal, or the
+ * size of the shorter one. */
+uint64_t rope_equal_until(const struct rope *left, const struct rope *right, uint64_t start);
 /* Returns true if two ropes have the same parts of the same pieces. */
 bool rope_is_same(const struct rope *left, const struct rope *right);
 /* Finds the first crowded window among those that have the offsets first to last. ret's start and

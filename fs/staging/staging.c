@@ -14,7 +14,7 @@ static void list_clear_ops(struct staging_list *list)
 {
     for (size_t i = 0; i < list->count; i++)
         rope_release(&list->ops[i].copy);
-    list->count = list->copied = 0;
+    list->count = list->copied = list->checked = 0;
 }
 
 static void list_release(struct staging_list *list)
@@ -82,30 +82,30 @@ static bool merge(struct staging_list *list, const struct staging_op *op)
     return true;
 }
 
-static void list_record(struct staging_list *list, struct staging_op *taken)
+static void list_record(struct staging_list *list, struct staging_op *taken, uint64_t copies_max)
 {
     list->kind = kind_after(list->kind, taken->verb, taken->offset);
     if (is_whole(list->kind))
         rope_release(&taken->copy);
     else if (!merge(list, taken))
         list_add(list, taken);
-    if (list->count > STAGING_OPS_MAX || list->copied > STAGING_COPIES_MAX)
+    if (list->count > STAGING_OPS_MAX || list->copied > copies_max)
         list->kind = STAGING_FIXED;
     if (is_whole(list->kind))
         list_clear_ops(list);
 }
 
 /* Keeps what was appended, before other operations than appends change the view. */
-static void list_copy_appended(struct staging_list *list, const struct rope *view)
+static void list_copy_appended(struct staging_list *list, const struct rope *view, uint64_t copies_max)
 {
-    for (size_t i = 0; i < list->count && list->copied <= STAGING_COPIES_MAX; i++) {
-        struct staging_op *op = &list->ops[i];
+    for (; list->checked < list->count && list->copied <= copies_max; list->checked++) {
+        struct staging_op *op = &list->ops[list->checked];
         if (op->verb != STAGING_ADD || op->copy.size)
             continue;
         rope_copy(&op->copy, 0, view, op->offset, op->size);
         list->copied += op->size;
     }
-    if (list->copied > STAGING_COPIES_MAX) {
+    if (list->copied > copies_max) {
         list_clear_ops(list);
         list->kind = STAGING_FIXED;
     }
@@ -136,6 +136,7 @@ void staging_init(struct staging *staging, uint64_t size_max)
 {
     memset(staging, 0, sizeof(*staging));
     staging->size_max = size_max;
+    staging->copies_max = STAGING_COPIES_MAX;
 }
 
 void staging_release(struct staging *staging)
@@ -200,7 +201,8 @@ enum err_code staging_begin(struct staging *staging, struct share *share, const 
 static void record(struct staging *staging, enum staging_verb verb, uint64_t offset, uint64_t size)
 {
     staging->live.attributes.has_mtime = false;
-    list_record(&staging->live, &(struct staging_op){.verb = verb, .offset = offset, .size = size});
+    list_record(&staging->live, &(struct staging_op){.verb = verb, .offset = offset, .size = size},
+                staging->copies_max);
 }
 
 enum err_code staging_truncate(struct staging *staging, uint64_t size)
@@ -209,27 +211,36 @@ enum err_code staging_truncate(struct staging *staging, uint64_t size)
     if (size > staging->size_max)
         return ERR_TOO_BIG;
     if (size > 0)
-        list_copy_appended(&staging->live, &staging->view);
+        list_copy_appended(&staging->live, &staging->view, staging->copies_max);
     rope_resize(&staging->view, size);
     record(staging, STAGING_TRUNCATE, size, 0);
     staging->wrote = staging->wrote && size > 0;    /* else nothing that was written is left */
     return ERR_OK;
 }
 
-enum err_code staging_write(struct staging *staging, uint64_t offset, struct bytes data)
+enum err_code staging_write_unlisted(struct staging *staging, uint64_t offset, struct bytes data)
 {
     CHECK(staging->begun);
     if (!fits(staging->size_max, offset, data.size))
         return ERR_TOO_BIG;
     if (data.size == 0)
         return ERR_OK;
-    list_copy_appended(&staging->live, &staging->view);
-    enum err_code code = rope_write(&staging->view, staging->share, offset, data);
-    if (code != ERR_OK)
-        return code;
-    record(staging, STAGING_WRITE, offset, data.size);
+    list_copy_appended(&staging->live, &staging->view, staging->copies_max);
+    return rope_write(&staging->view, staging->share, offset, data);
+}
+
+void staging_list_write(struct staging *staging, uint64_t offset, uint64_t size)
+{
+    record(staging, STAGING_WRITE, offset, size);
     staging->wrote = true;
-    return ERR_OK;
+}
+
+enum err_code staging_write(struct staging *staging, uint64_t offset, struct bytes data)
+{
+    enum err_code code = staging_write_unlisted(staging, offset, data);
+    if (code == ERR_OK && data.size)
+        staging_list_write(staging, offset, data.size);
+    return code;
 }
 
 enum err_code staging_append(struct staging *staging, struct bytes data)
@@ -255,10 +266,9 @@ void staging_zero(struct staging *staging, uint64_t offset, uint64_t size)
         return;
     if (size > staging->view.size - offset)
         size = staging->view.size - offset;
-    list_copy_appended(&staging->live, &staging->view);
+    list_copy_appended(&staging->live, &staging->view, staging->copies_max);
     rope_set(&staging->view, (struct extent){.start = offset, .size = size});
-    record(staging, STAGING_WRITE, offset, size);
-    staging->wrote = true;
+    staging_list_write(staging, offset, size);
 }
 
 /* ---- reading ---- */
@@ -371,14 +381,14 @@ void staging_thaw(struct staging *staging)
     staging->live = staging->frozen;
     memset(&staging->frozen, 0, sizeof(staging->frozen));
     if (since.kind != STAGING_NONE && since.kind != STAGING_APPEND)
-        list_copy_appended(&staging->live, &staging->frozen_view);
+        list_copy_appended(&staging->live, &staging->frozen_view, staging->copies_max);
     unfreeze(staging);
     if (is_whole(since.kind)) {
         list_clear_ops(&staging->live);
         staging->live.kind = since.kind;
     }
     for (size_t i = 0; i < since.count; i++)
-        list_record(&staging->live, &since.ops[i]);
+        list_record(&staging->live, &since.ops[i], staging->copies_max);
     since.count = 0;                    /* taken */
     if (since.kind != STAGING_NONE)
         staging->live.attributes.has_mtime = false;

@@ -23,7 +23,7 @@
  * Invariants
  *   T1  view = frozen list, then live list, replayed on the base, unless it is adrift.
  *   T2  size <= size_max, checked before anything is allocated.
- *   T3  at most STAGING_OPS_MAX operations and STAGING_COPIES_MAX copied bytes are listed; a list that would
+ *   T3  at most STAGING_OPS_MAX operations and copies_max copied bytes are listed; a list that would
  *       grow beyond is FIXED: its view alone is kept and it can be saved over its own base only.
  *   T4  holes are zeros.
  */
@@ -33,7 +33,7 @@
 #include "fs/staging/rope.h"
 #include "proto/meta.h"
 
-#define STAGING_OPS_MAX 4096                /* random writes; each costs a replay step at saving */
+#define STAGING_OPS_MAX 65536               /* random writes; each costs a replay step at saving */
 #define STAGING_COPIES_MAX (64 * KIB)       /* appends are saved when there are so many */
 
 /* What a list may be replayed on, weakest demand first. */
@@ -75,11 +75,13 @@ struct staging_list {
     enum staging_kind kind;
     struct staging_op *ops;
     size_t count, capacity, copied;
+    size_t checked;             /* so many of the operations need no copy any more */
     struct staged_attributes attributes;
 };
 
 struct staging {
     uint64_t size_max;
+    uint64_t copies_max;        /* STAGING_COPIES_MAX, unless its owner sets more */
     bool begun;                 /* the view exists */
     bool is_frozen;
     bool wrote;                 /* the live list holds more than truncates */
@@ -106,6 +108,9 @@ void staging_begin_empty(struct staging *staging, struct share *share);
  * disk has failed; what stood where the data goes is undefined. */
 enum err_code staging_truncate(struct staging *staging, uint64_t size) MUST_USE;
 enum err_code staging_write(struct staging *staging, uint64_t offset, struct bytes data) MUST_USE;
+/* staging_write in two steps, for data of which only parts are changes: those are listed next. */
+enum err_code staging_write_unlisted(struct staging *staging, uint64_t offset, struct bytes data) MUST_USE;
+void staging_list_write(struct staging *staging, uint64_t offset, uint64_t size);
 enum err_code staging_append(struct staging *staging, struct bytes data) MUST_USE;
 /* Zeros over [offset, offset + size), as far as the file reaches. */
 void staging_zero(struct staging *staging, uint64_t offset, uint64_t size);

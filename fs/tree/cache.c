@@ -1,6 +1,7 @@
 #include "fs/tree/cache.h"
 
 #include "fs/tree/acl.h"
+#include "fs/tree/op.h"
 #include "fs/tree/xattr.h"
 
 #define ALONE_TIMEOUT_NS (KV_ALONE_MS * NS_PER_MS)
@@ -64,7 +65,7 @@ int64_t cache_attr_timeout(struct fs *fs, const struct node *node, kv_rev read)
         return NS_PER_S;
     if (node->kind == NODE_CONTROL_FILE)
         return GLANCE_TIMEOUT_NS;
-    if (node_is_open(node) || node->commits || node_has_links(node) || is_passed(fs, read))
+    if (node_is_open(node) || node->open->commits || node_has_links(node) || is_passed(fs, read))
         return 0; /* who asks decides what is shown */
     int64_t timeout = live_timeout(fs);
     return timeout ? timeout : GLANCE_TIMEOUT_NS;
@@ -110,6 +111,19 @@ void cache_told(struct node *node, const struct fs_file *file)
     node->told.directory_mod_revision = file->directory_mod_revision;
 }
 
+void cache_report_size(struct fs_op *op, struct node *node, struct stat *attr)
+{
+    if (node->kind != NODE_LIVE || op->task.fs->protect_size(op, node, attr))
+        return;
+    enum kernel_kind kind = op->request.kind;
+    bool is_first = (kind == KERNEL_LOOKUP || kind == KERNEL_CREATE) && node->lookups == 1;
+    if (is_first || kind == KERNEL_SETATTR)
+        node->inode.is_size_certain = true;
+    else if (node->inode.size != (uint64_t)attr->st_size)
+        node->inode.is_size_certain = false;
+    node->inode.size = (uint64_t)attr->st_size;
+}
+
 bool cache_differs(const struct node *node, const struct fs_file *file)
 {
     const struct stat *told = &node->told.attr, *now = &file->attr;
@@ -119,7 +133,8 @@ bool cache_differs(const struct node *node, const struct fs_file *file)
 
 bool cache_is_unchecked(const struct node *node, const struct stat *attr, struct bytes acl)
 {
-    return !node->told.known || access_differs(&node->told.attr, attr) ||
+    return !node->told.known || node->inode.has_discarded ||
+           access_differs(&node->told.attr, attr) ||
            !bytes_equal(blob_bytes(node->told.acl), acl) ||
            (node->told.changed_ms && fs_now_ms() - node->told.changed_ms < BELIEF_MAX_MS);
 }

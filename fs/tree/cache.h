@@ -15,6 +15,8 @@ bool cache_may_believe_names(const struct fs *fs);
 
 /* Remembers that the kernel is being told this of node. */
 void cache_told(struct node *node, const struct fs_file *file);
+/* Prepares attr for a response to op, and notes the size that the kernel's inode then has. */
+void cache_report_size(struct fs_op *op, struct node *node, struct stat *attr);
 /* Whether size, mode or owner of what is served now differ from what the kernel was told. */
 bool cache_differs(const struct node *node, const struct fs_file *file);
 /* Whether the kernel may have checked a request at node by another owner, group, mode or ACL than these: they differ

@@ -23,6 +23,7 @@
 
 enum fs_reads { FS_READS_STRICT, FS_READS_LOCAL };
 enum fs_locks { FS_LOCKS_CLUSTER, FS_LOCKS_LOCAL };
+enum fs_fence { FS_FENCE_FILE, FS_FENCE_MOUNT };
 
 /* Mount options. Borrowed text lives as long as the filesystem. */
 struct fs_options {
@@ -31,6 +32,7 @@ struct fs_options {
     int64_t timeo_ms;                   /* how long a quorum is waited for */
     enum fs_reads reads;
     enum fs_locks locks;
+    enum fs_fence fence;                /* what a lost lock protects (fs/lock/fence.h) */
     bool read_only;
     bool inotify;                       /* replay remote changes for local watchers */
     uid_t uid;                          /* of files without a record */
@@ -53,6 +55,8 @@ struct fs_loop {
     void (*set_alarm)(struct fs_loop *loop, int64_t delay_ms);
     /* Run the job soon. Needed with options.data_path alone. */
     void (*submit)(struct fs_loop *loop, struct fs_job *job);
+    /* Call job->done on the loop soon. Any thread. NULL: there are no threads, and no pages in the kernel. */
+    void (*post)(struct fs_loop *loop, struct fs_job *job);
     /* A line for the operator; NULL: nobody reads it. */
     void (*say)(struct fs_loop *loop, enum log_level level, const char *line);
 };
@@ -68,6 +72,8 @@ struct fs_op;
 struct fs_locks_table;
 struct notify;
 struct handles;
+struct pager;
+struct tree;
 
 struct fs {
     struct fs_options options;
@@ -93,8 +99,18 @@ struct fs {
     void (*relinked)(struct node *node, struct bytes key, const struct fs_file *file, kv_rev read);
     /* Another mount has changed this key below KV_LOCK_PREFIX; empty: any. fs/lock, as is the next. */
     void (*lock_changed)(struct fs *fs, struct bytes key);
-    /* Finds the key that has to exist for a save at node; empty: none. Returns false if locks on the file are lost. */
-    bool (*fence)(struct fs *fs, const struct node *node, struct arena *arena, struct bytes *ret_key);
+    /* Makes tree, which changes name in folder, depend on the locks that protect it. node is its file. node and tree may
+     * be NULL. Returns false if such a lock is lost. fs/lock/fence.c, as are the next two. */
+    bool (*fence)(struct fs *fs, struct tree *tree, const struct node *node, const struct node *folder, struct bytes name);
+    /* Returns true if name in folder is the companion of a file that thread may have locked on an earlier mount. */
+    bool (*is_orphan)(struct fs *fs, pid_t thread, const struct node *folder, struct bytes name);
+    /* Returns false if another host may be changing these bytes of a file under a lock of its own. */
+    bool (*owns_range)(struct fs *fs, const struct node *node, uint64_t start, uint64_t size);
+    /* Gives the attributes of the image that owns the kernel's inode of node. False: none does. fs/open/inode.c, as is
+     * the next. */
+    bool (*inode_attr)(const struct node *node, struct stat *ret);
+    /* Keeps a response with attr from changing the size of that inode. Returns true if the kernel will discard it. */
+    bool (*protect_size)(struct fs_op *op, struct node *node, struct stat *attr);
     struct list streams;                /* stream.c: open .fs/watch */
     struct list texts;                  /* control.c: other open control files */
     struct buf control_texts[FS_CONTROL_TEXTS]; /* as they were when the kernel was told their size */
@@ -119,6 +135,7 @@ struct fs {
     struct handles *handles;            /* handle.c: every open file, and what hangs on them */
     struct fs_locks_table *locks;       /* fs/lock */
     struct notify *notify;              /* notify.c */
+    struct pager *pager;                /* pager.c; may be NULL */
 };
 
 /* ---- what the loop and the kernel door call ---- */

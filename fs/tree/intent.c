@@ -87,6 +87,18 @@ bool intent_is_change(pid_t thread)
     return intent_in_syscall(text);
 }
 
+bool intent_is_open(pid_t thread)
+{
+    char text[256], *end;
+    read_syscall(thread, text, sizeof(text));
+    long number = strtol(text, &end, 10);
+#ifdef SYS_open
+    if (end != text && (number == SYS_open || number == SYS_creat))
+        return true;
+#endif
+    return end != text && number == SYS_openat;
+}
+
 bool intent_is_rename(pid_t thread)
 {
     char text[256];

@@ -15,6 +15,9 @@
  * to trace it. */
 bool intent_is_change(pid_t thread);
 
+/* Returns true if thread is in an open(2). */
+bool intent_is_open(pid_t thread);
+
 /* Returns true if thread is in a rename(2). */
 bool intent_is_rename(pid_t thread);
 

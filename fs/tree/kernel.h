@@ -111,6 +111,7 @@ struct kernel_answer {
 enum kernel_note_kind {
     KERNEL_NOTE_ENTRY,              /* forget the name below node; may block */
     KERNEL_NOTE_ATTR,               /* forget node's attributes, never its data; does not block */
+    KERNEL_NOTE_PAGES,              /* write back and drop node's pages; may block */
     KERNEL_NOTE_DELETE              /* the name is gone: as ENTRY, and watchers of child hear it */
 };
 

@@ -128,10 +128,86 @@ void node_identify(struct nodes *nodes, struct node *node)
     hash_table_insert(&nodes->files, &node->by_file, hash_u64(ino));
 }
 
+/* ---- open files ---- */
+
+static void open_file_init(struct open_file *open)
+{
+    list_init(&open->nodes);
+    list_init(&open->images);
+}
+
+static struct open_file *open_file_find(struct nodes *nodes, uint64_t ino)
+{
+    HASH_TABLE_FOR_HASH(link, &nodes->open_files, hash_u64(ino))
+        if (container_of(link, struct open_file, by_ino)->ino == ino)
+            return container_of(link, struct open_file, by_ino);
+    return NULL;
+}
+
+static void open_file_set_ino(struct nodes *nodes, struct open_file *open, uint64_t ino)
+{
+    if (open->ino)
+        hash_table_remove(&nodes->open_files, &open->by_ino);
+    open->ino = ino;
+    if (ino)
+        hash_table_insert(&nodes->open_files, &open->by_ino, hash_u64(ino));
+}
+
+static void open_file_leave(struct nodes *nodes, struct node *node)
+{
+    struct open_file *open = node->open;
+    node->open = &nodes->closed;
+    list_remove(&node->of_open);
+    if (open == &nodes->closed || !list_is_empty(&open->nodes))
+        return;
+    open_file_set_ino(nodes, open, 0);
+    free(open);
+}
+
+/* A new file has turned out to be one that another host has made, and that is open here too. */
+static void open_file_merge(struct nodes *nodes, struct open_file *from, struct open_file *to)
+{
+    LIST_FOR_EACH(link, &from->nodes)
+        container_of(link, struct node, of_open)->open = to;
+    list_splice_back(&to->nodes, &from->nodes);
+    list_splice_back(&to->images, &from->images);
+    to->commits += from->commits;
+    to->saver = to->saver ? to->saver : from->saver;
+    to->locked = to->locked ? to->locked : from->locked;
+    to->shared = to->shared ? to->shared : from->shared;
+    open_file_set_ino(nodes, from, 0);
+    free(from);
+}
+
+void node_share(struct nodes *nodes, struct node *node, uint64_t ino, bool is_opening)
+{
+    ino = node->kind == NODE_LIVE ? ino : 0;
+    if (node->open != &nodes->closed && node->open->ino == ino)
+        return;
+    struct open_file *open = ino ? open_file_find(nodes, ino) : NULL;
+    if (node->open != &nodes->closed) {
+        if (open)
+            open_file_merge(nodes, node->open, open);
+        else
+            open_file_set_ino(nodes, node->open, ino);
+        return;
+    }
+    if (!open && is_opening) {
+        open = mem_xzalloc(sizeof(*open));
+        open_file_init(open);
+        open_file_set_ino(nodes, open, ino);
+    }
+    if (open) {
+        node->open = open;
+        list_push_back(&open->nodes, &node->of_open);
+    }
+}
+
 /* ---- life ---- */
 
-static void node_free(struct node *node)
+static void node_free(struct nodes *nodes, struct node *node)
 {
+    open_file_leave(nodes, node);
     blob_unref(node->told.acl);
     blob_unref(node->told.default_acl);
     free(node->name);
@@ -146,7 +222,8 @@ static struct node *node_make(struct nodes *nodes)
     nodes->slots[slot] = node;
     nodes->node_count++;
     node->references = 1;
-    list_init(&node->images);
+    node->open = &nodes->closed;
+    list_init(&node->of_open);
     list_init(&node->handles);
     return node;
 }
@@ -155,6 +232,7 @@ void nodes_init(struct nodes *nodes)
 {
     memset(nodes, 0, sizeof(*nodes));
     nodes->free_first = NO_SLOT;
+    open_file_init(&nodes->closed);
     nodes->root = node_make(nodes);
     nodes->root->current = true;
     CHECK(nodes->root->id == NODE_ROOT);
@@ -164,13 +242,14 @@ void nodes_release(struct nodes *nodes)
 {
     for (uint32_t slot = 0; slot < nodes->slot_count; slot++) {
         if (nodes->slots[slot])
-            node_free(nodes->slots[slot]);
+            node_free(nodes, nodes->slots[slot]);
     }
     free(nodes->slots);
     free(nodes->generations);
     free(nodes->free_next);
     hash_table_release(&nodes->places);
     hash_table_release(&nodes->files);
+    hash_table_release(&nodes->open_files);
     memset(nodes, 0, sizeof(*nodes));
 }
 
@@ -220,13 +299,13 @@ static void node_end_if_unused(struct nodes *nodes, struct node *node)
 {
     while (node && node->references == 0 && node->lookups == 0) {
         struct node *parent = node->parent;
-        CHECK(!node_is_open(node));
+        CHECK(list_is_empty(&node->handles));
         if (parent && !node->removed)
             hash_table_remove(&nodes->places, &node->by_place);
         slot_give_back(nodes, slot_of(node->id));
         nodes->node_count--;
         unidentify(nodes, node);
-        node_free(node);
+        node_free(nodes, node);
         if (parent)
             parent->references--;
         node = parent;

@@ -45,6 +45,37 @@ enum node_step {
 };
 
 struct image;
+struct locked;
+struct rope;
+
+/* What the nodes of one file share while it is open (fs/open). A file has several nodes when programs hold
+ * several of its versions. */
+struct open_file {
+    struct hash_link by_ino;
+    uint64_t ino;                   /* 0: not in the table; snapshots are opened per node */
+    struct list nodes;
+    struct list images;             /* oldest first */
+    struct image *shared;           /* which the next OPEN joins; NULL: none */
+    struct image *coherent;         /* while this host has a lock on the file (coherence.h); else NULL */
+    struct locked *locked;          /* fs/lock: its locks, even if its inode number changes */
+    struct image *saver;            /* whose save runs; the others wait */
+    uint32_t commits;               /* begun by RELEASE and not yet answered */
+    kv_rev own_first, own_last;     /* every version after own_first up to own_last was written here */
+};
+
+/* What the kernel's inode of a node holds: one size, and one set of pages (fs/open/inode.h). */
+struct kernel_inode {
+    uint64_t size;                  /* as last reported or written */
+    bool is_size_certain;           /* false: the kernel may have discarded that report */
+    bool has_discarded;             /* it was made to discard attributes, so its mode may be old */
+    uint32_t mappers;               /* handles that are open for reading and writing */
+    uint32_t dropping;              /* jobs that are dropping its pages (pager.h) */
+    uint64_t fills;                 /* page READs so far */
+    uint64_t dropped, outdated;     /* the pages of so many of them are gone; may differ from the image */
+    struct image *source;           /* of the last page READ; NULL: none since the last OPEN */
+    bool is_mixed;                  /* it also has pages of another image */
+    struct rope *twin;              /* the pages as they were filled or written back; NULL: none */
+};
 
 struct node {
     /* identity */
@@ -81,17 +112,15 @@ struct node {
     } told;
 
     /* of fs/open */
-    struct list images;             /* that are based here */
+    struct open_file *open;         /* nodes->closed until the file is opened */
+    struct list of_open;
+    struct kernel_inode inode;
     struct list handles;            /* that the kernel opened here */
-    struct image *shared;           /* which the next OPEN joins; NULL: none */
     kv_time name_made;              /* a directory: when a name was made that is still pending; 0: none */
-    kv_rev pinned_revision;         /* mod revision its unchanged images show; 0: none is open. A LOOKUP
+    kv_rev pinned_revision;         /* mod revision its readers show; 0: none is open. A LOOKUP
                                        that finds another one answers a fresh node */
-    uint32_t commits;               /* begun by RELEASE and not yet answered */
     bool is_outdated;               /* shared memory: another host has changed the database since it was set up */
     bool pending;                   /* made by CREATE, not yet committed: no key stands there */
-    struct image *saver;            /* whose save runs; the others of this node wait */
-    kv_rev own_first, own_last;     /* every version after own_first up to own_last was written here */
 };
 
 struct nodes {
@@ -103,6 +132,8 @@ struct nodes {
     uint32_t node_count;
     struct hash_table places;       /* those of nodes that are not removed */
     struct hash_table files;        /* for each live file the node that was entered last */
+    struct hash_table open_files;   /* by inode number */
+    struct open_file closed;        /* always empty */
     struct node *root;
 };
 
@@ -130,6 +161,8 @@ void node_remove(struct nodes *nodes, struct node *node);
 /* Makes node the one that node_of_file finds for the inode number that it was told. */
 void node_identify(struct nodes *nodes, struct node *node);
 struct node *node_of_file(struct nodes *nodes, uint64_t ino);
+/* Makes node->open that of the file with this inode number. If the file has none, it gets one with is_opening. */
+void node_share(struct nodes *nodes, struct node *node, uint64_t ino, bool is_opening);
 /* Moves one node, also a removed one, to another name of its file. */
 void node_relink(struct nodes *nodes, struct node *node, struct node *parent, struct bytes name, enum node_step step);
 /* Every node at the place moves to another one; what stood there before is removed. */
@@ -148,10 +181,10 @@ static inline struct bytes node_name(const struct node *node)
 static inline bool node_has_links(const struct node *node) { return node->told.is_linked && node->told.attr.st_nlink > 1; }
 /* Returns true if no name is known to lead to the file. */
 static inline bool node_is_nameless(const struct node *node) { return node->removed && !node_has_links(node); }
-/* Whether a file is open at node, or being saved. */
+/* Whether the file of node is open, or being saved. */
 static inline bool node_is_open(const struct node *node)
 {
-    return !list_is_empty(&node->images) || !list_is_empty(&node->handles);
+    return !list_is_empty(&node->open->images);
 }
 
 /* Whether node is a .snapshot/REV: the top of a subtree in the past. */

@@ -40,7 +40,11 @@ static void op_clear(struct fs_op *op)
 {
     op->node = op->new_parent = NULL;
     op->step = NULL;
-    op->has_data = op->is_waiting = op->any_signal = false;
+    op->has_data = op->is_waiting = op->any_signal = op->ignores_signals = false;
+    op->locking = NULL;
+    op->coherence = NULL;
+    op->order = NULL;
+    op->pages = NULL;
     op->cancel = NULL;
     op->raw = op->new_raw = BYTES_EMPTY;
     memset(&op->keep, 0, sizeof(op->keep));
@@ -142,6 +146,8 @@ static bool may_fail_with_eintr(const struct fs_op *op)
 
 void op_interrupt(struct fs_op *op)
 {
+    if (op->ignores_signals)
+        return;
     if (!op->any_signal && !interrupt_means_stop(op->request.pid, may_fail_with_eintr(op))) {
         fs_timer_set(op->task.fs, &op->signals, SIGNALS_MS);
         return;
@@ -313,6 +319,16 @@ bool op_new_name_key(struct fs_op *op, struct bytes *ret_key)
     return op_key_fits(op, *ret_key);
 }
 
+bool op_fence(struct fs_op *op, struct tree *tree, struct node *folder, enum node_step how, struct bytes name)
+{
+    struct fs *fs = op->task.fs;
+    if (fs->fence(fs, tree, node_find(&fs->nodes, folder, NODE_LIVE, how, name, 0), folder, name) &&
+        !fs->is_orphan(fs, op->request.pid, folder, name))
+        return true;
+    op_answer_errno(op, ESTALE);
+    return false;
+}
+
 bool op_may_change(struct fs_op *op, const struct node *node)
 {
     if (node->kind == NODE_LIVE && may_write(op->task.fs))
@@ -388,6 +404,7 @@ static bool answer_with_entry(struct fs_op *op, struct node *node, struct kernel
     struct fs *fs = op->task.fs;
     struct node *held = node_ref(node);
     fill_entry(fs, node, file, op->task.kv.revision, &answer->entry);
+    cache_report_size(op, node, &answer->entry.attr);
     bool taken = op_answer(op, answer);
     if (!taken)
         node_forget(&fs->nodes, held, 1);
@@ -408,10 +425,21 @@ bool op_answer_create(struct fs_op *op, struct node *node, const struct fs_file 
     return answer_with_entry(op, node, &answer, file);
 }
 
+void op_answer_alias(struct fs_op *op, struct node *node, const struct stat *attr)
+{
+    struct nodes *nodes = &op->task.fs->nodes;
+    struct kernel_answer answer = {.kind = KERNEL_ANSWER_ENTRY, .entry = {.node = node->id, .attr = *attr}};
+    node_looked_up(node);
+    cache_report_size(op, node, &answer.entry.attr);
+    if (!op_answer(op, &answer))
+        node_forget(nodes, node, 1);
+}
+
 void op_answer_attr(struct fs_op *op, struct node *node, const struct stat *attr)
 {
     struct kernel_answer answer = {.kind = KERNEL_ANSWER_ATTR};
     answer.entry.attr = *attr;
+    cache_report_size(op, node, &answer.entry.attr);
     answer.entry.attr_timeout_ns = cache_attr_timeout(op->task.fs, node, op->task.kv.revision);
     op_answer(op, &answer);
 }
@@ -482,9 +510,13 @@ struct node *op_entry_node(struct fs_op *op, struct node *parent, enum node_step
     struct nodes *nodes = &op->task.fs->nodes;
     enum node_kind kind = parent->kind == NODE_PAST ? NODE_PAST : NODE_LIVE;
     struct node *node = node_find(nodes, parent, kind, how, name, parent->revision);
-    if (node && node_shows(node, file))
-        return node_ref(node);
-    if (node && node->told.known && node->told.attr.st_ino != file->attr.st_ino)
-        node_remove(nodes, node);
-    return node_new(nodes, parent, kind, how, name, parent->revision);
+    if (node && node_shows(node, file)) {
+        node_ref(node);
+    } else {
+        if (node && node->told.known && node->told.attr.st_ino != file->attr.st_ino)
+            node_remove(nodes, node);
+        node = node_new(nodes, parent, kind, how, name, parent->revision);
+    }
+    node_share(nodes, node, file->attr.st_ino, false);
+    return node;
 }

@@ -36,6 +36,7 @@ struct fs_op {
     bool is_waiting;                    /* the kernel has been asked for interrupts */
     bool any_signal;                    /* while parked: every signal ends it (a lock that is waited for),
                                            not only those that mean "stop" */
+    bool ignores_signals;               /* an unlock: the lock must not end before its save */
     void (*cancel)(struct fs_op *op);   /* while parked outside the kv: end it with EINTR; else NULL */
     struct list parked;                 /* the parker's list */
     struct bytes raw;                   /* of op_take_name: the component, and how it is spelled */
@@ -44,6 +45,9 @@ struct fs_op {
     enum node_step new_how;
     struct fs_timer signals;            /* after a harmless one: the kernel interrupts a request only once */
     struct locking *locking;            /* fs/lock */
+    struct coherence *coherence;        /* these three: fs/open; NULL until they are needed */
+    struct order *order;
+    struct page_write *pages;
     union {                             /* what a family keeps between steps */
         struct make *make;              /* make.c */
         struct rename *rename;          /* op_rename.c */
@@ -64,7 +68,7 @@ struct fs_op {
             struct handle *handle;      /* WRITE, FALLOCATE */
             struct image *image;        /* READ */
             size_t size;
-            int error;                  /* FLUSH: of its save */
+            int error;                  /* FLUSH: of its save; WRITE: why it is refused */
         } file;
         struct {                        /* handle_attr.c: SETATTR of a size */
             struct image *image;        /* referenced */
@@ -130,6 +134,10 @@ bool op_key_fits(struct fs_op *op, struct bytes key);
  * answered with EROFS. */
 bool op_may_change(struct fs_op *op, const struct node *node);
 
+/* Makes tree, which may be NULL, depend on the locks that protect a name below folder (fs->fence). False: one is lost,
+ * and op is answered with ESTALE. */
+bool op_fence(struct fs_op *op, struct tree *tree, struct node *folder, enum node_step how, struct bytes name);
+
 /* ---- answers: each ends the op ---- */
 
 void op_answer_errno(struct fs_op *op, int error);      /* 0: success without a body */
@@ -138,6 +146,8 @@ void op_answer_errno(struct fs_op *op, int error);      /* 0: success without a 
 void op_answer_code(struct fs_op *op, enum err_code code, bool by_name);
 /* LOOKUP and makers: tells the kernel of node (its lookup count goes up) and remembers that. */
 void op_answer_entry(struct fs_op *op, struct node *node, const struct fs_file *file);
+/* LOOKUP of a temporary second name for node, which changes nothing that is remembered of it. */
+void op_answer_alias(struct fs_op *op, struct node *node, const struct stat *attr);
 void op_answer_attr(struct fs_op *op, struct node *node, const struct stat *attr);
 /* False: the kernel did not take it (the caller was interrupted), so no RELEASE will come: end the handle
  * now. The op is gone either way. */

@@ -8,6 +8,7 @@
 #include "fs/tree/process.h"
 
 #include <ctype.h>
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -215,9 +216,76 @@ static bool system_is_renaming(struct process_door *door, pid_t thread)
     return intent_is_rename(thread);
 }
 
+/* Returns the number behind label in the fdinfo of a descriptor; 0: there is none. A stat of the descriptor would be a
+ * request to ourselves. */
+static uint64_t descriptor_field(pid_t id, const char *fd, const char *label)
+{
+    char name[NAME_MAX + 16], text[256];
+    snprintf(name, sizeof(name), "fdinfo/%s", fd);
+    const char *line = read_proc(id, name, text, sizeof(text)) ? strstr(text, label) : NULL;
+    return line ? strtoull(line + strlen(label), NULL, 10) : 0;
+}
+
+static DIR *open_descriptors(pid_t id)
+{
+    char path[48];
+    snprintf(path, sizeof(path), "/proc/%d/fd", (int)id);
+    return opendir(path);
+}
+
+/* Before Linux 5.14 fdinfo has no inode number, and every descriptor counts. */
+static bool system_has_descriptors(struct process_door *door, pid_t group, uint64_t ino, unsigned count)
+{
+    DIR *folder = open_descriptors(group);
+    (void)door;
+    if (!folder)
+        return true;
+    for (const struct dirent *entry; count && (entry = readdir(folder)) != NULL;) {
+        uint64_t found = entry->d_name[0] == '.' ? ~ino : descriptor_field(group, entry->d_name, "\nino:");
+        count -= found == 0 || found == ino;
+    }
+    closedir(folder);
+    return count == 0;
+}
+
+static bool is_attached(pid_t id, uint64_t mount)
+{
+    char path[48], *line = NULL;
+    size_t room = 0;
+    snprintf(path, sizeof(path), "/proc/%d/mountinfo", (int)id);
+    FILE *file = fopen(path, "re");
+    bool found = !file;
+    while (!found && getline(&line, &room, file) > 0)
+        found = strtoull(line, NULL, 10) == mount;
+    free(line);
+    if (file)
+        fclose(file);
+    return found;
+}
+
+bool process_has_detached(pid_t thread, struct bytes name)
+{
+    DIR *folder = open_descriptors(thread);
+    bool found = false;
+    for (const struct dirent *entry; folder && !found && (entry = readdir(folder)) != NULL;) {
+        char path[PATH_MAX];
+        ssize_t size = readlinkat(dirfd(folder), entry->d_name, path, sizeof(path) - 1);
+        path[size > 0 ? size : 0] = 0;
+        char *base = strrchr(path, '/'), *mark = strstr(path, " (deleted)");
+        if (mark)
+            *mark = 0;
+        found = base && bytes_equal(bytes_of_text(base + 1), name) &&
+                !is_attached(thread, descriptor_field(thread, entry->d_name, "\nmnt_id:"));
+    }
+    if (folder)
+        closedir(folder);
+    return found;
+}
+
 struct process_door *process_system(void)
 {
-    static struct process_door door = {system_group_of, system_is_member, system_start_of, system_is_renaming};
+    static struct process_door door = {system_group_of, system_is_member, system_start_of, system_is_renaming,
+                                       system_has_descriptors};
     return &door;
 }
 

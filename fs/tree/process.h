@@ -17,6 +17,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "proto/base/bytes.h"
+
 struct process {
     pid_t group;                /* 0: unknown */
     uint64_t start;             /* in clock ticks since boot; 0: not asked for, or unknown */
@@ -30,6 +32,8 @@ struct process_door {
     uint64_t (*start_of)(struct process_door *door, pid_t group);
     /* Whether the thread is in a rename(2). */
     bool (*is_renaming)(struct process_door *door, pid_t thread);
+    /* Whether the group has at least count descriptors of a file with this inode number; true if that is not known. */
+    bool (*has_descriptors)(struct process_door *door, pid_t group, uint64_t ino, unsigned count);
 };
 
 struct process_door *process_system(void);
@@ -52,6 +56,9 @@ bool process_is_in_group(pid_t thread, gid_t gid);
 /* Whether the thread has an effective capability (capabilities(7)) in our own user namespace. The same. */
 bool process_has_capability(pid_t thread, int capability);
 
+/* Whether the thread has a descriptor of a file with this name on a mount that was detached, as that of a dead daemon is.
+ * Reads /proc. */
+bool process_has_detached(pid_t thread, struct bytes name);
 #define PROCESS_COMMAND_SIZE 17
 /* The name of its command, with "?" for control characters; "?" when it is gone. */
 void process_command(pid_t group, char ret[PROCESS_COMMAND_SIZE]);

@@ -16,7 +16,7 @@
 
 #include "fs/tree/op.h"
 
-#define TREE_COMPARES_MAX 24
+#define TREE_COMPARES_MAX 32
 #define TREE_OPS_MAX 16
 
 struct tree {

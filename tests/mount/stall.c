@@ -4,6 +4,7 @@
  *                      STALL.note is made then
  *     STALL.answers    from then on an answer that brings a node (of MKDIR, say) is never given; STALL.answer
  *                      is made then
+ *     STALL.writes     from then on the answer to a WRITE is lost
  */
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -57,5 +58,7 @@ ssize_t writev(int fd, const struct iovec *vectors, int count)
     const struct fuse_out_header *head = count > 0 ? vectors[0].iov_base : NULL;
     if (head && vectors[0].iov_len >= sizeof *head && head->len == size)
         hold_back(head);
+    if (head && size == sizeof *head + sizeof(struct fuse_write_out) && head->len == size && is_there("writes"))
+        return (ssize_t)size;
     return real(fd, vectors, count);
 }

@@ -37,6 +37,14 @@ static bool sim_is_renaming(struct process_door *door, pid_t thread)
     return of_processes(door)->is_renaming;
 }
 
+static bool sim_has_descriptors(struct process_door *door, pid_t group, uint64_t ino, unsigned count)
+{
+    (void)group;
+    (void)ino;
+    (void)count;
+    return of_processes(door)->has_inherited;
+}
+
 /* ---- life ---- */
 
 static void sim_set_alarm(struct fs_loop *loop, int64_t delay_ms)
@@ -85,7 +93,8 @@ void sim_mount_init(struct sim_mount *mount)
     memset(mount, 0, sizeof(*mount));
     kv_direct_init(&mount->direct);
     mount->loop = (struct fs_loop){.set_alarm = sim_set_alarm, .submit = sim_submit, .say = sim_say};
-    mount->processes = (struct process_door){sim_group_of, sim_is_member, sim_start_of, sim_is_renaming};
+    mount->processes = (struct process_door){sim_group_of, sim_is_member, sim_start_of, sim_is_renaming,
+                                             sim_has_descriptors};
     open_fs(mount);
 }
 

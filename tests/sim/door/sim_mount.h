@@ -25,6 +25,7 @@ struct sim_mount {
     struct process_door processes;
     bool gone[16];              /* by (thread - 5000000) / 100 */
     bool is_renaming;           /* every thread is in a rename(2) */
+    bool has_inherited;         /* every process has inherited descriptors */
     bool is_root;               /* requests come from root, whatever they say */
     struct stat attr;           /* of the last answer that had one */
     struct buf data;            /* of the last answer that had some */

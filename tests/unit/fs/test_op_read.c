@@ -198,7 +198,7 @@ static void test_replaced_twice_on_the_way(void **state)
     assert_reads(mount, &file, "two");
     assert_value(mount, "/f", "three");
     sim_release(mount, &file);
-    /* That OPEN was answered: the thread may be sent back again. A writer always is. */
+    /* That OPEN was answered: the thread may be sent back again. A writer is, until it has walked again. */
     assert_int_equal(sim_open(mount, second, O_WRONLY, P2, &file), -ESTALE);
     assert_int_equal(sim_open(mount, second, O_WRONLY, P2, &file), -ESTALE);
     assert_int_equal(sim_open(mount, second, O_RDONLY, P1, &file), -ESTALE);

@@ -1,0 +1,127 @@
+#include "fs/lock/fence.h"
+
+#include "fs/lock/shared.h"
+#include "fs/open/handles.h"
+#include "fs/tree/process.h"
+#include "fs/tree/tree.h"
+
+#define FENCES_MAX                                                                                 \
+    3 /* compares of one name: its own lock, a database's, and its shared memory's                 \
+       */
+
+static const char *const suffixes[] = {"-journal", "-wal", "-shm"};
+
+/* Returns name without its suffix; empty if it has none. */
+static struct bytes stem_of(struct bytes name)
+{
+    for (size_t i = 0; i < ARRAY_COUNT(suffixes); i++) {
+        struct bytes suffix = bytes_of_text(suffixes[i]);
+        if (name.size > suffix.size &&
+            bytes_equal(bytes_skip(name, name.size - suffix.size), suffix))
+            return bytes_of(name.data, name.size - suffix.size);
+    }
+    return BYTES_EMPTY;
+}
+
+bool fence_is_companion(const struct locked *file, const struct node *folder, struct bytes name)
+{
+    if (file->shared && shared_covers(file->shared, folder, name))
+        return true;
+    return folder == file->node->parent && bytes_equal(stem_of(name), node_name(file->node));
+}
+
+bool fence_has_companions(const struct locked *file)
+{
+    struct buf name = {0};
+    bool is_open = false;
+    for (size_t i = 0; i < ARRAY_COUNT(suffixes) && !is_open; i++) {
+        buf_assign(&name, node_name(file->node));
+        buf_append(&name, bytes_of_text(suffixes[i]));
+        const struct node *node = node_find(&file->table->fs->nodes, file->node->parent, NODE_LIVE,
+                                            STEP_COMPONENT, buf_bytes(&name), 0);
+        is_open = node && node_is_open(node);
+    }
+    buf_release(&name);
+    return is_open;
+}
+
+struct fencing {
+    struct tree *tree; /* NULL: only test */
+    size_t count;
+    bool is_lost;
+};
+
+static void add(struct fencing *fencing, const struct locked *file)
+{
+    if (!file || !file->held.count)
+        return;
+    fencing->is_lost |= file->is_lost;
+    if (!fencing->tree || !file->lease || fencing->count == FENCES_MAX)
+        return;
+    fencing->count++;
+    tree_compare(fencing->tree, table_key(file->ino, file->lease, &fencing->tree->task->arena),
+                 BYTES_EMPTY, KV_COMPARE_CREATE, KV_GREATER, 0);
+}
+
+static bool fence(struct fs *fs, struct tree *tree, const struct node *node,
+                  const struct node *folder, struct bytes name)
+{
+    struct fs_locks_table *table = fs->locks;
+    struct fencing fencing = {.tree = tree};
+    bool is_all = fs->options.fence == FS_FENCE_MOUNT;
+    if (node)
+        add(&fencing, table_find(table, node));
+    if (is_all || stem_of(name).size) {
+        LIST_FOR_EACH(link, &table->all) {
+            const struct locked *file = container_of(link, struct locked, all);
+            if (is_all || fence_is_companion(file, folder, name))
+                add(&fencing, file);
+        }
+    } else {
+        LIST_FOR_EACH(link, &table->shared) {
+            const struct locked *file = container_of(link, struct locked, of_shared);
+            if (fence_is_companion(file, folder, name))
+                add(&fencing, file);
+        }
+    }
+    return !fencing.is_lost;
+}
+
+/* Locks end with their daemon, but their holder reaches the companions by name on the next mount.
+ * A process that has locked the file on this mount is protected by that lock. */
+static bool is_orphan(struct fs *fs, pid_t thread, const struct node *folder, struct bytes name)
+{
+    struct bytes stem = stem_of(name);
+    if (!stem.size || thread <= 0)
+        return false;
+    LIST_FOR_EACH(link, &fs->locks->all) {
+        const struct locked *file = container_of(link, struct locked, all);
+        for (size_t i = 0; i < file->held.count && fence_is_companion(file, folder, name); i++) {
+            const struct handle *handle = handle_by_id(fs->handles, file->held.items[i].handle);
+            if (handle && process_has(fs->handles->processes, &handle->opener, thread))
+                return false;
+        }
+    }
+    return process_has_detached(thread, stem);
+}
+
+/* A lock that is still being granted does not count: its range may have stale pages. */
+static bool owns_range(struct fs *fs, const struct node *node, uint64_t start, uint64_t size)
+{
+    const struct locked *file = table_find(fs->locks, node);
+    if (!file || !file->lease || file->shared)
+        return true;
+    for (size_t i = 0; i < file->held.count && !file->unfinished; i++) {
+        const struct lock *lock = &file->held.items[i];
+        if (lock->is_write && lock->start <= start && start + size - 1 <= lock->end)
+            return true;
+    }
+    return false;
+}
+
+void fence_open(struct fs *fs)
+{
+    fs->fence = fence;
+    fs->is_orphan = is_orphan;
+    fs->owns_range = owns_range;
+}

@@ -1,0 +1,233 @@
+#include "fs/lock/grant.h"
+
+#include <errno.h>
+
+#include "fs/lock/release.h"
+#include "fs/lock/shared.h"
+#include "fs/open/coherence.h"
+#include "fs/open/handle.h"
+#include "fs/staging/fetch.h"
+
+static struct locked *file_of(const struct fs_op *op)
+{
+    return table_find(op->task.fs->locks, op->node);
+}
+
+/* ---- the response to a granted request ---- */
+
+static void answer_error(struct fs_op *op)
+{
+    op_answer_errno(op, op->locking->error);
+}
+
+/* Responds with error, after taking the lock back unless that is 0. */
+static void finish(struct fs_op *op, int error)
+{
+    struct locked *file = op->locking->file;
+    file->unfinished--;
+    op->locking->error = error;
+    op->locking->next = answer_error;
+    if (error) {
+        table_release(op);
+        return;
+    }
+    if (!file->held.count) /* another thread has closed the file */
+        release_on_last(file);
+    table_sweep(file);
+    answer_error(op);
+}
+
+static int errno_of(enum err_code code)
+{
+    return code == ERR_OK ? 0 : code == ERR_CANCELED ? EINTR : ENOLCK;
+}
+
+static int errno_busy(const struct fs_op *op)
+{
+    return op->locking->sleeps ? ENOLCK : EAGAIN;
+}
+
+/* ---- LMDB under any name ---- */
+
+static void on_start_read(struct fs_task *task, enum err_code code, struct bytes start)
+{
+    struct fs_op *op = container_of(task, struct fs_op, task);
+    op->locking->recognized(op, code == ERR_OK && shared_by_content(start));
+}
+
+static void read_start(struct fs_op *op, enum err_code code)
+{
+    struct image *image = handle_of(op)->image;
+    if (code != ERR_OK)
+        op->locking->recognized(op, false);
+    else if (image->staging.begun)
+        fetch_range(&op->task, staging_view(&image->staging), 0, SHARED_MAGIC_SIZE, on_start_read);
+    else if (!content_load(op, image, read_start))
+        fetch_range(&op->task, &image->content->rope, 0, SHARED_MAGIC_SIZE, on_start_read);
+}
+
+/* Finds out whether op is the lock on the first byte by which LMDB registers a user. Returns true
+ * if next follows. */
+static bool recognize(struct fs_op *op, void (*next)(struct fs_op *op, bool is_shared))
+{
+    const struct lock *lock = &op->locking->lock;
+    const struct locked *file = file_of(op);
+    if (op->request.kind != KERNEL_SETLK || lock->end != 0 || (file && file->shared) ||
+        !handle_of(op) || shared_by_name(op->node) != SHARED_MAYBE)
+        return false;
+    op->locking->recognized = next;
+    read_start(op, ERR_OK);
+    return true;
+}
+
+/* ---- databases with shared memory ---- */
+
+/* Returns the handle that was opened next after the one with that number, on a file of the
+ * database. */
+static struct handle *next_handle(const struct locked *file, uint64_t after)
+{
+    const struct handles *handles = file->table->fs->handles;
+    struct handle *next = NULL;
+    for (uint32_t i = 0; i < handles->slot_count; i++) {
+        struct handle *handle = handles->slots[i];
+        if (handle && handle->number > after && (!next || handle->number < next->number) &&
+            shared_covers(file->shared, handle->node->parent, node_name(handle->node)))
+            next = handle;
+    }
+    return next;
+}
+
+/* Returns true if handle has the node that later openers get, and that all admitted handles of its
+ * file have. */
+static bool has_common_node(const struct locked *file, const struct handle *handle)
+{
+    const struct node *node = handle->node;
+    for (const struct handle *other = next_handle(file, 0); other;
+         other = next_handle(file, other->number))
+        if (other->is_admitted && other->node != node &&
+            other->node->told.attr.st_ino == node->told.attr.st_ino)
+            return false;
+    return node->removed || node == node_find(&file->table->fs->nodes, node->parent, NODE_LIVE,
+                                              node->step, node_name(node), 0);
+}
+
+static bool is_callers(struct fs_op *op, const struct handle *handle)
+{
+    return handle == handle_of(op) ||
+           process_has(op->task.fs->handles->processes, &handle->opener, op->request.pid);
+}
+
+/* Admits the handles of the calling process, if L5 of table.h allows all of them. */
+static bool admit(struct fs_op *op, const struct locked *file)
+{
+    const struct handle *own = handle_of(op);
+    if (own && own->is_admitted)
+        return true;
+    for (const struct handle *handle = next_handle(file, 0); handle;
+         handle = next_handle(file, handle->number))
+        if (is_callers(op, handle) && !has_common_node(file, handle))
+            return false;
+    for (struct handle *handle = next_handle(file, 0); handle;
+         handle = next_handle(file, handle->number))
+        handle->is_admitted |= is_callers(op, handle);
+    return true;
+}
+
+/* Applies L4 and L5, once all handles are on the newest versions. */
+static void answer_for_database(struct fs_op *op, struct locked *file)
+{
+    const struct locking *locking = op->locking;
+    for (struct handle *handle = file->caught_up ? NULL : next_handle(file, 0); handle;
+         handle = next_handle(file, handle->number)) {
+        file->shared->is_outdated |= handle->has_moved;
+        handle->has_moved = handle->is_admitted = false;
+    }
+    file->caught_up = file->table->fs->handles->opened;
+    if (file->shared->is_outdated && !locking->lock.is_write && !locking->replaced_count) {
+        finish(op, errno_busy(op));
+    } else if (!admit(op, file)) {
+        finish(op, ENOLCK);
+    } else {
+        file->shared->is_outdated = false;
+        finish(op, 0);
+    }
+}
+
+/* Makes the file of each handle coherent that was opened since the last time. */
+static void lock_database(struct fs_op *op, enum err_code code)
+{
+    struct locked *file = op->locking->file;
+    if (code != ERR_OK) {
+        finish(op, errno_of(code));
+        return;
+    }
+    bool may_have_more = op->locking->after < file->table->fs->handles->opened;
+    for (struct handle *handle;
+         may_have_more && (handle = next_handle(file, op->locking->after)) != NULL;) {
+        if (!handle->node->removed && handle_commit_pending(op, handle->node, lock_database))
+            return;
+        op->locking->after = handle->number;
+        if (!handle->image->is_apart) {
+            coherence_lock(op, handle, lock_database);
+            return;
+        }
+    }
+    answer_for_database(op, file);
+}
+
+/* ---- any file ---- */
+
+/* Another host has set up the shared memory while op waited. L4 applies. */
+static void on_recognized_late(struct fs_op *op, bool is_shared)
+{
+    finish(op, is_shared ? errno_busy(op) : 0);
+}
+
+static void on_coherent(struct fs_op *op, enum err_code code)
+{
+    if (code != ERR_OK || op->locking->lock.is_write || !recognize(op, on_recognized_late))
+        finish(op, errno_of(code));
+}
+
+static void on_granted(struct fs_op *op)
+{
+    struct locked *file = op->locking->file = file_of(op);
+    struct handle *handle = handle_of(op);
+    file->unfinished++;
+    op->locking->after = file->caught_up;
+    if (file->shared && file->lease && op->locking->lock.kind == LOCK_KIND_POSIX)
+        lock_database(op, ERR_OK);
+    else if (handle)
+        coherence_lock(op, handle, on_coherent);
+    else
+        finish(op, 0);
+}
+
+static void ask(struct fs_op *op, bool is_shared)
+{
+    if (is_shared)
+        table_share(table_get(op->task.fs->locks, op->node));
+    op->locking->next = on_granted;
+    table_ask(op);
+}
+
+/* Commits a pending name first: two hosts that make the same name must lock the same file. */
+static void on_named(struct fs_op *op, enum err_code code)
+{
+    bool needs_name = !op->locking->is_named && !table_is_local(op->task.fs->locks);
+    op->locking->is_named = true;
+    if (code != ERR_OK)
+        op_answer_errno(op, errno_of(code));
+    else if (needs_name && handle_commit_pending(op, op->node, on_named))
+        return;
+    else if (!recognize(op, ask))
+        ask(op, false);
+}
+
+void grant_request(struct fs_op *op)
+{
+    struct handle *handle = handle_of(op);
+    if (handle && op->request.kind != KERNEL_GETLK)
+        coherence_on_request(handle);
+    on_named(op, ERR_OK);
+}

@@ -1,0 +1,150 @@
+#include "fs/lock/release.h"
+
+#include "fs/lock/fence.h"
+#include "fs/open/coherence.h"
+
+static struct locked *file_of(const struct fs_op *op)
+{
+    return table_find(op->task.fs->locks, op->node);
+}
+
+static bool is_companion(const struct locked *file, const struct image *image)
+{
+    return fence_is_companion(file, image->node->parent, node_name(image->node));
+}
+
+/* Counts the write locks of the host that the request ends, and those that remain. */
+static void count_write_locks(const struct locked *file, const struct lock *range,
+                              size_t *ret_ending, size_t *ret_staying)
+{
+    *ret_ending = *ret_staying = 0;
+    for (size_t i = 0; i < file->held.count; i++) {
+        struct lock_set one = {.items = &file->held.items[i], .count = 1};
+        *ret_ending += one.items->is_write && lock_set_meets(&one, range);
+        *ret_staying += one.items->is_write && !lock_set_is_within(&one, range);
+    }
+}
+
+/* Returns the first image after the one with that number that the release is responsible for. */
+static struct image *next_image(const struct fs_op *op, const struct locked *file, uint64_t after,
+                                bool (*wants)(const struct image *image))
+{
+    const struct locking *locking = op->locking;
+    if (file->shared && (locking->keeps_lock || !lock_set_is_within(&file->held, &locking->lock)))
+        return NULL;
+    bool has_companions = file->shared || (locking->ends_writing && fence_has_companions(file));
+    const struct list *images =
+        has_companions ? &op->task.fs->handles->images : &op->node->open->images;
+    LIST_FOR_EACH(link, images) {
+        struct image *image = has_companions ? container_of(link, struct image, all)
+                                             : container_of(link, struct image, of_file);
+        /* A process may have come, written to the database and gone during a save, so only a save
+         * that has failed is not repeated. */
+        bool repeats = file->shared && wants == coherence_must_save && !image->refused;
+        if ((image->number > after || repeats) && wants(image) &&
+            (image->node->open == op->node->open || is_companion(file, image)))
+            return image;
+    }
+    return NULL;
+}
+
+/* Returns the file of op, if the host still holds some of what op gives up. */
+static struct locked *held_file(const struct fs_op *op)
+{
+    struct locked *file = file_of(op);
+    return file && lock_set_meets(&file->held, &op->locking->lock) ? file : NULL;
+}
+
+static void note_error(struct fs_op *op, enum err_code code)
+{
+    if (!op->locking->error)
+        op->locking->error = op_errno(op, code, true, false);
+}
+
+static void on_saved(struct fs_op *op, enum err_code code);
+
+static void save_next(struct fs_op *op)
+{
+    struct locking *locking = op->locking;
+    const struct locked *file = held_file(op);
+    struct image *image = file && !op->task.fs->stopping
+                              ? next_image(op, file, locking->after, coherence_must_save)
+                              : NULL;
+    if (image) {
+        locking->after = locking->after > image->number ? locking->after : image->number;
+        locking->saving = image_ref(image);
+        image_save(image, op, on_saved);
+    } else if (file && !locking->keeps_lock) {
+        table_release(op);
+    } else {
+        locking->next(op);
+    }
+}
+
+static void on_saved(struct fs_op *op, enum err_code code)
+{
+    struct image *image = op->locking->saving;
+    const struct locked *file = file_of(op);
+    size_t ending, staying = 0;
+    if (code != ERR_OK) {
+        if (file)
+            count_write_locks(file, &op->locking->lock, &ending, &staying);
+        note_error(op, code);
+        coherence_on_unsaved(image, op->locking->error, staying == 0 || (file && file->shared));
+    }
+    image_unref(image);
+    save_next(op);
+}
+
+static bool is_coherent(const struct image *image)
+{
+    return image == image->node->open->coherent;
+}
+
+static void write_back(struct fs_op *op, enum err_code code)
+{
+    struct locking *locking = op->locking;
+    const struct locked *file = held_file(op);
+    note_error(op, code);
+    for (const struct image *image;
+         file && (file->shared || locking->ends_writing) &&
+         (image = next_image(op, file, locking->after, is_coherent)) != NULL;) {
+        locking->after = image->number;
+        if (coherence_write_back(op, image->node, write_back))
+            return;
+    }
+    locking->after = 0;
+    save_next(op);
+}
+
+void release_request(struct fs_op *op, void (*next)(struct fs_op *op))
+{
+    struct locking *locking = op->locking;
+    const struct locked *file = held_file(op);
+    struct handle *handle = handle_of(op);
+    size_t ending = 0, staying;
+    locking->next = next;
+    if (file) {
+        count_write_locks(file, &locking->lock, &ending, &staying);
+        op->ignores_signals = true;
+        op->task.interrupted = false;
+    }
+    locking->ends_writing = ending > 0;
+    if (ending && handle && op->request.kind != KERNEL_FLUSH)
+        locking->error = handle->unreported;
+    write_back(op, ERR_OK);
+}
+
+void release_on_last(struct locked *file)
+{
+    coherence_unlock(file->node);
+    if (!file->shared)
+        return;
+    file->caught_up = 0;
+    LIST_FOR_EACH(link, &file->table->fs->handles->images) {
+        const struct image *image = container_of(link, struct image, all);
+        const struct locked *own = is_coherent(image) ? table_find(file->table, image->node) : NULL;
+        if (is_coherent(image) && is_companion(file, image) && (!own || !own->held.count))
+            coherence_unlock(image->node);
+    }
+}

@@ -1,0 +1,493 @@
+#include "fs/open/coherence.h"
+
+#include <errno.h>
+
+#include "fs/kernel/pager.h"
+#include "fs/open/handle.h"
+#include "fs/open/inode.h"
+#include "fs/open/order.h"
+#include "fs/open/permits.h"
+#include "proto/base/check.h"
+
+#define PAGER_ROUNDS_MAX 4 /* other programs may fill pages again while a job drops them */
+
+/* The state of a request that makes a file coherent. */
+struct coherence {
+    struct node *node; /* referenced */
+    op_step step;
+    bool is_locking;
+    uint64_t awaited;     /* the saves of images up to this number have been waited for */
+    struct image *newest; /* referenced; NULL: none was made */
+    struct image *saving; /* referenced */
+    bool is_gone;         /* the file has no name any more */
+    uint32_t saves, rounds;
+    pager_choice choose;
+};
+
+#define FOR_EACH_HANDLE(link, file)                                                                \
+    LIST_FOR_EACH(node_link, &(file)->nodes)                                                       \
+        LIST_FOR_EACH(link, &container_of(node_link, struct node, of_open)->handles)
+
+static struct handle *handle_at(struct list *link)
+{
+    return container_of(link, struct handle, of_node);
+}
+
+static struct image *image_at(struct list *link)
+{
+    return container_of(link, struct image, of_file);
+}
+
+static bool has_joined(const struct image *image)
+{
+    LIST_FOR_EACH(link, &image->shown_by)
+        if (container_of(link, struct handle, of_image)->is_joined)
+            return true;
+    return false;
+}
+
+/* ---- the kernel's inodes ---- */
+
+/* Selects what makes an inode equal to the image of its joined handles. */
+static unsigned choose_update(const struct fs_op *op, const struct node *node)
+{
+    const struct image *image = node->open->coherent ? node->open->coherent : node->open->shared;
+    const struct image *owner = inode_owner(node);
+    enum kernel_kind kind = op->request.kind;
+    struct stat attr;
+    /* During these requests the kernel blocks what a job needs, and updates the inode itself. */
+    bool is_blocked = kind == KERNEL_SETATTR || kind == KERNEL_FALLOCATE || inode_is_page_read(op);
+    if ((node == op->node && is_blocked) || !inode_shows(node, image) ||
+        (owner && owner->is_apart && image_is_dirty(owner)))
+        return 0;
+    image_attr(image, &attr);
+    bool has_other_pages = inode_has_pages(node) && node->inode.source != image;
+    bool has_size = node->inode.is_size_certain && node->inode.size == (uint64_t)attr.st_size;
+    return (inode_is_outdated(node) || has_other_pages ? PAGER_DROP : 0) |
+           (has_size || owner != image ? 0 : PAGER_SIZE);
+}
+
+/* Also selects the pages of other nodes that op would miss, or make stale. */
+static unsigned choose_exclusive(const struct fs_op *op, const struct node *node)
+{
+    bool only_reads =
+        op->request.kind == KERNEL_READ && !(inode_is_page_read(op) && op->node->inode.mappers);
+    bool is_rival = node != op->node && inode_has_pages(node) &&
+                    inode_owner(node) == node->open->coherent &&
+                    (!only_reads || node->inode.mappers);
+    return choose_update(op, node) | (is_rival ? PAGER_DROP : 0);
+}
+
+/* After a change, the kernel updates the inode of the request itself. */
+static unsigned choose_others(const struct fs_op *op, const struct node *node)
+{
+    return node == op->node ? 0 : choose_update(op, node);
+}
+
+static unsigned choose_write_back(const struct fs_op *op, const struct node *node)
+{
+    (void)op;
+    return inode_has_pages(node) && node->inode.mappers ? PAGER_WRITE_BACK : 0;
+}
+
+static void finish(struct fs_op *op, enum err_code code)
+{
+    const struct coherence *state = op->coherence;
+    if (state->newest)
+        image_unref(state->newest);
+    node_unref(&op->task.fs->nodes, state->node);
+    state->step(op, code);
+}
+
+static void update_inodes(struct fs_op *op, enum err_code code)
+{
+    struct coherence *state = op->coherence;
+    bool must_not_wait = inode_is_page_read(op) && op->node->inode.dropping; /* P1 of pager.h */
+    if (code != ERR_OK || must_not_wait || state->rounds++ == PAGER_ROUNDS_MAX ||
+        !pager_run(op, state->node->open, state->choose, update_inodes))
+        finish(op, code);
+}
+
+static struct coherence *begin(struct fs_op *op, struct node *node, pager_choice choose,
+                               op_step step)
+{
+    op->coherence = ARENA_NEW(&op->task.arena, struct coherence);
+    *op->coherence = (struct coherence){.node = node_ref(node), .step = step, .choose = choose};
+    op_keep_data(op);
+    return op->coherence;
+}
+
+/* Runs update_inodes if choose selects anything. */
+static bool update_if_needed(struct fs_op *op, pager_choice choose, op_step step)
+{
+    LIST_FOR_EACH(link, &op->node->open->nodes) {
+        if (!choose(op, container_of(link, struct node, of_open)))
+            continue;
+        begin(op, op->node, choose, step);
+        update_inodes(op, ERR_OK);
+        return true;
+    }
+    return false;
+}
+
+/* ---- moving the joined handles to the newest version ---- */
+
+static void await_saves(struct fs_op *op, enum err_code code);
+static void choose_image(struct fs_op *op, enum err_code code);
+
+static void move_joined(struct open_file *file, struct image *to)
+{
+    FOR_EACH_HANDLE(link, file)
+    {
+        struct handle *handle = handle_at(link);
+        if (!handle->is_joined || handle->image == to || image_is_dirty(handle->image))
+            continue;
+        handle->has_moved = true;
+        handle_show(handle, to);
+    }
+}
+
+static void adopt(struct fs_op *op, struct image *image)
+{
+    const struct coherence *state = op->coherence;
+    struct open_file *file = state->node->open;
+    if (image) {
+        bool is_locked = state->is_locking || file->coherent;
+        move_joined(file, image);
+        file->shared = image;
+        file->coherent = is_locked ? image : NULL;
+        if (!state->is_gone && image->checked_revision < op->task.kv.revision)
+            image->checked_revision = op->task.kv.revision;
+        image_update_all_pins(state->node);
+    }
+    update_inodes(op, ERR_OK);
+}
+
+static bool is_better(const struct image *image, const struct image *best)
+{
+    if (!best || image->file.mod_revision != best->file.mod_revision)
+        return !best || image->file.mod_revision > best->file.mod_revision;
+    if (image_is_dirty(image) != image_is_dirty(best))
+        return image_is_dirty(image);
+    return image == image->node->open->shared;
+}
+
+/* Returns the image that the joined handles are to show; NULL if none is new enough. */
+static struct image *best_image(const struct fs_op *op)
+{
+    const struct coherence *state = op->coherence;
+    const struct open_file *file = state->node->open;
+    struct image *best = NULL;
+    LIST_FOR_EACH(link, &file->images) {
+        struct image *image = image_at(link);
+        bool is_current = state->is_gone || (!image->removed && image->file.mod_revision >=
+                                                                    op->task.file.mod_revision);
+        if (is_current && (image == file->shared || has_joined(image)) && is_better(image, best))
+            best = image;
+    }
+    return best;
+}
+
+/* Changes that cannot be merged were made without a lock. They must not block it for ever. */
+static void on_saved(struct fs_op *op, enum err_code code)
+{
+    struct image *image = op->coherence->saving;
+    if (code == ERR_CONFLICT)
+        coherence_on_unsaved(image, ESTALE, true);
+    image_unref(image);
+    choose_image(op, code == ERR_CONFLICT ? ERR_OK : code);
+}
+
+static void choose_image(struct fs_op *op, enum err_code code)
+{
+    struct coherence *state = op->coherence;
+    if (code != ERR_OK || state->saves++ == TASK_TRIES_MAX) {
+        finish(op, code == ERR_OK ? ERR_CONFLICT : code);
+        return;
+    }
+    struct image *best = best_image(op);
+    LIST_FOR_EACH(link, &state->node->open->images) {
+        struct image *image = image_at(link);
+        if (image != best && image_is_dirty(image) && !image->removed && has_joined(image)) {
+            state->saving = image_ref(image);
+            image_save(image, op, on_saved);
+            return;
+        }
+    }
+    if (best || state->is_gone || state->newest) {
+        adopt(op, best);
+        return;
+    }
+    state->newest = image_share(op->task.fs->handles, state->node, &op->task.file,
+                                task_looked_key(&op->task), op->task.kv.revision);
+    if (!content_load(op, state->newest, choose_image))
+        choose_image(op, ERR_OK);
+}
+
+/* The holder of a lock file checks by its link count that nobody has removed it. */
+static void note_unlinked(const struct fs *fs, const struct open_file *file)
+{
+    if (fs->renames) /* it may only have moved */
+        return;
+    LIST_FOR_EACH(link, &file->images)
+        image_at(link)->file.attr.st_nlink = 0;
+}
+
+static void on_looked_up(struct fs_op *op, enum err_code code)
+{
+    struct coherence *state = op->coherence;
+    struct node *node = state->node;
+    if (code == ERR_NOT_FOUND && handle_has_moved(op, node)) {
+        await_saves(op, ERR_OK);
+    } else if (code == ERR_NOT_FOUND) {
+        state->is_gone = true;
+        note_unlinked(op->task.fs, node->open);
+        choose_image(op, ERR_OK);
+    } else if (code == ERR_OK && !handle_on_found(node, task_looked_key(&op->task), &op->task.file,
+                                                  op->task.kv.revision)) {
+        state->awaited = 0;
+        await_saves(op, ERR_OK);
+    } else {
+        choose_image(op, code);
+    }
+}
+
+/* Local locks work without a quorum. */
+static void on_looked_up_current(struct fs_op *op, enum err_code code)
+{
+    if (code == ERR_OK || code == ERR_NOT_FOUND || code == ERR_CANCELED)
+        on_looked_up(op, code);
+    else
+        handle_look(op, op->coherence->node, false, on_looked_up);
+}
+
+static void await_saves(struct fs_op *op, enum err_code code)
+{
+    struct coherence *state = op->coherence;
+    if (code != ERR_OK) {
+        finish(op, code);
+        return;
+    }
+    LIST_FOR_EACH(link, &state->node->open->images) {
+        struct image *image = image_at(link);
+        if (image->number > state->awaited && save_is_running(&image->save)) {
+            state->awaited = image->number;
+            image_await(image, op, await_saves);
+            return;
+        }
+    }
+    state->is_gone = state->node->pending;
+    if (state->is_gone)
+        choose_image(op, ERR_OK);
+    else if (state->is_locking && op->task.fs->options.locks == FS_LOCKS_LOCAL)
+        handle_look(op, state->node, true, on_looked_up_current);
+    else /* the member has applied the entry that granted the lock */
+        handle_look(op, state->node, false, on_looked_up);
+}
+
+/* ---- locking ---- */
+
+void coherence_on_request(struct handle *handle)
+{
+    struct image *image = handle->image;
+    image->yields |=
+        (image->is_apart || image->is_new) && staging_is_bare_truncate(&image->staging);
+}
+
+static void join(struct handle *handle, bool is_first_lock)
+{
+    handle->is_joined = true;
+    if (is_first_lock && !image_is_dirty(handle->image))
+        handle->refused = 0; /* the changes that it belonged to are gone */
+}
+
+/* The kernel does not say which descriptors a process has inherited. One that has no other
+ * descriptor of the file than that of its lock has inherited none. */
+static bool may_have_inherited(const struct handle *own, pid_t locker)
+{
+    struct process_door *door = own->image->handles->processes;
+    return door->has_descriptors(door, locker, own->node->told.attr.st_ino, 2);
+}
+
+/* Returns true if handle is a rewrite that the lock turns into an update in place. Through another
+ * descriptor than that of the lock, unsaved data stays a rewrite: it may be incomplete. */
+static bool ends_rewrite(const struct handle *handle, const struct handle *own, pid_t locker)
+{
+    const struct image *image = handle->image;
+    if (!image->is_apart || handle->refused)
+        return false;
+    return handle == own ||
+           (handle->opener.group == locker && (!image_is_dirty(image) || image_is_bare(image)));
+}
+
+static void join_all(struct handle *own, pid_t locker)
+{
+    struct open_file *file = own->node->open;
+    bool is_first_lock = !file->coherent, is_checked = false, inherits = false;
+    FOR_EACH_HANDLE(link, file)
+    {
+        struct handle *handle = handle_at(link);
+        pid_t opener = handle->opener.group;
+        if (ends_rewrite(handle, own, locker))
+            order_end_rewrite(handle->image);
+        if (handle->image->is_apart || permits_mask(handle->flags) == X_OK)
+            continue;
+        if (handle == own || opener == locker || opener == own->opener.group) {
+            join(handle, is_first_lock);
+        } else if (!handle->is_joined && handle->not_inherited_by != locker) {
+            inherits = is_checked ? inherits : may_have_inherited(own, locker);
+            is_checked = true;
+            handle->is_joined = inherits;
+            handle->not_inherited_by = inherits ? 0 : locker;
+        }
+    }
+}
+
+void coherence_lock(struct fs_op *op, struct handle *handle, op_step step)
+{
+    if (handle->node->kind != NODE_LIVE) {
+        step(op, ERR_OK);
+        return;
+    }
+    if (!handle->node->open->coherent)
+        handle->unreported = 0;
+    handle->locker = process_of(op->task.fs->handles->processes, op->request.pid, false).group;
+    join_all(handle, handle->locker);
+    begin(op, handle->node, choose_update, step)->is_locking = true;
+    await_saves(op, ERR_OK);
+}
+
+/* ---- unlocking ---- */
+
+bool coherence_write_back(struct fs_op *op, const struct node *node, op_step step)
+{
+    return pager_run(op, node->open, choose_write_back, step);
+}
+
+/* A rewrite through another descriptor is complete only when it is closed. An empty new file is
+ * saved then, too. */
+bool coherence_must_save(const struct image *image)
+{
+    if (image->removed || !image_is_dirty(image))
+        return false;
+    if (image->is_apart)
+        return image->closed && save_is_running(&image->save);
+    return !image->node->pending || !image_is_bare(image);
+}
+
+void coherence_on_unsaved(struct image *image, int error, bool is_final)
+{
+    image->needs_base = true;
+    if (!is_final || save_is_running(&image->save))
+        return;
+    LIST_FOR_EACH(link, &image->shown_by) {
+        struct handle *handle = container_of(link, struct handle, of_image);
+        handle->unreported = handle->changed ? error : handle->unreported;
+    }
+    image_abandon(image);
+}
+
+/* A reader keeps its version again. A handle that can write stays joined, so that its node can
+ * follow the file instead of being replaced by a second one. */
+void coherence_unlock(const struct node *node)
+{
+    if (!node->open->coherent)
+        return;
+    node->open->coherent = NULL;
+    FOR_EACH_HANDLE(link, node->open)
+    handle_at(link)->is_joined &= handle_at(link)->writable;
+    image_update_all_pins(node);
+}
+
+/* ---- requests ---- */
+
+/* Returns true if another image of this host has saved the locked file, or was closed and does. */
+static bool is_behind(const struct open_file *file)
+{
+    LIST_FOR_EACH(link, &file->images) {
+        const struct image *image = image_at(link);
+        if (image != file->coherent && image->closed && save_is_running(&image->save))
+            return true;
+    }
+    return !file->coherent->removed && file->own_last > file->coherent->file.mod_revision;
+}
+
+static bool catch_up(struct fs_op *op, pager_choice choose, op_step step)
+{
+    begin(op, op->node, choose, step);
+    await_saves(op, ERR_OK);
+    return true;
+}
+
+bool coherence_prepare(struct fs_op *op, op_step step)
+{
+    const struct open_file *file = op->node->open;
+    enum kernel_kind kind = op->request.kind;
+    if (!file->coherent || op->task.is_replay || op->request.is_page)
+        return false;
+    if (kind == KERNEL_GETATTR || kind == KERNEL_LSEEK)
+        return is_behind(file) && catch_up(op, choose_update, step);
+    if (kind != KERNEL_READ && kind != KERNEL_WRITE && kind != KERNEL_FALLOCATE &&
+        !(kind == KERNEL_SETATTR && op->request.set & KERNEL_SET_SIZE))
+        return false;
+    if (inode_is_page_read(op))
+        return inode_shows(op->node, file->coherent) &&
+               update_if_needed(op, choose_exclusive, step);
+    const struct handle *handle = handle_of(op);
+    if (handle && handle->image != file->coherent)
+        return false;
+    return is_behind(file) ? catch_up(op, choose_exclusive, step)
+                           : update_if_needed(op, choose_exclusive, step);
+}
+
+bool coherence_publish(struct fs_op *op, const struct image *image, op_step step)
+{
+    const struct open_file *file = op->node->open;
+    if (!file->coherent || op->request.is_page)
+        return false;
+    if (image != file->coherent)
+        return is_behind(file) && catch_up(op, choose_update, step);
+    return update_if_needed(op, choose_others, step);
+}
+
+bool coherence_update(struct fs_op *op, op_step step)
+{
+    return update_if_needed(op, choose_update, step);
+}
+
+bool coherence_before_open(struct fs_op *op, op_step step)
+{
+    if (op->node->open->coherent || op->coherence || op->task.is_replay || !op->node->inode.mappers)
+        return false;
+    LIST_FOR_EACH(link, &op->node->handles) {
+        const struct handle *handle = handle_at(link);
+        if (handle->is_joined && handle->image->file.mod_revision < op->task.file.mod_revision)
+            return catch_up(op, choose_update, step);
+    }
+    return false;
+}
+
+struct image *coherence_image_for(const struct fs_op *op)
+{
+    struct image *image = op->node->open->coherent;
+    if (!image || image->removed || op->task.is_replay)
+        return NULL;
+    pid_t opener = process_of(op->task.fs->handles->processes, op->request.pid, false).group;
+    LIST_FOR_EACH(link, &image->shown_by) {
+        const struct handle *handle = container_of(link, struct handle, of_image);
+        if (handle->locker && (handle->locker == opener || handle->opener.group == opener))
+            return image;
+    }
+    return NULL;
+}
+
+void coherence_move(struct handle *handle, struct image *newer)
+{
+    struct open_file *file = handle->node->open;
+    if (handle->is_joined && handle->image == file->coherent) {
+        move_joined(file, newer);
+        file->coherent = newer;
+    } else {
+        handle_show(handle, newer);
+    }
+}

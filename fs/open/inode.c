@@ -1,0 +1,405 @@
+#include "fs/open/inode.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/staging/fetch.h"
+#include "fs/tree/cache.h"
+#include "proto/base/check.h"
+#include "proto/base/mem.h"
+#include "proto/pieces.h"
+
+#define ACCESS_CHANGE_MS 1000 /* a new mode or owner reaches the kernel within this time */
+
+/* ---- the owner ---- */
+
+static bool is_mapper(const struct handle *handle)
+{
+    return handle->readable && handle->writable;
+}
+
+/* Returns a handle at node that shows image; with must_map, one that can map it for writing. */
+static struct handle *find_handle(const struct node *node, const struct image *image, bool must_map)
+{
+    if (!image || (must_map && !node->inode.mappers))
+        return NULL;
+    LIST_FOR_EACH(link, &image->shown_by) {
+        struct handle *handle = container_of(link, struct handle, of_image);
+        if (handle->node == node && (!must_map || is_mapper(handle)))
+            return handle;
+    }
+    return NULL;
+}
+
+bool inode_shows(const struct node *node, const struct image *image)
+{
+    return find_handle(node, image, false) != NULL;
+}
+
+/* Returns a handle of the image that the dirty pages of node belong to, if there can be any. */
+static struct handle *dirtier(const struct node *node)
+{
+    return inode_has_pages(node) ? find_handle(node, node->inode.source, true) : NULL;
+}
+
+/* A rewrite that has only truncated may be waiting for the lock that another program holds. */
+static bool is_owning_rewrite(const struct node *node, const struct image *image)
+{
+    const struct handle *handle = image->is_apart ? find_handle(node, image, false) : NULL;
+    if (!handle || !image_is_dirty(image))
+        return false;
+    if (handle->flags & O_APPEND)
+        return !image->yields;
+    return is_mapper(handle) && !(image_is_bare(image) && inode_shows(node, node->open->coherent));
+}
+
+struct image *inode_owner(const struct node *node)
+{
+    if (dirtier(node))
+        return node->inode.source;
+    const struct list *images = &node->open->images;
+    for (struct list *link = images->previous; link != images; link = link->previous)
+        if (is_owning_rewrite(node, container_of(link, struct image, of_file)))
+            return container_of(link, struct image, of_file);
+    return inode_shows(node, node->open->coherent) ? node->open->coherent : NULL;
+}
+
+bool inode_is_taken(const struct node *node, pid_t thread)
+{
+    const struct image *owner = inode_owner(node);
+    return owner && owner->is_apart && !handle_next_own(node, thread, NULL);
+}
+
+/* ---- the size ---- */
+
+static bool owner_attr(const struct node *node, struct stat *ret)
+{
+    const struct image *owner = inode_owner(node);
+    if (owner)
+        image_attr(owner, ret);
+    return owner != NULL;
+}
+
+/* Returns true if the caller of op depends on the inode's size, and no dirty page is at stake. */
+static bool needs_own_size(struct fs_op *op, const struct node *node, const struct image *owner)
+{
+    const struct handle *handle = op->node == node ? handle_of(op) : NULL;
+    if (op->request.kind == KERNEL_SETATTR && op->request.set & KERNEL_SET_SIZE) {
+        if (handle)
+            return !dirtier(node) || !owner->is_apart;
+        /* The truncation of an OPEN chooses its size itself. */
+        return op->keep.resize.image == owner || !dirtier(node);
+    }
+    /* GETATTR names a handle for SEEK_END. */
+    return handle && !dirtier(node) && (handle->writable || owner != node->open->coherent);
+}
+
+/* Returns true for the fstat of a rewrite, whose size would cut off the maps of earlier readers. */
+static bool threatens_readers(const struct fs_op *op, const struct node *node)
+{
+    if (op->request.kind != KERNEL_GETATTR || op->request.has_handle || !node->pinned_revision)
+        return false;
+    const struct handle *own = handle_next_own(node, op->request.pid, NULL);
+    return own && own->image->is_apart;
+}
+
+/* Applies N1. The kernel passes a response to stat(2), but does not store it, if the attributes
+ * were invalidated while the request was in flight. */
+static bool protect_size(struct fs_op *op, struct node *node, struct stat *attr)
+{
+    const struct image *owner = inode_owner(node);
+    struct stat owned = {.st_size = (off_t)node->inode.size};
+    if (owner)
+        image_attr(owner, &owned);
+    if (owned.st_size == attr->st_size ||
+        (owner ? needs_own_size(op, node, owner) : !threatens_readers(op, node)))
+        return false;
+    bool can_discard = op->request.kind == KERNEL_GETATTR || op->request.kind == KERNEL_LOOKUP;
+    int64_t changed_ms = node->told.changed_ms;
+    if (!can_discard || (changed_ms && fs_now_ms() - changed_ms < ACCESS_CHANGE_MS)) {
+        attr->st_size = owned.st_size;
+        return false;
+    }
+    cache_forget_attr(op->task.fs, node);
+    node->inode.has_discarded = true;
+    return true;
+}
+
+void inodes_open(struct fs *fs)
+{
+    fs->inode_attr = owner_attr;
+    fs->protect_size = protect_size;
+}
+
+/* ---- events ---- */
+
+static void twin_free(struct node *node)
+{
+    if (node->inode.twin)
+        rope_release(node->inode.twin);
+    free(node->inode.twin);
+    node->inode.twin = NULL;
+}
+
+void inode_on_emptied(struct node *node)
+{
+    if (!dirtier(node))
+        node->inode.source = NULL;
+    node->inode.is_mixed = false;
+}
+
+void inode_on_opened(struct handle *handle)
+{
+    handle->fills = handle->node->inode.fills;
+    inode_on_emptied(handle->node);
+    handle->node->inode.mappers += is_mapper(handle);
+}
+
+void inode_on_truncating(const struct handle *handle)
+{
+    struct kernel_inode *inode = &handle->node->inode;
+    if (inode->dropped < handle->fills)
+        inode->dropped = handle->fills;
+    inode_on_emptied(handle->node);
+}
+
+void inode_on_closed(const struct handle *handle)
+{
+    struct node *node = handle->node;
+    node->inode.mappers -= is_mapper(handle);
+    if (!node->inode.mappers)
+        twin_free(node);
+    if (!list_is_empty(&node->handles))
+        return;
+    node->inode.dropped = node->inode.fills; /* by the next OPEN */
+    node->inode.has_discarded = false;
+}
+
+void inode_on_moved(const struct handle *handle, const struct image *old)
+{
+    struct node *node = handle->node;
+    if (handle->image->is_apart)
+        return;
+    node->inode.outdated = node->inode.fills;
+    if (node->inode.source == old && !find_handle(node, old, true))
+        node->inode.source = handle->image;
+}
+
+void inode_on_changed(struct image *image, const struct node *except)
+{
+    image->changes++;
+    LIST_FOR_EACH(link, &image->node->open->nodes) {
+        struct node *node = container_of(link, struct node, of_open);
+        if (node != except && inode_has_pages(node) && inode_shows(node, image))
+            node->inode.outdated = node->inode.fills;
+    }
+}
+
+void inode_on_image_freed(const struct image *image)
+{
+    LIST_FOR_EACH(link, &image->node->open->nodes) {
+        struct node *node = container_of(link, struct node, of_open);
+        if (node->inode.source != image)
+            continue;
+        node->inode.source = NULL;
+        node->inode.outdated = node->inode.fills;
+    }
+}
+
+void inode_on_extended(struct node *node, uint64_t end)
+{
+    if (end > node->inode.size)
+        node->inode.size = end;
+}
+
+/* ---- twins ---- */
+
+/* Records that the pages of node have this range of content. The twin of a small file gets copies:
+ * a reference would keep a whole version in memory for each page. */
+static void twin_set(struct node *node, const struct rope *content, uint64_t offset, uint64_t size)
+{
+    if (!node->inode.twin)
+        node->inode.twin = mem_xzalloc(sizeof(*node->inode.twin));
+    struct rope *twin = node->inode.twin;
+    uint64_t end = offset + size;
+    while (offset < end && offset < content->size) {
+        struct extent part = rope_part(content, offset, end - offset);
+        if (content->size <= FILE_SIZE_WHOLE && part.piece && part.piece->draft) {
+            struct bytes bytes = bytes_of(piece_bytes(part.piece).data + part.offset, part.size);
+            CHECK(rope_write(twin, NULL, offset, bytes) == ERR_OK);
+        } else {
+            rope_copy(twin, offset, content, offset, part.size);
+        }
+        offset += part.size;
+    }
+    if (offset < end)
+        rope_set(twin, (struct extent){.start = offset, .size = end - offset});
+}
+
+/* ---- page READ ---- */
+
+/* Returns true if another reader at the node of handle has another saved version. */
+static bool has_other_version(const struct handle *handle)
+{
+    const struct image *image = handle->image;
+    LIST_FOR_EACH(link, &handle->node->handles) {
+        const struct handle *other = container_of(link, struct handle, of_node);
+        if (other->readable && !other->image->was_changed &&
+            other->image->file.mod_revision != image->file.mod_revision)
+            return true;
+    }
+    return false;
+}
+
+struct image *inode_page_source(const struct handle *handle)
+{
+    const struct node *node = handle->node;
+    struct image *image = handle->image, *coherent = node->open->coherent;
+    const struct image *dirty = dirtier(node) ? node->inode.source : NULL;
+    if (node->kind != NODE_LIVE)
+        return image;
+    if (!image->is_apart && inode_shows(node, coherent))
+        return dirty && dirty->is_apart ? NULL : coherent;
+    if (dirty && dirty != image)
+        return NULL;
+    return image->was_changed || !has_other_version(handle) ? image : NULL;
+}
+
+void inode_on_page_read(struct fs_op *op, struct image *image, const struct rope *content)
+{
+    struct node *node = op->node;
+    struct kernel_inode *inode = &node->inode;
+    uint64_t offset = (uint64_t)op->request.offset;
+    if (!inode_has_pages(node)) {
+        twin_free(node);
+        inode->is_mixed = false;
+    } else if (inode->source && inode->source != image) {
+        inode->is_mixed = true;
+    }
+    inode->source = image;
+    inode->fills++;
+    if (offset + op->request.size > content->size && inode->size > content->size)
+        inode->is_size_certain = false; /* a short read may shrink the inode */
+    if (inode->mappers)
+        twin_set(node, content, offset, op->request.size);
+}
+
+/* ---- page WRITE ---- */
+
+struct handle *inode_page_writer(struct handle *handle)
+{
+    const struct kernel_inode *inode = &handle->node->inode;
+    struct handle *writer = dirtier(handle->node);
+    if (!writer || writer->image == handle->image)
+        writer = handle;
+    bool is_foreign = inode->is_mixed || (inode->source && inode->source != writer->image);
+    return writer->image->is_apart && is_foreign ? NULL : writer;
+}
+
+struct page_write {
+    op_step step;
+    uint8_t *twin, *merged;  /* each as long as the request; merged starts as the image's bytes */
+    uint8_t *reading;        /* one of them */
+    uint64_t image, changes; /* merged was read when the image with this number had these */
+};
+
+static void on_fetched(struct fs_task *task, enum err_code code, struct bytes bytes)
+{
+    struct fs_op *op = container_of(task, struct fs_op, task);
+    memset(op->pages->reading, 0, op->request.data.size);
+    if (bytes.size)
+        memcpy(op->pages->reading, bytes.data, bytes.size);
+    op->pages->step(op, code);
+}
+
+static void fetch(struct fs_op *op, const struct rope *rope, uint8_t *to)
+{
+    op->pages->reading = to;
+    fetch_range(&op->task, rope, (uint64_t)op->request.offset, op->request.data.size, on_fetched);
+}
+
+/* Returns true if this range of the request holds no stale bytes, and cannot become stale. */
+static bool is_exclusive(const struct fs_op *op, size_t start, size_t end)
+{
+    struct fs *fs = op->task.fs;
+    return !inode_is_outdated(op->node) &&
+           fs->owns_range(fs, op->node, (uint64_t)op->request.offset + start, end - start);
+}
+
+bool inode_prepare_pages(struct fs_op *op, struct image *image, op_step step)
+{
+    size_t size = op->request.data.size;
+    struct page_write *pages = op->pages;
+    if (!pages) {
+        if (!op->node->inode.twin || is_exclusive(op, 0, size))
+            return false;
+        op_keep_data(op);
+        pages = op->pages = ARENA_NEW(&op->task.arena, struct page_write);
+        *pages = (struct page_write){.step = step,
+                                     .twin = arena_alloc(&op->task.arena, size),
+                                     .merged = arena_alloc(&op->task.arena, size)};
+        fetch(op, op->node->inode.twin, pages->twin);
+        return true;
+    }
+    if (pages->image == image->number && pages->changes == image->changes)
+        return false;
+    pages->image = image->number;
+    pages->changes = image->changes;
+    fetch(op, staging_view(&image->staging), pages->merged);
+    return true;
+}
+
+/* Finds the next changed bytes from *start on, and returns their end. Unchanged bytes between them
+ * are included where that is safe, which keeps the list of changes short. */
+static size_t next_change(const struct fs_op *op, size_t size, size_t *start)
+{
+    const uint8_t *now = op->request.data.data, *twin = op->pages->twin;
+    size_t at = *start, end = size;
+    while (at < size && now[at] == twin[at])
+        at++;
+    *start = at;
+    while (at < size) {
+        while (at < size && now[at] != twin[at])
+            at++;
+        end = at;
+        while (at < size && now[at] == twin[at])
+            at++;
+        if (at < size && !is_exclusive(op, end, at))
+            break;
+    }
+    return end;
+}
+
+/* Writes the range as a whole, so that it stays one extent, but lists only the changed bytes. */
+static enum err_code stage_changes(struct fs_op *op, struct staging *staging, size_t size)
+{
+    uint64_t offset = (uint64_t)op->request.offset;
+    uint8_t *merged = op->pages->merged;
+    for (size_t start = 0, end; end = next_change(op, size, &start), start < size; start = end)
+        memcpy(merged + start, op->request.data.data + start, end - start);
+    enum err_code code = staging_write_unlisted(staging, offset, bytes_of(merged, size));
+    for (size_t start = 0, end;
+         code == ERR_OK && (end = next_change(op, size, &start), start < size); start = end)
+        staging_list_write(staging, offset + start, end - start);
+    return code;
+}
+
+enum err_code inode_stage_pages(struct fs_op *op, struct image *image)
+{
+    struct staging *staging = &image->staging;
+    struct node *node = op->node;
+    struct bytes data = op->request.data;
+    uint64_t offset = (uint64_t)op->request.offset, file_size = staging_view(staging)->size;
+    if (offset >= file_size)
+        return ERR_OK;
+    data.size = data.size < file_size - offset ? data.size : (size_t)(file_size - offset);
+    enum err_code code =
+        op->pages ? stage_changes(op, staging, data.size) : staging_write(staging, offset, data);
+    if (code != ERR_OK || !node->inode.twin)
+        return code;
+    if (op->pages && memcmp(op->pages->merged, data.data, data.size) != 0)
+        return rope_write(node->inode.twin, NULL, offset, data);
+    twin_set(node, staging_view(staging), offset, data.size);
+    return ERR_OK;
+}

@@ -1,0 +1,84 @@
+/* The kernel has one size and one set of pages for each node, while the handles of a node may show
+ * several images. This module decides whose they are, and keeps the others from damaging them.
+ *
+ * The owner of an inode is, in this order:
+ *
+ *   1. the writable image that its pages were read from, because they may be dirty;
+ *   2. an unsaved rewrite that can be mapped, or that appends: its position comes from the size;
+ *   3. the coherent image of a locked file (coherence.h).
+ *
+ * Without an owner, the inode has the size that was last reported to anyone.
+ *
+ * Invariants
+ *   N1  A response with another size than the owner's does not change the inode: a smaller size
+ *       would discard dirty pages.
+ *   N2  Pages of another image never join pages that may be dirty. The page READ fails instead.
+ *   N3  A page WRITE never extends the file. If another host may have changed other bytes of the
+ *       page, only the bytes that differ from the page's twin count as written.
+ *
+ * Loop thread only.
+ */
+#ifndef FS_OPEN_INODE_H
+#define FS_OPEN_INODE_H
+
+#include "fs/open/handles.h"
+
+/* Sets the hooks of fs. */
+void inodes_open(struct fs *fs);
+
+static inline bool inode_has_pages(const struct node *node)
+{
+    return node->inode.dropped < node->inode.fills;
+}
+
+static inline bool inode_is_outdated(const struct node *node)
+{
+    return node->inode.dropped < node->inode.outdated;
+}
+
+/* Returns true for a READ that fills pages. Unlike read(2), it has no lock owner. */
+static inline bool inode_is_page_read(const struct fs_op *op)
+{
+    return op->request.kind == KERNEL_READ && !op->request.has_lock_owner;
+}
+
+/* Returns the owner of the inode of node, or NULL. */
+struct image *inode_owner(const struct node *node);
+/* Returns true if a handle at node shows image. */
+bool inode_shows(const struct node *node, const struct image *image);
+/* Returns true if the inode belongs to a rewrite by another process than thread's. */
+bool inode_is_taken(const struct node *node, pid_t thread);
+
+/* ---- events ---- */
+
+void inode_on_opened(struct handle *handle);
+/* The truncation of the OPEN of handle has arrived, so that OPEN has dropped the pages. */
+void inode_on_truncating(const struct handle *handle);
+/* handle has left its node's list. */
+void inode_on_closed(const struct handle *handle);
+/* handle has moved from old to another version. */
+void inode_on_moved(const struct handle *handle, const struct image *old);
+/* The content of image has changed, other than by a request at except, which may be NULL. */
+void inode_on_changed(struct image *image, const struct node *except);
+void inode_on_image_freed(const struct image *image);
+/* The kernel drops all pages of node by itself. */
+void inode_on_emptied(struct node *node);
+/* The kernel extends the inode to end after the current request. */
+void inode_on_extended(struct node *node, uint64_t end);
+
+/* ---- pages ---- */
+
+/* Returns the image that serves a page READ through handle, or NULL if it would mix versions. */
+struct image *inode_page_source(const struct handle *handle);
+/* Records that the page READ op gets its bytes from content, which is that of image. */
+void inode_on_page_read(struct fs_op *op, struct image *image, const struct rope *content);
+/* Returns the handle that takes a page WRITE for which the kernel has named handle, or NULL if
+ * the pages are not all of one image. */
+struct handle *inode_page_writer(struct handle *handle);
+/* Reads what inode_stage_pages needs, once the staging has begun. Returns true if step follows,
+ * which must then call this again. */
+bool inode_prepare_pages(struct fs_op *op, struct image *image, op_step step);
+/* Stages the page WRITE op. Errors as staging_write. */
+enum err_code inode_stage_pages(struct fs_op *op, struct image *image) MUST_USE;
+
+#endif

@@ -1,0 +1,27 @@
+/* The changes of one host take effect in the order in which they were made, with or without locks,
+ * even if they are staged in different images of a file:
+ *
+ *   - Before an image changes, earlier in-place changes and appends in other images are saved. So
+ *     a truncation also removes what was appended before it.
+ *   - A bare truncation is not saved until its descriptor is closed. A later change in place takes
+ *     it over, and a later rewrite replaces it, so that it removes neither.
+ *
+ * A rewrite that has written something is the exception: it takes effect when it is saved.
+ * Loop thread only.
+ */
+#ifndef FS_OPEN_ORDER_H
+#define FS_OPEN_ORDER_H
+
+#include "fs/open/handles.h"
+
+/* Saves the changes that precede op's change of image. Returns true if step follows, which must
+ * then call this again. Each other image is saved at most once for a request. */
+bool order_await_earlier(struct fs_op *op, const struct image *image, op_step step);
+/* Lets a handle that only appends join the newest image, so that it has nothing to wait for. */
+void order_join_appender(struct handle *handle);
+/* Notes that handle, which may be NULL, is about to change the begun staging of image. */
+void order_on_change(struct image *image, const struct handle *handle);
+/* Turns the rewrite image into an update in place. */
+void order_end_rewrite(struct image *image);
+
+#endif

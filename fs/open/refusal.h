@@ -1,0 +1,17 @@
+/* What remains of a file after a write was refused, or the mount stopped while it was written:
+ * never a part of a rewrite or of a new file. Loop thread only. */
+#ifndef FS_OPEN_REFUSAL_H
+#define FS_OPEN_REFUSAL_H
+
+#include "fs/open/handles.h"
+
+/* Responds to the WRITE op with error. Programs check write(2), but few check close(2), so later
+ * writes to the handle get the same error, its unsaved changes are discarded, and a file that it
+ * has created is removed. An appender loses only the refused write. Changes that are staged
+ * together with those of another handle are kept. */
+void refusal_answer(struct fs_op *op, int error);
+
+/* Keeps image as a conflict, and returns true, if it is an unfinished rewrite. */
+bool refusal_on_stop(struct image *image);
+
+#endif

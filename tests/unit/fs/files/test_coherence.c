@@ -1,0 +1,254 @@
+/* The rule for locks (fs/open/coherence.h), fencing, and the order of one host's changes. */
+#include <sys/file.h>
+
+#include "fs/lock/table.h"
+#include "fs/open/conflict.h"
+#include "tests/unit/fs/files/fixture.h"
+
+static struct sim_file open_as(struct sim_mount *mount, const char *name, int flags, pid_t pid)
+{
+    struct sim_file file;
+    mount->direct.status.alone = false;
+    mount->fs->status_ms = 0;
+    assert_int_equal(sim_open_path(mount, name, flags, pid, &file), 0);
+    return file;
+}
+
+static int lock_range(struct sim_mount *mount, const struct sim_file *file, short type, off_t start,
+                      off_t size)
+{
+    struct kernel_request request = {.kind = KERNEL_SETLK,
+                                     .node = file->node,
+                                     .has_handle = true,
+                                     .handle = file->handle,
+                                     .pid = file->pid,
+                                     .lock_owner = (uint64_t)file->pid,
+                                     .lock = {.l_type = type, .l_start = start, .l_len = size}};
+    return sim_mount_wait(mount, sim_mount_send(mount, &request));
+}
+
+static int lock(struct sim_mount *mount, const struct sim_file *file, short type)
+{
+    return lock_range(mount, file, type, 0, 0);
+}
+
+/* Ends the lease of the locks, and returns before the mount has noticed. */
+static void expire(struct sim_mount *mount)
+{
+    int64_t lease = 0;
+    assert_true(count_keys(mount, KV_LOCK_PREFIX, &lease) > 0);
+    kv_direct_expire(&mount->direct, lease);
+}
+
+static void a_lock_moves_the_descriptors_of_its_process_only(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    struct sim_file first = open_as(mount, "f", O_RDONLY, FIRST);
+    struct sim_file bystander = open_as(mount, "f", O_RDONLY, SECOND);
+    kv_direct_other_put(&mount->direct, "/f", "new");
+    struct sim_file second = open_as(mount, "f", O_RDWR, FIRST);
+    assert_int_not_equal(first.node, second.node);
+    assert_int_equal(lock(mount, &second, F_WRLCK), 0);
+    assert_int_equal(sim_write(mount, &second, 0, "N"), 0);
+    assert_reads(mount, &first, "New");
+    assert_reads(mount, &bystander, "old");
+    assert_int_equal(lock(mount, &second, F_UNLCK), 0);
+    assert_value(mount, "/f", "New");
+
+    mount->has_inherited = true;
+    second.pid = P3;
+    assert_int_equal(lock(mount, &second, F_RDLCK), 0);
+    assert_reads(mount, &bystander, "New");
+}
+
+static void changes_under_disjoint_locks_are_merged(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "........");
+    struct sim_file file = open_as(mount, "f", O_RDWR, FIRST);
+    assert_int_equal(lock_range(mount, &file, F_WRLCK, 0, 4), 0);
+    assert_int_equal(sim_write(mount, &file, 0, "AAAA"), 0);
+    kv_direct_other_put(&mount->direct, "/f", "....BBBB");
+    assert_int_equal(lock_range(mount, &file, F_UNLCK, 0, 4), 0);
+    assert_value(mount, "/f", "AAAABBBB");
+}
+
+static void changes_without_a_lock_are_not_merged_by_a_later_one(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "........");
+    struct sim_file file = open_as(mount, "f", O_RDWR, FIRST);
+    assert_int_equal(sim_write(mount, &file, 0, "AAAA"), 0);
+    kv_direct_other_put(&mount->direct, "/f", "....BBBB");
+    assert_int_equal(lock(mount, &file, F_WRLCK), 0);
+    assert_reads(mount, &file, "....BBBB");
+    assert_int_equal(conflicts_count(mount->fs), 1);
+    assert_int_equal(sim_close(mount, &file), -ESTALE);
+}
+
+static void an_unlock_fails_with_its_save_and_nothing_is_saved_later(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    struct sim_file file = open_as(mount, "f", O_RDWR, FIRST);
+    assert_int_equal(lock(mount, &file, F_WRLCK), 0);
+    assert_int_equal(sim_write(mount, &file, 0, "new"), 0);
+    expire(mount);
+    assert_int_equal(lock(mount, &file, F_UNLCK), -ESTALE);
+    assert_int_equal(conflicts_count(mount->fs), 1);
+    assert_int_equal(sim_fsync(mount, &file), -ESTALE);
+    assert_int_equal(lock(mount, &file, F_WRLCK), 0);
+    assert_reads(mount, &file, "old");
+    assert_int_equal(sim_close(mount, &file), 0);
+    assert_value(mount, "/f", "old");
+}
+
+static void a_bare_truncation_yields_to_a_later_save(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    struct sim_file file = open_as(mount, "f", O_RDWR | O_TRUNC, FIRST);
+    kv_direct_other_put(&mount->direct, "/f", "later");
+    assert_int_equal(lock(mount, &file, F_WRLCK), 0);
+    assert_reads(mount, &file, "later");
+    assert_int_equal(sim_close(mount, &file), 0);
+    assert_value(mount, "/f", "later");
+
+    file = open_as(mount, "f", O_RDWR | O_TRUNC, FIRST);
+    assert_int_equal(lock(mount, &file, F_WRLCK), 0);
+    assert_int_equal(lock(mount, &file, F_UNLCK), 0);
+    assert_value(mount, "/f", "");
+}
+
+static void a_truncation_removes_earlier_appends_and_keeps_later_ones(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "old ");
+    struct sim_file log = open_as(mount, "f", O_WRONLY | O_APPEND, FIRST);
+    assert_int_equal(sim_write(mount, &log, 0, "earlier "), 0);
+    struct sim_file cutter = open_as(mount, "f", O_WRONLY | O_TRUNC, SECOND);
+    assert_int_equal(sim_write(mount, &log, 0, "later "), 0);
+    assert_int_equal(sim_close(mount, &cutter), 0);
+    assert_int_equal(sim_write(mount, &log, 0, "last"), 0);
+    assert_int_equal(sim_close(mount, &log), 0);
+    assert_value(mount, "/f", "later last");
+}
+
+static void appends_through_two_versions_keep_their_order(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "0");
+    struct sim_file early = open_as(mount, "f", O_RDWR | O_APPEND, FIRST);
+    kv_direct_other_put(&mount->direct, "/f", "1");
+    struct sim_file late = open_as(mount, "f", O_WRONLY | O_APPEND, SECOND);
+    assert_int_equal(sim_write(mount, &early, 0, "2"), 0);
+    assert_int_equal(sim_write(mount, &late, 0, "3"), 0);
+    assert_int_equal(sim_close(mount, &late), 0);
+    assert_int_equal(sim_close(mount, &early), 0);
+    assert_value(mount, "/f", "123");
+}
+
+/* Each attempt begins before the mount knows of the loss. */
+static void a_lost_lock_changes_no_companion(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file other;
+    kv_direct_other_put(&mount->direct, "/db", "data");
+    kv_direct_other_put(&mount->direct, "/db-journal", "theirs");
+    struct sim_file db = open_as(mount, "db", O_RDWR, FIRST);
+    for (int attempt = 0; attempt < 4; attempt++) {
+        assert_int_equal(lock(mount, &db, F_WRLCK), 0);
+        expire(mount);
+        if (attempt == 0)
+            assert_int_equal(sim_unlink(mount, "db-journal"), -ESTALE);
+        if (attempt == 1)
+            assert_int_equal(sim_rename(mount, "db-journal", "aside"), -ESTALE);
+        if (attempt == 2)
+            assert_int_equal(sim_create(mount, "db-wal", O_RDWR | O_EXCL, 0644, FIRST, &other),
+                             -ESTALE);
+        if (attempt == 3) {
+            other = open_as(mount, "db-journal", O_RDWR, FIRST);
+            assert_int_equal(sim_write(mount, &other, 0, "stale"), 0);
+        }
+        assert_int_equal(lock(mount, &db, F_UNLCK), attempt == 3 ? -ESTALE : 0);
+        pass_time(mount);
+    }
+    assert_int_equal(sim_close(mount, &other), -ESTALE);
+    assert_value(mount, "/db-journal", "theirs");
+    assert_value(mount, "/db-wal", NULL);
+}
+
+static void other_files_are_fenced_by_option_only(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/lock", "");
+    kv_direct_other_put(&mount->direct, "/a", "a");
+    kv_direct_other_put(&mount->direct, "/b", "b");
+    struct sim_file file = open_as(mount, "lock", O_RDWR, FIRST);
+    assert_int_equal(lock(mount, &file, F_WRLCK), 0);
+    expire(mount);
+    assert_int_equal(sim_unlink(mount, "a"), 0);
+    mount->fs->options.fence = FS_FENCE_MOUNT;
+    assert_int_equal(sim_unlink(mount, "b"), -ESTALE);
+    assert_int_equal(lock(mount, &file, F_UNLCK), 0);
+    assert_int_equal(sim_unlink(mount, "b"), 0);
+}
+
+static void lmdb_is_known_by_the_content_of_its_lock_file(void **state)
+{
+    struct sim_mount *mount = *state;
+    const uint32_t magic[] = {0xBEEFC0DE, 0};
+    kv_direct_other_put(&mount->direct, "/cache.db-lock", (const char *)magic);
+    kv_direct_other_put(&mount->direct, "/deploy-lock", "1234");
+    const char *names[] = {"deploy-lock", "cache.db-lock"};
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
+        struct sim_file file = open_as(mount, names[i], O_RDWR, FIRST);
+        assert_int_equal(lock_range(mount, &file, F_RDLCK, 0, 1), 0);
+        struct node *node = node_by_id(&mount->fs->nodes, file.node);
+        assert_int_equal(table_find(mount->fs->locks, node)->shared != NULL, i == 1);
+    }
+}
+
+static void a_lock_file_that_is_removed_twice_during_an_open_has_no_links(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file;
+    uint64_t node;
+    for (int walk = 0; walk < 2; walk++) {
+        kv_direct_other_put(&mount->direct, "/f", "");
+        assert_int_equal(sim_lookup(mount, NODE_ROOT, "f", &node), 0);
+        assert_int_equal(sim_unlink(mount, "f"), 0);
+        assert_int_equal(sim_open(mount, node, O_RDWR, FIRST, &file), walk ? 0 : -ESTALE);
+    }
+    assert_int_equal(lock(mount, &file, F_WRLCK), 0);
+    assert_int_equal(sim_getattr(mount, node, FIRST), 0);
+    assert_int_equal(mount->attr.st_nlink, 0);
+}
+
+static void a_rename_onto_itself_does_nothing(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "text");
+    assert_int_equal(sim_rename(mount, "f", "f"), 0);
+    assert_value(mount, "/f", "text");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        WITH_FILES(a_lock_moves_the_descriptors_of_its_process_only),
+        WITH_FILES(changes_under_disjoint_locks_are_merged),
+        WITH_FILES(changes_without_a_lock_are_not_merged_by_a_later_one),
+        WITH_FILES(an_unlock_fails_with_its_save_and_nothing_is_saved_later),
+        WITH_FILES(a_bare_truncation_yields_to_a_later_save),
+        WITH_FILES(a_truncation_removes_earlier_appends_and_keeps_later_ones),
+        WITH_FILES(appends_through_two_versions_keep_their_order),
+        WITH_FILES(a_lost_lock_changes_no_companion),
+        WITH_FILES(other_files_are_fenced_by_option_only),
+        WITH_FILES(lmdb_is_known_by_the_content_of_its_lock_file),
+        WITH_FILES(a_lock_file_that_is_removed_twice_during_an_open_has_no_links),
+        WITH_FILES(a_rename_onto_itself_does_nothing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
