@@ -33,6 +33,12 @@ is "mounts after the stop" "$(inside findmnt -n /mnt/cfg)" ""
 holds "the unmounted member" "$(output_of concordfs status /mnt/cfg)" "no member runs on \"$members/cfg\""
 must concordfs wal dump /mnt/cfg
 
+say "one unit takes a member over from the other"
+must systemctl start concordfs@cfg
+becomes_healthy /mnt/cfg
+must systemctl start concordfs-mount@cfg
+must systemctl stop concordfs-mount@cfg
+
 say "a drop-in with a command that forks"
 write /etc/systemd/system/concordfs-mount@cfg.service.d/own.conf <<END
 [Service]
