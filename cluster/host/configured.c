@@ -18,10 +18,9 @@
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define BLANKS " \t\n"
 
-/* Returns the rest of text after prefix, or NULL if text does not begin with it. */
-static const char *after(const char *text, const char *prefix)
+static bool begins_with(const char *text, const char *prefix)
 {
-    return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+    return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
 /* Replaces *path with the first size bytes of text, without trailing slashes. */
@@ -47,8 +46,8 @@ static void take_mount_options(struct configured_member *member, const char *lis
 {
     for (; *list; list += strcspn(list, ",")) {
         list += strspn(list, ", \t");
-        const char *data = after(list, "data=");
-        if (data && strcspn(data, ",") > 0)
+        const char *data = begins_with(list, "data=") ? list + strlen("data=") : "";
+        if (strcspn(data, ",") > 0)
             set_path(&member->data, data, strcspn(data, ","));
     }
 }
@@ -100,25 +99,28 @@ static char *find_value(const char *text, const char *key)
 {
     char *found = mem_xstrdup("");
     while (*(text += strspn(text, BLANKS))) {
-        const char *rest = after(text, key), *equals = text + strcspn(text, "=\n");
+        const char *equals = text + strcspn(text, "=\n");
         if (strchr("#;", *text) || *equals != '=') {
             text += strcspn(text, "\n");
             continue;
         }
+        bool is_key = begins_with(text, key) && strcspn(text, "= \t") == strlen(key);
         text = equals + 1;
         char *value = take_unquoted(&text, "\n");
-        bool is_key = rest && rest + strspn(rest, " \t") == equals;
         free(is_key ? found : value);
         found = is_key ? value : found;
     }
     return found;
 }
 
-/* Returns the value of an option if word is that option, or if previous is and word follows it. */
+/* Returns the value that word gives to option, either after joined or as the argument that follows
+ * previous. The result is empty if there is none. */
 static const char *option_value(const char *previous, const char *word, const char *option,
                                 const char *joined)
 {
-    return strcmp(previous, option) == 0 ? word : after(word, joined);
+    if (strcmp(previous, option) == 0)
+        return word;
+    return begins_with(word, joined) ? word + strlen(joined) : "";
 }
 
 /* Takes the data folder from a command line: OPTIONS overrides the folder that the units name. */
@@ -129,10 +131,10 @@ static void take_command_line(struct configured_member *member, const char *line
         char *word = take_unquoted(&line, BLANKS);
         const char *list = option_value(previous, word, "-o", "-o");
         const char *data = option_value(previous, word, "--data", "--data=");
-        data = data ? data : option_value(previous, word, "-d", "-d");
-        if (data && *data)
+        data = *data ? data : option_value(previous, word, "-d", "-d");
+        if (*data)
             set_path(&member->data, data, strlen(data));
-        else if (list)
+        else
             take_mount_options(member, list);
         free(previous);
         previous = word;
@@ -143,7 +145,7 @@ static void take_command_line(struct configured_member *member, const char *line
 static void read_conf(struct configured *configured, const char *folder, const char *file)
 {
     char *path = mem_xformat("%s/%s", folder, file), *whole = read_text(path);
-    const char *text = after(whole, BYTE_ORDER_MARK) ? after(whole, BYTE_ORDER_MARK) : whole;
+    const char *text = whole + (begins_with(whole, BYTE_ORDER_MARK) ? strlen(BYTE_ORDER_MARK) : 0);
     char *mountpoint = find_value(text, "MOUNTPOINT"), *options = find_value(text, "OPTIONS");
     struct configured_member *member = add_member(configured, path);
     member->name = bytes_to_text(bytes_of(file, strlen(file) - strlen(CONF_SUFFIX)));
