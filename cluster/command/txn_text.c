@@ -12,6 +12,9 @@
 
 static enum err_code malformed(const char *what, const char *line, struct err *err)
 {
+    if (strchr(line, '\r'))
+        return err_set(err, ERR_INVALID, "%s: a line contains a CR; end lines with LF or CR LF",
+                       what);
     return err_set(err, ERR_INVALID, "%s: %.200s", what, line);
 }
 
