@@ -22,8 +22,10 @@ eventually() { # TEXT COMMAND..
         sleep 0.05
     done
 }
-count() { on a get --prefix --keys-only ".concordfs/$1/" | grep -c . || true; }
-has_pieces() { [ "$(count piece)" -eq "$1" ]; }
+
+# shellcheck disable=SC2317
+has_pieces() { [ "$(on a get --prefix --keys-only .concordfs/piece/ | grep -c .)" -eq "$1" ]; }
+# shellcheck disable=SC2317
 has_level() { [ "$(on c status | sed -n 's/^level: //p')" -ge 4 ]; }
 eventually "the level rises" has_level
 
