@@ -12,19 +12,15 @@
  * there. */
 #include "fs/open/coherence.h"
 #include "fs/open/handles.h"
-#include "fs/staging/fetch.h"
+#include "fs/staging/prefix.h"
 #include "proto/base/check.h"
 
 #define FOLLOWS_MS 1000
-/* An append changes the last chunks only, or turns a whole value into chunks. */
-#define COMPARED_MAX (4 * MIB)
 
 struct catch_up {
-    uint64_t handle;          /* its id: GETATTR does not keep it open */
-    uint64_t image;           /* the number of the one that it shows */
-    struct image *newest;     /* referenced; NULL: not known yet */
-    uint64_t equal, compared; /* both versions are equal up to here; so many bytes were fetched */
-    struct bytes own;         /* at that offset; in the arena */
+    uint64_t handle;      /* its id: GETATTR does not keep it open */
+    uint64_t image;       /* the number of the one that it shows */
+    struct image *newest; /* referenced; NULL: not known yet */
     op_step step;
 };
 
@@ -85,51 +81,31 @@ static const struct rope *rope_of(const struct image *image)
     return image->content && image->content->is_read ? &image->content->rope : NULL;
 }
 
-static void compare(struct fs_op *op, enum err_code code);
-
-static void on_newest_fetched(struct fs_task *task, enum err_code code, struct bytes bytes)
+/* Returns the handle, if it can move and still shows the image that is being compared. */
+static struct handle *compared_of(const struct fs_op *op)
 {
-    struct fs_op *op = container_of(task, struct fs_op, task);
-    struct catch_up *catch_up = op->keep.catch_up;
-    catch_up->equal += bytes.size;
-    catch_up->compared += bytes.size;
-    compare(op, code == ERR_OK && !bytes_equal(bytes, catch_up->own) ? ERR_CONFLICT : code);
+    struct handle *handle = movable_of(op);
+    return handle && handle->image->number == op->keep.catch_up->image ? handle : NULL;
 }
 
-static void on_own_fetched(struct fs_task *task, enum err_code code, struct bytes bytes)
+static void on_compared(struct fs_task *task, enum err_code code)
 {
     struct fs_op *op = container_of(task, struct fs_op, task);
-    struct catch_up *catch_up = op->keep.catch_up;
-    const struct rope *newest = rope_of(catch_up->newest);
-    if (code != ERR_OK || !newest) {
-        finish(op);
-        return;
-    }
-    catch_up->own = arena_copy(&task->arena, bytes);
-    fetch_range(task, newest, catch_up->equal, bytes.size, on_newest_fetched);
+    struct handle *handle = compared_of(op);
+    if (code == ERR_OK && handle)
+        coherence_move(handle, op->keep.catch_up->newest);
+    finish(op);
 }
 
-/* Moves the handle if the newest version begins with its own. */
 static void compare(struct fs_op *op, enum err_code code)
 {
-    struct catch_up *catch_up = op->keep.catch_up;
-    struct handle *handle = movable_of(op);
-    bool is_same = handle && handle->image->number == catch_up->image;
-    const struct rope *own = is_same ? rope_of(handle->image) : NULL;
-    const struct rope *newest = rope_of(catch_up->newest);
-    if (code != ERR_OK || !own || !newest || newest->size < own->size) {
+    const struct handle *handle = compared_of(op);
+    const struct rope *own = handle ? rope_of(handle->image) : NULL;
+    const struct rope *newest = rope_of(op->keep.catch_up->newest);
+    if (code == ERR_OK && own && newest)
+        prefix_check(&op->task, newest, own, on_compared);
+    else
         finish(op);
-        return;
-    }
-    catch_up->equal = rope_equal_until(own, newest, catch_up->equal);
-    if (catch_up->equal < own->size && catch_up->compared < COMPARED_MAX) {
-        uint64_t size = catch_up->compared ? PIECE_SIZE : 4 * KIB; /* most rewrites differ early */
-        fetch_range(&op->task, own, catch_up->equal, size, on_own_fetched);
-        return;
-    }
-    if (catch_up->equal == own->size)
-        coherence_move(handle, catch_up->newest);
-    finish(op);
 }
 
 static void on_loaded(struct fs_op *op, enum err_code code)

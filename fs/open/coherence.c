@@ -296,6 +296,8 @@ void coherence_on_request(struct handle *handle)
 
 static void join(struct handle *handle, bool is_first_lock)
 {
+    if (handle->image->is_apart)
+        order_end_rewrite(handle->image);
     handle->is_joined = true;
     if (is_first_lock && !image_is_dirty(handle->image))
         handle->refused = 0; /* the changes that it belonged to are gone */
@@ -309,15 +311,15 @@ static bool may_have_inherited(const struct handle *own, pid_t locker)
     return door->has_descriptors(door, locker, own->node->told.attr.st_ino, 2);
 }
 
-/* Returns true if handle is a rewrite that the lock turns into an update in place. Through another
- * descriptor than that of the lock, unsaved data stays a rewrite: it may be incomplete. */
-static bool ends_rewrite(const struct handle *handle, const struct handle *own, pid_t locker)
+/* A running program keeps its version. A rewrite with unsaved data may be incomplete, so only a
+ * lock through its own descriptor ends it. */
+static bool can_join(const struct handle *handle, bool is_locking, bool is_own)
 {
     const struct image *image = handle->image;
-    if (!image->is_apart || handle->refused)
-        return false;
-    return handle == own ||
-           (handle->opener.group == locker && (!image_is_dirty(image) || image_is_bare(image)));
+    if (!image->is_apart)
+        return permits_mask(handle->flags) != X_OK;
+    return !handle->refused &&
+           (is_locking || !image_is_dirty(image) || (is_own && image_is_bare(image)));
 }
 
 static void join_all(struct handle *own, pid_t locker)
@@ -328,18 +330,19 @@ static void join_all(struct handle *own, pid_t locker)
     {
         struct handle *handle = handle_at(link);
         pid_t opener = handle->opener.group;
-        if (ends_rewrite(handle, own, locker))
-            order_end_rewrite(handle->image);
-        if (handle->image->is_apart || permits_mask(handle->flags) == X_OK)
+        bool is_own = handle == own || opener == locker || opener == own->opener.group;
+        if (!can_join(handle, handle == own, is_own))
             continue;
-        if (handle == own || opener == locker || opener == own->opener.group) {
-            join(handle, is_first_lock);
-        } else if (!handle->is_joined && handle->not_inherited_by != locker) {
-            inherits = is_checked ? inherits : may_have_inherited(own, locker);
+        if (!is_own && (handle->is_joined || handle->not_inherited_by == locker))
+            continue;
+        if (!is_own && !is_checked) {
+            inherits = may_have_inherited(own, locker);
             is_checked = true;
-            handle->is_joined = inherits;
-            handle->not_inherited_by = inherits ? 0 : locker;
         }
+        if (is_own || inherits)
+            join(handle, is_first_lock && is_own);
+        else
+            handle->not_inherited_by = locker;
     }
 }
 

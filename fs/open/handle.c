@@ -261,6 +261,7 @@ void handle_rewrite(struct handle *handle)
                                     old->store_revision);
     moves_copy(image, old);
     image->is_apart = true;
+    image->changed_after = handle->found_revision;
     handle->is_joined = false;
     handle_show(handle, image);
     image_unref(image);

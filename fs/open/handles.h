@@ -102,12 +102,13 @@ struct handle {
     /* errno of a refused WRITE: later ones get it too, and what was written is not published; 0:
      * none */
     int refused;
-    int unreported;   /* errno for the next close or fsync: its changes were discarded */
-    uint64_t fills;   /* of its node, when it was opened */
-    bool saw_getattr; /* from the thread that opened it */
-    bool is_creator;  /* it has made the file */
-    bool is_joined;   /* it moves with the other handles of programs that lock (coherence.h) */
-    pid_t locker;     /* the process that locked through it last; 0: none has */
+    int unreported;        /* errno for the next close or fsync: its changes were discarded */
+    kv_rev found_revision; /* of the newest version when it was opened; 0: not looked up */
+    uint64_t fills;        /* of its node, when it was opened */
+    bool saw_getattr;      /* from the thread that opened it */
+    bool is_creator;       /* it has made the file */
+    bool is_joined;        /* it moves with the other handles of programs that lock (coherence.h) */
+    pid_t locker;          /* the process that locked through it last; 0: none has */
     pid_t not_inherited_by; /* a process that has locked the file, and does not have this handle */
     int64_t checked_ms;     /* when a save was last found possible (op_file.c) */
     bool reached_end;       /* by its last READ */

@@ -74,6 +74,12 @@ static void take_truncation(struct image *rewrite)
     rewrite->yields = false;
 }
 
+static kv_rev newest_known(const struct image *image)
+{
+    kv_rev own = image->node->open->own_last;
+    return own > image->file.mod_revision ? own : image->file.mod_revision;
+}
+
 /* Returns true if image has taken over a bare truncation. A rewrite replaces it only once it is
  * saved, because it may never be. */
 static bool follow_truncations(const struct image *image)
@@ -84,10 +90,12 @@ static bool follow_truncations(const struct image *image)
         struct image *other = container_of(link, struct image, of_file);
         if (other == image || !other->is_apart || other->removed || !is_bare(other))
             continue;
+        kv_rev known = newest_known(image);
         other->yields = true;
-        if (!is_rewriting)
+        if (!is_rewriting) {
+            has_taken |= known <= other->changed_after; /* else a later save has replaced it */
             take_truncation(other);
-        has_taken = !is_rewriting;
+        }
     }
     return has_taken;
 }
@@ -106,8 +114,8 @@ void order_on_change(struct image *image, const struct handle *handle)
     image->changer = was_clean || image->changer == changer ? changer : CHANGER_MANY;
     image->is_unlocked = (!was_clean && image->is_unlocked) || image != file->coherent;
     image->staging.copies_max = image->is_unlocked ? STAGING_COPIES_MAX : image->staging.size_max;
-    image->changed_after =
-        file->own_last > image->file.mod_revision ? file->own_last : image->file.mod_revision;
+    if (image->changed_after < newest_known(image))
+        image->changed_after = newest_known(image);
     image->owes_truncation = image->yields = false;
 }
 

@@ -414,9 +414,15 @@ static bool may_merge(const struct image *image)
 }
 
 /* The file was saved after a bare truncation, which therefore has no effect any more. */
-static void save_yield(struct image *image)
+void save_yield(struct image *image)
 {
     attempt_close(&image->attempt);
+    if (staging_is_live(&image->staging)) {     /* written to meanwhile: it is a rewrite now */
+        staging_thaw(&image->staging);
+        staging_freeze(&image->staging);
+        save_look_now(image);
+        return;
+    }
     image_discard(image);
     save_end(image, ERR_OK);
 }
@@ -431,9 +437,13 @@ static void save_rebase(struct image *image)
         moves_follow(image, save_on_moved);
         return;
     }
-    bool is_later = !is_base && save->newest.origin > image->changed_after;
-    if (image->yields && is_later && kind == STAGING_REPLACE && !staging_is_live(&image->staging)) {
+    bool is_overtaken = kind == STAGING_REPLACE && image->staging.frozen_view.size == 0 && !is_base &&
+                        save->newest.origin > image->changed_after && !staging_is_live(&image->staging);
+    if (is_overtaken && image->yields) {
         save_yield(image);
+    } else if (is_overtaken && image->is_apart && !image->needs_base && !image->attempt.is_open &&
+               staged_attributes_are_empty(&image->staging.frozen.attributes)) {
+        save_build_truncation(image);
     } else if (kind == STAGING_NONE || (kind == STAGING_REPLACE && !image->needs_base) || is_base) {
         /* A version's one successor is found again when the answer is lost: who loses no more than a
          * few races is to be that. */
@@ -602,6 +612,8 @@ static void save_adopt(struct image *image)
     image->is_provisional &= is_ours;
     if (!is_ours)
         inode_on_changed(image, NULL);
+    if (!is_ours && image->yields && save->scope == SAVE_NAME)
+        image_discard(image);
     if (!is_ours && image->yields)
         save_yield(image);
     else if (save->scope == SAVE_NAME)

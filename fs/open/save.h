@@ -22,6 +22,7 @@
  *   file deleted            the image remains for its handles only; the content is kept as a
  *                           conflict
  *   truncate and rewrite    replaces any version entirely: the last close wins
+ *   bare O_TRUNC            never removes what was saved after it
  *   appends                 are replayed on the latest version, so no line is lost
  *   in-place writes         are replayed if they were made under a lock, or if this mount created
  *                           all intervening versions; otherwise the save fails with ESTALE and the
@@ -81,9 +82,10 @@ struct save {
     struct fs_file newest;         /* what the txn is based on */
     kv_rev folder_create_revision; /* of a new name whose folder another host has renamed */
     bool puts_content, puts_meta;
-    struct rope content; /* of the new version */
-    struct buf value;    /* what is put: its bytes, or */
-    bool is_list;        /* the list of its pieces */
+    struct rope content;     /* of the new version */
+    struct buf value;        /* what is put: its bytes, or */
+    bool is_list;            /* the list of its pieces */
+    uint64_t truncated_size; /* of the version that a bare truncation has removed */
     struct upload_wait sending;
     struct extent crowd; /* SENDING: what is being merged */
     struct meta meta;
@@ -125,6 +127,11 @@ void image_await_or_fail(struct image *image, struct fs_op *op, op_step step);
 /* Makes content and value for the version in save->newest; save_submit follows, or save_look_again,
  * or save_end. */
 void save_build(struct image *image);
+/* The same for a bare truncation that precedes that version. If the version only appends, the
+ * appended bytes remain. Otherwise save_yield follows. */
+void save_build_truncation(struct image *image);
+/* Ends the save of a bare truncation that a later save has made void. */
+void save_yield(struct image *image);
 void save_submit(struct image *image);
 void save_look_again(struct image *image);
 /* Returns where the file is now; in the arena, because it may be renamed while a request is in

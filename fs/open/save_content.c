@@ -2,6 +2,7 @@
  * pieces that are sent first. */
 #include "fs/open/handles.h"
 #include "fs/staging/fetch.h"
+#include "fs/staging/prefix.h"
 
 static struct image *image_of(struct save *save)
 {
@@ -75,30 +76,86 @@ static void replay(struct image *image, const struct rope *newest)
         save_end(image, code);
 }
 
+/* Decodes the version in save->newest from the response, and returns true; or ends the step. */
+static bool take_newest(struct image *image, enum err_code code, struct rope *ret)
+{
+    const struct kv_range_result *range = &image->save.task.kv.result.range;
+    if (code != ERR_OK) {
+        save_end(image, code);
+        return false;
+    }
+    if (range->count != 1 || range->items[0].mod_revision != image->save.newest.mod_revision) {
+        save_look_again(image);
+        return false;
+    }
+    content_decode(image->handles, &range->items[0], ret);
+    return true;
+}
+
 static void on_newest_read(struct fs_task *task, enum err_code code)
 {
     struct image *image = image_of(container_of(task, struct save, task));
-    const struct kv_range_result *range = &task->kv.result.range;
     struct rope newest = {0};
-    if (code != ERR_OK) {
-        save_end(image, code);
-    } else if (range->count != 1 ||
-               range->items[0].mod_revision != image->save.newest.mod_revision) {
-        save_look_again(image);
-    } else {
-        content_decode(image->handles, &range->items[0], &newest);
+    if (take_newest(image, code, &newest))
         replay(image, &newest);
-        rope_release(&newest);
-    }
+    rope_release(&newest);
 }
 
-static void read_newest(struct image *image)
+static void read_version(struct image *image, kv_rev revision, task_step step)
 {
     struct fs_task *task = &image->save.task;
-    save_enter(&image->save, SAVE_READING);
     task_prepare(task, KV_RANGE)->range =
-        (struct kv_range){.key = save_key(image), .want_lists = true};
-    task_submit(task, on_newest_read);
+        (struct kv_range){.key = save_key(image), .revision = revision, .want_lists = true};
+    task_submit(task, step);
+}
+
+/* ---- a bare truncation that another save has overtaken ---- */
+
+static void on_compared(struct fs_task *task, enum err_code code)
+{
+    struct save *save = container_of(task, struct save, task);
+    struct rope appended = {0};
+    if (code != ERR_OK) {
+        save_yield(image_of(save));
+        return;
+    }
+    rope_copy(&appended, 0, &save->content, save->truncated_size, UINT64_MAX);
+    rope_release(&save->content);
+    save->content = appended;
+    make_value(image_of(save), true);
+}
+
+static void on_truncated_read(struct fs_task *task, enum err_code code)
+{
+    struct save *save = container_of(task, struct save, task);
+    const struct kv_range_result *range = &task->kv.result.range;
+    struct rope truncated = {0};
+    if (code == ERR_OK && range->count == 1)
+        content_decode(image_of(save)->handles, &range->items[0], &truncated);
+    save->truncated_size = truncated.size;
+    if (code != ERR_OK && code != ERR_COMPACTED)
+        save_end(image_of(save), code);
+    else if (truncated.size == 0)
+        save_yield(image_of(save));
+    else
+        prefix_check(task, &save->content, &truncated, on_compared);
+    rope_release(&truncated);
+}
+
+static void on_overtaking_read(struct fs_task *task, enum err_code code)
+{
+    struct image *image = image_of(container_of(task, struct save, task));
+    if (take_newest(image, code, &image->save.content))
+        read_version(image, image->changed_after, on_truncated_read);
+}
+
+void save_build_truncation(struct image *image)
+{
+    image->save.basis = SAVE_ON_VERSION;
+    image->save.puts_content = true;
+    rope_release(&image->save.content);
+    save_enter(&image->save, SAVE_READING);
+    read_version(image, 0, on_overtaking_read);
 }
 
 void save_build(struct image *image)
@@ -120,6 +177,7 @@ void save_build(struct image *image)
     } else if (save->newest.attr.st_size == 0) {
         replay(image, &(struct rope){0});
     } else {
-        read_newest(image);
+        save_enter(save, SAVE_READING);
+        read_version(image, 0, on_newest_read);
     }
 }

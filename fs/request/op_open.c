@@ -207,8 +207,10 @@ static void open_permitted(struct fs_op *op)
     struct handle *handle = coherent ? open_image(op, op->node, image_ref(coherent))
                                      : open_found(op, op->node, task_key(&op->task, op->node));
     op->keep.file.handle = handle;
-    if (handle)
+    if (handle) {
         handle->is_joined = coherent != NULL;
+        handle->found_revision = op->task.file.mod_revision;
+    }
     bool is_coherent = handle && handle->image == op->node->open->coherent && !op->task.is_replay;
     if (!is_coherent || !coherence_update(op, open_on_updated))
         open_answer(op, handle);

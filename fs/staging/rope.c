@@ -234,30 +234,28 @@ static bool begin_alike(const struct extent *left, const struct extent *right, u
                    piece_bytes(right->piece).data + right->offset, size);
 }
 
-bool rope_has_at(const struct rope *rope, uint64_t offset, const struct rope *part)
+/* Compares part, from start on, with what rope has at offset. */
+static uint64_t equal_until(const struct rope *part, const struct rope *rope, uint64_t offset,
+                            uint64_t start)
 {
-    if (offset + part->size > rope->size)
-        return false;
-    for (uint64_t done = 0; done < part->size;) {
-        struct extent wanted = rope_part(part, done, UINT64_MAX),
-                      found = rope_part(rope, offset + done, wanted.size);
-        if (!begin_alike(&wanted, &found, found.size))
-            return false;
-        done += found.size;
-    }
-    return true;
-}
-
-uint64_t rope_equal_until(const struct rope *left, const struct rope *right, uint64_t start)
-{
-    while (start < left->size && start < right->size) {
-        struct extent wanted = rope_part(left, start, UINT64_MAX),
-                      found = rope_part(right, start, wanted.size);
+    while (start < part->size && offset + start < rope->size) {
+        struct extent wanted = rope_part(part, start, UINT64_MAX),
+                      found = rope_part(rope, offset + start, wanted.size);
         if (!begin_alike(&wanted, &found, found.size))
             break;
         start += found.size;
     }
     return start;
+}
+
+bool rope_has_at(const struct rope *rope, uint64_t offset, const struct rope *part)
+{
+    return equal_until(part, rope, offset, 0) == part->size && offset + part->size <= rope->size;
+}
+
+uint64_t rope_equal_until(const struct rope *left, const struct rope *right, uint64_t start)
+{
+    return equal_until(left, right, 0, start);
 }
 
 bool rope_is_same(const struct rope *left, const struct rope *right)

@@ -45,9 +45,10 @@ struct fs_task {
         struct node *parent;
         task_step step;
     } again;
-    void *loading;  /* of a content_load that runs (fs/open/content.c) */
-    void *fetching; /* of a fetch_range that runs (fs/staging/fetch.c) */
-    void *settling; /* of an attempt_settle that runs (fs/open/attempt.c) */
+    void *loading;   /* of a content_load that runs (fs/open/content.c) */
+    void *fetching;  /* of a fetch_range that runs (fs/staging/fetch.c) */
+    void *comparing; /* of a prefix_check that runs (fs/staging/prefix.c) */
+    void *settling;  /* of an attempt_settle that runs (fs/open/attempt.c) */
 };
 
 /* ---- life ---- */

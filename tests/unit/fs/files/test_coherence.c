@@ -121,6 +121,21 @@ static void a_bare_truncation_yields_to_a_later_save(void **state)
     assert_value(mount, "/f", "");
 }
 
+static void a_bare_truncation_keeps_what_another_host_saves_after_it(void **state)
+{
+    struct sim_mount *mount = *state;
+    const char *later[] = {"old appended", "rewritten", "o"},
+               *left[] = {"appended", "rewritten", "o"};
+    for (size_t i = 0; i < ARRAY_COUNT(later); i++) {
+        kv_direct_other_put(&mount->direct, "/f", "old ");
+        struct sim_file file = open_as(mount, "f", O_WRONLY | O_TRUNC, FIRST);
+        kv_direct_other_put(&mount->direct, "/f", later[i]);
+        assert_int_equal(sim_close(mount, &file), 0);
+        sim_mount_settle(mount);
+        assert_value(mount, "/f", left[i]);
+    }
+}
+
 static void a_truncation_removes_earlier_appends_and_keeps_later_ones(void **state)
 {
     struct sim_mount *mount = *state;
@@ -242,6 +257,7 @@ int main(void)
         WITH_FILES(changes_without_a_lock_are_not_merged_by_a_later_one),
         WITH_FILES(an_unlock_fails_with_its_save_and_nothing_is_saved_later),
         WITH_FILES(a_bare_truncation_yields_to_a_later_save),
+        WITH_FILES(a_bare_truncation_keeps_what_another_host_saves_after_it),
         WITH_FILES(a_truncation_removes_earlier_appends_and_keeps_later_ones),
         WITH_FILES(appends_through_two_versions_keep_their_order),
         WITH_FILES(a_lost_lock_changes_no_companion),
