@@ -12,6 +12,8 @@
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
 
+#define DISCARD_EXTENTS 8       /* freed in one turn of the loop */
+
 /* One of the unused is used again, or ends. */
 static void content_leave_unused(struct handles *handles, struct content *content)
 {
@@ -53,8 +55,32 @@ static void content_drop(struct handles *handles, struct content *content)
     list_remove(&content->used);
 }
 
+static void discard_some(struct fs_timer *timer)
+{
+    struct handles *handles = container_of(timer, struct handles, discard_timer);
+    struct rope *rope = &handles->discarded;
+    if (rope->count <= DISCARD_EXTENTS) {
+        rope_release(rope);
+        return;
+    }
+    rope_resize(rope, rope->extents[rope->count - DISCARD_EXTENTS].start);
+    fs_timer_set(handles->fs, timer, 1);
+}
+
+/* Frees the pieces of a kept version in steps: giving a large file's space back to the disk at once would stall the
+ * loop for longer than an election timeout. */
+static void discard(struct handles *handles, const struct rope *rope)
+{
+    if (!handles->discard_timer.fire)
+        fs_timer_init(&handles->discard_timer, discard_some);
+    rope_copy(&handles->discarded, handles->discarded.size, rope, 0, rope->size);
+    fs_timer_set(handles->fs, &handles->discard_timer, 0);
+}
+
 static void content_free(struct handles *handles, struct content *content)
 {
+    if (content->is_kept && content->rope.count > DISCARD_EXTENTS)
+        discard(handles, &content->rope);
     content_drop(handles, content);
     hash_table_remove(&handles->contents, &content->by_version);
     free(content);
@@ -86,6 +112,9 @@ void contents_release(struct handles *handles)
 {
     while (!list_is_empty(&handles->unused_contents))
         content_free_unused(handles);
+    if (handles->discard_timer.fire)
+        fs_timer_cancel(&handles->discard_timer);
+    rope_release(&handles->discarded);
     hash_table_release(&handles->contents);
 }
 

@@ -73,6 +73,8 @@ struct handles {
     struct list used_contents, unused_contents;
     size_t unused_content_count;
     uint64_t content_bytes;
+    struct rope discarded; /* pieces of kept versions that are being freed */
+    struct fs_timer discard_timer;
     struct shares shares; /* of unsaved content */
     struct uploads uploads;
     struct rescue *rescue;   /* that runs; NULL: none */

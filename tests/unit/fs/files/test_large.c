@@ -169,6 +169,9 @@ static void removed_files_stay_readable_after_a_compaction(void **state)
     assert_reads(mount, &small, "old");
     assert_int_equal(sim_close(mount, &large), 0);
     assert_int_equal(sim_close(mount, &small), 0);
+    assert_true(kept_bytes(mount) > 0); /* they are freed in steps */
+    pass_time(mount);
+    pass_time(mount);
     assert_int_equal(kept_bytes(mount), 0);
 }
 
