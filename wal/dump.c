@@ -28,20 +28,6 @@ static void say(struct dump *dump)
 
 /* --- finding out whose log it is --- */
 
-static enum err_code read_at(struct reader *reader, uint64_t offset, uint32_t seed,
-                             struct record *ret_record, enum record_fault *ret_fault,
-                             struct err *err)
-{
-    struct bytes bytes;
-    enum err_code code = reader_get(reader, offset, RECORD_HEADER_SIZE, &bytes, err);
-    size_t size = !code && bytes.size == RECORD_HEADER_SIZE ? record_claimed_size(bytes.data) : 0;
-    if (size > 0)
-        code = reader_get(reader, offset, size, &bytes, err);
-    if (!code)
-        *ret_fault = record_decode(bytes, seed, ret_record);
-    return code;
-}
-
 static enum err_code open_number(struct dump *dump, uint64_t number, struct reader *ret_reader,
                                  struct err *err)
 {
@@ -50,28 +36,13 @@ static enum err_code open_number(struct dump *dump, uint64_t number, struct read
     return reader_open(ret_reader, dump->disk, name, number, NULL, err);
 }
 
-/* The first head that reads tells; without one no checksum but a head's can hold. */
+/* Without a head no checksum but a head's can hold. */
 static enum err_code find_identity(struct dump *dump, struct err *err)
 {
-    for (size_t i = 0; i < dump->folder.segment_count; i++) {
-        struct reader reader;
-        struct record record;
-        struct record_head head;
-        enum record_fault fault = RECORD_ABSENT;
-        enum err_code code = open_number(dump, dump->folder.segments[i], &reader, err);
-        if (!code)
-            code = read_at(&reader, 0, 0, &record, &fault, err);
-        bool found = !code && !fault && record_get_head(&record, &head);
-        reader_close(&reader);
-        if (code)
-            return code;
-        if (found) {
-            dump->identity = head.identity;
-            dump->seed = record_seed(&head.identity);
-            return ERR_OK;
-        }
-    }
-    return ERR_OK;
+    enum err_code code = recover_find_identity(dump->disk, HERE, &dump->folder, &dump->identity, err);
+    if (!code)
+        dump->seed = record_seed(&dump->identity);
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
 /* --- one record --- */
@@ -149,7 +120,7 @@ static enum err_code find_record(struct dump *dump, struct reader *reader, uint6
             break;
         if (!claim)
             continue;
-        code = read_at(reader, offset, dump->seed, &record, &fault, err);
+        code = recover_record_at(reader, offset, dump->seed, &record, &fault, err);
         if (code)
             return code;
         if (!fault) {
@@ -185,7 +156,7 @@ static enum err_code print_segment(struct dump *dump, struct reader *reader, str
     while (offset < reader->size) {
         struct record record;
         enum record_fault fault;
-        enum err_code code = read_at(reader, offset, dump->seed, &record, &fault, err);
+        enum err_code code = recover_record_at(reader, offset, dump->seed, &record, &fault, err);
         if (code)
             return code;
         if (!fault && (record.segment != reader->segment || record.offset != offset))

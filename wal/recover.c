@@ -548,3 +548,56 @@ void recover_release(struct recover *recover)
     recover->segments = NULL;
     recover->segment_count = 0;
 }
+
+/* --- a log whose owner is unknown --- */
+
+enum err_code recover_record_at(struct reader *reader, uint64_t offset, uint32_t seed, struct record *ret_record,
+                                enum record_fault *ret_fault, struct err *err)
+{
+    struct bytes bytes;
+    enum err_code code = reader_get(reader, offset, RECORD_HEADER_SIZE, &bytes, err);
+    size_t size = !code && bytes.size == RECORD_HEADER_SIZE ? record_claimed_size(bytes.data) : 0;
+    if (size > 0)
+        code = reader_get(reader, offset, size, &bytes, err);
+    if (!code)
+        *ret_fault = record_decode(bytes, seed, ret_record);
+    return code;
+}
+
+enum err_code recover_find_identity(struct disk *disk, const char *name, const struct folder *folder,
+                                    struct wal_identity *ret, struct err *err)
+{
+    for (size_t i = 0; i < folder->segment_count; i++) {
+        char file[FOLDER_NAME_SIZE];
+        struct reader reader;
+        struct record record;
+        struct record_head head;
+        enum record_fault fault = RECORD_ABSENT;
+        folder_name(file, name, FOLDER_SEGMENT, folder->segments[i]);
+        enum err_code code = reader_open(&reader, disk, file, folder->segments[i], NULL, err);
+        if (!code)
+            code = recover_record_at(&reader, 0, 0, &record, &fault, err);
+        bool found = !code && !fault && record_get_head(&record, &head);
+        reader_close(&reader);
+        if (found)
+            *ret = head.identity;
+        if (code || found)
+            return code;
+    }
+    return ERR_NOT_FOUND;
+}
+
+enum err_code recover_read_any(struct recover *recover, struct disk *disk, const char *name, struct err *err)
+{
+    struct folder folder = {0};
+    struct wal_identity identity = {0};
+    enum err_code code = folder_read(disk, name, &folder, err);
+    if (code)
+        return code;
+    bool has_segments = folder.segment_count > 0;
+    code = recover_find_identity(disk, name, &folder, &identity, err);
+    folder_release(&folder);
+    if (code == ERR_NOT_FOUND && has_segments)
+        code = ERR_OK;          /* the walk tells an unfinished first flush from damage */
+    return code ? code : recover_read(recover, disk, name, &identity, err);
+}

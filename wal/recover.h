@@ -49,4 +49,13 @@ MUST_USE enum err_code recover_read(struct recover *recover, struct disk *disk, 
                                     const struct wal_identity *identity, struct err *err);
 void recover_release(struct recover *recover);
 
+/* Like recover_read, for whichever member the log names. NOT_FOUND: there is no segment. */
+enum err_code recover_read_any(struct recover *recover, struct disk *disk, const char *name, struct err *err) MUST_USE;
+/* Takes the identity from the first segment whose head is intact. Errors: NOT_FOUND (none is; no text), IO. */
+enum err_code recover_find_identity(struct disk *disk, const char *name, const struct folder *folder,
+                                    struct wal_identity *ret, struct err *err) MUST_USE;
+/* Decodes the record at offset, without regard to its place in the chain. Errors: IO. */
+enum err_code recover_record_at(struct reader *reader, uint64_t offset, uint32_t seed, struct record *ret_record,
+                                enum record_fault *ret_fault, struct err *err) MUST_USE;
+
 #endif

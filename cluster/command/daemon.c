@@ -12,6 +12,7 @@
 
 #include "cluster/command/supervisor.h"
 #include "cluster/host/founding.h"
+#include "cluster/host/remains.h"
 #include "cluster/serve/join_source.h"
 #include "mvcc/backend/table_fault.h"
 #include "proto/base/limits.h"
@@ -267,6 +268,8 @@ enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path, co
     enum err_code code = founding_check_disk(data_path, err);
     if (code == ERR_OK)
         code = datadir_open(&folder, data_path, err);
+    if (code == ERR_OK)
+        code = remains_check_log(&folder, err);     /* the stores are checked after the fork */
     if (code == ERR_OK && !folder.has_identity && options->join)
         code = join_source_read(options, err);
     if (code == ERR_OK)

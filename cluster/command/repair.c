@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "cluster/client/client.h"
+#include "cluster/host/remains.h"
 
 enum err_code repair_open(const char *place, struct datadir *ret, struct err *err)
 {
@@ -15,6 +16,8 @@ enum err_code repair_open(const char *place, struct datadir *ret, struct err *er
     enum err_code code = client_find_stopped(place, &path, err);
     if (code == ERR_OK)
         code = datadir_open(ret, path, err);
+    if (code == ERR_OK)
+        code = remains_check_log(ret, err);
     if (code == ERR_OK && !ret->has_identity)
         code = err_set(err, ERR_NOT_FOUND, "\"%s\" is not the data folder of a member", ret->path);
     free(path);

@@ -18,7 +18,7 @@
 
 #define IDENTITY "identity"
 #define IDENTITY_SIZE_MAX 1024
-#define WAL "wal"
+#define DISCARDED "discarded"
 
 char *datadir_default(void)
 {
@@ -205,13 +205,13 @@ static void add_name(struct names *found, char *name)
     found->names[found->count++] = name;
 }
 
-static void note_name(void *context, const char *name) { add_name(context, mem_xformat("%s/%s", WAL, name)); }
+static void note_name(void *context, const char *name) { add_name(context, mem_xformat("%s/%s", DATADIR_WAL, name)); }
 
 enum err_code datadir_clear(struct datadir *dir, struct err *err)
 {
     struct names found = {0};
     CHECK(!dir->has_identity);
-    enum err_code code = disk_list(dir->disk, WAL, note_name, &found, err);
+    enum err_code code = disk_list(dir->disk, DATADIR_WAL, note_name, &found, err);
     if (code == ERR_NOT_FOUND)
         code = ERR_OK;
     for (size_t i = 0; i < found.count; i++) {
@@ -245,17 +245,28 @@ enum err_code datadir_remove_tree(const char *path, struct err *err)
     return code;
 }
 
-/* A store-N that nothing names any more is removed by whoever opens the stores. */
+static enum err_code remove_named(struct datadir *dir, const char *name, struct err *err)
+{
+    char *path = datadir_route(dir, name);
+    enum err_code code = datadir_remove_tree(path, err);
+    free(path);
+    return code;
+}
+
+/* The store is renamed first: half of one would count as a member's damaged store (remains.h). */
 enum err_code datadir_clear_stores(struct datadir *dir, struct err *err)
 {
     CHECK(!dir->has_identity);
-    const char *names[] = {"store", "current", "arrival", "verdict"};
-    enum err_code code = ERR_OK;
-    for (size_t i = 0; code == ERR_OK && i < ARRAY_COUNT(names); i++) {
-        char *path = datadir_route(dir, names[i]);
-        code = datadir_remove_tree(path, err);
-        free(path);
-    }
+    const char *names[] = {DISCARDED, "current", "arrival", "verdict"};
+    enum err_code code = remove_named(dir, DISCARDED, err);
+    if (code == ERR_OK)
+        code = disk_rename(dir->disk, "store", DISCARDED, err);
+    if (code == ERR_OK)
+        code = disk_sync_folder(dir->disk, "", err);
+    else if (code == ERR_NOT_FOUND)
+        code = ERR_OK;
+    for (size_t i = 0; code == ERR_OK && i < ARRAY_COUNT(names); i++)
+        code = remove_named(dir, names[i], err);
     return code;
 }
 
@@ -309,7 +320,7 @@ enum err_code datadir_set_aside(struct datadir *dir, char **ret_path, struct err
     char aside[32];
     snprintf(aside, sizeof aside, "aside-%016" PRIx64, dir->identity.member_id);
     *ret_path = datadir_path(dir, aside);
-    add_name(&found, mem_xstrdup(WAL));
+    add_name(&found, mem_xstrdup(DATADIR_WAL));
     enum err_code code = disk_make_folder(dir->disk, aside, err);
     if (code == ERR_OK)
         code = disk_list(dir->disk, "", note_store, &found, err);

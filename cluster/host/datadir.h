@@ -13,12 +13,14 @@
  *   DATA/store/     the store: LevelDB's folder, until a store arrives from another member; that one has
  *                   a folder store-N, which the file DATA/current names then (mvcc/home/home.h, which also
  *                   has DATA/arrival, DATA/verdict and DATA/copies/)
+ *   DATA/discarded/ the store of an unfinished first start, while it is being removed
  *   DATA/conflicts/ content that could not be saved (fs/open/conflict_store.h)
  *   DATA/mount      who serves which mount (fs/program/mount_note.h)
  *   DATA/sock       the local socket   DATA/log      what the daemon says when in the background
  *
  * A folder counts as a member's once its identity stands; before that nothing in it was promised to
- * anyone, so a first start that died halfway is cleared and begun again. Any thread, no state kept.
+ * anyone, so a first start that died halfway is cleared and begun again. A folder that has lost its identity is
+ * not (remains.h). Any thread, no state kept.
  *
  * The path is resolved once. All files are opened through that open folder (proto/base/anchor.h), so a member never
  * touches a folder that is later mounted, moved or linked there.
@@ -37,6 +39,7 @@
 #include "wal/disk.h"
 
 #define DATADIR_FORMAT 1
+#define DATADIR_WAL "wal"
 #define DATADIR_OF_ROOT "/var/lib/concordfs"    /* the default data folder of root */
 
 struct identity {

@@ -122,23 +122,25 @@ enum err_code founding_begin_restore(const struct datadir *folder, struct err *e
     return code == ERR_OK || code == ERR_EXISTS ? disk_sync_folder(folder->disk, "", err) : code;
 }
 
+bool founding_has_unfinished_restore(const struct datadir *folder)
+{
+    struct disk_file *file = NULL;
+    struct err ignored;
+    enum err_code code = disk_open(folder->disk, RESTORING, DISK_READ, 0, &file, NULL, &ignored);
+    disk_close(folder->disk, file);
+    return code == ERR_OK;
+}
+
 void founding_end_restore(const struct datadir *folder)
 {
     struct err ignored;
-    (void)!textfile_remove(folder->disk, RESTORING, &ignored);
-}
-
-static bool has_unfinished_restore(const struct datadir *folder)
-{
-    char *route = datadir_route(folder, RESTORING);
-    bool exists = access(route, F_OK) == 0;
-    free(route);
-    return exists;
+    if (founding_has_unfinished_restore(folder))
+        (void)!textfile_remove(folder->disk, RESTORING, &ignored);
 }
 
 enum err_code founding_check(const struct datadir *folder, const char *mountpoint, struct err *err)
 {
-    if (has_unfinished_restore(folder))
+    if (founding_has_unfinished_restore(folder))
         return err_set(err, ERR_INVALID,
                        "a restore into \"%s\" did not finish: run \"concordfs snapshot restore\" "
                        "again, or empty the folder to create an empty cluster",

@@ -24,7 +24,9 @@ enum err_code founding_check(const struct datadir *folder, const char *mountpoin
 
 /* Marks the folder durably, before a restore changes anything. Errors: IO, NO_SPACE. */
 enum err_code founding_begin_restore(const struct datadir *folder, struct err *err) MUST_USE;
-/* Removes the mark. One that stays has no effect, because the folder has its identity. */
+bool founding_has_unfinished_restore(const struct datadir *folder);
+/* Removes the mark, once the folder has its identity. Every start does so too, because a stale mark
+ * would allow the store to be cleared if the identity were lost (remains.h). */
 void founding_end_restore(const struct datadir *folder);
 
 #endif

@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "cluster/host/founding.h"
+#include "cluster/host/remains.h"
 #include "cluster/net/net_tls.h"
 #include "cluster/net/net_uv.h"
 #include "cluster/serve/member_call.h"
@@ -266,6 +268,8 @@ enum err_code open_member(struct member *member, const struct member_options *op
     char line[MEMBER_ADDRESS_SIZE + 128];
     enum err_code code = datadir_open(&member->folder, options->data_path, err);
     if (code == ERR_OK)
+        code = remains_check(&member->folder, err);
+    if (code == ERR_OK)
         code = begin(member, options, err);
     if (code == ERR_OK && opening_is_first(&member->opening))
         code = datadir_clear_stores(&member->folder, err);
@@ -287,6 +291,7 @@ enum err_code open_member(struct member *member, const struct member_options *op
     announce_founding(member, options);
     if (code != ERR_OK)
         return code;
+    founding_end_restore(&member->folder);
     opening_begin_arrival(&member->opening, member->node, &member->arrival);
     snprintf(line, sizeof line, "listening for other members on %s", start->listen);
     if (member->net)

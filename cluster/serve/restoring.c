@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "cluster/host/founding.h"
+#include "cluster/host/remains.h"
 #include "cluster/start/opening.h"
 #include "cluster/start/own_key.h"
 #include "proto/base/mem.h"
@@ -69,6 +70,8 @@ enum err_code restoring_run(FILE *file, const char *data_path, const char *name,
         code = err_set(err, ERR_EXISTS,
                        "\"%s\" has the data of member \"%s\"; name a new folder with --data",
                        folder.path, folder.identity.name);
+    if (!code)
+        code = remains_check(&folder, err);
     if (!code)
         code = restore(&folder, file, name, ret, err);
     datadir_close(&folder);

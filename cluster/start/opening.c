@@ -166,7 +166,7 @@ static enum err_code open_wal(struct opening *opening, bool create, struct wal *
     const struct datadir *folder = opening->options.folder;
     struct wal_options options = {
         .disk = folder->disk,
-        .folder = "wal",
+        .folder = DATADIR_WAL,
         .segment_size = opening->options.segment_size,
         .identity = {folder->identity.cluster_id, folder->identity.member_id,
                      folder->identity.generation},

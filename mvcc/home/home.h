@@ -248,7 +248,7 @@ static inline MUST_USE enum err_code home_give_back(struct home *home, struct er
  *
  * Takes what is there, and removes what a crash left: copies, and each folder that neither file names.
  * The data folder exists and is locked by the caller. Errors: CORRUPT (current, arrival or verdict is
- * damaged: the text says which; nothing was removed), IO. */
+ * damaged, or current is lost: the text says which; no store was removed), IO. */
 enum err_code home_leveldb_new(const char *data_folder, struct home **ret,
                                struct err *err) MUST_USE;
 /* No copy and no backend is open. An unfinished arrival goes. NULL is fine. */

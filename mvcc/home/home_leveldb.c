@@ -744,13 +744,30 @@ static enum err_code verdict_load(struct leveldb_home *self, struct err *err)
     enum err_code code = pointed(self, VERDICT, &number, &verdict, err);
     if (code)
         return code == ERR_NOT_FOUND ? ERR_OK : code;
-    if (number != self->current)
-        return remove_in(self, VERDICT, err);
+    bool has_store = true;
+    if (number != self->current) {      /* it is kept while "current" is lost: see check_unnamed */
+        code = is_folder(self, self->current, &has_store, err);
+        return code || !has_store ? code : remove_in(self, VERDICT, err);
+    }
     if (verdict != HOME_CONDEMNED && verdict != HOME_TO_FETCH)
         return err_set_path(err, ERR_CORRUPT, "'%s/" VERDICT "' has a verdict that is not known here",
                             self->path);
     self->verdict = (enum home_verdict)verdict;
     return ERR_OK;
+}
+
+/* Refuses to sweep away the only store because the file that named it is lost. Without "current" there is a folder "store",
+ * unless a rebuild is replacing one that is gone. */
+static enum err_code check_unnamed(const struct leveldb_home *self, const char *name, struct err *err)
+{
+    bool has_store = true;
+    if (strncmp(name, "store-", 6) != 0 || self->verdict == HOME_TO_FETCH)
+        return ERR_OK;
+    enum err_code code = is_folder(self, self->current, &has_store, err);
+    if (code || has_store)
+        return code;
+    return err_set_path(err, ERR_CORRUPT, "'%s/" CURRENT "' is missing and the only store is in %s: put the file back, or "
+                        "rename that folder to \"store\"; or move it away and run \"concordfs rebuild\"", self->path, name);
 }
 
 /* Whether a name in the data folder is a store's, and one that nothing names. */
@@ -778,9 +795,13 @@ static enum err_code sweep(struct leveldb_home *self, struct err *err)
         return files_failed(err, "open folder", self->path);
     enum err_code code = ERR_OK;
     errno = 0;
-    for (struct dirent *entry; !code && (entry = readdir(dir)); errno = 0)
-        if (is_left_behind(self, entry->d_name))
+    for (struct dirent *entry; !code && (entry = readdir(dir)); errno = 0) {
+        if (!is_left_behind(self, entry->d_name))
+            continue;
+        code = check_unnamed(self, entry->d_name, err);
+        if (!code)
             code = remove_in(self, entry->d_name, err);
+    }
     if (!code && errno)
         code = files_failed(err, "read folder", self->path);
     closedir(dir);

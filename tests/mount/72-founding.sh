@@ -47,7 +47,7 @@ for place in "$work/late\\040disk/" "$work/link"; do
     silent "the bare mount point" ls -A "$work/late disk"
     mount -t tmpfs tmpfs "$work/late disk"
     founds "$work/link/a"
-    umount "$work/late disk"
+    umount -l "$work/late disk" # the daemon may not have exited yet
 done
 founds "$work/late disk beside"
 
@@ -68,6 +68,61 @@ for remains in "$work/failed" "$work/killed"; do
     ends 0 "$program" snapshot restore --data "$remains" "$work/backup"
     starts_again "$remains"
 done
+
+# A member's folder loses files. Nothing clears it, and it works again when they are back.
+lost=$work/lost
+keeps_its_data() { # WHAT-IS-FOUND
+    is_refused "no file .identity. but holds $1.*put the file back" "$lost"
+    is_refused "$1" "$lost" --listen 127.0.0.1:1 --join 127.0.0.1:2
+    refuses "$1" "$program" snapshot restore --data "$lost" "$work/backup"
+    ends 78 env CONCORDFS_SUPERVISED=1 "$program" serve --data "$lost"
+}
+has_its_data() {
+    ends 0 "$program" mount --data "$lost" "$mnt"
+    is precious "$(cat "$mnt/file")" "the file"
+    ends 0 "$program" umount "$mnt"
+}
+ends 0 "$program" mount --data "$lost" "$mnt"
+echo precious >"$mnt/file"
+ends 0 "$program" umount "$mnt"
+touch "$lost/restoring"
+has_its_data
+[ ! -e "$lost/restoring" ] || wrong "a start leaves the mark of a finished restore"
+mkdir "$work/away"
+mv "$lost/identity" "$work/away"
+keeps_its_data "the log of a member"
+refuses "put the file back" "$program" recover --yes --data "$lost"
+mv "$lost/wal/seal" "$work/away"
+echo damage >"$lost/wal/seal"
+keeps_its_data "a log that cannot be read"
+mv "$work/away/seal" "$lost/wal"
+mv "$lost/wal" "$work/away"
+keeps_its_data "a store with data"
+mv "$lost/store/CURRENT" "$work/away"
+keeps_its_data "a store that cannot be read"
+mv "$work/away/CURRENT" "$lost/store"
+mv "$lost/store" "$lost/store-1"
+keeps_its_data "a store from another member"
+mv "$work/away/identity" "$work/away/wal" "$lost"
+refuses "current. is missing.*store-1" "$program" mount --data "$lost" "$mnt"
+mv "$lost/store-1" "$lost/store"
+rm -f "$lost/options" "$lost/key" "$lost/generations"
+has_its_data
+
+# A restore is killed just before it writes the identity. Only its mark allows another one.
+rm -r "$lost"
+ends 0 "$program" snapshot restore --data "$lost" "$work/backup"
+rm "$lost/identity"
+keeps_its_data "the log of a member"
+touch "$lost/restoring"
+ends 0 "$program" snapshot restore --data "$lost" "$work/backup"
+
+# A first start cannot write its identity, and leaves a complete log and store.
+mkdir -p "$work/unfinished/identity.new"
+ends 1 "$program" serve --data "$work/unfinished"
+[ -e "$work/unfinished/wal/seal" ] || wrong "the first start has failed too early"
+rmdir "$work/unfinished/identity.new"
+founds "$work/unfinished"
 
 # The mount point is configured with another data folder.
 ln -s mnt "$work/mnt-link"

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/host/remains.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
@@ -66,6 +67,8 @@ static enum err_code begin(struct sim_host *host, struct err *err)
 {
     struct sim_join *join = host->join;
     enum err_code code = open_folder(host, err);
+    if (code == ERR_OK)
+        CHECK(remains_check_log(&join->folder, err) != ERR_INVALID);    /* a join can always be repeated */
     return code != ERR_OK
                ? code
                : opening_begin(&join->opening,

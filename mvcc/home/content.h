@@ -1,0 +1,14 @@
+/* Looks for data in the LevelDB stores of a data folder whose owner is unknown. Removes nothing. */
+#ifndef MVCC_CONTENT_H
+#define MVCC_CONTENT_H
+
+#include "proto/base/entry.h"
+#include "proto/base/err.h"
+
+/* Sets *ret to NULL if there is at most a store without keys that has applied no entry after
+ * bootstrap_index, otherwise to a static description such as "a store with data". May open the
+ * store (backend_leveldb_open). Errors: IO, NO_SPACE. */
+enum err_code content_find(const char *data_folder, raft_index bootstrap_index, const char **ret,
+                           struct err *err) MUST_USE;
+
+#endif
