@@ -39,6 +39,14 @@ static void take(struct fs_op *op)
         grant_request(op);
 }
 
+bool locks_end_with(const struct fs_op *op)
+{
+    const struct locked *file = file_of(op);
+    struct lock all = {
+        .kind = LOCK_KIND_POSIX, .owner = op->request.lock_owner, .end = LOCK_OFFSET_LAST};
+    return file && op->request.has_lock_owner && lock_set_meets(&file->held, &all);
+}
+
 int locks_error(const struct fs_op *op)
 {
     return op->locking ? op->locking->error : 0;

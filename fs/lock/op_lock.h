@@ -17,6 +17,8 @@ void op_flock(struct fs_op *op);
 /* Ends the locks that a close ends, then calls next. FLUSH: the POSIX locks of that process on the file. RELEASE: all that
  * were taken through the open file description. */
 void locks_on_close(struct fs_op *op, void (*next)(struct fs_op *op));
+/* Returns true if the FLUSH op will end a lock. */
+bool locks_end_with(const struct fs_op *op);
 /* Returns the errno of a save that failed during locks_on_close, or 0. */
 int locks_error(const struct fs_op *op);
 /* How many are held; for .fs/status. */

@@ -36,7 +36,17 @@ static struct handle *find_handle(const struct node *node, pid_t pid, bool (*wan
     return best;
 }
 
-static bool wants_any(const struct handle *handle) { return !handle->image->owes_truncation; }
+/* A rewrite with nothing of its own to show gives way to later changes of this host. */
+static bool wants_any(const struct handle *handle)
+{
+    const struct image *image = handle->image;
+    const struct open_file *file = handle->node->open;
+    if (!image->is_apart || image->owes_truncation)
+        return !image->owes_truncation;
+    if (!image_is_dirty(image))
+        return !file->coherent && file->own_last <= image->file.mod_revision;
+    return !image->yields || file->own_last <= image->changed_after;
+}
 
 /* Takes attribute changes: its file was just made, or it has something to save. */
 static bool wants_staging(const struct handle *handle)

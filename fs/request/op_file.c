@@ -262,9 +262,20 @@ static int save_error(struct fs_op *op, enum err_code code)
     return error;
 }
 
-/* A close publishes changes of its own handle, not those that other programs are making in the same file. */
-static bool publishes(struct handle *handle, pid_t pid)
+/* Whether the save of a bare truncation, or of an empty new file, may wait for a WRITE. It may not if the close ends a
+ * lock. A new file has no content to protect, so it waits only while the process has another descriptor of it. */
+static bool expects_write(const struct fs_op *op, const struct image *image)
 {
+    struct process_door *processes = image->handles->processes;
+    if (!image_is_bare(image) || locks_end_with(op))
+        return false;
+    return !op->node->pending || processes->has_descriptors(processes, op->request.pid, image->file.attr.st_ino, 1);
+}
+
+/* A close publishes changes of its own handle, not those that other programs are making in the same file. */
+static bool publishes(const struct fs_op *op, struct handle *handle)
+{
+    pid_t pid = op->request.pid;
     const struct image *image = handle->image;
     struct process_door *processes = image->handles->processes;
     bool by_opener = process_has(processes, &handle->opener, pid);
@@ -273,7 +284,7 @@ static bool publishes(struct handle *handle, pid_t pid)
         .opener_is_gone = !by_opener && process_is_gone(processes, &handle->opener),
         .wrote = handle->wrote,
         .is_dirty = image_is_dirty(image) && (handle->changed || handle_is_alone(handle)),
-        .is_bare = image_is_bare(image),
+        .is_bare = by_opener && expects_write(op, image),
         .is_saving = save_is_running(&image->save)});
 }
 
@@ -303,7 +314,7 @@ void op_flush(struct fs_op *op)
     struct handle *handle = handle_of(op);
     if (!handle)
         op_answer_errno(op, EBADF);
-    else if (handle->writable && !handle->refused && publishes(handle, op->request.pid))
+    else if (handle->writable && !handle->refused && publishes(op, handle))
         image_save(handle->image, op, flush_on_saved);
     else
         flush_on_published(op, ERR_OK);

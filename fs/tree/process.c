@@ -234,14 +234,14 @@ static DIR *open_descriptors(pid_t id)
 }
 
 /* Before Linux 5.14 fdinfo has no inode number, and every descriptor counts. */
-static bool system_has_descriptors(struct process_door *door, pid_t group, uint64_t ino, unsigned count)
+static bool system_has_descriptors(struct process_door *door, pid_t thread, uint64_t ino, unsigned count)
 {
-    DIR *folder = open_descriptors(group);
+    DIR *folder = open_descriptors(thread);
     (void)door;
     if (!folder)
         return true;
     for (const struct dirent *entry; count && (entry = readdir(folder)) != NULL;) {
-        uint64_t found = entry->d_name[0] == '.' ? ~ino : descriptor_field(group, entry->d_name, "\nino:");
+        uint64_t found = entry->d_name[0] == '.' ? ~ino : descriptor_field(thread, entry->d_name, "\nino:");
         count -= found == 0 || found == ino;
     }
     closedir(folder);

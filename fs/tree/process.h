@@ -32,8 +32,8 @@ struct process_door {
     uint64_t (*start_of)(struct process_door *door, pid_t group);
     /* Whether the thread is in a rename(2). */
     bool (*is_renaming)(struct process_door *door, pid_t thread);
-    /* Whether the group has at least count descriptors of a file with this inode number; true if that is not known. */
-    bool (*has_descriptors)(struct process_door *door, pid_t group, uint64_t ino, unsigned count);
+    /* Whether the thread has at least count descriptors of a file with this inode number; true if that is not known. */
+    bool (*has_descriptors)(struct process_door *door, pid_t thread, uint64_t ino, unsigned count);
 };
 
 struct process_door *process_system(void);

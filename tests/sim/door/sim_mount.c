@@ -41,8 +41,7 @@ static bool sim_has_descriptors(struct process_door *door, pid_t group, uint64_t
 {
     (void)group;
     (void)ino;
-    (void)count;
-    return of_processes(door)->has_inherited;
+    return count == 1 || of_processes(door)->has_inherited;
 }
 
 /* ---- life ---- */
