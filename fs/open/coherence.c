@@ -137,8 +137,7 @@ static void choose_image(struct fs_op *op, enum err_code code);
 
 static void move_joined(struct open_file *file, struct image *to)
 {
-    FOR_EACH_HANDLE(link, file)
-    {
+    FOR_EACH_HANDLE(link, file) {
         struct handle *handle = handle_at(link);
         if (!handle->is_joined || handle->image == to || image_is_dirty(handle->image))
             continue;
@@ -326,8 +325,7 @@ static void join_all(struct handle *own, pid_t locker)
 {
     struct open_file *file = own->node->open;
     bool is_first_lock = !file->coherent, is_checked = false, inherits = false;
-    FOR_EACH_HANDLE(link, file)
-    {
+    FOR_EACH_HANDLE(link, file) {
         struct handle *handle = handle_at(link);
         pid_t opener = handle->opener.group;
         bool is_own = handle == own || opener == locker || opener == own->opener.group;
@@ -398,7 +396,7 @@ void coherence_unlock(const struct node *node)
         return;
     node->open->coherent = NULL;
     FOR_EACH_HANDLE(link, node->open)
-    handle_at(link)->is_joined &= handle_at(link)->writable;
+        handle_at(link)->is_joined &= handle_at(link)->writable;
     image_update_all_pins(node);
 }
 

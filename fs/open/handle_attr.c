@@ -278,6 +278,16 @@ static void truncate_on_stat(struct fs_op *op, enum err_code code)
 
 /* ---- the hooks ---- */
 
+/* The truncation of an OPEN reports the old size, for earlier readers. But the kernel takes the position of an append
+ * from that size. */
+static bool may_append(const struct fs_op *op)
+{
+    for (struct handle *own = NULL; (own = handle_next_own(op->node, op->request.pid, own)) != NULL;)
+        if (own->flags & O_APPEND && (own->image->is_apart || own->image == op->node->open->coherent))
+            return !inode_has_pages(op->node);
+    return false;
+}
+
 static void setattr_size(struct fs_op *op)
 {
     const struct kernel_request *request = &op->request;
@@ -301,8 +311,7 @@ static void setattr_size(struct fs_op *op)
     }
     handle->flush.held_back = false;
     handle->changed = true;
-    /* Earlier readers keep the old size. But the kernel takes the position of an append from it. */
-    bool keeps_size = !request->has_handle && (!(handle->flags & O_APPEND) || inode_has_pages(op->node));
+    bool keeps_size = !request->has_handle && !may_append(op);
     resize_image(op, handle->image, keeps_size,
                  request->has_handle && handle->flags & (O_SYNC | O_DSYNC));
 }

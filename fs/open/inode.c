@@ -259,8 +259,10 @@ struct image *inode_page_source(const struct handle *handle)
     const struct image *dirty = dirtier(node) ? node->inode.source : NULL;
     if (node->kind != NODE_LIVE)
         return image;
-    if (!image->is_apart && inode_shows(node, coherent))
-        return dirty && dirty->is_apart ? NULL : coherent;
+    if (!image->is_apart && inode_shows(node, coherent)) {
+        bool is_bystander = image != coherent && !handle->writable && !handle->is_joined;
+        return is_bystander || (dirty && dirty->is_apart) ? NULL : coherent;
+    }
     if (dirty && dirty != image)
         return NULL;
     return image->was_changed || !has_other_version(handle) ? image : NULL;

@@ -314,7 +314,7 @@ void op_flush(struct fs_op *op)
     struct handle *handle = handle_of(op);
     if (!handle)
         op_answer_errno(op, EBADF);
-    else if (handle->writable && !handle->refused && publishes(op, handle))
+    else if ((handle->writable || (handle->is_creator && op->node->pending)) && !handle->refused && publishes(op, handle))
         image_save(handle->image, op, flush_on_saved);
     else
         flush_on_published(op, ERR_OK);
@@ -331,8 +331,20 @@ void op_fsync(struct fs_op *op)
         image_save(handle->image, op, flush_on_saved);
 }
 
+/* A page WRITE may use another handle than the one that the kernel keeps open for it. */
+static void leave_page_writes(struct fs *fs, const struct handle *handle)
+{
+    LIST_FOR_EACH(link, &fs->ops) {
+        struct fs_op *other = container_of(link, struct fs_op, link);
+        if (other->request.is_page && other->keep.file.handle == handle)
+            other->keep.file.handle = handle_of(other);
+    }
+}
+
 static void release_on_unlocked(struct fs_op *op)
 {
+    if (inode_has_pages(op->node))
+        leave_page_writes(op->task.fs, handle_of(op));
     handle_close(handle_of(op));
     op_answer_errno(op, 0);
 }

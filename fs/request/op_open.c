@@ -183,6 +183,9 @@ static bool open_sends_back(struct fs_op *op, enum err_code code)
         differs = cache_differs(node, &op->task.file) ||
                   (node->pinned_revision && node->pinned_revision != op->task.file.mod_revision);
     differs = differs || (!op->task.is_replay && inode_is_taken(node, op->request.pid));
+    /* After coherence_before_open: the kernel has kept the size of the pages that it had. */
+    differs =
+        differs || (op->coherence && node->inode.size != (uint64_t)op->task.file.attr.st_size);
     if (!differs || node->kind != NODE_LIVE)
         return false;
     cache_forget_attr(fs, node);
