@@ -45,6 +45,20 @@ bool fence_has_companions(const struct locked *file)
     return is_open;
 }
 
+void fence_unsaved(const struct locked *file)
+{
+    struct fs *fs = file->table->fs;
+    if (!file->is_lost && (!file->lease || fs_now_ms() < file->table->lease.certain_ms))
+        return;
+    LIST_FOR_EACH(link, &fs->handles->images) {
+        struct image *image = container_of(link, struct image, all);
+        const struct node *node = image->node;
+        bool is_protected = fs->options.fence == FS_FENCE_MOUNT || node->open == file->node->open ||
+                            fence_is_companion(file, node->parent, node_name(node));
+        image->needs_base |= is_protected && image_is_dirty(image) && image != node->open->coherent;
+    }
+}
+
 struct fencing {
     struct tree *tree; /* NULL: only test */
     size_t count;

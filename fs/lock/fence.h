@@ -21,5 +21,8 @@ void fence_open(struct fs *fs);
 bool fence_is_companion(const struct locked *file, const struct node *folder, struct bytes name);
 /* Returns true if a companion of file is open, other than by shared memory. */
 bool fence_has_companions(const struct locked *file);
+/* Prepares the end of a write lock on file. If it may have expired, what is still unsaved in the
+ * files that it protects can no longer replace another version. */
+void fence_unsaved(const struct locked *file);
 
 #endif

@@ -114,6 +114,10 @@ static void write_back(struct fs_op *op, enum err_code code)
             return;
     }
     locking->after = 0;
+    if (file && locking->ends_writing) {
+        coherence_end_rewrites(op->node);
+        fence_unsaved(file);
+    }
     save_next(op);
 }
 

@@ -303,7 +303,7 @@ static void join(struct handle *handle, bool is_first_lock)
 }
 
 /* The kernel does not say which descriptors a process has inherited. One that has no other
- * descriptor of the file than that of its lock has inherited none. */
+ * descriptor of the file than that of its lock has inherited none, except perhaps a map. */
 static bool may_have_inherited(const struct handle *own, pid_t locker)
 {
     struct process_door *door = own->image->handles->processes;
@@ -329,18 +329,18 @@ static void join_all(struct handle *own, pid_t locker)
         struct handle *handle = handle_at(link);
         pid_t opener = handle->opener.group;
         bool is_own = handle == own || opener == locker || opener == own->opener.group;
-        if (!can_join(handle, handle == own, is_own))
-            continue;
         if (!is_own && (handle->is_joined || handle->not_inherited_by == locker))
             continue;
         if (!is_own && !is_checked) {
             inherits = may_have_inherited(own, locker);
             is_checked = true;
         }
-        if (is_own || inherits)
-            join(handle, is_first_lock && is_own);
-        else
+        bool is_lockers = is_own || inherits || process_may_be_fork_of(locker, opener);
+        handle->is_lockers |= is_lockers;
+        if (!is_lockers)
             handle->not_inherited_by = locker;
+        else if (can_join(handle, handle == own, is_own))
+            join(handle, is_first_lock && is_own);
     }
 }
 
@@ -365,8 +365,17 @@ bool coherence_write_back(struct fs_op *op, const struct node *node, op_step ste
     return pager_run(op, node->open, choose_write_back, step);
 }
 
-/* A rewrite through another descriptor is complete only when it is closed. An empty new file is
- * saved then, too. */
+void coherence_end_rewrites(const struct node *node)
+{
+    FOR_EACH_HANDLE(link, node->open) {
+        struct handle *handle = handle_at(link);
+        if (handle->image->is_apart && handle->image->follows_lock && !handle->refused)
+            join(handle, false);
+    }
+}
+
+/* Another program's rewrite is complete only when it is closed. An empty new file is saved then,
+ * too. */
 bool coherence_must_save(const struct image *image)
 {
     if (image->removed || !image_is_dirty(image))
@@ -395,8 +404,10 @@ void coherence_unlock(const struct node *node)
     if (!node->open->coherent)
         return;
     node->open->coherent = NULL;
-    FOR_EACH_HANDLE(link, node->open)
+    FOR_EACH_HANDLE(link, node->open) {
         handle_at(link)->is_joined &= handle_at(link)->writable;
+        handle_at(link)->is_lockers = false;
+    }
     image_update_all_pins(node);
 }
 
@@ -431,11 +442,9 @@ bool coherence_prepare(struct fs_op *op, op_step step)
     if (kind != KERNEL_READ && kind != KERNEL_WRITE && kind != KERNEL_FALLOCATE &&
         !(kind == KERNEL_SETATTR && op->request.set & KERNEL_SET_SIZE))
         return false;
-    if (inode_is_page_read(op))
-        return inode_shows(op->node, file->coherent) &&
-               update_if_needed(op, choose_exclusive, step);
     const struct handle *handle = handle_of(op);
-    if (handle && handle->image != file->coherent)
+    if (inode_is_page_read(op) ? !inode_shows(op->node, file->coherent)
+                               : handle && handle->image != file->coherent)
         return false;
     return is_behind(file) ? catch_up(op, choose_exclusive, step)
                            : update_if_needed(op, choose_exclusive, step);

@@ -37,6 +37,9 @@ void coherence_lock(struct fs_op *op, struct handle *handle, op_step step);
 
 /* Writes back the dirty pages of the file of node. Returns true if step follows. */
 bool coherence_write_back(struct fs_op *op, const struct node *node, op_step step);
+/* Turns the rewrites that the holders have written to into updates in place, so that the end of a
+ * write lock saves them. */
+void coherence_end_rewrites(const struct node *node);
 /* Returns true if image has to be saved before a lock on its file ends. */
 bool coherence_must_save(const struct image *image);
 /* Handles the failure of such a save with error. is_final: no write lock remains, so the changes

@@ -263,6 +263,7 @@ void handle_rewrite(struct handle *handle)
     image->is_apart = true;
     image->changed_after = handle->found_revision;
     handle->is_joined = false;
+    handle->is_rewriter = true;
     handle_show(handle, image);
     image_unref(image);
 }
@@ -296,13 +297,30 @@ void handle_on_removed(struct node *node, struct bytes key)
     image_update_all_pins(node);
 }
 
+/* The rewrite of a removed file is never saved. So the other handles of its process show it now, as a scratch file needs,
+ * unless they have been reading an earlier version. */
+static void share_rewrites(const struct node *node)
+{
+    LIST_FOR_EACH(link, &node->handles) {
+        const struct handle *writer = container_of(link, struct handle, of_node);
+        if (!writer->image->is_apart || !writer->image->removed)
+            continue;
+        for (struct handle *own = NULL; (own = handle_next_own(node, writer->opener.group, own)) != NULL;)
+            if (!own->image->is_apart && !image_is_dirty(own->image) &&
+                (own->number > writer->number || own->image->file.attr.st_size == 0))
+                handle_show(own, writer->image);
+    }
+}
+
 static void unlinked_on_looked_up(struct fs_op *op, enum err_code code)
 {
     struct node *node = op->keep.linked;
-    if (code == ERR_OK)
+    if (code == ERR_OK) {
         handle_on_attr(node, &op->task.file);
-    else if (code == ERR_NOT_FOUND)
+    } else if (code == ERR_NOT_FOUND) {
         handle_on_removed(node, handle_key(op, node));
+        share_rewrites(node);
+    }
     node_unref(&op->task.fs->nodes, node);
     op_answer_errno(op, 0);
 }

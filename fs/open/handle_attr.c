@@ -62,8 +62,7 @@ static struct handle *find_fresh(const struct node *node, pid_t pid)
 {
     struct handle *best = NULL;
     for (struct handle *handle = NULL; (handle = handle_next_own(node, pid, handle)) != NULL;) {
-        const struct image *image = handle->image;
-        bool is_fresh = handle->writable && !handle->wrote && !image->is_apart && !image->removed;
+        bool is_fresh = handle->writable && !handle->wrote && !handle->is_rewriter;
         if (is_fresh && handle->caller.thread == pid && (!best || handle->number > best->number))
             best = handle;
     }
@@ -184,6 +183,14 @@ static void resize_end(struct fs_op *op, int error)
     image_unref(image);
 }
 
+/* A file that grows under a range lock keeps what another host writes beyond it under its own. */
+static bool only_extends(const struct fs_op *op, const struct image *image, uint64_t size)
+{
+    struct fs *fs = op->task.fs;
+    return size > staging_view(&image->staging)->size && image == op->node->open->coherent &&
+           !fs->owns_range(fs, op->node, size, (uint64_t)INT64_MAX - size);
+}
+
 static void resize_start(struct fs_op *op)
 {
     struct image *image = op->keep.resize.image;
@@ -199,7 +206,8 @@ static void resize_start(struct fs_op *op)
         code = ERR_NO_SPACE;
     if (code == ERR_OK) {
         order_on_change(image, handle_of(op));
-        code = staging_truncate(&image->staging, size);
+        code = only_extends(op, image, size) ? staging_extend(&image->staging, size)
+                                             : staging_truncate(&image->staging, size);
     }
     if (code != ERR_OK) {
         resize_end(op, err_errno(code));
@@ -300,7 +308,7 @@ static void setattr_size(struct fs_op *op)
         }
     } else if (request->attr.st_size == 0) {
         handle = find_fresh(op->node, request->pid);
-        if (handle && !op->node->pending) {
+        if (handle && !op->node->pending && !handle->image->removed) {
             inode_on_truncating(handle);
             handle_rewrite(handle);
         }
@@ -311,7 +319,7 @@ static void setattr_size(struct fs_op *op)
     }
     handle->flush.held_back = false;
     handle->changed = true;
-    bool keeps_size = !request->has_handle && !may_append(op);
+    bool keeps_size = !request->has_handle && !handle->image->removed && !may_append(op);
     resize_image(op, handle->image, keeps_size,
                  request->has_handle && handle->flags & (O_SYNC | O_DSYNC));
 }

@@ -108,6 +108,8 @@ struct handle {
     kv_rev found_revision; /* of the newest version when it was opened; 0: not looked up */
     uint64_t fills;        /* of its node, when it was opened */
     bool saw_getattr;      /* from the thread that opened it */
+    bool is_rewriter;      /* it was opened with O_TRUNC */
+    bool is_lockers;       /* a process that has locked the file has it, or may have it */
     bool is_creator;       /* it has made the file */
     bool is_joined;        /* it moves with the other handles of programs that lock (coherence.h) */
     pid_t locker;          /* the process that locked through it last; 0: none has */

@@ -68,6 +68,7 @@ struct image {
     bool was_changed;     /* the staging has begun, now or before a save */
     uint64_t changes;     /* counts the changes of the view */
     uint64_t changer;     /* number of the handle that made the staged ones, or CHANGER_MANY */
+    bool follows_lock;    /* a rewrite that a holder of a lock has written to (coherence.h) */
     bool is_unlocked;     /* some of them were made without a lock */
     bool yields;          /* a bare truncation that a later save replaces (coherence.h) */
     kv_rev changed_after; /* the newest version that was known at the last change */

@@ -71,6 +71,15 @@ bool inode_is_taken(const struct node *node, pid_t thread)
     return owner && owner->is_apart && !handle_next_own(node, thread, NULL);
 }
 
+struct image *inode_mapped_rewrite(const struct node *node, pid_t thread, bool must_have_pages)
+{
+    struct image *owner = inode_owner(node);
+    const struct handle *mapper = owner && owner->is_apart ? find_handle(node, owner, true) : NULL;
+    if (!mapper || thread <= 0 || (must_have_pages && !dirtier(node)))
+        return NULL;
+    return process_has(owner->handles->processes, &mapper->opener, thread) ? owner : NULL;
+}
+
 /* ---- the size ---- */
 
 static bool owner_attr(const struct node *node, struct stat *ret)
@@ -295,6 +304,13 @@ struct handle *inode_page_writer(struct handle *handle)
     struct handle *writer = dirtier(handle->node);
     if (!writer || writer->image == handle->image)
         writer = handle;
+    LIST_FOR_EACH(link, &writer->image->shown_by) { /* the kernel names any mapper's handle */
+        struct handle *other = container_of(link, struct handle, of_image);
+        if (!writer->refused)
+            break;
+        if (other->node == handle->node && is_mapper(other))
+            writer = other;
+    }
     bool is_foreign = inode->is_mixed || (inode->source && inode->source != writer->image);
     return writer->image->is_apart && is_foreign ? NULL : writer;
 }

@@ -48,6 +48,9 @@ struct image *inode_owner(const struct node *node);
 bool inode_shows(const struct node *node, const struct image *image);
 /* Returns true if the inode belongs to a rewrite by another process than thread's. */
 bool inode_is_taken(const struct node *node, pid_t thread);
+/* Returns the rewrite that owns the inode, if thread's process can map it, or has mapped it. The
+ * descriptors that this process opens meanwhile share its pages, and so must show that image. */
+struct image *inode_mapped_rewrite(const struct node *node, pid_t thread, bool must_have_pages);
 
 /* ---- events ---- */
 

@@ -113,6 +113,7 @@ void order_on_change(struct image *image, const struct handle *handle)
     image->is_provisional &= !image->changer || image->changer == changer;
     image->changer = was_clean || image->changer == changer ? changer : CHANGER_MANY;
     image->is_unlocked = (!was_clean && image->is_unlocked) || image != file->coherent;
+    image->follows_lock |= image->is_apart && file->coherent && handle && handle->is_lockers;
     image->staging.copies_max = image->is_unlocked ? STAGING_COPIES_MAX : image->staging.size_max;
     if (image->changed_after < newest_known(image))
         image->changed_after = newest_known(image);
@@ -121,7 +122,7 @@ void order_on_change(struct image *image, const struct handle *handle)
 
 void order_end_rewrite(struct image *image)
 {
-    image->is_apart = false;
+    image->is_apart = image->follows_lock = false;
     image->yields |= is_bare(image);
     if (image->owes_truncation)
         image_discard(image);

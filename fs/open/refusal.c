@@ -46,7 +46,8 @@ static void discard(struct fs_op *op, enum err_code code)
         return;
     }
     bool is_alone = image->changer == handle->number || !staging_has_content(&image->staging);
-    bool is_whole = image->is_apart || image->node->pending;
+    bool is_shared = image->writers > 1;
+    bool is_whole = !is_shared && (image->is_apart || image->node->pending);
     if (save_is_running(&image->save) || image->removed || !(is_whole || is_alone)) {
         image->refused |= is_whole;
         op_answer_errno(op, error);
@@ -54,9 +55,12 @@ static void discard(struct fs_op *op, enum err_code code)
     }
     if (error == EROFS)
         conflict_keep_refused(image, ERR_NO_LEADER);
-    image_abandon(image);
-    image->refused = true;
-    bool is_creator = image->is_provisional && handle->is_creator &&
+    if (is_shared && image->node->pending) /* the other writer needs the name */
+        image_discard(image);
+    else
+        image_abandon(image);
+    image->refused = !is_shared;
+    bool is_creator = !is_shared && image->is_provisional && handle->is_creator &&
                       (!image->changer || image->changer == handle->number);
     if (is_creator && !image->removed && error != EROFS && !node_has_links(op->node))
         remove_file(op, image);

@@ -7,8 +7,8 @@
 
 /* Responds to the WRITE op with error. Programs check write(2), but few check close(2), so later
  * writes to the handle get the same error, its unsaved changes are discarded, and a file that it
- * has created is removed. An appender loses only the refused write. Changes that are staged
- * together with those of another handle are kept. */
+ * has created is removed, unless another handle has it open for writing. An appender loses only the
+ * refused write. Changes that are staged together with those of another handle are kept. */
 void refusal_answer(struct fs_op *op, int error);
 
 /* Keeps image as a conflict, and returns true, if it is an unfinished rewrite. */

@@ -347,6 +347,8 @@ static void save_succeed(struct image *image)
         handle_on_attr(node, &save->newest);
     }
     node->pending = false;
+    if (image->is_apart && node->inode.source == image && inode_has_pages(node))
+        image->is_apart = false;        /* it is visible now, and all maps of it share their pages */
     const struct image *shared = node->open->shared;
     if (!image->is_apart && (!shared || shared->file.mod_revision < image->file.mod_revision))
         node->open->shared = image;

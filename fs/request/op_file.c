@@ -71,6 +71,10 @@ void op_read(struct fs_op *op)
         op_answer_errno(op, EBADF);
         return;
     }
+    struct image *rewrite = inode_is_page_read(op) && handle->writable && !image_is_dirty(handle->image)
+                                ? inode_mapped_rewrite(op->node, handle->opener.group, false) : NULL;
+    if (rewrite && rewrite->number < handle->number && !handle->is_joined && !handle->is_rewriter)
+        handle_show(handle, rewrite);
     image_attr(handle->image, &attr);
     if (op->request.offset < attr.st_size || !handle_catch_up(op, handle, read_start))
         read_start(op, ERR_OK);
@@ -394,7 +398,7 @@ static enum err_code fallocate_stage(struct fs_op *op, struct image *image)
     if (mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE))
         staging_zero(staging, offset, length);
     if (!(mode & FALLOC_FL_KEEP_SIZE) && end > staging_view(staging)->size)
-        code = staging_truncate(staging, end);
+        code = staging_extend(staging, end);
     return code;
 }
 

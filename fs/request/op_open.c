@@ -203,15 +203,19 @@ static void open_on_updated(struct fs_op *op, enum err_code code)
     open_fail(op, code);
 }
 
-/* A program that has the file locked gets what its other descriptors show. */
+/* A program that has the file locked, or is rewriting it through a map, gets what its other
+ * descriptors show. */
 static void open_permitted(struct fs_op *op)
 {
     struct image *coherent = coherence_image_for(op);
-    struct handle *handle = coherent ? open_image(op, op->node, image_ref(coherent))
-                                     : open_found(op, op->node, task_key(&op->task, op->node));
+    struct image *mapped = inode_mapped_rewrite(op->node, op->request.pid, true);
+    struct image *own = mapped ? mapped : coherent;
+    struct handle *handle = own ? open_image(op, op->node, image_ref(own))
+                                : open_found(op, op->node, task_key(&op->task, op->node));
     op->keep.file.handle = handle;
     if (handle) {
-        handle->is_joined = coherent != NULL;
+        handle->is_joined = own && own == coherent;
+        handle->is_lockers = coherent != NULL;
         handle->found_revision = op->task.file.mod_revision;
     }
     bool is_coherent = handle && handle->image == op->node->open->coherent && !op->task.is_replay;

@@ -235,6 +235,16 @@ void staging_list_write(struct staging *staging, uint64_t offset, uint64_t size)
     staging->wrote = true;
 }
 
+enum err_code staging_extend(struct staging *staging, uint64_t size)
+{
+    CHECK(staging->begun && size >= staging->view.size);
+    if (size > staging->size_max)
+        return ERR_TOO_BIG;
+    rope_resize(&staging->view, size);
+    staging_list_write(staging, size, 0);
+    return ERR_OK;
+}
+
 enum err_code staging_write(struct staging *staging, uint64_t offset, struct bytes data)
 {
     enum err_code code = staging_write_unlisted(staging, offset, data);

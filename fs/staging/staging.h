@@ -107,6 +107,8 @@ void staging_begin_empty(struct staging *staging, struct share *share);
 /* TOO_BIG: the file would be larger than size_max. NO_SPACE: the share is used up. Nothing has changed then. IO: the
  * disk has failed; what stood where the data goes is undefined. */
 enum err_code staging_truncate(struct staging *staging, uint64_t size) MUST_USE;
+/* Adds zeros up to size. Unlike a truncation, it never shortens a version that it is replayed on. */
+enum err_code staging_extend(struct staging *staging, uint64_t size) MUST_USE;
 enum err_code staging_write(struct staging *staging, uint64_t offset, struct bytes data) MUST_USE;
 /* staging_write in two steps, for data of which only parts are changes: those are listed next. */
 enum err_code staging_write_unlisted(struct staging *staging, uint64_t offset, struct bytes data) MUST_USE;

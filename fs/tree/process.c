@@ -76,7 +76,7 @@ static pid_t system_group_of(struct process_door *door, pid_t thread)
     return group;
 }
 
-enum { STAT_STATE = 3, STAT_THREADS = 20, STAT_START = 22, STAT_CORE = 39 };   /* proc_pid_stat(5) */
+enum { STAT_STATE = 3, STAT_PARENT = 4, STAT_FLAGS = 9, STAT_THREADS = 20, STAT_START = 22, STAT_CORE = 39 };   /* proc_pid_stat(5) */
 
 /* A field of /proc/PID/stat; NULL: it ends before. They are counted after the command's name, the second,
  * which may hold anything: the last ')' ends it. */
@@ -129,6 +129,23 @@ void process_command(pid_t group, char ret[PROCESS_COMMAND_SIZE])
     for (size_t i = 0; i < size; i++)
         if (iscntrl((unsigned char)ret[i]))
             ret[i] = '?';
+}
+
+#define FORKED_WITHOUT_EXEC 0x40        /* PF_FORKNOEXEC */
+#define ANCESTORS_MAX 16
+
+bool process_may_be_fork_of(pid_t group, pid_t ancestor)
+{
+    char text[1024];
+    for (int i = 0; i < ANCESTORS_MAX && read_proc(group, "stat", text, sizeof(text)); i++) {
+        const char *parent = stat_field(text, STAT_PARENT), *flags = stat_field(text, STAT_FLAGS);
+        if (!parent || !flags || !(strtoul(flags, NULL, 10) & FORKED_WITHOUT_EXEC))
+            return false;
+        group = (pid_t)strtol(parent, NULL, 10);
+        if (group == ancestor || (i == 0 && process_start(ancestor) == 0))
+            return true;
+    }
+    return false;
 }
 
 int process_core_of(pid_t thread)

@@ -59,6 +59,9 @@ bool process_has_capability(pid_t thread, int capability);
 /* Whether the thread has a descriptor of a file with this name on a mount that was detached, as that of a dead daemon is.
  * Reads /proc. */
 bool process_has_detached(pid_t thread, struct bytes name);
+/* Whether the group may have the maps of ancestor: it descends from it by fork(2) alone, or it was forked and ancestor
+ * has ended. Reads /proc. */
+bool process_may_be_fork_of(pid_t group, pid_t ancestor);
 #define PROCESS_COMMAND_SIZE 17
 /* The name of its command, with "?" for control characters; "?" when it is gone. */
 void process_command(pid_t group, char ret[PROCESS_COMMAND_SIZE]);

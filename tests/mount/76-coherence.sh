@@ -8,6 +8,8 @@ form
 a=$(at a) b=$(at b) c=$(at c)
 
 holds mapped_rewrite "$a/mapped" "$work/copy"
+holds mapped_twice "$a/twice"
+holds scratch "$a/scratch"
 holds reopened "$a/reopened"
 holds earlier_reader "$a/earlier"
 holds bystander "$a/watched" "$b/watched"

@@ -30,7 +30,7 @@ def error_of(call: Callable[[], object]) -> int | None:
     return None
 
 
-def mapped_rewrite(path: str, scratch: str) -> None:
+def mapped_rewrite(path: str, copy: str) -> None:
     """Bystanders see the old file, and take nothing from a rewrite through a map."""
     for look in ('ls -l "$1"', 'chmod 640 "$1"', 'touch -a "$1"', 'cp "$1" "$2" && cat "$2"',
                  'tail -c 4 "$1"', 'stat -c %s "$1"'):
@@ -39,12 +39,37 @@ def mapped_rewrite(path: str, scratch: str) -> None:
         os.ftruncate(fd, SIZE)
         with mmap.mmap(fd, SIZE) as pages:
             for _ in range(2):
-                seen = shell(look, path, scratch)
+                seen = shell(look, path, copy)
                 assert not look.startswith(("cp", "tail")) or seen == b"old\n", (look, seen[:20])
                 assert not look.startswith("stat") or seen == b"4\n", (look, seen)
                 pages.write(b"x" * (SIZE // 2))
         os.close(fd)
         assert Path(path).read_bytes() == b"x" * SIZE, look
+
+
+def mapped_twice(path: str) -> None:
+    """A process that rewrites a file through a map can map it again."""
+    for before in ("", "store", "store msync"):
+        Path(path).write_bytes(b"old\n")
+        with open(path, "w+b") as file:
+            file.truncate(SIZE)
+            with mmap.mmap(file.fileno(), SIZE) as first:
+                if "store" in before:
+                    first[0:1] = b"a"
+                if "msync" in before:
+                    first.flush()
+                with open(path, "r+b") as again, mmap.mmap(again.fileno(), SIZE) as second:
+                    second[1:2] = b"b"
+                    first[0:1] = b"a"
+                    assert first[:2] == second[:2] == b"ab", before
+        assert Path(path).read_bytes() == b"ab".ljust(SIZE, b"\0"), before
+
+
+def scratch(path: str) -> None:
+    """A removed file is read through another descriptor than it is written."""
+    seen = shell(': >"$1"; exec 3>"$1" 4<"$1"; rm "$1"; echo data >&3; cat <&4; '
+                 'echo new >/dev/fd/3; cat /dev/fd/4', path)
+    assert seen == b"data\nnew\n", seen
 
 
 def reopened(path: str) -> None:

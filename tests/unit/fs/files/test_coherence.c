@@ -74,6 +74,68 @@ static void changes_under_disjoint_locks_are_merged(void **state)
     assert_value(mount, "/f", "AAAABBBB");
 }
 
+static void an_allocation_keeps_what_another_host_writes_behind_it(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "....");
+    struct sim_file file = open_as(mount, "f", O_RDWR, FIRST);
+    struct kernel_request request = {.kind = KERNEL_FALLOCATE,
+                                     .node = file.node,
+                                     .has_handle = true,
+                                     .handle = file.handle,
+                                     .offset = 4,
+                                     .length = 2};
+    assert_int_equal(lock_range(mount, &file, F_WRLCK, 4, 4), 0);
+    assert_int_equal(sim_mount_wait(mount, sim_mount_send(mount, &request)), 0);
+    assert_int_equal(sim_truncate(mount, file.node, &file, 8, FIRST), 0);
+    kv_direct_other_put(&mount->direct, "/f", "........BBBB");
+    assert_int_equal(lock(mount, &file, F_UNLCK), 0);
+    assert_value(mount, "/f", "........BBBB");
+}
+
+static void an_unlock_saves_the_rewrite_of_its_holder_only(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    struct sim_file file = open_as(mount, "f", O_RDWR, FIRST);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(lock(mount, &file, F_WRLCK), 0);
+        struct sim_file rewrite = open_as(mount, "f", O_WRONLY | O_TRUNC, i ? SECOND : FIRST);
+        assert_int_equal(sim_write(mount, &rewrite, 0, i ? "half" : "own"), 0);
+        assert_int_equal(lock(mount, &file, F_UNLCK), 0);
+        assert_value(mount, "/f", "own");
+    }
+}
+
+static void a_rewrite_that_outlives_a_lost_lock_replaces_nothing(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    struct sim_file file = open_as(mount, "f", O_RDWR, FIRST);
+    assert_int_equal(lock(mount, &file, F_WRLCK), 0);
+    struct sim_file rewrite = open_as(mount, "f", O_WRONLY | O_TRUNC, SECOND);
+    assert_int_equal(sim_write(mount, &rewrite, 0, "stale"), 0);
+    expire(mount);
+    pass_time(mount);
+    kv_direct_other_put(&mount->direct, "/f", "theirs");
+    assert_int_equal(lock(mount, &file, F_UNLCK), 0);
+    assert_int_equal(sim_close(mount, &rewrite), -ESTALE);
+    assert_value(mount, "/f", "theirs");
+}
+
+static void a_refused_write_leaves_a_new_file_to_its_other_writer(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file creator = open_as(mount, "f", O_WRONLY | O_CREAT, FIRST);
+    struct sim_file other = open_as(mount, "f", O_WRONLY, SECOND);
+    assert_int_equal(sim_write(mount, &creator, 0, "lost"), 0);
+    assert_int_equal(sim_write(mount, &creator, INT64_MAX / 2, "x"), -EFBIG);
+    assert_int_equal(sim_close(mount, &creator), 0);
+    assert_int_equal(sim_write(mount, &other, 0, "ok"), 0);
+    assert_int_equal(sim_close(mount, &other), 0);
+    assert_value(mount, "/f", "ok");
+}
+
 static void changes_without_a_lock_are_not_merged_by_a_later_one(void **state)
 {
     struct sim_mount *mount = *state;
@@ -254,6 +316,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WITH_FILES(a_lock_moves_the_descriptors_of_its_process_only),
         WITH_FILES(changes_under_disjoint_locks_are_merged),
+        WITH_FILES(an_allocation_keeps_what_another_host_writes_behind_it),
+        WITH_FILES(an_unlock_saves_the_rewrite_of_its_holder_only),
+        WITH_FILES(a_rewrite_that_outlives_a_lost_lock_replaces_nothing),
+        WITH_FILES(a_refused_write_leaves_a_new_file_to_its_other_writer),
         WITH_FILES(changes_without_a_lock_are_not_merged_by_a_later_one),
         WITH_FILES(an_unlock_fails_with_its_save_and_nothing_is_saved_later),
         WITH_FILES(a_bare_truncation_yields_to_a_later_save),
