@@ -98,7 +98,8 @@ class Model:
     def do_link(self, process: Process, name: str, new_name: str) -> None:
         file = self.find(process, name)
         self.require_unused(new_name)
-        require(file.is_announced, "the new file is not visible everywhere yet")
+        require(file.is_announced and not file.is_created_twice,
+                "the new file is not visible everywhere yet")
         self.names[new_name] = file
 
     def do_unlink(self, process: Process, name: str) -> None:
@@ -139,6 +140,7 @@ class Model:
             return
         else:
             file = self.names[name] if "creat" in flags else self.find(process, name)
+            file.is_created_twice |= not file.is_announced and file.creator_host != process.host
             opened = OpenFile(file, flags, process)
             if "trunc" in flags:
                 self.begin_rewrite(process, opened)

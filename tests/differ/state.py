@@ -12,6 +12,8 @@ class File:
     size: int = 0
     # Other hosts can open the file without O_CREAT.
     is_announced: bool = True
+    # Another host has created it too, and finds out only when it saves, locks or looks it up.
+    is_created_twice: bool = False
     # Changed under an exclusive lock that is still held.
     is_changed: bool = False
     locks: LockTable = field(default_factory=LockTable)
