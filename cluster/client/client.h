@@ -30,14 +30,16 @@ struct remote_options;
  *     there; else the data folder of the only concordfs mount of this host; without mounts, that of the
  *     only configured member that has data.
  * Errors: INVALID there is no such folder, or several mounts or members so that one must be named, or a mount
- * without a member (its .fs/status has no such line); NO_LEADER no member was found; IO the mount's
- * daemon is gone or frozen, or a read failed. */
+ * without a member (its .fs/status has no such line), or that line no longer leads to the mount's member;
+ * NO_LEADER no member was found; IO the mount's daemon is gone or frozen, or a read failed. */
 enum err_code client_find(const char *place, char **ret_folder, struct err *err) MUST_USE;
 /* As client_find, with the timeout that patience_ms takes. */
 enum err_code client_find_within(const char *place, int timeout_ms, char **ret_folder, struct err *err) MUST_USE;
 /* As client_find, for a command that needs no running member. NULL means datadir_default, unless that has no member and a
  * configured folder has one. */
 enum err_code client_find_stopped(const char *place, char **ret_folder, struct err *err) MUST_USE;
+/* As client_find, for the mount point of a live mount only. It blocks on a frozen one. */
+enum err_code client_find_mounted(const char *mountpoint, char **ret_folder, struct err *err) MUST_USE;
 
 /* As client_find, then connects to FOLDER/sock. Errors besides: NO_LEADER the member is not running;
  * DENIED the socket is another user's; IO. */

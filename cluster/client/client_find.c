@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -193,23 +194,58 @@ static enum err_code folder_of_dead_mount(const char *place, char **ret_folder, 
     return code == ERR_NOT_FOUND ? err_set(err, ERR_IO, "the daemon of the mount at \"%s\" is gone", place) : code;
 }
 
-static enum err_code folder_of_mount(const char *place, char **ret_folder, struct err *err)
+static bool has_id(struct bytes status, const char *name, uint64_t id)
 {
-    char *path = mem_xformat("%s/.fs/status", place);
+    char text[sizeof(id) * 2 + 1];
+    snprintf(text, sizeof(text), "%016" PRIx64, id);
+    return bytes_equal(status_find(status, name), bytes_of_text(text));
+}
+
+/* Returns true if folder is certainly not that of the member with this status. Other users cannot read its identity. */
+static bool is_foreign(char *folder, struct bytes status)
+{
+    struct datadir dir = {.path = folder, .lock_fd = -1};
+    struct err ignored;
+    if (!datadir_may_have_identity(folder))
+        return !has_member(folder);
+    bool is_known = disk_posix_new(folder, &dir.disk, &ignored) == ERR_OK && datadir_read_identity(&dir, &ignored) == ERR_OK;
+    disk_posix_free(dir.disk);
+    return is_known && !(has_id(status, "cluster", dir.identity.cluster_id) && has_id(status, "member", dir.identity.member_id));
+}
+
+/* The status has the path that the member was started with, which may lead elsewhere by now. */
+static enum err_code folder_of_status(const char *place, struct bytes status, char **ret_folder, struct err *err)
+{
+    struct bytes named = status_find(status, "data");
+    if (!named.size)
+        return err_set(err, ERR_INVALID, "the mount at \"%s\" has no member on this host", place);
+    char *folder = bytes_to_text(named);
+    if (!is_foreign(folder, status)) {
+        *ret_folder = folder;
+        return ERR_OK;
+    }
+    err_set(err, ERR_INVALID, "the data folder of the mount at \"%s\" is no longer at \"%s\"; name its current path with --data",
+            place, folder);
+    free(folder);
+    return ERR_INVALID;
+}
+
+enum err_code client_find_mounted(const char *mountpoint, char **ret_folder, struct err *err)
+{
+    char *path = mem_xformat("%s/.fs/status", mountpoint);
     struct buf text = {0};
     enum err_code code = read_file(path, &text, err);
-    if (code != ERR_OK && is_dead(path)) {
-        code = folder_of_dead_mount(place, ret_folder, err);
-    } else if (code == ERR_OK) {
-        struct bytes folder = status_find(buf_bytes(&text), "data");
-        if (folder.size)
-            *ret_folder = bytes_to_text(folder);
-        else
-            code = err_set(err, ERR_INVALID, "the mount at \"%s\" has no member on this host", place);
-    }
+    if (code == ERR_OK)
+        code = folder_of_status(mountpoint, buf_bytes(&text), ret_folder, err);
     buf_release(&text);
     free(path);
     return code;
+}
+
+static enum err_code folder_of_mount(const char *place, char **ret_folder, struct err *err)
+{
+    enum err_code code = client_find_mounted(place, ret_folder, err);
+    return code == ERR_IO && is_dead(place) ? folder_of_dead_mount(place, ret_folder, err) : code;
 }
 
 static const struct mount *mount_of(const struct mounts *mounts, dev_t device)

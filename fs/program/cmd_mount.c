@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "cluster/client/bounded.h"
+#include "cluster/client/client.h"
 #include "cluster/command/cmd.h"
 #include "cluster/command/daemon.h"
 #include "cluster/command/supervisor.h"
@@ -30,7 +31,6 @@
 #include "fs/tree/fs.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
-#include "proto/status.h"
 
 #define STOP_LOOK_MS 5          /* how often a stopping mount looks whether it is idle */
 #define STOP_WAIT_MS 8000       /* longer than any request may wait for a quorum by default; from the last save */
@@ -522,21 +522,11 @@ int cmd_mount_helper(int argc, char **argv) { return mount_with(parse_for_helper
 
 /* ---- umount ---- */
 
-/* The data folder that DIR's member uses, as .fs/status says; NULL: not to be read. */
+/* The data folder that DIR's member uses; NULL: it cannot be found. */
 static char *data_of(const char *directory)
 {
-    char text[8192];
-    char *path = mem_xformat("%s/.fs/status", directory), *data = NULL;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t size = fd >= 0 ? read(fd, text, sizeof(text)) : -1;
-    if (fd >= 0)
-        close(fd);
-    free(path);
-    if (size > 0) {
-        struct bytes found = status_find(bytes_of(text, (size_t)size), "data");
-        data = found.size ? bytes_to_text(found) : NULL;
-    }
-    return data;
+    char *data = NULL;
+    return client_find_mounted(directory, &data, NULL) == ERR_OK ? data : NULL;
 }
 
 /* Waits until the member has given its folder back, so that it may be mounted again at once. Returns false if it has not. */

@@ -66,6 +66,28 @@ for change in by_mount by_rename by_link; do
     [ "$change" != by_mount ] || umount -l "$work/data/top"
 done
 
+# Commands that are given the mount point do not act on the member that is now at the path.
+moved() {
+    ends 1 concordfs "$@"
+    grep -q "is no longer at" "$work/out" "$work/err" || wrong "$1 after a move: $(cat "$work/err")"
+}
+start_mount
+mv "$data" "$work/renamed"
+moved health
+mkdir "$data"
+moved conflicts
+"$program" serve --data "$data" 2>>"$log"
+ends 0 "$program" put --data "$data" /other 1
+moved del --prefix /
+moved snapshot save "$work/backup"
+moved conflicts
+moved stop
+silent "umount beside the other member" "$program" umount "$mnt"
+wait "$daemon"
+daemon=
+ends 0 "$program" get --data "$data" /other
+ends 0 "$program" stop --data "$data"
+
 # Messages of the log, the store and LevelDB name the folder as it was given.
 for damage in wal store/CURRENT current; do
     rm -rf "$work/damaged"
