@@ -5,6 +5,7 @@
 
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
+#include "cluster/write/setting_units.h"
 #include "proto/base/limits.h"
 
 static const char help[] =
@@ -109,7 +110,11 @@ static enum err_code put_call(struct put *put, struct client *client,
                                .ignore_value = put->ignore_value, .ignore_lease = put->ignore_lease}};
     struct socket_request request = {.kind = SOCKET_TXN,
                                      .txn = {.success = &op, .success_count = 1}};
-    enum err_code code = client_call(client, &request, response, err);
+    struct arena arena = {0};
+    enum err_code code = setting_units_convert_put(&op.put, &arena, err);
+    if (code == ERR_OK)
+        code = client_call(client, &request, response, err);
+    arena_release(&arena);
     if (code != ERR_OK)
         return code;
     if (response->result.txn.count != 1 || response->result.txn.results[0].kind != KV_OP_PUT)

@@ -91,7 +91,7 @@ static int read_part(struct txn *txn, uint32_t part)
     if (code == ERR_OK)
         return CMD_OK;
     (void)cmd_fail_reading("txn", code, &err);
-    return CMD_USAGE;
+    return code == ERR_DENIED ? CMD_FAILED : CMD_USAGE;
 }
 
 /* ---- the answer ---- */

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "cluster/write/setting_units.h"
 #include "proto/base/check.h"
 #include "proto/base/wire.h"
 #include "proto/kv.h"
@@ -354,30 +355,49 @@ static const struct {
              [VERB_PUT] = {"put", put_put, 2},
              [VERB_DELETE] = {"del", put_delete, 3}};
 
-static bool put_operation(struct words *words, uint32_t field, struct buf *request)
+static enum err_code convert_setting(struct operation *operation, struct arena *arena,
+                                     struct err *err)
+{
+    struct kv_put put = {.key = operation->places[0],
+                         .value = operation->places[1],
+                         .ignore_value = operation->place_count < 2};
+    enum err_code code = setting_units_convert_put(&put, arena, err);
+    operation->places[1] = put.value;
+    return code == ERR_OK ? ERR_OK : ERR_DENIED;
+}
+
+static enum err_code put_operation(struct words *words, uint32_t field, struct buf *request,
+                                   struct err *err)
 {
     struct operation operation = {0};
     struct buf inner = {0}, outer = {0};
+    struct arena arena = {0};
     size_t verb = 0;
     while (verb < ARRAY_COUNT(verbs) && strcmp(verbs[verb].name, word_at(words, 0)) != 0)
         verb++;
     words->next = 1;
-    bool is_good = verb < ARRAY_COUNT(verbs) && take_words(words, (enum verb)verb, &operation) &&
-                   operation.place_count && verbs[verb].put(&operation, &inner);
-    if (is_good) {
+    if (verb == ARRAY_COUNT(verbs) || !take_words(words, (enum verb)verb, &operation) ||
+        !operation.place_count)
+        return ERR_INVALID;
+    enum err_code code = verb == VERB_PUT ? convert_setting(&operation, &arena, err) : ERR_OK;
+    if (code == ERR_OK && !verbs[verb].put(&operation, &inner))
+        code = ERR_INVALID;
+    if (code == ERR_OK) {
         wire_put_bytes(&outer, verbs[verb].field, buf_bytes(&inner));
         wire_put_bytes(request, field, buf_bytes(&outer));
     }
+    arena_release(&arena);
     buf_release(&inner);
     buf_release(&outer);
-    return is_good;
+    return code;
 }
 
 enum err_code txn_text_operation(const char *line, uint32_t field, struct buf *request,
                                  struct err *err)
 {
     struct words words = {0};
-    bool is_good = split(&words, line) && put_operation(&words, field, request);
+    enum err_code code =
+        split(&words, line) ? put_operation(&words, field, request, err) : ERR_INVALID;
     buf_release(&words.text);
-    return is_good ? ERR_OK : malformed("invalid txn request", line, err);
+    return code == ERR_INVALID ? malformed("invalid txn request", line, err) : code;
 }

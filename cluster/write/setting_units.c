@@ -3,8 +3,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "mvcc/index/config.h"
 #include "proto/base/check.h"
 #include "proto/base/units.h"
+#include "proto/level.h"
 
 bool setting_units_parse_time(struct bytes from, uint64_t *ret_seconds)
 {
@@ -84,4 +86,16 @@ struct kv_txn setting_units_convert_txn(const struct kv_txn *txn, struct arena *
     typed.success = typed_ops(txn->success, txn->success_count, arena);
     typed.failure = typed_ops(txn->failure, txn->failure_count, arena);
     return typed;
+}
+
+enum err_code setting_units_convert_put(struct kv_put *put, struct arena *arena, struct err *err)
+{
+    uint64_t number;
+    for (size_t i = 0; i < ARRAY_COUNT(settings) && !put->ignore_value; i++)
+        if (bytes_equal(put->key, bytes_of_text(settings[i].key)) &&
+            !settings[i].read(put->value, &number))
+            return config_validate(LEVEL_FILES, bytes_skip(put->key, strlen(KV_CONFIG_PREFIX)),
+                                   put->value, err);
+    put->value = decimal(put, arena);
+    return ERR_OK;
 }

@@ -14,4 +14,9 @@ bool setting_units_parse_time(struct bytes from, uint64_t *ret_seconds);
  * stay, and are refused when they are applied. The copy lives in arena and borrows from txn. */
 struct kv_txn setting_units_convert_txn(const struct kv_txn *txn, struct arena *arena);
 
+/* Converts one put in place, for a command: an older member knows fewer units, and takes "6M" for
+ * six minutes. The member checks the limits. Errors: INVALID the setting cannot be read. */
+enum err_code setting_units_convert_put(struct kv_put *put, struct arena *arena,
+                                        struct err *err) MUST_USE;
+
 #endif

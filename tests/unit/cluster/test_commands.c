@@ -415,6 +415,21 @@ static void test_a_failure_is_a_sentence_and_a_status(void **state)
     said_free(&said);
 }
 
+static void test_settings_are_read_before_they_are_sent(void **state)
+{
+    struct fake_member *member = *state;
+    SAYS(cmd_put, CMD_OK, "OK\n", W("put"), W(KV_CONFIG_PREFIX "history"), W("1y"));
+    SAYS(cmd_get, CMD_OK, "31536000\n", W("get"), W(KV_CONFIG_PREFIX "history"), W("--print-value-only"));
+    atomic_store(&member->fail_with, ERR_TIMEOUT);
+    struct said said = run_with(member, cmd_put, BYTES_EMPTY, WORDS(W("put"), W(KV_CONFIG_PREFIX "history"), W("6M")));
+    assert_non_null(strstr(said.err, "is ambiguous"));
+    said_free(&said);
+    said = run_with(member, cmd_txn, BYTES_LITERAL("\n\nput " KV_CONFIG_PREFIX "history 6M\n\n"), WORDS(W("txn")));
+    assert_non_null(strstr(said.err, "is ambiguous"));
+    assert_int_equal(said.status, CMD_FAILED);
+    said_free(&said);
+}
+
 static void test_wrong_words_are_usage_and_nothing_is_asked(void **state)
 {
     struct fake_member *member = *state;
@@ -546,6 +561,7 @@ int main(void)
         WITH_MEMBER(test_long_work_outlasts_the_timeout_while_probes_are_answered),
         WITH_MEMBER(test_stop_waits_for_the_lock),
         WITH_MEMBER(test_a_failure_is_a_sentence_and_a_status),
+        WITH_MEMBER(test_settings_are_read_before_they_are_sent),
         WITH_MEMBER(test_wrong_words_are_usage_and_nothing_is_asked),
         cmocka_unit_test(test_no_member_is_a_sentence),
         cmocka_unit_test(test_every_command_has_help_with_an_example),
