@@ -217,7 +217,7 @@ static void on_named(struct fs_op *op, enum err_code code)
     bool needs_name = !op->locking->is_named && !table_is_local(op->task.fs->locks);
     op->locking->is_named = true;
     if (code != ERR_OK)
-        op_answer_errno(op, errno_of(code));
+        op_answer_errno(op, code == ERR_NO_SPACE ? ENOSPC : errno_of(code));
     else if (needs_name && handle_commit_pending(op, op->node, on_named))
         return;
     else if (!recognize(op, ask))

@@ -120,6 +120,18 @@ static void a_lock_that_was_refused_does_not_stay_published(void **state)
     assert_int_equal(sim_close(mount, &file), 0);
 }
 
+static void a_new_file_without_space_cannot_be_locked(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file;
+    set_alone(mount, false);
+    assert_int_equal(sim_open_path(mount, "new", O_RDWR | O_CREAT, FIRST, &file), 0);
+    mount->direct.refuse_writes = ERR_NO_SPACE;
+    assert_int_equal(lock(mount, &file, LOCK_EX), -ENOSPC);
+    mount->direct.refuse_writes = ERR_OK;
+    (void)sim_close(mount, &file);
+}
+
 static void locks_are_published_when_a_second_member_comes(void **state)
 {
     struct sim_mount *mount = *state;
@@ -237,6 +249,7 @@ int main(void)
         WITH_FILES(a_failed_upgrade_keeps_the_read_lock),
         WITH_FILES(a_lost_lock_overwrites_nothing),
         WITH_FILES(a_lock_that_was_refused_does_not_stay_published),
+        WITH_FILES(a_new_file_without_space_cannot_be_locked),
         WITH_FILES(locks_are_published_when_a_second_member_comes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
