@@ -47,6 +47,9 @@ static const char help[] =
     "\n"
     "Exit status: 0 done, 1 failed or refused, 2 usage, 3 no such member.\n";
 
+/* How released members refuse an action that they do not know. */
+#define UNKNOWN_ACTION_TEXT "question about members does not decode"
+
 enum { OPTION_FORCE = 256, OPTION_JSON, OPTION_REPLACE };
 
 static const struct option options[] = {
@@ -86,6 +89,8 @@ static int ask(const struct remote_options *where, const struct action *action, 
     enum err_code code = client_open_at(&client, where, &err);
     if (code == ERR_OK)
         code = client_call(&client, &request, &response, &err);
+    if (code == ERR_INVALID && strstr(err.text, UNKNOWN_ACTION_TEXT))
+        err_set(&err, code, "the running member is too old for \"member %s\": upgrade and restart all members", action->name);
     if (code == ERR_OK && action->done && member->target[0])
         printf("%s %s\n", action->done, member->target);
     else if (code == ERR_OK && is_json)
