@@ -132,6 +132,17 @@ static bool is_time(const struct setting *setting)
            setting->place == offsetof(struct store_settings, election_ms);
 }
 
+static const char *accepted_forms(const struct setting *setting)
+{
+    if (setting->place == offsetof(struct store_settings, history_s))
+        return "a time, for example 30d, 12h, 90m, or a number of seconds";
+    if (is_time(setting))
+        return "a time, for example 500ms, 1.5s, or a number of milliseconds";
+    if (setting->place == offsetof(struct store_settings, rename_keys_max))
+        return "a decimal number";
+    return "a size, for example 500M, 1.5GiB, or a whole number of bytes";
+}
+
 enum err_code config_validate(unsigned level, struct bytes name, struct bytes value, struct err *err)
 {
     const struct setting *setting = setting_find(name);
@@ -141,10 +152,7 @@ enum err_code config_validate(unsigned level, struct bytes name, struct bytes va
                        (int)(name.size < 64 ? name.size : 64), (const char *)name.data);
     if (!decimal(value, &number))
         return err_set(err, ERR_INVALID, "setting \"%s\" must be %s%s", setting->name,
-                       setting->place == offsetof(struct store_settings, history_s)
-                           ? "a time, for example 30d, 12h, 90m, or a number of seconds"
-                           : "a decimal number",
-                       is_time(setting) ? units_time_hint(value) : "");
+                       accepted_forms(setting), is_time(setting) ? units_time_hint(value) : "");
     if (!in_bounds(setting, number))
         return err_set(err, ERR_INVALID, "setting \"%s\" must be from %llu to %llu", setting->name,
                        (unsigned long long)setting->smallest,

@@ -27,8 +27,10 @@ static void settings_are_decimal_numbers(void **state)
     const char *bad[] = {"", "\n", "1 ", "-1", "+1", "0x10", "1\n\n", "18446744073709551616", "1e9"};
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
         assert_err(setting("quota", bad[i]), INVALID);
-        assert_string_equal(refusal.text, "setting \"quota\" must be a decimal number");
+        assert_string_equal(refusal.text, "setting \"quota\" must be a size, for example 500M, 1.5GiB, or a whole number of bytes");
     }
+    assert_err(setting("election", "1,5s"), INVALID);
+    assert_non_null(strstr(refusal.text, "a number of milliseconds"));
     assert_err(setting("heartbeat", "1"), INVALID);
     assert_string_equal(refusal.text, "setting \"heartbeat\" must be from 5 to 60000");
     assert_err(setting("quota", "18446744073709551615"), INVALID);
