@@ -191,7 +191,10 @@ static bool is_dead(const char *path)
 static enum err_code folder_of_dead_mount(const char *place, char **ret_folder, struct err *err)
 {
     enum err_code code = find_configured(place, ret_folder, err);
-    return code == ERR_NOT_FOUND ? err_set(err, ERR_IO, "the daemon of the mount at \"%s\" is gone", place) : code;
+    if (code != ERR_NOT_FOUND)
+        return code;
+    return err_set(err, ERR_IO, "the daemon of the mount at \"%s\" is gone; for the reason, see the file \"log\" in its data "
+                   "folder, or the journal; commands need that folder as --data", place);
 }
 
 static bool has_id(struct bytes status, const char *name, uint64_t id)

@@ -33,6 +33,7 @@ comes_up c
 ends 0 "$program" member remove --data "$(data_of a)" c
 ends_by_itself c 4
 grep -q "concordfs umount $(at c)" "$work/c/log" || wrong "the log does not say how to remove the mount"
+refuses '"log" in its data folder' "$program" status "$(at c)"
 ends 4 "$program" mount --data "$(data_of c)" "$(at c)"
 gives_errors c
 silent "the list of conflicts" "$program" conflicts --data "$(data_of c)"
