@@ -98,7 +98,10 @@ static int ask(const struct remote_options *where, const struct action *action, 
     else if (code == ERR_OK)
         print_bytes(response.status);
     client_close(&client);
-    return code == ERR_OK ? cmd_finish("member", CMD_OK) : cmd_fail("member", code, &err);
+    if (code == ERR_OK)
+        return cmd_finish("member", CMD_OK);
+    bool only_reads = action->action != SOCKET_MEMBER_INVITE && !member->target[0];
+    return only_reads ? cmd_fail_reading("member", code, &err) : cmd_fail("member", code, &err);
 }
 
 static int take_word(const char *word, char to[SOCKET_WORD_SIZE])

@@ -80,6 +80,12 @@ enum err_code rpc_command_more(struct rpc_command *command, const char *path, st
     return remote_ask(command->remote, path, request, REMOTE_REPEATED, ret, err);
 }
 
+static bool only_reads(const struct rpc_command_action *action)
+{
+    return strcmp(action->name, "list") == 0 || strcmp(action->name, "get") == 0 ||
+           strcmp(action->name, "timetolive") == 0;
+}
+
 static int run_action(const struct rpc_command_action *action, struct rpc_command *command)
 {
     const char *name = command->flags.command;
@@ -93,7 +99,7 @@ static int run_action(const struct rpc_command_action *action, struct rpc_comman
         code = remote_ask(command->remote, action->path, buf_bytes(&command->request), REMOTE_ONCE,
                           &command->answer, &err);
     if (code != ERR_OK)
-        return cmd_fail(name, code, &err);
+        return only_reads(action) ? cmd_fail_reading(name, code, &err) : cmd_fail(name, code, &err);
     if (command->format == CMD_PLAIN || !action->schema)
         return cmd_finish(name, action->print(command));
     answer_print(action->schema, buf_bytes(&command->answer), command->format);
