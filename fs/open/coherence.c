@@ -310,6 +310,18 @@ static bool may_have_inherited(const struct handle *own, pid_t locker)
     return door->has_descriptors(door, locker, own->node->told.attr.st_ino, 2);
 }
 
+/* Returns true if the opener of handle may have inherited the open file of the lock. */
+static bool may_share_lock(const struct handle *handle, const struct handle *own)
+{
+    return process_may_be_fork_of(handle->opener.group, own->opener.group) &&
+           may_have_inherited(own, handle->opener.group);
+}
+
+static bool is_known_stranger(const struct handle *handle, const struct handle *own, pid_t locker)
+{
+    return handle->stranger_to.process == locker && handle->stranger_to.handle == own->number;
+}
+
 /* A running program keeps its version. A rewrite with unsaved data may be incomplete, so only a
  * lock through its own descriptor ends it. */
 static bool can_join(const struct handle *handle, bool is_locking, bool is_own)
@@ -329,16 +341,17 @@ static void join_all(struct handle *own, pid_t locker)
         struct handle *handle = handle_at(link);
         pid_t opener = handle->opener.group;
         bool is_own = handle == own || opener == locker || opener == own->opener.group;
-        if (!is_own && (handle->is_joined || handle->not_inherited_by == locker))
+        if (!is_own && (handle->is_joined || is_known_stranger(handle, own, locker)))
             continue;
         if (!is_own && !is_checked) {
             inherits = may_have_inherited(own, locker);
             is_checked = true;
         }
-        bool is_lockers = is_own || inherits || process_may_be_fork_of(locker, opener);
+        bool is_lockers = is_own || inherits || process_may_be_fork_of(locker, opener) ||
+                          may_share_lock(handle, own);
         handle->is_lockers |= is_lockers;
         if (!is_lockers)
-            handle->not_inherited_by = locker;
+            handle->stranger_to = (struct lock_request){locker, own->number};
         else if (can_join(handle, handle == own, is_own))
             join(handle, is_first_lock && is_own);
     }

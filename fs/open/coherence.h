@@ -6,7 +6,8 @@
  *   - the handle of the lock; if it was opened with O_TRUNC, it stops being a rewrite;
  *   - the other handles of the locking process and of that handle's opener, except rewrites
  *     with unsaved data;
- *   - those of other processes, if the locking process may have inherited one of them.
+ *   - those of other processes, if the locking process may have inherited one of them, or they the
+ *     handle of the lock.
  *
  * Invariants
  *   C1  When a lock call returns, the coherent image includes every earlier save, and the kernel

@@ -77,12 +77,27 @@ void handle_on_getattr(const struct fs_op *op)
         handle->saw_getattr |= handle->caller.thread == pid;
 }
 
+/* The rewrite of a lock holder that has forked this process. */
+static const struct handle *find_inherited(const struct node *node, pid_t pid)
+{
+    LIST_FOR_EACH(link, &node->open->images) {
+        const struct image *image = container_of(link, struct image, of_file);
+        const struct handle *handle = container_of(image->shown_by.next, struct handle, of_image);
+        if (image->is_apart && !list_is_empty(&image->shown_by) && handle->node == node && handle->is_lockers &&
+            wants_any(handle) && process_may_be_fork_of(pid, handle->opener.group))
+            return handle;
+    }
+    return NULL;
+}
+
 /* The image that this process sees at node: its own, or that of a pending file, which all see. */
 static struct image *image_for(const struct node *node, pid_t pid, bool (*wants)(const struct handle *))
 {
     if (!node_is_open(node))
         return NULL;
     const struct handle *handle = find_handle(node, pid, wants);
+    if (!handle && node->open->coherent && wants == wants_any)
+        handle = find_inherited(node, pid);
     if (handle)
         return handle->image;
     return node->pending ? container_of(node->open->images.next, struct image, of_file) : NULL;

@@ -90,6 +90,11 @@ struct handles {
     struct rand rand; /* file ids */
 };
 
+struct lock_request {
+    pid_t process;
+    uint64_t handle; /* its number */
+};
+
 struct handle {
     struct list of_image, of_node;
     struct hash_link own;
@@ -113,13 +118,14 @@ struct handle {
     bool is_creator;       /* it has made the file */
     bool is_joined;        /* it moves with the other handles of programs that lock (coherence.h) */
     pid_t locker;          /* the process that locked through it last; 0: none has */
-    pid_t not_inherited_by; /* a process that has locked the file, and does not have this handle */
-    int64_t checked_ms;     /* when a save was last found possible (op_file.c) */
-    bool reached_end;       /* by its last READ */
-    bool is_admitted;       /* its process may use the database that it is a file of (fs/lock) */
-    bool has_moved;         /* to a version of another host; fs/lock clears it */
-    int64_t asks_since_ms;  /* since when it asks there for more; 0: it does not */
-    struct caller caller;   /* that opened it */
+    /* the last lock that was found not to concern it, which spares reading /proc again */
+    struct lock_request stranger_to;
+    int64_t checked_ms;    /* when a save was last found possible (op_file.c) */
+    bool reached_end;      /* by its last READ */
+    bool is_admitted;      /* its process may use the database that it is a file of (fs/lock) */
+    bool has_moved;        /* to a version of another host; fs/lock clears it */
+    int64_t asks_since_ms; /* since when it asks there for more; 0: it does not */
+    struct caller caller;  /* that opened it */
     struct process opener;
     struct flush flush;
 };
