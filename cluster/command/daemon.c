@@ -265,7 +265,7 @@ enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path, co
 {
     struct datadir folder = {.lock_fd = -1};
     struct start *start = mem_xzalloc(sizeof *start);
-    enum err_code code = founding_check_disk(data_path, err);
+    enum err_code code = founding_check_place(data_path, err);
     if (code == ERR_OK)
         code = datadir_open(&folder, data_path, err);
     if (code == ERR_OK)

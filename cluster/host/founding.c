@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cluster/host/configured.h"
+#include "cluster/host/foreign.h"
 #include "cluster/host/path.h"
 #include "cluster/host/textfile.h"
 #include "proto/base/mem.h"
@@ -63,10 +64,8 @@ static bool is_missing_disk_of(const struct mntent *line, const char *path)
     return is_missing;
 }
 
-enum err_code founding_check_disk(const char *path, struct err *err)
+static enum err_code check_disk(const char *path, struct err *err)
 {
-    if (datadir_may_have_identity(path) || access(MOUNTS, R_OK) != 0)
-        return ERR_OK;
     char *missing = find_line(FSTAB, is_missing_disk_of, path);
     if (!missing)
         return ERR_OK;
@@ -76,6 +75,40 @@ enum err_code founding_check_disk(const char *path, struct err *err)
             missing, path, missing);
     free(missing);
     return ERR_IO;
+}
+
+/* Compares text only, because another mount may be frozen. */
+static bool is_own_mount_around(const struct mntent *line, const char *real)
+{
+    size_t size = strlen(line->mnt_dir);
+    return strcmp(line->mnt_type, "fuse.concordfs") == 0 &&
+           strncmp(real, line->mnt_dir, size) == 0 && (real[size] == '/' || real[size] == 0);
+}
+
+static enum err_code check_outside_mounts(const char *path, struct err *err)
+{
+    char *real = path_resolve(path);
+    char *around = real ? find_line(MOUNTS, is_own_mount_around, real) : NULL;
+    enum err_code code = ERR_OK;
+    if (around)
+        code = err_set(err, ERR_INVALID,
+                       "the data folder \"%s\" lies in the concordfs mount \"%s\": name a folder "
+                       "on a local disk with --data",
+                       path, around);
+    free(around);
+    free(real);
+    return code;
+}
+
+enum err_code founding_check_place(const char *path, struct err *err)
+{
+    enum err_code code = ERR_OK;
+    if (!datadir_may_have_identity(path) && access(MOUNTS, R_OK) == 0) {
+        code = check_outside_mounts(path, err);
+        if (code == ERR_OK)
+            code = check_disk(path, err);
+    }
+    return code == ERR_OK ? foreign_check_files(path, err) : code;
 }
 
 /* ---- the mount point ---- */

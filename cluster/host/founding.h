@@ -13,10 +13,11 @@
 
 #include "cluster/host/datadir.h"
 
-/* Refuses a new data folder at path whose disk is not mounted, also for a join or a restore: the
- * disk would hide it. Call this before datadir_open, which creates the folder. Errors: IO, because
- * a later start may succeed. */
-enum err_code founding_check_disk(const char *path, struct err *err) MUST_USE;
+/* Refuses a new data folder at path, also for a join or a restore, if its disk is not mounted and
+ * would hide it, or if it lies in a concordfs mount; and any folder with foreign files (foreign.h).
+ * Call this before datadir_open, which creates the folder. Errors: INVALID; IO for the disk,
+ * because a later start may succeed. */
+enum err_code founding_check_place(const char *path, struct err *err) MUST_USE;
 /* Checks that a cluster may be founded in folder, for a mount on mountpoint unless that is NULL.
  * Errors: INVALID. */
 enum err_code founding_check(const struct datadir *folder, const char *mountpoint,

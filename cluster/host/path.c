@@ -5,9 +5,7 @@
 
 #include "proto/base/mem.h"
 
-/* Works as realpath, but the last components may be missing, and the root is the empty string. The
- * caller frees the result; NULL: too long. */
-static char *resolve(const char *path)
+char *path_resolve(const char *path)
 {
     char *head = mem_xstrdup(path), *rest = mem_xstrdup(""), *real;
     while (!(real = realpath(*head ? head : "/", NULL))) {
@@ -32,7 +30,7 @@ static char *resolve(const char *path)
 
 bool path_is_within(const char *path, const char *folder)
 {
-    char *inner = resolve(path), *outer = resolve(folder);
+    char *inner = path_resolve(path), *outer = path_resolve(folder);
     size_t size = outer ? strlen(outer) : 0;
     bool is_within = inner && outer && strncmp(inner, outer, size) == 0 &&
                      (inner[size] == '/' || inner[size] == 0);

@@ -63,7 +63,7 @@ enum err_code restoring_run(FILE *file, const char *data_path, const char *name,
                             struct archive_summary *ret, struct err *err)
 {
     struct datadir folder = {.lock_fd = -1};
-    enum err_code code = founding_check_disk(data_path, err);
+    enum err_code code = founding_check_place(data_path, err);
     if (!code)
         code = datadir_open(&folder, data_path, err);
     if (!code && folder.has_identity)

@@ -6,7 +6,7 @@
 
 /* Restores file into the folder at data_path. name: of the member; NULL: the host's. The folder
  * becomes a member's last, so a restore that failed or died can be repeated. Errors: EXISTS (it is
- * a member's already); those of archive_read, founding_check_disk and datadir_open. */
+ * a member's already); those of archive_read, founding_check_place and datadir_open. */
 enum err_code restoring_run(FILE *file, const char *data_path, const char *name,
                             struct archive_summary *ret, struct err *err) MUST_USE;
 

@@ -134,4 +134,26 @@ printf '%s\n' "MOUNTPOINT=$work/mnt-link" "OPTIONS=--data $work/by-unit" >/etc/c
 is_refused "/etc/concordfs/a.conf.*--data $work/by-unit" "$work/stray"
 founds "$work/by-unit"
 starts_again "$data"
+
+# Files that concordfs did not write stay as they are, and nothing is added.
+: >/etc/concordfs/a.conf
+for file in store/shop/orders store/000003.log copies/2025/tax.pdf wal/0001 discarded/x current lock reserve; do
+    rm -rf "$work/used"
+    mkdir -p "$(dirname "$work/used/$file")"
+    echo mine >"$work/used/$file"
+    is_refused "$file.*did not write" "$work/used"
+    is_refused "$file.*did not write" "$work/used" --listen 127.0.0.1:1 --join 127.0.0.1:2
+    refuses "$file.*did not write" "$program" snapshot restore --data "$work/used" "$work/backup"
+    is mine "$(find "$work/used" -type f -exec cat {} +)" "the content beside $file"
+done
+mv "$work/used/reserve" "$work/used/notes"
+founds "$work/used"
+mkdir -p "$work/used/copies"
+cp "$work/backup" "$work/used/copies"
+refuses "copies/backup.*did not write" "$program" mount --data "$work/used" "$mnt"
+ends 0 "$program" mount --data "$data" "$mnt"
+refuses "lies in the concordfs mount" "$program" snapshot restore --data "$mnt" "$work/backup"
+refuses "lies in the concordfs mount" "$program" serve --data "$work/mnt-link/a/b"
+silent "the mount" ls "$mnt"
+ends 0 "$program" umount "$mnt"
 finish
