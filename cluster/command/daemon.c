@@ -275,7 +275,8 @@ enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path, co
     if (code == ERR_OK)
         code = start_decide(start, options, &folder, err);
     if (code == ERR_OK && start_founds_cluster(start))
-        code = founding_check(&folder, mountpoint, err);
+        code = founding_check(&folder, &(struct founding){.mountpoint = mountpoint,
+                                                          .names_members = options->cluster != NULL}, err);
     if (code == ERR_OK)
         code = try_access(start, err);
     if (code != ERR_OK && folder.has_identity)

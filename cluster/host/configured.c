@@ -41,11 +41,12 @@ static struct configured_member *add_member(struct configured *configured, const
     return member;
 }
 
-/* Takes the last data=FOLDER of a comma-separated list of mount options. */
+/* Takes the last data=FOLDER, and any join=, of a comma-separated list of mount options. */
 static void take_mount_options(struct configured_member *member, const char *list)
 {
     for (; *list; list += strcspn(list, ",")) {
         list += strspn(list, ", \t");
+        member->has_peers |= begins_with(list, "join=");
         const char *data = begins_with(list, "data=") ? list + strlen("data=") : "";
         if (strcspn(data, ",") > 0)
             set_path(&member->data, data, strcspn(data, ","));
@@ -132,6 +133,8 @@ static void take_command_line(struct configured_member *member, const char *line
         const char *list = option_value(previous, word, "-o", "-o");
         const char *data = option_value(previous, word, "--data", "--data=");
         data = *data ? data : option_value(previous, word, "-d", "-d");
+        member->has_peers |= *option_value(previous, word, "--cluster", "--cluster=") ||
+                             *option_value(previous, word, "--join", "--join=");
         if (*data)
             set_path(&member->data, data, strlen(data));
         else
@@ -207,6 +210,14 @@ void configured_read_from(const char *folder, const char *fstab, struct configur
 void configured_read(struct configured *ret)
 {
     configured_read_from("/etc/concordfs", "/etc/fstab", ret);
+}
+
+char *configured_start_command(const struct configured_member *member)
+{
+    if (member->name[0] == '/')
+        return mem_xformat("mount %s", member->name);
+    return mem_xformat("systemctl start concordfs%s@%s", member->mountpoint ? "-mount" : "",
+                       member->name);
 }
 
 void configured_release(struct configured *configured)

@@ -9,6 +9,7 @@
 #ifndef CLUSTER_CONFIGURED_H
 #define CLUSTER_CONFIGURED_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 /* Paths are as configured, without trailing slashes; symbolic links are not resolved. */
@@ -17,6 +18,7 @@ struct configured_member {
     char *source;     /* path of the file that configures the member */
     char *data;       /* data folder */
     char *mountpoint; /* NULL: none */
+    bool has_peers;   /* its options have --cluster or --join */
 };
 
 struct configured {
@@ -29,6 +31,8 @@ struct configured {
 void configured_read(struct configured *ret);
 /* Does the same with the conf files in folder and the table fstab. */
 void configured_read_from(const char *folder, const char *fstab, struct configured *ret);
+/* Returns the command that starts the member with its options. The caller frees it. */
+char *configured_start_command(const struct configured_member *member);
 void configured_release(struct configured *configured);
 
 #endif

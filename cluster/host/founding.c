@@ -111,7 +111,7 @@ enum err_code founding_check_place(const char *path, struct err *err)
     return code == ERR_OK ? foreign_check_files(path, err) : code;
 }
 
-/* ---- the mount point ---- */
+/* ---- configured members ---- */
 
 /* Returns a member that is configured for mountpoint, or NULL if there is none or one of them has
  * the data folder data. */
@@ -130,17 +130,40 @@ static const struct configured_member *find_other_owner(const struct configured 
     return owner;
 }
 
-static enum err_code check_mountpoint(const char *mountpoint, const char *data, struct err *err)
+enum err_code founding_check_mountpoint(const char *mountpoint, const char *data, struct err *err)
 {
     struct configured configured;
     configured_read(&configured);
     const struct configured_member *owner = find_other_owner(&configured, mountpoint, data);
     enum err_code code = ERR_OK;
-    if (owner)
+    if (owner) {
+        char *command = configured_start_command(owner);
         code = err_set(err, ERR_INVALID,
-                       "\"%s\" belongs to the member in %s, so no cluster is created for it: start "
-                       "that member (--data %s), or choose another mount point",
-                       mountpoint, owner->source, owner->data);
+                       "\"%s\" belongs to the member in %s, whose data folder is \"%s\": start it "
+                       "with \"%s\", or choose another mount point",
+                       mountpoint, owner->source, owner->data, command);
+        free(command);
+    }
+    configured_release(&configured);
+    return code;
+}
+
+static enum err_code check_configured_alone(const char *data, struct err *err)
+{
+    struct configured configured;
+    configured_read(&configured);
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; code == ERR_OK && i < configured.count; i++) {
+        const struct configured_member *member = &configured.members[i];
+        if (!member->has_peers || !path_is_same(member->data, data))
+            continue;
+        char *command = configured_start_command(member);
+        code = err_set(err, ERR_INVALID,
+                       "%s gives \"%s\" other members, so no cluster of one is created in it: "
+                       "start it with \"%s\"",
+                       member->source, data, command);
+        free(command);
+    }
     configured_release(&configured);
     return code;
 }
@@ -171,12 +194,17 @@ void founding_end_restore(const struct datadir *folder)
         (void)!textfile_remove(folder->disk, RESTORING, &ignored);
 }
 
-enum err_code founding_check(const struct datadir *folder, const char *mountpoint, struct err *err)
+enum err_code founding_check(const struct datadir *folder, const struct founding *founding,
+                             struct err *err)
 {
     if (founding_has_unfinished_restore(folder))
         return err_set(err, ERR_INVALID,
                        "a restore into \"%s\" did not finish: run \"concordfs snapshot restore\" "
                        "again, or empty the folder to create an empty cluster",
                        folder->path);
-    return mountpoint ? check_mountpoint(mountpoint, folder->path, err) : ERR_OK;
+    enum err_code code =
+        founding->names_members ? ERR_OK : check_configured_alone(folder->path, err);
+    if (code == ERR_OK && founding->mountpoint)
+        code = founding_check_mountpoint(founding->mountpoint, folder->path, err);
+    return code;
 }

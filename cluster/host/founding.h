@@ -4,6 +4,7 @@
  *
  *   - below a mount point of fstab whose filesystem is not mounted yet;
  *   - in a folder where a restore has failed or was interrupted;
+ *   - without --cluster, in a folder that is configured with --cluster or --join;
  *   - for a mount point that is configured with another data folder (configured.h).
  *
  * The text of each refusal says what to do. Blocking; any thread.
@@ -18,9 +19,18 @@
  * Call this before datadir_open, which creates the folder. Errors: INVALID; IO for the disk,
  * because a later start may succeed. */
 enum err_code founding_check_place(const char *path, struct err *err) MUST_USE;
-/* Checks that a cluster may be founded in folder, for a mount on mountpoint unless that is NULL.
- * Errors: INVALID. */
-enum err_code founding_check(const struct datadir *folder, const char *mountpoint,
+/* Refuses a mount point that is configured with a data folder other than data. Errors: INVALID. */
+enum err_code founding_check_mountpoint(const char *mountpoint, const char *data,
+                                        struct err *err) MUST_USE;
+
+/* What the start that would found a cluster was told. */
+struct founding {
+    const char *mountpoint; /* NULL: none */
+    bool names_members;     /* --cluster */
+};
+
+/* Checks that a cluster may be founded in folder. Errors: INVALID. */
+enum err_code founding_check(const struct datadir *folder, const struct founding *founding,
                              struct err *err) MUST_USE;
 
 /* Marks the folder durably, before a restore changes anything. Errors: IO, NO_SPACE. */

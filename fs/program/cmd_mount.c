@@ -21,6 +21,7 @@
 #include "cluster/command/daemon.h"
 #include "cluster/command/supervisor.h"
 #include "cluster/host/datadir.h"
+#include "cluster/host/founding.h"
 #include "cluster/host/path.h"
 #include "cluster/serve/loop_uv.h"
 #include "fs/kernel/notify.h"
@@ -503,6 +504,8 @@ static int mount_with(int (*read_arguments)(struct mount *mount, int argc, char 
     if (!done) {
         take_member_options(&mount.options, &mount.start);
         enum err_code code = choose_paths(&mount, argv[optind], &err);
+        if (code == ERR_OK && !mount.options.data_path && claimed_mountpoint(&mount))
+            code = founding_check_mountpoint(mount.mountpoint, mount.data_path, &err);
         if (code == ERR_OK)
             code = daemon_try_folder(&mount.daemon, mount.data_path, claimed_mountpoint(&mount), &mount.start, &err);
         if (code != ERR_OK)

@@ -4,11 +4,12 @@
 . "$(dirname "$0")/lib.sh"
 [ -n "${IS_APART-}" ] || die "no namespaces can be made"
 # shellcheck disable=SC2154
-trap 'status=$?; umount -l /etc "$work/late disk" 2>/dev/null || true; clean_up $status' EXIT
+trap 'status=$?; umount -l /etc /var/lib "$work/late disk" 2>/dev/null || true; clean_up $status' EXIT
 cp -a /etc "$work/etc"
 rm -rf "$work/etc/concordfs" "$work/etc/fstab"
 mkdir "$work/etc/concordfs"
 mount --bind "$work/etc" /etc
+mount -t tmpfs tmpfs /var/lib
 
 founds() { # DATA
     ends 0 "$program" mount --data "$1" "$mnt"
@@ -127,11 +128,11 @@ founds "$work/unfinished"
 # The mount point is configured with another data folder.
 ln -s mnt "$work/mnt-link"
 echo "concordfs:/ $mnt/ concordfs data=$work/by-fstab 0 0" >/etc/fstab
-is_refused "/etc/fstab.*--data $work/by-fstab" "$work/stray"
+is_refused "/etc/fstab.*$work/by-fstab.*mount $mnt" "$work/stray"
 founds "$work/by-fstab"
 : >/etc/fstab
 printf '%s\n' "MOUNTPOINT=$work/mnt-link" "OPTIONS=--data $work/by-unit" >/etc/concordfs/a.conf
-is_refused "/etc/concordfs/a.conf.*--data $work/by-unit" "$work/stray"
+is_refused "/etc/concordfs/a.conf.*$work/by-unit.*systemctl start concordfs-mount@a" "$work/stray"
 founds "$work/by-unit"
 starts_again "$data"
 
@@ -156,4 +157,18 @@ refuses "lies in the concordfs mount" "$program" snapshot restore --data "$mnt" 
 refuses "lies in the concordfs mount" "$program" serve --data "$work/mnt-link/a/b"
 silent "the mount" ls "$mnt"
 ends 0 "$program" umount "$mnt"
+
+# A member that is configured with others does not begin alone.
+for options in "--cluster a=127.0.0.1:1,b=127.0.0.1:2" --join=/invitation "-o ro,join=/invitation"; do
+    echo "OPTIONS=--data $work/several $options" >/etc/concordfs/a.conf
+    is_refused "no cluster of one.*systemctl start concordfs@a" "$work/several"
+done
+echo "concordfs:/ $mnt concordfs data=$work/joiner,join=/invitation 0 0" >/etc/fstab
+is_refused "no cluster of one.*mount $mnt" "$work/joiner"
+
+# The default data folder is used for a configured mount point only if it is named.
+cp -a "$data" /var/lib/concordfs
+refuses "belongs to the member in /etc/fstab" "$program" mount "$mnt"
+starts_again /var/lib/concordfs
+: >/etc/fstab
 finish
