@@ -104,9 +104,12 @@ static int read_backup(const char *path, const char *data, const char *name)
     struct archive_summary summary;
     struct err err = {0};
     FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
-    if (!file)
-        return cmd_fail_reading("snapshot",
-                                err_set(&err, ERR_IO, "%s: \"%s\"", strerror(errno), path), &err);
+    if (!file) {
+        err_set(&err, ERR_IO, "%s: \"%s\"", strerror(errno), path);
+        if (data)
+            restoring_note_failure(data);
+        return cmd_fail_reading("snapshot", ERR_IO, &err);
+    }
     enum err_code code = data ? restoring_run(file, data, name, &summary, &err)
                               : archive_read(file, NULL, &summary, &err);
     fclose(file);

@@ -270,13 +270,17 @@ enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path, co
         code = datadir_open(&folder, data_path, err);
     if (code == ERR_OK)
         code = remains_check_log(&folder, err);     /* the stores are checked after the fork */
-    if (code == ERR_OK && !folder.has_identity && options->join)
+    if (code == ERR_OK && !folder.has_identity && options->join) {
         code = join_source_read(options, err);
+        if (code != ERR_OK)
+            founding_note_failed_join(&folder);
+    }
     if (code == ERR_OK)
         code = start_decide(start, options, &folder, err);
     if (code == ERR_OK && start_founds_cluster(start))
         code = founding_check(&folder, &(struct founding){.mountpoint = mountpoint,
-                                                          .names_members = options->cluster != NULL}, err);
+                                                          .names_members = options->cluster != NULL,
+                                                          .names_address = options->listen != NULL}, err);
     if (code == ERR_OK)
         code = try_access(start, err);
     if (code != ERR_OK && folder.has_identity)

@@ -188,7 +188,7 @@ static void read_fstab(struct configured *configured, const char *path)
     struct mntent line;
     char strings[4 * PATH_MAX];
     while (getmntent_r(table, &line, strings, sizeof(strings))) {
-        if (strcmp(line.mnt_type, "concordfs") != 0)
+        if (strcmp(line.mnt_type, "concordfs") != 0 && strcmp(line.mnt_type, "fuse.concordfs") != 0)
             continue;
         struct configured_member *member = add_member(configured, path);
         set_path(&member->name, line.mnt_dir, strlen(line.mnt_dir));

@@ -1,7 +1,7 @@
 /* The members that this host is configured to start, whether or not they run or have data yet:
  *
  *   /etc/concordfs/NAME.conf   read by the units concordfs@NAME and concordfs-mount@NAME
- *   /etc/fstab                 lines of the type concordfs
+ *   /etc/fstab                 lines of the type concordfs or fuse.concordfs
  *
  * Only these files are read: a data folder or mount point is never accessed, so a late disk or a
  * dead mount does not block the caller. Any thread.

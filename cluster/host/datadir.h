@@ -7,6 +7,7 @@
  *   DATA/options    text: where it listens and is reached, whether it stays a learner (cluster/start/start.h)
  *   DATA/joining    text: what a member that is yet to join asks for, until its identity stands
  *   DATA/restoring  a restore has begun and not finished (cluster/host/founding.h)
+ *   DATA/join-failed  an invitation could not be read (likewise)
  *   DATA/former     text: the cluster that a recovery has replaced (cluster/member/rollback/former.h)
  *   DATA/aside-ID/  the data folder of the member that this host was before it joined again
  *   DATA/wal/       the log

@@ -18,8 +18,9 @@
 #define STORES "store|store-[0-9]+|discarded|trial"
 #define TEXTS "(identity|key|options|joining|generations|current|arrival|verdict)(\\.new)?"
 #define LOCKS "lock|lock\\.link"
+#define MARKS "restoring|join-failed"
 #define RESERVES "reserve(\\.new)?"
-#define CLAIMED "^(wal|copies|sock|restoring|" STORES "|" TEXTS "|" LOCKS "|" RESERVES ")(/|$)"
+#define CLAIMED "^(wal|copies|sock|" MARKS "|" STORES "|" TEXTS "|" LOCKS "|" RESERVES ")(/|$)"
 #define LOG_FILE "wal/(seal|seal\\.tmp|[0-9a-f]{16}\\.(seg|zero|used|tmp))"
 #define STORE_FILE                                                                                 \
     "(" STORES "|copies/[0-9]+)/(OWNER|LOCK|LOG|LOG\\.old|CURRENT|MANIFEST-[0-9]+|"                \
@@ -107,7 +108,7 @@ static bool is_foreign(const struct search *search, const char *name, const stru
         return !begins_like(search, name, "^[0-9]+[[:space:]]*$");
     if (matches(name, "^reserve$"))
         return file->st_size != 0 && (uint64_t)file->st_size != HOME_RESERVE_SIZE;
-    if (strcmp(name, "restoring") == 0)
+    if (matches(name, "^(" MARKS ")$"))
         return file->st_size != 0;
     return !matches(name, "^(" LOG_FILE "|" RESERVES ")$");
 }

@@ -16,6 +16,7 @@
 #define FSTAB "/etc/fstab"
 #define MOUNTS "/proc/self/mounts"
 #define RESTORING "restoring"
+#define JOIN_FAILED "join-failed"
 
 /* ---- the disk ---- */
 
@@ -168,30 +169,80 @@ static enum err_code check_configured_alone(const char *data, struct err *err)
     return code;
 }
 
-/* ---- restores ---- */
+/* ---- restores and joins ---- */
 
-enum err_code founding_begin_restore(const struct datadir *folder, struct err *err)
+static enum err_code set_mark(const struct datadir *folder, const char *name, struct err *err)
 {
     struct disk_file *file = NULL;
-    enum err_code code = disk_open(folder->disk, RESTORING, DISK_CREATE, 0, &file, NULL, err);
+    enum err_code code = disk_open(folder->disk, name, DISK_CREATE, 0, &file, NULL, err);
     disk_close(folder->disk, file);
     return code == ERR_OK || code == ERR_EXISTS ? disk_sync_folder(folder->disk, "", err) : code;
 }
 
-bool founding_has_unfinished_restore(const struct datadir *folder)
+static bool has_file(const struct datadir *folder, const char *name)
 {
     struct disk_file *file = NULL;
     struct err ignored;
-    enum err_code code = disk_open(folder->disk, RESTORING, DISK_READ, 0, &file, NULL, &ignored);
+    enum err_code code = disk_open(folder->disk, name, DISK_READ, 0, &file, NULL, &ignored);
     disk_close(folder->disk, file);
     return code == ERR_OK;
 }
 
-void founding_end_restore(const struct datadir *folder)
+enum err_code founding_begin_restore(const struct datadir *folder, struct err *err)
+{
+    return set_mark(folder, RESTORING, err);
+}
+
+bool founding_has_unfinished_restore(const struct datadir *folder)
+{
+    return has_file(folder, RESTORING);
+}
+
+void founding_note_failed_join(const struct datadir *folder)
 {
     struct err ignored;
-    if (founding_has_unfinished_restore(folder))
-        (void)!textfile_remove(folder->disk, RESTORING, &ignored);
+    (void)!set_mark(folder, JOIN_FAILED, &ignored);
+}
+
+void founding_remove_marks(const struct datadir *folder)
+{
+    const char *marks[] = {RESTORING, JOIN_FAILED};
+    struct err ignored;
+    for (size_t i = 0; i < ARRAY_COUNT(marks); i++)
+        if (has_file(folder, marks[i]))
+            (void)!textfile_remove(folder->disk, marks[i], &ignored);
+}
+
+/* ---- former members ---- */
+
+/* Returns true if the text file exists and does not contain part. */
+static bool exists_without(const struct datadir *folder, const char *name, const char *part)
+{
+    struct buf text = {0};
+    struct err ignored;
+    enum err_code code = textfile_read(folder->disk, name, &text, &ignored);
+    buf_append_u8(&text, 0);
+    bool is_without = code == ERR_OK && !strstr((const char *)text.data, part);
+    explicit_bzero(text.data, text.size);
+    buf_release(&text);
+    return is_without;
+}
+
+/* A failed first start also leaves a founder's key, options and the generations of a cluster that
+ * has not formed. But it is repeated with its addresses, and makes no reserve before its log. */
+static bool had_peers(const struct datadir *folder, const struct founding *founding)
+{
+    if (exists_without(folder, "generations", "\nformed no\n") ||
+        exists_without(folder, "key", "\nfounder\n"))
+        return true;
+    bool has_listened =
+        has_file(folder, "options") && !exists_without(folder, "options", "\nlisten ");
+    if (founding->names_members || !(has_listened || has_file(folder, "generations")))
+        return false;
+    char *log = datadir_route(folder, DATADIR_WAL);
+    bool has_lost_log = has_file(folder, "reserve") && access(log, F_OK) != 0;
+    free(log);
+    return has_lost_log || !founding->names_address;
 }
 
 enum err_code founding_check(const struct datadir *folder, const struct founding *founding,
@@ -202,6 +253,17 @@ enum err_code founding_check(const struct datadir *folder, const struct founding
                        "a restore into \"%s\" did not finish: run \"concordfs snapshot restore\" "
                        "again, or empty the folder to create an empty cluster",
                        folder->path);
+    if (has_file(folder, JOIN_FAILED))
+        return err_set(err, ERR_INVALID,
+                       "a join into \"%s\" has failed: repeat it with a valid invitation, or empty "
+                       "the folder to create a new cluster",
+                       folder->path);
+    if (had_peers(folder, founding))
+        return err_set(
+            err, ERR_INVALID,
+            "\"%s\" has no file \"identity\" but was set up for other members: put its files back, "
+            "repeat its first command, or join again; empty the folder to create a new cluster",
+            folder->path);
     enum err_code code =
         founding->names_members ? ERR_OK : check_configured_alone(folder->path, err);
     if (code == ERR_OK && founding->mountpoint)

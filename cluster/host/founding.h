@@ -3,7 +3,8 @@
  * refused:
  *
  *   - below a mount point of fstab whose filesystem is not mounted yet;
- *   - in a folder where a restore has failed or was interrupted;
+ *   - in a folder where a restore or a join has failed or was interrupted;
+ *   - in what is left of the folder of a member that had peers;
  *   - without --cluster, in a folder that is configured with --cluster or --join;
  *   - for a mount point that is configured with another data folder (configured.h).
  *
@@ -27,6 +28,7 @@ enum err_code founding_check_mountpoint(const char *mountpoint, const char *data
 struct founding {
     const char *mountpoint; /* NULL: none */
     bool names_members;     /* --cluster */
+    bool names_address;     /* --listen */
 };
 
 /* Checks that a cluster may be founded in folder. Errors: INVALID. */
@@ -36,8 +38,10 @@ enum err_code founding_check(const struct datadir *folder, const struct founding
 /* Marks the folder durably, before a restore changes anything. Errors: IO, NO_SPACE. */
 enum err_code founding_begin_restore(const struct datadir *folder, struct err *err) MUST_USE;
 bool founding_has_unfinished_restore(const struct datadir *folder);
-/* Removes the mark, once the folder has its identity. Every start does so too, because a stale mark
- * would allow the store to be cleared if the identity were lost (remains.h). */
-void founding_end_restore(const struct datadir *folder);
+/* Marks the folder, if possible, after an invitation could not be read. */
+void founding_note_failed_join(const struct datadir *folder);
+/* Removes the marks, once the folder has its identity. Every start does so too, because a stale
+ * mark would allow the store to be cleared if the identity were lost (remains.h). */
+void founding_remove_marks(const struct datadir *folder);
 
 #endif

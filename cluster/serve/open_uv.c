@@ -291,7 +291,7 @@ enum err_code open_member(struct member *member, const struct member_options *op
     announce_founding(member, options);
     if (code != ERR_OK)
         return code;
-    founding_end_restore(&member->folder);
+    founding_remove_marks(&member->folder);
     opening_begin_arrival(&member->opening, member->node, &member->arrival);
     snprintf(line, sizeof line, "listening for other members on %s", start->listen);
     if (member->net)

@@ -52,15 +52,16 @@ static enum err_code restore(struct datadir *folder, FILE *file, const char *nam
     if (!code)
         code = fill(opening, file, ret, err);
     if (!code)
-        founding_end_restore(folder);
+        founding_remove_marks(folder);
     if (code == ERR_CORRUPT || code == ERR_NO_SPACE)
         (void)!datadir_clear_stores(folder, &ignored);
     free(opening);
     return code;
 }
 
-enum err_code restoring_run(FILE *file, const char *data_path, const char *name,
-                            struct archive_summary *ret, struct err *err)
+/* Only marks the folder if file is NULL. */
+static enum err_code run(FILE *file, const char *data_path, const char *name,
+                         struct archive_summary *ret, struct err *err)
 {
     struct datadir folder = {.lock_fd = -1};
     enum err_code code = founding_check_place(data_path, err);
@@ -73,7 +74,19 @@ enum err_code restoring_run(FILE *file, const char *data_path, const char *name,
     if (!code)
         code = remains_check(&folder, err);
     if (!code)
-        code = restore(&folder, file, name, ret, err);
+        code = file ? restore(&folder, file, name, ret, err) : founding_begin_restore(&folder, err);
     datadir_close(&folder);
     return code;
+}
+
+enum err_code restoring_run(FILE *file, const char *data_path, const char *name,
+                            struct archive_summary *ret, struct err *err)
+{
+    return run(file, data_path, name, ret, err);
+}
+
+void restoring_note_failure(const char *data_path)
+{
+    struct err ignored;
+    (void)!run(NULL, data_path, NULL, NULL, &ignored);
 }

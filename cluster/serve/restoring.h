@@ -9,5 +9,8 @@
  * a member's already); those of archive_read, founding_check_place and datadir_open. */
 enum err_code restoring_run(FILE *file, const char *data_path, const char *name,
                             struct archive_summary *ret, struct err *err) MUST_USE;
+/* Keeps a start from founding an empty cluster in the folder, after the backup could not be opened.
+ * Leaves a folder alone that a restore would refuse. */
+void restoring_note_failure(const char *data_path);
 
 #endif

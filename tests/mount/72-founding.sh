@@ -1,6 +1,6 @@
 #!/bin/sh
-# A new cluster is reported, and none is founded by accident. Runs in a mount table of its own, with a copy of /etc.
-[ -n "${IS_APART-}" ] || ! unshare -m true 2>/dev/null || IS_APART=yes exec unshare -m sh "$0"
+# A new cluster is reported, and none is founded by accident. Runs in a mount table and network of its own, with a copy of /etc.
+[ -n "${IS_APART-}" ] || ! unshare -mn true 2>/dev/null || IS_APART=yes exec unshare -mn sh "$0"
 . "$(dirname "$0")/lib.sh"
 [ -n "${IS_APART-}" ] || die "no namespaces can be made"
 # shellcheck disable=SC2154
@@ -170,5 +170,33 @@ is_refused "no cluster of one.*mount $mnt" "$work/joiner"
 cp -a "$data" /var/lib/concordfs
 refuses "belongs to the member in /etc/fstab" "$program" mount "$mnt"
 starts_again /var/lib/concordfs
+: >/etc/fstab
+
+# The backup or the invitation cannot be read.
+ends 1 "$program" snapshot restore --data "$work/typo" "$work/no-backup"
+is_refused "restore.*did not finish" "$work/typo"
+for invitation in "" garbage; do
+    echo "$invitation" >"$work/invitation"
+    is_refused "\--join" "$work/uninvited$invitation" --join "$work/invitation"
+    is_refused "a join.*has failed" "$work/uninvited$invitation"
+done
+ends 0 "$program" snapshot restore --data "$work/uninvited" "$work/backup"
+[ ! -e "$work/uninvited/join-failed" ] || wrong "the mark of a failed join stays"
+
+# Members of a cluster of two lose their identity, log and store, and then more.
+ip link set lo up
+ends 0 "$program" serve --data "$work/one" --name one --listen 127.0.0.1:7001
+"$program" member invite --data "$work/one" >"$work/invitation"
+ends 0 "$program" serve --data "$work/two" --name two --listen 127.0.0.1:7002 --join "$work/invitation"
+for member in "$work/two" "$work/one"; do
+    ends 0 "$program" stop --data "$member"
+    rm -rf "$member/identity" "$member/wal" "$member"/store* "$member/current"
+    is_refused "set up for other members" "$member" --listen 127.0.0.1:7001
+    rm -f "$member/generations" "$member/reserve"
+    is_refused "set up for other members" "$member"
+done
+
+echo "concordfs:/ $mnt fuse.concordfs data=$work/by-fstab 0 0" >/etc/fstab
+is_refused "belongs to the member in /etc/fstab" "$work/stray"
 : >/etc/fstab
 finish
