@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cluster/command/supervisor.h"
+#include "cluster/host/foreign.h"
 #include "cluster/host/founding.h"
 #include "cluster/host/remains.h"
 #include "cluster/serve/join_source.h"
@@ -265,7 +266,9 @@ enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path, co
 {
     struct datadir folder = {.lock_fd = -1};
     struct start *start = mem_xzalloc(sizeof *start);
-    enum err_code code = founding_check_place(data_path, err);
+    enum err_code code = foreign_check_owner(data_path, err);
+    if (code == ERR_OK)
+        code = founding_check_place(data_path, err);
     if (code == ERR_OK)
         code = datadir_open(&folder, data_path, err);
     if (code == ERR_OK)

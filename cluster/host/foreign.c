@@ -126,3 +126,33 @@ enum err_code foreign_check_files(const char *path, struct err *err)
     free(found);
     return ERR_INVALID;
 }
+
+/* LevelDB replaces its LOG without reading it. */
+static bool is_locked_away(const struct search *search, const char *name, const struct stat *file)
+{
+    return file->st_uid != geteuid() && (S_ISREG(file->st_mode) || S_ISDIR(file->st_mode)) &&
+           !matches(name, "/(LOG|lost\\+found)|^reserve") && !is_accessible(search, name, R_OK);
+}
+
+enum err_code foreign_check_owner(const char *path, struct err *err)
+{
+    struct stat folder;
+    if (stat(path, &folder) != 0)
+        return ERR_OK;
+    unsigned owner = folder.st_uid;
+    if (geteuid() == 0 && owner != 0 && datadir_may_have_identity(path))
+        fprintf(stderr,
+                "concordfs: warning: \"%s\" belongs to user %u, who cannot start it after root "
+                "until you run: chown -R %u \"%s\"\n",
+                path, owner, owner, path);
+    char *found =
+        owner == geteuid() ? find(&(struct search){path, CLAIMED, is_locked_away}, "") : NULL;
+    if (!found)
+        return ERR_OK;
+    err_set(err, ERR_IO,
+            "\"%s\" in the data folder belongs to another user, as after a start by root: as root, "
+            "run chown -R %u \"%s\"",
+            found, owner, path);
+    free(found);
+    return ERR_IO;
+}

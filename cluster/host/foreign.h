@@ -13,5 +13,9 @@
 /* Refuses the folder at path if a start would destroy a file that concordfs did not write. In the
  * folder of a member, only copies/ is examined, which every start removes. Errors: INVALID. */
 enum err_code foreign_check_files(const char *path, struct err *err) MUST_USE;
+/* Refuses the caller's own folder if it holds files of another user that cannot be read. Warns on
+ * standard error if root is about to leave such files in the folder of another user's member.
+ * Errors: IO. */
+enum err_code foreign_check_owner(const char *path, struct err *err) MUST_USE;
 
 #endif

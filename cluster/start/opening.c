@@ -145,6 +145,10 @@ static enum err_code open_store(struct opening *opening, struct home *home,
         home_verdict(home) == HOME_SOUND)
         return err_wrap(err, code, "open the store in \"%s\" (the log is whole, and \"concordfs rebuild\" "
                         "has another store fetched from the others)", path);
+    if (code == ERR_NOT_FOUND && recovery)
+        return err_wrap(err, code, "open the store in \"%s\" (put it back, or %s)", path,
+                        may_be_fetched(opening, recovery) ? "fetch it from the others with \"concordfs rebuild\""
+                                                          : "restore a backup into a new folder");
     return code == ERR_OK ? code : err_wrap(err, code, "open the store in \"%s\"", path);
 }
 
@@ -177,6 +181,10 @@ static enum err_code open_wal(struct opening *opening, bool create, struct wal *
     enum err_code code = wal_open(&options, ret, ret_recovery, err);
     if (code == ERR_CORRUPT)
         return refuse_log(opening, err);
+    if (code == ERR_NOT_FOUND && !create)
+        return err_wrap(err, code, "open the log in \"%s\" (put it back, or %srestore a backup into a new folder)", folder->path,
+                        opening->start.listen[0] ? "\"concordfs member remove\" on another host and \"concordfs rejoin\" here, or "
+                                                 : "");
     return code == ERR_OK ? code : err_wrap(err, code, "open the log in \"%s\"", folder->path);
 }
 

@@ -199,4 +199,17 @@ done
 echo "concordfs:/ $mnt fuse.concordfs data=$work/by-fstab 0 0" >/etc/fstab
 is_refused "belongs to the member in /etc/fstab" "$work/stray"
 : >/etc/fstab
+
+# Refusals name a remedy.
+for part in wal store; do
+    mv "$data/$part" "$work/away"
+    refuses "put it back, or restore a backup" "$program" serve --data "$data"
+    mv "$work/away/$part" "$data"
+done
+cp "$program" /var/lib/program
+chown -R 4321 /var/lib/concordfs
+ends 0 "$program" serve --data /var/lib/concordfs
+grep -q 'warning.*chown -R 4321' "$work/err" || wrong "root is not warned of another user's folder"
+ends 0 "$program" stop --data /var/lib/concordfs
+refuses "chown -R 4321" setpriv --reuid 4321 --regid 4321 --clear-groups /var/lib/program serve --data /var/lib/concordfs
 finish
