@@ -4,8 +4,9 @@
 
 #include "cluster/start/opening.h"
 
-/* Opens and locks the data folder at place; NULL: see client_find_stopped. The caller closes it in any
- * case. Errors: NOT_FOUND (it is no member's; it is open then); as client_find and datadir_open. */
+/* Opens and locks the data folder at place; NULL: see client_find_stopped. The caller closes it in
+ * any case. Errors: NOT_FOUND (it is no member's; it is open then); as client_find and
+ * datadir_open. */
 enum err_code repair_open(const char *place, struct datadir *ret, struct err *err) MUST_USE;
 /* Gives up root for the user whose member it is, so that it can open the files that are made.
  * DENIED. */

@@ -207,7 +207,7 @@ static void choose_image(struct fs_op *op, enum err_code code)
     struct image *best = best_image(op);
     LIST_FOR_EACH(link, &state->node->open->images) {
         struct image *image = image_at(link);
-        if (image != best && image_is_dirty(image) && !image->removed && has_joined(image)) {
+        if (image_is_dirty(image) && !image->removed && has_joined(image) && image != best) {
             state->saving = image_ref(image);
             image_save(image, op, on_saved);
             return;
