@@ -310,13 +310,6 @@ static bool may_have_inherited(const struct handle *own, pid_t locker)
     return door->has_descriptors(door, locker, own->node->told.attr.st_ino, 2);
 }
 
-/* Returns true if the opener of handle may have inherited the open file of the lock. */
-static bool may_share_lock(const struct handle *handle, const struct handle *own)
-{
-    return process_may_be_fork_of(handle->opener.group, own->opener.group) &&
-           may_have_inherited(own, handle->opener.group);
-}
-
 static bool is_known_stranger(const struct handle *handle, const struct handle *own, pid_t locker)
 {
     return handle->stranger_to.process == locker && handle->stranger_to.handle == own->number;
@@ -348,7 +341,7 @@ static void join_all(struct handle *own, pid_t locker)
             is_checked = true;
         }
         bool is_lockers = is_own || inherits || process_may_be_fork_of(locker, opener) ||
-                          may_share_lock(handle, own);
+                          process_may_be_fork_of(opener, own->opener.group);
         handle->is_lockers |= is_lockers;
         if (!is_lockers)
             handle->stranger_to = (struct lock_request){locker, own->number};
@@ -463,14 +456,29 @@ bool coherence_prepare(struct fs_op *op, op_step step)
                            : update_if_needed(op, choose_exclusive, step);
 }
 
+/* A holder's rewrite that has been saved shares its pages with the holder's other maps. */
+static void join_saved_rewrite(const struct image *image)
+{
+    if (!image->is_apart || image_is_dirty(image))
+        return;
+    LIST_FOR_EACH(link, &image->shown_by) {
+        struct handle *handle = container_of(link, struct handle, of_image);
+        if (handle->is_lockers && !handle->refused)
+            join(handle, false);
+    }
+}
+
 bool coherence_publish(struct fs_op *op, const struct image *image, op_step step)
 {
     const struct open_file *file = op->node->open;
     if (!file->coherent || op->request.is_page)
         return false;
-    if (image != file->coherent)
-        return is_behind(file) && catch_up(op, choose_update, step);
-    return update_if_needed(op, choose_others, step);
+    if (image == file->coherent)
+        return update_if_needed(op, choose_others, step);
+    if (!is_behind(file))
+        return false;
+    join_saved_rewrite(image);
+    return catch_up(op, choose_update, step);
 }
 
 bool coherence_update(struct fs_op *op, op_step step)
@@ -490,18 +498,25 @@ bool coherence_before_open(struct fs_op *op, op_step step)
     return false;
 }
 
+bool coherence_is_holder(const struct open_file *file, pid_t process)
+{
+    if (!file->coherent)
+        return false;
+    LIST_FOR_EACH(link, &file->coherent->shown_by) {
+        const struct handle *handle = container_of(link, struct handle, of_image);
+        if (handle->locker && (handle->locker == process || handle->opener.group == process))
+            return true;
+    }
+    return false;
+}
+
 struct image *coherence_image_for(const struct fs_op *op)
 {
     struct image *image = op->node->open->coherent;
     if (!image || image->removed || op->task.is_replay)
         return NULL;
     pid_t opener = process_of(op->task.fs->handles->processes, op->request.pid, false).group;
-    LIST_FOR_EACH(link, &image->shown_by) {
-        const struct handle *handle = container_of(link, struct handle, of_image);
-        if (handle->locker && (handle->locker == opener || handle->opener.group == opener))
-            return image;
-    }
-    return NULL;
+    return coherence_is_holder(op->node->open, opener) ? image : NULL;
 }
 
 void coherence_move(struct handle *handle, struct image *newer)

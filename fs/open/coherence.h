@@ -61,6 +61,8 @@ bool coherence_update(struct fs_op *op, op_step step);
 /* Prepares an OPEN that has found the version op->task.file: handles of programs that lock the
  * file, and have no lock now, move there first. Returns true if step follows. */
 bool coherence_before_open(struct fs_op *op, op_step step);
+/* Returns true if process is one of those that lock file. */
+bool coherence_is_holder(const struct open_file *file, pid_t process);
 /* Returns the coherent image, if the caller of the OPEN op is one of those that lock the file. */
 struct image *coherence_image_for(const struct fs_op *op);
 /* Moves handle to newer; with it all joined handles, if it shows the coherent image. */

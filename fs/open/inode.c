@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fs/open/coherence.h"
 #include "fs/staging/fetch.h"
 #include "fs/tree/cache.h"
 #include "proto/base/check.h"
@@ -49,9 +50,11 @@ static bool is_owning_rewrite(const struct node *node, const struct image *image
     const struct handle *handle = image->is_apart ? find_handle(node, image, false) : NULL;
     if (!handle || !image_is_dirty(image))
         return false;
+    bool may_be_waiting = image_is_bare(image) && inode_shows(node, node->open->coherent);
     if (handle->flags & O_APPEND)
-        return !image->yields;
-    return is_mapper(handle) && !(image_is_bare(image) && inode_shows(node, node->open->coherent));
+        return !image->yields &&
+               (!may_be_waiting || coherence_is_holder(node->open, handle->opener.group));
+    return is_mapper(handle) && !may_be_waiting;
 }
 
 struct image *inode_owner(const struct node *node)
