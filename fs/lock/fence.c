@@ -45,10 +45,36 @@ bool fence_has_companions(const struct locked *file)
     return is_open;
 }
 
+static bool may_have_expired(const struct locked *file)
+{
+    return file->is_lost || (file->lease && fs_now_ms() >= file->table->lease.certain_ms);
+}
+
+static bool is_held_by(const struct locked *file, pid_t thread)
+{
+    struct handles *handles = file->table->fs->handles;
+    for (size_t i = 0; i < file->held.count; i++) {
+        const struct handle *handle = handle_by_id(handles, file->held.items[i].handle);
+        if (handle && process_has(handles->processes, &handle->opener, thread))
+            return true;
+    }
+    return false;
+}
+
+bool fence_may_have_lost(struct fs *fs, pid_t thread)
+{
+    LIST_FOR_EACH(link, &fs->locks->all) {
+        const struct locked *file = container_of(link, struct locked, all);
+        if (may_have_expired(file) && is_held_by(file, thread))
+            return true;
+    }
+    return false;
+}
+
 void fence_unsaved(const struct locked *file)
 {
     struct fs *fs = file->table->fs;
-    if (!file->is_lost && (!file->lease || fs_now_ms() < file->table->lease.certain_ms))
+    if (!may_have_expired(file))
         return;
     LIST_FOR_EACH(link, &fs->handles->images) {
         struct image *image = container_of(link, struct image, all);
@@ -110,11 +136,8 @@ static bool is_orphan(struct fs *fs, pid_t thread, const struct node *folder, st
         return false;
     LIST_FOR_EACH(link, &fs->locks->all) {
         const struct locked *file = container_of(link, struct locked, all);
-        for (size_t i = 0; i < file->held.count && fence_is_companion(file, folder, name); i++) {
-            const struct handle *handle = handle_by_id(fs->handles, file->held.items[i].handle);
-            if (handle && process_has(fs->handles->processes, &handle->opener, thread))
-                return false;
-        }
+        if (fence_is_companion(file, folder, name) && is_held_by(file, thread))
+            return false;
     }
     return process_has_detached(thread, stem);
 }
