@@ -61,16 +61,6 @@ static bool is_held_by(const struct locked *file, pid_t thread)
     return false;
 }
 
-bool fence_may_have_lost(struct fs *fs, pid_t thread)
-{
-    LIST_FOR_EACH(link, &fs->locks->all) {
-        const struct locked *file = container_of(link, struct locked, all);
-        if (may_have_expired(file) && is_held_by(file, thread))
-            return true;
-    }
-    return false;
-}
-
 void fence_unsaved(const struct locked *file)
 {
     struct fs *fs = file->table->fs;

@@ -3,7 +3,7 @@
  *
  * A lock protects its file and the companions of that file: NAME-journal, NAME-wal and NAME-shm,
  * and all files of a database with shared memory (shared.h). With the mount option fence=mount it
- * protects all files. Its holder's FSYNC of a removed file fails too.
+ * protects all files.
  *
  * A process that still has NAME open on the mount of a dead daemon has lost its locks too, and
  * cannot change the companions of NAME until it closes that descriptor or locks NAME again.
@@ -21,8 +21,6 @@ void fence_open(struct fs *fs);
 bool fence_is_companion(const struct locked *file, const struct node *folder, struct bytes name);
 /* Returns true if a companion of file is open, other than by shared memory. */
 bool fence_has_companions(const struct locked *file);
-/* Returns true if the process of thread holds a lock that may have expired. */
-bool fence_may_have_lost(struct fs *fs, pid_t thread);
 /* Prepares the end of a write lock on file. If it may have expired, what is still unsaved in the
  * files that it protects can no longer replace another version. */
 void fence_unsaved(const struct locked *file);

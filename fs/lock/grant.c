@@ -8,11 +8,6 @@
 #include "fs/open/handle.h"
 #include "fs/staging/fetch.h"
 
-static struct locked *file_of(const struct fs_op *op)
-{
-    return table_find(op->task.fs->locks, op->node);
-}
-
 /* ---- the response to a granted request ---- */
 
 static void answer_error(struct fs_op *op)
@@ -71,7 +66,7 @@ static void read_start(struct fs_op *op, enum err_code code)
 static bool recognize(struct fs_op *op, void (*next)(struct fs_op *op, bool is_shared))
 {
     const struct lock *lock = &op->locking->lock;
-    const struct locked *file = file_of(op);
+    const struct locked *file = table_find_for(op);
     if (op->request.kind != KERNEL_SETLK || lock->end != 0 || (file && file->shared) ||
         !handle_of(op) || shared_by_name(op->node) != SHARED_MAYBE)
         return false;
@@ -191,7 +186,7 @@ static void on_coherent(struct fs_op *op, enum err_code code)
 
 static void on_granted(struct fs_op *op)
 {
-    struct locked *file = op->locking->file = file_of(op);
+    struct locked *file = op->locking->file = table_find_for(op);
     struct handle *handle = handle_of(op);
     file->unfinished++;
     op->locking->after = file->caught_up;

@@ -7,11 +7,6 @@
 #include "fs/lock/grant.h"
 #include "fs/lock/release.h"
 
-static struct locked *file_of(const struct fs_op *op)
-{
-    return table_find(op->task.fs->locks, op->node);
-}
-
 static void answer_released(struct fs_op *op)
 {
     op_answer_errno(op, op->locking->error);
@@ -41,7 +36,7 @@ static void take(struct fs_op *op)
 
 bool locks_end_with(const struct fs_op *op)
 {
-    const struct locked *file = file_of(op);
+    const struct locked *file = table_find_for(op);
     struct lock all = {
         .kind = LOCK_KIND_POSIX, .owner = op->request.lock_owner, .end = LOCK_OFFSET_LAST};
     return file && op->request.has_lock_owner && lock_set_meets(&file->held, &all);
@@ -55,7 +50,7 @@ int locks_error(const struct fs_op *op)
 void locks_on_close(struct fs_op *op, void (*next)(struct fs_op *op))
 {
     bool is_last = op->request.kind == KERNEL_RELEASE;
-    if (!file_of(op) || (!is_last && !op->request.has_lock_owner)) {
+    if (!table_find_for(op) || (!is_last && !op->request.has_lock_owner)) {
         next(op);
         return;
     }
@@ -124,7 +119,7 @@ void op_flock(struct fs_op *op)
         release_request(op, answer_released);
     else if (kind != LOCK_SH && kind != LOCK_EX)
         op_answer_errno(op, EINVAL);
-    else if (has_already(file_of(op), &locking->lock))
+    else if (has_already(table_find_for(op), &locking->lock))
         take(op);
     else
         release_request(op, take);

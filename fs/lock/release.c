@@ -3,11 +3,6 @@
 #include "fs/lock/fence.h"
 #include "fs/open/coherence.h"
 
-static struct locked *file_of(const struct fs_op *op)
-{
-    return table_find(op->task.fs->locks, op->node);
-}
-
 static bool is_companion(const struct locked *file, const struct image *image)
 {
     return fence_is_companion(file, image->node->parent, node_name(image->node));
@@ -51,7 +46,7 @@ static struct image *next_image(const struct fs_op *op, const struct locked *fil
 /* Returns the file of op, if the host still holds some of what op gives up. */
 static struct locked *held_file(const struct fs_op *op)
 {
-    struct locked *file = file_of(op);
+    struct locked *file = table_find_for(op);
     return file && lock_set_meets(&file->held, &op->locking->lock) ? file : NULL;
 }
 
@@ -84,7 +79,7 @@ static void save_next(struct fs_op *op)
 static void on_saved(struct fs_op *op, enum err_code code)
 {
     struct image *image = op->locking->saving;
-    const struct locked *file = file_of(op);
+    const struct locked *file = table_find_for(op);
     size_t ending, staying = 0;
     if (code != ERR_OK) {
         if (file)

@@ -52,6 +52,14 @@ struct locked *table_find(const struct fs_locks_table *table, const struct node 
     return node->open->locked ? node->open->locked : find(table, node->told.attr.st_ino);
 }
 
+static bool locks_through(const struct locked *file, uint64_t handle)
+{
+    for (size_t i = 0; i < file->held.count; i++)
+        if (file->held.items[i].handle == handle)
+            return true;
+    return false;
+}
+
 static void on_again(struct fs_timer *timer)
 {
     round_start(container_of(timer, struct locked, again));
@@ -257,6 +265,7 @@ enum err_code locks_open(struct fs *fs, struct err *err)
     list_init(&table->shared);
     fs_timer_init(&table->alone, on_alone);
     fs->lock_changed = on_changed;
+    fs->locks_through = locks_through;
     fence_open(fs);
     return ERR_OK;
 }

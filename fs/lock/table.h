@@ -98,6 +98,10 @@ struct fs_locks_table {
 
 /* Returns the file of node; NULL: it has neither locks nor requests. */
 struct locked *table_find(const struct fs_locks_table *table, const struct node *node);
+static inline struct locked *table_find_for(const struct fs_op *op)
+{
+    return table_find(op->task.fs->locks, op->node);
+}
 /* Returns the file of node, which is made if necessary. A request must follow. */
 struct locked *table_get(struct fs_locks_table *table, struct node *node);
 /* Makes file one of shared memory. */

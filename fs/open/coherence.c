@@ -502,9 +502,13 @@ bool coherence_is_holder(const struct open_file *file, pid_t process)
 {
     if (!file->coherent)
         return false;
+    const struct fs *fs = file->coherent->handles->fs;
     LIST_FOR_EACH(link, &file->coherent->shown_by) {
         const struct handle *handle = container_of(link, struct handle, of_image);
-        if (handle->locker && (handle->locker == process || handle->opener.group == process))
+        bool has_locked =
+            handle->locker && (handle->locker == process || handle->opener.group == process);
+        /* The other files of a database with shared memory have no locks of their own. */
+        if (has_locked && (!file->locked || fs->locks_through(file->locked, handle->id)))
             return true;
     }
     return false;

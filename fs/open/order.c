@@ -11,7 +11,7 @@ struct order {
     op_step step;
 };
 
-static bool is_bare(const struct image *image)
+static bool is_idle_truncation(const struct image *image)
 {
     return !image->staging.is_frozen && staging_is_bare_truncate(&image->staging);
 }
@@ -22,7 +22,7 @@ static bool is_earlier(const struct image *other)
         return false;
     if (other->is_apart)
         return other->closed && save_is_running(&other->save);
-    return !(other->yields && is_bare(other));
+    return !(other->yields && is_idle_truncation(other));
 }
 
 /* A change that cannot be saved does not stop the later one. A truncation removes it anyway. */
@@ -88,7 +88,7 @@ static bool follow_truncations(const struct image *image)
     bool is_rewriting = image->is_apart && !was_saved, has_taken = false;
     LIST_FOR_EACH(link, &image->node->open->images) {
         struct image *other = container_of(link, struct image, of_file);
-        if (other == image || !other->is_apart || other->removed || !is_bare(other))
+        if (other == image || !other->is_apart || other->removed || !is_idle_truncation(other))
             continue;
         kv_rev known = newest_known(image);
         other->yields = true;
@@ -123,7 +123,7 @@ void order_on_change(struct image *image, const struct handle *handle)
 void order_end_rewrite(struct image *image)
 {
     image->is_apart = image->follows_lock = false;
-    image->yields |= is_bare(image);
+    image->yields |= is_idle_truncation(image);
     if (image->owes_truncation)
         image_discard(image);
     image->owes_truncation = false;

@@ -381,12 +381,42 @@ static void save_on_committed(struct fs_task *task, enum err_code code)
 
 /* ---- it has changed meanwhile ---- */
 
-static void save_on_removed(struct image *image)
+/* Returns the result of a save that has nothing to publish. */
+static enum err_code idle_outcome(const struct image *image)
 {
+    return image->removed && image->needs_base ? ERR_CONFLICT : ERR_OK;
+}
+
+static void save_end_removed(struct image *image, bool is_lock_lost)
+{
+    image->needs_base |= is_lock_lost;
     handle_on_removed(image->node, save_key(image));
     attempt_close(&image->attempt);
     staging_thaw(&image->staging);
-    save_keep(image, ERR_NOT_FOUND, ERR_OK);
+    save_keep(image, ERR_NOT_FOUND, idle_outcome(image));
+}
+
+static void save_on_fence_checked(struct fs_task *task, enum err_code code)
+{
+    if (code == ERR_OK)
+        save_end_removed(image_of(task), !task->kv.result.txn.succeeded);
+    else
+        save_end(image_of(task), code);
+}
+
+/* Writing to a removed file is no error. But the next holder of a lost lock may have removed it, as SQLite does with its
+ * log, and then the writer must not take its changes for durable. */
+static void save_on_removed(struct image *image)
+{
+    struct fs_task *task = &image->save.task;
+    const struct node *node = image->node;
+    struct tree tree;
+    tree_init(&tree, task);
+    bool is_held = task->fs->fence(task->fs, &tree, node, node->parent, node_name(node));
+    if (is_held && tree.compare_count)
+        tree_submit(&tree, save_on_fence_checked);
+    else
+        save_end_removed(image, !is_held);
 }
 
 static bool is_own_history(const struct image *image)
@@ -767,7 +797,7 @@ static void save_finish(struct image *image, enum err_code code)
     image_update_all_pins(node);
     run_steps(&image->save.waiting, code);
     if (!save_is_running(save) && !save_goes_on(image, code)) {
-        run_steps(&image->save.queued, ERR_OK);
+        run_steps(&image->save.queued, idle_outcome(image));
         if (save->awaited) {
             save->awaited = false;
             node->open->commits--;
@@ -835,7 +865,7 @@ void image_save(struct image *image, struct fs_op *op, op_step step)
     }
     if (image->removed || !image_is_dirty(image)) {
         if (op)
-            step(op, ERR_OK);
+            step(op, idle_outcome(image));
         return;
     }
     if (op)

@@ -20,7 +20,7 @@
  * on the kind of change:
  *
  *   file deleted            the image remains for its handles only; the content is kept as a
- *                           conflict
+ *                           conflict. If its lock was lost, this and later saves fail
  *   truncate and rewrite    replaces any version entirely: the last close wins
  *   bare O_TRUNC            never removes what was saved after it
  *   appends                 are replayed on the latest version, so no line is lost

@@ -5,7 +5,6 @@
 
 #include "fs/open/coherence.h"
 #include "fs/open/handles.h"
-#include "fs/lock/fence.h"
 #include "fs/lock/op_lock.h"
 #include "fs/open/inode.h"
 #include "fs/open/order.h"
@@ -298,18 +297,11 @@ static void flush_answer(struct fs_op *op)
     op_answer_errno(op, op->keep.file.error ? op->keep.file.error : locks_error(op));
 }
 
-/* A removed file has no save that a lost lock could fail. But the next holder may have removed it, as SQLite does with its
- * log, so FSYNC must not confirm it. */
-static int removed_error(struct fs_op *op)
-{
-    return handle_of(op)->image->removed && fence_may_have_lost(op->task.fs, op->request.pid) ? ESTALE : 0;
-}
-
 static void flush_on_published(struct fs_op *op, enum err_code code)
 {
     op->keep.file.error = save_error(op, code);
     if (op->request.kind == KERNEL_FSYNC)
-        op_answer_errno(op, op->keep.file.error ? op->keep.file.error : removed_error(op));
+        op_answer_errno(op, op->keep.file.error);
     else
         locks_on_close(op, flush_answer);
 }

@@ -106,6 +106,8 @@ struct fs {
     bool (*is_orphan)(struct fs *fs, pid_t thread, const struct node *folder, struct bytes name);
     /* Returns false if another host may be changing these bytes of a file under a lock of its own. */
     bool (*owns_range)(struct fs *fs, const struct node *node, uint64_t start, uint64_t size);
+    /* Returns true if a lock that was taken through the handle with this id is held. fs/lock/table.c */
+    bool (*locks_through)(const struct locked *file, uint64_t handle);
     /* Gives the attributes of the image that owns the kernel's inode of node. False: none does. fs/open/inode.c, as is
      * the next. */
     bool (*inode_attr)(const struct node *node, struct stat *ret);

@@ -268,11 +268,24 @@ static void a_lost_lock_confirms_no_removed_file(void **state)
     assert_int_equal(sim_write(mount, &log, 3, "commit"), 0);
     expire(mount);
     kv_direct_other_delete(&mount->direct, "/db-wal");
-    (void)sim_fsync(mount, &log); /* finds that it is removed */
+    assert_int_equal(sim_fsync(mount, &log), -ESTALE);
     pass_time(mount);
     assert_int_equal(sim_write(mount, &log, 9, "more"), 0);
     assert_int_equal(sim_fsync(mount, &log), -ESTALE);
-    assert_int_equal(lock(mount, &db, F_UNLCK), 0);
+    assert_int_equal(sim_close(mount, &log), -ESTALE);
+    assert_int_equal(sim_close(mount, &db), 0);
+}
+
+static void a_held_lock_confirms_a_removed_file(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/db", "data");
+    kv_direct_other_put(&mount->direct, "/db-wal", "log");
+    struct sim_file db = open_as(mount, "db", O_RDWR, FIRST);
+    struct sim_file log = open_as(mount, "db-wal", O_RDWR, FIRST);
+    assert_int_equal(lock(mount, &db, F_RDLCK), 0);
+    assert_int_equal(sim_write(mount, &log, 3, "commit"), 0);
+    kv_direct_other_delete(&mount->direct, "/db-wal");
     assert_int_equal(sim_fsync(mount, &log), 0);
     assert_int_equal(sim_close(mount, &log), 0);
     assert_int_equal(sim_close(mount, &db), 0);
@@ -350,6 +363,7 @@ int main(void)
         WITH_FILES(appends_through_two_versions_keep_their_order),
         WITH_FILES(a_lost_lock_changes_no_companion),
         WITH_FILES(a_lost_lock_confirms_no_removed_file),
+        WITH_FILES(a_held_lock_confirms_a_removed_file),
         WITH_FILES(other_files_are_fenced_by_option_only),
         WITH_FILES(lmdb_is_known_by_the_content_of_its_lock_file),
         WITH_FILES(a_lock_file_that_is_removed_twice_during_an_open_has_no_links),
