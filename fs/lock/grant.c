@@ -77,19 +77,26 @@ static bool recognize(struct fs_op *op, void (*next)(struct fs_op *op, bool is_s
 
 /* ---- databases with shared memory ---- */
 
-/* Returns the handle that was opened next after the one with that number, on a file of the
- * database. */
-static struct handle *next_handle(const struct locked *file, uint64_t after)
+/* Returns the next handle of a file of the database, from *slot on, and advances *slot. */
+static struct handle *next_handle(const struct locked *file, uint32_t *slot)
 {
     const struct handles *handles = file->table->fs->handles;
-    struct handle *next = NULL;
-    for (uint32_t i = 0; i < handles->slot_count; i++) {
-        struct handle *handle = handles->slots[i];
-        if (handle && handle->number > after && (!next || handle->number < next->number) &&
-            shared_covers(file->shared, handle->node->parent, node_name(handle->node)))
-            next = handle;
+    while (*slot < handles->slot_count) {
+        struct handle *handle = handles->slots[(*slot)++];
+        if (handle && shared_covers(file->shared, handle->node->parent, node_name(handle->node)))
+            return handle;
     }
-    return next;
+    return NULL;
+}
+
+/* Returns the handle of the database that was opened first after the one with that number. */
+static struct handle *opened_after(const struct locked *file, uint64_t number)
+{
+    struct handle *first = NULL, *handle;
+    for (uint32_t slot = 0; (handle = next_handle(file, &slot)) != NULL;)
+        if (handle->number > number && (!first || handle->number < first->number))
+            first = handle;
+    return first;
 }
 
 /* Returns true if handle has the node that later openers get, and that all admitted handles of its
@@ -97,8 +104,8 @@ static struct handle *next_handle(const struct locked *file, uint64_t after)
 static bool has_common_node(const struct locked *file, const struct handle *handle)
 {
     const struct node *node = handle->node;
-    for (const struct handle *other = next_handle(file, 0); other;
-         other = next_handle(file, other->number))
+    const struct handle *other;
+    for (uint32_t slot = 0; !handle->is_admitted && (other = next_handle(file, &slot)) != NULL;)
         if (other->is_admitted && other->node != node &&
             other->node->told.attr.st_ino == node->told.attr.st_ino)
             return false;
@@ -115,15 +122,13 @@ static bool is_callers(struct fs_op *op, const struct handle *handle)
 /* Admits the handles of the calling process, if L5 of table.h allows all of them. */
 static bool admit(struct fs_op *op, const struct locked *file)
 {
-    const struct handle *own = handle_of(op);
-    if (own && own->is_admitted)
+    struct handle *handle = handle_of(op);
+    if (handle && handle->is_admitted)
         return true;
-    for (const struct handle *handle = next_handle(file, 0); handle;
-         handle = next_handle(file, handle->number))
+    for (uint32_t slot = 0; (handle = next_handle(file, &slot)) != NULL;)
         if (is_callers(op, handle) && !has_common_node(file, handle))
             return false;
-    for (struct handle *handle = next_handle(file, 0); handle;
-         handle = next_handle(file, handle->number))
+    for (uint32_t slot = 0; (handle = next_handle(file, &slot)) != NULL;)
         handle->is_admitted |= is_callers(op, handle);
     return true;
 }
@@ -132,8 +137,8 @@ static bool admit(struct fs_op *op, const struct locked *file)
 static void answer_for_database(struct fs_op *op, struct locked *file)
 {
     const struct locking *locking = op->locking;
-    for (struct handle *handle = file->caught_up ? NULL : next_handle(file, 0); handle;
-         handle = next_handle(file, handle->number)) {
+    struct handle *handle;
+    for (uint32_t slot = 0; !file->caught_up && (handle = next_handle(file, &slot)) != NULL;) {
         file->shared->is_outdated |= handle->has_moved;
         handle->has_moved = handle->is_admitted = false;
     }
@@ -158,7 +163,7 @@ static void lock_database(struct fs_op *op, enum err_code code)
     }
     bool may_have_more = op->locking->after < file->table->fs->handles->opened;
     for (struct handle *handle;
-         may_have_more && (handle = next_handle(file, op->locking->after)) != NULL;) {
+         may_have_more && (handle = opened_after(file, op->locking->after)) != NULL;) {
         if (!handle->node->removed && handle_commit_pending(op, handle->node, lock_database))
             return;
         op->locking->after = handle->number;

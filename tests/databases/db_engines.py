@@ -3,6 +3,7 @@ import importlib
 import os
 import random
 import sqlite3
+from contextlib import ExitStack, closing
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Protocol
@@ -54,7 +55,13 @@ class Database:
         if create:
             folder.mkdir()
         if not self.is_lmdb:
-            return [SqliteConnection(folder / "app.db", self, rng, create) for _ in range(count)]
+            # A connection that is only dropped keeps its locks until the garbage collector runs.
+            with ExitStack() as opened:
+                connections: list[Connection] = [
+                    opened.enter_context(closing(SqliteConnection(folder / "app.db", self, rng, create)))
+                    for _ in range(count)]
+                opened.pop_all()
+            return connections
         has_folder = self.mode == "lmdb-folder"
         # A process may open an environment only once.
         environment = lmdb.open(str(folder if has_folder else folder / "cache.db"), subdir=has_folder,
