@@ -18,11 +18,13 @@
 
 static int rank(const struct image *image)
 {
-    return image_is_dirty(image) ? 2 : image == image->node->open->coherent;
+    if (image_is_dirty(image))
+        return image->yields ? 2 : 3;
+    return image == image->node->open->coherent;
 }
 
-/* The wanted one of this process's handles on the node: of those with unsaved changes if there is one, else of those
- * under a lock, else of all, the last opened. */
+/* The wanted one of this process's handles on the node: of those with unsaved changes if there is one (a truncation that
+ * yields comes last), else of those under a lock, else of all, the last opened. */
 static struct handle *find_handle(const struct node *node, pid_t pid, bool (*wants)(const struct handle *))
 {
     struct handle *best = NULL;
@@ -301,16 +303,6 @@ static void truncate_on_stat(struct fs_op *op, enum err_code code)
 
 /* ---- the hooks ---- */
 
-/* The truncation of an OPEN reports the old size, for earlier readers. But the kernel takes the position of an append
- * from that size. */
-static bool may_append(const struct fs_op *op)
-{
-    for (struct handle *own = NULL; (own = handle_next_own(op->node, op->request.pid, own)) != NULL;)
-        if (own->flags & O_APPEND && (own->image->is_apart || own->image == op->node->open->coherent))
-            return !inode_has_pages(op->node);
-    return false;
-}
-
 static void setattr_size(struct fs_op *op)
 {
     const struct kernel_request *request = &op->request;
@@ -334,7 +326,8 @@ static void setattr_size(struct fs_op *op)
     }
     handle->flush.held_back = false;
     handle->changed = true;
-    bool keeps_size = !request->has_handle && !handle->image->removed && !may_append(op);
+    /* The truncation of an OPEN reports the old size, for earlier readers. */
+    bool keeps_size = !request->has_handle && !handle->image->removed && !inode_may_append(op->node, request->pid);
     resize_image(op, handle->image, keeps_size,
                  request->has_handle && handle->flags & (O_SYNC | O_DSYNC));
 }

@@ -44,6 +44,14 @@ static struct handle *dirtier(const struct node *node)
     return inode_has_pages(node) ? find_handle(node, node->inode.source, true) : NULL;
 }
 
+bool inode_may_append(const struct node *node, pid_t thread)
+{
+    for (struct handle *own = NULL; (own = handle_next_own(node, thread, own)) != NULL;)
+        if (own->flags & O_APPEND && (own->image->is_apart || own->image == node->open->coherent))
+            return !inode_has_pages(node);
+    return false;
+}
+
 /* A rewrite that has only truncated may be waiting for the lock that another program holds. */
 static bool is_owning_rewrite(const struct node *node, const struct image *image)
 {
@@ -51,9 +59,12 @@ static bool is_owning_rewrite(const struct node *node, const struct image *image
     if (!handle || !image_is_dirty(image))
         return false;
     bool may_be_waiting = image_is_bare(image) && inode_shows(node, node->open->coherent);
-    if (handle->flags & O_APPEND)
-        return !image->yields &&
-               (!may_be_waiting || coherence_is_holder(node->open, handle->opener.group));
+    pid_t opener = handle->opener.group;
+    /* RELEASE saves a bare truncation, so an append may overtake that save. */
+    bool precedes_append =
+        may_be_waiting && image->file.attr.st_size > 0 && inode_may_append(node, opener);
+    if (handle->flags & O_APPEND || precedes_append)
+        return !image->yields && (!may_be_waiting || coherence_is_holder(node->open, opener));
     return is_mapper(handle) && !may_be_waiting;
 }
 

@@ -4,7 +4,7 @@
  * The owner of an inode is, in this order:
  *
  *   1. the writable image that its pages were read from, because they may be dirty;
- *   2. an unsaved rewrite that can be mapped, or that appends: its position comes from the size;
+ *   2. an unsaved rewrite that can be mapped, or whose process appends (inode_may_append);
  *   3. the coherent image of a locked file (coherence.h).
  *
  * Without an owner, the inode has the size that was last reported to anyone.
@@ -46,6 +46,9 @@ static inline bool inode_is_page_read(const struct fs_op *op)
 struct image *inode_owner(const struct node *node);
 /* Returns true if a handle at node shows image. */
 bool inode_shows(const struct node *node, const struct image *image);
+/* Returns true if thread's process may append to a rewrite or under a lock, and no page is at
+ * stake. The kernel takes the position after an append from the inode's size. */
+bool inode_may_append(const struct node *node, pid_t thread);
 /* Returns true if the inode belongs to a rewrite by another process than thread's. */
 bool inode_is_taken(const struct node *node, pid_t thread);
 /* Returns the rewrite that owns the inode, if thread's process can map it, or has mapped it. The

@@ -320,6 +320,8 @@ void op_flush(struct fs_op *op)
         op_answer_errno(op, EBADF);
     else if ((handle->writable || (handle->is_creator && op->node->pending)) && !handle->refused && publishes(op, handle))
         image_save(handle->image, op, flush_on_saved);
+    else if (handle->is_rewriter)               /* a link or a rename may have saved it */
+        flush_on_saved(op, ERR_OK);
     else
         flush_on_published(op, ERR_OK);
 }
