@@ -48,23 +48,28 @@ static bool has_joined(const struct image *image)
 
 /* ---- the kernel's inodes ---- */
 
+static bool has_size(const struct node *node, const struct image *image)
+{
+    struct stat attr;
+    image_attr(image, &attr);
+    return node->inode.is_size_certain && node->inode.size == (uint64_t)attr.st_size;
+}
+
 /* Selects what makes an inode equal to the image of its joined handles. */
 static unsigned choose_update(const struct fs_op *op, const struct node *node)
 {
     const struct image *image = node->open->coherent ? node->open->coherent : node->open->shared;
     const struct image *owner = inode_owner(node);
     enum kernel_kind kind = op->request.kind;
-    struct stat attr;
     /* During these requests the kernel blocks what a job needs, and updates the inode itself. */
     bool is_blocked = kind == KERNEL_SETATTR || kind == KERNEL_FALLOCATE || inode_is_page_read(op);
-    if ((node == op->node && is_blocked) || !inode_shows(node, image) ||
-        (owner && owner->is_apart && image_is_dirty(owner)))
+    if ((node == op->node && is_blocked) || !inode_shows(node, image))
         return 0;
-    image_attr(image, &attr);
+    if (owner && owner->is_apart && image_is_dirty(owner))
+        return inode_shows(node, owner) || has_size(node, owner) ? 0 : PAGER_SIZE;
     bool has_other_pages = inode_has_pages(node) && node->inode.source != image;
-    bool has_size = node->inode.is_size_certain && node->inode.size == (uint64_t)attr.st_size;
     return (inode_is_outdated(node) || has_other_pages ? PAGER_DROP : 0) |
-           (has_size || owner != image ? 0 : PAGER_SIZE);
+           (owner != image || has_size(node, image) ? 0 : PAGER_SIZE);
 }
 
 /* Also selects the pages of other nodes that op would miss, or make stale. */
@@ -473,7 +478,7 @@ bool coherence_publish(struct fs_op *op, const struct image *image, op_step step
     const struct open_file *file = op->node->open;
     if (!file->coherent || op->request.is_page)
         return false;
-    if (image == file->coherent)
+    if (image == file->coherent || image_is_bare(image))
         return update_if_needed(op, choose_others, step);
     if (!is_behind(file))
         return false;

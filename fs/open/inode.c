@@ -59,13 +59,22 @@ static bool is_owning_rewrite(const struct node *node, const struct image *image
     if (!handle || !image_is_dirty(image))
         return false;
     bool may_be_waiting = image_is_bare(image) && inode_shows(node, node->open->coherent);
-    pid_t opener = handle->opener.group;
-    /* RELEASE saves a bare truncation, so an append may overtake that save. */
-    bool precedes_append =
-        may_be_waiting && image->file.attr.st_size > 0 && inode_may_append(node, opener);
-    if (handle->flags & O_APPEND || precedes_append)
-        return !image->yields && (!may_be_waiting || coherence_is_holder(node->open, opener));
+    if (handle->flags & O_APPEND)
+        return !image->yields &&
+               (!may_be_waiting || coherence_is_holder(node->open, handle->opener.group));
     return is_mapper(handle) && !may_be_waiting;
+}
+
+/* Returns true if image is the bare truncation of a holder that may append at node. RELEASE saves
+ * it, so that append may come first. */
+static bool precedes_append(const struct node *node, const struct image *image)
+{
+    const struct image *coherent = node->open->coherent;
+    if (!coherent || !image->is_apart || !image_is_bare(image) || image->yields ||
+        list_is_empty(&image->shown_by) || coherent->file.origin > image->changed_after)
+        return false;
+    pid_t opener = container_of(image->shown_by.next, struct handle, of_image)->opener.group;
+    return inode_may_append(node, opener) && coherence_is_holder(node->open, opener);
 }
 
 struct image *inode_owner(const struct node *node)
@@ -73,9 +82,11 @@ struct image *inode_owner(const struct node *node)
     if (dirtier(node))
         return node->inode.source;
     const struct list *images = &node->open->images;
-    for (struct list *link = images->previous; link != images; link = link->previous)
-        if (is_owning_rewrite(node, container_of(link, struct image, of_file)))
-            return container_of(link, struct image, of_file);
+    for (struct list *link = images->previous; link != images; link = link->previous) {
+        struct image *image = container_of(link, struct image, of_file);
+        if (is_owning_rewrite(node, image) || precedes_append(node, image))
+            return image;
+    }
     return inode_shows(node, node->open->coherent) ? node->open->coherent : NULL;
 }
 
