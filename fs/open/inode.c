@@ -216,7 +216,9 @@ void inode_on_moved(const struct handle *handle, const struct image *old)
     if (handle->image->is_apart)
         return;
     node->inode.outdated = node->inode.fills;
-    if (node->inode.source == old && !find_handle(node, old, true))
+    /* Pages that were changed under a lock follow that lock, whoever else can map them. */
+    bool is_locked = handle->is_joined && old == node->open->coherent;
+    if (node->inode.source == old && (is_locked || !find_handle(node, old, true)))
         node->inode.source = handle->image;
 }
 
