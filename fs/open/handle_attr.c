@@ -19,12 +19,12 @@
 static int rank(const struct image *image)
 {
     if (image_is_dirty(image))
-        return image->yields ? 2 : 3;
+        return image->is_replaced ? 2 : 3;
     return image == image->node->open->coherent;
 }
 
-/* The wanted one of this process's handles on the node: of those with unsaved changes if there is one (a truncation that
- * yields comes last), else of those under a lock, else of all, the last opened. */
+/* The wanted one of this process's handles on the node: of those with unsaved changes if there is one (a replaced
+ * truncation comes last), else of those under a lock, else of all, the last opened. */
 static struct handle *find_handle(const struct node *node, pid_t pid, bool (*wants)(const struct handle *))
 {
     struct handle *best = NULL;

@@ -71,6 +71,7 @@ struct image {
     bool follows_lock;    /* a rewrite that a holder of a lock has written to (coherence.h) */
     bool is_unlocked;     /* some of them were made without a lock */
     bool yields;          /* a bare truncation that a later save replaces (coherence.h) */
+    bool is_replaced;     /* a bare truncation after which another rewrite was written (order.h) */
     kv_rev changed_after; /* the newest version that was known at the last change */
     bool owes_truncation; /* another image has taken it over (order.h) */
     kv_time touched;      /* last write, this host's clock: shown until it is saved */

@@ -70,7 +70,7 @@ static bool is_owning_rewrite(const struct node *node, const struct image *image
 static bool precedes_append(const struct node *node, const struct image *image)
 {
     const struct image *coherent = node->open->coherent;
-    if (!coherent || !image->is_apart || !image_is_bare(image) || image->yields ||
+    if (!coherent || !image->is_apart || !image_is_bare(image) || image->is_replaced ||
         list_is_empty(&image->shown_by) || coherent->file.origin > image->changed_after)
         return false;
     pid_t opener = container_of(image->shown_by.next, struct handle, of_image)->opener.group;

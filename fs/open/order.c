@@ -91,7 +91,7 @@ static bool follow_truncations(const struct image *image)
         if (other == image || !other->is_apart || other->removed || !is_idle_truncation(other))
             continue;
         kv_rev known = newest_known(image);
-        other->yields = true;
+        other->yields = other->is_replaced = true;
         if (!is_rewriting) {
             has_taken |= known <= other->changed_after; /* else a later save has replaced it */
             take_truncation(other);
@@ -117,7 +117,7 @@ void order_on_change(struct image *image, const struct handle *handle)
     image->staging.copies_max = image->is_unlocked ? STAGING_COPIES_MAX : image->staging.size_max;
     if (image->changed_after < newest_known(image))
         image->changed_after = newest_known(image);
-    image->owes_truncation = image->yields = false;
+    image->owes_truncation = image->yields = image->is_replaced = false;
 }
 
 void order_end_rewrite(struct image *image)
