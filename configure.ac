@@ -28,7 +28,12 @@ AC_SEARCH_LIBS([dlsym], [dl])
 AC_CHECK_LIB([crypt], [crypt_gensalt_rn], [CRYPT_LIBS=-lcrypt],
              [AC_MSG_ERROR([libcrypt has no crypt_gensalt_rn: install libxcrypt (libcrypt-dev)])])
 PKG_CHECK_MODULES([JANSSON], [jansson >= 2.13])
-AC_SUBST([NET_LIBS], ["$UV_LIBS $NGHTTP2_LIBS $OPENSSL_LIBS $JANSSON_LIBS $CRYPT_LIBS"])
+PKG_CHECK_MODULES([ZLIB], [zlib])
+PKG_CHECK_MODULES([HTTP], [libllhttp >= 8],
+                  [AC_DEFINE([HAVE_LLHTTP], [1], [HTTP/1 is parsed by llhttp instead of http-parser])],
+                  [AC_CHECK_LIB([http_parser], [http_parser_execute], [HTTP_LIBS=-lhttp_parser],
+                                [AC_MSG_ERROR([no HTTP parser was found: install libllhttp-dev or libhttp-parser-dev])])])
+AC_SUBST([NET_LIBS], ["$UV_LIBS $NGHTTP2_LIBS $OPENSSL_LIBS $JANSSON_LIBS $CRYPT_LIBS $ZLIB_LIBS $HTTP_LIBS"])
 saved_LIBS=$LIBS
 LIBS="$LIBS $NGHTTP2_LIBS"
 AC_CHECK_FUNCS([nghttp2_option_set_stream_reset_rate_limit])

@@ -30,43 +30,11 @@ libcluster_a_SOURCES += \
 	cluster/membership/membership.c cluster/membership/membership.h \
 	cluster/membership/ticket.c cluster/membership/ticket.h
 
-# net: TCP and TLS streams
-libcluster_a_SOURCES += \
-	cluster/net/key_tls.c cluster/net/key_tls.h \
-	cluster/net/net.h \
-	cluster/net/net_internal_uv.h \
-	cluster/net/net_listen_uv.c \
-	cluster/net/net_lookup_uv.c \
-	cluster/net/net_stream_uv.c \
-	cluster/net/net_tls.c cluster/net/net_tls.h \
-	cluster/net/net_uv.c cluster/net/net_uv.h \
-	cluster/net/tls_context.c cluster/net/tls_context.h \
-	cluster/net/tls_pipe.c cluster/net/tls_pipe.h
+include cluster/net/local.mk
 
-# rpc: gRPC and HTTP
-libcluster_a_SOURCES += \
-	cluster/rpc/call_metrics.c cluster/rpc/call_metrics.h \
-	cluster/rpc/percent.h \
-	cluster/rpc/rpc.c cluster/rpc/rpc.h \
-	cluster/rpc/rpc_call.c \
-	cluster/rpc/rpc_client.h \
-	cluster/rpc/rpc_client_nghttp2.c \
-	cluster/rpc/rpc_frame.c \
-	cluster/rpc/rpc_http1.c \
-	cluster/rpc/rpc_internal.h \
-	cluster/rpc/rpc_nghttp2.c \
-	cluster/rpc/rpc_received_nghttp2.c \
-	cluster/rpc/server.c cluster/rpc/server.h
+include cluster/rpc/local.mk
 
-# client: client library
-libcluster_a_SOURCES += \
-	cluster/client/bounded.c cluster/client/bounded.h \
-	cluster/client/channel.c cluster/client/channel.h \
-	cluster/client/client.c cluster/client/client.h \
-	cluster/client/client_find.c \
-	cluster/client/client_remote.c \
-	cluster/client/patience.h \
-	cluster/client/remote.c cluster/client/remote.h
+include cluster/client/local.mk
 
 # peer: protocol between members
 libcluster_a_SOURCES += \
@@ -164,51 +132,11 @@ libcluster_a_SOURCES += \
 	cluster/member/trust.c cluster/member/trust.h \
 	cluster/member/upgrade.c cluster/member/upgrade.h
 
-# api/auth: passwords and tokens
-libcluster_a_SOURCES += \
-	cluster/api/auth/access.c cluster/api/auth/access.h \
-	cluster/api/auth/claims.c cluster/api/auth/claims.h \
-	cluster/api/auth/jwt.c cluster/api/auth/jwt.h \
-	cluster/api/auth/password.c cluster/api/auth/password.h \
-	cluster/api/auth/tokens.c cluster/api/auth/tokens.h
+include cluster/api/auth/local.mk
 
-# api: etcd's services
-libcluster_a_SOURCES += \
-	cluster/api/api.h \
-	cluster/api/membership_call.c cluster/api/membership_call.h \
-	cluster/api/request_info.c cluster/api/request_info.h \
-	cluster/api/auth.c \
-	cluster/api/cluster.c \
-	cluster/api/lock_contender.c cluster/api/lock_contender.h \
-	cluster/api/election.c \
-	cluster/api/event_cache.c cluster/api/event_cache.h \
-	cluster/api/router.c \
-	cluster/api/guard.c cluster/api/guard.h \
-	cluster/api/hash.c \
-	cluster/api/health.c \
-	cluster/api/http.c cluster/api/http.h \
-	cluster/api/kv.c \
-	cluster/api/lease.c \
-	cluster/api/lock.c \
-	cluster/api/maintenance.c \
-	cluster/api/metrics.c \
-	cluster/api/range_cache.c cluster/api/range_cache.h \
-	cluster/api/reply.c cluster/api/reply.h \
-	cluster/api/response.c cluster/api/response.h \
-	cluster/api/services.h \
-	cluster/api/snapshot.c \
-	cluster/api/unary.c cluster/api/unary.h \
-	cluster/api/watch.c
+include cluster/api/local.mk
 
-# api/gateway: JSON gateway
-libcluster_a_SOURCES += \
-	cluster/api/gateway/gateway.c cluster/api/gateway/gateway.h \
-	cluster/api/gateway/gateway_internal.h \
-	cluster/api/gateway/json.h \
-	cluster/api/gateway/json_read_jansson.c \
-	cluster/api/gateway/json_write.c \
-	cluster/api/gateway/methods.c \
-	cluster/api/gateway/schema.c cluster/api/gateway/schema.h
+include cluster/api/gateway/local.mk
 
 # start: bootstrap, join, recovery
 libcluster_a_SOURCES += \
@@ -233,50 +161,15 @@ libcluster_a_SOURCES += \
 	cluster/serve/socket.h \
 	cluster/serve/socket_uv.c
 
-# command: command line
-libcluster_a_SOURCES += \
-	cluster/command/rpc_command.c cluster/command/rpc_command.h \
-	cluster/command/child.c cluster/command/child.h \
-	cluster/command/cmd.c cluster/command/cmd.h \
-	cluster/command/cmd_alarm.c \
-	cluster/command/cmd_auth.c \
-	cluster/command/cmd_bench.c \
-	cluster/command/cmd_compact.c \
-	cluster/command/cmd_del.c \
-	cluster/command/cmd_get.c \
-	cluster/command/cmd_health.c \
-	cluster/command/cmd_lease.c \
-	cluster/command/cmd_lock.c \
-	cluster/command/cmd_ls.c \
-	cluster/command/cmd_member.c \
-	cluster/command/cmd_print.c cluster/command/cmd_print.h \
-	cluster/command/cmd_put.c \
-	cluster/command/cmd_rebuild.c \
-	cluster/command/cmd_recover.c \
-	cluster/command/cmd_rejoin.c \
-	cluster/command/cmd_role.c \
-	cluster/command/cmd_serve.c \
-	cluster/command/cmd_snapshot.c \
-	cluster/command/cmd_status.c \
-	cluster/command/cmd_txn.c \
-	cluster/command/cmd_wal.c \
-	cluster/command/cmd_watch.c \
-	cluster/command/daemon.c cluster/command/daemon.h \
-	cluster/command/download.c cluster/command/download.h \
-	cluster/command/flags.c cluster/command/flags.h \
-	cluster/command/load.c cluster/command/load.h \
-	cluster/command/probe_uv.c \
-	cluster/command/repair.c cluster/command/repair.h \
-	cluster/command/report.h \
-	cluster/command/report_jansson.c \
-	cluster/command/session.c cluster/command/session.h \
-	cluster/command/signals.c cluster/command/signals.h \
-	cluster/command/supervisor.c cluster/command/supervisor.h \
-	cluster/command/txn_text.c cluster/command/txn_text.h
+include cluster/import/local.mk
+
+include cluster/command/local.mk
 
 # What a membership looks like on the wire; written and read by membership.c.
 EXTRA_DIST += proto/schema/member.proto
-libcluster_a_CFLAGS = $(AM_CFLAGS) $(UV_CFLAGS) $(NGHTTP2_CFLAGS) $(JANSSON_CFLAGS)
+libcluster_a_CFLAGS = $(AM_CFLAGS) $(UV_CFLAGS) $(NGHTTP2_CFLAGS) $(JANSSON_CFLAGS) $(PROTOBUF_C_CFLAGS) \
+	$(ZLIB_CFLAGS) $(HTTP_CFLAGS)
+$(libcluster_a_OBJECTS): | $(SCHEMA_H)
 dist_man_MANS += cluster/concordfs.8
 EXTRA_DIST += cluster/README.md cluster/host/README.md cluster/membership/README.md \
 	cluster/net/README.md cluster/rpc/README.md cluster/client/README.md cluster/peer/README.md \

@@ -10,7 +10,8 @@ set -eu
 top=$(cd "$(dirname "$0")/.." && pwd)
 
 build_packages="autoconf automake make gcc libc6-dev pkg-config libfuse3-dev fuse3 libuv1-dev
- libnghttp2-dev libssl-dev libjansson-dev libcrypt-dev libleveldb-dev libprotobuf-c-dev protobuf-c-compiler libcmocka-dev"
+ libnghttp2-dev libssl-dev libjansson-dev libcrypt-dev libleveldb-dev libprotobuf-c-dev protobuf-c-compiler libcmocka-dev
+ zlib1g-dev libhttp-parser-dev"
 test_packages="clang rsync git vim-tiny attr strace e2fsprogs python3 procps iproute2 dnsmasq-base
  bind9-dnsutils xz-utils busybox etcd-client acl sqlite3 lmdb-utils btrfs-progs xfsprogs dpkg-dev
  curl openssl"

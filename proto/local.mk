@@ -4,6 +4,7 @@ noinst_LIBRARIES += libbase.a
 libbase_a_SOURCES = \
 	proto/base/anchor.c proto/base/anchor.h \
 	proto/base/arena.c proto/base/arena.h \
+	proto/base/base64.c proto/base/base64.h \
 	proto/base/bytes.c proto/base/bytes.h \
 	proto/base/check.c proto/base/check.h \
 	proto/base/crc32c.c proto/base/crc32c.h \
@@ -32,6 +33,7 @@ libproto_a_SOURCES = \
 	proto/kv.c proto/kv.h \
 	proto/kv_pb.c proto/kv_pb.h \
 	proto/level.h \
+	proto/message_pb.c proto/message_pb.h \
 	proto/meta.c proto/meta.h proto/pieces.c proto/pieces.h \
 	proto/request.h proto/request_pb.h \
 	proto/socket_pb.c \

@@ -13,6 +13,10 @@ UNIT += tests/unit/proto/test_base
 tests_unit_proto_test_base_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_proto_test_base_LDADD = libbase.a $(CMOCKA_LIBS)
 
+UNIT += tests/unit/proto/test_base64
+tests_unit_proto_test_base64_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_proto_test_base64_LDADD = libbase.a $(CMOCKA_LIBS)
+
 UNIT += tests/unit/proto/test_log
 tests_unit_proto_test_log_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_proto_test_log_LDADD = libbase.a $(CMOCKA_LIBS)
@@ -48,3 +52,8 @@ include tests/etcd.mk
 include tests/differ.mk
 include tests/manual.mk
 include tests/systemd.mk
+include tests/transport.mk
+include tests/credentials.mk
+include tests/commands.mk
+include tests/import.mk
+include tests/monitoring.mk

@@ -5,6 +5,7 @@
 
 #include "cluster/member/node.h"
 #include "proto/base/wire.h"
+#include "proto/message_pb.h"
 
 /* ---- headers ---- */
 
@@ -165,4 +166,25 @@ bool reply_require_leader(struct rpc_call *call)
         return false;
     reply_fail(call, ERR_NO_LEADER, NULL);
     return true;
+}
+
+/* ---- generated messages ---- */
+
+void reply_message(struct rpc_call *call, kv_rev revision, const struct ProtobufCMessage *message)
+{
+    struct buf response = {0};
+    reply_begin(rpc_context(call), revision, &response);
+    if (message)
+        message_append(message, &response);
+    reply_send(call, &response);
+    buf_release(&response);
+}
+
+void *reply_unpack(struct rpc_call *call, const struct ProtobufCMessageDescriptor *type,
+                   struct bytes message, struct arena *arena)
+{
+    void *request = message_unpack_request(type, message, arena);
+    if (!request)
+        reply_malformed(call, type->short_name);
+    return request;
 }

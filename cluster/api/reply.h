@@ -33,6 +33,17 @@ bool reply_is_learner(const struct kv_status *status);
 /* Sends the one answer of a unary call, and ends it. */
 void reply_send(struct rpc_call *call, const struct buf *answer);
 
+struct ProtobufCMessage;
+struct ProtobufCMessageDescriptor;
+
+/* Sends a response as reply_send does: the header for revision, then the other fields of the
+ * generated message, which may be NULL. */
+void reply_message(struct rpc_call *call, kv_rev revision, const struct ProtobufCMessage *message);
+/* Returns the request in message, which lives in arena. NULL: it is malformed, and the call was
+ * ended. */
+void *reply_unpack(struct rpc_call *call, const struct ProtobufCMessageDescriptor *type,
+                   struct bytes message, struct arena *arena);
+
 #define REPLY_TEXT_SIZE (ERR_TEXT_SIZE + 16)
 
 /* What etcd says where a kv says code and err (which may be NULL); code is not OK. */

@@ -1,0 +1,9 @@
+# api/gateway: JSON gateway
+libcluster_a_SOURCES += \
+	cluster/api/gateway/gateway.c cluster/api/gateway/gateway.h \
+	cluster/api/gateway/gateway_internal.h \
+	cluster/api/gateway/json.h \
+	cluster/api/gateway/json_read_jansson.c \
+	cluster/api/gateway/json_write.c \
+	cluster/api/gateway/methods.c \
+	cluster/api/gateway/schema.c cluster/api/gateway/schema.h

@@ -1,0 +1,1 @@
+# import: a new cluster from a running etcd

@@ -1,0 +1,14 @@
+# rpc: gRPC and HTTP
+libcluster_a_SOURCES += \
+	cluster/rpc/call_metrics.c cluster/rpc/call_metrics.h \
+	cluster/rpc/percent.h \
+	cluster/rpc/rpc.c cluster/rpc/rpc.h \
+	cluster/rpc/rpc_call.c \
+	cluster/rpc/rpc_client.h \
+	cluster/rpc/rpc_client_nghttp2.c \
+	cluster/rpc/rpc_frame.c \
+	cluster/rpc/rpc_http1.c \
+	cluster/rpc/rpc_internal.h \
+	cluster/rpc/rpc_nghttp2.c \
+	cluster/rpc/rpc_received_nghttp2.c \
+	cluster/rpc/server.c cluster/rpc/server.h

@@ -1,0 +1,50 @@
+#include "proto/message_pb.h"
+
+#include "proto/base/limits.h"
+
+#define REQUEST_OVERHEAD_MAX (256 * KIB)
+
+struct allowance {
+    struct arena *arena;
+    size_t left;
+};
+
+static void *allocate(void *context, size_t size)
+{
+    struct allowance *allowance = context;
+    if (size > allowance->left)
+        return NULL;
+    allowance->left -= size;
+    return arena_alloc(allowance->arena, size ? size : 1);
+}
+
+static void keep(void *context, void *memory)
+{
+    (void)context;
+    (void)memory;
+}
+
+static void *unpack(const ProtobufCMessageDescriptor *type, struct bytes from,
+                    struct allowance allowance)
+{
+    ProtobufCAllocator allocator = {allocate, keep, &allowance};
+    return protobuf_c_message_unpack(type, &allocator, from.size, from.data);
+}
+
+void *message_unpack(const ProtobufCMessageDescriptor *type, struct bytes from, struct arena *arena)
+{
+    return unpack(type, from, (struct allowance){arena, SIZE_MAX});
+}
+
+void *message_unpack_request(const ProtobufCMessageDescriptor *type, struct bytes from,
+                             struct arena *arena)
+{
+    return unpack(type, from, (struct allowance){arena, from.size + REQUEST_OVERHEAD_MAX});
+}
+
+void message_append(const ProtobufCMessage *message, struct buf *ret)
+{
+    size_t size = protobuf_c_message_get_packed_size(message);
+    if (size)
+        protobuf_c_message_pack(message, buf_extend(ret, size));
+}

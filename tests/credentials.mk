@@ -1,0 +1,1 @@
+# Tests of credentials, watches, locks and elections.

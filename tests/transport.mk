@@ -1,0 +1,1 @@
+# Tests of limits, HTTP and TLS of the client port.
