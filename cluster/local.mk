@@ -28,6 +28,7 @@ libcluster_a_SOURCES += \
 	cluster/membership/invitation.c cluster/membership/invitation.h \
 	cluster/membership/member_key.h \
 	cluster/membership/membership.c cluster/membership/membership.h \
+	cluster/membership/place.c cluster/membership/place.h \
 	cluster/membership/ticket.c cluster/membership/ticket.h
 
 include cluster/net/local.mk
@@ -141,6 +142,7 @@ include cluster/api/gateway/local.mk
 # start: bootstrap, join, recovery
 libcluster_a_SOURCES += \
 	cluster/start/arrival.c cluster/start/arrival.h \
+	cluster/start/client_ports.c \
 	cluster/start/join.c cluster/start/join.h \
 	cluster/start/opening.c cluster/start/opening.h \
 	cluster/start/opening_internal.h \

@@ -448,3 +448,19 @@ struct kv_lookup kv_lookup_of(struct bytes key)
     return (struct kv_lookup){.directory = bytes_of(key.data, size),
                               .name = bytes_skip(key, size)};
 }
+
+size_t kv_alarms_find(const struct kv_alarms *alarms, const struct kv_alarm *alarm)
+{
+    size_t i = 0;
+    while (i < alarms->count && (alarms->items[i].member_id != alarm->member_id || alarms->items[i].kind != alarm->kind))
+        i++;
+    return i;
+}
+
+bool kv_alarms_have(const struct kv_alarms *alarms, enum kv_alarm_kind kind)
+{
+    for (size_t i = 0; i < alarms->count; i++)
+        if (alarms->items[i].kind == kind)
+            return true;
+    return false;
+}

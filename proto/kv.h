@@ -181,6 +181,20 @@ struct kv_compact {
                          on */
 };
 
+/* An alarm that a client has raised, with etcd's numbers. While there is one, what needs space is refused. From
+ * LEVEL_MOUNTS on. */
+enum kv_alarm_kind { KV_ALARM_NO_SPACE = 1, KV_ALARM_CORRUPT = 2 };
+struct kv_alarm {
+    uint64_t member_id;
+    enum kv_alarm_kind kind;
+    bool is_raised;                             /* in a request, false ends it */
+};
+#define KV_ALARMS_MAX 16                        /* then TOO_BIG */
+struct kv_alarms {
+    size_t count;
+    struct kv_alarm items[KV_ALARMS_MAX];
+};
+
 /* Why a compaction was made. The numbers stand in entries and in the store. */
 enum kv_history_reason {
     KV_HISTORY_ASKED,                           /* somebody asked for it */
@@ -292,6 +306,7 @@ enum kv_kind {
     KV_LEASE_TIME_TO_LIVE,      /* -> leased: all of it but ids */
     KV_LEASE_LIST,              /* -> leased.ids */
     KV_AUTH,                    /* changes users, roles or permissions, or gives a token */
+    KV_ALARM,                   /* raises or ends a client's alarm */
 };
 
 /* A lease lives ttl_s after it was granted or kept alive last, by the leader's monotonic clock; then the
@@ -328,6 +343,7 @@ struct kv_request {
         struct kv_compact compact;
         struct kv_lease lease;
         struct auth_change auth;
+        struct kv_alarm alarm;
     };
     int64_t timeout_ms;                         /* 0 = the default (timeo) */
     bool privileged;                            /* may write inside the system range */
@@ -407,7 +423,10 @@ struct kv_status {
     uint64_t file_size_max;                     /* setting max_file_size */
     uint64_t disk_total, disk_free;             /* bytes, of the data folder's filesystem */
     bool is_alarmed;                            /* disks are nearly full: only what frees space is accepted */
-    bool no_space;                              /* it is so, or this member's own disk is full */
+    struct kv_alarms alarms;                    /* that clients have raised */
+    bool refuses_space;                         /* by either, or because this member's own disk is full */
+    bool is_quota_full;                         /* current data leaves almost none of it */
+    bool no_space;                              /* etcd's alarm NOSPACE: disk, quota, or a client's */
     bool alone;                                 /* one voter, no learner, no other client; see KV_ALONE_MS */
     bool has_quorum;
     int64_t quorum_lost_ns;                     /* how long ago; 0 when has_quorum */
@@ -415,7 +434,8 @@ struct kv_status {
     kv_time clock;                              /* highest stamp */
     int64_t clock_behind_ns;                    /* this host's clock is so far behind the highest stamp; or 0 */
     unsigned level;                             /* that the cluster uses (proto/level.h) */
-    bool is_guarded;                            /* users and roles count: see layout.h in fs/tree */
+    bool is_guarded;                            /* clients' keys are private: see layout.h in fs/tree */
+    bool is_exposed;                            /* they are not, although clients need a certificate */
     char version[32];
     kv_rev client_floor; /* the lowest revision that etcd's clients can read */
     char client_url[288];                       /* where clients of etcd reach this member; "": nowhere */
@@ -605,6 +625,14 @@ bool kv_is_serializable(const struct kv_request *request);
  * beside a delete (who removes a name may have to write that of the directory it was in). By the txn alone,
  * so that who proposes and who applies judge alike. Of a txn that kv_validate_txn lets through. */
 bool kv_txn_needs_room(const struct kv_txn *txn);
+/* Returns the place of an alarm, whatever its is_raised; alarms->count: it is not raised. */
+size_t kv_alarms_find(const struct kv_alarms *alarms, const struct kv_alarm *alarm);
+static inline const char *kv_alarm_name(enum kv_alarm_kind kind)
+{
+    return kind == KV_ALARM_CORRUPT ? "CORRUPT" : "NOSPACE";
+}
+bool kv_alarms_have(const struct kv_alarms *alarms, enum kv_alarm_kind kind);
+
 /* Returns true if txn only puts and deletes keys below KV_LOCK_PREFIX. From LEVEL_MOUNTS on, such a txn may
  * overdraw the quota, and passes the alarm. */
 bool kv_txn_is_of_locks(const struct kv_txn *txn);

@@ -223,6 +223,16 @@ static void alarm_build(struct arena *arena, bool raised, Kv__EntryRequest *ret)
     ret->alarm = message;
 }
 
+static void client_alarm_build(struct arena *arena, const struct kv_alarm *alarm, Kv__EntryRequest *ret)
+{
+    BUILD(arena, Kv__ClientAlarm, KV__CLIENT_ALARM__INIT);
+    message->raised = alarm->is_raised;
+    message->member = alarm->member_id;
+    message->kind = alarm->kind;
+    ret->request_case = KV__ENTRY_REQUEST__REQUEST_CLIENT_ALARM;
+    ret->client_alarm = message;
+}
+
 static void quota_build(struct arena *arena, uint64_t bytes, Kv__EntryRequest *ret)
 {
     BUILD(arena, Kv__DefaultQuota, KV__DEFAULT_QUOTA__INIT);
@@ -298,6 +308,9 @@ static void entry_build(struct arena *arena, const struct entry_request *request
     case ENTRY_ALARM:
         alarm_build(arena, request->alarm_raised, ret);
         break;
+    case ENTRY_CLIENT_ALARM:
+        client_alarm_build(arena, &request->alarm, ret);
+        break;
     case ENTRY_QUOTA:
         quota_build(arena, request->default_quota, ret);
         break;
@@ -364,6 +377,12 @@ static void pass_over(const struct decoder *decoder, struct cursor *cursor)
     cursor->failed |= !decoder->is_of_client;
 }
 
+/* Reads a flag of our own, which a client's request does not have. */
+static bool own_flag(const struct decoder *decoder, struct cursor *cursor, const struct wire_field *field)
+{
+    return !decoder->is_of_client && wire_bool(cursor, field);
+}
+
 static uint32_t sort_take(const struct decoder *decoder, struct cursor *cursor, const struct wire_field *field,
                           uint32_t max)
 {
@@ -391,8 +410,8 @@ enum err_code range_decode(struct decoder *decoder, struct bytes from, struct kv
         case 11: ret->max_mod_revision = wire_i64(c, f); break;
         case 12: ret->min_create_revision = wire_i64(c, f); break;
         case 13: ret->max_create_revision = wire_i64(c, f); break;
-        case 100: ret->sizes_only = wire_bool(c, f); break;
-        case 101: ret->want_times = wire_bool(c, f); break;
+        case 100: ret->sizes_only = own_flag(decoder, c, f); break;
+        case 101: ret->want_times = own_flag(decoder, c, f); break;
         default:
             pass_over(decoder, c);
         }
@@ -510,6 +529,8 @@ static enum err_code op_decode(struct decoder *decoder, struct bytes from, unsig
     enum err_code code = ERR_OK;
     bool known = false;
     while (wire_next(c, f)) {
+        if (decoder->is_of_client && f->number > KV__REQUEST_OP__REQUEST_REQUEST_TXN)
+            continue;
         struct bytes inner = wire_bytes(c, f);
         if (c->failed || known)
             return broken(decoder, "operation");
@@ -540,6 +561,8 @@ static enum err_code op_decode(struct decoder *decoder, struct bytes from, unsig
         if (code)
             return code;
     }
+    if (!cursor.failed && !known && decoder->is_of_client)
+        return err_set(decoder->err, ERR_INVALID, "key not found");     /* etcd's text */
     return cursor.failed || !known ? broken(decoder, "operation") : ERR_OK;
 }
 
@@ -603,7 +626,7 @@ enum err_code compact_decode(struct decoder *decoder, struct bytes from,
         case 1: ret->revision = wire_i64(c, f); break;
         case 2: ret->physical = wire_bool(c, f); break;
         case 100:
-            ret->for_clients = wire_bool(c, f);
+            ret->for_clients = own_flag(decoder, c, f);
             break;
         default:
             pass_over(decoder, c);
@@ -627,7 +650,7 @@ static enum err_code compacted_decode(struct decoder *decoder, struct bytes from
     return cursor.failed ? broken(decoder, "compacted") : ERR_OK;
 }
 
-enum err_code lease_grant_decode(struct decoder *decoder, struct bytes from, struct kv_lease *ret)
+static enum err_code lease_grant_decode(struct decoder *decoder, struct bytes from, struct kv_lease *ret)
 {
     struct cursor cursor = cursor_of(from), *c = &cursor;
     struct wire_field field, *f = &field;
@@ -635,8 +658,7 @@ enum err_code lease_grant_decode(struct decoder *decoder, struct bytes from, str
         switch (f->number) {
         case 1: ret->ttl_s = wire_i64(c, f); break;
         case 2: ret->id = wire_i64(c, f); break;
-        default:
-            pass_over(decoder, c);
+        default: c->failed = true;
         }
     }
     return cursor.failed ? broken(decoder, "lease grant") : ERR_OK;
@@ -673,6 +695,21 @@ static enum err_code space_decode(struct decoder *decoder, struct bytes from, st
             ret->default_quota = wire_u64(c, f);
     }
     return cursor.failed ? broken(decoder, ret->kind == ENTRY_ALARM ? "alarm" : "quota") : ERR_OK;
+}
+
+static enum err_code client_alarm_decode(struct decoder *decoder, struct bytes from, struct kv_alarm *ret)
+{
+    struct cursor cursor = cursor_of(from), *c = &cursor;
+    struct wire_field field, *f = &field;
+    while (wire_next(c, f)) {
+        switch (f->number) {
+        case 1: ret->is_raised = wire_bool(c, f); break;
+        case 2: ret->member_id = wire_u64(c, f); break;
+        case 3: ret->kind = wire_below(c, f, KV_ALARM_CORRUPT); break;
+        default: c->failed = true;
+        }
+    }
+    return cursor.failed || !ret->kind ? broken(decoder, "alarm") : ERR_OK;
 }
 
 static enum err_code auth_decode(struct decoder *decoder, struct bytes from, struct auth_change *ret)
@@ -763,6 +800,9 @@ static enum err_code entry_kind_decode(struct decoder *decoder, uint32_t number,
     case 23:
         ret->kind = ENTRY_QUOTA;
         return space_decode(decoder, from, ret);
+    case 24:
+        ret->kind = ENTRY_CLIENT_ALARM;
+        return client_alarm_decode(decoder, from, &ret->alarm);
     }
     return err_set(decoder->err, ERR_CORRUPT, "request %u is of an unknown kind", number);
 }

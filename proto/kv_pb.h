@@ -31,6 +31,7 @@ enum entry_request_kind {
     ENTRY_ALARM,                /* alarm_raised: from here on what takes room is refused, or is not any more */
     ENTRY_AUTH,                 /* auth: users, roles, permissions, tokens */
     ENTRY_QUOTA,                /* default_quota: counts while no setting names one. From LEVEL_FILES on */
+    ENTRY_CLIENT_ALARM,         /* alarm. From LEVEL_MOUNTS on */
 };
 
 #define ENTRY_TIME_OPEN 1
@@ -49,6 +50,7 @@ struct entry_request {
         struct kv_compact compact;
         struct kv_lease lease;
         struct auth_change auth;
+        struct kv_alarm alarm;
     };
     uint64_t compacted_bytes;
     bool alarm_raised;

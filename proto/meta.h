@@ -21,6 +21,8 @@ enum meta_type {
     META_BLOCK_DEVICE = 5, META_DIRECTORY = 6,
 };
 
+#define XATTR_CAPABILITY BYTES_LITERAL("security.capability")
+
 struct meta_xattr {
     struct bytes name, value;       /* name with its namespace: "user.x" */
 };

@@ -1,7 +1,8 @@
 /* Decodes requests from etcd's wire format and enforces limits on them. Keys and values point into
  * the input; everything else is allocated in the decoder's arena. The caller must zero the output
  * struct first. The only error is CORRUPT: malformed input, an exceeded limit, or an unknown field.
- * Unknown fields in client requests (is_of_client) are skipped instead. */
+ * In client requests (is_of_client), unknown fields and our own are skipped instead, and an operation
+ * that is left empty is INVALID. */
 #ifndef PROTO_REQUEST_H
 #define PROTO_REQUEST_H
 
@@ -50,7 +51,5 @@ enum err_code txn_decode(struct decoder *decoder, struct bytes from, unsigned de
                          struct kv_txn *ret) MUST_USE;
 enum err_code compact_decode(struct decoder *decoder, struct bytes from,
                              struct kv_compact *ret) MUST_USE;
-enum err_code lease_grant_decode(struct decoder *decoder, struct bytes from,
-                                 struct kv_lease *ret) MUST_USE;
 
 #endif

@@ -94,6 +94,16 @@ static void format_alarm(struct buf *ret, const struct kv_status *status)
     buf_append_u8(ret, '\n');
 }
 
+/* Beside a full disk. The first line "alarm" is the most urgent one. */
+static void format_other_alarms(struct buf *ret, const struct kv_status *status)
+{
+    for (size_t i = 0; i < status->alarms.count; i++)
+        buf_append_format(ret, "alarm: %s, raised by a client for member %016" PRIx64 "; \"concordfs alarm disarm\" ends it\n",
+                          kv_alarm_name(status->alarms.items[i].kind), status->alarms.items[i].member_id);
+    if (status->is_quota_full)
+        format_line_text(ret, "alarm", STATUS_QUOTA_FULL);
+}
+
 /* "missing: b, heard 12 s ago; c, never heard" */
 static void format_missing(struct buf *ret, const struct kv_status *status)
 {
@@ -228,8 +238,11 @@ void status_format(struct buf *ret, const struct kv_status *status, const char *
     format_quorum(ret, status);
     format_missing(ret, status);
     format_alarm(ret, status);
+    format_other_alarms(ret, status);
     format_notices(ret, status);
     format_advice(ret, status);
+    if (status->is_exposed)
+        format_line_text(ret, "warning", STATUS_EXPOSED);
     format_store(ret, status);
     format_log(ret, status);
     buf_append_format(ret, "clock: ");

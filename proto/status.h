@@ -5,6 +5,12 @@
 
 #include "proto/kv.h"
 
+/* In the status and in the log. */
+#define STATUS_QUOTA_FULL "quota full: delete files, or raise the setting \"quota\""
+#define STATUS_EXPOSED                                                                             \
+    "clients need a certificate, but every local user can read their keys on a mount: "            \
+    "run \"concordfs put .concordfs/config/client_keys private\""
+
 /* A member that was not heard for so long is named as missing, by one that should have heard it: many
  * heartbeats, and longer than an election. */
 #define STATUS_MISSING_NS INT64_C(2000000000)

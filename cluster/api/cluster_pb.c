@@ -1,63 +1,64 @@
 /* etcdserverpb.Cluster.
  *
- * A new member is a reserved place: the folder that joins with its name and address takes it, as
- * after "concordfs member add". etcd's clients send no name, so the host of the address becomes it.
- * It learns first, whatever they ask for, and votes when it has caught up. */
+ * A new member is a reserved place, as after "concordfs member add". etcd's clients send no name, so
+ * the folder that joins with that address takes it, under any name. It starts as a learner, and
+ * votes when it has caught up, unless it was added as a learner. */
 #include <stdio.h>
 
 #include "cluster/api/membership_call.h"
 #include "cluster/api/services.h"
 #include "cluster/api/unary.h"
 #include "cluster/membership/first_members.h"
+#include "cluster/membership/place.h"
 #include "proto/base/rand.h"
-#include "proto/base/wire.h"
+#include "proto/message_pb.h"
+#include "proto/schema/api.pb-c.h"
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
-static void url_put(const char *address, struct buf *ret)
+static char **one_text(struct arena *arena, const char *prefix, const char *text, size_t *ret_count)
 {
-    char url[MEMBER_ADDRESS_SIZE + 8];
-    if (!address[0])
-        return;
-    snprintf(url, sizeof url, "http://%s", address);
-    wire_put_bytes(ret, 3, bytes_of_text(url));
+    size_t size = strlen(prefix) + strlen(text) + 1;
+    char **list = ARENA_NEW(arena, char *);
+    *list = arena_alloc(arena, size);
+    snprintf(*list, size, "%s%s", prefix, text);
+    *ret_count = text[0] != '\0';
+    return list;
 }
 
 /* A place that nobody has taken has no name for etcd. */
-static void member_put(const struct api *api, uint32_t number,
-                       const struct membership_member *member, struct buf *ret)
+static Api__Member *member_of(const struct api *api, const struct membership_member *member,
+                              struct arena *arena)
 {
-    const struct membership *membership = node_membership(api->node);
-    struct buf inner = {0};
-    bool is_reserved = member->generation == MEMBER_RESERVED;
-    wire_put_u64(&inner, 1, member->id);
-    if (!is_reserved)
-        wire_put_some_bytes(&inner, 2, bytes_of_text(member->name));
-    url_put(member->address, &inner);
-    wire_put_some_bytes(&inner, 4,
-                        bytes_of_text(member->id == api->member_id
-                                          ? api->client_address
-                                          : node_client_url(api->node, member->id)));
-    wire_put_some_u64(&inner, 5, !membership_is_voter(membership, member->id));
-    wire_put_bytes(ret, number, buf_bytes(&inner));
-    buf_release(&inner);
+    Api__Member *ret = ARENA_NEW(arena, Api__Member);
+    const char *client_url = node_client_url(api->node, member->id);
+    api__member__init(ret);
+    ret->id = member->id;
+    if (member->generation != MEMBER_RESERVED)
+        ret->name = (char *)member->name;
+    ret->peerurls = one_text(arena, "http://", member->address, &ret->n_peerurls);
+    ret->clienturls = one_text(arena, "", client_url, &ret->n_clienturls);
+    ret->islearner = !membership_is_voter(node_membership(api->node), member->id);
+    return ret;
 }
 
-static void members_put(const struct api *api, uint32_t number, struct buf *ret)
+static Api__Member **members_of(const struct api *api, struct arena *arena, size_t *ret_count)
 {
     const struct membership *membership = node_membership(api->node);
+    Api__Member **members = ARENA_NEW_ARRAY(arena, Api__Member *, membership->count);
     for (size_t i = 0; i < membership->count; i++)
-        member_put(api, number, &membership->members[i], ret);
+        members[i] = member_of(api, &membership->members[i], arena);
+    *ret_count = membership->count;
+    return members;
 }
 
 static void members_send(struct rpc_call *call)
 {
-    struct api *api = rpc_context(call);
-    struct buf answer = {0};
-    reply_begin(api, REPLY_NO_REVISION, &answer);
-    members_put(api, 2, &answer);
-    reply_send(call, &answer);
-    buf_release(&answer);
+    struct arena arena = {0};
+    Api__MemberListResponse response = API__MEMBER_LIST_RESPONSE__INIT;
+    response.members = members_of(rpc_context(call), &arena, &response.n_members);
+    reply_message(call, REPLY_NO_REVISION, &response.base);
+    arena_release(&arena);
 }
 
 static void changed_answer(struct membership_call *change)
@@ -67,136 +68,112 @@ static void changed_answer(struct membership_call *change)
 
 static void added_answer(struct membership_call *change)
 {
-    struct buf answer = {0};
+    struct arena arena = {0};
+    Api__MemberAddResponse response = API__MEMBER_ADD_RESPONSE__INIT;
     change->ask.member.id = change->ask.id;
-    reply_begin(change->api, REPLY_NO_REVISION, &answer);
-    member_put(change->api, 2, &change->ask.member, &answer);
-    members_put(change->api, 3, &answer);
-    reply_send(change->call, &answer);
-    buf_release(&answer);
+    response.members = members_of(change->api, &arena, &response.n_members);
+    response.member = member_of(change->api, &change->ask.member, &arena);
+    reply_message(change->call, REPLY_NO_REVISION, &response.base);
+    arena_release(&arena);
 }
 
 /* ---- requests ---- */
 
-struct question {
-    uint64_t id; /* or the flag of a list */
-    struct bytes url;
-    size_t url_count;
-};
-
-/* All of them have an integer and URLs at most; url_number: the field of the latter. */
-static bool question_decode(struct bytes from, uint32_t url_number, struct question *ret)
+static const struct membership *membership_of(struct rpc_call *call)
 {
-    struct cursor cursor = cursor_of(from);
-    struct wire_field field;
-    while (wire_next(&cursor, &field))
-        if (field.number == url_number) {
-            ret->url = wire_bytes(&cursor, &field);
-            ret->url_count++;
-        } else if (field.number == 1) {
-            ret->id = wire_u64(&cursor, &field);
-        }
-    return !cursor.failed;
+    const struct api *api = rpc_context(call);
+    return node_membership(api->node);
 }
 
-/* Takes the address out of "http://HOST:PORT". */
-static bool address_take(const struct question *question, char to[MEMBER_ADDRESS_SIZE])
+/* Takes the address out of one "http://HOST:PORT". Otherwise it ends the call. */
+static bool take_address(struct rpc_call *call, char **urls, size_t count,
+                         char ret[MEMBER_ADDRESS_SIZE])
 {
-    struct bytes rest = question->url, plain = BYTES_LITERAL("http://"),
-                 tls = BYTES_LITERAL("https://");
-    if (bytes_starts_with(rest, plain))
-        rest = bytes_skip(rest, plain.size);
-    else if (bytes_starts_with(rest, tls))
-        rest = bytes_skip(rest, tls.size);
-    else
-        return false;
-    if (question->url_count != 1 || rest.size == 0 || rest.size >= MEMBER_ADDRESS_SIZE ||
-        memchr(rest.data, 0, rest.size))
-        return false;
-    memcpy(to, rest.data, rest.size);
-    to[rest.size] = '\0';
-    return member_address_check(to, NULL) == ERR_OK;
-}
-
-static void refuse_url(struct rpc_call *call)
-{
+    static const char *const schemes[] = {"http://", "https://"};
+    for (size_t i = 0; i < ARRAY_COUNT(schemes) && count == 1; i++) {
+        size_t size = strlen(schemes[i]);
+        if (strncmp(urls[0], schemes[i], size) == 0 &&
+            snprintf(ret, MEMBER_ADDRESS_SIZE, "%s", urls[0] + size) < MEMBER_ADDRESS_SIZE &&
+            member_address_check(ret, NULL) == ERR_OK)
+            return true;
+    }
     rpc_finish(call, GRPC_INVALID_ARGUMENT, "etcdserver: given member URLs are invalid");
+    return false;
 }
 
-/* The host, and its port behind it where another member is called so. */
-static void name_make(const struct membership *membership, struct membership_member *member)
+static void add_member(struct rpc_call *call, const Api__MemberAddRequest *request)
 {
-    size_t size = strlen(member->address);
-    snprintf(member->name, sizeof member->name, "%s",
-             member->address + (member->address[0] == '['));
-    char *port = strrchr(member->name, ':');
-    if (port)
-        *port = '\0';
-    if (membership_find_word(membership, member->name) && size < sizeof member->name)
-        snprintf(member->name, sizeof member->name, "%s",
-                 member->address + (member->address[0] == '['));
-    for (char *place = member->name; *place; place++)
-        if (strchr(":[]%", *place))
-            *place = '-';
+    struct err err;
+    struct node_ask ask = {
+        .kind = NODE_ASK_ADD,
+        .member = {.id = rand_system_seed() >> 1 | 1, .generation = MEMBER_RESERVED},
+        .stays_learner = request->islearner};
+    if (!take_address(call, request->peerurls, request->n_peerurls, ask.member.address))
+        return;
+    place_choose_name(membership_of(call), &ask.member);
+    if (member_name_check(ask.member.name, &err) != ERR_OK)
+        reply_fail(call, ERR_INVALID, &err);
+    else
+        membership_call_begin(call, &ask, added_answer);
 }
 
 static void add(struct rpc_call *call, struct bytes message)
 {
-    struct api *api = rpc_context(call);
-    struct question question = {0};
-    struct err err;
-    struct membership_member member = {.id = rand_system_seed() >> 1 | 1,
-                                       .generation = MEMBER_RESERVED};
-    if (!question_decode(message, 1, &question)) {
-        reply_malformed(call, "member");
-        return;
-    }
-    if (!address_take(&question, member.address)) {
-        refuse_url(call);
-        return;
-    }
-    name_make(node_membership(api->node), &member);
-    if (member_name_check(member.name, &err) != ERR_OK)
-        reply_fail(call, ERR_INVALID, &err);
-    else
-        membership_call_begin(call, NODE_ASK_ADD, &member, added_answer);
+    struct arena arena = {0};
+    const Api__MemberAddRequest *request =
+        reply_unpack(call, &api__member_add_request__descriptor, message, &arena);
+    if (request)
+        add_member(call, request);
+    arena_release(&arena);
 }
 
-static void change(struct rpc_call *call, struct bytes message, enum node_ask_kind kind)
+static void change_member(struct rpc_call *call, enum node_ask_kind kind,
+                          const Api__MemberUpdateRequest *request)
 {
-    struct api *api = rpc_context(call);
-    struct question question = {0};
-    if (!question_decode(message, 2, &question)) {
-        reply_malformed(call, "member");
+    struct node_ask ask = {.kind = kind, .member.id = request->id};
+    if (kind == NODE_ASK_UPDATE &&
+        !take_address(call, request->peerurls, request->n_peerurls, ask.member.address))
         return;
-    }
-    struct membership_member member = {.id = question.id};
-    if (kind == NODE_ASK_UPDATE && !address_take(&question, member.address))
-        refuse_url(call);
-    else if (membership_was_removed(node_membership(api->node), member.id))
+    if (kind == NODE_ASK_PROMOTE && membership_is_voter(membership_of(call), request->id))
+        rpc_finish(call, GRPC_FAILED_PRECONDITION, "etcdserver: can only promote a learner member");
+    else if (membership_was_removed(membership_of(call), request->id))
         rpc_finish(call, GRPC_NOT_FOUND, "etcdserver: member not found");
     else
-        membership_call_begin(call, kind, &member, changed_answer);
+        membership_call_begin(call, &ask, changed_answer);
+}
+
+static void change_by_id(struct rpc_call *call, struct bytes message, enum node_ask_kind kind)
+{
+    struct arena arena = {0};
+    Api__MemberUpdateRequest change = API__MEMBER_UPDATE_REQUEST__INIT;
+    /* The request of a promotion is the same. */
+    const Api__MemberRemoveRequest *request =
+        reply_unpack(call, &api__member_remove_request__descriptor, message, &arena);
+    if (request) {
+        change.id = request->id;
+        change_member(call, kind, &change);
+    }
+    arena_release(&arena);
 }
 
 static void remove_one(struct rpc_call *call, struct bytes message)
 {
-    change(call, message, NODE_ASK_REMOVE);
-}
-
-static void update(struct rpc_call *call, struct bytes message)
-{
-    change(call, message, NODE_ASK_UPDATE);
+    change_by_id(call, message, NODE_ASK_REMOVE);
 }
 
 static void promote(struct rpc_call *call, struct bytes message)
 {
-    const struct membership *membership = node_membership(((struct api *)rpc_context(call))->node);
-    struct question question = {0};
-    if (question_decode(message, 2, &question) && membership_is_voter(membership, question.id))
-        rpc_finish(call, GRPC_FAILED_PRECONDITION, "etcdserver: can only promote a learner member");
-    else
-        change(call, message, NODE_ASK_PROMOTE);
+    change_by_id(call, message, NODE_ASK_PROMOTE);
+}
+
+static void update(struct rpc_call *call, struct bytes message)
+{
+    struct arena arena = {0};
+    const Api__MemberUpdateRequest *request =
+        reply_unpack(call, &api__member_update_request__descriptor, message, &arena);
+    if (request)
+        change_member(call, NODE_ASK_UPDATE, request);
+    arena_release(&arena);
 }
 
 static void list_answer(struct unary *unary)
@@ -206,13 +183,14 @@ static void list_answer(struct unary *unary)
 
 static void list(struct rpc_call *call, struct bytes message)
 {
-    struct question question = {0};
-    if (!question_decode(message, 2, &question))
-        reply_malformed(call, "list");
-    else if (question.id)
+    struct arena arena = {0};
+    const Api__MemberListRequest *request =
+        reply_unpack(call, &api__member_list_request__descriptor, message, &arena);
+    if (request && request->linearizable)
         unary_submit(unary_new(call, BYTES_EMPTY, KV_CURRENT, list_answer));
-    else
+    else if (request)
         members_send(call);
+    arena_release(&arena);
 }
 
 static const struct rpc_method methods[] = {

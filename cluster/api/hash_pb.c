@@ -4,7 +4,9 @@
 #include "cluster/api/services.h"
 #include "cluster/api/unary.h"
 #include "proto/base/crc32c.h"
-#include "proto/base/wire.h"
+#include "proto/base/check.h"
+#include "proto/message_pb.h"
+#include "proto/schema/api.pb-c.h"
 
 #define PAGE_KEYS 256
 
@@ -31,16 +33,14 @@ static uint32_t item_add(uint32_t crc, const struct kv_item *item)
 static void hash_send(struct unary *unary, const struct hashing *hashing)
 {
     struct kv_status status;
-    struct buf answer = {0};
+    Api__HashKVResponse response = API__HASH_KVRESPONSE__INIT;
     kv_status_get(unary->api->kv, &status);
-    reply_begin(unary->api, unary->request.revision, &answer);
-    wire_put_some_u64(&answer, 2, hashing->crc);
+    response.hash = hashing->crc;
     if (hashing->is_of_revision) {
-        wire_put_some_u64(&answer, 3, (uint64_t)status.client_floor);
-        wire_put_some_u64(&answer, 4, (uint64_t)hashing->revision);
+        response.compact_revision = status.client_floor;
+        response.hash_revision = hashing->revision;
     }
-    reply_send(unary->call, &answer);
-    buf_release(&answer);
+    reply_message(unary->call, unary->request.revision, &response.base);
 }
 
 /* Asks for the keys from next on. Members are compared as they are, so each answers for itself. */
@@ -84,18 +84,17 @@ static void begin(struct rpc_call *call, struct bytes message, bool is_of_revisi
 {
     struct unary *unary = unary_new(call, message, KV_RANGE, page_answer);
     struct hashing *hashing = ARENA_NEW(&unary->arena, struct hashing);
-    struct cursor cursor = cursor_of(message);
-    struct wire_field field;
-    while (wire_next(&cursor, &field))
-        if (field.number == 1)
-            hashing->revision = wire_i64(&cursor, &field);
+    const Api__HashKVRequest *request =
+        reply_unpack(call, &api__hash_kvrequest__descriptor, message, &unary->arena);
+    if (!request) {
+        unary_drop(unary);
+        return;
+    }
+    hashing->revision = request->revision;
     hashing->is_of_revision = is_of_revision;
     hashing->next_size = 1; /* "\0" is the first key */
     unary->user = hashing;
-    if (cursor.failed)
-        unary_malformed(unary, "revision");
-    else
-        page_read(unary);
+    page_read(unary);
 }
 
 static void hash(struct rpc_call *call, struct bytes message)

@@ -1,39 +1,38 @@
 /* grpc.health.v1.Health: what load balancers and probes ask. A member that answers serves. */
 #include "cluster/api/services.h"
 #include "cluster/api/unary.h"
-#include "proto/base/wire.h"
+#include "proto/message_pb.h"
+#include "proto/schema/api.pb-c.h"
 
-enum { SERVING = 1, SERVICE_UNKNOWN = 3 };
+enum { MALFORMED = 0, SERVING = 1, SERVICE_UNKNOWN = 3 };
 
-/* The name of the whole server is empty. */
-static bool names_us(struct bytes message, struct cursor *cursor)
+/* The name of the whole server is empty. MALFORMED: the call was ended. */
+static uint32_t status_of(struct rpc_call *call, struct bytes message)
 {
-    struct wire_field field;
-    struct bytes service = BYTES_EMPTY;
-    *cursor = cursor_of(message);
-    while (wire_next(cursor, &field))
-        if (field.number == 1)
-            service = wire_bytes(cursor, &field);
-    return service.size == 0;
+    struct arena arena = {0};
+    const Api__HealthCheckRequest *request =
+        reply_unpack(call, &api__health_check_request__descriptor, message, &arena);
+    uint32_t status = !request ? MALFORMED : request->service[0] ? SERVICE_UNKNOWN : SERVING;
+    arena_release(&arena);
+    return status;
 }
 
-static void status_send(struct rpc_call *call, uint64_t status)
+static void status_send(struct rpc_call *call, uint32_t status)
 {
-    struct buf answer = {0};
-    wire_put_u64(&answer, 1, status);
-    rpc_send(call, buf_bytes(&answer), NULL);
-    buf_release(&answer);
+    struct buf message = {0};
+    Api__HealthCheckResponse response = API__HEALTH_CHECK_RESPONSE__INIT;
+    response.status = status;
+    message_append(&response.base, &message);
+    rpc_send(call, buf_bytes(&message), NULL);
+    buf_release(&message);
 }
 
 static void check(struct rpc_call *call, struct bytes message)
 {
-    struct cursor cursor;
-    bool is_known = names_us(message, &cursor);
-    if (cursor.failed) {
-        reply_malformed(call, "health check");
-    } else if (!is_known) {
+    uint32_t status = status_of(call, message);
+    if (status == SERVICE_UNKNOWN) {
         rpc_finish(call, GRPC_NOT_FOUND, "unknown service");
-    } else {
+    } else if (status == SERVING) {
         status_send(call, SERVING);
         rpc_finish(call, GRPC_OK, NULL);
     }
@@ -42,12 +41,11 @@ static void check(struct rpc_call *call, struct bytes message)
 /* Stays open: a change would follow. */
 static void watch(struct rpc_call *call, struct bytes message)
 {
-    struct cursor cursor;
-    bool is_known = names_us(message, &cursor);
-    if (cursor.failed)
-        reply_malformed(call, "health check");
-    else
-        status_send(call, is_known ? SERVING : SERVICE_UNKNOWN);
+    uint32_t status = status_of(call, message);
+    if (status != MALFORMED && rpc_unsent(call) > REPLY_UNSENT_MAX)
+        reply_fail(call, ERR_BUSY, NULL);
+    else if (status != MALFORMED)
+        status_send(call, status);
 }
 
 static const struct rpc_method methods[] = {

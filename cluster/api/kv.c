@@ -3,6 +3,7 @@
 #include "cluster/api/response.h"
 #include "cluster/api/services.h"
 #include "cluster/api/unary.h"
+#include "cluster/member/node.h"
 #include "proto/request.h"
 
 #define WHOLE_SIZE_MAX (512 * KIB) /* an answer up to this is written at once, */
@@ -80,10 +81,7 @@ static void single_answer(struct unary *unary)
 
 static void header_answer(struct unary *unary)
 {
-    struct buf answer = {0};
-    reply_begin(unary->api, unary->request.revision, &answer);
-    reply_send(unary->call, &answer);
-    buf_release(&answer);
+    reply_message(unary->call, unary->request.revision, NULL);
 }
 
 /* ---- ranges ---- */
@@ -191,8 +189,11 @@ static void txn(struct rpc_call *call, struct bytes message)
     struct unary *unary = unary_new(call, message, KV_TXN, txn_answer);
     struct err err;
     struct decoder decoder = decoder_of_client(&unary->arena, &err);
-    if (txn_decode(&decoder, unary->message, 1, &unary->request.txn) == ERR_OK) {
+    enum err_code code = txn_decode(&decoder, unary->message, 1, &unary->request.txn);
+    if (code == ERR_OK) {
         unary_submit(unary);
+    } else if (code == ERR_INVALID) {
+        unary_fail(unary, &err);
     } else if (decoder.is_too_wide) {
         (void)err_set(&err, ERR_INVALID, "too many operations in txn request");
         unary_fail(unary, &err);
@@ -201,14 +202,24 @@ static void txn(struct rpc_call *call, struct bytes message)
     }
 }
 
+static bool deletes_compacted(const struct api *api)
+{
+    struct store_settings settings = {0};
+    if (api->node)
+        store_settings_get(node_store(api->node), &settings);
+    return settings.deletes_compacted;
+}
+
 static void compact(struct rpc_call *call, struct bytes message)
 {
     struct unary *unary = unary_new(call, message, KV_COMPACT, header_answer);
     struct err err;
     struct decoder decoder = decoder_of_client(&unary->arena, &err);
-    unary->request.compact.for_clients = true;
-    unary_submit_decoded(unary, compact_decode(&decoder, unary->message, &unary->request.compact),
-                         &err);
+    struct kv_compact *request = &unary->request.compact;
+    enum err_code code = compact_decode(&decoder, unary->message, request);
+    request->for_clients =
+        !deletes_compacted(unary->api) || request->revision <= reply_floor(unary->api);
+    unary_submit_decoded(unary, code, &err);
 }
 
 static const struct rpc_method methods[] = {

@@ -4,100 +4,95 @@
 #include "cluster/api/services.h"
 #include "cluster/api/unary.h"
 #include "proto/base/mem.h"
-#include "proto/base/wire.h"
-#include "proto/request.h"
+#include "proto/message_pb.h"
+#include "proto/schema/kv.pb-c.h"
 
 /* of one stream, not answered yet: its client may have so many leases due at once */
 #define KEEP_ALIVES_MAX 4096
 
 /* ---- unary ---- */
 
-static void send(struct unary *unary, struct buf *answer)
-{
-    reply_send(unary->call, answer);
-    buf_release(answer);
-}
-
 static void granted_answer(struct unary *unary)
 {
-    struct buf answer = {0};
-    reply_begin(unary->api, unary->request.revision, &answer);
-    wire_put_some_u64(&answer, 2, (uint64_t)unary->request.leased.id);
-    wire_put_some_u64(&answer, 3, (uint64_t)unary->request.leased.ttl_s);
-    send(unary, &answer);
+    Kv__LeaseGrantResponse response = KV__LEASE_GRANT_RESPONSE__INIT;
+    response.id = unary->request.leased.id;
+    response.ttl = unary->request.leased.ttl_s;
+    reply_message(unary->call, unary->request.revision, &response.base);
 }
 
 static void revoked_answer(struct unary *unary)
 {
-    struct buf answer = {0};
-    reply_begin(unary->api, unary->request.revision, &answer);
-    send(unary, &answer);
+    reply_message(unary->call, unary->request.revision, NULL);
 }
 
 /* Of a lease that is missing the time is -1. */
 static void time_answer(struct unary *unary)
 {
     const struct kv_lease_result *leased = &unary->request.leased;
-    struct buf answer = {0};
-    reply_begin(unary->api, unary->request.revision, &answer);
-    wire_put_some_u64(&answer, 2, (uint64_t)unary->request.lease.id);
-    wire_put_some_u64(&answer, 3, (uint64_t)leased->ttl_s);
-    wire_put_some_u64(&answer, 4, (uint64_t)leased->granted_ttl_s);
+    Kv__LeaseTimeToLiveResponse response = KV__LEASE_TIME_TO_LIVE_RESPONSE__INIT;
+    response.id = unary->request.lease.id;
+    response.ttl = leased->ttl_s;
+    response.grantedttl = leased->granted_ttl_s;
+    response.n_keys = leased->key_count;
+    response.keys = ARENA_NEW_ARRAY(&unary->arena, ProtobufCBinaryData, leased->key_count);
     for (size_t i = 0; i < leased->key_count; i++)
-        wire_put_bytes(&answer, 5, leased->keys[i]);
-    send(unary, &answer);
+        response.keys[i] = message_field(leased->keys[i]);
+    reply_message(unary->call, unary->request.revision, &response.base);
 }
 
 static void leases_answer(struct unary *unary)
 {
     const struct kv_lease_result *leased = &unary->request.leased;
-    struct buf answer = {0};
-    reply_begin(unary->api, unary->request.revision, &answer);
+    Kv__LeaseLeasesResponse response = KV__LEASE_LEASES_RESPONSE__INIT;
+    response.n_leases = leased->id_count;
+    response.leases = ARENA_NEW_ARRAY(&unary->arena, Kv__LeaseStatus *, leased->id_count);
     for (size_t i = 0; i < leased->id_count; i++) {
-        wire_put_head(&answer, 2, wire_u64_size(1, (uint64_t)leased->ids[i]));
-        wire_put_u64(&answer, 1, (uint64_t)leased->ids[i]);
+        response.leases[i] = ARENA_NEW(&unary->arena, Kv__LeaseStatus);
+        kv__lease_status__init(response.leases[i]);
+        response.leases[i]->id = leased->ids[i];
     }
-    send(unary, &answer);
+    reply_message(unary->call, unary->request.revision, &response.base);
+}
+
+/* Returns the request of the call. NULL: it is malformed, and unary is gone. */
+static void *unpack(struct unary *unary, const ProtobufCMessageDescriptor *type)
+{
+    void *request = reply_unpack(unary->call, type, unary->message, &unary->arena);
+    if (!request)
+        unary_drop(unary);
+    return request;
 }
 
 static void grant(struct rpc_call *call, struct bytes message)
 {
     struct unary *unary = unary_new(call, message, KV_LEASE_GRANT, granted_answer);
-    struct err err;
-    struct decoder decoder = decoder_of(&unary->arena, &err);
-    unary_submit_decoded(unary, lease_grant_decode(&decoder, message, &unary->request.lease), &err);
-}
-
-static bool lease_decode(struct bytes message, struct kv_lease *ret)
-{
-    struct cursor cursor = cursor_of(message);
-    struct wire_field field;
-    while (wire_next(&cursor, &field))
-        if (field.number == 1)
-            ret->id = wire_i64(&cursor, &field);
-        else if (field.number == 2)
-            ret->want_keys = wire_bool(&cursor, &field);
-    return !cursor.failed;
-}
-
-static void of_one(struct unary *unary)
-{
-    if (lease_decode(unary->message, &unary->request.lease))
-        unary_submit(unary);
-    else
-        unary_malformed(unary, "lease");
+    const Kv__LeaseGrantRequest *request = unpack(unary, &kv__lease_grant_request__descriptor);
+    if (!request)
+        return;
+    unary->request.lease = (struct kv_lease){.id = request->id, .ttl_s = request->ttl};
+    unary_submit(unary);
 }
 
 static void revoke(struct rpc_call *call, struct bytes message)
 {
-    of_one(unary_new(call, message, KV_LEASE_REVOKE, revoked_answer));
+    struct unary *unary = unary_new(call, message, KV_LEASE_REVOKE, revoked_answer);
+    const Kv__LeaseRevokeRequest *request = unpack(unary, &kv__lease_revoke_request__descriptor);
+    if (!request)
+        return;
+    unary->request.lease.id = request->id;
+    unary_submit(unary);
 }
 
 static void time_to_live(struct rpc_call *call, struct bytes message)
 {
     struct unary *unary = unary_new(call, message, KV_LEASE_TIME_TO_LIVE, time_answer);
+    const Kv__LeaseTimeToLiveRequest *request =
+        unpack(unary, &kv__lease_time_to_live_request__descriptor);
+    if (!request)
+        return;
     unary->accepted = ERR_NOT_FOUND;
-    of_one(unary);
+    unary->request.lease = (struct kv_lease){.id = request->id, .want_keys = request->keys};
+    unary_submit(unary);
 }
 
 static void leases(struct rpc_call *call, struct bytes message)
@@ -138,9 +133,11 @@ static void stream_check_end(struct stream *stream)
 static void kept_send(struct stream *stream, const struct kv_request *request)
 {
     struct buf answer = {0};
+    Kv__LeaseKeepAliveResponse response = KV__LEASE_KEEP_ALIVE_RESPONSE__INIT;
+    response.id = request->lease.id;
+    response.ttl = request->leased.ttl_s;
     reply_begin(stream->api, request->revision, &answer);
-    wire_put_some_u64(&answer, 2, (uint64_t)request->lease.id);
-    wire_put_some_u64(&answer, 3, (uint64_t)request->leased.ttl_s);
+    message_append(&response.base, &answer);
     rpc_send(stream->call, buf_bytes(&answer), NULL);
     buf_release(&answer);
 }
@@ -180,11 +177,13 @@ static void stream_begin(struct rpc_call *call)
 static void stream_message(struct rpc_call *call, struct bytes message)
 {
     struct stream *stream = *rpc_user(call);
-    struct kv_lease lease = {0};
-    if (!lease_decode(message, &lease)) {
-        reply_malformed(call, "lease");
+    struct arena arena = {0};
+    const Kv__LeaseKeepAliveRequest *request =
+        reply_unpack(call, &kv__lease_keep_alive_request__descriptor, message, &arena);
+    struct kv_lease lease = {.id = request ? request->id : 0};
+    arena_release(&arena);
+    if (!request)
         return;
-    }
     if (stream->count == KEEP_ALIVES_MAX || rpc_unsent(call) > REPLY_UNSENT_MAX) {
         reply_fail(call, ERR_BUSY, NULL);
         return;

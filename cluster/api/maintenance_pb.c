@@ -5,121 +5,165 @@
 
 #include "cluster/api/membership_call.h"
 #include "cluster/api/services.h"
-#include "proto/base/wire.h"
+#include "proto/message_pb.h"
+#include "proto/schema/api.pb-c.h"
 
-enum { ALARM_NO_SPACE = 1 };
 enum { ALARM_LIST, ALARM_RAISE, ALARM_END };
 
 /* ---- alarms ---- */
 
-/* Calls visit for each member whose disk is nearly full while the alarm is raised; for this one
- * where none is known. */
-static void alarms_visit(const struct kv_status *status, struct buf *ret,
-                         void (*visit)(uint64_t member_id, struct buf *ret))
+struct alarm_list {
+    Api__AlarmMember items[KV_MEMBERS_MAX + KV_ALARMS_MAX];
+    Api__AlarmMember *pointers[KV_MEMBERS_MAX + KV_ALARMS_MAX];
+    size_t count;
+    uint32_t wanted; /* only this kind is listed; 0: all */
+};
+
+static void alarm_add(struct alarm_list *list, uint64_t member_id, enum kv_alarm_kind kind)
 {
-    bool found = false;
+    for (size_t i = 0; i < list->count; i++)
+        if (list->items[i].memberid == member_id && list->items[i].alarm == kind)
+            return;
+    if (list->wanted && list->wanted != kind)
+        return;
+    Api__AlarmMember *item = list->pointers[list->count] = &list->items[list->count];
+    list->count++;
+    api__alarm_member__init(item);
+    item->memberid = member_id;
+    item->alarm = kind;
+}
+
+/* NOSPACE names the members whose disk is nearly full, or else this one. */
+static void alarms_gather(const struct kv_status *status, struct alarm_list *list)
+{
+    bool is_explained = kv_alarms_have(&status->alarms, KV_ALARM_NO_SPACE);
     for (size_t i = 0; i < status->member_count && status->is_alarmed; i++)
         if (status->members[i].is_low) {
-            visit(status->members[i].id, ret);
-            found = true;
+            alarm_add(list, status->members[i].id, KV_ALARM_NO_SPACE);
+            is_explained = true;
         }
-    if (!found && status->no_space)
-        visit(status->member_id, ret);
+    if (status->no_space && !is_explained)
+        alarm_add(list, status->member_id, KV_ALARM_NO_SPACE);
+    for (size_t i = 0; i < status->alarms.count; i++)
+        alarm_add(list, status->alarms.items[i].member_id, status->alarms.items[i].kind);
 }
 
-static void alarm_put(uint64_t member_id, struct buf *ret)
+static void alarms_send(struct rpc_call *call, struct alarm_list *list)
 {
-    wire_put_head(ret, 2, wire_u64_size(1, member_id) + wire_u64_size(2, ALARM_NO_SPACE));
-    wire_put_u64(ret, 1, member_id);
-    wire_put_u64(ret, 2, ALARM_NO_SPACE);
+    Api__AlarmResponse response = API__ALARM_RESPONSE__INIT;
+    response.alarms = list->pointers;
+    response.n_alarms = list->count;
+    reply_message(call, 0, &response.base);
 }
 
-static void alarm_error_put(uint64_t member_id, struct buf *ret)
+static void alarm_changed(struct unary *unary)
 {
-    char text[64];
-    snprintf(text, sizeof text, "memberID:%" PRIu64 " alarm:NOSPACE ", member_id);
-    wire_put_bytes(ret, 8, bytes_of_text(text));
+    struct alarm_list list = {0};
+    alarm_add(&list, unary->request.alarm.member_id, unary->request.alarm.kind);
+    alarms_send(unary->call, &list);
 }
 
-/* The members raise and end the alarm by themselves, so nothing is ended for whoever asks for
- * that. */
+/* The members raise and end their own alarms, so ending one of those has no effect. */
+static void alarm_decide(struct unary *unary)
+{
+    const Api__AlarmRequest *request = unary->user;
+    struct alarm_list list = {.wanted = request->alarm};
+    struct kv_status status;
+    kv_status_get(unary->api->kv, &status);
+    if (request->action == ALARM_LIST)
+        alarms_gather(&status, &list);
+    struct kv_alarm alarm = {request->memberid, request->alarm, request->action == ALARM_RAISE};
+    bool was_raised = kv_alarms_find(&status.alarms, &alarm) < status.alarms.count;
+    bool is_known = alarm.kind == KV_ALARM_NO_SPACE || alarm.kind == KV_ALARM_CORRUPT;
+    if (!(alarm.is_raised ? is_known : request->action == ALARM_END && was_raised)) {
+        alarms_send(unary->call, &list);
+        return;
+    }
+    unary_again(unary, KV_ALARM, alarm_changed);
+    unary->request.alarm = alarm;
+    unary_submit(unary);
+}
+
+/* The list includes every change that was confirmed before. Without a leader it is the local one,
+ * because that is when monitoring needs it. */
 static void alarm(struct rpc_call *call, struct bytes message)
 {
-    struct api *api = rpc_context(call);
-    struct cursor cursor = cursor_of(message);
-    struct wire_field field;
-    uint64_t action = ALARM_LIST, kind = 0;
-    while (wire_next(&cursor, &field))
-        if (field.number == 1)
-            action = wire_u64(&cursor, &field);
-        else if (field.number == 3)
-            kind = wire_u64(&cursor, &field);
-    if (cursor.failed) {
-        reply_malformed(call, "alarm");
+    struct unary *unary = unary_new(call, message, KV_CURRENT, alarm_decide);
+    const Api__AlarmRequest *request = unary->user =
+        reply_unpack(call, &api__alarm_request__descriptor, message, &unary->arena);
+    if (!request) {
+        unary_drop(unary);
         return;
     }
-    struct arena arena = {0};
-    struct guard guard;
-    enum auth_refusal refusal =
-        action == ALARM_LIST ? AUTH_FINE : guard_authenticate(call, &arena, &guard);
-    if (action != ALARM_LIST && !refusal)
-        refusal = guard_check_root(api, &guard);
-    arena_release(&arena);
+    enum auth_refusal refusal = AUTH_FINE;
+    if (request->action != ALARM_LIST)
+        refusal = guard_authenticate(call, &unary->arena, &unary->guard);
+    if (request->action != ALARM_LIST && !refusal)
+        refusal = guard_check_root(unary->api, &unary->guard);
+    struct kv_status status;
+    kv_status_get(unary->api->kv, &status);
     if (refusal) {
         guard_refuse(call, refusal);
-        return;
+        unary_drop(unary);
+    } else if (request->action == ALARM_LIST && !status.has_quorum) {
+        alarm_decide(unary);
+        unary_drop(unary);
+    } else {
+        unary_submit(unary);
     }
-    if (action == ALARM_RAISE) {
-        rpc_finish(call, GRPC_UNIMPLEMENTED, "the members alone raise alarms");
-        return;
-    }
-    struct kv_status status;
-    struct buf answer = {0};
-    kv_status_get(api->kv, &status);
-    reply_begin(api, 0, &answer);
-    if (action == ALARM_LIST && kind <= ALARM_NO_SPACE)
-        alarms_visit(&status, &answer, alarm_put);
-    reply_send(call, &answer);
-    buf_release(&answer);
 }
 
 /* ---- status ---- */
+
+/* Returns the texts of the member's problems, in arena. */
+static char **errors_of(const struct kv_status *status, struct arena *arena, size_t *ret_count)
+{
+    enum { TEXT_SIZE = 64 };
+    struct alarm_list list = {0};
+    alarms_gather(status, &list);
+    char **errors = ARENA_NEW_ARRAY(arena, char *, list.count + 1), **next = errors;
+    if (!status->leader_id)
+        *next++ = (char *)"etcdserver: no leader";
+    for (size_t i = 0; i < list.count; i++, next++) {
+        *next = arena_alloc(arena, TEXT_SIZE);
+        snprintf(*next, TEXT_SIZE, "memberID:%" PRIu64 " alarm:%s ", list.items[i].memberid,
+                 kv_alarm_name(list.items[i].alarm));
+    }
+    *ret_count = (size_t)(next - errors);
+    return errors;
+}
 
 static void status(struct rpc_call *call, struct bytes message)
 {
     struct api *api = rpc_context(call);
     struct kv_status status;
-    struct buf answer = {0};
+    struct arena arena = {0};
+    Api__DowngradeInfo no_downgrade = API__DOWNGRADE_INFO__INIT;
+    Api__StatusResponse response = API__STATUS_RESPONSE__INIT;
     (void)message;
     kv_status_get(api->kv, &status);
-    reply_begin(api, status.revision, &answer);
-    wire_put_bytes(&answer, 2, BYTES_LITERAL(API_VERSION));
-    wire_put_u64(&answer, 3, status.quota_used ? status.quota_used : 1); /* etcdctl divides by it */
-    wire_put_some_u64(&answer, 4, status.leader_id);
-    wire_put_some_u64(&answer, 5, status.raft_index);
-    wire_put_some_u64(&answer, 6, status.raft_term);
-    wire_put_some_u64(&answer, 7, status.applied_index);
-    if (!status.leader_id)
-        wire_put_bytes(&answer, 8, BYTES_LITERAL("etcdserver: no leader"));
-    alarms_visit(&status, &answer, alarm_error_put);
-    wire_put_some_u64(&answer, 9, status.quota_used ? status.quota_live : 1);
-    wire_put_some_u64(&answer, 10, reply_is_learner(&status));
-    wire_put_bytes(&answer, 11, BYTES_LITERAL(API_VERSION));
-    wire_put_some_u64(&answer, 12, status.quota_limit);
-    wire_put_bytes(&answer, 13, BYTES_EMPTY); /* no downgrade */
-    reply_send(call, &answer);
-    buf_release(&answer);
+    response.version = response.storageversion = (char *)API_VERSION;
+    /* etcdctl divides by the size */
+    response.dbsize = status.quota_used ? (int64_t)status.quota_used : 1;
+    response.dbsizeinuse = status.quota_used ? (int64_t)status.quota_live : 1;
+    response.dbsizequota = (int64_t)status.quota_limit;
+    response.leader = status.leader_id;
+    response.raftindex = status.raft_index;
+    response.raftterm = status.raft_term;
+    response.raftappliedindex = status.applied_index;
+    response.errors = errors_of(&status, &arena, &response.n_errors);
+    response.islearner = reply_is_learner(&status);
+    response.downgradeinfo = &no_downgrade;
+    reply_message(call, status.revision, &response.base);
+    arena_release(&arena);
 }
 
 /* ---- the rest ---- */
 
 static void defragment(struct rpc_call *call, struct bytes message)
 {
-    struct buf answer = {0};
     (void)message;
-    reply_begin(rpc_context(call), REPLY_NO_REVISION, &answer);
-    reply_send(call, &answer);
-    buf_release(&answer);
+    reply_message(call, REPLY_NO_REVISION, NULL);
 }
 
 static void moved_answer(struct membership_call *change)
@@ -131,20 +175,18 @@ static void moved_answer(struct membership_call *change)
 static void move_leader(struct rpc_call *call, struct bytes message)
 {
     struct api *api = rpc_context(call);
-    struct cursor cursor = cursor_of(message);
-    struct wire_field field;
-    struct membership_member member = {0};
+    struct arena arena = {0};
     struct kv_status status;
-    while (wire_next(&cursor, &field))
-        if (field.number == 1)
-            member.id = wire_u64(&cursor, &field);
+    const Api__MoveLeaderRequest *request =
+        reply_unpack(call, &api__move_leader_request__descriptor, message, &arena);
     kv_status_get(api->kv, &status);
-    if (cursor.failed)
-        reply_malformed(call, "member");
-    else if (status.leader_id != status.member_id)
+    if (request && status.leader_id != status.member_id)
         rpc_finish(call, GRPC_FAILED_PRECONDITION, "etcdserver: not leader");
-    else
-        membership_call_begin(call, NODE_ASK_TRANSFER, &member, moved_answer);
+    else if (request)
+        membership_call_begin(
+            call, &(struct node_ask){.kind = NODE_ASK_TRANSFER, .member.id = request->targetid},
+            moved_answer);
+    arena_release(&arena);
 }
 
 /* Returns true for "MAJOR.MINOR" and "MAJOR.MINOR.PATCH". */
@@ -162,37 +204,29 @@ static bool is_version(struct bytes text)
     return has_digit && (dots == 1 || dots == 2);
 }
 
-static void version_send(struct rpc_call *call)
-{
-    struct buf answer = {0};
-    reply_begin(rpc_context(call), 0, &answer);
-    wire_put_bytes(&answer, 2, BYTES_LITERAL("3.6"));
-    reply_send(call, &answer);
-    buf_release(&answer);
-}
-
 /* There is nothing to go back to: the API has one version. */
-static void downgrade(struct rpc_call *call, struct bytes message)
+static void downgrade_respond(struct rpc_call *call, const Api__DowngradeRequest *request)
 {
     enum { VALIDATE, ENABLE, CANCEL };
-    struct cursor cursor = cursor_of(message);
-    struct wire_field field;
-    uint64_t action = VALIDATE;
-    struct bytes version = BYTES_EMPTY;
-    while (wire_next(&cursor, &field))
-        if (field.number == 1)
-            action = wire_u64(&cursor, &field);
-        else if (field.number == 2)
-            version = wire_bytes(&cursor, &field);
-    if (cursor.failed)
-        reply_malformed(call, "downgrade");
-    else if (action == CANCEL) /* etcd, too, does not mind that there is none */
-        version_send(call);
-    else if (!is_version(version))
+    Api__DowngradeResponse response = API__DOWNGRADE_RESPONSE__INIT;
+    response.version = (char *)"3.6";
+    if (request->action == CANCEL) /* etcd, too, does not mind that there is none */
+        reply_message(call, 0, &response.base);
+    else if (!is_version(bytes_of_text(request->version)))
         rpc_finish(call, GRPC_INVALID_ARGUMENT,
                    "etcdserver: wrong downgrade target version format");
     else
         rpc_finish(call, GRPC_INVALID_ARGUMENT, "etcdserver: invalid downgrade target version");
+}
+
+static void downgrade(struct rpc_call *call, struct bytes message)
+{
+    struct arena arena = {0};
+    const Api__DowngradeRequest *request =
+        reply_unpack(call, &api__downgrade_request__descriptor, message, &arena);
+    if (request)
+        downgrade_respond(call, request);
+    arena_release(&arena);
 }
 
 static const struct rpc_method methods[] = {

@@ -51,15 +51,13 @@ static void on_done(struct node_ask *ask, enum err_code code)
     free(change);
 }
 
-void membership_call_begin(struct rpc_call *call, enum node_ask_kind kind,
-                           const struct membership_member *member,
+void membership_call_begin(struct rpc_call *call, const struct node_ask *ask,
                            void (*answer)(struct membership_call *change))
 {
     struct membership_call *change = mem_xalloc(sizeof *change);
-    *change = (struct membership_call){.call = call,
-                                       .api = rpc_context(call),
-                                       .answer = answer,
-                                       .ask = {.kind = kind, .member = *member, .done = on_done}};
+    *change = (struct membership_call){
+        .call = call, .api = rpc_context(call), .answer = answer, .ask = *ask};
+    change->ask.done = on_done;
     *rpc_user(call) = change;
     node_ask(change->api->node, &change->ask);
 }

@@ -14,8 +14,7 @@ struct membership_call {
 };
 
 /* Asks. member is copied. */
-void membership_call_begin(struct rpc_call *call, enum node_ask_kind kind,
-                           const struct membership_member *member,
+void membership_call_begin(struct rpc_call *call, const struct node_ask *ask,
                            void (*answer)(struct membership_call *change));
 /* For struct rpc_method: the state of the call is the struct membership_call, or NULL. */
 void membership_call_ended(struct rpc_call *call);

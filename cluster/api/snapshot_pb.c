@@ -10,7 +10,8 @@
 #include "cluster/member/backup/backups.h"
 #include "cluster/member/node.h"
 #include "proto/base/mem.h"
-#include "proto/base/wire.h"
+#include "proto/message_pb.h"
+#include "proto/schema/api.pb-c.h"
 
 struct sending {
     struct api *api;
@@ -23,14 +24,14 @@ struct sending {
 static void on_chunk(struct backup_receiver *receiver, struct bytes bytes, uint64_t left)
 {
     struct sending *sending = container_of(receiver, struct sending, receiver);
-    struct buf head = {0};
-    struct blob *body = blob_copy(bytes);
-    wire_put_some_u64(&head, 2, left);
-    wire_put_bytes(&head, 4, BYTES_LITERAL(API_VERSION));
-    wire_put_head(&head, 3, bytes.size);
-    rpc_send(sending->call, buf_bytes(&head), body);
+    Api__SnapshotResponse response = API__SNAPSHOT_RESPONSE__INIT;
+    response.remaining_bytes = left;
+    response.blob = message_field(bytes);
+    response.version = (char *)API_VERSION;
+    struct blob *body = blob_new(protobuf_c_message_get_packed_size(&response.base));
+    protobuf_c_message_pack(&response.base, body->data);
+    rpc_send(sending->call, BYTES_EMPTY, body);
     blob_unref(body);
-    buf_release(&head);
     if (left == 0) {
         backup_close(sending->backup);
         sending->backup = NULL;

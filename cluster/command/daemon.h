@@ -36,8 +36,8 @@ void daemon_tell(struct daemon *daemon, int status, const char *sentence);
 
 /* ---- what their command lines share ---- */
 
-/* Takes --name, --listen, --advertise, --cluster, --join, --learner, --peer, --listen-client, --cert, --key, --client-ca,
- * --peer-cert, --peer-key, --peer-ca, --auth-token, --bcrypt-cost, --auth-token-ttl. False: another option. */
+/* Takes --name, --listen, --advertise, --cluster, --join, --learner, --peer, and the others of DAEMON_LONG_OPTIONS.
+ * False: another option. */
 enum daemon_option {
     DAEMON_NAME = 300,
     DAEMON_LISTEN,
@@ -47,6 +47,9 @@ enum daemon_option {
     DAEMON_LEARNER,
     DAEMON_PEER,
     DAEMON_LISTEN_CLIENT,
+    DAEMON_ADVERTISE_CLIENT,
+    DAEMON_LISTEN_METRICS,
+    DAEMON_PROGRESS,
     DAEMON_CERTIFICATE,
     DAEMON_KEY,
     DAEMON_CLIENT_AUTHORITY,
@@ -67,6 +70,9 @@ bool daemon_take_option(int option, const char *value, struct start_options *ret
     {"join", required_argument, NULL, DAEMON_JOIN}, {"learner", no_argument, NULL, DAEMON_LEARNER},    \
     {"peer", required_argument, NULL, DAEMON_PEER},                                                \
     {"listen-client", required_argument, NULL, DAEMON_LISTEN_CLIENT},                              \
+    {"advertise-client", required_argument, NULL, DAEMON_ADVERTISE_CLIENT},                        \
+    {"listen-metrics", required_argument, NULL, DAEMON_LISTEN_METRICS},                            \
+    {"watch-progress", required_argument, NULL, DAEMON_PROGRESS},                                  \
     {"cert", required_argument, NULL, DAEMON_CERTIFICATE}, {"key", required_argument, NULL, DAEMON_KEY},   \
     {"client-ca", required_argument, NULL, DAEMON_CLIENT_AUTHORITY},                             \
     {"peer-cert", required_argument, NULL, DAEMON_PEER_CERTIFICATE},                               \
@@ -84,7 +90,10 @@ bool daemon_take_option(int option, const char *value, struct start_options *ret
     "                         -: read it from standard input\n"                                    \
     "      --join H:P         join the cluster of the member at this address without one\n"        \
     "      --learner          with --join: stay a learner, which does not vote\n"                  \
-    "      --listen-client H:P  serve clients of etcd on this address; none: no longer\n"          \
+    "      --listen-client H:P,...  serve clients of etcd on these addresses; none: no longer\n"   \
+    "      --advertise-client URL   address that the member list gives clients\n"                  \
+    "      --listen-metrics H:P,... serve only health and metrics there, without TLS\n"            \
+    "      --watch-progress TIME    interval of progress notifications; default: 10m\n"            \
     "      --cert F --key F   encrypt their connections with this certificate and key\n"           \
     "      --client-ca F      accept only clients with a certificate of this authority\n"          \
     "      --peer-cert F --peer-key F --peer-ca F  show other members this certificate, and accept\n" \

@@ -248,7 +248,8 @@ static void try(struct asks *asks, struct node_ask *ask, int64_t now)
     struct common *common = asks->common;
     struct ask_frame frame = {.number = ask->number, .kind = ask->kind, .force = ask->force,
                               .member = ask->member, .level = ask->level, .invitation = ask->invitation,
-                              .encryption = ask->encryption, .is_automatic = ask->is_automatic};
+                              .encryption = ask->encryption, .is_automatic = ask->is_automatic,
+                              .stays_learner = ask->stays_learner};
     snprintf(frame.origin, sizeof frame.origin, "%s", ask->origin ? ask->origin : "");
     raft_id leader = raft_leader(common->raft);
     struct buf body = {0};

@@ -6,6 +6,7 @@
 
 #include "cluster/member/trust.h"
 #include "cluster/membership/change_check.h"
+#include "cluster/membership/place.h"
 #include "proto/level.h"
 
 /* A folder that joins has a program behind it; a place that is reserved has none yet. */
@@ -75,6 +76,7 @@ static enum err_code judge_add(const struct asks *asks, const struct ask_frame *
         return code;
     struct membership_member *record = record_of(ret);
     *record = ask->member;
+    record->client_url[0] = '\0';
     if (trust_may_name_keys(asks->trust))
         ret->members.invitation = ask->invitation;
     else
@@ -84,15 +86,17 @@ static enum err_code judge_add(const struct asks *asks, const struct ask_frame *
         ret->id = known->id; /* it took the reserved place already */
         return ERR_OK;
     }
-    if (known && known->generation == MEMBER_RESERVED && ask->member.generation > MEMBER_RESERVED &&
-        strcmp(known->address, ask->member.address) == 0) {
-        record->id = known->id;
-        want(ret, RAFT_CHANGE_UPDATE, known->id);
+    const struct membership_member *place = place_find(membership, &ask->member);
+    if (place && ask->member.generation > MEMBER_RESERVED) {
+        record->id = place->id;
+        want(ret, RAFT_CHANGE_UPDATE, place->id);
         return ERR_OK;
     }
     if (membership->count == RAFT_MEMBERS_MAX)
         return err_set(err, ERR_READ_ONLY, "the cluster has %d members, and no room for another",
                        RAFT_MEMBERS_MAX);
+    if (ask->stays_learner && membership->level >= LEVEL_MOUNTS)
+        ret->members.demoted = ask->member.id;
     want(ret, RAFT_CHANGE_ADD_LEARNER, ask->member.id);
     return ERR_OK;
 }
@@ -186,6 +190,20 @@ static enum err_code judge_update(const struct common *common, const struct ask_
         if (may_swap(common, ask, &common->membership.members[i]))
             ret->members.members[ret->members.count++] = common->membership.members[i];
     if (strcmp(member->address, ask->member.address) != 0)
+        want(ret, RAFT_CHANGE_UPDATE, member->id);
+    return ERR_OK;
+}
+
+static enum err_code judge_publish(const struct common *common, const struct ask_frame *ask,
+                                   struct ask_verdict *ret, struct err *err)
+{
+    const struct membership_member *member = membership_find(&common->membership, ask->member.id);
+    if (!member || common->membership.level < LEVEL_MOUNTS)
+        return err_set(err, ERR_NOT_CAPABLE, "the URL for clients cannot be stored");
+    struct membership_member *record = record_of(ret);
+    *record = *member;
+    memcpy(record->client_url, ask->member.client_url, sizeof record->client_url);
+    if (strcmp(member->client_url, record->client_url) != 0)
         want(ret, RAFT_CHANGE_UPDATE, member->id);
     return ERR_OK;
 }
@@ -284,6 +302,9 @@ enum err_code ask_judge(const struct asks *asks, const struct ask_frame *from,
         break;
     case NODE_ASK_UPDATE:
         code = judge_update(common, ask, ret, err);
+        break;
+    case NODE_ASK_PUBLISH:
+        code = judge_publish(common, ask, ret, err);
         break;
     case NODE_ASK_TRANSFER:
         return change_check_transfer(&view, ask->member.id, err);

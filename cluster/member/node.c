@@ -20,7 +20,13 @@ bool node_was_removed(const struct node *node) { return node->common.is_removed;
 const char *node_client_url(const struct node *node, raft_id id)
 {
     struct peer_status peer;
-    return node->common.peers && peers_find(node->common.peers, id, &peer) ? peer.client_url : "";
+    const struct common *common = &node->common;
+    const struct membership_member *member = membership_find(&common->membership, id);
+    if (id == common->identity.member_id)
+        return common->client_url ? common->client_url : "";
+    if (common->peers && peers_find(common->peers, id, &peer) && peer.client_url[0])
+        return peer.client_url;
+    return member ? member->client_url : "";
 }
 
 bool node_is_forming(const struct node *node) { return forming_is_on(&node->forming); }

@@ -63,6 +63,7 @@ struct node_options {
     bool is_founder;                    /* it is one of the first members, and had a key pair before: see trust.h */
     const char *listen_address;         /* where it listens for them; NULL: nowhere */
     const char *address;                /* where they reach it; NULL: listen_address */
+    bool checks_clients;                /* they need a certificate */
     const char *client_url;             /* where clients of etcd reach it; NULL: nowhere. Borrowed for the call */
     struct generations *generations;    /* borrowed; NULL: every data folder is accepted */
     struct former *former;              /* the cluster that a recovery has replaced; borrowed; NULL: none */
@@ -168,6 +169,7 @@ enum node_ask_kind {
     NODE_ASK_ENCRYPT,   /* encryption; REQUIRE only if every member is connected encrypted */
     NODE_ASK_KEY,       /* it proves member.key from now on */
     NODE_ASK_DEMOTE,    /* it is a learner until an operator promotes it. A leader transfers its leadership first */
+    NODE_ASK_PUBLISH,   /* its client_url */
 };
 
 struct node_ask {
@@ -176,6 +178,7 @@ struct node_ask {
     unsigned level;                     /* ADD of a joiner: the highest one that its program knows */
     bool force;                         /* REMOVE: even so */
     bool is_automatic;                  /* PROMOTE: the learner itself asks; refused if it was demoted */
+    bool stays_learner;                 /* ADD of a place: as if it were demoted */
     struct invitation_change invitation;    /* ADD of a joiner: USE, or nothing; INVITE */
     enum encryption encryption;         /* ENCRYPT */
     const char *origin;                 /* ADD of a joiner: the address that it connected from; NULL: not known */

@@ -113,7 +113,7 @@ static void status(struct kv *kv, struct kv_status *ret)
         .file_size_max = settings.file_size_max,
         .history_s = settings.history_s,
         .is_alarmed = store_alarm(common->store),
-        .no_space = store_alarm(common->store) || node_was_refused_room(node),
+        .is_quota_full = store_quota_is_full(common->store),
         .disk_total = node->snapshotter.disk_total,
         .disk_free = node->snapshotter.disk_free,
         .alone = common->is_alone && node->changes.admits_ns == 0,
@@ -125,7 +125,12 @@ static void status(struct kv *kv, struct kv_status *ret)
         .clock_behind_ns = clock_behind_ns(common),
         .level = common->membership.level,
     };
-    ret->is_guarded = store_is_guarded(common->store);
+    ret->is_guarded = store_hides_client_keys(common->store);
+    ret->is_exposed = common->checks_clients && !ret->is_guarded;
+    store_client_alarms(common->store, &ret->alarms);
+    bool is_disk_full = ret->is_alarmed || node_was_refused_room(node);
+    ret->refuses_space = is_disk_full || ret->alarms.count;
+    ret->no_space = is_disk_full || ret->is_quota_full || kv_alarms_have(&ret->alarms, KV_ALARM_NO_SPACE);
     store_quota_get(common->store, &ret->quota_used, &ret->quota_limit, &ret->key_count);
     history_status(common->store, ret);
     if (common->leader_lost_ns)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cluster/host/net_address.h"
+#include "cluster/membership/place.h"
 #include "proto/base/mem.h"
 
 #define LOOK_NS (100 * NS_PER_MS)  /* between looks at who is connected encrypted */
@@ -314,20 +315,17 @@ bool trust_delays_invitation(const struct trust *trust)
     return true;
 }
 
-/* The ports of one host's loopback belong to that host: whoever connects there could read the data
- * folder, too. */
+/* The member that was asked has checked which user connected (asks_join). */
 static bool is_on_this_host(const struct ask_frame *ask)
 {
     return net_address_is_loopback(ask->origin) && net_address_is_loopback(ask->member.address);
 }
 
-/* "concordfs member add" has reserved this name and address, and the joiner connects from there. */
+/* An operator has reserved a place, and the joiner connects from its host. */
 static bool is_expected(const struct membership *membership, const struct ask_frame *ask)
 {
-    const struct membership_member *place = membership_find_word(membership, ask->member.name);
-    return place && place->generation == MEMBER_RESERVED &&
-           strcmp(place->address, ask->member.address) == 0 &&
-           net_address_is_same_host(ask->origin, place->address);
+    const struct membership_member *place = place_find(membership, &ask->member);
+    return place && net_address_is_same_host(ask->origin, place->address);
 }
 
 enum err_code trust_admits(const struct trust *trust, const struct ask_frame *ask, struct err *err)

@@ -297,6 +297,7 @@ void membership_member_encode(const struct membership_member *member, uint32_t n
     wire_put_some_fixed64(&inner, 4, member->generation);
     if (member_key_is_set(&member->key))
         wire_put_bytes(&inner, 5, bytes_of(member->key.bytes, sizeof member->key.bytes));
+    wire_put_some_bytes(&inner, 6, bytes_of_text(member->client_url));
     wire_put_bytes(ret, number, buf_bytes(&inner));
     buf_release(&inner);
 }
@@ -366,6 +367,7 @@ bool membership_member_decode(struct bytes from, struct membership_member *ret)
         case 3: text_take(&cursor, &field, ret->address, sizeof ret->address); break;
         case 4: ret->generation = wire_fixed64(&cursor, &field); break;
         case 5: key_take(&cursor, &field, &ret->key); break;
+        case 6: text_take(&cursor, &field, ret->client_url, sizeof ret->client_url); break;
         }
     return !cursor.failed && ret->id != 0;
 }

@@ -35,6 +35,7 @@
 #include "cluster/raft/raft.h"
 
 #define MEMBER_ADDRESS_SIZE 272     /* HOST:PORT; a host name has at most 253 bytes */
+#define MEMBER_URL_SIZE (MEMBER_ADDRESS_SIZE + 16)
 
 #define MEMBER_RESERVED UINT64_C(1) /* generation of one that was added before any folder joined as it */
 
@@ -44,6 +45,7 @@ struct membership_member {
     char address[MEMBER_ADDRESS_SIZE];      /* "": it cannot be reached, as in a cluster of one */
     uint64_t generation;                    /* of the folder that joined; 0: one of the first members */
     struct member_key key;                  /* that it proves when it connects; from LEVEL_ACCESS on */
+    char client_url[MEMBER_URL_SIZE];       /* as it has published it last; from LEVEL_MOUNTS on */
 };
 
 /* Whether the members' connections are encrypted, and prove who is at the other end. */

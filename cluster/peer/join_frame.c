@@ -129,6 +129,7 @@ void ask_frame_encode(const struct ask_frame *ask, struct buf *buf)
     wire_put_some_bytes(buf, 7, bytes_of_text(ask->origin));
     wire_put_some_u64(buf, 8, ask->encryption);
     wire_put_some_u64(buf, 9, ask->is_automatic);
+    wire_put_some_u64(buf, 10, ask->stays_learner);
 }
 
 static void take_origin(struct cursor *cursor, const struct wire_field *field, char ret[NET_ADDRESS_TEXT_SIZE])
@@ -157,6 +158,7 @@ enum err_code ask_frame_decode(struct bytes body, struct ask_frame *ret)
         case 7: take_origin(&cursor, &field, ask.origin); break;
         case 8: ask.encryption = (enum encryption)wire_below(&cursor, &field, ENCRYPTION_COUNT - 1); break;
         case 9: ask.is_automatic = wire_bool(&cursor, &field); break;
+        case 10: ask.stays_learner = wire_bool(&cursor, &field); break;
         }
     }
     if (cursor.failed || !can_be_member(ask.member.id))

@@ -51,6 +51,7 @@ struct ask_frame {
     struct invitation_change invitation;    /* of an ADD by a joiner that has one; of an INVITE. time_ns is the leader's */
     enum encryption encryption;             /* of an ENCRYPT */
     bool is_automatic;                      /* of a PROMOTE */
+    bool stays_learner;                     /* of an ADD */
 };
 
 struct answer_frame {

@@ -16,6 +16,7 @@
 #include "cluster/serve/member_call.h"
 #include "mvcc/home/preflight.h"
 #include "proto/base/mem.h"
+#include "proto/status.h"
 #include "proto/base/rand.h"
 #include "proto/level.h"
 
@@ -193,12 +194,17 @@ static enum err_code open_clients(struct member *member, struct err *err)
     enum err_code code = clients_open(&member->clients, &options, err);
     if (code != ERR_OK)
         return err_wrap(err, code, "--listen-client");
+    char line[START_LIST_SIZE + 128];
+    snprintf(line, sizeof line, "serving health and metrics on %s", start->listen_metrics);
+    if (start->listen_metrics[0])
+        loop_say(member, LOG_LEVEL_NOTICE, line);
     if (!start->listen_client[0])
         return ERR_OK;
-    char line[MEMBER_ADDRESS_SIZE + 128];
     snprintf(line, sizeof line, "listening for clients on %s; %s", start->listen_client,
              who_may(start, store_is_guarded(node_store(member->node))));
     loop_say(member, LOG_LEVEL_NOTICE, line);
+    if (start->client_authority[0] && !store_hides_client_keys(node_store(member->node)))
+        loop_say(member, LOG_LEVEL_WARNING, STATUS_EXPOSED);
     return ERR_OK;
 }
 
@@ -298,7 +304,7 @@ enum err_code open_member(struct member *member, const struct member_options *op
         loop_say(member, LOG_LEVEL_NOTICE, line);
     if (options->start.join && start->kind == START_AGAIN && node_membership(member->node)->count == 1)
         loop_say(member, LOG_LEVEL_WARNING, "--join has no effect: this data folder is a cluster of its own");
-    if (options->socket || start->listen_client[0])
+    if (options->socket || start->listen_client[0] || start->listen_metrics[0])
         code = open_clients(member, err);
     return code == ERR_OK && options->socket ? open_socket(member, err) : code;
 }

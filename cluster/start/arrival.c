@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "proto/base/limits.h"
+#include "proto/level.h"
 #include "proto/status.h"
 
 #define RETRY_NS (300 * NS_PER_MS)      /* a step that did not come about: an election */
@@ -23,7 +24,7 @@ static int64_t now_of(const struct arrival *arrival)
 
 /* ---- what is to be done ---- */
 
-enum step { STEP_NONE, STEP_CATCH_UP, STEP_VOTE, STEP_ADDRESS };
+enum step { STEP_NONE, STEP_CATCH_UP, STEP_VOTE, STEP_ADDRESS, STEP_PUBLISH };
 
 static bool wants_vote(const struct arrival *arrival)
 {
@@ -47,7 +48,11 @@ static enum step step_of(const struct arrival *arrival)
     if (self && arrival->options.address[0] &&
         strcmp(self->address, arrival->options.address) != 0)
         return STEP_ADDRESS;
-    return self && !is_voter && wants_vote(arrival) ? STEP_VOTE : STEP_NONE;
+    if (self && !is_voter && wants_vote(arrival))
+        return STEP_VOTE;
+    bool is_published = !self || membership->level < LEVEL_MOUNTS ||
+                        strcmp(self->client_url, node_client_url(node, self->id)) == 0;
+    return is_published ? STEP_NONE : STEP_PUBLISH;
 }
 
 bool arrival_is_behind(const struct arrival *arrival)
@@ -137,7 +142,7 @@ static void on_asked(struct node_ask *ask, enum err_code code)
         snprintf(line, sizeof line, "%s %.300s",
                  is_vote ? "no vote yet:" : "the others do not know this member's new address yet:",
                  ask->err.text);
-    if (!arrival->is_stopping)
+    if (!arrival->is_stopping && ask->kind != NODE_ASK_PUBLISH)
         say(arrival, code == ERR_OK ? LOG_LEVEL_NOTICE : LOG_LEVEL_WARNING, line);
 }
 
@@ -148,6 +153,9 @@ static void ask(struct arrival *arrival, enum node_ask_kind kind)
     arrival->ask.member.id = arrival->options.self;
     snprintf(arrival->ask.member.address, sizeof arrival->ask.member.address, "%s",
              arrival->options.address);
+    if (kind == NODE_ASK_PUBLISH)
+        snprintf(arrival->ask.member.client_url, sizeof arrival->ask.member.client_url, "%s",
+                 node_client_url(arrival->options.node, arrival->options.self));
     node_ask(arrival->options.node, &arrival->ask);
 }
 
@@ -164,6 +172,7 @@ void arrival_turn(struct arrival *arrival)
     case STEP_CATCH_UP: catch_up(arrival); return;
     case STEP_VOTE: ask(arrival, NODE_ASK_PROMOTE); return;
     case STEP_ADDRESS: ask(arrival, NODE_ASK_UPDATE); return;
+    case STEP_PUBLISH: ask(arrival, NODE_ASK_PUBLISH); return;
     }
 }
 

@@ -320,6 +320,7 @@ static enum err_code open_node(struct opening *opening, const struct node_option
     struct node_options options = *with;
     char *client_url = start_client_url(start);
     options.client_url = client_url;
+    options.checks_clients = client_url && start->client_authority[0];
     options.identity = *identity_of(opening);
     options.level = opening->options.level;
     options.generations = &opening->generations;

@@ -95,6 +95,9 @@ static enum err_code read_options(struct start *start, const struct datadir *fol
         take_line(text, "listen", start->listen, sizeof start->listen);
         take_line(text, "advertise", start->advertise, sizeof start->advertise);
         take_line(text, "listen-client", start->listen_client, sizeof start->listen_client);
+        take_line(text, "advertise-client", start->advertise_client, sizeof start->advertise_client);
+        take_line(text, "listen-metrics", start->listen_metrics, sizeof start->listen_metrics);
+        start->progress_ms = (int64_t)number_of(text, "watch-progress");
         take_line(text, "cert", start->certificate, sizeof start->certificate);
         take_line(text, "key", start->key, sizeof start->key);
         take_line(text, "client-ca", start->client_authority, sizeof start->client_authority);
@@ -154,6 +157,12 @@ enum err_code start_keep(const struct start *start, const struct datadir *folder
         buf_append_format(&text, "listen %s\nadvertise %s\n", start->listen, start->advertise);
     if (start->listen_client[0])
         buf_append_format(&text, "listen-client %s\n", start->listen_client);
+    if (start->advertise_client[0])
+        buf_append_format(&text, "advertise-client %s\n", start->advertise_client);
+    if (start->listen_metrics[0])
+        buf_append_format(&text, "listen-metrics %s\n", start->listen_metrics);
+    if (start->progress_ms)
+        buf_append_format(&text, "watch-progress %" PRId64 "\n", start->progress_ms);
     if (start->certificate[0])
         buf_append_format(&text, "cert %s\nkey %s\n", start->certificate, start->key);
     if (start->client_authority[0])
@@ -196,7 +205,7 @@ enum err_code start_joined(const struct datadir *folder, struct err *err)
 
 /* ---- addresses ---- */
 
-static enum err_code check_listen(const char *option, const char *listen, struct err *err)
+enum err_code start_check_listen(const char *option, const char *listen, struct err *err)
 {
     struct net_address parsed;
     enum err_code code = net_address_parse(listen, &parsed, err);
@@ -221,7 +230,7 @@ static enum err_code take_addresses(struct start *start, const struct start_opti
 {
     enum err_code code = ERR_OK;
     if (options->listen) {
-        code = check_listen("--listen", options->listen, err);
+        code = start_check_listen("--listen", options->listen, err);
         if (code != ERR_OK)
             return code;
         start->has_new_address = strcmp(options->listen, start->listen) != 0;
@@ -248,19 +257,6 @@ static enum err_code take_addresses(struct start *start, const struct start_opti
                        "the others connect to", start->listen);
     snprintf(start->advertise, sizeof start->advertise, "%s", start->listen);
     return ERR_OK;
-}
-
-static enum err_code take_client_address(struct start *start, const struct start_options *options, struct err *err)
-{
-    const char *listen = options->listen_client;
-    if (!listen)
-        return ERR_OK;
-    bool is_none = strcmp(listen, "none") == 0;
-    start->has_new_address |= !is_none && strcmp(listen, start->listen_client) != 0;
-    enum err_code code = is_none ? ERR_OK : check_listen("--listen-client", listen, err);
-    if (code == ERR_OK)
-        snprintf(start->listen_client, sizeof start->listen_client, "%s", is_none ? "" : listen);
-    return code;
 }
 
 /* Takes the path of a file that is there, or "none". */
@@ -523,7 +519,7 @@ enum err_code start_decide(struct start *ret, const struct start_options *typed,
                            const struct datadir *folder, struct err *err)
 {
     struct start_options tidy = *typed, *options = &tidy;
-    const char **addresses[] = {&tidy.listen, &tidy.advertise, &tidy.join, &tidy.listen_client};
+    const char **addresses[] = {&tidy.listen, &tidy.advertise, &tidy.join};
     char rooms[ARRAY_COUNT(addresses)][MEMBER_ADDRESS_SIZE];
     for (size_t i = 0; i < ARRAY_COUNT(addresses); i++)
         *addresses[i] = member_address_tidy(*addresses[i], rooms[i]);
@@ -533,9 +529,9 @@ enum err_code start_decide(struct start *ret, const struct start_options *typed,
         code = folder->has_identity ? decide_again(start, options, folder, err)
                                     : decide_first(start, options, folder, err);
     if (code == ERR_OK)
-        code = take_client_address(start, options, err);
-    if (code == ERR_OK)
         code = take_certificates(start, options, err);
+    if (code == ERR_OK)
+        code = start_take_client_ports(start, options, err);
     if (code == ERR_OK)
         code = take_peer_certificates(start, options, err);
     if (code == ERR_OK)
@@ -548,28 +544,9 @@ enum err_code start_decide(struct start *ret, const struct start_options *typed,
     return code;
 }
 
-/* A port of all addresses is reached at the host that the other members use, or by its name. */
 struct access_options start_access(const struct start *start)
 {
     return (struct access_options){.token = start->token[0] ? start->token : NULL,
                                    .password_cost = start->password_cost,
                                    .token_ttl_s = start->token_ttl_s};
-}
-
-char *start_client_url(const struct start *start)
-{
-    struct net_address client, peer;
-    char name[NET_HOST_SIZE_MAX + 1] = "localhost";
-    const char *host = name;
-    if (!start->listen_client[0] || net_address_parse(start->listen_client, &client, NULL) != ERR_OK)
-        return NULL;
-    if (!member_address_is_wildcard(start->listen_client))
-        host = client.host;
-    else if (start->advertise[0] && net_address_parse(start->advertise, &peer, NULL) == ERR_OK)
-        host = peer.host;
-    else
-        (void)gethostname(name, sizeof(name) - 1);
-    bool is_v6 = strchr(host, ':') != NULL;
-    return mem_xformat("http%s://%s%s%s:%u", start->certificate[0] ? "s" : "", is_v6 ? "[" : "", host,
-                       is_v6 ? "]" : "", client.port);
 }

@@ -1,7 +1,8 @@
 /* What a start of a member is: the first of a cluster of one, the first of several, the first of a joiner, or
  * a later one; and what was said at an earlier start and need not be said again.
  *
- *   DATA/options   text: "listen HOST:PORT", "advertise HOST:PORT", "listen-client HOST:PORT",
+ *   DATA/options   text: "listen HOST:PORT", "advertise HOST:PORT", "listen-client HOST:PORT,...",
+ *                  "advertise-client URL", "listen-metrics HOST:PORT,...", "watch-progress MILLISECONDS",
  *                  "cert FILE", "key FILE", "client-ca FILE", "auth-token KIND", "bcrypt-cost N",
  *                  "auth-token-ttl SECONDS", "peer-cert FILE", "peer-key FILE", "peer-ca FILE", "learner",
  *                  "first-cluster ID"; lines that do not hold are left out
@@ -19,6 +20,9 @@
 #include "proto/base/limits.h"
 #include "proto/base/rand.h"
 
+#define START_ADDRESSES_MAX 8       /* in one list */
+#define START_LIST_SIZE (START_ADDRESSES_MAX * MEMBER_ADDRESS_SIZE)
+
 struct start_options {              /* of the command line; NULL: not said */
     const char *name;
     const char *listen;             /* where to bind: HOST:PORT, a wildcard too */
@@ -30,6 +34,9 @@ struct start_options {              /* of the command line; NULL: not said */
     const char *listen_default;     /* of a joiner that is invited, where listen says nothing */
     bool learner;                   /* of a joiner: it stays one */
     const char *listen_client;      /* where clients of etcd's API connect to; "none": nowhere any more */
+    const char *advertise_client;   /* the URL that the member list gives them; "none": derived from listen_client */
+    const char *listen_metrics;     /* as listen_client, for health and metrics only */
+    const char *progress;           /* time between the progress notifications of a watch */
     const char *certificate, *key;  /* files: what the member shows its clients; "none": nothing any more */
     const char *client_authority;   /* file: whose clients are let in; "none": all */
     const char *peer_certificate, *peer_key;        /* files: what it shows other members in place of its own key; "none" */
@@ -49,7 +56,10 @@ struct start {
     char name[MEMBER_NAME_SIZE];
     char listen[MEMBER_ADDRESS_SIZE];       /* "": nowhere, it has no peers */
     char advertise[MEMBER_ADDRESS_SIZE];    /* "": nowhere */
-    char listen_client[MEMBER_ADDRESS_SIZE];        /* "": nowhere */
+    char listen_client[START_LIST_SIZE];    /* HOST:PORT,...; "": nowhere */
+    char listen_metrics[START_LIST_SIZE];   /* likewise */
+    char advertise_client[MEMBER_ADDRESS_SIZE];     /* a URL; "": derived */
+    int64_t progress_ms;                    /* 0: the default */
     char certificate[PATH_SIZE_MAX], key[PATH_SIZE_MAX], client_authority[PATH_SIZE_MAX];  /* absolute; "": none */
     char peer_certificate[PATH_SIZE_MAX], peer_key[PATH_SIZE_MAX], peer_authority[PATH_SIZE_MAX];   /* likewise */
     char token[PATH_SIZE_MAX];              /* struct access_options; these are empty and 0 by default */
@@ -103,6 +113,15 @@ static inline bool start_waits_for_addresses(const struct start *start)
 }
 /* What there is of it in start; borrowed. */
 struct access_options start_access(const struct start *start);
+/* Checks an address to listen on. INVALID: the text names option. */
+enum err_code start_check_listen(const char *option, const char *listen, struct err *err) MUST_USE;
+
+/* ---- client_ports.c ---- */
+
+/* Takes the options of the client and metrics ports, after the certificates. INVALID. */
+enum err_code start_take_client_ports(struct start *start, const struct start_options *options, struct err *err) MUST_USE;
+/* Takes the first address off a list of struct start. Returns false if it is empty. */
+bool start_next_address(const char **list, char ret[MEMBER_ADDRESS_SIZE]);
 /* Where clients of etcd reach the member: "http://HOST:PORT", to be freed; NULL: nowhere. */
 char *start_client_url(const struct start *start);
 

@@ -194,10 +194,10 @@ static void tell_tokens(struct applier *applier)
             applier->given(applier->given_context, applier->items[i].result.token);
 }
 
-/* Where users and roles count, files without a record have another owner and mode. */
+/* Where clients' keys are private, files without a record have another owner and mode. */
 static void tell_guarded(struct applier *applier)
 {
-    bool is_guarded = store_is_guarded(applier->store);
+    bool is_guarded = store_hides_client_keys(applier->store);
     if (is_guarded == applier->is_guarded)
         return;
     applier->is_guarded = is_guarded;
@@ -410,7 +410,7 @@ void applier_skip(struct applier *applier, struct store *store, raft_index index
     CHECK(!applier->token.held);
     CHECK(!applier->batch || applier->items[applier->batch - 1].entry.index <= index);
     applier->store = store;
-    applier->is_guarded = store_is_guarded(store);      /* observers begin anew */
+    applier->is_guarded = store_hides_client_keys(store);      /* observers begin anew */
     applier->skip = index;
     batch_drop(applier);
     pass_over(applier);

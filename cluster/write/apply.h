@@ -61,7 +61,7 @@ struct applier {
     struct histogram batches;           /* how long applying and writing them took */
     bool is_writing;                    /* the store may have more than observers were told of */
     kv_rev told_revision;               /* before that */
-    bool is_guarded;                    /* as observers know it: store_is_guarded */
+    bool is_guarded;                    /* as observers know it: store_hides_client_keys */
 
     struct entry *queue;                /* a growing array: [start, start + count); each holds a
                                            reference on its payload */

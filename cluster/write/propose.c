@@ -59,7 +59,8 @@ void proposer_done(struct proposer *proposer, struct kv_request *request, enum e
 
 bool proposer_takes(const struct kv_request *request)
 {
-    return request->kind == KV_TXN || request->kind == KV_COMPACT || request->kind == KV_AUTH || is_of_lease(request);
+    return request->kind == KV_TXN || request->kind == KV_COMPACT || request->kind == KV_AUTH ||
+           request->kind == KV_ALARM || is_of_lease(request);
 }
 
 void proposer_submit(struct proposer *proposer, struct kv_request *request)
@@ -154,6 +155,10 @@ static struct blob *encode(const struct proposer *proposer, const struct kv_requ
     case KV_AUTH:
         entry.kind = ENTRY_AUTH;
         entry.auth = request->auth;
+        break;
+    case KV_ALARM:
+        entry.kind = ENTRY_CLIENT_ALARM;
+        entry.alarm = request->alarm;
         break;
     case KV_LEASE_GRANT:
         entry.kind = ENTRY_LEASE_GRANT;

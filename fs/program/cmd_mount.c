@@ -386,6 +386,7 @@ static void mount_help(void)
            "                     noallow_other noexec sync inotify=on|off fence=file|mount\n"
            "                     data=DATA name=NAME\n"
            "                     listen=H:P advertise=H:P join=H:P learner listen_client=H:P\n"
+           "                     advertise_client=URL listen_metrics=H:P watch_progress=TIME\n"
            "                     cert=FILE key=FILE client_ca=FILE\n"
            "                     peer_cert=FILE peer_key=FILE peer_ca=FILE\n"
            "  -d, --data DATA    data folder of the member\n"
@@ -410,6 +411,9 @@ static void take_member_options(const struct mount_options *from, struct start_o
     to->join = to->join ? to->join : from->join;
     to->learner |= from->learner;
     to->listen_client = to->listen_client ? to->listen_client : from->listen_client;
+    to->advertise_client = to->advertise_client ? to->advertise_client : from->advertise_client;
+    to->listen_metrics = to->listen_metrics ? to->listen_metrics : from->listen_metrics;
+    to->progress = to->progress ? to->progress : from->progress;
     to->certificate = to->certificate ? to->certificate : from->certificate;
     to->key = to->key ? to->key : from->key;
     to->client_authority = to->client_authority ? to->client_authority : from->client_authority;

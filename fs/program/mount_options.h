@@ -12,6 +12,7 @@ struct mount_options {
     const char *member_name;    /* name= */
     /* of the member; NULL: not said */
     const char *listen, *advertise, *join, *listen_client, *certificate, *key, *client_authority;
+    const char *advertise_client, *listen_metrics, *progress;
     const char *peer_certificate, *peer_key, *peer_authority;
     bool learner;
     char **texts;               /* what the strings above point into; owned */

@@ -33,7 +33,7 @@ const struct kv_status *fs_status(struct fs *fs)
 
 static uint64_t room_of(const struct kv_status *status)
 {
-    if (status->no_space)
+    if (status->refuses_space)
         return 0;
     if (status->quota_limit == 0)       /* not known */
         return UINT64_MAX;

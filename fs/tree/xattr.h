@@ -4,7 +4,6 @@
 
 #include "proto/meta.h"
 
-#define XATTR_CAPABILITY BYTES_LITERAL("security.capability")
 
 /* Returns true for a name that is anybody's; for one that the kernel guards: ACLs, security.* and
  * trusted.*. */

@@ -29,13 +29,16 @@ struct setting {
     const char *name;
     size_t place;
     uint64_t otherwise, smallest, largest;
+    const char *words[2];                       /* that stand for 0 and 1, from LEVEL_MOUNTS on; NULL: it is a number */
 };
 
 static const struct setting settings[] = {
 #define SETTING(name, field, otherwise, smallest, largest)                                         \
-    {name, offsetof(struct store_settings, field), otherwise, smallest, largest},
+    {name, offsetof(struct store_settings, field), otherwise, smallest, largest, {NULL}},
     SETTINGS(SETTING)
 #undef SETTING
+    {"client_keys", offsetof(struct store_settings, has_private_keys), 0, 0, 1, {"shared", "private"}},
+    {"client_compaction", offsetof(struct store_settings, deletes_compacted), 0, 0, 1, {"hide", "delete"}},
 };
 
 struct config {
@@ -120,6 +123,17 @@ static bool decimal(struct bytes from, uint64_t *ret)
     return true;
 }
 
+/* A word may have the end of a line after it. */
+static bool parse(const struct setting *setting, struct bytes from, uint64_t *ret)
+{
+    if (!setting->words[0])
+        return decimal(from, ret);
+    while (from.size && (from.data[from.size - 1] == '\n' || from.data[from.size - 1] == '\r'))
+        from.size--;
+    *ret = bytes_equal(from, bytes_of_text(setting->words[1]));
+    return *ret || bytes_equal(from, bytes_of_text(setting->words[0]));
+}
+
 static bool in_bounds(const struct setting *setting, uint64_t value)
 {
     return value >= setting->smallest && value <= setting->largest;
@@ -150,7 +164,12 @@ enum err_code config_validate(unsigned level, struct bytes name, struct bytes va
     if (!setting)
         return err_set(err, ERR_INVALID, "there is no setting \"%.*s\"",
                        (int)(name.size < 64 ? name.size : 64), (const char *)name.data);
-    if (!decimal(value, &number))
+    if (setting->words[0] && level < LEVEL_MOUNTS)
+        return err_set(err, ERR_INVALID, "setting \"%s\" needs a newer version of concordfs on every member", setting->name);
+    if (setting->words[0] && !parse(setting, value, &number))
+        return err_set(err, ERR_INVALID, "setting \"%s\" must be \"%s\" or \"%s\"", setting->name, setting->words[0],
+                       setting->words[1]);
+    if (!parse(setting, value, &number))
         return err_set(err, ERR_INVALID, "setting \"%s\" must be %s%s", setting->name,
                        accepted_forms(setting), is_time(setting) ? units_time_hint(value) : "");
     if (!in_bounds(setting, number))
@@ -169,7 +188,7 @@ void config_changed(struct config *config, struct bytes name, const struct bytes
     uint64_t number;
     if (!setting)
         return;
-    bool is_set = value && decimal(*value, &number) && in_bounds(setting, number);
+    bool is_set = value && parse(setting, *value, &number) && in_bounds(setting, number);
     config->is_set[setting - settings] = is_set;
     *field_of(&config->current, setting) = is_set ? number : *field_of(&config->defaults, setting);
 }

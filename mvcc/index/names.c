@@ -279,6 +279,14 @@ enum err_code names_head(struct batch *batch, struct bytes key, struct head *ret
     return ERR_OK;
 }
 
+enum err_code names_has_record(struct batch *batch, struct bytes key, bool *ret, struct err *err)
+{
+    struct name_row row;
+    enum err_code code = row_load(batch, key, false, &row, err);
+    *ret = !code && row.has_meta;
+    return code;
+}
+
 /* One change on its way up. */
 struct climb {
     struct batch *batch;

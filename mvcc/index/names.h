@@ -16,6 +16,9 @@ bool names_covers(struct bytes key);
 enum err_code names_head(struct batch *batch, struct bytes key, struct head *ret,
                          struct err *err) MUST_USE;
 
+/* Whether such a key has a record, which may not count for its value. */
+enum err_code names_has_record(struct batch *batch, struct bytes key, bool *ret, struct err *err) MUST_USE;
+
 /* What a change of a key did to names; top as in struct kv_changed. */
 struct names_change {
     unsigned changes;                   /* enum kv_change */

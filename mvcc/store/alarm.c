@@ -2,16 +2,93 @@
  * are not (etcd server/etcdserver/apply, its capped applier). Entries raise and clear it, and it stands in the
  * store, so every member refuses the same at the same index, a new leader knows what the last one said, and a
  * member that joins is told with the rest. The default of the quota, which the leader derives from the size of the disks,
- * travels the same way.
+ * travels the same way, and so do the alarms that clients raise and end.
  */
 #include "mvcc/store/store_internal.h"
+#include "proto/base/limits.h"
+
+#define ALARM_SIZE 9
+#define QUOTA_FULL_PARTS 256
+
+static enum err_code client_alarms_load(struct store *store, struct err *err)
+{
+    struct bytes found;
+    struct kv_alarms *alarms = &store->alarms;
+    enum err_code code = batch_get(store->batch, BYTES_LITERAL(META_CLIENT_ALARMS), &found, err);
+    alarms->count = 0;
+    if (code)
+        return code == ERR_NOT_FOUND ? ERR_OK : code;
+    if (found.size % ALARM_SIZE || found.size / ALARM_SIZE > KV_ALARMS_MAX)
+        return err_set(err, ERR_CORRUPT, "the alarms of the store do not decode");
+    for (; found.size; found = bytes_skip(found, ALARM_SIZE))
+        alarms->items[alarms->count++] = (struct kv_alarm){get_le64(found.data), found.data[8], true};
+    return ERR_OK;
+}
 
 enum err_code alarm_load(struct store *store, struct err *err)
 {
     struct bytes found;
     enum err_code code = batch_get(store->batch, BYTES_LITERAL(META_ALARM), &found, err);
     store->is_alarmed = code == ERR_OK;
-    return code == ERR_NOT_FOUND ? ERR_OK : code;
+    return code == ERR_OK || code == ERR_NOT_FOUND ? client_alarms_load(store, err) : code;
+}
+
+static void client_alarms_put(struct store *store)
+{
+    const struct kv_alarms *alarms = &store->alarms;
+    if (!alarms->count) {
+        batch_delete(store->batch, BYTES_LITERAL(META_CLIENT_ALARMS));
+        return;
+    }
+    uint8_t *to = batch_put_place(store->batch, BYTES_LITERAL(META_CLIENT_ALARMS), alarms->count * ALARM_SIZE);
+    for (size_t i = 0; i < alarms->count; i++, to += ALARM_SIZE) {
+        put_le64(to, alarms->items[i].member_id);
+        to[8] = (uint8_t)alarms->items[i].kind;
+    }
+}
+
+enum err_code alarm_apply_client(struct store *store, const struct kv_alarm *alarm, struct err *err)
+{
+    struct kv_alarms *alarms = &store->alarms;
+    size_t place = kv_alarms_find(alarms, alarm);
+    if (alarm->is_raised == (place < alarms->count))
+        return ERR_OK;
+    if (!alarm->is_raised)
+        alarms->items[place] = alarms->items[--alarms->count];
+    else if (alarms->count < KV_ALARMS_MAX)
+        alarms->items[alarms->count++] = *alarm;
+    else
+        return err_set(err, ERR_TOO_BIG, "%d alarms are raised already", KV_ALARMS_MAX);
+    client_alarms_put(store);
+    return ERR_OK;
+}
+
+void alarm_publish(struct store *store)
+{
+    uint64_t limit = config_current(store->config)->quota_limit, part = limit / QUOTA_FULL_PARTS;
+    store->is_quota_full = quota_live(store->quota) + (part < REQUEST_SIZE_MAX ? part : REQUEST_SIZE_MAX) > limit;
+    store->alarm = store->is_alarmed;
+    if (!store->alarms.count && !store->alarm_count)
+        return;
+    pthread_mutex_lock(&store->lock);
+    store->alarms_published = store->alarms;
+    store->alarm_count = store->alarms.count;
+    pthread_mutex_unlock(&store->lock);
+}
+
+void store_client_alarms(struct store *store, struct kv_alarms *ret)
+{
+    ret->count = 0;
+    if (!store->alarm_count)
+        return;
+    pthread_mutex_lock(&store->lock);
+    *ret = store->alarms_published;
+    pthread_mutex_unlock(&store->lock);
+}
+
+bool store_quota_is_full(struct store *store)
+{
+    return store->is_quota_full;
 }
 
 void alarm_apply(struct store *store, bool raised)
@@ -27,7 +104,7 @@ void alarm_apply(struct store *store, bool raised)
 
 enum err_code alarm_check(const struct store *store, bool needs_room, struct err *err)
 {
-    if (!store->is_alarmed || !needs_room)
+    if (!(store->is_alarmed || store->alarms.count) || !needs_room)
         return ERR_OK;
     return err_set(err, ERR_NO_SPACE, "%s", STORE_NO_SPACE);
 }

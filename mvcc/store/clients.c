@@ -1,7 +1,16 @@
-/* What etcd's clients have compacted: they are refused older revisions, as by etcd, and nothing is
- * deleted. How long history is kept is the cluster's own setting, for snapshots; a controller that
- * compacts every five minutes does not shorten it.
+/* Rules that apply only to etcd's clients.
+ *
+ * What they have compacted: they are refused older revisions, as by etcd, and nothing is deleted.
+ * How long history is kept is the cluster's own setting, for snapshots; a controller that compacts
+ * every five minutes does not shorten it.
+ *
+ * What they put never runs with the privileges of the program that it replaces.
  */
+#include <sys/stat.h>
+
+#include "mvcc/index/names.h"
+#include "mvcc/index/system.h"
+#include "mvcc/store/rename.h"
 #include "mvcc/store/store_internal.h"
 
 enum err_code clients_load(struct store *store, struct err *err)
@@ -36,4 +45,40 @@ kv_rev store_client_floor(struct store *store)
 {
     kv_rev own = store->client_floor_published, floor = store->floor;
     return own > floor ? own : floor;
+}
+
+/* Returns true if meta had any. */
+static bool remove_privileges(struct meta *meta)
+{
+    size_t kept = 0, count = meta->xattr_count;
+    uint32_t mode = meta->mode;
+    for (size_t i = 0; i < count; i++)
+        if (!bytes_equal(meta->xattrs[i].name, XATTR_CAPABILITY))
+            meta->xattrs[kept++] = meta->xattrs[i];
+    meta->xattr_count = kept;
+    meta->mode &= ~(uint32_t)(S_ISUID | S_ISGID);
+    return kept != count || mode != meta->mode;
+}
+
+enum err_code clients_drop_privileges(struct txn *txn, struct bytes key, struct err *err)
+{
+    struct head value, record;
+    struct meta meta;
+    bool may_have_record = !system_is_inside(key);
+    enum err_code code = ERR_OK;
+    if (names_covers(key))
+        code = names_has_record(txn->batch, key, &may_have_record, err);
+    if (code || !may_have_record)
+        return code;
+    struct bytes record_key = rename_record_key(&txn->arena, key);
+    code = txn_head(txn, record_key, &record, err);
+    if (!code)
+        code = txn_head(txn, key, &value, err);
+    if (!code)
+        code = rename_describe(txn, key, &value, &record, &meta, err);
+    if (code || !remove_privileges(&meta))
+        return code == ERR_NOT_FOUND ? ERR_OK : code;
+    meta.for_create = value.create_revision;
+    meta.mtime_for = value.mod.main;
+    return rename_record_put(txn, record_key, &meta, err);
 }

@@ -8,7 +8,7 @@
  *     delete              write; also read where the previous values are wanted
  *     rename              read and write where it takes away, write where it puts
  *     lease               its renewal and its end: write to all its keys
- *     compaction          the role root
+ *     compaction, alarm   the role root
  *
  * Both ways of a txn count, on all levels, whichever is taken.
  */
@@ -130,6 +130,7 @@ enum err_code permit_entry(struct store *store, const struct entry_request *requ
     case ENTRY_TXN:
         return check_txn(&permit, &request->txn);
     case ENTRY_COMPACT:
+    case ENTRY_CLIENT_ALARM:
         return auth_refuse(auth_check_root(permit.table, permit.client), err);
     case ENTRY_LEASE_GRANT:
         return permit.table->is_enabled

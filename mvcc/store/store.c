@@ -247,6 +247,7 @@ void store_publish(struct store *store)
     config_publish(store->config);
     auth_publish(store->auth);
     store->is_guarded = auth_current(store->auth)->is_enabled;
+    store->hides_client_keys = store->is_guarded || config_current(store->config)->has_private_keys;
     pthread_mutex_lock(&store->lock);
     if (store->has_configuration)
         buf_assign(&store->configuration, buf_bytes(&store->new_configuration));
@@ -258,7 +259,7 @@ void store_publish(struct store *store)
     store->walks_published = store->walks;
     store->reason_published = store->reason;
     store->refused_published = store->refused_bytes;
-    store->alarm = store->is_alarmed;
+    alarm_publish(store);
     store->client_floor_published = store->client_floor;
     store->term = state->term;
     store->clock = state->clock;
@@ -361,6 +362,8 @@ struct auth_table *store_auth_get(struct store *store) { return auth_get(store->
 
 bool store_is_guarded(struct store *store) { return store->is_guarded; }
 
+bool store_hides_client_keys(struct store *store) { return store->hides_client_keys; }
+
 void store_configuration(struct store *store, struct buf *ret)
 {
     pthread_mutex_lock(&store->lock);
@@ -452,6 +455,7 @@ static struct txn txn_start(struct store *store, const struct entry_request *req
                       .privileged = request->has_client ? auth_current(store->auth)->is_enabled &&
                                                               request->privileged
                                                         : request->privileged,
+                      .is_of_client = request->has_client && store->level >= LEVEL_MOUNTS,
                       .arena = store->scratch};
     store->scratch = (struct arena){0};
     return txn;
@@ -538,6 +542,8 @@ static enum err_code apply_request(struct store *store, const struct entry *entr
         return answer(ret, denied, err);
     if (request->kind == ENTRY_AUTH)
         return apply_auth(store, request, ret, err);
+    if (request->kind == ENTRY_CLIENT_ALARM)
+        return answer(ret, alarm_apply_client(store, &request->alarm, &ret->err), err);
     if (request->kind == ENTRY_TXN)
         return apply_txn(store, request, want, ret, err);
     if (request->kind != ENTRY_COMPACT)
@@ -631,6 +637,7 @@ static enum err_code apply_kind(struct store *store, const struct entry *entry,
     case ENTRY_LEASE_RENEW:
     case ENTRY_LEASE_REVOKE:
     case ENTRY_AUTH:
+    case ENTRY_CLIENT_ALARM:
         return request->session ? apply_in_session(store, entry, request, want, ret, err)
                                 : apply_request(store, entry, request, want, ret, err);
     case ENTRY_LEASE_EXPIRE:
@@ -669,7 +676,7 @@ static enum err_code apply_payload(struct store *store, const struct entry *entr
     code = entry_request_decode(payload, &store->scratch, &request, &ret->err);
     bool is_early = !code && ((request.time && store->level < LEVEL_TIMES) ||
                               (request.kind == ENTRY_QUOTA && store->level < LEVEL_FILES) ||
-                              (request.lease_owner && store->level < LEVEL_MOUNTS) ||
+                              ((request.lease_owner || request.kind == ENTRY_CLIENT_ALARM) && store->level < LEVEL_MOUNTS) ||
                               ((request.has_client || request.kind == ENTRY_AUTH) && store->level < LEVEL_ACCESS));
     if (code || is_early) {
         /* Every member refuses it alike. */

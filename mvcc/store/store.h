@@ -124,6 +124,10 @@ kv_time store_clock(struct store *store);               /* highest stamp applied
  * grant) is refused with NO_SPACE and etcd's sentence, which is the quota's too. */
 #define STORE_NO_SPACE "mvcc: database space exceeded"
 bool store_alarm(struct store *store);
+/* The alarms that clients have raised, which have the same effect. Any thread. */
+void store_client_alarms(struct store *store, struct kv_alarms *ret);
+/* Whether current data leaves less of the quota than a 256th, and less than one request may need. Any thread. */
+bool store_quota_is_full(struct store *store);
 /* Where a store stands: the index applied last, and a hash of what every entry behind since did: the rows
  * that it wrote, its answer's code, revision, clock and quota. Members that began with equal stores and
  * have equal positions have done the same; at one index with other hashes, and an equal since, one of them
@@ -144,6 +148,8 @@ void store_configuration(struct store *store, struct buf *ret);
 struct auth_table *store_auth_get(struct store *store);
 /* Whether they count. */
 bool store_is_guarded(struct store *store);
+/* Whether they count, or the setting client_keys is "private". */
+bool store_hides_client_keys(struct store *store);
 
 /* ---- applying ---- */
 

@@ -25,6 +25,7 @@
 #define META_CONFIGURATION "mconfiguration"
 #define META_DEFAULT_QUOTA "mdefault-quota"     /* 8 bytes; no row: QUOTA_DEFAULT */
 #define META_ALARM "malarm"             /* it is raised; no row: it is not */
+#define META_CLIENT_ALARMS "mclient-alarms"     /* for each: member id, 8 bytes; kind, 1 byte */
 #define META_CLIENTS                                                                               \
     "mclients" /* floor of etcd's clients: 8 bytes; no row: they have none of their own */
 #define META_GAPS "mgaps"               /* revisions that restores skipped */
@@ -77,6 +78,7 @@ struct store {
     size_t entries;                     /* of this batch */
     bool has_links;                     /* column n may have rows */
     bool is_alarmed;                    /* what needs room is refused */
+    struct kv_alarms alarms;            /* of clients; likewise */
     kv_rev client_floor;                /* 0: etcd's clients have compacted nothing */
     bool has_configuration;             /* this batch changes it, to: */
     struct buf new_configuration;
@@ -102,7 +104,8 @@ struct store {
     _Atomic kv_time floor_time, clock;
     _Atomic uint64_t walks_published, refused_published;
     _Atomic unsigned reason_published;
-    atomic_bool alarm, is_guarded;
+    atomic_bool alarm, is_guarded, hides_client_keys, is_quota_full;
+    _Atomic size_t alarm_count;
     _Atomic kv_rev client_floor_published;
 
     pthread_mutex_t lock;               /* of the notes, and what is published below */
@@ -110,6 +113,7 @@ struct store {
     struct store_position position;     /* likewise */
     struct buf gaps;                    /* the row META_GAPS */
     struct store_figure owed_published;
+    struct kv_alarms alarms_published;
     struct checkpoint_note notes[CHECKPOINT_NOTES];
     size_t note_count;
     raft_index durable;
@@ -179,6 +183,13 @@ enum err_code clients_load(struct store *store, struct err *err) MUST_USE;
 enum err_code clients_compact(struct store *store, kv_rev revision, struct err *err) MUST_USE;
 /* Applies ENTRY_ALARM. Twice is once: a leader that does not know of another's entry says the same again. */
 void alarm_apply(struct store *store, bool raised);
+/* Applies ENTRY_CLIENT_ALARM. TOO_BIG. */
+enum err_code alarm_apply_client(struct store *store, const struct kv_alarm *alarm, struct err *err) MUST_USE;
+/* Makes the alarms and the state of the quota visible, after the quota. */
+void alarm_publish(struct store *store);
+/* clients.c: takes set-id bits and capabilities from the file at key, whose value a client has replaced. IO, CORRUPT. */
+struct txn;
+enum err_code clients_drop_privileges(struct txn *txn, struct bytes key, struct err *err) MUST_USE;
 enum err_code default_quota_load(struct store *store, struct err *err) MUST_USE;
 /* Applies ENTRY_QUOTA. */
 void default_quota_apply(struct store *store, uint64_t bytes);

@@ -380,6 +380,11 @@ static enum err_code check_rename(struct txn *txn, const struct kv_rename *renam
     return code;
 }
 
+static kv_rev read_floor(const struct txn *txn)
+{
+    return txn->is_of_client && txn->store->client_floor > txn->floor ? txn->store->client_floor : txn->floor;
+}
+
 static enum err_code check_path(struct txn *txn, const struct path *path, struct weight *weight,
                                 struct err *err)
 {
@@ -388,7 +393,7 @@ static enum err_code check_path(struct txn *txn, const struct path *path, struct
         const struct kv_op *op = &path->ops[i];
         switch (op->kind) {
         case KV_OP_RANGE:
-            code = range_check_revision(op->range.revision, txn->floor, txn->main - 1, err);
+            code = range_check_revision(op->range.revision, read_floor(txn), txn->main - 1, err);
             break;
         case KV_OP_PUT:
             code = check_put(txn, &op->put, weight, err);
@@ -538,6 +543,8 @@ static enum err_code do_path(struct txn *txn, const struct path *path, bool want
             code = do_put(txn, &op->put, want, arena, result, err);
             if (!code)
                 code = links_value_put(txn, &op->put, err);
+            if (!code && txn->is_of_client && !op->put.ignore_value)
+                code = clients_drop_privileges(txn, op->put.key, err);
             break;
         case KV_OP_DELETE:
             code = do_delete(txn, &op->del, want, arena, result, err);

@@ -29,6 +29,7 @@ struct txn {
     kv_rev at;                          /* compares look at this revision; 0: at the newest */
     kv_time time;                       /* of the changes: see entry_request.time */
     bool privileged;
+    bool is_of_client;                  /* over the network, from LEVEL_MOUNTS on: see clients.c */
     bool fits_compacted;                /* store_result.fits_compacted */
     int64_t live_change;                /* of the live bytes so far */
     struct orphan *orphans;             /* pieces.c */

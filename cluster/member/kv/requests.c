@@ -47,19 +47,19 @@ static enum err_code check_room(struct requests *requests, struct kv_request *re
 
 /* Refuses entries that members of earlier versions do not know, and says which members those
  * are. */
-static enum err_code check_level(const struct requests *requests, struct err *err)
+static enum err_code check_level(const struct requests *requests, unsigned level, struct err *err)
 {
     const struct common *common = requests->common;
     const struct membership *membership = &common->membership;
     struct buf names = {0};
-    if (requests->proposer->level >= LEVEL_ACCESS)
+    if (requests->proposer->level >= level)
         return ERR_OK;
     for (size_t i = 0; i < membership->count; i++) {
         const struct membership_member *member = &membership->members[i];
         struct peer_status peer;
         if (member->id == common->identity.member_id ||
             (common->peers && peers_find(common->peers, member->id, &peer) &&
-             peer.level >= LEVEL_ACCESS))
+             peer.level >= level))
             continue;
         buf_append_format(&names, "%s%s", names.size ? ", " : ": ", member->name);
     }
@@ -100,6 +100,31 @@ static enum err_code check_leases(struct requests *requests, struct kv_request *
                : ERR_OK;
 }
 
+static bool txn_writes(const struct kv_txn *txn)
+{
+    for (size_t i = 0; i < txn->success_count + txn->failure_count; i++) {
+        const struct kv_op *op =
+            i < txn->success_count ? &txn->success[i] : &txn->failure[i - txn->success_count];
+        if (op->kind == KV_OP_TXN ? txn_writes(&op->txn) : op->kind != KV_OP_RANGE)
+            return true;
+    }
+    return false;
+}
+
+/* As in etcd, the alarm CORRUPT also stops clients from deleting. */
+static enum err_code check_corrupt(struct requests *requests, struct kv_request *request)
+{
+    struct kv_alarms alarms;
+    enum kv_kind kind = request->kind;
+    store_client_alarms(requests->common->store, &alarms);
+    if (!request->client || !kv_alarms_have(&alarms, KV_ALARM_CORRUPT))
+        return ERR_OK;
+    bool writes = kind == KV_TXN
+                      ? txn_writes(&request->txn)
+                      : kind == KV_COMPACT || kind == KV_LEASE_GRANT || kind == KV_LEASE_REVOKE;
+    return writes ? err_set(&request->err, ERR_CORRUPT, "corrupt cluster") : ERR_OK;
+}
+
 static enum err_code refuse(struct requests *requests, struct kv_request *request)
 {
     enum err_code code = ERR_OK;
@@ -111,7 +136,11 @@ static enum err_code refuse(struct requests *requests, struct kv_request *reques
         code = kv_validate_txn(&request->txn, &request->err);
     else if (request->kind == KV_AUTH ||
              (request->kind == KV_COMPACT && request->compact.for_clients))
-        code = check_level(requests, &request->err);
+        code = check_level(requests, LEVEL_ACCESS, &request->err);
+    else if (request->kind == KV_ALARM)
+        code = check_level(requests, LEVEL_MOUNTS, &request->err);
+    if (!code)
+        code = check_corrupt(requests, request);
     if (!code)
         code = check_leases(requests, request);
     return code ? code : check_room(requests, request);

@@ -2,6 +2,7 @@
 
 #include "cluster/member/storage/snapshotter.h"
 #include "cluster/member/storage/transfer.h"
+#include "proto/status.h"
 
 enum { SPACE_KIND_WORD = PEER_KIND_OWN + 40 };  /* 1 byte: the sender is low, or is not any more */
 
@@ -17,6 +18,16 @@ static void measure(struct space *space)
         common_say(common, is_low ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE,
                    is_low ? "the disk is nearly full" : "there is room on the disk again");
     space->is_low = is_low;
+}
+
+static void watch_quota(struct space *space)
+{
+    struct common *common = space->common;
+    bool is_full = store_quota_is_full(common->store);
+    if (is_full != space->is_quota_full)
+        common_say(common, is_full ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, "%s",
+                   is_full ? STATUS_QUOTA_FULL : "the quota has space again");
+    space->is_quota_full = is_full;
 }
 
 static void run(struct worker_job *job)
@@ -209,6 +220,7 @@ static bool end(void *part)
         if (now >= space->low[i].heard_ns + SPACE_MEMORY_NS)
             forget(space, i);
     measure(space);
+    watch_quota(space);
     reserve_turn(space);
     say(space, now);
     alarm_turn(space);

@@ -45,6 +45,7 @@ struct space {
     const struct transfer *transfer;
 
     bool is_low, said_low;
+    bool is_quota_full; /* as last logged */
     int64_t said_ns;
     int64_t hand_over_ns; /* not tried again before */
     struct space_word {
