@@ -12,7 +12,6 @@ libcluster_a_SOURCES += \
 	cluster/host/founding.c cluster/host/founding.h \
 	cluster/host/path.c cluster/host/path.h \
 	cluster/host/remains.c cluster/host/remains.h \
-	cluster/host/histogram.h \
 	cluster/host/net_address.c cluster/host/net_address.h \
 	cluster/host/settler.h \
 	cluster/host/settler_uv.c \

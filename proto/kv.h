@@ -465,6 +465,7 @@ struct kv_move {
     struct bytes from, to;                      /* user's keys; borrowed */
     bool exchange;
 };
+struct mount_metrics;
 struct kv_observer {
     void (*changed)(struct kv_observer *observer, const struct kv_changed *changed);
     /* A rename: told before what it does to each key, at the same revision. May be NULL. */
@@ -476,6 +477,8 @@ struct kv_observer {
     bool (*may_compact)(struct kv_observer *observer, kv_rev revision);
     /* Call settled(context) once all that was told before has been acted on; from any thread. */
     void (*settle)(struct kv_observer *observer, void (*settled)(void *context), void *context);
+    /* Returns the counters of the mount that observes (mount_metrics.h); borrowed. May be NULL. */
+    const struct mount_metrics *(*metrics)(struct kv_observer *observer);
 };
 
 /* ---- watches ---- */

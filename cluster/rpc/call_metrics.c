@@ -38,19 +38,19 @@ void call_metrics_ended(struct call_metrics *metrics, const struct rpc_method *m
     if (!counts || (size_t)status >= ARRAY_COUNT(codes))
         return;
     counts->handled[status]++;
-    histogram_add(&counts->took, took_ns);
+    histogram_add(&counts->took, HISTOGRAM_COARSE, took_ns);
 }
 
 void call_metrics_write_histogram(struct buf *ret, const char *name, const char *labels,
                                   const struct histogram *histogram)
 {
     uint64_t sum = 0;
-    for (size_t i = 0; i < HISTOGRAM_BOUNDS; i++) {
+    for (size_t i = 0; i < HISTOGRAM_COARSE.bound_count; i++) {
         sum += histogram->counts[i];
         buf_append_format(ret, "%s_bucket{%sle=\"%g\"} %" PRIu64 "\n", name, labels,
                           (double)(1U << i) / 1000, sum);
     }
-    sum += histogram->counts[HISTOGRAM_BOUNDS];
+    sum += histogram->counts[HISTOGRAM_COARSE.bound_count];
     buf_append_format(ret, "%s_bucket{%sle=\"+Inf\"} %" PRIu64 "\n", name, labels, sum);
     int size = (int)strlen(labels); /* without its last comma */
     const char *open = size ? "{" : "", *close = size ? "}" : "";

@@ -2,9 +2,9 @@
 #ifndef CLUSTER_RPC_CALL_METRICS_H
 #define CLUSTER_RPC_CALL_METRICS_H
 
-#include "cluster/host/histogram.h"
 #include "cluster/rpc/rpc.h"
 #include "proto/base/check.h"
+#include "proto/base/histogram.h"
 
 #define CALL_METRICS_METHODS_MAX 80 /* etcd's API has 60 */
 
@@ -17,6 +17,7 @@ struct call_counts {
 /* Zeros at first. */
 struct call_metrics {
     struct call_counts methods[CALL_METRICS_METHODS_MAX];
+    struct rpc_traffic traffic;
 };
 
 /* Counts a call that has begun, and one that has ended after took_ns. */

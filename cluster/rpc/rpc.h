@@ -77,6 +77,11 @@ struct rpc_http {
     bool is_of_page; /* a browser sent it for a web page: the header "Origin" */
 };
 
+/* Bytes of gRPC messages, without their framing. */
+struct rpc_traffic {
+    uint64_t received_bytes, sent_bytes;
+};
+
 /* What the connection's owner provides. */
 struct rpc_host {
     /* The method of that path; NULL: it is not known, and the client hears UNIMPLEMENTED. */
@@ -96,6 +101,7 @@ struct rpc_host {
     int64_t (*begun)(void *context, const struct rpc_method *method);
     void (*ended)(void *context, const struct rpc_method *method, enum grpc_status status,
                   int64_t begun);
+    struct rpc_traffic *traffic; /* the connection adds its messages; may be NULL */
 };
 
 /* ---- a connection ---- */

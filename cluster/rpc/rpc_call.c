@@ -212,6 +212,8 @@ static void push(struct rpc_call *call, size_t prefix, size_t message_size, stru
     CHECK(message_size <= UINT32_MAX);
     struct rpc_out *out = mem_xalloc(sizeof(*out) + prefix + head.size);
     uint32_t size_be = htobe32((uint32_t)message_size);
+    if (call->rpc->host.traffic)
+        call->rpc->host.traffic->sent_bytes += head.size + blob_bytes(body).size;
     out->begins = prefix > 0;
     out->body = blob_ref(body);
     out->head_size = prefix + head.size;

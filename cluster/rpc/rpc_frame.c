@@ -90,6 +90,8 @@ void rpc_frame_keep_lent(struct rpc *rpc)
 static void on_message(struct rpc_call *call, struct bytes message)
 {
     call->prefix_size = 0;
+    if (call->rpc->host.traffic)
+        call->rpc->host.traffic->received_bytes += message.size;
     if (call->method->is_unary) {
         keep_unary(call, message);
         return;

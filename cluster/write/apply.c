@@ -239,7 +239,8 @@ static void batch_done(struct applier *applier)
 {
     struct apply_item *items = applier->items;
     applier->is_writing = false;
-    histogram_add(&applier->batches, clock_monotonic_ns(applier->clock) - applier->batch_began_ns);
+    histogram_add(&applier->batches, HISTOGRAM_COARSE,
+                  clock_monotonic_ns(applier->clock) - applier->batch_began_ns);
     if (applier->job_code != ERR_OK) {
         refused(applier, applier->job_code, &applier->job_err);
         return;

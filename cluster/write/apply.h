@@ -20,7 +20,6 @@
 #define CLUSTER_APPLY_H
 
 #include "cluster/host/clock.h"
-#include "cluster/host/histogram.h"
 #include "cluster/host/worker.h"
 #include "cluster/membership/membership.h"
 #include "cluster/raft/raft.h"
@@ -29,6 +28,7 @@
 #include "cluster/write/token.h"
 #include "mvcc/store/store.h"
 #include "mvcc/watch/watch.h"
+#include "proto/base/histogram.h"
 
 #define APPLY_BATCH_ENTRIES 1024
 #define APPLY_BATCH_BYTES (4 * MIB)     /* well under the write buffer */

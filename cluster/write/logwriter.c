@@ -238,7 +238,8 @@ static void flushed(struct logwriter *writer)
         return;
     }
     writer->flush_again_ns = 0;
-    histogram_add(&writer->flushes, clock_monotonic_ns(writer->clock) - writer->flush_began_ns);
+    histogram_add(&writer->flushes, HISTOGRAM_COARSE,
+                  clock_monotonic_ns(writer->clock) - writer->flush_began_ns);
     enum err_code code = wal_flush_end(writer->wal, writer->flush, &err);
     writer->flush = NULL;
     if (code != ERR_OK)

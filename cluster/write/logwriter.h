@@ -18,11 +18,11 @@
 #define CLUSTER_LOGWRITER_H
 
 #include "cluster/host/clock.h"
-#include "cluster/host/histogram.h"
 #include "cluster/host/worker.h"
 #include "cluster/raft/raft.h"
 #include "cluster/write/raftlog.h"
 #include "cluster/write/token.h"
+#include "proto/base/histogram.h"
 #include "wal/wal.h"
 
 struct logwriter {
