@@ -40,7 +40,7 @@ libfs_a_SOURCES += \
 	fs/open/order.c fs/open/order.h fs/open/refusal.c fs/open/refusal.h \
 	fs/open/moves.c fs/open/moves.h \
 	fs/open/rescue.c fs/open/rescue.h \
-	fs/open/permits.c fs/open/permits.h fs/open/save.c fs/open/save.h fs/open/save_content.c \
+	fs/open/permits.c fs/open/permits.h fs/open/save.c fs/open/save.h fs/open/save_content.c fs/open/save_txn.c \
 	fs/open/turns.c fs/open/turns.h
 
 # lock: file locks

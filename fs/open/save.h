@@ -122,7 +122,7 @@ void image_await(struct image *image, struct fs_op *op, op_step step);
 /* The same, but an interrupt ends op with EINTR. */
 void image_await_or_fail(struct image *image, struct fs_op *op, op_step step);
 
-/* ---- for turns.c and save_content.c ---- */
+/* ---- for turns.c, save_content.c and save_txn.c ---- */
 
 /* Makes content and value for the version in save->newest; save_submit follows, or save_look_again,
  * or save_end. */
@@ -132,6 +132,11 @@ void save_build(struct image *image);
 void save_build_truncation(struct image *image);
 /* Ends the save of a bare truncation that a later save has made void. */
 void save_yield(struct image *image);
+struct tree;
+/* Adds the compares and operations that publish what save_build has made. */
+void save_fill_txn(struct image *image, struct tree *tree);
+/* Returns true if another host has renamed the file or a folder above it. */
+bool save_is_elsewhere(struct image *image);
 void save_submit(struct image *image);
 void save_look_again(struct image *image);
 /* Returns where the file is now; in the arena, because it may be renamed while a request is in

@@ -1,0 +1,80 @@
+/* The transaction of a save: its compares, its content and its metadata record. See save.h. */
+#include "fs/open/handles.h"
+
+/* The record that goes with it, when there is something to say. */
+static void save_make_meta(struct image *image)
+{
+    struct save *save = &image->save;
+    const struct fs_file *newest = &save->newest;
+    const struct staged_attributes staged =
+        staged_attributes_for(&image->staging.frozen.attributes, newest->attr.st_uid);
+    struct meta *meta = &save->meta;
+    bool creates = save->basis == SAVE_ON_NOTHING;
+    save->puts_meta = creates || !staged_attributes_are_empty(&staged);
+    if (creates || newest->meta_mod_revision)
+        *meta = newest->meta;
+    else
+        *meta = (struct meta){.type = META_FILE};
+    if (save->puts_content ||
+        !meta_times_count(meta, newest->meta_mod_revision, newest->mod_revision))
+        meta_forget_value(meta);
+    if (!meta->has_owner) {
+        meta->uid = newest->attr.st_uid;
+        meta->gid = newest->attr.st_gid;
+    }
+    staged_attributes_apply(&staged, &save->task.arena, meta);
+    meta->for_create = creates ? 0 : newest->create_revision;
+    meta->mtime_for = save->puts_content ? 0 : newest->mod_revision;
+}
+
+/* What the record was based on still stands. One that counts for no value of ours may lie there on
+ * a plain etcd; a newer one is someone's change. */
+static void save_compare_meta(struct image *image, struct tree *tree, struct bytes key)
+{
+    const struct save *save = &image->save;
+    struct buf buf = {0};
+    meta_key(&buf, key);
+    struct bytes record = arena_copy(&tree->task->arena, buf_bytes(&buf));
+    buf_release(&buf);
+    if (save->newest.meta_mod_revision)
+        tree_compare(tree, record, BYTES_EMPTY, KV_COMPARE_MOD, KV_EQUAL,
+                     save->newest.meta_mod_revision);
+    else
+        tree_compare(tree, record, BYTES_EMPTY, KV_COMPARE_MOD, KV_LESS, image->store_revision + 1);
+}
+
+bool save_is_elsewhere(struct image *image)
+{
+    return !bytes_equal(task_key(&image->save.task, image->node), buf_bytes(&image->place));
+}
+
+static void save_compare_folder(struct image *image, struct tree *tree, struct bytes key)
+{
+    if (!save_is_elsewhere(image))
+        tree_parent_stands(tree, image->node->parent);
+    else if (task_folder_of(key).size + 1 > image->handles->fs->layout.prefix.size)
+        tree_directory_stands(tree, task_folder_of(key), image->save.folder_create_revision);
+}
+
+void save_fill_txn(struct image *image, struct tree *tree)
+{
+    struct save *save = &image->save;
+    struct bytes key = save_key(image);
+    save_make_meta(image);
+    if (save->basis == SAVE_ON_NOTHING) {
+        save_compare_folder(image, tree, key);
+        tree_absent(tree, key);
+    } else if (save->basis == SAVE_ON_LIFE || !save->puts_content) {
+        tree_compare(tree, key, BYTES_EMPTY, KV_COMPARE_CREATE, KV_EQUAL,
+                     save->newest.create_revision);
+    } else {
+        tree_compare(tree, key, BYTES_EMPTY, KV_COMPARE_MOD, KV_EQUAL, save->newest.mod_revision);
+    }
+    if (save->puts_meta && save->basis != SAVE_ON_NOTHING)
+        save_compare_meta(image, tree, key);
+    if (save->puts_content)
+        tree_put_content(tree, key, buf_bytes(&save->value), save->is_list);
+    if (save->puts_meta)
+        tree_put_meta(tree, key, &save->meta);
+    save->read_index = tree_read(tree, key);
+}
