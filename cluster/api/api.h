@@ -49,6 +49,7 @@ struct api {
     /* its own; zeros at first */
     uint64_t cluster_id, member_id;
     struct watch_streams *watch_streams;
+    size_t quota_watches, quota_bytes; /* in use by network clients: watch_quota.h */
     struct api_counts counts;
     struct call_metrics call_metrics;
 };

@@ -272,6 +272,8 @@ static void wire_lower_parts(struct node *node, const struct node_options *optio
 static void wire_stations(struct node *node, const struct node_options *options)
 {
     struct common *common = &node->common;
+    struct raft_status status;
+    raft_status(common->raft, &status);
     node->writer = (struct logwriter){
         .wal = common->wal,
         .raft = common->raft,
@@ -292,6 +294,7 @@ static void wire_stations(struct node *node, const struct node_options *options)
         .mem = &common->mem,
         .proposer = &node->proposer,
         .lessor = node->leases.lessor,
+        .logged_at_start = status.last_index,
         .given = options->given,
         .given_context = options->given_context,
         .is_guarded = store_hides_client_keys(common->store),

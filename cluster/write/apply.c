@@ -190,7 +190,7 @@ static void tell_lessor(struct applier *applier)
 static void tell_tokens(struct applier *applier)
 {
     for (size_t i = 0; i < applier->batch && applier->given; i++)
-        if (applier->items[i].result.token)
+        if (applier->items[i].result.token && applier->items[i].entry.index > applier->logged_at_start)
             applier->given(applier->given_context, applier->items[i].result.token);
 }
 

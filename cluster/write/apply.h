@@ -87,7 +87,8 @@ struct applier {
     /* A configuration entry was applied, or refused with this code: for whoever asked for it. */
     void (*configured)(struct applier *applier, const uint64_t token[2], enum err_code code,
                        const struct err *err);
-    /* A client was given a token. May be NULL. */
+    raft_index logged_at_start;         /* last index of the log when the member started */
+    /* A client was given a token, by an entry after logged_at_start: a restart revives none. May be NULL. */
     void (*given)(void *context, const struct store_token *token);
     void *given_context;
     enum err_code code;                 /* of a fault; the member stops */

@@ -528,6 +528,7 @@ static enum err_code apply_auth(struct store *store, const struct entry_request 
         struct store_token *token = ARENA_NEW(&ret->arena, struct store_token);
         token->client = (struct auth_client){arena_copy(&ret->arena, client->user), client->revision};
         token->digest = arena_copy(&ret->arena, request->auth.digest);
+        token->stamp = store->state.clock;
         ret->token = token;
     }
     return answer(ret, auth_refuse(refusal, &ret->err), err);

@@ -157,6 +157,7 @@ bool store_hides_client_keys(struct store *store);
 struct store_token {
     struct auth_client client;
     struct bytes digest;
+    kv_time stamp;                      /* of its entry */
 };
 
 /* What an entry did, for whoever waits. */
