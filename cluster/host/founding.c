@@ -250,8 +250,9 @@ enum err_code founding_check(const struct datadir *folder, const struct founding
 {
     if (founding_has_unfinished_restore(folder))
         return err_set(err, ERR_INVALID,
-                       "a restore into \"%s\" did not finish: run \"concordfs snapshot restore\" "
-                       "again, or empty the folder to create an empty cluster",
+                       "a restore or import into \"%s\" did not finish: run \"concordfs snapshot "
+                       "restore\" or \"concordfs import\" again, or empty the folder to create an "
+                       "empty cluster",
                        folder->path);
     if (has_file(folder, JOIN_FAILED))
         return err_set(err, ERR_INVALID,

@@ -559,8 +559,8 @@ static void version_put(struct batch *batch, struct bytes key, const struct head
         memcpy(value + size, inline_value.data, inline_value.size);
 }
 
-enum err_code index_put(struct batch *batch, struct bytes key, const struct head *head,
-                        struct bytes value, struct err *err)
+enum err_code index_put_compacted(struct batch *batch, struct bytes key, const struct head *head,
+                                  struct bytes value, struct err *err)
 {
     uint8_t row[VALUE_ROW_SIZE];
     uint64_t owners;
@@ -578,8 +578,16 @@ enum err_code index_put(struct batch *batch, struct bytes key, const struct head
         batch_put(batch, bytes_of(row, sizeof(row)), value);
     }
     version_put(batch, key, head, head->is_inline ? value : BYTES_EMPTY);
-    changes_put(batch, key, head->mod, CHANGE_PUT, head->mod_time);
     return ERR_OK;
+}
+
+enum err_code index_put(struct batch *batch, struct bytes key, const struct head *head,
+                        struct bytes value, struct err *err)
+{
+    enum err_code code = index_put_compacted(batch, key, head, value, err);
+    if (!code)
+        changes_put(batch, key, head->mod, CHANGE_PUT, head->mod_time);
+    return code;
 }
 
 void index_put_tombstone(struct batch *batch, struct bytes key, struct revision mod, kv_time time)

@@ -126,6 +126,9 @@ void index_head_set(struct batch *batch, struct bytes key, const struct head *he
  * version newer than head->mod. */
 enum err_code index_put(struct batch *batch, struct bytes key, const struct head *head,
                         struct bytes value, struct err *err) MUST_USE;
+/* As index_put without the revision row, for a version at or below the floor. */
+enum err_code index_put_compacted(struct batch *batch, struct bytes key, const struct head *head,
+                                  struct bytes value, struct err *err) MUST_USE;
 void index_put_tombstone(struct batch *batch, struct bytes key, struct revision mod, kv_time time);
 /* Removes a version for good: its key row, and its value row with the last owner; what column r tells of
  * it goes with its row there (changes.h). ret_bytes: the logical bytes that are gone (see version_bytes). */
