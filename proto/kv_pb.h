@@ -118,6 +118,7 @@ struct socket_response {
     struct kv_op_result result;         /* RANGE and TXN */
     struct bytes status;                /* STATUS: one screen of text; MEMBER: the list, or an id;
                                          * COMPACT, physical: "freed: BYTES" */
+    struct status_report *report;       /* STATUS and the list as data (status_report.h); NULL from versions 0.1 and 0.2 */
 };
 
 /* Append one message behind its size (4 bytes, little endian). */

@@ -38,7 +38,8 @@ libproto_a_SOURCES = \
 	proto/meta.c proto/meta.h proto/pieces.c proto/pieces.h \
 	proto/request.h proto/request_pb.h \
 	proto/socket_pb.c \
-	proto/status.c proto/status.h
+	proto/status.c proto/status.h \
+	proto/status_report.c proto/status_report.h
 nodist_libproto_a_SOURCES = $(SCHEMA_C) $(SCHEMA_H)
 libproto_a_CPPFLAGS = $(AM_CPPFLAGS) $(PROTOBUF_C_CFLAGS)
 

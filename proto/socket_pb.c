@@ -3,17 +3,20 @@
 
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
+#include "proto/message_pb.h"
 #include "proto/request_pb.h"
+#include "proto/status_report.h"
 
 static_assert(ERR_NOT_FOUND == 1 && ERR_NOT_CAPABLE == 13,
               "error codes travel as numbers and stand in session rows: new ones go to the end");
 
 #define SCAN_FIELD 7                    /* of SocketRequest: another form of SOCKET_RANGE */
+#define REPORT_FIELD 9                  /* of SocketResponse */
 
 /* ---- the local socket: requests ---- */
 
 /* Packs behind its size. */
-static void message_append(const ProtobufCMessage *message, struct buf *ret)
+static void frame_append(const ProtobufCMessage *message, struct buf *ret)
 {
     size_t size = protobuf_c_message_get_packed_size(message);
     CHECK(size <= UINT32_MAX);
@@ -81,7 +84,7 @@ void socket_request_encode(const struct socket_request *request, struct buf *ret
         message.member = member_build(arena, &request->member);
         break;
     }
-    message_append(&message.base, ret);
+    frame_append(&message.base, ret);
     arena_release(arena);
 }
 
@@ -262,6 +265,51 @@ static Kv__TxnResponse *txn_result_build(struct arena *arena, const struct kv_tx
     return message;
 }
 
+static Kv__SocketReport__Field *report_field_build(struct arena *arena, const struct status_field *field)
+{
+    BUILD(arena, Kv__SocketReport__Field, KV__SOCKET_REPORT__FIELD__INIT);
+    message->name = binary(field->name);
+    message->type = field->type;
+    message->text = binary(field->text);
+    message->number = field->number;
+    return message;
+}
+
+static Kv__SocketReport__Member *report_member_build(struct arena *arena, const struct status_member *member)
+{
+    BUILD(arena, Kv__SocketReport__Member, KV__SOCKET_REPORT__MEMBER__INIT);
+    message->name = binary(member->name);
+    message->address = binary(member->address);
+    message->id = member->id;
+    message->is_voter = member->is_voter;
+    message->has_joined = member->has_joined;
+    message->is_leader = member->is_leader;
+    message->is_self = member->is_self;
+    message->is_encrypted = member->is_encrypted;
+    message->has_match = member->has_match;
+    message->match_index = member->match_index;
+    message->was_heard = member->was_heard;
+    message->heard_ms = member->heard_ms;
+    return message;
+}
+
+static Kv__SocketReport *report_build(struct arena *arena, const struct status_report *report)
+{
+    BUILD(arena, Kv__SocketReport, KV__SOCKET_REPORT__INIT);
+    size_t field_count = 0, member_count = 0;
+    for (const struct status_field *field = report->fields; field; field = field->next)
+        field_count++;
+    for (const struct status_member *member = report->members; member; member = member->next)
+        member_count++;
+    message->fields = ARENA_NEW_ARRAY(arena, Kv__SocketReport__Field *, field_count);
+    message->members = ARENA_NEW_ARRAY(arena, Kv__SocketReport__Member *, member_count);
+    for (const struct status_field *field = report->fields; field; field = field->next)
+        message->fields[message->n_fields++] = report_field_build(arena, field);
+    for (const struct status_member *member = report->members; member; member = member->next)
+        message->members[message->n_members++] = report_member_build(arena, member);
+    return message;
+}
+
 void socket_response_encode(const struct socket_response *response, struct buf *ret)
 {
     struct scratch scratch;
@@ -282,8 +330,10 @@ void socket_response_encode(const struct socket_response *response, struct buf *
     else if (response->kind == SOCKET_TXN)
         message.txn = txn_result_build(arena, &response->result.txn);
     message.status = binary(response->status);
+    if (response->report)
+        message.report = report_build(arena, response->report);
     message.can_scan = response->can_scan;
-    message_append(&message.base, ret);
+    frame_append(&message.base, ret);
     arena_release(arena);
 }
 
@@ -464,6 +514,38 @@ static void header_decode(struct cursor *outer, struct bytes from, struct socket
     outer->failed |= cursor.failed;
 }
 
+static struct status_member report_member_of(const Kv__SocketReport__Member *from)
+{
+    return (struct status_member){
+        .name = message_bytes(from->name), .address = message_bytes(from->address),
+        .id = from->id, .is_voter = from->is_voter,
+        .has_joined = from->has_joined, .is_leader = from->is_leader,
+        .is_self = from->is_self, .is_encrypted = from->is_encrypted,
+        .has_match = from->has_match, .match_index = from->match_index,
+        .was_heard = from->was_heard, .heard_ms = from->heard_ms,
+    };
+}
+
+/* Fields of a type that a later version has added are skipped. */
+static enum err_code report_decode(struct decoder *decoder, struct bytes from, struct status_report **ret)
+{
+    const Kv__SocketReport *message = message_unpack(&kv__socket_report__descriptor, from, decoder->arena);
+    if (!message)
+        return broken(decoder, "answer");
+    *ret = status_report_new(decoder->arena);
+    for (size_t i = 0; i < message->n_fields; i++) {
+        const Kv__SocketReport__Field *field = message->fields[i];
+        if (field->type <= STATUS_FLAG)
+            status_report_add(*ret, &(struct status_field){.name = message_bytes(field->name), .type = field->type,
+                                                           .text = message_bytes(field->text), .number = field->number});
+    }
+    for (size_t i = 0; i < message->n_members; i++) {
+        struct status_member member = report_member_of(message->members[i]);
+        status_report_add_member(*ret, &member);
+    }
+    return ERR_OK;
+}
+
 static enum err_code response_decode(struct decoder *decoder, struct bytes from,
                                      struct socket_response *ret, struct bytes *ret_text,
                                      bool *ret_has_result)
@@ -488,6 +570,7 @@ static enum err_code response_decode(struct decoder *decoder, struct bytes from,
             break;
         case 7: ret->status = wire_bytes(c, f); break;
         case 8: ret->can_scan = wire_bool(c, f); break;
+        case REPORT_FIELD: code = report_decode(decoder, wire_bytes(c, f), &ret->report); break;
         }
     }
     if (!code && (cursor.failed || !ret->kind))

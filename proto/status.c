@@ -28,37 +28,26 @@ void status_format_time(struct buf *ret, kv_time time)
     buf_append_format(ret, "%s.%03dZ", text, (int)(fraction / NS_PER_MS));
 }
 
-static void format_line_text(struct buf *ret, const char *name, const char *value)
+/* Writes a value that was put together piece by piece, and releases it. An empty one has no line. */
+static void write_pieces(const struct status_writer *to, const char *name, struct buf *value)
 {
-    buf_append_format(ret, "%s: ", name);
-    for (; *value; value++)
-        buf_append_u8(ret, (unsigned char)*value < ' ' ? '?' : (uint8_t)*value);
-    buf_append_u8(ret, '\n');
+    if (value->size) {
+        buf_append_u8(value, 0);
+        status_write_text(to, name, (const char *)value->data);
+    }
+    buf_release(value);
 }
 
-static void format_line_number(struct buf *ret, const char *name, uint64_t value)
+static void format_quorum(const struct status_writer *to, const struct kv_status *status)
 {
-    buf_append_format(ret, "%s: %" PRIu64 "\n", name, value);
-}
-
-static void format_ids(struct buf *ret, const struct kv_status *status)
-{
-    buf_append_format(ret, "cluster: %016" PRIx64 "\n", status->cluster_id);
-    buf_append_format(ret, "member: %016" PRIx64 "\n", status->member_id);
-    if (status->leader_id)
-        buf_append_format(ret, "leader: %016" PRIx64 "%s\n", status->leader_id,
-                          status->leader_id == status->member_id ? " (this member)" : "");
-    else
-        format_line_text(ret, "leader", "none");
-}
-
-static void format_quorum(struct buf *ret, const struct kv_status *status)
-{
-    if (status->has_quorum)
-        format_line_text(ret, "quorum", status->alone ? "yes, alone" : "yes");
-    else
-        buf_append_format(ret, "quorum: lost %" PRId64 " s ago\n",
-                          status->quorum_lost_ns / NS_PER_S);
+    char lost[48];
+    if (status->has_quorum) {
+        status_write_flag(to, "quorum", true, status->alone ? "yes, alone" : "yes");
+        return;
+    }
+    snprintf(lost, sizeof(lost), "lost %" PRId64 " s ago", status->quorum_lost_ns / NS_PER_S);
+    status_report_add_number(to->report, "quorum_lost_s", (uint64_t)(status->quorum_lost_ns / NS_PER_S));
+    status_write_flag(to, "quorum", false, lost);
 }
 
 /* Below LEVEL_FILES a leader hears all, and others hear it alone, until they look for another. */
@@ -78,50 +67,54 @@ static void format_name(struct buf *ret, const struct kv_member_status *member)
 }
 
 /* "alarm: disk nearly full: b, c"; who it was may not have been heard yet. */
-static void format_alarm(struct buf *ret, const struct kv_status *status)
+static void format_alarm(const struct status_writer *to, const struct kv_status *status)
 {
+    struct buf value = {0};
     const char *before = ": ";
     if (!status->is_alarmed)
         return;
-    buf_append_format(ret, "alarm: disk nearly full");
+    buf_append_format(&value, "disk nearly full");
     for (size_t i = 0; i < status->member_count; i++) {
         if (!status->members[i].is_low)
             continue;
-        buf_append_format(ret, "%s", before);
-        format_name(ret, &status->members[i]);
+        buf_append_format(&value, "%s", before);
+        format_name(&value, &status->members[i]);
         before = ", ";
     }
-    buf_append_u8(ret, '\n');
+    write_pieces(to, "alarm", &value);
 }
 
 /* Beside a full disk. The first line "alarm" is the most urgent one. */
-static void format_other_alarms(struct buf *ret, const struct kv_status *status)
+static void format_other_alarms(const struct status_writer *to, const struct kv_status *status)
 {
-    for (size_t i = 0; i < status->alarms.count; i++)
-        buf_append_format(ret, "alarm: %s, raised by a client for member %016" PRIx64 "; \"concordfs alarm disarm\" ends it\n",
+    for (size_t i = 0; i < status->alarms.count; i++) {
+        struct buf value = {0};
+        buf_append_format(&value, "%s, raised by a client for member %016" PRIx64 "; \"concordfs alarm disarm\" ends it",
                           kv_alarm_name(status->alarms.items[i].kind), status->alarms.items[i].member_id);
+        write_pieces(to, "alarm", &value);
+    }
     if (status->is_quota_full)
-        format_line_text(ret, "alarm", STATUS_QUOTA_FULL);
+        status_write_text(to, "alarm", STATUS_QUOTA_FULL);
 }
 
 /* "missing: b, heard 12 s ago; c, never heard" */
-static void format_missing(struct buf *ret, const struct kv_status *status)
+static void format_missing(const struct status_writer *to, const struct kv_status *status)
 {
-    const char *before = "missing: ";
+    struct buf value = {0};
+    const char *before = "";
     for (size_t i = 0; i < status->member_count; i++) {
         const struct kv_member_status *member = &status->members[i];
         if (!is_missing(status, member))
             continue;
-        buf_append_format(ret, "%s", before);
-        format_name(ret, member);
+        buf_append_format(&value, "%s", before);
+        format_name(&value, member);
         if (member->last_contact_ns)
-            buf_append_format(ret, ", heard %" PRId64 " s ago", member->last_contact_ns / NS_PER_S);
+            buf_append_format(&value, ", heard %" PRId64 " s ago", member->last_contact_ns / NS_PER_S);
         else
-            buf_append_format(ret, ", never heard");
+            buf_append_format(&value, ", never heard");
         before = "; ";
     }
-    if (before[0] == ';')
-        buf_append_u8(ret, '\n');
+    write_pieces(to, "missing", &value);
 }
 
 bool status_advise_on_voters(size_t voters, char ret[ERR_TEXT_SIZE])
@@ -133,81 +126,81 @@ bool status_advise_on_voters(size_t voters, char ret[ERR_TEXT_SIZE])
     return voters > VOTERS_ADVISED_MAX;
 }
 
-static void format_advice(struct buf *ret, const struct kv_status *status)
+static void format_advice(const struct status_writer *to, const struct kv_status *status)
 {
     char advice[ERR_TEXT_SIZE];
     size_t voters = 0;
     for (size_t i = 0; i < status->member_count; i++)
         voters += status->members[i].is_voter;
     if (status_advise_on_voters(voters, advice))
-        format_line_text(ret, "advice", advice);
+        status_write_text(to, "advice", advice);
 }
 
-static void format_notices(struct buf *ret, const struct kv_status *status)
+static void format_notices(const struct status_writer *to, const struct kv_status *status)
 {
     static const char *const names[KV_NOTICE_COUNT] = {[KV_NOTICE_OLDER] = "older disk", [KV_NOTICE_WAITING] = "waiting",
                                                        [KV_NOTICE_REFUSED] = "refused", [KV_NOTICE_TRANSFER] = "transfer"};
     for (size_t i = 0; i < KV_NOTICE_COUNT; i++)
         if (status->notices[i])
-            format_line_text(ret, names[i], status->notices[i]);
+            status_write_text(to, names[i], status->notices[i]);
     for (size_t i = 0; i < status->member_count; i++) {
         const struct kv_member_status *member = &status->members[i];
         if (!member->mismatch)
             continue;
-        buf_append_format(ret, "peer ");
-        format_name(ret, member);
-        format_line_text(ret, "", member->mismatch);
+        struct buf name = {0};
+        buf_append_format(&name, "peer ");
+        format_name(&name, member);
+        buf_append_u8(&name, 0);
+        status_write_text(to, (const char *)name.data, member->mismatch);
+        buf_release(&name);
     }
 }
 
 /* "history: since 2026-11-20T09:00:00.000Z, shortened: quota nearly full" */
-static void format_history(struct buf *ret, const struct kv_status *status)
+static void format_history(const struct status_writer *to, const struct kv_status *status)
 {
+    struct buf value = {0};
     static const char *const reasons[] = {
         [KV_HISTORY_ASKED] = ", shortened: compact",
         [KV_HISTORY_QUOTA] = ", shortened: quota nearly full",
         [KV_HISTORY_DISK] = ", shortened: disk nearly full",
     };
     if (status->compact_revision == 0) {
-        format_line_text(ret, "history", "complete");
+        status_write_text(to, "history", "complete");
         return;
     }
-    buf_append_format(ret, "history: since ");
-    status_format_time(ret, status->history_since);
+    buf_append_format(&value, "since ");
+    status_format_time(&value, status->history_since);
     const char *reason = status->history_reason < ARRAY_COUNT(reasons) ? reasons[status->history_reason] : NULL;
     int64_t kept_s = (status->clock - status->history_since) / NS_PER_S;
     if (reason && kept_s < (int64_t)status->history_s)
-        buf_append_format(ret, "%s", reason);
-    buf_append_u8(ret, '\n');
+        buf_append_format(&value, "%s", reason);
+    write_pieces(to, "history", &value);
 }
 
-static void format_store(struct buf *ret, const struct kv_status *status)
+static void format_store(const struct status_writer *to, const struct kv_status *status)
 {
-    format_line_number(ret, "revision", (uint64_t)status->revision);
-    format_line_number(ret, "compacted", (uint64_t)status->compact_revision);
-    format_history(ret, status);
+    status_write_number(to, "revision", (uint64_t)status->revision);
+    status_write_number(to, "compacted", (uint64_t)status->compact_revision);
+    format_history(to, status);
     if (status->key_count == UINT64_MAX)
-        format_line_text(ret, "keys", "unknown");
+        status_write_none(to, "keys", "unknown");
     else
-        format_line_number(ret, "keys", status->key_count);
-    buf_append_format(ret, "quota: %" PRIu64 " of %" PRIu64 " bytes\n", status->quota_used,
-                      status->quota_limit);
-    format_line_number(ret, "max_file_size", status->file_size_max);
-    buf_append_format(ret, "disk: %" PRIu64 " of %" PRIu64 " bytes free\n", status->disk_free,
+        status_write_number(to, "keys", status->key_count);
+    status_write_quota(to, status->quota_used, status->quota_limit);
+    status_write_number(to, "max_file_size", status->file_size_max);
+    buf_append_format(to->text, "disk: %" PRIu64 " of %" PRIu64 " bytes free\n", status->disk_free,
                       status->disk_total);
+    status_report_add_number(to->report, "disk_free", status->disk_free);
+    status_report_add_number(to->report, "disk_total", status->disk_total);
 }
 
-static void format_log(struct buf *ret, const struct kv_status *status)
+static void format_log(const struct status_writer *to, const struct kv_status *status)
 {
-    format_line_number(ret, "term", status->raft_term);
-    format_line_number(ret, "index", status->raft_index);
-    format_line_number(ret, "applied", status->applied_index);
-    format_line_number(ret, "lag", status->raft_index > status->applied_index
-                                       ? status->raft_index - status->applied_index
-                                       : 0);
-    format_line_number(ret, "flushes", status->flushes);
-    format_line_number(ret, "entries", status->entries);
-    format_line_number(ret, "log_bytes", status->log_bytes);
+    status_write_log(to, status->raft_term, status->raft_index, status->applied_index);
+    status_write_number(to, "flushes", status->flushes);
+    status_write_number(to, "entries", status->entries);
+    status_write_number(to, "log_bytes", status->log_bytes);
 }
 
 static void format_member(struct buf *ret, const struct kv_member_status *member, bool is_leader_known)
@@ -227,41 +220,64 @@ static void format_member(struct buf *ret, const struct kv_member_status *member
     buf_append_u8(ret, '\n');
 }
 
+static void format_clock(const struct status_writer *to, const struct kv_status *status)
+{
+    struct buf value = {0};
+    status_format_time(&value, status->clock);
+    write_pieces(to, "clock", &value);
+    if (status->clock_behind_ns > CLOCK_TOLERANCE_MS * NS_PER_MS) {
+        buf_append_format(to->text, "clock behind: %" PRId64 " s\n", status->clock_behind_ns / NS_PER_S);
+        status_report_add_number(to->report, "clock_behind_s", (uint64_t)(status->clock_behind_ns / NS_PER_S));
+    }
+}
+
+void status_write(const struct status_writer *to, const struct kv_status *status, const char *data_folder)
+{
+    char version[sizeof(status->version) + 1];
+    snprintf(version, sizeof(version), "%.*s", (int)sizeof(status->version), status->version);
+    status_write_text(to, "version", version);
+    if (data_folder)
+        status_write_text(to, "data", data_folder);
+    if (status->client_url[0])
+        status_write_text(to, "clients", status->client_url);
+    status_write_ids(to, status->cluster_id, status->member_id, status->leader_id);
+    format_quorum(to, status);
+    format_missing(to, status);
+    format_alarm(to, status);
+    format_other_alarms(to, status);
+    format_notices(to, status);
+    format_advice(to, status);
+    if (status->is_exposed)
+        status_write_text(to, "warning", STATUS_EXPOSED);
+    format_store(to, status);
+    format_log(to, status);
+    format_clock(to, status);
+    status_write_number(to, "level", status->level);
+    for (size_t i = 0; i < status->member_count; i++)
+        format_member(to->text, &status->members[i], status->leader_id == status->member_id);
+    if (status->last_error[0])
+        status_write_text(to, "last error", status->last_error);
+    else
+        status_write_none(to, "last error", "none");
+}
+
 void status_format(struct buf *ret, const struct kv_status *status, const char *data_folder)
 {
-    buf_append_format(ret, "version: %.*s\n", (int)sizeof(status->version), status->version);
-    if (data_folder)
-        format_line_text(ret, "data", data_folder);
-    if (status->client_url[0])
-        format_line_text(ret, "clients", status->client_url);
-    format_ids(ret, status);
-    format_quorum(ret, status);
-    format_missing(ret, status);
-    format_alarm(ret, status);
-    format_other_alarms(ret, status);
-    format_notices(ret, status);
-    format_advice(ret, status);
-    if (status->is_exposed)
-        format_line_text(ret, "warning", STATUS_EXPOSED);
-    format_store(ret, status);
-    format_log(ret, status);
-    buf_append_format(ret, "clock: ");
-    status_format_time(ret, status->clock);
-    buf_append_u8(ret, '\n');
-    if (status->clock_behind_ns > CLOCK_TOLERANCE_MS * NS_PER_MS)
-        buf_append_format(ret, "clock behind: %" PRId64 " s\n",
-                          status->clock_behind_ns / NS_PER_S);
-    format_line_number(ret, "level", status->level);
-    for (size_t i = 0; i < status->member_count; i++)
-        format_member(ret, &status->members[i], status->leader_id == status->member_id);
-    format_line_text(ret, "last error", status->last_error[0] ? status->last_error : "none");
+    status_write(&(struct status_writer){.text = ret}, status, data_folder);
+}
+
+void status_write_conflicts(const struct status_writer *to, size_t count)
+{
+    if (!count)
+        return;
+    buf_append_format(to->text, "conflicts: %zu, what could not be saved is in .fs/conflicts/\n", count);
+    status_report_add_number(to->report, "conflicts", count);
+    status_write_text(to, "help", "\"concordfs conflicts\" lists, restores and drops them");
 }
 
 void status_format_conflicts(struct buf *ret, size_t count)
 {
-    if (count)
-        buf_append_format(ret, "conflicts: %zu, what could not be saved is in .fs/conflicts/\n"
-                          "help: \"concordfs conflicts\" lists, restores and drops them\n", count);
+    status_write_conflicts(&(struct status_writer){.text = ret}, count);
 }
 
 struct bytes status_find(struct bytes text, const char *name)

@@ -4,6 +4,7 @@
 #define PROTO_STATUS_H
 
 #include "proto/kv.h"
+#include "proto/status_report.h"
 
 /* In the status and in the log. */
 #define STATUS_QUOTA_FULL "quota full: delete files, or raise the setting \"quota\""
@@ -18,12 +19,15 @@
 /* Appends the screen. data_folder: where the member keeps its data (an absolute path; a newline in it
  * is printed as '?'), NULL for a mount without a member: the line is left out. Any thread. */
 void status_format(struct buf *ret, const struct kv_status *status, const char *data_folder);
+/* The same as text and as data. */
+void status_write(const struct status_writer *to, const struct kv_status *status, const char *data_folder);
 
 /* Returns true if a cluster with that many voters has more than are advisable, and writes the advice to ret. */
 bool status_advise_on_voters(size_t voters, char ret[ERR_TEXT_SIZE]);
 
 /* Appends how many conflicts there are, and the command for them; nothing when there are none. */
 void status_format_conflicts(struct buf *ret, size_t count);
+void status_write_conflicts(const struct status_writer *to, size_t count);
 
 /* Appends a time as "2026-11-24T03:51:37.123Z"; "-" for 0. */
 void status_format_time(struct buf *ret, kv_time time);

@@ -40,6 +40,7 @@ struct socket_member_call {
     void (*done)(struct socket_member_call *call, enum err_code code);
     struct err err;                 /* when code is not OK */
     struct buf text;                /* the answer */
+    struct status_report *report;   /* of a list: empty, to be filled */
     void *work;                     /* whoever does it */
 };
 

@@ -222,6 +222,7 @@ static void call_encode(struct call *call)
                              "an answer of %zu bytes is too large; ask with a limit", size);
     response->result = (struct kv_op_result){0};
     response->status = BYTES_EMPTY;
+    response->report = NULL;
     buf_clear(&call->out);
     socket_response_encode(response, &call->out);
 }
@@ -304,21 +305,23 @@ static void call_submit(struct call *call, enum kv_kind kind)
     kv_submit(call->connection->server->options.kv, &call->kv);
 }
 
-static void format_own_status(const struct socket_options *options, struct buf *ret)
+static void format_own_status(const struct socket_options *options, const struct status_writer *to)
 {
     struct kv_status status;
     kv_status_get(options->kv, &status);
-    status_format(ret, &status, options->data_path);
+    status_write(to, &status, options->data_path);
 }
 
 static void call_status(struct call *call)
 {
     const struct socket_options *options = &call->connection->server->options;
     struct buf text = {0};
-    if (options->status)
+    if (options->status) {
         options->status(options->context, &text);
-    else
-        format_own_status(options, &text);
+    } else {
+        call->response.report = status_report_new(&call->arena);
+        format_own_status(options, &(struct status_writer){&text, call->response.report});
+    }
     call->response.status = arena_copy(&call->arena, buf_bytes(&text));
     buf_release(&text);
     call_answer(call);
@@ -350,6 +353,7 @@ static void call_on_member_done(struct socket_member_call *member, enum err_code
         return;
     }
     call->response.status = buf_bytes(&member->text);
+    call->response.report = member->report;
     call_answer(call);
 }
 
@@ -367,6 +371,7 @@ static void call_member(struct call *call)
         return;
     }
     call->member.request = call->request.member;
+    call->member.report = call->request.member.action == SOCKET_MEMBER_LIST ? status_report_new(&call->arena) : NULL;
     call->member.done = call_on_member_done;
     call->is_in_flight = true;
     options->member(options->context, &call->member);

@@ -1,0 +1,68 @@
+/* The status of a member and the list of members as data, for "--json". A member sends it beside
+ * the text (proto/status.h). A writer produces both at once, so they cannot differ.
+ *
+ * A report lives in its arena. Its functions copy their arguments. Any thread.
+ */
+#ifndef PROTO_STATUS_REPORT_H
+#define PROTO_STATUS_REPORT_H
+
+#include "proto/base/arena.h"
+#include "proto/base/bytes.h"
+
+/* The numbers are sent over the local socket. */
+enum status_type { STATUS_NONE, STATUS_TEXT, STATUS_NUMBER, STATUS_FLAG };
+
+struct status_field {
+    struct status_field *next;
+    struct bytes name;
+    enum status_type type;
+    struct bytes text;
+    uint64_t number; /* also of a flag */
+};
+
+struct status_member {
+    struct status_member *next;
+    uint64_t id;
+    struct bytes name, address; /* empty: unknown */
+    bool is_voter, has_joined, is_leader, is_self, is_encrypted;
+    bool has_match, was_heard;
+    uint64_t match_index, heard_ms;
+};
+
+struct status_report {
+    struct arena *arena;
+    struct status_field *fields, *last_field; /* a name may occur more than once */
+    struct status_member *members, *last_member;
+};
+
+struct status_report *status_report_new(struct arena *arena);
+/* These do nothing if report is NULL. */
+void status_report_add(struct status_report *report, const struct status_field *field);
+void status_report_add_number(struct status_report *report, const char *name, uint64_t number);
+void status_report_add_member(struct status_report *report, const struct status_member *member);
+
+/* Each function appends one line to text, and its values to report. */
+struct status_writer {
+    struct buf *text;
+    struct status_report *report; /* NULL: only text is wanted */
+};
+
+/* Control characters in value become '?'. */
+void status_write_text(const struct status_writer *to, const char *name, const char *value);
+void status_write_number(const struct status_writer *to, const char *name, uint64_t value);
+/* A value that is absent; the text has word in its place. */
+void status_write_none(const struct status_writer *to, const char *name, const char *word);
+/* A value that is true or false; the text has words in its place. */
+void status_write_flag(const struct status_writer *to, const char *name, bool value,
+                       const char *words);
+/* Three lines. leader_id 0: there is none. */
+void status_write_ids(const struct status_writer *to, uint64_t cluster_id, uint64_t member_id,
+                      uint64_t leader_id);
+void status_write_quota(const struct status_writer *to, uint64_t used, uint64_t limit);
+/* Four lines: term, index, applied and lag. */
+void status_write_log(const struct status_writer *to, uint64_t term, uint64_t index,
+                      uint64_t applied);
+/* A line of "member list". */
+void status_write_member(const struct status_writer *to, const struct status_member *member);
+
+#endif
