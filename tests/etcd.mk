@@ -2,7 +2,7 @@
 EXTRA_DIST += tests/etcd/README.md tests/etcd/lib.sh tests/etcd/compare tests/etcd/commands tests/etcd/normalise \
 	tests/etcd/differ-rounds tests/etcd/leader-kills tests/etcd/python tests/etcd/python_client.py \
 	tests/etcd/go.mod tests/etcd/go.sum tests/etcd/etcd/main.go tests/etcd/etcdctl/main.go \
-	tests/etcd/differ/main.go tests/etcd/differ/draw.go tests/etcd/differ/same.go tests/etcd/differ/server.go \
+	tests/etcd/differ/main.go tests/etcd/differ/gateway.go tests/etcd/differ/draw.go tests/etcd/differ/same.go tests/etcd/differ/server.go \
 	tests/etcd/differ/shift.go tests/etcd/differ/watch.go tests/etcd/survive/main.go tests/etcd/survive/tasks.go \
 	tests/etcd/many-watchers tests/etcd/watchers/main.go tests/etcd/flooded \
 	tests/etcd/floods/main.go
@@ -15,6 +15,7 @@ etcd-compare: all
 # A fresh start is after "rm etcd-differ.state".
 etcd-differ: all
 	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' REQUESTS='$(REQUESTS)' SEED='$(SEED)' \
+	  AUTH='$(AUTH)' GATEWAY='$(GATEWAY)' \
 	  $(srcdir)/tests/etcd/differ-rounds || test $$? = 77
 
 etcd-python: all

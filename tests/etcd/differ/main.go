@@ -1,6 +1,6 @@
 // Sends the same random requests to two clusters, and compares the answers field by field.
 //
-//	differ -etcd HOST:PORT,.. -ours HOST:PORT,.. [-seed 1] [-count 5000]
+//	differ -etcd HOST:PORT,.. -ours HOST:PORT,.. [-seed 1] [-count 5000] [-auth] [-gateway]
 //
 // It begins with the deletion of every key. Exit status 1 when an answer differs; the seed repeats it.
 package main
@@ -24,6 +24,7 @@ type round struct {
 	draw
 	servers              [2]*server
 	watches              []*watch
+	hasAuth              bool
 	number               int // of the request
 	differences, watched int
 	events, errors       int
@@ -51,6 +52,29 @@ func (r *round) ask(request message) answer {
 	return first
 }
 
+func (r *round) setUser(user int) {
+	for _, s := range r.servers {
+		s.user = user
+	}
+}
+
+// drawUser picks one of userNames for the next request. The round's own requests are root's.
+func (r *round) drawUser() {
+	if !r.hasAuth || r.one(40) {
+		r.setUser(0)
+	} else if r.one(95) {
+		r.setUser(1)
+	} else {
+		r.setUser(2)
+	}
+}
+
+func (r *round) askAsAnyUser(request message) answer {
+	r.drawUser()
+	defer r.setUser(0)
+	return r.ask(request)
+}
+
 func (r *round) learn(from answer) {
 	if from.err != "" {
 		r.errors++
@@ -65,7 +89,7 @@ func (r *round) compact() {
 		r.settle(w)
 	}
 	request := r.compaction()
-	if r.ask(request).err == "" {
+	if r.askAsAnyUser(request).err == "" {
 		r.compacted = request.Revision
 	}
 }
@@ -90,13 +114,13 @@ func (r *round) watchStep() {
 func (r *round) step() {
 	switch number := r.Intn(1000); {
 	case number < 300:
-		r.ask(r.put())
+		r.askAsAnyUser(r.put())
 	case number < 600:
-		r.ask(r.rangeRequest())
+		r.askAsAnyUser(r.rangeRequest())
 	case number < 660:
-		r.ask(r.remove())
+		r.askAsAnyUser(r.remove())
 	case number < 860:
-		r.ask(r.txn(0))
+		r.askAsAnyUser(r.txn(0))
 	case number < 865:
 		r.compact()
 	case number < 870:
@@ -104,15 +128,15 @@ func (r *round) step() {
 	case number < 890:
 		r.watchStep()
 	case number < 920:
-		r.ask(r.grant())
+		r.askAsAnyUser(r.grant())
 	case number < 940:
-		r.ask(&pb.LeaseRevokeRequest{ID: 1 + r.Int63n(12)})
+		r.askAsAnyUser(&pb.LeaseRevokeRequest{ID: 1 + r.Int63n(12)})
 	case number < 970:
-		r.ask(&pb.LeaseTimeToLiveRequest{ID: 1 + r.Int63n(12), Keys: r.one(70)})
+		r.askAsAnyUser(&pb.LeaseTimeToLiveRequest{ID: 1 + r.Int63n(12), Keys: r.one(70)})
 	case number < 985:
-		r.ask(&pb.LeaseKeepAliveRequest{ID: 1 + r.Int63n(12)})
+		r.askAsAnyUser(&pb.LeaseKeepAliveRequest{ID: 1 + r.Int63n(12)})
 	default:
-		r.ask(&pb.LeaseLeasesRequest{})
+		r.askAsAnyUser(&pb.LeaseLeasesRequest{})
 	}
 }
 
@@ -150,11 +174,17 @@ func main() {
 	ours := flag.String("ours", "", "`addresses` of our members")
 	seed := flag.Int64("seed", 1, "`number` that the requests follow from")
 	count := flag.Int("count", 5000, "`number` of requests")
+	hasAuth := flag.Bool("auth", false, "send requests as root, as a user with few permissions, and without a login")
+	usesGateway := flag.Bool("gateway", false, "send requests as JSON")
 	flag.Parse()
-	r := &round{draw: newDraw(*seed)}
+	r := &round{draw: newDraw(*seed), hasAuth: *hasAuth}
+	users := []string{""}
+	if *hasAuth {
+		users = userNames
+	}
 	var err error
 	for i, endpoints := range []string{*etcd, *ours} {
-		if r.servers[i], err = connect([]string{"etcd", "ours"}[i], endpoints); err != nil {
+		if r.servers[i], err = connect([]string{"etcd", "ours"}[i], endpoints, users, *usesGateway); err != nil {
 			fail(err)
 		}
 	}

@@ -21,27 +21,65 @@ type message interface {
 	String() string
 }
 
-// A server is a cluster: one client for each member, of which one is asked at a time.
-type server struct {
-	name    string
-	clients []*clientv3.Client
-	member  int
-	start   int64 // the revision that the round's begin with
+// With authentication, requests come from these users. differ-rounds creates them, each with its name as the password.
+var userNames = []string{"root", "limited", ""}
+
+// A session is one user's connection to one member: over gRPC, or else through the gateway.
+type session struct {
+	client  *clientv3.Client
+	gateway *gateway
 }
 
-func connect(name, endpoints string) (*server, error) {
+// A server is a cluster, of which one member is asked at a time.
+type server struct {
+	name         string
+	sessions     [][]session // by member and user
+	member, user int
+	start        int64 // the revision that the round's begin with
+}
+
+func open(endpoint, user string, usesGateway bool) (session, error) {
+	if !usesGateway {
+		client, err := clientv3.New(clientv3.Config{
+			Endpoints: []string{endpoint}, Username: user, Password: user, Logger: zap.NewNop(),
+		})
+		return session{client: client}, err
+	}
+	result := &gateway{endpoint: endpoint}
+	if user != "" {
+		response, err := result.send(context.Background(), &pb.AuthenticateRequest{Name: user, Password: user})
+		if err != nil {
+			return session{}, err
+		}
+		result.token = response.(*pb.AuthenticateResponse).Token
+	}
+	return session{gateway: result}, nil
+}
+
+func connect(name, endpoints string, users []string, usesGateway bool) (*server, error) {
 	result := &server{name: name}
 	for _, endpoint := range strings.Split(endpoints, ",") {
-		client, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, Logger: zap.NewNop()})
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", endpoint, err)
+		var sessions []session
+		for _, user := range users {
+			one, err := open(endpoint, user, usesGateway)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", endpoint, err)
+			}
+			sessions = append(sessions, one)
 		}
-		result.clients = append(result.clients, client)
+		result.sessions = append(result.sessions, sessions)
 	}
 	return result, nil
 }
 
-func (s *server) client() *clientv3.Client { return s.clients[s.member%len(s.clients)] }
+func (s *server) session() session { return s.sessions[s.member%len(s.sessions)][s.user] }
+
+func (s session) send(ctx context.Context, request message) (message, error) {
+	if s.gateway != nil {
+		return s.gateway.send(ctx, request)
+	}
+	return send(ctx, s.client.ActiveConnection(), request)
+}
 
 func clone(request message) message {
 	bytes, err := request.Marshal()
@@ -107,7 +145,7 @@ func (s *server) ask(request message) answer {
 	defer cancel()
 	request = clone(request)
 	shift(request, s.start)
-	result, err := send(ctx, s.client().ActiveConnection(), request)
+	result, err := s.session().send(ctx, request)
 	if err != nil {
 		return answer{err: fmt.Sprintf("%s: %s", status.Code(err), status.Convert(err).Message())}
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -45,20 +46,46 @@ func (f *feed) take(response clientv3.WatchResponse, start int64) {
 	}
 }
 
+func (f *feed) finish(how string) {
+	f.mutex.Lock()
+	defer f.mutex.Unlock()
+	f.end = how
+}
+
 func (f *feed) has(revision int64) bool {
 	f.mutex.Lock()
 	defer f.mutex.Unlock()
 	return f.end != "" || f.last >= revision
 }
 
-func (s *server) watch(key string, start int64, options []clientv3.OpOption) *feed {
-	ctx, cancel := context.WithCancel(context.Background())
-	result := &feed{cancel: cancel}
-	if start > 0 {
-		options = append(options[:len(options):len(options)], clientv3.WithRev(start+s.start))
+func optionsOf(create *pb.WatchCreateRequest) []clientv3.OpOption {
+	options := []clientv3.OpOption{clientv3.WithRev(create.StartRevision)}
+	if len(create.RangeEnd) > 0 {
+		options = append(options, clientv3.WithRange(string(create.RangeEnd)))
 	}
-	responses := s.client().Watch(ctx, key, options...)
-	base := s.start
+	if create.PrevKv {
+		options = append(options, clientv3.WithPrevKV())
+	}
+	if slices.Contains(create.Filters, pb.WatchCreateRequest_NOPUT) {
+		options = append(options, clientv3.WithFilterPut())
+	}
+	if slices.Contains(create.Filters, pb.WatchCreateRequest_NODELETE) {
+		options = append(options, clientv3.WithFilterDelete())
+	}
+	return options
+}
+
+func (s *server) watch(create pb.WatchCreateRequest) *feed {
+	ctx, cancel := context.WithCancel(context.Background())
+	result, base := &feed{cancel: cancel}, s.start
+	if create.StartRevision > 0 {
+		create.StartRevision += base
+	}
+	if gateway := s.session().gateway; gateway != nil {
+		gateway.watch(ctx, &create, result, base)
+		return result
+	}
+	responses := s.session().client.Watch(ctx, string(create.Key), optionsOf(&create)...)
 	go func() {
 		for response := range responses {
 			result.take(response, base)
@@ -71,22 +98,18 @@ func (r *round) openWatch() {
 	key := []byte(r.keys[r.Intn(keysMax)])
 	end := r.end(key)
 	w := &watch{key: key, start: r.sometimesPast(60)}
-	var options []clientv3.OpOption
-	if len(end) > 0 {
-		options = append(options, clientv3.WithRange(string(end)))
-	}
-	if r.one(50) {
-		options = append(options, clientv3.WithPrevKV())
-	}
+	create := pb.WatchCreateRequest{Key: key, RangeEnd: end, StartRevision: w.start, PrevKv: r.one(50)}
 	switch r.Intn(6) {
 	case 0:
-		w.noPut, options = true, append(options, clientv3.WithFilterPut())
+		w.noPut, create.Filters = true, append(create.Filters, pb.WatchCreateRequest_NOPUT)
 	case 1:
-		w.noDelete, options = true, append(options, clientv3.WithFilterDelete())
+		w.noDelete, create.Filters = true, append(create.Filters, pb.WatchCreateRequest_NODELETE)
 	}
+	r.drawUser()
+	defer r.setUser(0)
 	w.text = fmt.Sprintf("watch %q to %q from %d, no puts %v, no deletes %v", key, end, w.start, w.noPut, w.noDelete)
 	for i, s := range r.servers {
-		w.feeds[i] = s.watch(string(key), w.start, options)
+		w.feeds[i] = s.watch(create)
 	}
 	r.watches = append(r.watches, w)
 	r.watched++
