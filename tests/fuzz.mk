@@ -111,3 +111,9 @@ FUZZ += tests/fuzz/fuzz_archive
 tests_fuzz_fuzz_archive_SOURCES = tests/fuzz/fuzz_archive.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_archive_LDADD = $(CLUSTER_LDADD)
 tests_fuzz_fuzz_archive_LDFLAGS = $(FUZZ_LINK_FLAGS)
+
+# Signed tokens, and the JSON in them.
+FUZZ += tests/fuzz/fuzz_jwt
+tests_fuzz_fuzz_jwt_SOURCES = tests/fuzz/fuzz_jwt.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_jwt_LDADD = libcluster.a libbase.a $(NET_LIBS)
+tests_fuzz_fuzz_jwt_LDFLAGS = $(FUZZ_LINK_FLAGS)

@@ -7,426 +7,449 @@
 #include "cluster/api/services.h"
 #include "cluster/api/unary.h"
 #include "cluster/member/node.h"
-#include "proto/base/wire.h"
+#include "proto/base/base64.h"
+#include "proto/message_pb.h"
+#include "proto/schema/api.pb-c.h"
 
-enum { PERMISSION_READ, PERMISSION_WRITE, PERMISSION_BOTH }; /* etcd's numbers */
-
-/* ---- messages ---- */
-
-struct question {
-    struct bytes first, second; /* texts 1 and 2 */
-    struct bytes third;         /* text or message 3 */
-};
-
-static bool question_decode(struct bytes from, struct question *ret)
-{
-    struct cursor cursor = cursor_of(from);
-    struct wire_field field;
-    while (wire_next(&cursor, &field))
-        if (field.number == 1)
-            ret->first = wire_bytes(&cursor, &field);
-        else if (field.number == 2)
-            ret->second = wire_bytes(&cursor, &field);
-        else if (field.number == 3)
-            ret->third = wire_bytes(&cursor, &field);
-    return !cursor.failed;
-}
-
-/* Begins a call with the question in its message. what: it, where that cannot be read: then the
- * call has ended, and NULL is returned. */
-static struct unary *question_new(struct rpc_call *call, struct bytes message, enum kv_kind kind,
-                                  void (*answer)(struct unary *unary), const char *what,
-                                  struct question *ret)
-{
-    struct unary *unary = unary_new(call, message, kind, answer);
-    *ret = (struct question){0};
-    if (question_decode(unary->message, ret))
-        return unary;
-    unary_malformed(unary, what);
-    return NULL;
-}
-
-/* Returns true if that field of a message is. */
-static bool flag_of(struct bytes from, uint32_t number)
-{
-    struct cursor cursor = cursor_of(from);
-    struct wire_field field;
-    bool ret = false;
-    while (wire_next(&cursor, &field))
-        if (field.number == number)
-            ret = wire_bool(&cursor, &field);
-    return ret && !cursor.failed;
-}
-
-static bool permission_decode(struct bytes from, struct auth_permission *ret)
-{
-    static const unsigned rights[] = {AUTH_READ, AUTH_WRITE, AUTH_READ | AUTH_WRITE};
-    struct cursor cursor = cursor_of(from);
-    struct wire_field field;
-    uint32_t kind = PERMISSION_READ;
-    while (wire_next(&cursor, &field))
-        if (field.number == 1)
-            kind = wire_below(&cursor, &field, PERMISSION_BOTH);
-        else if (field.number == 2)
-            ret->key = wire_bytes(&cursor, &field);
-        else if (field.number == 3)
-            ret->range_end = wire_bytes(&cursor, &field);
-    ret->rights = rights[kind];
-    return !cursor.failed;
-}
-
-static void permission_put(const struct auth_permission *permission, struct buf *ret)
-{
-    struct buf inner = {0};
-    unsigned both = AUTH_READ | AUTH_WRITE;
-    wire_put_some_u64(&inner, 1,
-                      permission->rights == both         ? PERMISSION_BOTH
-                      : permission->rights == AUTH_WRITE ? PERMISSION_WRITE
-                                                         : PERMISSION_READ);
-    wire_put_some_bytes(&inner, 2, permission->key);
-    wire_put_some_bytes(&inner, 3, permission->range_end);
-    wire_put_bytes(ret, 2, buf_bytes(&inner));
-    buf_release(&inner);
-}
+/* Indexed by Api__Permission__Type. */
+static const unsigned rights_of_type[] = {AUTH_READ, AUTH_WRITE, AUTH_READ | AUTH_WRITE};
 
 /* ---- changes: each is one entry ---- */
 
-static void changed_answer(struct unary *unary)
+static void change_respond(struct unary *unary)
 {
-    struct buf answer = {0};
-    reply_begin(unary->api, 0, &answer);
-    reply_send(unary->call, &answer);
-    buf_release(&answer);
+    reply_message(unary->call, 0, NULL);
 }
 
-/* The first text is a user, or a role; the second one is a role. */
-static void change(struct rpc_call *call, struct bytes message, enum auth_action action,
-                   bool is_of_role)
+/* Returns the request in message, as unary_unpack does. */
+static const void *change_begin(struct rpc_call *call, struct bytes message,
+                                const ProtobufCMessageDescriptor *type, struct unary **ret)
 {
-    struct question question;
-    struct unary *unary = question_new(call, message, KV_AUTH, changed_answer, "auth", &question);
-    if (!unary)
-        return;
-    unary->request.auth = (struct auth_change){
-        .action = action,
-        .user = is_of_role ? BYTES_EMPTY : question.first,
-        .role = is_of_role ? question.first : question.second,
-    };
+    *ret = unary_new(call, BYTES_EMPTY, KV_AUTH, change_respond);
+    return unary_unpack(*ret, type, message);
+}
+
+static void change_submit(struct unary *unary, struct auth_change change)
+{
+    unary->request.auth = change;
     unary_submit(unary);
 }
 
-#define CHANGE(name, action, is_of_role)                                                           \
+static void change_state(struct rpc_call *call, struct bytes message, enum auth_action action)
+{
+    struct unary *unary;
+    if (change_begin(call, message, &api__empty__descriptor, &unary))
+        change_submit(unary, (struct auth_change){.action = action});
+}
+
+static void change_named(struct rpc_call *call, struct bytes message, enum auth_action action)
+{
+    struct unary *unary;
+    struct auth_change change = {.action = action};
+    const Api__AuthNameRequest *request =
+        change_begin(call, message, &api__auth_name_request__descriptor, &unary);
+    if (!request)
+        return;
+    if (action == AUTH_USER_DELETE)
+        change.user = message_bytes(request->name);
+    else
+        change.role = message_bytes(request->name);
+    change_submit(unary, change);
+}
+
+static void change_roles(struct rpc_call *call, struct bytes message, enum auth_action action)
+{
+    struct unary *unary;
+    const Api__AuthUserGrantRoleRequest *request =
+        change_begin(call, message, &api__auth_user_grant_role_request__descriptor, &unary);
+    if (request)
+        change_submit(unary, (struct auth_change){.action = action,
+                                                  .user = message_bytes(request->user),
+                                                  .role = message_bytes(request->role)});
+}
+
+#define CHANGE(name, change, action)                                                               \
     static void name(struct rpc_call *call, struct bytes message)                                  \
     {                                                                                              \
-        change(call, message, action, is_of_role);                                                 \
+        change(call, message, action);                                                             \
     }
 
-CHANGE(enable, AUTH_ENABLE, false)
-CHANGE(disable, AUTH_DISABLE, false)
-CHANGE(user_delete, AUTH_USER_DELETE, false)
-CHANGE(user_grant, AUTH_USER_GRANT, false)
-CHANGE(user_revoke, AUTH_USER_REVOKE, false)
-CHANGE(role_add, AUTH_ROLE_ADD, true)
-CHANGE(role_delete, AUTH_ROLE_DELETE, true)
+CHANGE(enable, change_state, AUTH_ENABLE)
+CHANGE(disable, change_state, AUTH_DISABLE)
+CHANGE(user_delete, change_named, AUTH_USER_DELETE)
+CHANGE(user_grant, change_roles, AUTH_USER_GRANT)
+CHANGE(user_revoke, change_roles, AUTH_USER_REVOKE)
+CHANGE(role_add, change_named, AUTH_ROLE_ADD)
+CHANGE(role_delete, change_named, AUTH_ROLE_DELETE)
 
 static void role_grant(struct rpc_call *call, struct bytes message)
 {
-    struct question question;
-    struct unary *unary =
-        question_new(call, message, KV_AUTH, changed_answer, "permission", &question);
-    if (!unary)
+    struct unary *unary;
+    const Api__AuthRoleGrantPermissionRequest *request =
+        change_begin(call, message, &api__auth_role_grant_permission_request__descriptor, &unary);
+    if (!request)
         return;
-    struct auth_change *change = &unary->request.auth;
-    if (wire_count(unary->message, 2) && !permission_decode(question.second, &change->permission)) {
+    const Api__Permission *permission = request->perm;
+    struct auth_change change = {.action = AUTH_ROLE_GRANT, .role = message_bytes(request->name)};
+    if (permission && (size_t)permission->permtype >= ARRAY_COUNT(rights_of_type)) {
         unary_malformed(unary, "permission");
         return;
     }
-    change->action = AUTH_ROLE_GRANT;
-    change->role = question.first;
-    unary_submit(unary);
+    if (permission)
+        change.permission = (struct auth_permission){message_bytes(permission->key),
+                                                     message_bytes(permission->range_end),
+                                                     rights_of_type[permission->permtype]};
+    change_submit(unary, change);
 }
 
 static void role_revoke(struct rpc_call *call, struct bytes message)
 {
-    struct question question;
-    struct unary *unary =
-        question_new(call, message, KV_AUTH, changed_answer, "permission", &question);
-    if (!unary)
+    struct unary *unary;
+    const Api__AuthRoleRevokePermissionRequest *request =
+        change_begin(call, message, &api__auth_role_revoke_permission_request__descriptor, &unary);
+    if (!request)
         return;
-    unary->request.auth = (struct auth_change){
-        .action = AUTH_ROLE_REVOKE,
-        .role = question.first,
-        .permission = {.key = question.second, .range_end = question.third},
-    };
-    unary_submit(unary);
+    struct auth_permission permission = {.key = message_bytes(request->key),
+                                         .range_end = message_bytes(request->range_end)};
+    change_submit(unary, (struct auth_change){.action = AUTH_ROLE_REVOKE,
+                                              .role = message_bytes(request->role),
+                                              .permission = permission});
 }
 
 /* ---- passwords ---- */
 
-/* In the arena of the call. A worker reads and writes it while it works. */
+/* Lives in the arena of the call. While a worker runs, it owns the secret and the arena. */
 struct secret {
-    struct bytes name, password;
-    struct buf hash;
+    struct bytes password, hash;
     unsigned cost;
     bool fits;
-    uint64_t revision; /* of users and roles, when hash was read */
+    struct store_token login; /* the revision is that at which hash was read */
     struct bytes token;
     enum err_code code;
     struct err err;
 };
 
-static struct secret *secret_of(struct unary *unary)
+static struct secret *secret_new(struct unary *unary, ProtobufCBinaryData password)
 {
-    return unary->user;
+    struct secret *secret = ARENA_NEW(&unary->arena, struct secret);
+    const struct access *access = unary->api->access;
+    secret->password = message_bytes(password);
+    secret->cost = access ? access_password_cost(access) : PASSWORD_COST_DEFAULT;
+    unary->user = secret;
+    return secret;
+}
+
+/* Moves the content of text into the arena. */
+static struct bytes text_keep(struct unary *unary, struct buf *text)
+{
+    struct bytes copy = arena_copy(&unary->arena, buf_bytes(text));
+    buf_release(text);
+    return copy;
+}
+
+static struct bytes locked_hash(struct unary *unary, const struct secret *secret)
+{
+    struct buf hash = {0};
+    password_lock(secret->cost, &hash);
+    return text_keep(unary, &hash);
 }
 
 static void hash_run(struct unary *unary)
 {
-    struct secret *secret = secret_of(unary);
-    secret->code = password_hash(secret->password, secret->cost, &secret->hash, &secret->err);
+    struct secret *secret = unary->user;
+    struct buf hash = {0};
+    secret->code = password_hash(secret->password, secret->cost, &hash, &secret->err);
+    secret->hash = text_keep(unary, &hash);
 }
 
-static void hash_done(struct unary *unary)
+static void hash_submit(struct unary *unary)
 {
-    struct secret *secret = secret_of(unary);
-    unary->request.auth.hash = arena_copy(&unary->arena, buf_bytes(&secret->hash));
-    buf_release(&secret->hash);
+    const struct secret *secret = unary->user;
+    unary->request.auth.hash = secret->hash;
     if (secret->code != ERR_OK)
         unary_end(unary, GRPC_UNKNOWN, secret->err.text);
     else
         unary_submit(unary);
 }
 
-static struct secret *secret_new(struct unary *unary, const struct question *question)
+static void hash_decode(struct unary *unary, struct secret *secret, struct bytes encoded)
 {
-    struct secret *secret = ARENA_NEW(&unary->arena, struct secret);
-    secret->name = question->first;
-    secret->password = question->second;
-    secret->cost = unary->api->access ? access_password_cost(unary->api->access) : 0;
-    unary->user = secret;
-    return secret;
+    struct buf hash = {0};
+    bool is_valid = base64_decode(encoded, &hash) && password_is_hash(buf_bytes(&hash));
+    secret->hash = text_keep(unary, &hash);
+    if (is_valid)
+        hash_submit(unary);
+    else
+        unary_end(unary, GRPC_INVALID_ARGUMENT,
+                  "etcdserver: hashedPassword is not a bcrypt hash in base64");
 }
 
-static void with_password(struct rpc_call *call, struct bytes message, enum auth_action action)
+/* Submits the change with the hash of password, or else with the client's own hash. If both are
+ * empty, a new user has the empty password and an existing one cannot log in, as in etcd. */
+static void password_submit(struct unary *unary, ProtobufCBinaryData password,
+                            ProtobufCBinaryData hashed)
 {
-    struct question question;
-    struct unary *unary = question_new(call, message, KV_AUTH, changed_answer, "user", &question);
-    if (!unary)
-        return;
-    unary->request.auth = (struct auth_change){.action = action, .user = question.first};
-    (void)secret_new(unary, &question);
-    if (action == AUTH_USER_ADD && flag_of(question.third, 1))
-        unary_submit(unary);
-    else if (!unary_work(unary, hash_run, hash_done))
+    struct secret *secret = secret_new(unary, password);
+    if (!password.len && hashed.len) {
+        hash_decode(unary, secret, message_bytes(hashed));
+    } else if (!password.len && unary->request.auth.action == AUTH_USER_PASSWORD) {
+        secret->hash = locked_hash(unary, secret);
+        hash_submit(unary);
+    } else if (!unary_work(unary, hash_run, hash_submit)) {
         unary_drop(unary);
+    }
 }
 
 static void user_add(struct rpc_call *call, struct bytes message)
 {
-    with_password(call, message, AUTH_USER_ADD);
+    struct unary *unary;
+    const Api__AuthUserAddRequest *request =
+        change_begin(call, message, &api__auth_user_add_request__descriptor, &unary);
+    if (!request)
+        return;
+    unary->request.auth =
+        (struct auth_change){.action = AUTH_USER_ADD, .user = message_bytes(request->name)};
+    if (request->options && request->options->no_password)
+        unary_submit(unary);
+    else
+        password_submit(unary, request->password, request->hashedpassword);
 }
 
 static void user_password(struct rpc_call *call, struct bytes message)
 {
-    with_password(call, message, AUTH_USER_PASSWORD);
+    struct unary *unary;
+    const Api__AuthUserChangePasswordRequest *request =
+        change_begin(call, message, &api__auth_user_change_password_request__descriptor, &unary);
+    if (!request)
+        return;
+    unary->request.auth =
+        (struct auth_change){.action = AUTH_USER_PASSWORD, .user = message_bytes(request->name)};
+    password_submit(unary, request->password, request->hashedpassword);
 }
 
 /* ---- tokens ---- */
 
-static void token_answer(struct unary *unary)
+static void token_respond(struct unary *unary)
 {
-    struct buf answer = {0};
-    reply_begin(unary->api, 0, &answer);
-    wire_put_bytes(&answer, 2, secret_of(unary)->token);
-    reply_send(unary->call, &answer);
-    buf_release(&answer);
+    const struct secret *secret = unary->user;
+    Api__AuthenticateResponse response = API__AUTHENTICATE_RESPONSE__INIT;
+    if (secret->login.digest.size)
+        access_issued(unary->api->access, &secret->login);
+    response.token = message_field(secret->token);
+    reply_message(unary->call, 0, &response.base);
 }
 
 static void compare_run(struct unary *unary)
 {
-    struct secret *secret = secret_of(unary);
-    secret->fits = password_fits(secret->password, buf_bytes(&secret->hash));
+    struct secret *secret = unary->user;
+    secret->fits = password_fits(secret->password, secret->hash);
 }
 
-/* Gives the token in an entry, by which all members know it; one with a signature needs none. */
+/* A simple token reaches all members in an entry; a signed one needs none. */
 static void compare_done(struct unary *unary)
 {
-    struct secret *secret = secret_of(unary);
-    struct auth_client *client = ARENA_NEW(&unary->arena, struct auth_client);
-    struct bytes digest;
-    *client = (struct auth_client){secret->name, secret->revision};
-    buf_release(&secret->hash);
+    struct secret *secret = unary->user;
+    struct store_token *login = &secret->login;
     if (!secret->fits) {
         guard_refuse(unary->call, AUTH_REFUSED_FAILED);
         unary_drop(unary);
         return;
     }
-    if (!access_make(unary->api->access, client, &unary->arena, &secret->token, &digest)) {
+    if (!access_make(unary->api->access, &login->client, &unary->arena, &secret->token,
+                     &login->digest)) {
         unary_end(unary, GRPC_UNKNOWN, "auth: token signing attempted with verify-only key");
         return;
     }
-    if (!digest.size) {
-        token_answer(unary);
+    if (!login->digest.size) {
+        token_respond(unary);
         unary_drop(unary);
         return;
     }
-    unary_again(unary, KV_AUTH, token_answer);
-    unary->request.auth =
-        (struct auth_change){.action = AUTH_TOKEN, .user = secret->name, .digest = digest};
-    unary->request.client = client;
-    unary_submit(unary);
+    unary_again(unary, KV_AUTH, token_respond);
+    unary->request.client = &login->client;
+    change_submit(unary, (struct auth_change){.action = AUTH_TOKEN,
+                                              .user = login->client.user,
+                                              .digest = login->digest});
 }
 
-/* Of no user: so that it takes as long to refuse a name as a password. */
-#define NOBODYS_SALT "$2b$%02u$CCCCCCCCCCCCCCCCCCCCC."
-
+/* An unknown name takes as long to refuse as a wrong password. */
 static void authenticate_current(struct unary *unary)
 {
-    struct secret *secret = secret_of(unary);
+    struct secret *secret = unary->user;
     struct auth_table *table = store_auth_get(node_store(unary->api->node));
-    const struct auth_user *user = auth_user_find(table, secret->name);
-    bool is_enabled = table->is_enabled;
-    secret->revision = table->revision;
-    if (user && user->hash.size)
-        buf_assign(&secret->hash, user->hash);
+    const struct auth_user *user = auth_user_find(table, secret->login.client.user);
+    secret->login.client.revision = table->revision;
+    secret->hash = user && user->hash.size ? arena_copy(&unary->arena, user->hash)
+                                           : locked_hash(unary, secret);
+    if (table->is_enabled)
+        (void)unary_work(unary, compare_run, compare_done);
     else
-        buf_append_format(&secret->hash, NOBODYS_SALT, secret->cost);
+        guard_refuse(unary->call, AUTH_REFUSED_NOT_ENABLED);
     auth_table_unref(table);
-    if (is_enabled) {
-        if (!unary_work(unary, compare_run, compare_done))
-            buf_release(&secret->hash);
-        return;
-    }
-    buf_release(&secret->hash);
-    guard_refuse(unary->call, AUTH_REFUSED_NOT_ENABLED);
 }
 
 static void authenticate(struct rpc_call *call, struct bytes message)
 {
-    struct question question;
-    struct unary *unary =
-        question_new(call, message, KV_CURRENT, authenticate_current, "user", &question);
-    if (!unary)
+    struct unary *unary = unary_new(call, BYTES_EMPTY, KV_CURRENT, authenticate_current);
+    const Api__AuthenticateRequest *request =
+        unary_unpack(unary, &api__authenticate_request__descriptor, message);
+    if (!request)
         return;
-    (void)secret_new(unary, &question);
+    secret_new(unary, request->password)->login.client.user = message_bytes(request->name);
     unary->is_for_all = true;
     unary_submit(unary);
 }
 
 /* ---- reading ---- */
 
-/* What an answer is made of; it lives while write runs. */
-struct reading {
+struct query {
+    struct unary *unary;
+    struct bytes name;
     const struct auth_table *table;
-    struct bytes name;
-    const struct guard *guard;
-    const struct api *api;
-    struct buf *answer;
+    /* Returns true if user may read this without the role root. NULL: no user may. */
+    bool (*is_own)(const struct auth_user *user, struct bytes name);
+    /* Sends the response, unless it returns a refusal. */
+    enum auth_refusal (*respond)(const struct query *query);
 };
 
-struct reading_call {
-    struct bytes name;
-    enum auth_refusal (*write)(const struct reading *reading);
-};
-
-static void read_answer(struct unary *unary)
+/* The state that is read decides: it may be newer than the one that admitted the call. */
+static enum auth_refusal query_authorize(const struct query *query)
 {
-    const struct reading_call *wanted = unary->user;
+    struct unary *unary = query->unary;
+    enum auth_refusal refusal = guard_authenticate(unary->call, &unary->arena, &unary->guard);
+    if (refusal)
+        return refusal;
+    const struct auth_user *user = auth_user_find(query->table, unary->guard.client.user);
+    if (user && query->is_own && query->is_own(user, query->name))
+        return AUTH_FINE;
+    return guard_check_root(unary->api, &unary->guard);
+}
+
+static void query_current(struct unary *unary)
+{
+    struct query *query = unary->user;
     struct auth_table *table = store_auth_get(node_store(unary->api->node));
-    struct buf answer = {0};
-    const struct reading reading = {table, wanted->name, &unary->guard, unary->api, &answer};
-    reply_begin(unary->api, 0, &answer);
-    enum auth_refusal refusal = wanted->write(&reading);
+    query->table = table;
+    enum auth_refusal refusal = query_authorize(query);
+    if (!refusal)
+        refusal = query->respond(query);
     if (refusal)
         guard_refuse(unary->call, refusal);
-    else
-        reply_send(unary->call, &answer);
     auth_table_unref(table);
-    buf_release(&answer);
 }
 
-static void read_begin(struct rpc_call *call, struct bytes message,
-                       enum auth_refusal (*write)(const struct reading *reading))
+/* The request has a name if there is is_own, and is empty otherwise. */
+static void query_begin(struct rpc_call *call, struct bytes message, struct query query)
 {
-    struct question question;
-    struct unary *unary = question_new(call, message, KV_CURRENT, read_answer, "auth", &question);
-    if (!unary)
+    query.unary = unary_new(call, BYTES_EMPTY, KV_CURRENT, query_current);
+    const void *request = unary_unpack(
+        query.unary, query.is_own ? &api__auth_name_request__descriptor : &api__empty__descriptor,
+        message);
+    if (!request)
         return;
-    struct reading_call *wanted = ARENA_NEW(&unary->arena, struct reading_call);
-    *wanted = (struct reading_call){question.first, write};
-    unary->user = wanted;
-    unary_submit(unary);
+    if (query.is_own)
+        query.name = message_bytes(((const Api__AuthNameRequest *)request)->name);
+    struct query *copy = ARENA_NEW(&query.unary->arena, struct query);
+    *copy = query;
+    query.unary->user = copy;
+    unary_submit(query.unary);
 }
 
-static enum auth_refusal status_write(const struct reading *reading)
+static enum auth_refusal status_respond(const struct query *query)
 {
-    wire_put_some_u64(reading->answer, 2, reading->table->is_enabled);
-    wire_put_u64(reading->answer, 3, reading->table->revision);
+    Api__AuthStatusResponse response = API__AUTH_STATUS_RESPONSE__INIT;
+    response.enabled = query->table->is_enabled;
+    response.authrevision = query->table->revision;
+    reply_message(query->unary->call, 0, &response.base);
     return AUTH_FINE;
 }
 
-static enum auth_refusal names_write(const struct auth_set *set, struct buf *ret)
+/* Returns a response with space for count names. */
+static Api__AuthUserGetResponse names_new(const struct query *query, size_t count)
 {
+    Api__AuthUserGetResponse response = API__AUTH_USER_GET_RESPONSE__INIT;
+    response.n_roles = count;
+    response.roles = ARENA_NEW_ARRAY(&query->unary->arena, ProtobufCBinaryData, count);
+    return response;
+}
+
+static enum auth_refusal set_respond(const struct query *query, const struct auth_set *set)
+{
+    Api__AuthUserGetResponse response = names_new(query, set->count);
     for (size_t i = 0; i < set->count; i++)
-        wire_put_bytes(ret, 2, set->items[i]->name);
+        response.roles[i] = message_field(set->items[i]->name);
+    reply_message(query->unary->call, 0, &response.base);
     return AUTH_FINE;
 }
 
-static enum auth_refusal users_write(const struct reading *reading)
+static enum auth_refusal users_respond(const struct query *query)
 {
-    return names_write(&reading->table->users, reading->answer);
+    return set_respond(query, &query->table->users);
 }
 
-static enum auth_refusal roles_write(const struct reading *reading)
+static enum auth_refusal roles_respond(const struct query *query)
 {
-    return names_write(&reading->table->roles, reading->answer);
+    return set_respond(query, &query->table->roles);
 }
 
-/* A user may ask for itself. */
-static enum auth_refusal user_write(const struct reading *reading)
+static bool is_self(const struct auth_user *user, struct bytes name)
 {
-    const struct auth_user *user = auth_user_find(reading->table, reading->name);
-    enum auth_refusal refusal = guard_check_root(reading->api, reading->guard);
-    if (refusal && !bytes_equal(reading->name, reading->guard->client.user))
-        return refusal;
+    return bytes_equal(user->entity.name, name);
+}
+
+static enum auth_refusal user_respond(const struct query *query)
+{
+    const struct auth_user *user = auth_user_find(query->table, query->name);
     if (!user)
         return AUTH_REFUSED_NO_USER;
+    Api__AuthUserGetResponse response = names_new(query, user->role_count);
     for (size_t i = 0; i < user->role_count; i++)
-        wire_put_bytes(reading->answer, 2, user->roles[i]);
+        response.roles[i] = message_field(user->roles[i]);
+    reply_message(query->unary->call, 0, &response.base);
     return AUTH_FINE;
 }
 
-/* A user may ask for the roles that it has. */
-static enum auth_refusal role_write(const struct reading *reading)
+static Api__Permission *permission_new(const struct auth_permission *from, struct arena *arena)
+{
+    Api__Permission *permission = ARENA_NEW(arena, Api__Permission);
+    api__permission__init(permission);
+    for (size_t type = 0; type < ARRAY_COUNT(rights_of_type); type++)
+        if (rights_of_type[type] == from->rights)
+            permission->permtype = (Api__Permission__Type)type;
+    permission->key = message_field(from->key);
+    permission->range_end = message_field(from->range_end);
+    return permission;
+}
+
+static enum auth_refusal role_respond(const struct query *query)
 {
     static const struct auth_permission everything = {.range_end = {(const uint8_t *)"", 1},
                                                       .rights = AUTH_READ | AUTH_WRITE};
-    const struct auth_user *self = auth_user_find(reading->table, reading->guard->client.user);
-    const struct auth_role *role = auth_role_find(reading->table, reading->name);
-    enum auth_refusal refusal = guard_check_root(reading->api, reading->guard);
-    if (refusal && !(self && auth_user_has(self, reading->name)))
-        return refusal;
+    struct arena *arena = &query->unary->arena;
+    const struct auth_role *role = auth_role_find(query->table, query->name);
     if (!role)
         return AUTH_REFUSED_NO_ROLE;
-    if (bytes_equal(reading->name, BYTES_LITERAL(AUTH_ROOT)))
-        permission_put(&everything, reading->answer);
-    for (size_t i = 0; i < role->count && !bytes_equal(reading->name, BYTES_LITERAL(AUTH_ROOT));
-         i++)
-        permission_put(&role->permissions[i], reading->answer);
+    bool is_root = bytes_equal(query->name, BYTES_LITERAL(AUTH_ROOT));
+    Api__AuthRoleGetResponse response = API__AUTH_ROLE_GET_RESPONSE__INIT;
+    response.n_perm = is_root ? 1 : role->count;
+    response.perm = ARENA_NEW_ARRAY(arena, Api__Permission *, response.n_perm);
+    for (size_t i = 0; i < response.n_perm; i++)
+        response.perm[i] = permission_new(is_root ? &everything : &role->permissions[i], arena);
+    reply_message(query->unary->call, 0, &response.base);
     return AUTH_FINE;
 }
 
-#define READING(name, write)                                                                       \
+#define QUERY(name, responder, owner_test)                                                         \
     static void name(struct rpc_call *call, struct bytes message)                                  \
     {                                                                                              \
-        read_begin(call, message, write);                                                          \
+        query_begin(call, message, (struct query){.respond = responder, .is_own = owner_test});    \
     }
 
-READING(status, status_write)
-READING(user_list, users_write)
-READING(role_list, roles_write)
-READING(user_get, user_write)
-READING(role_get, role_write)
+QUERY(status, status_respond, NULL)
+QUERY(user_list, users_respond, NULL)
+QUERY(role_list, roles_respond, NULL)
+QUERY(user_get, user_respond, is_self)
+QUERY(role_get, role_respond, auth_user_has)
 
 #define AUTH(name) "/etcdserverpb.Auth/" name
 

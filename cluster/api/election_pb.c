@@ -3,115 +3,60 @@
 #include <stdlib.h>
 
 #include "cluster/api/lock_contender.h"
-#include "cluster/api/response.h"
 #include "cluster/api/services.h"
 #include "cluster/api/unary.h"
 #include "proto/base/mem.h"
-#include "proto/base/wire.h"
-
-/* ---- messages ---- */
-
-/* LeaderKey, and what stands beside it. */
-struct question {
-    struct bytes name, key, value;
-    int64_t revision, lease;
-    bool has_leader;
-};
-
-static bool leader_decode(struct bytes from, struct question *ret)
-{
-    struct cursor cursor = cursor_of(from), *c = &cursor;
-    struct wire_field field, *f = &field;
-    ret->has_leader = true;
-    while (wire_next(c, f))
-        switch (f->number) {
-        case 1:
-            ret->name = wire_bytes(c, f);
-            break;
-        case 2:
-            ret->key = wire_bytes(c, f);
-            break;
-        case 3:
-            ret->revision = wire_i64(c, f);
-            break;
-        case 4:
-            ret->lease = wire_i64(c, f);
-            break;
-        }
-    return !cursor.failed;
-}
-
-/* ProclaimRequest and ResignRequest. */
-static bool of_leader_decode(struct bytes from, struct question *ret)
-{
-    struct cursor cursor = cursor_of(from);
-    struct wire_field field;
-    while (wire_next(&cursor, &field))
-        if (field.number == 1)
-            cursor.failed |= !leader_decode(wire_bytes(&cursor, &field), ret);
-        else if (field.number == 2)
-            ret->value = wire_bytes(&cursor, &field);
-    return !cursor.failed;
-}
-
-/* CampaignRequest and LeaderRequest. */
-static bool of_name_decode(struct bytes from, struct question *ret)
-{
-    struct cursor cursor = cursor_of(from);
-    struct wire_field field;
-    while (wire_next(&cursor, &field))
-        if (field.number == 1)
-            ret->name = wire_bytes(&cursor, &field);
-        else if (field.number == 2)
-            ret->lease = wire_i64(&cursor, &field);
-        else if (field.number == 3)
-            ret->value = wire_bytes(&cursor, &field);
-    return !cursor.failed;
-}
+#include "proto/message_pb.h"
+#include "proto/schema/api.pb-c.h"
 
 static void leader_send(struct rpc_call *call, kv_rev revision, const struct kv_item *item)
 {
-    struct buf answer = {0};
-    reply_begin(rpc_context(call), revision, &answer);
-    wire_put_head(&answer, 2, item_size(item));
-    (void)item_write(buf_extend(&answer, item_size(item)), item);
-    rpc_send(call, buf_bytes(&answer), NULL);
-    buf_release(&answer);
+    Kv__KeyValue leader = KV__KEY_VALUE__INIT;
+    Api__LeaderResponse response = API__LEADER_RESPONSE__INIT;
+    struct buf encoded = {0};
+    leader.key = message_field(item->key);
+    leader.value = message_field(item->value);
+    leader.create_revision = item->create_revision;
+    leader.mod_revision = item->mod_revision;
+    leader.version = item->version;
+    leader.lease = item->lease;
+    response.kv = &leader;
+    reply_begin(rpc_context(call), revision, &encoded);
+    message_append(&response.base, &encoded);
+    rpc_send(call, buf_bytes(&encoded), NULL);
+    buf_release(&encoded);
 }
 
 /* ---- campaign ---- */
 
 static void elected(struct lock_contender *contender)
 {
-    struct buf leader = {0}, answer = {0};
-    wire_put_some_bytes(&leader, 1, contender->name);
-    wire_put_bytes(&leader, 2, contender->key);
-    wire_put_some_u64(&leader, 3, (uint64_t)contender->created);
-    wire_put_some_u64(&leader, 4, (uint64_t)contender->lease);
-    reply_begin(contender->api, contender->revision, &answer);
-    wire_put_bytes(&answer, 2, buf_bytes(&leader));
-    reply_send(contender->call, &answer);
-    buf_release(&leader);
-    buf_release(&answer);
+    Api__LeaderKey leader = API__LEADER_KEY__INIT;
+    Api__CampaignResponse response = API__CAMPAIGN_RESPONSE__INIT;
+    leader.name = message_field(contender->name);
+    leader.key = message_field(contender->key);
+    leader.rev = contender->created;
+    leader.lease = contender->lease;
+    response.leader = &leader;
+    reply_message(contender->call, contender->revision, &response.base);
 }
 
 static void campaign(struct rpc_call *call, struct bytes message)
 {
-    struct question question = {0};
-    if (of_name_decode(message, &question))
-        lock_contender_begin(call, question.name, question.value, question.lease, elected);
-    else
-        reply_malformed(call, "campaign");
+    struct arena arena = {0};
+    const Api__CampaignRequest *request =
+        reply_unpack(call, &api__campaign_request__descriptor, message, &arena);
+    if (request)
+        lock_contender_begin(call, message_bytes(request->name), message_bytes(request->value),
+                             request->lease, elected);
+    arena_release(&arena);
 }
 
 /* ---- what a leader does ---- */
 
 static void header_send(struct unary *unary)
 {
-    struct buf answer = {0};
-    reply_begin(unary->api, unary->request.revision, &answer);
-    reply_send(unary->call, &answer);
-    buf_release(&answer);
+    reply_message(unary->call, unary->request.revision, NULL);
 }
 
 static void proclaimed(struct unary *unary)
@@ -122,30 +67,23 @@ static void proclaimed(struct unary *unary)
         rpc_finish(unary->call, GRPC_UNKNOWN, "election: not leader");
 }
 
-/* One operation on the leader's key, if it still is the one that the client was elected with. */
-static void as_leader(struct rpc_call *call, struct bytes message, enum kv_op_kind kind,
-                      void (*answer)(struct unary *unary))
+/* Runs one operation on the leader's key, if the client was elected with this very key. */
+static void submit_as_leader(struct unary *unary, const Api__LeaderKey *leader,
+                             enum kv_op_kind kind, struct bytes value)
 {
-    struct unary *unary = unary_new(call, message, KV_TXN, answer);
-    struct question question = {0};
-    if (!of_leader_decode(unary->message, &question)) {
-        unary_malformed(unary, "leader");
-        return;
-    }
-    if (!question.has_leader) {
+    if (!leader) {
         unary_end(unary, GRPC_UNKNOWN, "\"leader\" field must be provided");
         return;
     }
+    struct bytes key = message_bytes(leader->key);
     struct kv_compare *compare = ARENA_NEW(&unary->arena, struct kv_compare);
     struct kv_op *op = ARENA_NEW(&unary->arena, struct kv_op);
-    *compare = (struct kv_compare){
-        .key = question.key, .target = KV_COMPARE_CREATE, .number = question.revision};
+    *compare = (struct kv_compare){.key = key, .target = KV_COMPARE_CREATE, .number = leader->rev};
     op->kind = kind;
     if (kind == KV_OP_PUT)
-        op->put =
-            (struct kv_put){.key = question.key, .value = question.value, .lease = question.lease};
+        op->put = (struct kv_put){.key = key, .value = value, .lease = leader->lease};
     else
-        op->del = (struct kv_delete){.key = question.key};
+        op->del = (struct kv_delete){.key = key};
     unary->request.txn =
         (struct kv_txn){.compares = compare, .compare_count = 1, .success = op, .success_count = 1};
     unary_submit(unary);
@@ -153,12 +91,20 @@ static void as_leader(struct rpc_call *call, struct bytes message, enum kv_op_ki
 
 static void proclaim(struct rpc_call *call, struct bytes message)
 {
-    as_leader(call, message, KV_OP_PUT, proclaimed);
+    struct unary *unary = unary_new(call, BYTES_EMPTY, KV_TXN, proclaimed);
+    const Api__ProclaimRequest *request =
+        unary_unpack(unary, &api__proclaim_request__descriptor, message);
+    if (request)
+        submit_as_leader(unary, request->leader, KV_OP_PUT, message_bytes(request->value));
 }
 
 static void resign(struct rpc_call *call, struct bytes message)
 {
-    as_leader(call, message, KV_OP_DELETE, header_send);
+    struct unary *unary = unary_new(call, BYTES_EMPTY, KV_TXN, header_send);
+    const Api__ResignRequest *request =
+        unary_unpack(unary, &api__resign_request__descriptor, message);
+    if (request)
+        submit_as_leader(unary, request->leader, KV_OP_DELETE, BYTES_EMPTY);
 }
 
 /* ---- who leads ---- */
@@ -176,14 +122,13 @@ static void leader_answer(struct unary *unary)
 
 static void leader(struct rpc_call *call, struct bytes message)
 {
-    struct unary *unary = unary_new(call, message, KV_RANGE, leader_answer);
-    struct question question = {0};
+    struct unary *unary = unary_new(call, BYTES_EMPTY, KV_RANGE, leader_answer);
+    const Api__LeaderRequest *request =
+        unary_unpack(unary, &api__leader_request__descriptor, message);
     struct bytes prefix, end;
-    if (!of_name_decode(unary->message, &question)) {
-        unary_malformed(unary, "leader");
+    if (!request)
         return;
-    }
-    lock_contender_prefix(&unary->arena, question.name, &prefix, &end);
+    lock_contender_prefix(&unary->arena, message_bytes(request->name), &prefix, &end);
     lock_contender_first(prefix, end, &unary->request.range);
     unary_submit(unary);
 }
@@ -197,6 +142,7 @@ struct observer {
     struct guard guard;
     struct bytes prefix, prefix_end;
     struct kv_watch watch;
+    struct watch_charge charge;
     struct kv_request request;
     kv_rev told;      /* mod revision of what was told last */
     bool has_changed; /* since the last reading began */
@@ -284,17 +230,15 @@ static void on_ended(struct kv_watch *watch, enum err_code code, kv_rev compact_
         observer_check_end(observer);
 }
 
-static void observe(struct rpc_call *call, struct bytes message)
+/* Returns false after ending the call. */
+static bool observer_admit(struct observer *observer, struct bytes message)
 {
-    struct question question = {0};
-    if (!of_name_decode(message, &question)) {
-        reply_malformed(call, "leader");
-        return;
-    }
-    struct observer *observer = mem_xzalloc(sizeof *observer);
-    observer->call = call;
-    observer->api = rpc_context(call);
-    lock_contender_prefix(&observer->arena, question.name, &observer->prefix,
+    struct rpc_call *call = observer->call;
+    const Api__LeaderRequest *request =
+        reply_unpack(call, &api__leader_request__descriptor, message, &observer->arena);
+    if (!request || reply_require_leader(call))
+        return false;
+    lock_contender_prefix(&observer->arena, message_bytes(request->name), &observer->prefix,
                           &observer->prefix_end);
     enum auth_refusal refusal = guard_authenticate(call, &observer->arena, &observer->guard);
     if (!refusal)
@@ -302,6 +246,21 @@ static void observe(struct rpc_call *call, struct bytes message)
                               observer->prefix_end);
     if (refusal) {
         guard_refuse(call, refusal);
+        return false;
+    }
+    guard_establish(&observer->guard);
+    if (watch_quota_charge(call, message.size + 2 * observer->prefix.size, &observer->charge))
+        return true;
+    reply_fail(call, ERR_BUSY, NULL);
+    return false;
+}
+
+static void observe(struct rpc_call *call, struct bytes message)
+{
+    struct observer *observer = mem_xzalloc(sizeof *observer);
+    observer->call = call;
+    observer->api = rpc_context(call);
+    if (!observer_admit(observer, message)) {
         arena_release(&observer->arena);
         free(observer);
         return;
@@ -328,6 +287,7 @@ static void observe_ended(struct rpc_call *call)
     if (!observer)
         return;
     observer->call = NULL;
+    watch_quota_release(&observer->charge);
     kv_unwatch(observer->api->kv, &observer->watch);
     kv_cancel(observer->api->kv, &observer->request);
     observer_check_end(observer);

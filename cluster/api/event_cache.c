@@ -8,7 +8,10 @@
 #include "proto/base/mem.h"
 #include "proto/base/wire.h"
 
-enum { EVENTS = 11 }; /* field of WatchResponse */
+/* Field numbers of WatchResponse, Event and KeyValue. */
+enum { RESPONSE_EVENTS = 11 };
+enum { EVENT_TYPE = 1, EVENT_KV = 2, EVENT_PREV_KV = 3 };
+enum { ITEM_KEY = 1 };
 
 /* etcd's events have no times. */
 static struct kv_item plain(const struct kv_item *item)
@@ -22,14 +25,15 @@ static struct kv_item plain(const struct kv_item *item)
 static size_t inner_size(const struct kv_event *event, const struct kv_item *item,
                          const struct kv_item *previous)
 {
-    return wire_some_u64_size(1, event->kind) + wire_bytes_size(2, item_size(item)) +
-           (event->has_previous ? wire_bytes_size(3, item_size(previous)) : 0);
+    return wire_some_u64_size(EVENT_TYPE, event->kind) +
+           wire_bytes_size(EVENT_KV, item_size(item)) +
+           (event->has_previous ? wire_bytes_size(EVENT_PREV_KV, item_size(previous)) : 0);
 }
 
 size_t event_size(const struct kv_event *event)
 {
     struct kv_item item = plain(&event->item), previous = plain(&event->previous);
-    return wire_bytes_size(EVENTS, inner_size(event, &item, &previous));
+    return wire_bytes_size(RESPONSE_EVENTS, inner_size(event, &item, &previous));
 }
 
 /* The previous value is that of the revision before. */
@@ -70,16 +74,16 @@ static uint8_t *event_write(uint8_t *to, const struct kv_event *event, const uin
                             struct event_identity *ret)
 {
     struct kv_item item = plain(&event->item), previous = plain(&event->previous);
-    to = wire_write_head(to, EVENTS, inner_size(event, &item, &previous));
-    to = wire_write_some_u64(to, 1, event->kind);
-    to = wire_write_head(to, 2, item_size(&item));
-    size_t key_head = wire_bytes_size(1, item.key.size) - item.key.size; /* it is the first field */
+    to = wire_write_head(to, RESPONSE_EVENTS, inner_size(event, &item, &previous));
+    to = wire_write_some_u64(to, EVENT_TYPE, event->kind);
+    to = wire_write_head(to, EVENT_KV, item_size(&item));
+    size_t key_head = wire_bytes_size(ITEM_KEY, item.key.size) - item.key.size; /* comes first */
     *ret = (struct event_identity){item.mod_revision, (uint32_t)((size_t)(to - body) + key_head),
                                    (uint32_t)item.key.size, event->has_previous};
     to = item_write(to, &item);
     if (!event->has_previous)
         return to;
-    to = wire_write_head(to, 3, item_size(&previous));
+    to = wire_write_head(to, EVENT_PREV_KV, item_size(&previous));
     return item_write(to, &previous);
 }
 

@@ -18,14 +18,16 @@ void guard_refuse(struct rpc_call *call, enum auth_refusal refusal)
     reply_fail(call, auth_refuse(refusal, &err), &err);
 }
 
-/* ---- who it is ---- */
+/* ---- authentication ---- */
 
-static struct bytes token_of(const struct rpc_call *call)
+/* Returns false if the call has no header for a token. */
+static bool token_of(const struct rpc_call *call, struct bytes *ret)
 {
-    struct bytes token = rpc_header(call, "token"), bearer = BYTES_LITERAL("Bearer ");
-    if (!token.size)
-        token = rpc_header(call, "authorization");
-    return bytes_starts_with(token, bearer) ? bytes_skip(token, bearer.size) : token;
+    struct bytes header = rpc_header(call, "token"), bearer = BYTES_LITERAL("Bearer ");
+    if (!header.size)
+        header = rpc_header(call, "authorization");
+    *ret = bytes_starts_with(header, bearer) ? bytes_skip(header, bearer.size) : header;
+    return header.size > 0;
 }
 
 /* A gateway calls with its own certificate, for whoever asked it. */
@@ -34,47 +36,72 @@ static bool has_certificate(const struct rpc_call *call)
     return rpc_certificate(call).size && !rpc_header(call, "grpcgateway-accept").size;
 }
 
-/* The password is another one since, or the user: whoever has a simple token gets no other answer
- * than with a wrong one. */
-static enum auth_refusal token_check(const struct api *api, const struct auth_table *table,
-                                     const struct auth_client *client)
+struct login {
+    struct auth_client client;
+    enum auth_refusal refusal;
+    bool may_be_new; /* the refusal may be due to an entry that this member has yet to apply */
+};
+
+/* A token of a deleted user, or from before a new password, gets the error on which etcd's clients
+ * log in again. */
+static struct login identify_token(const struct api *api, const struct auth_table *table,
+                                   struct bytes token, struct arena *arena)
 {
     const struct auth_user *user;
-    bool is_old = auth_identify(table, client, &user) == AUTH_REFUSED_OLD_REVISION;
-    if (!is_old)
-        return AUTH_FINE;
-    return access_may_come(api->access) ? AUTH_REFUSED_BAD_TOKEN : AUTH_REFUSED_OLD_REVISION;
+    struct auth_client client;
+    bool is_simple = api->access && access_may_come(api->access);
+    if (!api->access || !access_find(api->access, token, arena, &client))
+        return (struct login){.refusal = AUTH_REFUSED_BAD_TOKEN, .may_be_new = is_simple};
+    enum auth_refusal refusal = auth_identify(table, &client, &user);
+    if (!refusal)
+        return (struct login){.client = client};
+    if (is_simple)
+        refusal = AUTH_REFUSED_BAD_TOKEN;
+    else if (refusal == AUTH_REFUSED_NO_USER)
+        refusal =
+            client.revision < table->revision ? AUTH_REFUSED_OLD_REVISION : AUTH_REFUSED_DENIED;
+    return (struct login){.refusal = refusal, .may_be_new = client.revision > table->revision};
 }
 
-/* ret_unknown: no such token is known here. */
-static enum auth_refusal identify(const struct api *api, struct rpc_call *call, struct arena *arena,
-                                  struct auth_client *ret, bool *ret_unknown)
+static struct login identify_certificate(const struct auth_table *table, struct bytes name,
+                                         struct arena *arena)
 {
-    struct bytes token = token_of(call);
+    if (!auth_user_find(table, name))
+        return (struct login){.refusal = AUTH_REFUSED_DENIED, .may_be_new = true};
+    return (struct login){.client = {arena_copy(arena, name), table->revision}};
+}
+
+/* Validates the credentials of a call, for all services. The result has either an existing user or
+ * a refusal. A bad token is refused even beside a good certificate. */
+static struct login identify(const struct api *api, struct rpc_call *call, struct arena *arena)
+{
     struct auth_table *table = store_auth_get(node_store(api->node));
-    enum auth_refusal refusal = AUTH_FINE;
-    *ret = (struct auth_client){0};
-    *ret_unknown = false;
-    if (token.size && api->access && access_find(api->access, token, arena, ret)) {
-        refusal = token_check(api, table, ret);
-    } else if (token.size) {
-        *ret_unknown = true;
-        refusal = AUTH_REFUSED_BAD_TOKEN;
-    } else if (has_certificate(call)) {
-        *ret = (struct auth_client){arena_copy(arena, rpc_certificate(call)), table->revision};
-    }
+    struct login login = {.refusal = AUTH_REFUSED_USER_EMPTY};
+    struct bytes token;
+    if (token_of(call, &token))
+        login = identify_token(api, table, token, arena);
+    else if (has_certificate(call))
+        login = identify_certificate(table, rpc_certificate(call), arena);
     auth_table_unref(table);
-    return refusal;
+    return login;
 }
 
 enum auth_refusal guard_authenticate(struct rpc_call *call, struct arena *arena, struct guard *ret)
 {
     const struct api *api = rpc_context(call);
-    bool is_unknown;
     *ret = (struct guard){.is_trusted = rpc_is_trusted(call)};
-    return ret->is_trusted || !is_guarded(api)
-               ? AUTH_FINE
-               : identify(api, call, arena, &ret->client, &is_unknown);
+    if (ret->is_trusted || !is_guarded(api))
+        return AUTH_FINE;
+    struct login login = identify(api, call, arena);
+    ret->client = login.client;
+    return login.refusal;
+}
+
+/* No later change makes credentials of this revision old. */
+void guard_establish(struct guard *guard)
+{
+    if (guard->client.user.size)
+        guard->client.revision = INT64_MAX;
 }
 
 void guard_set_user(const struct api *api, const struct guard *guard, struct kv_request *request)
@@ -141,19 +168,16 @@ struct held {
     struct kv_request request;
 };
 
-/* Finishes the call of a client that is not what it has to be. False: its token may be on its
- * way. */
-static bool judge(struct api *api, struct rpc_call *call, unsigned rule, bool may_wait)
+/* Ends the call if its client does not meet rule. Returns false if the decision has to wait until
+ * this member is current. */
+static bool authorize(struct api *api, struct rpc_call *call, unsigned rule, bool may_wait)
 {
     struct arena arena = {0};
-    struct guard guard = {0};
-    bool is_unknown;
-    enum auth_refusal refusal = identify(api, call, &arena, &guard.client, &is_unknown);
-    bool waits = is_unknown && may_wait && api->access && access_may_come(api->access);
-    if (!refusal && !guard.client.user.size)
-        refusal = AUTH_REFUSED_USER_EMPTY;
+    struct login login = identify(api, call, &arena);
+    enum auth_refusal refusal = login.refusal;
+    bool waits = may_wait && login.may_be_new;
     if (!refusal && rule == GUARD_ROOT)
-        refusal = guard_check_root(api, &guard);
+        refusal = guard_check_root(api, &(struct guard){.client = login.client});
     if (refusal && !waits && rule != GUARD_LATER)
         guard_refuse(call, refusal);
     arena_release(&arena);
@@ -168,8 +192,8 @@ static void on_current(struct kv_request *request, enum err_code code)
         struct api *api = held->api;
         if (code != ERR_OK)
             reply_fail(call, code, &request->err);
-        else
-            (void)judge(api, call, held->rule, false);
+        else if (is_guarded(api))
+            (void)authorize(api, call, held->rule, false);
         rpc_admit(call);
         reply_flush(api);
     }
@@ -181,7 +205,7 @@ bool guard_admit(void *context, struct rpc_call *call, const struct rpc_method *
 {
     struct api *api = context;
     if (method->access == GUARD_ALL || rpc_is_trusted(call) || !is_guarded(api) ||
-        judge(api, call, method->access, true))
+        authorize(api, call, method->access, true))
         return true;
     struct held *held = mem_xzalloc(sizeof(*held));
     *held = (struct held){.call = call,

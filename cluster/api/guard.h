@@ -10,8 +10,8 @@
  * member's user (rpc_is_trusted). While authentication is disabled, every client has full access
  * outside the system range.
  *
- * Another member may have just issued a token. A call with an unknown token is therefore held until
- * this member's state is at least as new as every earlier response.
+ * Another member may have just issued a token or added a user. A call with an unknown one is
+ * therefore held until this member's state is at least as new as every earlier response.
  *
  * Loop thread only.
  */
@@ -38,9 +38,16 @@ struct guard {
     bool is_trusted;
 };
 
-/* Finds who the client of a call is; in arena. BAD_TOKEN; OLD_REVISION: with another token it may
- * be fine. */
+/* Finds the user of a call; the name lives in arena. After a refusal, ret has no user.
+ *   USER_EMPTY    there are no credentials
+ *   BAD_TOKEN     the token is malformed, unknown or expired; or it is a simple token, and its user
+ *                 was deleted or has a new password
+ *   OLD_REVISION  the user of a signed token was deleted or has a new password
+ *   DENIED        the certificate, or a token that another program signed, names no user */
 enum auth_refusal guard_authenticate(struct rpc_call *call, struct arena *arena, struct guard *ret);
+/* Detaches an authenticated user from its credentials, for a watch or a wait that has begun. From
+ * now on only the user's permissions count: an expired token or a new password ends nothing. */
+void guard_establish(struct guard *guard);
 /* Makes a request the client's, who lives as long as it. */
 void guard_set_user(const struct api *api, const struct guard *guard, struct kv_request *request);
 

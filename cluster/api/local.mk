@@ -24,4 +24,6 @@ libcluster_a_SOURCES += \
 	cluster/api/services.h \
 	cluster/api/snapshot_pb.c \
 	cluster/api/unary.c cluster/api/unary.h \
-	cluster/api/watch.c
+	cluster/api/watch.c \
+	cluster/api/watch_quota.c cluster/api/watch_quota.h \
+	cluster/api/watch_request.c cluster/api/watch_request.h

@@ -18,6 +18,7 @@ static void lock_contender_free(struct lock_contender *contender)
     CHECK(!contender->request.owner && !contender->watch.owner);
     if (contender->call)
         *rpc_user(contender->call) = NULL;
+    watch_quota_release(&contender->charge);
     kv_request_release(&contender->request);
     arena_release(&contender->arena);
     free(contender);
@@ -56,6 +57,7 @@ static void fail(struct lock_contender *contender, enum grpc_status status, cons
     rpc_finish(contender->call, status, text);
     *rpc_user(contender->call) = NULL;
     contender->call = NULL;
+    watch_quota_release(&contender->charge);
     reply_flush(contender->api);
     leave(contender);
 }
@@ -78,6 +80,7 @@ static void note_entered(struct lock_contender *contender)
     contender->revision = contender->request.revision;
     contender->created =
         txn->succeeded ? contender->revision : txn->results[0].range.items[0].create_revision;
+    guard_establish(&contender->guard);
 }
 
 static void on_entered(struct lock_contender *contender);
@@ -231,6 +234,13 @@ static void on_looked(struct lock_contender *contender)
         kv_submit(contender->kv, request);
         return;
     }
+    size_t size = contender->name.size + 3 * contender->key.size + contender->value.size;
+    if (!contender->charge.api && !watch_quota_charge(contender->call, size, &contender->charge)) {
+        char text[REPLY_TEXT_SIZE];
+        enum grpc_status status = reply_error(ERR_BUSY, NULL, text);
+        fail(contender, status, text);
+        return;
+    }
     contender->watch = (struct kv_watch){
         .key = before->items[0].key, /* lives until the next request */
         .start_revision = contender->request.revision + 1,
@@ -297,8 +307,9 @@ void lock_contender_begin(struct rpc_call *call, struct bytes name, struct bytes
     enum auth_refusal refusal = guard_authenticate(call, &contender->arena, &contender->guard);
     guard_set_user(contender->api, &contender->guard, &contender->request);
     contender->client = contender->request.client;
-    if (refusal) {
+    if (refusal)
         guard_refuse(call, refusal);
+    if (refusal || reply_require_leader(call)) {
         lock_contender_free(contender);
         return;
     }
@@ -318,6 +329,7 @@ void lock_contender_ended(struct rpc_call *call)
     if (!contender)
         return;
     contender->call = NULL;
+    watch_quota_release(&contender->charge);
     if (contender->watch.owner)
         kv_unwatch(contender->kv, &contender->watch);
 }

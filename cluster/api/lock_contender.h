@@ -12,6 +12,7 @@
 
 #include "cluster/api/guard.h"
 #include "cluster/api/reply.h"
+#include "cluster/api/watch_quota.h"
 
 struct lock_contender {
     struct rpc_call *call; /* NULL: it has ended */
@@ -32,6 +33,7 @@ struct lock_contender {
     struct kv_compare compare;
     struct kv_op ops[2];
     struct kv_watch watch;
+    struct watch_charge charge; /* from the first wait until the call ends */
 };
 
 /* Takes part for the client of call; name and value are copied. lease 0: one of a minute is

@@ -2,57 +2,43 @@
 #include "cluster/api/lock_contender.h"
 #include "cluster/api/services.h"
 #include "cluster/api/unary.h"
-#include "proto/base/wire.h"
+#include "proto/message_pb.h"
+#include "proto/schema/api.pb-c.h"
 
 static void locked(struct lock_contender *contender)
 {
-    struct buf answer = {0};
-    reply_begin(contender->api, contender->revision, &answer);
-    wire_put_bytes(&answer, 2, contender->key);
-    reply_send(contender->call, &answer);
-    buf_release(&answer);
+    Api__LockResponse response = API__LOCK_RESPONSE__INIT;
+    response.key = message_field(contender->key);
+    reply_message(contender->call, contender->revision, &response.base);
 }
 
 static void lock(struct rpc_call *call, struct bytes message)
 {
-    struct cursor cursor = cursor_of(message);
-    struct wire_field field;
-    struct bytes name = BYTES_EMPTY;
-    int64_t lease = 0;
-    while (wire_next(&cursor, &field))
-        if (field.number == 1)
-            name = wire_bytes(&cursor, &field);
-        else if (field.number == 2)
-            lease = wire_i64(&cursor, &field);
-    if (cursor.failed)
-        reply_malformed(call, "lock");
-    else
-        lock_contender_begin(call, name, BYTES_EMPTY, lease, locked);
+    struct arena arena = {0};
+    const Api__LockRequest *request =
+        reply_unpack(call, &api__lock_request__descriptor, message, &arena);
+    if (request)
+        lock_contender_begin(call, message_bytes(request->name), BYTES_EMPTY, request->lease,
+                             locked);
+    arena_release(&arena);
 }
 
 static void unlocked(struct unary *unary)
 {
-    struct buf answer = {0};
-    reply_begin(unary->api, unary->request.revision, &answer);
-    reply_send(unary->call, &answer);
-    buf_release(&answer);
+    reply_message(unary->call, unary->request.revision, NULL);
 }
 
 static void unlock(struct rpc_call *call, struct bytes message)
 {
-    struct unary *unary = unary_new(call, message, KV_TXN, unlocked);
+    struct unary *unary = unary_new(call, BYTES_EMPTY, KV_TXN, unlocked);
+    const Api__UnlockRequest *request =
+        unary_unpack(unary, &api__unlock_request__descriptor, message);
+    if (!request)
+        return;
     struct kv_op *op = ARENA_NEW(&unary->arena, struct kv_op);
-    struct cursor cursor = cursor_of(unary->message);
-    struct wire_field field;
-    op->kind = KV_OP_DELETE;
-    while (wire_next(&cursor, &field))
-        if (field.number == 1)
-            op->del.key = wire_bytes(&cursor, &field);
+    *op = (struct kv_op){.kind = KV_OP_DELETE, .del = {.key = message_bytes(request->key)}};
     unary->request.txn = (struct kv_txn){.success = op, .success_count = 1};
-    if (cursor.failed)
-        unary_malformed(unary, "lock");
-    else
-        unary_submit(unary);
+    unary_submit(unary);
 }
 
 static const struct rpc_method methods[] = {

@@ -55,12 +55,15 @@ static bool wait_for_invalidation(struct unary *unary)
            api->settle(api->settle_context, &unary->settle);
 }
 
-/* Users have changed since the client was found out: it is asked again who it is. */
+/* Authenticates the client again if users have changed, or authentication was enabled, since the
+ * call began. Returns true if the request is to be repeated. */
 static bool refresh_credentials(struct unary *unary)
 {
     struct kv_request *request = &unary->request;
-    if (unary->code == ERR_OK || unary->was_old ||
-        auth_refusal_of(&request->err) != AUTH_REFUSED_OLD_REVISION)
+    if (unary->code == ERR_OK || unary->was_old || unary->is_for_all)
+        return false;
+    enum auth_refusal refusal = auth_refusal_of(&request->err);
+    if (refusal != AUTH_REFUSED_OLD_REVISION && refusal != AUTH_REFUSED_USER_EMPTY)
         return false;
     unary->was_old = true;
     uint64_t revision = unary->guard.client.revision;
@@ -95,6 +98,15 @@ struct unary *unary_new(struct rpc_call *call, struct bytes message, enum kv_kin
     unary->request.kind = kind;
     *rpc_user(call) = unary;
     return unary;
+}
+
+void *unary_unpack(struct unary *unary, const struct ProtobufCMessageDescriptor *type,
+                   struct bytes message)
+{
+    void *request = reply_unpack(unary->call, type, message, &unary->arena);
+    if (!request)
+        unary_free(unary);
+    return request;
 }
 
 static bool is_valid(const struct kv_request *request)

@@ -41,6 +41,10 @@ struct unary {
 /* To be followed by unary_submit or one of those that end it. */
 struct unary *unary_new(struct rpc_call *call, struct bytes message, enum kv_kind kind,
                         void (*answer)(struct unary *unary));
+/* Returns the generated request in message, which lives in the arena; unary_new then needs no copy
+ * of it. NULL: it is malformed; the call was ended and unary is freed. */
+void *unary_unpack(struct unary *unary, const struct ProtobufCMessageDescriptor *type,
+                   struct bytes message);
 void unary_submit(struct unary *unary);
 /* The same once the request was decoded; code and err: how that went. A message that cannot be read
  * ends the call. */

@@ -5,7 +5,11 @@
  *
  * Progress that a client asks for is about all its watches at once: each of them is asked, and the
  * lowest revision is told when the last one has answered. A watch that was created meanwhile is
- * asked too. */
+ * asked too. Clients resume after the revision of a progress notification, so none is sent that
+ * lies before the start of a watch or before an event that it has received.
+ *
+ * Clients match the responses to their create requests by order. The kv creates a watch a moment
+ * later, so responses to later requests are held until then. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -15,13 +19,29 @@
 #include "cluster/api/range_cache.h"
 #include "cluster/api/reply.h"
 #include "cluster/api/services.h"
+#include "cluster/api/watch_quota.h"
+#include "cluster/api/watch_request.h"
+#include "proto/base/hash.h"
+#include "proto/base/hash_table.h"
 #include "proto/base/mem.h"
 #include "proto/base/wire.h"
 
 #define NO_WATCH (-1)                /* id of an answer that is about none, or about all */
-#define PROGRESS_MS (10 * 60 * 1000) /* etcd's interval of progress that is told unasked */
+#define PROGRESS_MS (10 * 60 * 1000) /* etcd's default interval of progress notifications */
 #define LEADER_LOST_MS 2000          /* several elections */
-#define CONTROLS_MAX 65536           /* answers to requests that a client does not take */
+/* Requests that a client may send while it does not read, besides creating and canceling each of
+ * its watches. */
+#define UNREAD_REQUESTS_MAX 4096
+
+/* Field numbers of WatchResponse. */
+enum {
+    RESPONSE_WATCH_ID = 2,
+    RESPONSE_CREATED = 3,
+    RESPONSE_CANCELED = 4,
+    RESPONSE_COMPACT_REVISION = 5,
+    RESPONSE_CANCEL_REASON = 6,
+    RESPONSE_FRAGMENT = 7,
+};
 
 /* Of one api: exists while there are streams. */
 struct watch_streams {
@@ -34,26 +54,33 @@ struct stream {
     struct api *api;
     struct list link;
     struct list watches;
+    struct hash_table by_id;   /* the same watches */
+    struct list closing;       /* canceled watches that the kv still has */
+    struct watching *creating; /* the last watch that the kv has yet to create; NULL: none */
     int64_t next_id, next_progress_ms;
-    size_t controls;
-    bool has_chosen_ids; /* the client picked some itself */
+    size_t watches_peak, unread_requests;
     bool is_paused, wants_leader;
     /* progress of all */
     size_t unanswered; /* watches that were asked */
     kv_rev lowest;
     bool is_asked, is_asked_again;
-    /* who has asked for its watches, and the users and roles by which they were judged last */
+    /* the established user, and the guard_revision at which its watches were last authorized */
     struct arena arena;
     struct guard guard;
-    uint64_t judged;
+    uint64_t authorized;
 };
 
 struct watching {
     struct kv_watch watch;
-    struct stream *stream; /* NULL: it has ended, or this watch is canceled */
+    struct stream *stream; /* NULL: the stream has ended */
     struct list link;
+    struct hash_link by_id;
+    struct watch_charge charge;
+    struct buf held; /* responses that follow the one to its creation, each with its size */
     int64_t id;
+    kv_rev position; /* progress below this would make its client repeat events */
     bool is_created, wants_fragments, wants_progress;
+    bool is_closing;
     bool was_told;               /* something since progress was due last */
     bool is_due;                 /* progress of its own was asked for */
     bool is_asked, has_answered; /* about progress of all */
@@ -68,32 +95,99 @@ struct head {
     const char *reason; /* NULL: none */
 };
 
+static void head_encode(struct stream *stream, const struct head *head, struct buf *ret)
+{
+    reply_begin(stream->api, head->revision, ret);
+    wire_put_some_u64(ret, RESPONSE_WATCH_ID, (uint64_t)head->id);
+    wire_put_some_u64(ret, RESPONSE_CREATED, head->created);
+    wire_put_some_u64(ret, RESPONSE_CANCELED, head->canceled);
+    wire_put_some_u64(ret, RESPONSE_COMPACT_REVISION, (uint64_t)head->compact_revision);
+    if (head->reason)
+        wire_put_some_bytes(ret, RESPONSE_CANCEL_REASON, bytes_of_text(head->reason));
+    wire_put_some_u64(ret, RESPONSE_FRAGMENT, head->fragment);
+}
+
 static void send(struct stream *stream, const struct head *head, struct blob *events)
 {
-    struct buf answer = {0};
-    reply_begin(stream->api, head->revision, &answer);
-    wire_put_some_u64(&answer, 2, (uint64_t)head->id);
-    wire_put_some_u64(&answer, 3, head->created);
-    wire_put_some_u64(&answer, 4, head->canceled);
-    wire_put_some_u64(&answer, 5, (uint64_t)head->compact_revision);
-    if (head->reason)
-        wire_put_some_bytes(&answer, 6, bytes_of_text(head->reason));
-    wire_put_some_u64(&answer, 7, head->fragment);
-    rpc_send(stream->call, buf_bytes(&answer), events);
-    buf_release(&answer);
+    struct buf response = {0};
+    head_encode(stream, head, &response);
+    rpc_send(stream->call, buf_bytes(&response), events);
+    buf_release(&response);
+}
+
+/* Sends a response after those to all earlier create requests. */
+static void send_in_order(struct stream *stream, const struct head *head)
+{
+    enum { HELD_RESPONSE = 1 };
+    struct buf response = {0};
+    head_encode(stream, head, &response);
+    if (stream->creating)
+        wire_put_bytes(&stream->creating->held, HELD_RESPONSE, buf_bytes(&response));
+    else
+        rpc_send(stream->call, buf_bytes(&response), NULL);
+    buf_release(&response);
+}
+
+/* Call after the response to the creation of watching. */
+static void send_held(struct watching *watching)
+{
+    struct stream *stream = watching->stream;
+    struct cursor cursor = cursor_of(buf_bytes(&watching->held));
+    struct wire_field field;
+    while (wire_next(&cursor, &field))
+        rpc_send(stream->call, field.bytes, NULL);
+    buf_release(&watching->held);
+    if (stream->creating == watching)
+        stream->creating = NULL;
+}
+
+static struct head refusal_head(const char *reason)
+{
+    return (struct head){.id = NO_WATCH, .created = true, .canceled = true, .reason = reason};
 }
 
 static void refuse(struct stream *stream, const char *reason)
 {
-    send(stream,
-         &(struct head){.id = NO_WATCH, .created = true, .canceled = true, .reason = reason}, NULL);
+    struct head head = refusal_head(reason);
+    send_in_order(stream, &head);
+}
+
+static void pause_if_unread(struct stream *stream)
+{
+    if (stream->is_paused || rpc_unsent(stream->call) <= REPLY_UNSENT_MAX)
+        return;
+    stream->is_paused = true;
+    LIST_FOR_EACH(link, &stream->watches)
+        kv_watch_pause(stream->api->kv, &container_of(link, struct watching, link)->watch);
 }
 
 /* ---- progress ---- */
 
 static void progress_ask_all(struct stream *stream);
 
-/* Tells the lowest revision when all have answered, those that came later included. */
+static bool is_before_start(const struct watching *watching, kv_rev revision)
+{
+    return revision < watching->watch.start_revision - 1;
+}
+
+/* Sends the lowest revision that the watches have reported. As in etcd, there is no response if it
+ * lies before the start of one. Returns false if they must report again, because one has received
+ * later events meanwhile. */
+static bool progress_send(struct stream *stream)
+{
+    bool is_early = list_is_empty(&stream->watches), is_stale = false;
+    LIST_FOR_EACH(link, &stream->watches) {
+        struct watching *watching = container_of(link, struct watching, link);
+        watching->has_answered = false;
+        is_early |= is_before_start(watching, stream->lowest);
+        is_stale |= stream->lowest < watching->position;
+    }
+    if (!is_early && !is_stale)
+        send(stream, &(struct head){.id = NO_WATCH, .revision = stream->lowest}, NULL);
+    return !is_stale;
+}
+
+/* Responds when all watches have reported, including those that were created meanwhile. */
 static void progress_check(struct stream *stream)
 {
     if (!stream->is_asked || stream->unanswered)
@@ -103,17 +197,13 @@ static void progress_check(struct stream *stream)
             progress_ask_all(stream);
             return;
         }
-    stream->is_asked = false;
-    if (!list_is_empty(&stream->watches))
-        send(stream, &(struct head){.id = NO_WATCH, .revision = stream->lowest}, NULL);
-    LIST_FOR_EACH(link, &stream->watches)
-        container_of(link, struct watching, link)->has_answered = false;
-    if (!stream->is_asked_again)
-        return;
-    stream->is_asked_again = false;
+    if (progress_send(stream)) {
+        stream->is_asked = stream->is_asked_again && !list_is_empty(&stream->watches);
+        stream->is_asked_again = false;
+    }
     stream->lowest = INT64_MAX;
-    stream->is_asked = true;
-    progress_ask_all(stream);
+    if (stream->is_asked)
+        progress_ask_all(stream);
 }
 
 static void progress_ask_all(struct stream *stream)
@@ -145,10 +235,10 @@ static void on_progress(struct kv_watch *watch, kv_rev revision)
 {
     struct watching *watching = container_of(watch, struct watching, watch);
     struct stream *stream = watching->stream;
-    if (!stream)
+    if (!stream || watching->is_closing)
         return;
     struct api *api = stream->api;
-    if (watching->is_due)
+    if (watching->is_due && !is_before_start(watching, revision) && revision >= watching->position)
         send(stream, &(struct head){.id = watching->id, .revision = revision}, NULL);
     watching->is_due = false;
     if (watching->is_asked) {
@@ -159,6 +249,7 @@ static void on_progress(struct kv_watch *watch, kv_rev revision)
             stream->lowest = revision;
         progress_check(stream);
     }
+    pause_if_unread(stream);
     reply_flush(api);
 }
 
@@ -167,19 +258,17 @@ static void on_progress(struct kv_watch *watch, kv_rev revision)
 static void on_created(struct kv_watch *watch, kv_rev revision)
 {
     struct watching *watching = container_of(watch, struct watching, watch);
+    struct stream *stream = watching->stream;
     watching->is_created = true;
-    if (!watching->stream)
+    if (!stream)
         return;
-    send(watching->stream,
-         &(struct head){.id = watching->id, .revision = revision, .created = true}, NULL);
-    reply_flush(watching->stream->api);
-}
-
-static void pause_all(struct stream *stream)
-{
-    stream->is_paused = true;
-    LIST_FOR_EACH(link, &stream->watches)
-        kv_watch_pause(stream->api->kv, &container_of(link, struct watching, link)->watch);
+    if (!watch->start_revision)
+        watching->position = revision;
+    send(stream, &(struct head){.id = watching->id, .revision = revision, .created = true}, NULL);
+    send_held(watching);
+    if (watching->is_closing)
+        kv_unwatch(stream->api->kv, watch);
+    reply_flush(stream->api);
 }
 
 /* Cuts what is larger than a client may take into messages; never an event. */
@@ -207,7 +296,7 @@ static void on_events(struct kv_watch *watch, const struct kv_event *const *even
 {
     struct watching *watching = container_of(watch, struct watching, watch);
     struct stream *stream = watching->stream;
-    if (!stream)
+    if (!stream || watching->is_closing)
         return;
     struct head head = {.id = watching->id, .revision = revision};
     struct arena arena = {0};
@@ -221,20 +310,34 @@ static void on_events(struct kv_watch *watch, const struct kv_event *const *even
     blob_unref(body);
     arena_release(&arena);
     watching->was_told = true;
-    if (!stream->is_paused && rpc_unsent(stream->call) > REPLY_UNSENT_MAX)
-        pause_all(stream);
+    if (count)
+        watching->position = events[count - 1]->item.mod_revision;
+    pause_if_unread(stream);
     reply_flush(stream->api);
 }
 
-/* Takes a watch out of its stream; the kv has it until it has ended. */
+/* Takes a watch out of service, and frees its id. It is charged until the kv has ended it. */
 static void leave(struct watching *watching)
 {
     struct stream *stream = watching->stream;
     list_remove(&watching->link);
-    watching->stream = NULL;
+    hash_table_remove(&stream->by_id, &watching->by_id);
+    list_push_back(&stream->closing, &watching->link);
+    watching->is_closing = true;
     if (watching->is_asked)
         stream->unanswered--;
     progress_check(stream);
+}
+
+/* reason: NULL if the client has requested it. A watch that is not created yet ends in on_created,
+ * so that its client gets both responses. */
+static void cancel(struct watching *watching, const char *reason)
+{
+    struct stream *stream = watching->stream;
+    send_in_order(stream, &(struct head){.id = watching->id, .canceled = true, .reason = reason});
+    leave(watching);
+    if (watching->is_created)
+        kv_unwatch(stream->api->kv, &watching->watch);
 }
 
 #define DENIAL_SIZE (REPLY_TEXT_SIZE + 64)
@@ -251,27 +354,22 @@ static void denial_write(enum auth_refusal refusal, char ret[DENIAL_SIZE])
     snprintf(ret, DENIAL_SIZE, "rpc error: code = %s desc = %s", name, text);
 }
 
-/* One that was never created is refused. */
-static void end_tell(struct watching *watching, enum err_code code, kv_rev compact_revision)
+/* Reports why the kv has ended a watch. */
+static void end_send(struct watching *watching, enum err_code code, kv_rev compact_revision)
 {
     struct stream *stream = watching->stream;
-    const struct err *err = &watching->watch.err;
-    char reason[DENIAL_SIZE];
+    struct head head = refusal_head(watching->watch.err.text);
     if (code == ERR_CLOSING) {
         reply_fail(stream->call, code, NULL);
-    } else if (code == ERR_COMPACTED) {
+        return;
+    }
+    if (code == ERR_COMPACTED) {
         if (!watching->is_created)
             send(stream, &(struct head){.id = watching->id, .created = true}, NULL);
-        send(stream,
-             &(struct head){
-                 .id = watching->id, .canceled = true, .compact_revision = compact_revision},
-             NULL);
-    } else if (code == ERR_DENIED) {
-        denial_write(AUTH_REFUSED_DENIED, reason);
-        refuse(stream, reason);
-    } else {
-        refuse(stream, err->text);
+        head = (struct head){
+            .id = watching->id, .canceled = true, .compact_revision = compact_revision};
     }
+    send(stream, &head, NULL);
 }
 
 static void on_ended(struct kv_watch *watch, enum err_code code, kv_rev compact_revision)
@@ -279,85 +377,30 @@ static void on_ended(struct kv_watch *watch, enum err_code code, kv_rev compact_
     struct watching *watching = container_of(watch, struct watching, watch);
     struct stream *stream = watching->stream;
     if (stream) {
-        struct api *api = stream->api;
-        end_tell(watching, code, compact_revision);
-        leave(watching);
-        reply_flush(api);
+        if (!watching->is_closing || !watching->is_created)
+            end_send(watching, code, compact_revision);
+        send_held(watching);
+        if (!watching->is_closing)
+            leave(watching);
+        list_remove(&watching->link);
+        watch_quota_release(&watching->charge);
+        reply_flush(stream->api);
     }
     free(watching);
 }
 
 /* ---- requests ---- */
 
-struct creation {
-    struct kv_watch watch;
-    int64_t id;
-    bool wants_progress, wants_fragments;
-};
-
-static void filter_take(uint64_t filter, struct kv_watch *ret)
+/* Clients choose ids, so the hash also depends on something that they do not know. */
+static uint64_t id_hash(const struct stream *stream, int64_t id)
 {
-    ret->no_put |= filter == 0;
-    ret->no_delete |= filter == 1;
-}
-
-/* A repeated number comes packed, or one by one. */
-static void filters_take(struct cursor *cursor, const struct wire_field *field,
-                         struct kv_watch *ret)
-{
-    if (field->type != WIRE_BYTES) {
-        filter_take(wire_u64(cursor, field), ret);
-        return;
-    }
-    struct cursor packed = cursor_of(field->bytes);
-    while (packed.rest.size && !packed.failed) {
-        uint64_t filter = cursor_varint(&packed);
-        if (!packed.failed)
-            filter_take(filter, ret);
-    }
-    cursor->failed |= packed.failed;
-}
-
-static bool creation_decode(struct bytes from, struct creation *ret)
-{
-    struct cursor cursor = cursor_of(from), *c = &cursor;
-    struct wire_field field, *f = &field;
-    while (wire_next(c, f))
-        switch (f->number) {
-        case 1:
-            ret->watch.key = wire_bytes(c, f);
-            break;
-        case 2:
-            ret->watch.range_end = wire_bytes(c, f);
-            break;
-        case 3:
-            ret->watch.start_revision = wire_i64(c, f);
-            break;
-        case 4:
-            ret->wants_progress = wire_bool(c, f);
-            break;
-        case 5:
-            filters_take(c, f, &ret->watch);
-            break;
-        case 6:
-            ret->watch.want_previous = wire_bool(c, f);
-            break;
-        case 7:
-            ret->id = wire_i64(c, f);
-            break;
-        case 8:
-            ret->wants_fragments = wire_bool(c, f);
-            break;
-        }
-    if (ret->watch.key.size == 0)
-        ret->watch.key = BYTES_LITERAL("\0");
-    return !cursor.failed;
+    return hash_u64(hash_u64((uintptr_t)stream) ^ (uint64_t)id);
 }
 
 static struct watching *find(const struct stream *stream, int64_t id)
 {
-    LIST_FOR_EACH(link, &stream->watches) {
-        struct watching *watching = container_of(link, struct watching, link);
+    HASH_TABLE_FOR_HASH(link, &stream->by_id, id_hash(stream, id)) {
+        struct watching *watching = container_of(link, struct watching, by_id);
         if (watching->id == id)
             return watching;
     }
@@ -367,25 +410,23 @@ static struct watching *find(const struct stream *stream, int64_t id)
 /* Picks an id unless the client has; its own may be in the way. Returns false if it is in use. */
 static bool id_pick(struct stream *stream, int64_t *id)
 {
-    if (*id) {
-        stream->has_chosen_ids = true;
+    if (*id)
         return !find(stream, *id);
-    }
-    while (stream->has_chosen_ids && find(stream, stream->next_id))
+    while (find(stream, stream->next_id))
         stream->next_id++;
     *id = stream->next_id++;
     return true;
 }
 
 /* The keys go behind the struct. */
-static struct watching *watching_new(const struct creation *creation)
+static struct watching *watching_new(const struct watch_request *request)
 {
-    struct bytes key = creation->watch.key, end = creation->watch.range_end;
+    struct bytes key = request->watch.key, end = request->watch.range_end;
     struct watching *ret = mem_xalloc(sizeof *ret + key.size + end.size);
-    *ret = (struct watching){.watch = creation->watch,
-                             .id = creation->id,
-                             .wants_fragments = creation->wants_fragments,
-                             .wants_progress = creation->wants_progress};
+    *ret = (struct watching){.watch = request->watch,
+                             .id = request->id,
+                             .wants_fragments = request->wants_fragments,
+                             .wants_progress = request->wants_progress};
     uint8_t *place = (uint8_t *)(ret + 1);
     memcpy(place, key.data, key.size);
     ret->watch.key = bytes_of(place, key.size);
@@ -399,96 +440,115 @@ static struct watching *watching_new(const struct creation *creation)
     return ret;
 }
 
-/* Whether the client may have this watch. It shows its token at the beginning of the stream, and is
- * known by it from then on, unless it has ended. */
-static enum auth_refusal judge(struct stream *stream, struct creation *creation)
+/* Authenticates the client of a stream. The first success establishes the stream's user; a failure
+ * does not affect the watches that exist. */
+static enum auth_refusal authenticate(struct stream *stream)
 {
-    const struct api *api = stream->api;
-    arena_clear(&stream->arena);
-    enum auth_refusal refusal = guard_authenticate(stream->call, &stream->arena, &stream->guard);
-    if (!refusal)
-        refusal = guard_check(api, &stream->guard, AUTH_READ, creation->watch.key,
-                              creation->watch.range_end);
-    creation->watch.privileged = stream->guard.is_trusted || (api->node && !refusal);
+    struct arena arena = {0};
+    struct guard guard;
+    enum auth_refusal refusal = guard_authenticate(stream->call, &arena, &guard);
+    if (!refusal && !stream->guard.client.user.size) {
+        stream->guard = guard;
+        if (guard.client.user.size)
+            stream->guard.client.user = arena_copy(&stream->arena, guard.client.user);
+        guard_establish(&stream->guard);
+    }
+    arena_release(&arena);
     return refusal;
 }
 
-static void create(struct stream *stream, struct creation *creation)
+static enum auth_refusal authorize(const struct stream *stream, const struct kv_watch *watch)
+{
+    return guard_check(stream->api, &stream->guard, AUTH_READ, watch->key, watch->range_end);
+}
+
+/* Checks the client and the request, and picks the id. Returns false after sending a refusal. */
+static bool create_admit(struct stream *stream, struct watch_request *request)
 {
     struct err err = {0};
-    char reason[DENIAL_SIZE];
-    if (creation->watch.start_revision < 0) {
+    char denial[DENIAL_SIZE];
+    if (request->watch.start_revision < 0) {
         refuse(stream, "etcdserver: mvcc: required revision has been compacted");
-        return;
+        return false;
     }
-    enum auth_refusal refusal = judge(stream, creation);
-    if (refusal) {
-        denial_write(refusal, reason);
-        refuse(stream, reason);
-        return;
-    }
-    bool is_valid = kv_validate_watch(&creation->watch, &err) == ERR_OK;
-    if (is_valid && !id_pick(stream, &creation->id)) {
+    enum auth_refusal refusal = authenticate(stream);
+    if (!refusal)
+        refusal = authorize(stream, &request->watch);
+    request->watch.privileged = stream->guard.is_trusted || stream->api->node;
+    enum err_code code = kv_validate_watch(&request->watch, &err);
+    if (refusal || code == ERR_DENIED) {
+        denial_write(refusal ? refusal : AUTH_REFUSED_DENIED, denial);
+        refuse(stream, denial);
+    } else if (code != ERR_OK) {
+        refuse(stream, err.text);
+    } else if (!id_pick(stream, &request->id)) {
         refuse(stream, "mvcc: duplicate watch ID provided on the WatchStream");
-        return;
+    } else {
+        return true;
     }
-    struct watching *watching = watching_new(creation);
+    return false;
+}
+
+static void start(struct stream *stream, struct watching *watching)
+{
     watching->stream = stream;
-    kv_rev floor = creation->watch.start_revision && !rpc_is_trusted(stream->call) && is_valid
-                       ? reply_floor(stream->api)
-                       : 0;
-    if (creation->watch.start_revision < floor) {
-        end_tell(watching, ERR_COMPACTED, floor);
-        free(watching);
-        return;
-    }
     list_push_back(&stream->watches, &watching->link);
+    hash_table_insert(&stream->by_id, &watching->by_id, id_hash(stream, watching->id));
+    if (stream->by_id.count > stream->watches_peak)
+        stream->watches_peak = stream->by_id.count;
+    stream->creating = watching;
     kv_watch(stream->api->kv, &watching->watch);
     if (stream->is_paused)
         kv_watch_pause(stream->api->kv, &watching->watch);
 }
 
-static void cancel(struct stream *stream, struct bytes message)
+static void create(struct stream *stream, struct watch_request *request)
 {
-    struct cursor cursor = cursor_of(message);
-    struct wire_field field;
-    int64_t id = 0;
-    while (wire_next(&cursor, &field))
-        if (field.number == 1)
-            id = wire_i64(&cursor, &field);
-    struct watching *watching = cursor.failed ? NULL : find(stream, id);
-    if (!watching)
+    const struct kv_watch *watch = &request->watch;
+    struct watch_charge charge = {0};
+    if (!create_admit(stream, request))
         return;
-    send(stream, &(struct head){.id = id, .canceled = true}, NULL);
-    leave(watching);
-    kv_unwatch(stream->api->kv, &watching->watch);
+    kv_rev floor =
+        watch->start_revision && !rpc_is_trusted(stream->call) ? reply_floor(stream->api) : 0;
+    if (watch->start_revision < floor) {
+        send_in_order(stream, &(struct head){.id = request->id, .created = true});
+        send_in_order(
+            stream, &(struct head){.id = request->id, .canceled = true, .compact_revision = floor});
+    } else if (watch_quota_charge(stream->call, watch->key.size + watch->range_end.size, &charge)) {
+        struct watching *watching = watching_new(request);
+        watching->charge = charge;
+        start(stream, watching);
+    } else {
+        refuse(stream, "etcdserver: too many watches on this member");
+    }
 }
 
-static void one_request(struct stream *stream, const struct wire_field *field)
+/* Counts a request. Returns true if the responses that its client has not read reach the limit. */
+static bool count_unread(struct stream *stream)
 {
-    struct creation creation = {0};
-    if (field->number == 1 && creation_decode(field->bytes, &creation))
-        create(stream, &creation);
-    else if (field->number == 1)
-        reply_malformed(stream->call, "watch");
-    else if (field->number == 2)
-        cancel(stream, field->bytes);
-    else if (field->number == 3)
-        progress_request(stream);
+    size_t held = stream->creating ? stream->creating->held.size : 0;
+    bool is_unread = rpc_unsent(stream->call) + held > RPC_UNSENT_LOW;
+    stream->unread_requests = is_unread ? stream->unread_requests + 1 : 0;
+    return stream->unread_requests > UNREAD_REQUESTS_MAX + 2 * stream->watches_peak;
 }
 
 static void stream_message(struct rpc_call *call, struct bytes message)
 {
     struct stream *stream = *rpc_user(call);
-    struct cursor cursor = cursor_of(message);
-    struct wire_field field;
-    stream->controls = rpc_unsent(call) > RPC_UNSENT_LOW ? stream->controls + 1 : 0;
-    if (stream->controls > CONTROLS_MAX)
+    struct watch_request request;
+    if (count_unread(stream)) {
         reply_fail(call, ERR_BUSY, NULL);
-    else if (wire_next(&cursor, &field) && field.type == WIRE_BYTES)
-        one_request(stream, &field);
-    else if (cursor.failed)
+    } else if (!watch_request_decode(message, &request)) {
         reply_malformed(call, "watch");
+    } else if (request.kind == WATCH_REQUEST_CREATE) {
+        create(stream, &request);
+    } else if (request.kind == WATCH_REQUEST_PROGRESS) {
+        progress_request(stream);
+    } else if (request.kind == WATCH_REQUEST_CANCEL) {
+        struct watching *watching = find(stream, request.id);
+        if (watching)
+            cancel(watching, NULL);
+    }
 }
 
 /* ---- streams ---- */
@@ -499,6 +559,7 @@ static void stream_begin(struct rpc_call *call)
     struct stream *stream = mem_xalloc(sizeof *stream);
     *stream = (struct stream){.call = call, .api = api, .wants_leader = reply_wants_leader(call)};
     list_init(&stream->watches);
+    list_init(&stream->closing);
     if (!api->watch_streams) {
         api->watch_streams = mem_xzalloc(sizeof *api->watch_streams);
         list_init(&api->watch_streams->streams);
@@ -522,10 +583,14 @@ static void stream_ended(struct rpc_call *call)
 {
     struct stream *stream = *rpc_user(call);
     struct watch_streams *all = stream->api->watch_streams;
+    list_splice_back(&stream->watches, &stream->closing);
+    hash_table_release(&stream->by_id);
     LIST_FOR_EACH_SAFE(link, &stream->watches) {
         struct watching *watching = container_of(link, struct watching, link);
         list_remove(link);
         watching->stream = NULL;
+        buf_release(&watching->held);
+        watch_quota_release(&watching->charge);
         kv_unwatch(stream->api->kv, &watching->watch);
     }
     list_remove(&stream->link);
@@ -538,35 +603,37 @@ static void stream_ended(struct rpc_call *call)
     free(stream);
 }
 
-/* Ends the watches that their client may not have any more: users or roles have changed since. */
-static void judge_again(struct stream *stream)
+/* Cancels the watches whose user has lost the permission, if users or roles have changed. A stream
+ * from before authentication was enabled has no user yet. */
+static void authorize_again(struct stream *stream, uint64_t revision)
 {
     char reason[DENIAL_SIZE];
-    uint64_t revision = guard_revision(stream->api);
-    if (stream->judged == revision)
+    if (stream->authorized == revision)
         return;
-    stream->judged = revision;
+    stream->authorized = revision;
+    if (!stream->guard.client.user.size)
+        (void)authenticate(stream);
     LIST_FOR_EACH_SAFE(link, &stream->watches) {
         struct watching *watching = container_of(link, struct watching, link);
-        enum auth_refusal refusal = guard_check(stream->api, &stream->guard, AUTH_READ,
-                                                watching->watch.key, watching->watch.range_end);
+        enum auth_refusal refusal = authorize(stream, &watching->watch);
         if (!refusal)
             continue;
         denial_write(refusal, reason);
-        send(stream, &(struct head){.id = watching->id, .canceled = true, .reason = reason}, NULL);
-        leave(watching);
-        kv_unwatch(stream->api->kv, &watching->watch);
+        cancel(watching, reason);
     }
 }
 
 /* Watches that were told nothing since the last time are asked where they are. */
 static void stream_tick(struct stream *stream, int64_t now_ms)
 {
+    int64_t interval_ms = stream->api->progress_ms ? stream->api->progress_ms : PROGRESS_MS;
     if (stream->next_progress_ms == 0)
-        stream->next_progress_ms = now_ms + PROGRESS_MS;
+        stream->next_progress_ms = now_ms + interval_ms;
     if (now_ms < stream->next_progress_ms)
         return;
-    stream->next_progress_ms = now_ms + PROGRESS_MS;
+    /* A late tick does not lengthen the following interval. */
+    stream->next_progress_ms =
+        now_ms + interval_ms - (now_ms - stream->next_progress_ms) % interval_ms;
     LIST_FOR_EACH(link, &stream->watches) {
         struct watching *watching = container_of(link, struct watching, link);
         watching->is_due = watching->wants_progress && !watching->was_told;
@@ -586,6 +653,7 @@ void api_tick(struct api *api, int64_t now_ms)
     if (!api->watch_streams)
         return;
     event_cache_release(&api->watch_streams->cache); /* it serves within moments */
+    uint64_t auth_revision = guard_revision(api);
     bool is_lost = !status.has_quorum && status.quorum_lost_ns > LEADER_LOST_MS * NS_PER_MS;
     LIST_FOR_EACH(link, &api->watch_streams->streams) {
         struct stream *stream = container_of(link, struct stream, link);
@@ -593,7 +661,7 @@ void api_tick(struct api *api, int64_t now_ms)
             reply_fail(stream->call, ERR_NO_LEADER, NULL);
             continue;
         }
-        judge_again(stream);
+        authorize_again(stream, auth_revision);
         stream_tick(stream, now_ms);
     }
     reply_flush(api);

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <sys/random.h>
 
-#include "cluster/api/auth/claims.h"
 #include "cluster/api/auth/jwt.h"
+#include "proto/base/base64.h"
 #include "proto/base/limits.h"
 
 #define WORD_SIZE 18 /* random bytes of a simple token: 24 letters */
@@ -92,7 +92,13 @@ void access_hash_end(struct access *access)
 
 void access_given(struct access *access, const struct store_token *token)
 {
-    tokens_add(&access->tokens, token, clock_monotonic_ns(access->clock));
+    int64_t age_ns = clock_wall_ns(access->clock) - token->stamp;
+    tokens_add(&access->tokens, token, age_ns > 0 ? age_ns : 0, clock_monotonic_ns(access->clock));
+}
+
+void access_issued(struct access *access, const struct store_token *token)
+{
+    tokens_add(&access->tokens, token, 0, clock_monotonic_ns(access->clock));
 }
 
 static int64_t now_s(const struct access *access)
@@ -129,7 +135,7 @@ bool access_make(const struct access *access, const struct auth_client *client, 
         done = jwt_make(access->jwt, client, now_s(access), &token);
     } else {
         done = getrandom(random, sizeof(random), 0) == sizeof(random);
-        claims_encode(bytes_of(random, sizeof(random)), &token);
+        base64_encode_url(bytes_of(random, sizeof(random)), &token);
         done = done && digest(buf_bytes(&token), found);
         *ret_digest = arena_copy(arena, bytes_of(found, sizeof(found)));
     }

@@ -38,8 +38,12 @@ unsigned access_password_cost(const struct access *access);
 bool access_hash_begin(struct access *access);
 void access_hash_end(struct access *access);
 
-/* An entry has given a simple token. */
+/* Adds the simple token of an applied entry. Its lifetime counts from the entry's stamp, so a
+ * member that catches up revives no expired token. */
 void access_given(struct access *access, const struct store_token *token);
+/* Adds a simple token that this member is about to send to its client, after its entry was applied.
+ * Its lifetime counts from now, however far the leader's clock is behind. */
+void access_issued(struct access *access, const struct store_token *token);
 /* Finds whom a token stands for. In arena. */
 bool access_find(struct access *access, struct bytes token, struct arena *arena,
                  struct auth_client *ret);

@@ -1,22 +1,20 @@
 #include "cluster/api/auth/jwt.h"
 
-#include <errno.h>
-#include <inttypes.h>
 #include <openssl/ec.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
-#include <openssl/pem.h>
-#include <stdio.h>
+#include <openssl/rsa.h>
 #include <stdlib.h>
 
 #include "cluster/api/auth/claims.h"
+#include "cluster/api/auth/key_file.h"
+#include "proto/base/base64.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/base/units.h"
 
-#define SECRET_SIZE_MAX (64 * KIB) /* of a file with a key */
 #define TOKEN_SIZE_MAX (16 * KIB)
 
 enum family { FAMILY_HMAC, FAMILY_RSA, FAMILY_PSS, FAMILY_EC, FAMILY_ED };
@@ -86,7 +84,9 @@ static enum err_code options_read(struct bytes from, struct options *ret, struct
                            "\"%.*s\" is no option of jwt, or stands there twice: there are "
                            "pub-key=FILE, priv-key=FILE, sign-method=METHOD and ttl=TIME",
                            (int)one.size, one.data);
-        *place = bytes_to_text(bytes_skip(one, (size_t)(sign - one.data) + 1));
+        struct bytes value = bytes_skip(one, (size_t)(sign - one.data) + 1);
+        if (value.size) /* an empty value is the default, as in etcd */
+            *place = bytes_to_text(value);
     }
     return ERR_OK;
 }
@@ -100,77 +100,81 @@ static int64_t ttl_of(const char *text)
 
 /* ---- keys ---- */
 
-static enum err_code file_read(const char *path, struct buf *ret, struct err *err)
+static const char *key_type(enum family family)
 {
-    FILE *file = fopen(path, "re");
-    if (!file)
-        return err_set_errno(err, errno, "the key \"%s\"", path);
-    size_t size = fread(buf_extend(ret, SECRET_SIZE_MAX), 1, SECRET_SIZE_MAX, file);
-    bool is_whole = !ferror(file) && feof(file);
-    ret->size = size;
-    (void)fclose(file);
-    return is_whole && size ? ERR_OK : err_set(err, ERR_INVALID, "\"%s\" is no key", path);
+    return family == FAMILY_EC ? "EC" : family == FAMILY_ED ? "ED25519" : "RSA";
 }
 
-static bool is_of_family(const EVP_PKEY *key, enum family family)
+/* Returns the size in bytes of the smallest RSA key that holds a padded digest (RFC 8017, 9). */
+static int rsa_size_min(const struct method *method)
 {
-    switch (family) {
-    case FAMILY_RSA:
-    case FAMILY_PSS:
-        return EVP_PKEY_is_a(key, "RSA") == 1;
-    case FAMILY_EC:
-        return EVP_PKEY_is_a(key, "EC") == 1;
-    case FAMILY_ED:
-        return EVP_PKEY_is_a(key, "ED25519") == 1;
-    case FAMILY_HMAC:
-        break;
-    }
-    return false;
+    int digest_size = EVP_MD_get_size(EVP_get_digestbyname(method->digest));
+    return method->family == FAMILY_PSS ? 2 * digest_size + 2 : digest_size + 30;
 }
 
-static enum err_code key_read(const struct method *method, const char *path, bool is_private,
-                              EVP_PKEY **ret, struct err *err)
+static enum err_code key_validate(const struct method *method, const EVP_PKEY *key,
+                                  const char *path, struct err *err)
 {
-    struct buf text = {0};
-    enum err_code code = file_read(path, &text, err);
-    if (code == ERR_OK) {
-        BIO *bio = BIO_new_mem_buf(text.data, (int)text.size);
-        *ret = is_private ? PEM_read_bio_PrivateKey(bio, NULL, NULL, NULL)
-                          : PEM_read_bio_PUBKEY(bio, NULL, NULL, NULL);
-        BIO_free(bio);
-        ERR_clear_error();
-        if (!*ret || !is_of_family(*ret, method->family))
-            code = err_set(err, ERR_INVALID, "\"%s\" has no %s key for %s", path,
-                           is_private ? "private" : "public", method->name);
-    }
-    if (text.data)
-        explicit_bzero(text.data, text.size);
-    buf_release(&text);
+    const char *type = EVP_PKEY_get0_type_name(key);
+    int bits = EVP_PKEY_get_bits(key);
+    bool is_rsa = method->family == FAMILY_RSA || method->family == FAMILY_PSS;
+    if (EVP_PKEY_is_a(key, key_type(method->family)) != 1)
+        return err_set(err, ERR_INVALID, "%s needs a key of type %s, and \"%s\" has type %s",
+                       method->name, key_type(method->family), path, type ? type : "unknown");
+    if (is_rsa && (bits + 6) / 8 < rsa_size_min(method))
+        return err_set(err, ERR_INVALID, "the key \"%s\" has %d bits, too few for %s: use 2048",
+                       path, bits, method->name);
+    if (method->family == FAMILY_EC && (size_t)bits > 8 * method->half)
+        return err_set(err, ERR_INVALID,
+                       "the curve of \"%s\" has %d bits, too many for %s: ES256 takes P-256, "
+                       "ES384 P-384 and ES512 P-521",
+                       path, bits, method->name);
+    return ERR_OK;
+}
+
+static bool sign(const struct jwt *jwt, struct bytes text, struct buf *ret);
+static bool verify(const struct jwt *jwt, struct bytes text, struct bytes signature);
+
+/* Finds what else keeps a private key from working, such as damage or the system's policy. */
+static enum err_code key_try(const struct jwt *jwt, const char *path, struct err *err)
+{
+    struct bytes text = BYTES_LITERAL("test");
+    struct buf signature = {0};
+    bool works = sign(jwt, text, &signature) && verify(jwt, text, buf_bytes(&signature));
+    buf_release(&signature);
+    return works ? ERR_OK
+                 : err_set(err, ERR_INVALID, "the key \"%s\" makes no valid signature with %s",
+                           path, jwt->method->name);
+}
+
+static enum err_code key_pair_read(struct jwt *jwt, const struct options *options, struct err *err)
+{
+    EVP_PKEY *public_key = NULL;
+    const char *path = jwt->can_sign ? options->private_key : options->public_key;
+    enum err_code code = jwt->can_sign ? key_file_private(path, &jwt->key, err)
+                                       : key_file_public(path, &jwt->key, err);
+    if (!code)
+        code = key_validate(jwt->method, jwt->key, path, err);
+    if (!code && jwt->can_sign && options->public_key)
+        code = key_file_public(options->public_key, &public_key, err);
+    if (public_key && EVP_PKEY_eq(jwt->key, public_key) != 1)
+        code = err_set(err, ERR_INVALID, "\"%s\" and \"%s\" do not belong together",
+                       options->public_key, options->private_key);
+    EVP_PKEY_free(public_key);
+    ERR_clear_error();
     return code;
 }
 
 static enum err_code keys_read(struct jwt *jwt, const struct options *options, struct err *err)
 {
-    EVP_PKEY *public_key = NULL;
-    enum err_code code = ERR_OK;
-    if (!options->private_key && (!options->public_key || jwt->method->family == FAMILY_HMAC))
+    bool is_hmac = jwt->method->family == FAMILY_HMAC;
+    if (!options->private_key && (!options->public_key || is_hmac))
         return err_set(err, ERR_INVALID, "jwt needs priv-key=FILE%s",
-                       jwt->method->family == FAMILY_HMAC ? "" : " or pub-key=FILE");
+                       is_hmac ? "" : " or pub-key=FILE");
     jwt->can_sign = options->private_key;
-    if (jwt->method->family == FAMILY_HMAC)
-        return file_read(options->private_key, &jwt->secret, err);
-    if (options->private_key)
-        code = key_read(jwt->method, options->private_key, true, &jwt->key, err);
-    if (!code && options->public_key)
-        code = key_read(jwt->method, options->public_key, false, &public_key, err);
-    if (!code && jwt->key && public_key && EVP_PKEY_eq(jwt->key, public_key) != 1)
-        code = err_set(err, ERR_INVALID, "\"%s\" and \"%s\" do not belong together",
-                       options->public_key, options->private_key);
-    if (!jwt->key)
-        jwt->key = public_key;
-    else
-        EVP_PKEY_free(public_key);
-    return code;
+    enum err_code code = is_hmac ? key_file_read(options->private_key, &jwt->secret, err)
+                                 : key_pair_read(jwt, options, err);
+    return code || !jwt->can_sign ? code : key_try(jwt, options->private_key, err);
 }
 
 static enum err_code configure(struct jwt *jwt, const struct options *options, struct err *err)
@@ -209,9 +213,7 @@ void jwt_free(struct jwt *jwt)
     if (!jwt)
         return;
     EVP_PKEY_free(jwt->key);
-    if (jwt->secret.data)
-        explicit_bzero(jwt->secret.data, jwt->secret.size);
-    buf_release(&jwt->secret);
+    key_file_erase(&jwt->secret);
     free(jwt);
 }
 
@@ -228,11 +230,11 @@ static bool hmac(const struct jwt *jwt, struct bytes text, struct buf *ret)
     return done;
 }
 
-static bool set_padding(const struct jwt *jwt, EVP_PKEY_CTX *context)
+static bool set_padding(const struct jwt *jwt, EVP_PKEY_CTX *context, int salt_size)
 {
     return jwt->method->family != FAMILY_PSS ||
            (EVP_PKEY_CTX_set_rsa_padding(context, RSA_PKCS1_PSS_PADDING) == 1 &&
-            EVP_PKEY_CTX_set_rsa_pss_saltlen(context, RSA_PSS_SALTLEN_DIGEST) == 1);
+            EVP_PKEY_CTX_set_rsa_pss_saltlen(context, salt_size) == 1);
 }
 
 /* Two numbers of a fixed size, where OpenSSL has a structure. */
@@ -276,7 +278,7 @@ static bool sign(const struct jwt *jwt, struct bytes text, struct buf *ret)
     EVP_MD_CTX *context = EVP_MD_CTX_new();
     bool done = EVP_DigestSignInit_ex(context, &padding, jwt->method->digest, NULL, NULL, jwt->key,
                                       NULL) == 1 &&
-                set_padding(jwt, padding) &&
+                set_padding(jwt, padding, RSA_PSS_SALTLEN_DIGEST) &&
                 EVP_DigestSign(context, NULL, &size, text.data, text.size) == 1 &&
                 EVP_DigestSign(context, buf_extend(ret, size), &size, text.data, text.size) == 1;
     ret->size = done ? size : 0;
@@ -308,7 +310,7 @@ static bool verify(const struct jwt *jwt, struct bytes text, struct bytes signat
     EVP_MD_CTX *context = EVP_MD_CTX_new();
     fits = EVP_DigestVerifyInit_ex(context, &padding, jwt->method->digest, NULL, NULL, jwt->key,
                                    NULL) == 1 &&
-           set_padding(jwt, padding) &&
+           set_padding(jwt, padding, RSA_PSS_SALTLEN_AUTO) &&
            EVP_DigestVerify(context, signature.data, signature.size, text.data, text.size) == 1;
     EVP_MD_CTX_free(context);
     ERR_clear_error();
@@ -324,19 +326,16 @@ bool jwt_make(const struct jwt *jwt, const struct auth_client *client, int64_t n
     struct buf part = {0}, text = {0}, signature = {0};
     if (!jwt->can_sign)
         return false;
-    buf_append_format(&part, "{\"alg\":\"%s\",\"typ\":\"JWT\"}", jwt->method->name);
-    claims_encode(buf_bytes(&part), &text);
+    claims_encode_header(jwt->method->name, &part);
+    base64_encode_url(buf_bytes(&part), &text);
     buf_append_u8(&text, '.');
     buf_clear(&part);
-    buf_append_format(&part, "{\"exp\":%" PRId64 ",\"revision\":%" PRIu64 ",\"username\":",
-                      now_s + jwt->ttl_s, client->revision);
-    claims_quote(client->user, &part);
-    buf_append_u8(&part, '}');
-    claims_encode(buf_bytes(&part), &text);
+    claims_encode(&(struct claims){.client = *client, .expires_s = now_s + jwt->ttl_s}, &part);
+    base64_encode_url(buf_bytes(&part), &text);
     bool done = sign(jwt, buf_bytes(&text), &signature);
     if (done) {
         buf_append_u8(&text, '.');
-        claims_encode(buf_bytes(&signature), &text);
+        base64_encode_url(buf_bytes(&signature), &text);
         buf_append(ret, buf_bytes(&text));
     }
     buf_release(&part);
@@ -356,41 +355,38 @@ static bool part_take(struct bytes *from, struct bytes *ret)
     return true;
 }
 
-static bool part_decode(struct bytes part, struct arena *arena, struct bytes *ret)
+/* Decodes part in place of what ret has. */
+static bool part_decode(struct bytes part, struct buf *ret)
 {
-    struct buf text = {0};
-    bool done = claims_decode(part, &text);
-    *ret = arena_copy(arena, buf_bytes(&text));
-    buf_release(&text);
-    return done;
+    buf_clear(ret);
+    return base64_decode_url(part, ret);
 }
 
-/* The method is the member's own choice: a token that names another one is refused. */
-static bool is_signed(const struct jwt *jwt, struct bytes token, struct arena *arena,
-                      struct bytes *ret_claims)
+/* The signature is verified before any JSON is parsed. The member chooses the method: a token that
+ * names another one is refused. */
+static bool token_decode(const struct jwt *jwt, struct bytes token, struct arena *arena,
+                         struct claims *ret)
 {
-    struct bytes rest = token, head, claims, signature, method;
-    if (!part_take(&rest, &head) || !part_take(&rest, &claims))
+    struct bytes signature = token, header, payload;
+    if (!part_take(&signature, &header) || !part_take(&signature, &payload))
         return false;
-    struct bytes text = bytes_of(token.data, head.size + 1 + claims.size);
-    return part_decode(head, arena, &head) && part_decode(claims, arena, ret_claims) &&
-           part_decode(rest, arena, &signature) && claims_text(head, "alg", arena, &method) &&
-           bytes_equal(method, bytes_of_text(jwt->method->name)) && verify(jwt, text, signature);
+    struct bytes text = bytes_of(token.data, header.size + 1 + payload.size);
+    struct buf part = {0};
+    bool is_valid = part_decode(signature, &part) && verify(jwt, text, buf_bytes(&part)) &&
+                    part_decode(header, &part) &&
+                    claims_header_names(buf_bytes(&part), jwt->method->name) &&
+                    part_decode(payload, &part) && claims_decode(buf_bytes(&part), arena, ret);
+    buf_release(&part);
+    return is_valid;
 }
 
 bool jwt_read(const struct jwt *jwt, struct bytes token, int64_t now_s, struct arena *arena,
               struct auth_client *ret)
 {
-    struct bytes claims;
-    uint64_t end, begin = 0;
-    struct auth_client client;
-    if (token.size > TOKEN_SIZE_MAX || !is_signed(jwt, token, arena, &claims))
+    struct claims claims;
+    if (token.size > TOKEN_SIZE_MAX || !token_decode(jwt, token, arena, &claims) ||
+        now_s < claims.not_before_s || now_s >= claims.expires_s)
         return false;
-    bool is_early = claims_number(claims, "nbf", arena, &begin) && begin > (uint64_t)now_s;
-    bool is_late = claims_number(claims, "exp", arena, &end) && end <= (uint64_t)now_s;
-    if (is_early || is_late || !claims_text(claims, "username", arena, &client.user) ||
-        !claims_number(claims, "revision", arena, &client.revision))
-        return false;
-    *ret = client;
+    *ret = claims.client;
     return true;
 }

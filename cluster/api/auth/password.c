@@ -71,3 +71,25 @@ bool password_fits(struct bytes password, struct bytes with)
     explicit_bzero(with_cr, sizeof(with_cr));
     return fits;
 }
+
+/* "$2b$", the cost in two digits, "$", then salt and digest. */
+bool password_is_hash(struct bytes text)
+{
+    static const char alphabet[] =
+        "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
+    char copy[PASSWORD_HASH_SIZE + 1] = {0};
+    if (text.size != PASSWORD_HASH_SIZE)
+        return false;
+    memcpy(copy, text.data, text.size);
+    long cost = strtol(copy + 4, NULL, 10);
+    return !strncmp(copy, "$2", 2) && strspn(copy + 2, "aby") == 1 && copy[3] == '$' &&
+           strspn(copy + 4, "0123456789") == 2 && copy[6] == '$' &&
+           strspn(copy + 7, alphabet) == PASSWORD_HASH_SIZE - 7 && cost >= PASSWORD_COST_MIN &&
+           cost <= PASSWORD_COST_MAX;
+}
+
+/* A salt without a digest. */
+void password_lock(unsigned cost, struct buf *ret)
+{
+    buf_append_format(ret, "$2b$%02u$CCCCCCCCCCCCCCCCCCCCC.", cost);
+}

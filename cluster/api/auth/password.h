@@ -10,6 +10,7 @@
 #define PASSWORD_COST_DEFAULT 10 /* etcd's; one more takes twice as long */
 #define PASSWORD_COST_MIN 4      /* bcrypt's bounds */
 #define PASSWORD_COST_MAX 31
+#define PASSWORD_HASH_SIZE 60
 
 /* TOO_BIG: the password is longer than that. INVALID: it has a NUL, or crypt(3) has no bcrypt. */
 enum err_code password_hash(struct bytes password, unsigned cost, struct buf *ret,
@@ -18,5 +19,9 @@ enum err_code password_hash(struct bytes password, unsigned cost, struct buf *re
  * tolerated, and so is a CR at the end of the hashed one, which version 0.2 stored. A refusal costs
  * up to three hashes; their number depends only on password. */
 bool password_fits(struct bytes password, struct bytes hash);
+/* Returns true if text has the form of a bcrypt hash. */
+bool password_is_hash(struct bytes text);
+/* Appends a hash that fits no password, and takes as long to compare as a real one of that cost. */
+void password_lock(unsigned cost, struct buf *ret);
 
 #endif

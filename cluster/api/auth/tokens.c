@@ -23,7 +23,7 @@ static void token_end(struct tokens *tokens, struct token *token)
     free(token);
 }
 
-/* All of them live equally long after their last use, so the order of use is that of their ends. */
+/* The order of use is that of expiry, except for tokens that were added late. */
 static void end_old(struct tokens *tokens, int64_t now_ns)
 {
     LIST_FOR_EACH_SAFE(link, &tokens->used) {
@@ -65,12 +65,16 @@ static void use(struct tokens *tokens, struct token *token, int64_t now_ns)
     list_push_back(&tokens->used, &token->link);
 }
 
-void tokens_add(struct tokens *tokens, const struct store_token *from, int64_t now_ns)
+void tokens_add(struct tokens *tokens, const struct store_token *from, int64_t age_ns,
+                int64_t now_ns)
 {
     struct bytes user = from->client.user;
     end_old(tokens, now_ns);
-    if (from->digest.size != AUTH_DIGEST_SIZE || find(tokens, from->digest.data))
+    if (from->digest.size != AUTH_DIGEST_SIZE || age_ns >= tokens->ttl_ns)
         return;
+    struct token *known = find(tokens, from->digest.data);
+    if (known)
+        token_end(tokens, known);
     if (tokens->table.count >= TOKENS_MAX)
         token_end(tokens, container_of(tokens->used.next, struct token, link));
     struct token *token = mem_xzalloc(sizeof(*token) + user.size);
@@ -79,7 +83,7 @@ void tokens_add(struct tokens *tokens, const struct store_token *from, int64_t n
     memcpy(token->digest, from->digest.data, AUTH_DIGEST_SIZE);
     memcpy(token->user, user.data, user.size);
     hash_table_insert(&tokens->table, &token->by_digest, get_le64(token->digest));
-    use(tokens, token, now_ns);
+    use(tokens, token, now_ns - age_ns);
 }
 
 bool tokens_find(struct tokens *tokens, const uint8_t digest[AUTH_DIGEST_SIZE], int64_t now_ns,
@@ -87,7 +91,7 @@ bool tokens_find(struct tokens *tokens, const uint8_t digest[AUTH_DIGEST_SIZE], 
 {
     end_old(tokens, now_ns);
     struct token *token = find(tokens, digest);
-    if (!token)
+    if (!token || token->end_ns <= now_ns)
         return false;
     list_remove(&token->link);
     use(tokens, token, now_ns);

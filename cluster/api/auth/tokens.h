@@ -25,7 +25,10 @@ struct tokens {
 
 void tokens_init(struct tokens *tokens, int64_t ttl_ns);
 void tokens_release(struct tokens *tokens);
-void tokens_add(struct tokens *tokens, const struct store_token *token, int64_t now_ns);
+/* Adds a token that was issued age_ns ago, unless it has expired since. Replaces one with the same
+ * digest. */
+void tokens_add(struct tokens *tokens, const struct store_token *token, int64_t age_ns,
+                int64_t now_ns);
 /* Finds whose word has this digest, and when it was known to be that user's. Borrowed until the
  * next call. */
 bool tokens_find(struct tokens *tokens, const uint8_t digest[AUTH_DIGEST_SIZE], int64_t now_ns,

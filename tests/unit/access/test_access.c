@@ -1,5 +1,5 @@
 /* Tokens, passwords, and what is written in signed tokens. The tokens that another library has
- * signed: tests/script/auth. */
+ * signed: tests/script/credentials. */
 #include "tests/test.h"
 
 #include <unistd.h>
@@ -7,6 +7,7 @@
 #include "cluster/api/auth/access.h"
 #include "cluster/api/auth/claims.h"
 #include "cluster/api/auth/jwt.h"
+#include "proto/base/base64.h"
 #include "proto/base/limits.h"
 
 #define B(text) BYTES_LITERAL(text)
@@ -17,7 +18,7 @@ static struct store_token given(const char *user, uint8_t number, uint8_t digest
 {
     memset(digest, 0, AUTH_DIGEST_SIZE);
     digest[AUTH_DIGEST_SIZE - 1] = number;
-    return (struct store_token){{bytes_of_text(user), 7}, bytes_of(digest, AUTH_DIGEST_SIZE)};
+    return (struct store_token){{bytes_of_text(user), 7}, bytes_of(digest, AUTH_DIGEST_SIZE), 0};
 }
 
 /* They end when they were not used for a while, not when they are old. */
@@ -30,9 +31,9 @@ static void test_tokens(void **state)
     tokens_init(&tokens, 100);
     struct store_token one = given("a", 1, a), two = given("b", 2, b);
     (void)given("c", 3, other);
-    tokens_add(&tokens, &one, 1000);
-    tokens_add(&tokens, &two, 1050);
-    tokens_add(&tokens, &one, 1050); /* a repeated entry */
+    tokens_add(&tokens, &one, 0, 1000);
+    tokens_add(&tokens, &two, 0, 1050);
+    tokens_add(&tokens, &one, 0, 1050); /* a repeated entry */
     assert_true(tokens_find(&tokens, a, 1099, &client));
     assert_bytes_equal(client.user, B("a"));
     assert_int_equal(client.revision, 7);
@@ -41,6 +42,10 @@ static void test_tokens(void **state)
     assert_true(tokens_find(&tokens, a, 1198, &client));
     assert_false(tokens_find(&tokens, a, 1298, &client));
     assert_int_equal(tokens.table.count, 0);
+    tokens_add(&tokens, &one, 0, 2000);
+    tokens_add(&tokens, &two, 90, 2000); /* its entry came late */
+    assert_false(tokens_find(&tokens, b, 2010, &client));
+    assert_true(tokens_find(&tokens, a, 2010, &client));
     tokens_release(&tokens);
 }
 
@@ -98,46 +103,26 @@ static void test_claims(void **state)
         {"{\"username\":\"a\",\"revision\":1}x", NULL, 0},
         {"{\"username\":\"a\" \"revision\":1}", NULL, 0},
         {"{\"username\":\"\\ud83d\",\"revision\":1}", NULL, 0},
-        {"{\"x\":[[[[[[[[[[[[[[[[[[[[]]]]]]]]]]]]]]]]]]]],\"username\":\"a\",\"revision\":1}", NULL,
-         0},
+        {"{\"username\":\"\374\\u0022\",\"revision\":1}", "\374\"", 1}, /* as 0.2 wrote it */
+        {"{\"username\":\"\374\\u0100\",\"revision\":1}", NULL, 0},
+        {"{\"username\":\"a\",\"revision\":1,\"exp\":null}", NULL, 0},
+        {"{\"username\":\"a\"}", NULL, 0},
         {"[]", NULL, 0},
         {"", NULL, 0},
     };
     struct arena arena = {0};
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct bytes text = bytes_of_text(cases[i].text), name = BYTES_EMPTY;
-        uint64_t revision = 0;
-        bool found = claims_text(text, "username", &arena, &name) &&
-                     claims_number(text, "revision", &arena, &revision);
+        struct claims claims;
+        bool found = claims_decode(bytes_of_text(cases[i].text), &arena, &claims);
         if (found != (cases[i].name != NULL))
             fail_msg("%s", cases[i].text);
         if (found)
-            assert_bytes_equal(name, bytes_of_text(cases[i].name));
+            assert_bytes_equal(claims.client.user, bytes_of_text(cases[i].name));
         if (found)
-            assert_int_equal(revision, cases[i].revision);
+            assert_int_equal(claims.client.revision, cases[i].revision);
     }
     arena_release(&arena);
-}
-
-static void test_base64(void **state)
-{
-    static const char *const pairs[][2] = {
-        {"", ""}, {"f", "Zg"}, {"fo", "Zm8"}, {"foo", "Zm9v"}, {"\377\376", "__4"}};
-    struct buf text = {0};
-    (void)state;
-    for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
-        buf_clear(&text);
-        claims_encode(bytes_of_text(pairs[i][0]), &text);
-        assert_bytes_equal(buf_bytes(&text), bytes_of_text(pairs[i][1]));
-        buf_clear(&text);
-        assert_true(claims_decode(bytes_of_text(pairs[i][1]), &text));
-        assert_bytes_equal(buf_bytes(&text), bytes_of_text(pairs[i][0]));
-    }
-    assert_false(claims_decode(B("Zg=="), &text));
-    assert_false(claims_decode(B("Z"), &text));
-    assert_false(claims_decode(B("Zh"), &text)); /* bits that belong to nothing */
-    buf_release(&text);
 }
 
 /* ---- signed tokens ---- */
@@ -163,6 +148,16 @@ static void make_keys(void)
                "done\n"
                "for key in rsa ed P-256 P-384 P-521; do openssl pkey -in $key -pubout -out "
                "$key.pub; done\n"
+               "for key in rsa ed P-256; do\n"
+               "    openssl req -x509 -key $key -subj /CN=jwt -out $key.crt\n"
+               "done\n"
+               "openssl rsa -in rsa -RSAPublicKey_out -out pkcs1.pub\n"
+               "openssl rsa -in rsa -traditional -out pkcs1\n"
+               "(openssl ecparam -name P-256; openssl ec -in P-256) >sec1\n"
+               "openssl pkey -in P-256 -aes128 -passout pass:word -out locked\n"
+               "openssl genpkey -algorithm rsa -pkeyopt rsa_keygen_bits:1024 -out short\n"
+               "openssl pkey -in short -pubout -out short.pub\n"
+               ": >empty\n"
                "printf 'not so secret' >hmac");
     if (status != 0)
         abort();
@@ -209,6 +204,20 @@ static void test_methods(void **state)
     arena_release(&arena);
 }
 
+static void test_key_forms(void **state)
+{
+    static const char *const forms[] = {
+        "sign-method=RS256,priv-key=rsa,pub-key=rsa.crt",
+        "sign-method=RS256,priv-key=pkcs1,pub-key=pkcs1.pub",
+        "sign-method=ES256,priv-key=sec1,pub-key=P-256.crt",
+        "sign-method=EdDSA,priv-key=ed,pub-key=ed.crt",
+        "sign-method=PS256,priv-key=,pub-key=rsa.crt,ttl=",
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_COUNT(forms); i++)
+        jwt_free(jwt_of(forms[i]));
+}
+
 /* The method is not the token's to choose: "none", or the public key as the secret of an HMAC. */
 static void test_forged(void **state)
 {
@@ -221,9 +230,9 @@ static void test_forged(void **state)
     assert_true(jwt_make(forger, &client, 1000, &token));
     assert_false(jwt_read(reader, buf_bytes(&token), 1000, &arena, &found));
     buf_clear(&token);
-    claims_encode(B("{\"alg\":\"none\"}"), &token);
+    base64_encode_url(B("{\"alg\":\"none\"}"), &token);
     buf_append_u8(&token, '.');
-    claims_encode(B("{\"username\":\"root\",\"revision\":1}"), &token);
+    base64_encode_url(B("{\"username\":\"root\",\"revision\":1}"), &token);
     buf_append_u8(&token, '.');
     assert_false(jwt_read(reader, buf_bytes(&token), 1000, &arena, &found));
     assert_false(jwt_read(forger, buf_bytes(&token), 1000, &arena, &found));
@@ -246,6 +255,13 @@ static void test_options(void **state)
         {"sign-method=RS256,priv-key=P-256", "P-256"},
         {"sign-method=RS256,priv-key=rsa.pub", "rsa.pub"},
         {"sign-method=ES256,priv-key=P-256,pub-key=P-384.pub", "do not belong together"},
+        {"sign-method=ES256,priv-key=P-384", "384 bits, too many"},
+        {"sign-method=ES384,pub-key=P-521.pub", "521 bits, too many"},
+        {"sign-method=PS512,priv-key=short", "1024 bits, too few"},
+        {"sign-method=PS512,pub-key=short.pub", "1024 bits, too few"},
+        {"sign-method=EdDSA,pub-key=rsa.crt", "has type RSA"},
+        {"sign-method=ES256,priv-key=locked", "encrypted"},
+        {"sign-method=HS256,priv-key=empty", "is empty"},
         {"sign-method=RS256,priv-key=rsa,ttl=5", "ttl"},
         {"sign-method=RS256,priv-key=rsa,ttl=0s", "ttl"},
         {"sign-method=RS256,sign-method=RS256,priv-key=rsa", "twice"},
@@ -277,7 +293,10 @@ static void test_access(void **state)
     assert_ok(access_new(&access, &(struct access_options){.clock = clock_system()}, NULL));
     assert_true(access_make(access, &client, &arena, &token, &digest));
     assert_false(access_find(access, token, &arena, &found));
-    access_given(access, &(struct store_token){client, digest});
+    struct store_token entry = {client, digest, clock_wall_ns(clock_system()) - 301 * NS_PER_S};
+    access_given(access, &entry); /* it has expired before its entry is applied */
+    assert_false(access_find(access, token, &arena, &found));
+    access_issued(access, &entry);
     assert_true(access_find(access, token, &arena, &found));
     assert_bytes_equal(found.user, client.user);
     assert_true(access_make(access, &client, &arena, &other, &digest));
@@ -296,7 +315,7 @@ int main(void)
     char *folder = test_folder_new();
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_tokens),  cmocka_unit_test(test_passwords),
-        cmocka_unit_test(test_claims),  cmocka_unit_test(test_base64),
+        cmocka_unit_test(test_claims),  cmocka_unit_test(test_key_forms),
         cmocka_unit_test(test_methods), cmocka_unit_test(test_forged),
         cmocka_unit_test(test_options), cmocka_unit_test(test_access),
     };

@@ -1,5 +1,6 @@
 /* cluster/api/watch.c and events.c: etcd's Watch service. */
 #include "cluster/api/event_cache.h"
+#include "cluster/api/watch_quota.h"
 #include "tests/unit/api/api_fixture.h"
 
 static struct rpc_call *open_stream(struct fixture *fixture)
@@ -472,6 +473,110 @@ static void test_progress_unasked(void **state)
     api_tick(&fixture->api, 5000); /* nobody is there */
 }
 
+static void assert_progress(struct rpc_call *call, int64_t id, kv_rev revision)
+{
+    Kv__WatchResponse *answer = next(call);
+    assert_int_equal(answer->watch_id, id);
+    assert_int_equal(answer->header->revision, revision);
+    assert_false(answer->n_events || answer->created || answer->canceled);
+    message_free(answer);
+}
+
+/* Neither kind of progress lies before the start of a watch. The interval is the api's. */
+static void test_progress_before_start(void **state)
+{
+    struct fixture *fixture = *state;
+    struct rpc_call *call = open_stream(fixture);
+    Kv__WatchCreateRequest create = on("a", "");
+    fixture->api.progress_ms = 5000;
+    create_now(fixture, call, &create, 0);
+    create.start_revision = 3;
+    create.progress_notify = true;
+    create_now(fixture, call, &create, 1);
+    send_progress(call);
+    api_tick(&fixture->api, 1000);
+    api_tick(&fixture->api, 6500);
+    turn(fixture);
+    assert_nothing(call);
+    kv_direct_other_put(&fixture->direct, "b", "1");
+    send_progress(call);
+    api_tick(&fixture->api, 10999);
+    turn(fixture);
+    assert_progress(call, -1, 2);
+    assert_nothing(call);
+    api_tick(&fixture->api, 11000);
+    turn(fixture);
+    assert_progress(call, 1, 2);
+    client_free(call);
+}
+
+static void test_responses_in_order(void **state)
+{
+    struct fixture *fixture = *state;
+    struct rpc_call *call = open_stream(fixture);
+    Kv__WatchCreateRequest good = on("a", ""), empty = on("b", "a");
+    good.watch_id = 7;
+    send_create(call, &good);
+    send_create(call, &empty);
+    send_cancel(call, 7);
+    send_create(call, &good);
+    turn(fixture);
+    assert_created(call, 7);
+    assert_refused(call, "mvcc: watcher range is empty");
+    Kv__WatchResponse *answer = next(call);
+    assert_true(answer->canceled && !answer->created && answer->watch_id == 7);
+    message_free(answer);
+    assert_created(call, 7);
+    assert_nothing(call);
+    assert_int_equal(fixture->api.quota_watches, 1);
+    client_free(call);
+}
+
+/* Field 9 stands before and after the create request, and inside it. */
+static void test_unknown_fields(void **state)
+{
+    struct fixture *fixture = *state;
+    struct rpc_call *call = open_stream(fixture);
+    client_send_bytes(call, BYTES_LITERAL("\x48\1\x0a\5\x48\1\x0a\1k\x4a\1x"));
+    turn(fixture);
+    assert_created(call, 0);
+    client_free(call);
+}
+
+static void test_quota(void **state)
+{
+    struct fixture *fixture = *state;
+    struct rpc_call *call = open_stream(fixture), *trusted = open_stream(fixture);
+    Kv__WatchCreateRequest create = on("a", "b");
+    trusted->is_trusted = true;
+    fixture->api.quota_bytes = WATCH_QUOTA_BYTES - 3;
+    create_now(fixture, call, &create, 0);
+    send_create(call, &create);
+    assert_refused(call, "etcdserver: too many watches on this member");
+    fixture->api.quota_bytes = 2;
+    fixture->api.quota_watches = WATCH_QUOTA_WATCHES;
+    send_create(call, &create);
+    assert_refused(call, "etcdserver: too many watches on this member");
+    create_now(fixture, trusted, &create, 0);
+    client_free(call);
+    client_free(trusted);
+    assert_int_equal(fixture->api.quota_watches, WATCH_QUOTA_WATCHES - 1);
+    assert_int_equal(fixture->api.quota_bytes, 0);
+}
+
+static void test_requests_without_reading(void **state)
+{
+    struct fixture *fixture = *state;
+    struct rpc_call *call = open_stream(fixture);
+    call->unsent = RPC_UNSENT_LOW + 1;
+    for (int i = 0; i < 4096; i++)
+        send_cancel(call, 1);
+    assert_false(call->is_finished);
+    send_cancel(call, 1);
+    assert_status(call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");
+    client_free(call);
+}
+
 static void test_leader_is_lost(void **state)
 {
     struct fixture *fixture = *state;
@@ -508,6 +613,11 @@ int main(void)
         API_TEST(test_fragments),
         API_TEST(test_progress_of_all),
         API_TEST(test_progress_unasked),
+        API_TEST(test_progress_before_start),
+        API_TEST(test_responses_in_order),
+        API_TEST(test_unknown_fields),
+        API_TEST(test_quota),
+        API_TEST(test_requests_without_reading),
         API_TEST(test_leader_is_lost),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
