@@ -2,6 +2,7 @@
 
 #include <errno.h>
 
+#include "fs/special/past_access.h"
 #include "fs/tree/cache.h"
 #include "proto/base/hash.h"
 
@@ -58,6 +59,7 @@ static void self_on_stat(struct fs_op *op, enum err_code code)
 /* ---- .snapshot/REV ---- */
 
 static void revision_on_range(struct fs_op *op, enum err_code code);
+static void revision_on_permitted(struct fs_op *op);
 static void revision_on_stat(struct fs_op *op, enum err_code code);
 
 /* A count at the revision, of a key that cannot be: it costs one point read and answers COMPACTED or
@@ -79,12 +81,17 @@ void snapshot_lookup(struct fs_op *op)
 
 static void revision_on_range(struct fs_op *op, enum err_code code)
 {
-    if (code != ERR_OK) {
+    if (code != ERR_OK)
         op_answer_code(op, code, true);
-        return;
-    }
+    else
+        past_access_enter(op, op->keep.snapshot.revision, revision_on_permitted);
+}
+
+static void revision_on_permitted(struct fs_op *op)
+{
     struct nodes *nodes = &op->task.fs->nodes;
-    kv_rev revision = op->keep.snapshot.revision;
+    kv_rev revision = 0;
+    (void)snapshot_resolve(op->request.name, &revision);
     struct node *node =
         node_find(nodes, op->node, NODE_PAST, STEP_COMPONENT, op->request.name, revision);
     node = node ? node_ref(node)

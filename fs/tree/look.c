@@ -1,5 +1,5 @@
 /* Looking up the file at a node or a name: task_look, task_look_below, task_look_key,
- * task_look_last. */
+ * task_look_history. */
 #include "fs/tree/task.h"
 
 static void look_split(struct fs_task *task, struct bytes key)
@@ -167,21 +167,21 @@ static void look_below_on_found(struct fs_task *task, enum err_code code)
     task->look.step(task, code);
 }
 
-/* ---- the last state ---- */
+/* ---- in the history ---- */
 
-void task_look_last(struct fs_task *task, struct node *node, kv_rev revision, bool current,
-                    task_step step)
+void task_look_history(struct fs_task *task, struct bytes key, enum kv_life life, kv_rev revision,
+                       bool current, task_step step)
 {
-    task->look.node = node;
+    task->look.node = task->fs->nodes.root;
     task->look.step = step;
     task->look.own_value = false;
-    look_split(task, task_key(task, node));
+    look_split(task, key);
     struct kv_request *request = task_prepare(task, KV_LOOKUP);
-    request->lookup = (struct kv_lookup){
-        .directory = task->directory,
-        .name = task->base,
-        .revision = revision,
-        .life = S_ISDIR(node->told.attr.st_mode) ? KV_LIFE_DIRECTORY : KV_LIFE_VALUE,
-        .serializable = !current || task->fs->options.reads == FS_READS_LOCAL};
+    request->lookup =
+        (struct kv_lookup){.directory = task->directory,
+                           .name = task->base,
+                           .revision = revision,
+                           .life = life,
+                           .serializable = !current || task->fs->options.reads == FS_READS_LOCAL};
     task_submit(task, look_below_on_found);
 }

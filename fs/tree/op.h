@@ -77,7 +77,11 @@ struct fs_op {
         } resize;
         struct {                        /* past_access.c */
             void (*next)(struct fs_op *op);
-            struct node *node;          /* whose permissions are looked at: op->node or above it */
+            const struct node *node;    /* where the check began */
+            struct bytes node_key;      /* its key at that time */
+            kv_rev revision;
+            struct bytes key;           /* that is being checked: node_key or a folder above it */
+            bool is_directory;
             int wants;                  /* there: R_OK or X_OK */
             bool is_current;            /* the read barrier has been passed */
         } past;
@@ -101,13 +105,14 @@ void op_unpark(struct fs_op *op);
 /* Copies request.data into the arena: before the first wait of whoever needs it. */
 void op_keep_data(struct fs_op *op);
 
-/* task_look, task_look_at, task_look_below, task_look_key, task_look_last, tree_parent_again and tree_submit for this op. */
+/* task_look, task_look_at, task_look_below, task_look_key, task_look_history, tree_parent_again and tree_submit for this op. */
 void op_look(struct fs_op *op, struct node *node, bool current, op_step step);
 void op_look_at(struct fs_op *op, struct node *node, struct bytes key, bool current, op_step step);
 void op_look_below(struct fs_op *op, struct node *parent, enum node_step how, struct bytes name,
                    op_step step);
 void op_look_key(struct fs_op *op, struct bytes key, op_step step);
-void op_look_last(struct fs_op *op, struct node *node, kv_rev revision, bool current, op_step step);
+void op_look_history(struct fs_op *op, struct bytes key, enum kv_life life, kv_rev revision, bool current,
+                     op_step step);
 void op_parent_again(struct fs_op *op, struct node *parent, op_step step);
 struct tree;
 void op_submit_tree(struct fs_op *op, struct tree *tree, op_step step);

@@ -87,11 +87,11 @@ void task_look_below(struct fs_task *task, struct node *parent, enum node_step h
 /* The same by key; own_value: of the value of a key that is a directory as well. Behind the read
  * barrier. */
 void task_look_key(struct fs_task *task, struct bytes key, bool own_value, task_step step);
-/* Looks up what stood at the key of node, a file or directory of the past, at revision: in its last
- * state, as it is today or was before it ended (kv_lookup.life). revision 0: what stands there
- * today, or stood there last. Otherwise as task_look. */
-void task_look_last(struct fs_task *task, struct node *node, kv_rev revision, bool current,
-                    task_step step);
+/* Looks up the file or directory that was at key at revision. KV_LIFE_ANY returns its state at that
+ * revision. The other lives return its last state, as it is now or was before it ended; revision 0
+ * then selects the last one at that key (kv_lookup.life). Otherwise as task_look. */
+void task_look_history(struct fs_task *task, struct bytes key, enum kv_life life, kv_rev revision,
+                       bool current, task_step step);
 
 /* ---- keys; in the arena where they come from a task ---- */
 
