@@ -14,7 +14,6 @@ struct make {
     dev_t rdev;
     struct bytes key, value;
     struct meta meta;
-    bool has_meta;
     size_t read;                    /* where the txn's answer tells of what was made */
 };
 
@@ -58,7 +57,7 @@ static void make_again(struct fs_op *op, enum err_code code)
     /* The key each time: another host may have renamed the folder since the last one. */
     if (!op_name_key(op, &make->key) || !permits_names(op, op->node, NULL))
         return;
-    make->has_meta = tree_new_meta(op, op->node, make->type, make->mode, &make->meta);
+    tree_new_meta(op, op->node, make->type, make->mode, &make->meta);
     make->meta.rdev = make->rdev;
     struct tree tree;
     tree_init(&tree, &op->task);
@@ -73,8 +72,7 @@ static void make_again(struct fs_op *op, enum err_code code)
         bool has_key = make->type == META_FILE || make->type == META_SYMLINK;
         if (has_key)
             tree_put(&tree, make->key, make->value);
-        if (make->has_meta)
-            tree_put_meta(&tree, make->key, &make->meta);
+        tree_put_meta(&tree, make->key, &make->meta);
         make->read = has_key ? tree_read(&tree, make->key) : tree_read_meta(&tree, make->key);
     }
     op_submit_tree(op, &tree, make_on_committed);
@@ -86,7 +84,7 @@ static void make_answer(struct fs_op *op)
     struct fs *fs = op->task.fs;
     const struct kv_item *item = tree_item(&op->task, make->read);
     CHECK(item != NULL);
-    tree_made(&op->task, make->key, item, &make->meta, make->has_meta, &op->task.file);
+    tree_made(&op->task, make->key, item, &make->meta, &op->task.file);
     struct node *node = op_entry_node(op, op->node, op->how, op->raw, &op->task.file);
     if (op->request.kind == KERNEL_CREATE)
         op_created(op, node, make->key);

@@ -1,6 +1,7 @@
 #include "fs/tree/tree.h"
 
 #include <errno.h>
+#include <unistd.h>
 
 #include "fs/tree/acl.h"
 #include "fs/tree/cache.h"
@@ -279,10 +280,17 @@ const struct kv_item *tree_item(const struct fs_task *task, size_t index)
 
 /* ---- new files ---- */
 
-bool tree_new_meta(struct fs_op *op, const struct node *parent, enum meta_type type, mode_t mode,
+/* Returns true if an unprivileged user makes a file on that user's own mount. It gets no owner, so that it belongs to the
+ * user of each mount: such users may have other ids on other hosts, and cannot change an owner. */
+static bool is_of_mount_user(const struct layout *layout, enum meta_type type, uid_t uid, gid_t gid)
+{
+    struct layout_defaults defaults = layout_defaults(layout, type);
+    return uid != 0 && uid == defaults.uid && gid == defaults.gid && uid == geteuid();
+}
+
+void tree_new_meta(struct fs_op *op, const struct node *parent, enum meta_type type, mode_t mode,
                    struct meta *ret)
 {
-    const struct layout *layout = &op->task.fs->layout;
     const struct stat *above = &parent->told.attr;
     bool inherits = above->st_mode & S_ISGID;
     gid_t gid = inherits ? above->st_gid : op->request.gid;
@@ -290,27 +298,24 @@ bool tree_new_meta(struct fs_op *op, const struct node *parent, enum meta_type t
     mode &= acl.size ? acl_mode(acl, 07777) : type == META_SYMLINK ? 07777 : 07777 & ~op->request.umask;
     if (type == META_DIRECTORY && inherits)
         mode |= S_ISGID;
-    struct layout_defaults defaults = layout_defaults(layout, type);
     *ret = (struct meta){.type = type};
     if (acl.size)
         acl_inherit(acl, &op->task.arena, ret);
-    ret->has_mode = mode != defaults.mode || acl.size;
-    ret->mode = ret->has_mode ? mode : 0;
-    ret->has_owner = op->request.uid != defaults.uid || gid != defaults.gid;
+    ret->has_mode = true;
+    ret->mode = mode;
+    ret->has_owner = !is_of_mount_user(&op->task.fs->layout, type, op->request.uid, gid);
     if (ret->has_owner) {
         ret->uid = op->request.uid;
         ret->gid = gid;
     }
-    return type != META_FILE || ret->has_mode || ret->has_owner;
 }
 
 void tree_made(struct fs_task *task, struct bytes key, const struct kv_item *item, const struct meta *meta,
-               bool has_meta, struct fs_file *ret)
+               struct fs_file *ret)
 {
     /* What a LOOKUP would say now, put together from the answer. */
     struct buf record = {0};
-    if (has_meta)
-        meta_encode(meta, &record);
+    meta_encode(meta, &record);
     size_t at = task_base_at(key);
     struct kv_name name = {.name = bytes_skip(key, at)};
     if (meta->type == META_DIRECTORY) {
@@ -329,8 +334,8 @@ void tree_made(struct fs_task *task, struct bytes key, const struct kv_item *ite
         name.create_time = item->create_time;
         name.mod_time = item->mod_time;
         name.meta = arena_copy(&task->arena, buf_bytes(&record));
-        name.meta_mod_revision = has_meta ? item->mod_revision : 0;
-        name.meta_mod_time = has_meta ? item->mod_time : 0;
+        name.meta_mod_revision = item->mod_revision;
+        name.meta_mod_time = item->mod_time;
     }
     buf_release(&record);
     bool made = layout_file(&task->fs->layout, bytes_of(key.data, at), &name, false, 0, &task->arena, ret);

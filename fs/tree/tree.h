@@ -83,13 +83,13 @@ const struct kv_item *tree_item(const struct fs_task *task, size_t index);
 
 /* The record of a file made by this request: owner (the parent's group in a set-gid directory), mode
  * (within the umask, or the parent's default ACL), ACLs.
- * False when it would say nothing beyond the mount's defaults: write none. */
-bool tree_new_meta(struct fs_op *op, const struct node *parent, enum meta_type type, mode_t mode,
+ * They are recorded even if they equal the mount's defaults, because other mounts may have other ones. */
+void tree_new_meta(struct fs_op *op, const struct node *parent, enum meta_type type, mode_t mode,
                    struct meta *ret);
 /* The file that stands at key after tree_submit made it: value (or, for a node or a directory, its
- * record) as item says. has_meta: a record was written in the same txn. */
+ * record) as item says. meta was written in the same txn. */
 void tree_made(struct fs_task *task, struct bytes key, const struct kv_item *item, const struct meta *meta,
-               bool has_meta, struct fs_file *ret);
+               struct fs_file *ret);
 
 /* The directory that node's names stand in: node, unless that is a "x%+". */
 struct node *tree_directory(struct node *node);
