@@ -1,27 +1,25 @@
-/* /metrics: etcd's names for what its dashboards and alerts read, as far as it exists here. */
+/* /metrics: the metrics that etcd's dashboard and alerts use, and those of the history and the
+ * mount. contrib/doc/monitoring.md lists them. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <sys/resource.h>
-#include <unistd.h>
 
 #include "cluster/api/http.h"
+#include "cluster/api/metrics_peers.h"
+#include "cluster/api/metrics_process.h"
 #include "cluster/api/reply.h"
-#include "cluster/member/node.h"
+#include "cluster/member/node_metrics.h"
+#include "cluster/rpc/metrics_text.h"
 
-enum kind { GAUGE, COUNTER };
+#define LABELS_SIZE 64
 
-static void one(struct buf *ret, const char *name, enum kind kind, const char *help, double value)
+/* Writes a metric whose information is in its label; the value is 1. */
+static void write_info(struct buf *ret, const char *name, const char *help, const char *label,
+                       const char *value)
 {
-    buf_append_format(ret, "# HELP %s %s\n# TYPE %s %s\n%s %.17g\n", name, help, name,
-                      kind == GAUGE ? "gauge" : "counter", name, value);
-}
-
-/* A fact that is in the label; the value is 1. */
-static void fact(struct buf *ret, const char *name, const char *help, const char *label,
-                 const char *value)
-{
-    buf_append_format(ret, "# HELP %s %s\n# TYPE %s gauge\n%s{%s=\"%s\"} 1\n", name, help, name,
-                      name, label, value);
+    char labels[LABELS_SIZE];
+    (void)snprintf(labels, sizeof labels, "%s=\"%s\"", label, value);
+    metrics_text_header(ret, name, METRIC_GAUGE, help);
+    metrics_text_sample(ret, name, labels, 1);
 }
 
 void metrics_note_leader(struct api *api, const struct kv_status *status)
@@ -39,85 +37,125 @@ static void raft_write(struct api *api, const struct kv_status *status, struct b
 {
     uint64_t committed = api->node ? raft_committed(node_raft(api->node)) : status->applied_index;
     char id[20];
-    snprintf(id, sizeof id, "%" PRIx64, status->member_id);
-    one(ret, "etcd_server_has_leader", GAUGE, "Whether a leader is known.", status->has_quorum);
-    one(ret, "etcd_server_is_leader", GAUGE, "Whether this member leads.",
+    (void)snprintf(id, sizeof id, "%" PRIx64, status->member_id);
+    metrics_text_gauge(ret, "etcd_server_has_leader", "Whether a leader is known.", status->has_quorum);
+    metrics_text_gauge(ret, "etcd_server_is_leader", "Whether this member leads.",
         status->leader_id == status->member_id);
-    one(ret, "etcd_server_is_learner", GAUGE, "Whether this member has no vote.",
+    metrics_text_gauge(ret, "etcd_server_is_learner", "Whether this member has no vote.",
         reply_is_learner(status));
-    one(ret, "etcd_server_leader_changes_seen_total", COUNTER, "Leaders that this member has seen.",
+    metrics_text_counter(ret, "etcd_server_leader_changes_seen_total", "Leaders that this member has seen.",
         (double)api->counts.leader_changes);
-    one(ret, "etcd_server_proposals_committed_total", GAUGE, "Entries that are committed.",
+    metrics_text_gauge(ret, "etcd_server_proposals_committed_total", "Entries that are committed.",
         (double)committed);
-    one(ret, "etcd_server_proposals_applied_total", GAUGE, "Entries that are applied.",
+    metrics_text_gauge(ret, "etcd_server_proposals_applied_total", "Entries that are applied.",
         (double)status->applied_index);
-    one(ret, "etcd_server_proposals_pending", GAUGE, "Entries that are not committed yet.",
+    metrics_text_gauge(ret, "etcd_server_proposals_pending", "Entries that are not committed yet.",
         status->raft_index > committed ? (double)(status->raft_index - committed) : 0);
-    one(ret, "etcd_server_proposals_failed_total", COUNTER,
+    metrics_text_counter(ret, "etcd_server_proposals_failed_total",
         "Writes of clients that found no quorum in time.", (double)api->counts.failed_writes);
-    fact(ret, "etcd_server_id", "The member.", "server_id", id);
-    fact(ret, "etcd_server_version", "The version of the API.", "server_version", API_VERSION);
-    fact(ret, "etcd_cluster_version", "The version of the API.", "cluster_version", "3.6");
+    write_info(ret, "etcd_server_id", "The member.", "server_id", id);
+    write_info(ret, "etcd_server_version", "The version of the API.", "server_version", API_VERSION);
+    write_info(ret, "etcd_cluster_version", "The version of the API.", "cluster_version", "3.6");
 }
 
 static void store_write(const struct kv_status *status, struct buf *ret)
 {
-    one(ret, "etcd_server_quota_backend_bytes", GAUGE, "The quota.", (double)status->quota_limit);
-    one(ret, "etcd_mvcc_db_total_size_in_bytes", GAUGE, "Keys and values with their history.",
+    metrics_text_gauge(ret, "etcd_server_quota_backend_bytes", "The quota.", (double)status->quota_limit);
+    metrics_text_gauge(ret, "etcd_mvcc_db_total_size_in_bytes", "Keys and values with their history.",
         (double)status->quota_used);
-    one(ret, "etcd_mvcc_db_total_size_in_use_in_bytes", GAUGE, "What no compaction can free of it.",
+    metrics_text_gauge(ret, "etcd_mvcc_db_total_size_in_use_in_bytes", "What no compaction can free of it.",
         (double)status->quota_live);
     if (status->key_count != UINT64_MAX)
-        one(ret, "etcd_debugging_mvcc_keys_total", GAUGE, "Keys.", (double)status->key_count);
-    one(ret, "etcd_debugging_mvcc_current_revision", GAUGE, "The newest revision.",
+        metrics_text_gauge(ret, "etcd_debugging_mvcc_keys_total", "Keys.", (double)status->key_count);
+    metrics_text_gauge(ret, "etcd_debugging_mvcc_current_revision", "The newest revision.",
         (double)status->revision);
-    one(ret, "etcd_debugging_mvcc_compact_revision", GAUGE, "The oldest revision that can be read.",
+    metrics_text_gauge(ret, "etcd_debugging_mvcc_compact_revision", "The oldest revision that can be read.",
         (double)status->client_floor);
-    one(ret, "etcd_disk_wal_write_bytes_total", GAUGE, "Bytes written to the log since the start.",
+    metrics_text_gauge(ret, "etcd_disk_wal_write_bytes_total", "Bytes written to the log since the start.",
         (double)status->log_bytes);
-    one(ret, "concordfs_log_flushes_total", COUNTER, "Flushes of the log since the start.",
+    metrics_text_counter(ret, "concordfs_log_flushes_total", "Flushes of the log since the start.",
         (double)status->flushes);
-    one(ret, "concordfs_disk_free_bytes", GAUGE, "Free bytes of the disk with the data folder.",
+    metrics_text_gauge(ret, "concordfs_disk_free_bytes", "Free bytes of the disk with the data folder.",
         (double)status->disk_free);
-    one(ret, "concordfs_disk_size_bytes", GAUGE, "Size of that disk.", (double)status->disk_total);
-    one(ret, "concordfs_no_space", GAUGE, "Whether only what frees space is accepted.",
+    metrics_text_gauge(ret, "concordfs_disk_size_bytes", "Size of that disk.", (double)status->disk_total);
+    metrics_text_gauge(ret, "concordfs_no_space", "Whether only what frees space is accepted.",
         status->no_space);
 }
 
-static double seconds_of(struct timeval time)
+static void history_write(const struct node *node, const struct kv_status *status, struct buf *ret)
 {
-    return (double)time.tv_sec + (double)time.tv_usec / 1e6;
+    const char *name = "concordfs_history_cut_short";
+    int64_t age_ns;
+    metrics_text_gauge(ret, "concordfs_history_retention_seconds", "The setting history.",
+                       (double)status->history_s);
+    if (!node_history_age(node, &age_ns))
+        return;
+    bool is_short = (uint64_t)(age_ns / NS_PER_S) < status->history_s;
+    metrics_text_gauge(ret, "concordfs_history_age_seconds", "Age of the oldest revision.",
+                       (double)age_ns / 1e9);
+    metrics_text_header(ret, name, METRIC_GAUGE,
+                        "Whether history is shorter than its setting for lack of space.");
+    metrics_text_sample(ret, name, "reason=\"quota\"",
+                        is_short && status->history_reason == KV_HISTORY_QUOTA);
+    metrics_text_sample(ret, name, "reason=\"disk\"",
+                        is_short && status->history_reason == KV_HISTORY_DISK);
 }
 
-static void process_write(struct buf *ret)
+static void write_disk_times(struct buf *ret, const char *name, const char *help,
+                             const struct histogram *times)
 {
-    struct rusage usage;
-    unsigned long pages = 0;
-    FILE *file = fopen("/proc/self/statm", "re");
-    if (file) {
-        if (fscanf(file, "%*u %lu", &pages) == 1)
-            one(ret, "process_resident_memory_bytes", GAUGE, "Resident memory.",
-                (double)pages * (double)sysconf(_SC_PAGESIZE));
-        fclose(file);
-    }
-    if (getrusage(RUSAGE_SELF, &usage) == 0)
-        one(ret, "process_cpu_seconds_total", COUNTER, "Time of processors.",
-            seconds_of(usage.ru_utime) + seconds_of(usage.ru_stime));
+    metrics_text_header(ret, name, METRIC_HISTOGRAM, help);
+    metrics_text_histogram(ret, name, "", times, HISTOGRAM_COARSE);
 }
 
-static void times_write(const struct node *node, struct buf *ret)
+static void mount_write(const struct mount_metrics *mount, struct buf *ret)
 {
-    buf_append(ret,
-               BYTES_LITERAL("# HELP etcd_disk_wal_fsync_duration_seconds Flushes of the log.\n"
-                             "# TYPE etcd_disk_wal_fsync_duration_seconds histogram\n"));
-    call_metrics_write_histogram(ret, "etcd_disk_wal_fsync_duration_seconds", "",
-                                 node_flushes(node));
-    buf_append(ret,
-               BYTES_LITERAL(
-                   "# HELP etcd_disk_backend_commit_duration_seconds Batches of applied entries.\n"
-                   "# TYPE etcd_disk_backend_commit_duration_seconds histogram\n"));
-    call_metrics_write_histogram(ret, "etcd_disk_backend_commit_duration_seconds", "",
-                                 node_batches(node));
+    static const char *const labels[MOUNT_OPERATION_COUNT] = {
+        [MOUNT_LOOKUP] = "operation=\"lookup\"", [MOUNT_LIST] = "operation=\"list\"",
+        [MOUNT_OPEN] = "operation=\"open\"", [MOUNT_READ] = "operation=\"read\"",
+        [MOUNT_WRITE] = "operation=\"write\"", [MOUNT_FLUSH] = "operation=\"flush\"",
+        [MOUNT_CHANGE] = "operation=\"change\"", [MOUNT_LOCK] = "operation=\"lock\"",
+        [MOUNT_OTHER] = "operation=\"other\"",
+    };
+    const char *name = "concordfs_mount_request_duration_seconds";
+    metrics_text_header(ret, name, METRIC_HISTOGRAM, "Durations of filesystem requests.");
+    for (size_t i = 0; i < MOUNT_OPERATION_COUNT; i++)
+        metrics_text_histogram(ret, name, labels[i], &mount->requests[i], HISTOGRAM_FINE);
+    metrics_text_gauge(ret, "concordfs_mount_requests_in_flight",
+                       "Filesystem requests that wait for a response.",
+                       (double)mount->requests_in_flight);
+    metrics_text_gauge(ret, "concordfs_mount_conflicts", "Files in .fs/conflicts.",
+                       (double)mount->conflicts);
+    metrics_text_counter(ret, "concordfs_mount_conflicts_created_total",
+                         "Saves whose content was kept as a conflict.",
+                         (double)mount->conflicts_created);
+    metrics_text_counter(ret, "concordfs_mount_conflicts_evicted_total",
+                         "Conflicts that were discarded for newer ones.",
+                         (double)mount->conflicts_evicted);
+}
+
+static void member_write(const struct node *node, const struct kv_status *status, struct buf *ret)
+{
+    const struct mount_metrics *mount = node_mount_metrics(node);
+    write_disk_times(ret, "etcd_disk_wal_fsync_duration_seconds", "Flushes of the log.",
+                     node_flushes(node));
+    write_disk_times(ret, "etcd_disk_backend_commit_duration_seconds",
+                     "Batches of applied entries.", node_batches(node));
+    history_write(node, status, ret);
+    metrics_peers_write(node_peers(node), status->member_id, ret);
+    if (mount)
+        mount_write(mount, ret);
+}
+
+/* etcd's dashboard shows "no data" instead of 0 unless these methods have series. */
+static void register_methods(struct api *api)
+{
+    static const char *const paths[] = {
+        "/etcdserverpb.KV/Range", "/etcdserverpb.KV/Put", "/etcdserverpb.KV/Txn",
+        "/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseKeepAlive",
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(paths); i++)
+        call_metrics_register(&api->call_metrics, api_find(api, bytes_of_text(paths[i])));
 }
 
 int64_t api_call_begun(void *context, const struct rpc_method *method)
@@ -143,7 +181,8 @@ void metrics_write(struct api *api, struct buf *ret)
     raft_write(api, &status, ret);
     store_write(&status, ret);
     if (api->node)
-        times_write(api->node, ret);
+        member_write(api->node, &status, ret);
+    register_methods(api);
     call_metrics_write(&api->call_metrics, ret);
-    process_write(ret);
+    metrics_process_write(ret);
 }

@@ -344,6 +344,13 @@ void peers_require_level(struct peers *peers, unsigned level)
 
 /* --- looking in ------------------------------------------------------------------------------- */
 
+void peers_note_round_trip(struct peers *peers, raft_id id, int64_t took_ns)
+{
+    struct peer *peer = peers_get(peers, id);
+    if (peer)
+        histogram_add(&peer->traffic.round_trips, HISTOGRAM_FINE, took_ns);
+}
+
 size_t peers_count(const struct peers *peers)
 {
     return peers->count;
@@ -373,6 +380,7 @@ void peers_status(const struct peers *peers, size_t place, struct peer_status *r
         .queued_messages = peer->messages.count,
         .queued_bytes = peer->messages.bytes,
         .dropped = peer->dropped,
+        .traffic = &peer->traffic,
         .last_error = connected ? "" : peer->last_error,
         .mismatch = !connected && peer_has_mismatch(peer, clock_monotonic_ns(peers->options.clock)) ? &peer->mismatch : NULL,
     };

@@ -54,6 +54,7 @@
 #include "cluster/membership/membership.h"
 #include "cluster/net/net.h"
 #include "cluster/raft/raft.h"
+#include "proto/base/histogram.h"
 
 struct peers;
 
@@ -227,6 +228,14 @@ struct peer_mismatch {
 /* A series ends when no mismatch occurs for this time: several tries at each address of a peer. */
 #define PEER_MISMATCH_NS (5 * NS_PER_S)
 
+/* For monitoring. Bytes are those of whole frames after the hello, on all channels, before encryption. */
+struct peer_traffic {
+    uint64_t sent_bytes, received_bytes;
+    struct histogram round_trips;       /* in HISTOGRAM_FINE */
+};
+/* Records the time that a request to this peer and its response took. An unknown peer is ignored. */
+void peers_note_round_trip(struct peers *peers, raft_id id, int64_t took_ns);
+
 struct peer_status {
     raft_id id;
     const char *address;        /* that is tried; borrowed until the next call; "": it only connects to us */
@@ -243,6 +252,7 @@ struct peer_status {
     const char *client_url;     /* where clients of etcd reach it, by that hello; "": nowhere. Borrowed */
     size_t queued_messages, queued_bytes;
     uint64_t dropped;           /* messages, since peers_new */
+    const struct peer_traffic *traffic;     /* borrowed */
     const char *last_error;     /* borrowed; "" when connected: why not */
     const struct peer_mismatch *mismatch;   /* borrowed; NULL: none at present */
 };

@@ -302,8 +302,10 @@ static void on_frame(struct connection *connection, const struct frame_header *h
                      struct bytes body)
 {
     const struct peers_handler *handler = &connection->peers->options.handler;
-    if (connection->state == CONNECTION_OPEN)
+    if (connection->state == CONNECTION_OPEN) {
         connection->peer->last_contact_ns = peers_now(connection->peers);
+        connection->peer->traffic.received_bytes += FRAME_HEADER_SIZE + body.size;
+    }
     if (connection->state == CONNECTION_OPEN && !connection->outgoing)
         lanes_heard(connection->peers, connection->peer);
     switch (header->kind) {

@@ -83,6 +83,7 @@ struct peer {
     struct peer_queue messages;     /* of lane PEER_RAFT */
     bool unreachable, snapshot_lost;        /* to be told by the next turn */
     uint64_t generation, level, dropped;
+    struct peer_traffic traffic;
     struct member_key key;          /* zeros: not known */
     struct member_key proved;       /* of its last good hello */
     bool cannot_encrypt, must_encrypt;      /* it has shown so */

@@ -157,10 +157,13 @@ static bool lane_write(struct peers *peers, struct peer *peer, enum peer_channel
     } else {
         return false;
     }
+    size_t size = buf.size;
     enum err_code code = net_write(peers->options.net, lane->connection->stream, &buf);
     CHECK(code == ERR_OK || code == ERR_CLOSING);
     if (code)
         peer->snapshot_lost |= snapshot;
+    else
+        peer->traffic.sent_bytes += size;
     buf_release(&buf);
     return !code;
 }

@@ -1,7 +1,10 @@
 #include "cluster/rpc/call_metrics.h"
 
-#include <inttypes.h>
 #include <stdio.h>
+
+#include "cluster/rpc/metrics_text.h"
+
+#define LABELS_SIZE 192
 
 /* By status; gRPC's own words. */
 static const char *const codes[] = {
@@ -24,6 +27,11 @@ static struct call_counts *counts_of(struct call_metrics *metrics, const struct 
     return NULL;
 }
 
+void call_metrics_register(struct call_metrics *metrics, const struct rpc_method *method)
+{
+    (void)counts_of(metrics, method);
+}
+
 void call_metrics_begun(struct call_metrics *metrics, const struct rpc_method *method)
 {
     struct call_counts *counts = counts_of(metrics, method);
@@ -41,68 +49,76 @@ void call_metrics_ended(struct call_metrics *metrics, const struct rpc_method *m
     histogram_add(&counts->took, HISTOGRAM_COARSE, took_ns);
 }
 
-void call_metrics_write_histogram(struct buf *ret, const char *name, const char *labels,
-                                  const struct histogram *histogram)
+/* rpc_method.is_unary describes only the request. Alerts on slow calls select the type "unary", and
+ * must not see these long responses. */
+static const char *type_of(const struct rpc_method *method)
 {
-    uint64_t sum = 0;
-    for (size_t i = 0; i < HISTOGRAM_COARSE.bound_count; i++) {
-        sum += histogram->counts[i];
-        buf_append_format(ret, "%s_bucket{%sle=\"%g\"} %" PRIu64 "\n", name, labels,
-                          (double)(1U << i) / 1000, sum);
-    }
-    sum += histogram->counts[HISTOGRAM_COARSE.bound_count];
-    buf_append_format(ret, "%s_bucket{%sle=\"+Inf\"} %" PRIu64 "\n", name, labels, sum);
-    int size = (int)strlen(labels); /* without its last comma */
-    const char *open = size ? "{" : "", *close = size ? "}" : "";
-    size -= size > 0;
-    buf_append_format(ret, "%s_sum%s%.*s%s %.6f\n%s_count%s%.*s%s %" PRIu64 "\n", name, open, size,
-                      labels, close, (double)histogram->sum_us / 1e6, name, open, size, labels,
-                      close, sum);
+    static const char *const server_streams[] = {
+        "/etcdserverpb.Maintenance/Snapshot",
+        "/v3electionpb.Election/Observe",
+        "/grpc.health.v1.Health/Watch",
+    };
+    for (size_t i = 0; i < ARRAY_COUNT(server_streams); i++)
+        if (strcmp(method->path, server_streams[i]) == 0)
+            return "server_stream";
+    return method->is_unary ? "unary" : "bidi_stream";
 }
 
-/* "/etcdserverpb.KV/Put" as labels. */
-static void labels_of(const struct rpc_method *method, char ret[160])
+/* Formats a path such as "/etcdserverpb.KV/Put" as labels. */
+static void labels_of(const struct rpc_method *method, char ret[LABELS_SIZE])
 {
     const char *service = method->path + 1, *name = strrchr(method->path, '/') + 1;
-    (void)snprintf(ret, 160, "grpc_method=\"%s\",grpc_service=\"%.*s\",grpc_type=\"%s\",", name,
-                   (int)(name - service - 1), service, method->is_unary ? "unary" : "bidi_stream");
+    (void)snprintf(ret, LABELS_SIZE, "grpc_method=\"%s\",grpc_service=\"%.*s\",grpc_type=\"%s\"",
+                   name, (int)(name - service - 1), service, type_of(method));
 }
 
-static void head(struct buf *ret, const char *name, const char *type, const char *help)
+static void write_started(const struct call_counts *counts, const char *name, const char *labels,
+                          struct buf *ret)
 {
-    buf_append_format(ret, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
+    metrics_text_sample(ret, name, labels, (double)counts->started);
 }
 
-static void write_handled(const struct call_counts *counts, const char *labels, struct buf *ret)
+/* Writes zeros too: rate() misses the errors that a series begins with. */
+static void write_handled(const struct call_counts *counts, const char *name, const char *labels,
+                          struct buf *ret)
 {
-    for (size_t code = 0; code < ARRAY_COUNT(codes); code++)
-        if (counts->handled[code])
-            buf_append_format(ret, "grpc_server_handled_total{grpc_code=\"%s\",%.*s} %" PRIu64 "\n",
-                              codes[code], (int)strlen(labels) - 1, labels, counts->handled[code]);
+    char with_code[LABELS_SIZE + 32];
+    for (size_t code = 0; code < ARRAY_COUNT(codes); code++) {
+        (void)snprintf(with_code, sizeof with_code, "grpc_code=\"%s\",%s", codes[code], labels);
+        metrics_text_sample(ret, name, with_code, (double)counts->handled[code]);
+    }
 }
+
+static void write_durations(const struct call_counts *counts, const char *name, const char *labels,
+                            struct buf *ret)
+{
+    metrics_text_histogram(ret, name, labels, &counts->took, HISTOGRAM_COARSE);
+}
+
+static const struct {
+    const char *name, *help;
+    enum metric_type type;
+    void (*write)(const struct call_counts *counts, const char *name, const char *labels,
+                  struct buf *ret);
+} families[] = {
+    {"grpc_server_started_total", "Calls that have begun.", METRIC_COUNTER, write_started},
+    {"grpc_server_handled_total", "Calls that have ended.", METRIC_COUNTER, write_handled},
+    {"grpc_server_handling_seconds", "Durations of calls.", METRIC_HISTOGRAM, write_durations},
+};
 
 void call_metrics_write(const struct call_metrics *metrics, struct buf *ret)
 {
-    char labels[160];
-    if (!metrics->methods[0].method)
-        return;
-    head(ret, "grpc_server_started_total", "counter", "Calls that have begun.");
-    for (const struct call_counts *one = metrics->methods;
-         one < metrics->methods + CALL_METRICS_METHODS_MAX && one->method; one++) {
-        labels_of(one->method, labels);
-        buf_append_format(ret, "grpc_server_started_total{%.*s} %" PRIu64 "\n",
-                          (int)strlen(labels) - 1, labels, one->started);
-    }
-    head(ret, "grpc_server_handled_total", "counter", "Calls that have ended.");
-    for (const struct call_counts *one = metrics->methods;
-         one < metrics->methods + CALL_METRICS_METHODS_MAX && one->method; one++) {
-        labels_of(one->method, labels);
-        write_handled(one, labels, ret);
-    }
-    head(ret, "grpc_server_handling_seconds", "histogram", "How long they took.");
-    for (const struct call_counts *one = metrics->methods;
-         one < metrics->methods + CALL_METRICS_METHODS_MAX && one->method; one++) {
-        labels_of(one->method, labels);
-        call_metrics_write_histogram(ret, "grpc_server_handling_seconds", labels, &one->took);
+    char labels[LABELS_SIZE];
+    metrics_text_counter(ret, "etcd_network_client_grpc_received_bytes_total",
+                         "Bytes of messages from clients.",
+                         (double)metrics->traffic.received_bytes);
+    metrics_text_counter(ret, "etcd_network_client_grpc_sent_bytes_total",
+                         "Bytes of messages to clients.", (double)metrics->traffic.sent_bytes);
+    for (size_t i = 0; i < ARRAY_COUNT(families) && metrics->methods[0].method; i++) {
+        metrics_text_header(ret, families[i].name, families[i].type, families[i].help);
+        for (size_t k = 0; k < CALL_METRICS_METHODS_MAX && metrics->methods[k].method; k++) {
+            labels_of(metrics->methods[k].method, labels);
+            families[i].write(&metrics->methods[k], families[i].name, labels, ret);
+        }
     }
 }

@@ -20,15 +20,14 @@ struct call_metrics {
     struct rpc_traffic traffic;
 };
 
+/* Exports the series of method even before its first call. */
+void call_metrics_register(struct call_metrics *metrics, const struct rpc_method *method);
 /* Counts a call that has begun, and one that has ended after took_ns. */
 void call_metrics_begun(struct call_metrics *metrics, const struct rpc_method *method);
 void call_metrics_ended(struct call_metrics *metrics, const struct rpc_method *method,
                         enum grpc_status status, int64_t took_ns);
 
-/* Appends a histogram in Prometheus' form. labels: "" or such as "a=\"1\",". */
-void call_metrics_write_histogram(struct buf *ret, const char *name, const char *labels,
-                                  const struct histogram *histogram);
-/* Appends what was counted, by the names of gRPC's own monitoring. */
+/* Appends what was counted, by the names of gRPC's own monitoring and of etcd. */
 void call_metrics_write(const struct call_metrics *metrics, struct buf *ret);
 
 #endif

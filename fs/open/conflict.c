@@ -453,6 +453,7 @@ static struct conflict *conflict_new(struct conflicts *conflicts, const struct i
     conflict->key = copy_key(buf_bytes(&image->key));
     conflict->time = image_now();
     conflict->number = ++conflicts->number;
+    conflicts->fs->metrics.conflicts_created++;
     conflict->uid = image->file.attr.st_uid;
     conflict->gid = image->file.attr.st_gid;
     conflict->is_unsettled = image->attempt.is_open;

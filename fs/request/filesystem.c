@@ -5,6 +5,7 @@
 #include "fs/kernel/invalidate.h"
 #include "fs/kernel/notify.h"
 #include "fs/kernel/pager.h"
+#include "fs/open/conflict.h"
 #include "fs/open/handle.h"
 #include "fs/open/rescue.h"
 #include "fs/lock/op_lock.h"
@@ -68,6 +69,15 @@ enum err_code fs_open(struct fs **ret, const struct fs_options *options, struct 
     return ERR_OK;
 }
 
+static const struct mount_metrics *get_metrics(struct kv_observer *observer)
+{
+    struct fs *fs = container_of(observer, struct fs, observer);
+    fs->metrics.requests_in_flight = fs->op_count;
+    fs->metrics.conflicts = conflicts_count(fs);
+    fs->metrics.conflicts_evicted = conflicts_evicted(fs);
+    return &fs->metrics;
+}
+
 enum err_code fs_attach(struct fs *fs, struct kernel *kernel, struct err *err)
 {
     fs->kernel = kernel;
@@ -76,6 +86,7 @@ enum err_code fs_attach(struct fs *fs, struct kernel *kernel, struct err *err)
     if (code == ERR_OK)
         invalidate_start(fs);
     fs->observer.may_compact = rescue_may_compact;
+    fs->observer.metrics = get_metrics;
     return code;
 }
 

@@ -4,12 +4,14 @@
 
 #include "fs/tree/cache.h"
 
-int64_t fs_now_ms(void)
+int64_t fs_now_ns(void)
 {
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / NS_PER_MS;
+    return (int64_t)now.tv_sec * NS_PER_S + now.tv_nsec;
 }
+
+int64_t fs_now_ms(void) { return fs_now_ns() / NS_PER_MS; }
 
 static int64_t coarse_ms(void)
 {

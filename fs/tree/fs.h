@@ -16,6 +16,7 @@
 #include "proto/base/trace.h"
 #include "proto/kv.h"
 #include "proto/level.h"
+#include "proto/mount_metrics.h"
 
 #define FS_CONTROL_TEXTS 2              /* .fs/status and .fs/revision */
 #define FS_ELECTION_WAIT_MS 1000        /* longer than an election */
@@ -133,6 +134,7 @@ struct fs {
     int64_t probe_ms;                   /* when the last wait for a quorum lost for long began; 0: never */
     bool stopping;
     uint64_t requests, errors;          /* since the mount; shown by .fs/status */
+    struct mount_metrics metrics;
     uint32_t renames;                   /* op_rename.c: txns in flight */
     struct handles *handles;            /* handle.c: every open file, and what hangs on them */
     struct fs_locks_table *locks;       /* fs/lock */
@@ -150,6 +152,7 @@ void fs_forget(struct fs *fs, uint64_t node, uint64_t count);
 
 /* ---- inside the filesystem ---- */
 
+int64_t fs_now_ns(void);                /* monotonic */
 int64_t fs_now_ms(void);                /* monotonic, coarse */
 /* The member's status, at most 50 ms old. */
 const struct kv_status *fs_status(struct fs *fs);

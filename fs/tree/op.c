@@ -57,12 +57,46 @@ static void op_free(struct fs_op *op)
     free(op);
 }
 
+static enum mount_operation operation_of(enum kernel_kind kind)
+{
+    switch (kind) {
+    case KERNEL_LOOKUP: case KERNEL_GETATTR: case KERNEL_READLINK: case KERNEL_GETXATTR: case KERNEL_LISTXATTR:
+        return MOUNT_LOOKUP;
+    case KERNEL_OPENDIR: case KERNEL_READDIR: case KERNEL_READDIRPLUS:
+        return MOUNT_LIST;
+    case KERNEL_OPEN: case KERNEL_CREATE:
+        return MOUNT_OPEN;
+    case KERNEL_READ:
+        return MOUNT_READ;
+    case KERNEL_WRITE: case KERNEL_FALLOCATE:
+        return MOUNT_WRITE;
+    case KERNEL_FLUSH: case KERNEL_FSYNC: case KERNEL_FSYNCDIR:
+        return MOUNT_FLUSH;
+    case KERNEL_SETATTR: case KERNEL_MKNOD: case KERNEL_MKDIR: case KERNEL_UNLINK: case KERNEL_RMDIR:
+    case KERNEL_SYMLINK: case KERNEL_RENAME: case KERNEL_LINK: case KERNEL_SETXATTR: case KERNEL_REMOVEXATTR:
+        return MOUNT_CHANGE;
+    case KERNEL_GETLK: case KERNEL_SETLK: case KERNEL_FLOCK:
+        return MOUNT_LOCK;
+    default:
+        return MOUNT_OTHER;
+    }
+}
+
+/* Control files do not count: a read of .fs/watch waits for the next change. */
+static void count_duration(const struct fs_op *op)
+{
+    if (!op->node || op->node->kind != NODE_CONTROL_FILE)
+        histogram_add(&op->task.fs->metrics.requests[operation_of(op->request.kind)], HISTOGRAM_FINE,
+                      fs_now_ns() - op->received_ns);
+}
+
 /* Ends the op; its answer has been sent. */
 static void op_end(struct fs_op *op)
 {
     struct fs *fs = op->task.fs;
     CHECK(op->task.kv.owner == NULL);
     CHECK(list_is_empty(&op->parked));
+    count_duration(op);
     node_unref(&fs->nodes, op->node);
     node_unref(&fs->nodes, op->new_parent);
     fs_timer_cancel(&op->signals);
@@ -100,6 +134,7 @@ void fs_receive(struct fs *fs, const struct kernel_request *request)
 {
     struct fs_op *op = op_new(fs);
     fs->requests++;
+    op->received_ns = fs_now_ns();
     op->request = *request;
     op->request.name = copy_name(op->name_space[0], request->name);
     op->request.new_name = copy_name(op->name_space[1], request->new_name);

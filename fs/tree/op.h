@@ -31,6 +31,7 @@ struct fs_op {
                                            first step has returned, see op_keep_data */
     struct node *node;                  /* of request.node */
     struct node *new_parent;            /* RENAME */
+    int64_t received_ns;
     op_step step;                       /* follows what the task does, or the parking */
     bool has_data;                      /* request.data is a copy */
     bool is_waiting;                    /* the kernel has been asked for interrupts */

@@ -129,6 +129,7 @@ static void retain(struct retainer *retainer, int64_t now)
     struct store_history history;
     bool leads = raft_role(common->raft) == RAFT_LEADER;
     store_history_get(common->store, &history);
+    history_warning_check(&retainer->warning, common, &history);
     if (!leads)
         retainer->clock_ns = 0;
     bool compacts = is_compacting(retainer, &history, now);

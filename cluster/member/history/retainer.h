@@ -20,6 +20,7 @@
 
 #include "cluster/member/part/common.h"
 #include "cluster/member/part/part.h"
+#include "cluster/member/history/history_warning.h"
 #include "cluster/member/history/retention.h"
 #include "cluster/member/storage/space.h"
 #include "cluster/write/propose.h"
@@ -56,6 +57,7 @@ struct retainer {
     int64_t crowded_ns;       /* since when requests wait for room; 0: none do */
     int64_t retry_ns;         /* they are proposed again at that time, whatever was freed */
     int64_t next_ns;          /* of the next turn that is due for all this */
+    struct history_warning warning;
 };
 
 extern const struct part_ops retainer_part;

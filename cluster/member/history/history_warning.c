@@ -1,0 +1,51 @@
+#include "cluster/member/history/history_warning.h"
+
+#include <inttypes.h>
+
+/* A duration in its largest unit that occurs at least twice, rounded down. */
+struct rough_time {
+    uint64_t count;
+    const char *unit;
+};
+
+static struct rough_time rough_time_of(uint64_t seconds)
+{
+    static const struct rough_time units[] = {{86400, "d"}, {3600, "h"}, {60, "min"}};
+    for (size_t i = 0; i < ARRAY_COUNT(units); i++)
+        if (seconds / units[i].count >= 2)
+            return (struct rough_time){seconds / units[i].count, units[i].unit};
+    return (struct rough_time){seconds, "s"};
+}
+
+static void warn(const struct common *common, const struct store_history *history,
+                 int64_t *quiet_ns, const char *advice)
+{
+    struct store_settings settings;
+    store_settings_get(common->store, &settings);
+    kv_time age_ns = store_clock(common->store) - history->since;
+    uint64_t age_s = age_ns > 0 ? (uint64_t)(age_ns / NS_PER_S) : 0;
+    int64_t now = common_now(common);
+    if (now < *quiet_ns || age_s >= settings.history_s)
+        return;
+    *quiet_ns = now + HISTORY_WARNING_PERIOD_NS;
+    struct rough_time kept = rough_time_of(age_s), wanted = rough_time_of(settings.history_s);
+    common_say(common, LOG_LEVEL_WARNING,
+               "history is cut short to %" PRIu64 " %s instead of %" PRIu64 " %s, because %s",
+               kept.count, kept.unit, wanted.count, wanted.unit, advice);
+}
+
+void history_warning_check(struct history_warning *warning, const struct common *common,
+                           const struct store_history *history)
+{
+    bool was_shortened = warning->has_floor && history->floor > warning->floor;
+    warning->has_floor = true;
+    warning->floor = history->floor;
+    if (was_shortened && history->reason == KV_HISTORY_QUOTA)
+        warn(common, history, &warning->quota_quiet_ns,
+             "the quota is nearly full: raise it with \"concordfs put " KV_CONFIG_PREFIX
+             "quota SIZE\", or lower the setting history");
+    else if (was_shortened && history->reason == KV_HISTORY_DISK)
+        warn(common, history, &warning->disk_quiet_ns,
+             "a disk is nearly full: free space beside the data folders; \"concordfs status\" "
+             "shows it on each member");
+}
