@@ -7,8 +7,7 @@ libcluster_a_SOURCES += \
 	cluster/member/node_metrics.c cluster/member/node_metrics.h \
 	cluster/rpc/metrics_text.c cluster/rpc/metrics_text.h
 
-monitoringdir = $(docdir)/monitoring
-dist_monitoring_DATA = contrib/monitoring/alerts.yml
+dist_pkgdata_DATA = contrib/monitoring/alerts.yml
 EXTRA_DIST += contrib/monitoring/alerts_test.yml
 
 # make alerts-check [PROMTOOL=/path/to/promtool]. "make check" skips this test without promtool.

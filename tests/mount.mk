@@ -75,8 +75,10 @@ MOUNT_TESTS = \
 	tests/mount/43-posix.sh \
 	tests/mount/44-listing.sh \
 	tests/mount/45-names.sh \
+	tests/mount/46-snapshot-permissions.sh \
 	tests/mount/47-permissions-elsewhere.sh \
 	tests/mount/48-follow.sh \
+	tests/mount/49-modes-elsewhere.sh \
 	tests/mount/50-commands.sh \
 	tests/mount/51-inotify.sh \
 	tests/mount/52-watch.sh \
@@ -96,6 +98,7 @@ MOUNT_TESTS = \
 	tests/mount/66-locks.sh tests/mount/67-signals.sh \
 	tests/mount/68-boot.sh tests/mount/69-disks.sh tests/mount/70-recover.sh \
 	tests/mount/71-path-changes.sh tests/mount/72-founding.sh tests/mount/73-stops-by-itself.sh \
+	tests/mount/74-metrics.sh \
 	tests/mount/79-store.sh \
 	tests/mount/76-coherence.sh tests/mount/77-whole-files.sh \
 	tests/mount/80-kill.sh \

@@ -38,48 +38,57 @@ static void raft_write(struct api *api, const struct kv_status *status, struct b
     uint64_t committed = api->node ? raft_committed(node_raft(api->node)) : status->applied_index;
     char id[20];
     (void)snprintf(id, sizeof id, "%" PRIx64, status->member_id);
-    metrics_text_gauge(ret, "etcd_server_has_leader", "Whether a leader is known.", status->has_quorum);
+    metrics_text_gauge(ret, "etcd_server_has_leader", "Whether a leader is known.",
+                       status->has_quorum);
     metrics_text_gauge(ret, "etcd_server_is_leader", "Whether this member leads.",
-        status->leader_id == status->member_id);
+                       status->leader_id == status->member_id);
     metrics_text_gauge(ret, "etcd_server_is_learner", "Whether this member has no vote.",
-        reply_is_learner(status));
-    metrics_text_counter(ret, "etcd_server_leader_changes_seen_total", "Leaders that this member has seen.",
-        (double)api->counts.leader_changes);
+                       reply_is_learner(status));
+    metrics_text_counter(ret, "etcd_server_leader_changes_seen_total",
+                         "Leaders that this member has seen.", (double)api->counts.leader_changes);
     metrics_text_gauge(ret, "etcd_server_proposals_committed_total", "Entries that are committed.",
-        (double)committed);
+                       (double)committed);
     metrics_text_gauge(ret, "etcd_server_proposals_applied_total", "Entries that are applied.",
-        (double)status->applied_index);
+                       (double)status->applied_index);
     metrics_text_gauge(ret, "etcd_server_proposals_pending", "Entries that are not committed yet.",
-        status->raft_index > committed ? (double)(status->raft_index - committed) : 0);
+                       status->raft_index > committed ? (double)(status->raft_index - committed)
+                                                      : 0);
     metrics_text_counter(ret, "etcd_server_proposals_failed_total",
-        "Writes of clients that found no quorum in time.", (double)api->counts.failed_writes);
+                         "Writes of clients that found no quorum in time.",
+                         (double)api->counts.failed_writes);
     write_info(ret, "etcd_server_id", "The member.", "server_id", id);
-    write_info(ret, "etcd_server_version", "The version of the API.", "server_version", API_VERSION);
+    write_info(ret, "etcd_server_version", "The version of the API.", "server_version",
+               API_VERSION);
     write_info(ret, "etcd_cluster_version", "The version of the API.", "cluster_version", "3.6");
 }
 
 static void store_write(const struct kv_status *status, struct buf *ret)
 {
-    metrics_text_gauge(ret, "etcd_server_quota_backend_bytes", "The quota.", (double)status->quota_limit);
-    metrics_text_gauge(ret, "etcd_mvcc_db_total_size_in_bytes", "Keys and values with their history.",
-        (double)status->quota_used);
-    metrics_text_gauge(ret, "etcd_mvcc_db_total_size_in_use_in_bytes", "What no compaction can free of it.",
-        (double)status->quota_live);
+    metrics_text_gauge(ret, "etcd_server_quota_backend_bytes", "The quota.",
+                       (double)status->quota_limit);
+    metrics_text_gauge(ret, "etcd_mvcc_db_total_size_in_bytes",
+                       "Keys and values with their history.", (double)status->quota_used);
+    metrics_text_gauge(ret, "etcd_mvcc_db_total_size_in_use_in_bytes",
+                       "What no compaction can free of it.", (double)status->quota_live);
     if (status->key_count != UINT64_MAX)
-        metrics_text_gauge(ret, "etcd_debugging_mvcc_keys_total", "Keys.", (double)status->key_count);
+        metrics_text_gauge(ret, "etcd_debugging_mvcc_keys_total", "Keys.",
+                           (double)status->key_count);
     metrics_text_gauge(ret, "etcd_debugging_mvcc_current_revision", "The newest revision.",
-        (double)status->revision);
-    metrics_text_gauge(ret, "etcd_debugging_mvcc_compact_revision", "The oldest revision that can be read.",
-        (double)status->client_floor);
-    metrics_text_gauge(ret, "etcd_disk_wal_write_bytes_total", "Bytes written to the log since the start.",
-        (double)status->log_bytes);
+                       (double)status->revision);
+    metrics_text_gauge(ret, "etcd_debugging_mvcc_compact_revision",
+                       "The oldest revision that can be read.", (double)status->client_floor);
+    metrics_text_gauge(ret, "etcd_disk_wal_write_bytes_total",
+                       "Bytes written to the log since the start.", (double)status->log_bytes);
     metrics_text_counter(ret, "concordfs_log_flushes_total", "Flushes of the log since the start.",
-        (double)status->flushes);
-    metrics_text_gauge(ret, "concordfs_disk_free_bytes", "Free bytes of the disk with the data folder.",
-        (double)status->disk_free);
-    metrics_text_gauge(ret, "concordfs_disk_size_bytes", "Size of that disk.", (double)status->disk_total);
+                         (double)status->flushes);
+    metrics_text_gauge(ret, "concordfs_disk_free_bytes",
+                       "Free bytes of the disk with the data folder.", (double)status->disk_free);
+    metrics_text_gauge(ret, "concordfs_disk_size_bytes", "Size of that disk.",
+                       (double)status->disk_total);
     metrics_text_gauge(ret, "concordfs_no_space", "Whether only what frees space is accepted.",
-        status->no_space);
+                       status->no_space);
+    metrics_text_gauge(ret, "concordfs_quota_full", "Whether current data fills the quota.",
+                       status->is_quota_full);
 }
 
 static void history_write(const struct node *node, const struct kv_status *status, struct buf *ret)
@@ -112,8 +121,8 @@ static void mount_write(const struct mount_metrics *mount, struct buf *ret)
 {
     static const char *const labels[MOUNT_OPERATION_COUNT] = {
         [MOUNT_LOOKUP] = "operation=\"lookup\"", [MOUNT_LIST] = "operation=\"list\"",
-        [MOUNT_OPEN] = "operation=\"open\"", [MOUNT_READ] = "operation=\"read\"",
-        [MOUNT_WRITE] = "operation=\"write\"", [MOUNT_FLUSH] = "operation=\"flush\"",
+        [MOUNT_OPEN] = "operation=\"open\"",     [MOUNT_READ] = "operation=\"read\"",
+        [MOUNT_WRITE] = "operation=\"write\"",   [MOUNT_FLUSH] = "operation=\"flush\"",
         [MOUNT_CHANGE] = "operation=\"change\"", [MOUNT_LOCK] = "operation=\"lock\"",
         [MOUNT_OTHER] = "operation=\"other\"",
     };
@@ -151,8 +160,11 @@ static void member_write(const struct node *node, const struct kv_status *status
 static void register_methods(struct api *api)
 {
     static const char *const paths[] = {
-        "/etcdserverpb.KV/Range", "/etcdserverpb.KV/Put", "/etcdserverpb.KV/Txn",
-        "/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseKeepAlive",
+        "/etcdserverpb.KV/Range",
+        "/etcdserverpb.KV/Put",
+        "/etcdserverpb.KV/Txn",
+        "/etcdserverpb.Watch/Watch",
+        "/etcdserverpb.Lease/LeaseKeepAlive",
     };
     for (size_t i = 0; i < ARRAY_COUNT(paths); i++)
         call_metrics_register(&api->call_metrics, api_find(api, bytes_of_text(paths[i])));

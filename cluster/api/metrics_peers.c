@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "cluster/rpc/metrics_text.h"
+#include "proto/base/check.h"
 
 #define LABELS_SIZE 64
 

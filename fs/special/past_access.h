@@ -5,8 +5,8 @@
  *
  *   - at that revision. The kernel checks only the part of the path that it walks below
  *     .snapshot/REV, so all folders are checked here. A file's own old mode is left to the kernel.
- *   - now, at the same keys in the live tree. If a key no longer exists, the permissions of the last
- *     file or folder at that key apply.
+ *   - now, at the same keys in the live tree. If a key no longer exists, the permissions of the
+ * last file or folder at that key apply.
  *   - in the last state of each file or folder that has since been removed, moved or replaced.
  *
  * The superuser and callers with the corresponding capabilities bypass the check

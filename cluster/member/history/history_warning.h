@@ -13,8 +13,8 @@
 /* Zeroed memory is the state at the start. */
 struct history_warning {
     bool has_floor;
-    kv_rev floor;                            /* at the previous check */
-    int64_t quota_quiet_ns, disk_quiet_ns;   /* no warning with that cause before this time */
+    kv_rev floor;                          /* at the previous check */
+    int64_t quota_quiet_ns, disk_quiet_ns; /* no warning with that cause before this time */
 };
 
 /* Logs a warning if history was shortened since the previous call. */

@@ -1,0 +1,124 @@
+# Prometheus alert rules for concordfs; see monitoring.md. They expect the scrape job "concordfs"
+# with one target per member. The thresholds are starting points.
+groups:
+  - name: concordfs
+    rules:
+      - alert: ConcordfsMemberDown
+        expr: up{job="concordfs"} == 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: Member {{ $labels.instance }} is down.
+          description: Another failure may cost the quorum. Start or remove the member.
+
+      - alert: ConcordfsNoLeader
+        expr: etcd_server_has_leader{job="concordfs"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Member {{ $labels.instance }} has no quorum.
+          description: Saves and reads fail. "concordfs status" names the missing members.
+
+      - alert: ConcordfsPeerUnreachable
+        expr: etcd_network_active_peers{job="concordfs"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Member {{ $labels.instance }} is not connected to {{ $labels.Remote }}.
+          description: That member is down or cut off. The log has the reason.
+
+      - alert: ConcordfsFrequentElections
+        expr: increase(etcd_server_leader_changes_seen_total{job="concordfs"}[15m]) > 3
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Member {{ $labels.instance }} sees frequent leader changes.
+          description: The network or a disk is too slow for the setting "election".
+
+      - alert: ConcordfsSlowPeer
+        expr: |
+          histogram_quantile(0.99,
+            rate(etcd_network_peer_round_trip_time_seconds_bucket{job="concordfs"}[5m])) > 0.15
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Round trips from {{ $labels.instance }} to {{ $labels.To }} are slow.
+          description: Check the network and the load of both hosts.
+
+      - alert: ConcordfsSlowDisk
+        expr: |
+          histogram_quantile(0.99,
+            rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="concordfs"}[5m])) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Log flushes on {{ $labels.instance }} are slow.
+          description: Saves wait for this disk. Move other load away from it.
+
+      - alert: ConcordfsQuotaFull
+        expr: concordfs_quota_full{job="concordfs"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Current data fills the quota on {{ $labels.instance }}.
+          description: Writes fail. Delete files or keys, or raise the setting "quota".
+
+      - alert: ConcordfsNoSpace
+        expr: concordfs_no_space{job="concordfs"} == 1 unless concordfs_quota_full == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Member {{ $labels.instance }} has the alarm NOSPACE.
+          description: A disk is nearly full, or a client raised it. See "concordfs status".
+
+      - alert: ConcordfsQuotaNearlyFull
+        expr: |
+          etcd_mvcc_db_total_size_in_use_in_bytes{job="concordfs"}
+            / etcd_server_quota_backend_bytes > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Current data on {{ $labels.instance }} takes over 80% of the quota.
+          description: Delete files or keys, or raise the setting "quota".
+
+      - alert: ConcordfsDiskNearlyFull
+        expr: concordfs_disk_free_bytes{job="concordfs"} < 1e9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The disk of {{ $labels.instance }} has less than 1 GB free.
+          description: Free space. History is deleted below 192 MiB; saves fail below 96 MiB.
+
+      - alert: ConcordfsHistoryCutShort
+        expr: concordfs_history_cut_short{job="concordfs"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: History on {{ $labels.instance }} is cut short by the {{ $labels.reason }}.
+          description: Raise the setting "quota", free space, or lower the setting "history".
+
+      - alert: ConcordfsConflicts
+        expr: concordfs_mount_conflicts{job="concordfs"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The mount on {{ $labels.instance }} has content that was not saved.
+          description: Restore or drop it with "concordfs conflicts".
+
+      - alert: ConcordfsSlowMount
+        expr: |
+          histogram_quantile(0.99, rate(concordfs_mount_request_duration_seconds_bucket
+            {job="concordfs", operation!="lock"}[5m])) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Requests "{{ $labels.operation }}" on {{ $labels.instance }} are slow.
+          description: Check the disks, the network and the load of the members.
+
+      - alert: ConcordfsFewDescriptors
+        expr: process_open_fds{job="concordfs"} / process_max_fds > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Member {{ $labels.instance }} uses over 80% of its file descriptors.
+          description: Find the clients with many connections, or raise the hard limit.

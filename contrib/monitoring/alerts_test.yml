@@ -1,0 +1,266 @@
+# For "promtool test rules". In each test the member is healthy for 20 minutes, and then has the
+# fault: the alert must be silent before, and fire afterwards.
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - series: up{job="concordfs", instance="a"}
+        values: 1x20 0x30
+    alert_rule_test:
+      - {alertname: ConcordfsMemberDown, eval_time: 20m}
+      - alertname: ConcordfsMemberDown
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, instance: a, severity: warning}
+            exp_annotations:
+              summary: Member a is down.
+              description: Another failure may cost the quorum. Start or remove the member.
+
+  - interval: 1m
+    input_series:
+      - series: etcd_server_has_leader{job="concordfs", instance="a"}
+        values: 1x20 0x30
+    alert_rule_test:
+      - {alertname: ConcordfsNoLeader, eval_time: 20m}
+      - alertname: ConcordfsNoLeader
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, instance: a, severity: critical}
+            exp_annotations:
+              summary: Member a has no quorum.
+              description: Saves and reads fail. "concordfs status" names the missing members.
+
+  - interval: 1m
+    input_series:
+      - series: etcd_network_active_peers{job="concordfs", instance="a", Remote="b1"}
+        values: 1x20 0x30
+    alert_rule_test:
+      - {alertname: ConcordfsPeerUnreachable, eval_time: 20m}
+      - alertname: ConcordfsPeerUnreachable
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, instance: a, severity: warning, Remote: b1}
+            exp_annotations:
+              summary: Member a is not connected to b1.
+              description: That member is down or cut off. The log has the reason.
+
+  - interval: 1m
+    input_series:
+      - series: etcd_server_leader_changes_seen_total{job="concordfs", instance="a"}
+        values: 1x10 2x9 3+1x30
+    alert_rule_test:
+      - {alertname: ConcordfsFrequentElections, eval_time: 20m}
+      - alertname: ConcordfsFrequentElections
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, instance: a, severity: warning}
+            exp_annotations:
+              summary: Member a sees frequent leader changes.
+              description: The network or a disk is too slow for the setting "election".
+
+  - interval: 1m
+    input_series:
+      - series: >-
+          etcd_network_peer_round_trip_time_seconds_bucket{
+          job="concordfs", instance="a", To="b1", le="0.0016"}
+        values: 0+600x20 12540+540x30
+      - series: >-
+          etcd_network_peer_round_trip_time_seconds_bucket{
+          job="concordfs", instance="a", To="b1", le="0.2048"}
+        values: 0+600x20 12540+540x30
+      - series: >-
+          etcd_network_peer_round_trip_time_seconds_bucket{
+          job="concordfs", instance="a", To="b1", le="0.4096"}
+        values: 0+600x51
+      - series: >-
+          etcd_network_peer_round_trip_time_seconds_bucket{
+          job="concordfs", instance="a", To="b1", le="+Inf"}
+        values: 0+600x51
+    alert_rule_test:
+      - {alertname: ConcordfsSlowPeer, eval_time: 20m}
+      - alertname: ConcordfsSlowPeer
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, instance: a, severity: warning, To: b1}
+            exp_annotations:
+              summary: Round trips from a to b1 are slow.
+              description: Check the network and the load of both hosts.
+
+  - interval: 1m
+    input_series:
+      - series: >-
+          etcd_disk_wal_fsync_duration_seconds_bucket{
+          job="concordfs", instance="a", le="0.001"}
+        values: 0+600x20 12540+540x30
+      - series: >-
+          etcd_disk_wal_fsync_duration_seconds_bucket{
+          job="concordfs", instance="a", le="0.064"}
+        values: 0+600x20 12540+540x30
+      - series: >-
+          etcd_disk_wal_fsync_duration_seconds_bucket{
+          job="concordfs", instance="a", le="0.128"}
+        values: 0+600x51
+      - series: >-
+          etcd_disk_wal_fsync_duration_seconds_bucket{
+          job="concordfs", instance="a", le="+Inf"}
+        values: 0+600x51
+    alert_rule_test:
+      - {alertname: ConcordfsSlowDisk, eval_time: 20m}
+      - alertname: ConcordfsSlowDisk
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, instance: a, severity: warning}
+            exp_annotations:
+              summary: Log flushes on a are slow.
+              description: Saves wait for this disk. Move other load away from it.
+
+  - interval: 1m
+    input_series:
+      - series: concordfs_quota_full{job="concordfs", instance="a"}
+        values: 0x20 1x30
+    alert_rule_test:
+      - {alertname: ConcordfsQuotaFull, eval_time: 20m}
+      - alertname: ConcordfsQuotaFull
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, instance: a, severity: critical}
+            exp_annotations:
+              summary: Current data fills the quota on a.
+              description: Writes fail. Delete files or keys, or raise the setting "quota".
+
+  - interval: 1m
+    input_series:
+      - series: concordfs_no_space{job="concordfs", instance="a"}
+        values: 0x5 1x45
+      - series: concordfs_quota_full{job="concordfs", instance="a"}
+        values: 0x5 1x14 0x30
+    alert_rule_test:
+      - {alertname: ConcordfsNoSpace, eval_time: 20m}
+      - alertname: ConcordfsNoSpace
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, instance: a, severity: critical}
+            exp_annotations:
+              summary: Member a has the alarm NOSPACE.
+              description: A disk is nearly full, or a client raised it. See "concordfs status".
+
+  - interval: 1m
+    input_series:
+      - series: etcd_mvcc_db_total_size_in_use_in_bytes{job="concordfs", instance="a"}
+        values: 79x20 81x30
+      - series: etcd_server_quota_backend_bytes{job="concordfs", instance="a"}
+        values: 100x51
+    alert_rule_test:
+      - {alertname: ConcordfsQuotaNearlyFull, eval_time: 20m}
+      - alertname: ConcordfsQuotaNearlyFull
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, instance: a, severity: warning}
+            exp_annotations:
+              summary: Current data on a takes over 80% of the quota.
+              description: Delete files or keys, or raise the setting "quota".
+
+  - interval: 1m
+    input_series:
+      - series: concordfs_disk_free_bytes{job="concordfs", instance="a"}
+        values: 1100000000x20 900000000x30
+    alert_rule_test:
+      - {alertname: ConcordfsDiskNearlyFull, eval_time: 20m}
+      - alertname: ConcordfsDiskNearlyFull
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, instance: a, severity: warning}
+            exp_annotations:
+              summary: The disk of a has less than 1 GB free.
+              description: Free space. History is deleted below 192 MiB; saves fail below 96 MiB.
+
+  - interval: 1m
+    input_series:
+      - series: concordfs_history_cut_short{job="concordfs", instance="a", reason="quota"}
+        values: 0x20 1x30
+      - series: concordfs_history_cut_short{job="concordfs", instance="a", reason="disk"}
+        values: 0x51
+    alert_rule_test:
+      - {alertname: ConcordfsHistoryCutShort, eval_time: 20m}
+      - alertname: ConcordfsHistoryCutShort
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, instance: a, severity: warning, reason: quota}
+            exp_annotations:
+              summary: History on a is cut short by the quota.
+              description: Raise the setting "quota", free space, or lower the setting "history".
+
+  - interval: 1m
+    input_series:
+      - series: concordfs_mount_conflicts{job="concordfs", instance="a"}
+        values: 0x20 2x30
+    alert_rule_test:
+      - {alertname: ConcordfsConflicts, eval_time: 20m}
+      - alertname: ConcordfsConflicts
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, instance: a, severity: warning}
+            exp_annotations:
+              summary: The mount on a has content that was not saved.
+              description: Restore or drop it with "concordfs conflicts".
+
+  - interval: 1m
+    input_series:
+      - series: >-
+          concordfs_mount_request_duration_seconds_bucket{
+          job="concordfs", instance="a", operation="flush", le="0.0016"}
+        values: 0+600x20 12540+540x30
+      - series: >-
+          concordfs_mount_request_duration_seconds_bucket{
+          job="concordfs", instance="a", operation="flush", le="0.8192"}
+        values: 0+600x20 12540+540x30
+      - series: >-
+          concordfs_mount_request_duration_seconds_bucket{
+          job="concordfs", instance="a", operation="flush", le="1.6384"}
+        values: 0+600x51
+      - series: >-
+          concordfs_mount_request_duration_seconds_bucket{
+          job="concordfs", instance="a", operation="flush", le="+Inf"}
+        values: 0+600x51
+      - series: >-
+          concordfs_mount_request_duration_seconds_bucket{
+          job="concordfs", instance="a", operation="lock", le="0.0016"}
+        values: 0+600x20 12540+540x30
+      - series: >-
+          concordfs_mount_request_duration_seconds_bucket{
+          job="concordfs", instance="a", operation="lock", le="0.8192"}
+        values: 0+600x20 12540+540x30
+      - series: >-
+          concordfs_mount_request_duration_seconds_bucket{
+          job="concordfs", instance="a", operation="lock", le="1.6384"}
+        values: 0+600x51
+      - series: >-
+          concordfs_mount_request_duration_seconds_bucket{
+          job="concordfs", instance="a", operation="lock", le="+Inf"}
+        values: 0+600x51
+    alert_rule_test:
+      - {alertname: ConcordfsSlowMount, eval_time: 20m}
+      - alertname: ConcordfsSlowMount
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, instance: a, severity: warning, operation: flush}
+            exp_annotations:
+              summary: Requests "flush" on a are slow.
+              description: Check the disks, the network and the load of the members.
+
+  - interval: 1m
+    input_series:
+      - series: process_open_fds{job="concordfs", instance="a"}
+        values: 700x20 900x30
+      - series: process_max_fds{job="concordfs", instance="a"}
+        values: 1024x51
+    alert_rule_test:
+      - {alertname: ConcordfsFewDescriptors, eval_time: 20m}
+      - alertname: ConcordfsFewDescriptors
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, instance: a, severity: warning}
+            exp_annotations:
+              summary: Member a uses over 80% of its file descriptors.
+              description: Find the clients with many connections, or raise the hard limit.

@@ -1,0 +1,86 @@
+#!/bin/sh
+# Members export every metric that the shipped alert rules use, and the values follow events:
+# traffic, a conflict, history that is cut short, a full quota, a dead member.
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "$0")/lib.sh"
+need_command curl
+# shellcheck source=tests/mount/three.sh
+. "$(dirname "$0")/three.sh"
+form
+
+scrape() { curl -sf --noproxy '*' --unix-socket "$(data_of "$1")/sock" http://localhost/metrics; }
+# Prints the sum over members a and b of the series that begin with this text.
+total() {
+    { scrape a && scrape b; } |
+        awk -v series="$1" 'index($0, series) == 1 { sum += $NF } END { printf "%d\n", sum }'
+}
+reaches() { # SERIES AT_LEAST
+    tries=0
+    until [ "$(total "$1")" -ge "$2" ]; do
+        tries=$((tries + 1))
+        [ "$tries" -lt 300 ] || die "$1 is $(total "$1"), not at least $2"
+        sleep 0.1
+    done
+}
+put() { "$program" put --data "$(data_of a)" "$@" >"$work/out"; }
+
+scrape a >"$work/metrics"
+names=$(grep -oE '\b(etcd|concordfs|grpc|process)_[a-z_]+' "$SRCDIR/contrib/monitoring/alerts.yml")
+for name in $names; do
+    grep -q "^${name}[ {]" "$work/metrics" || wrong "an alert uses $name, which is not exported"
+done
+is 4 "$(total etcd_network_active_peers)" "connections of a and b"
+is 0 "$(total concordfs_history_cut_short)" "a complete history"
+
+# A value of 100,000 bytes goes in and out through gRPC, and to the other members.
+value=$(head -c 100000 /dev/zero | tr '\0' x)
+endpoint=unix:$(data_of a)/sock
+"$program" put --endpoints "$endpoint" /large "$value" >"$work/out"
+"$program" get --endpoints "$endpoint" /large >"$work/out"
+for direction in received sent; do
+    is 100 $(($(total "etcd_network_client_grpc_${direction}_bytes_total") / 1000)) "kB $direction"
+    reaches "etcd_network_peer_${direction}_bytes_total" 100000
+done
+reaches etcd_network_peer_round_trip_time_seconds_count 1
+reaches concordfs_history_age_seconds 1
+
+changes='concordfs_mount_request_duration_seconds_count{operation="change"}'
+before=$(total "$changes")
+"$program" put --data "$(data_of a)" /edited 0123456789 >"$work/out"
+is "$before" "$(total "$changes")" "changes through the mounts after a put"
+mkdir "$(at a)/folder"
+reaches "$changes" $((before + 1))
+
+# dd changes a file in place that a client has replaced meanwhile.
+mkfifo "$work/pipe"
+dd bs=2 conv=notrunc of="$(at a)/edited" <"$work/pipe" 2>"$work/err" &
+writer=$!
+exec 3>"$work/pipe"
+until [ "$(readlink "/proc/$writer/fd/1")" = "$(at a)/edited" ]; do sleep 0.05; done
+put /edited theirs
+printf XX >&3
+exec 3>&-
+ends 1 wait "$writer"
+is 1 "$(total 'concordfs_mount_conflicts ')" "conflicts"
+is 1 "$(total concordfs_mount_conflicts_created_total)" "created conflicts"
+
+# Each member warns once, however many compactions the quota needs.
+put .concordfs/config/quota 1048576
+for _ in $(seq 30); do put /large "$value"; done
+reaches 'concordfs_history_cut_short{reason="quota"}' 2
+warning='history is cut short to .* instead of 30 d, because the quota .* raise it'
+for host in a b; do is 1 "$(grep -c "$warning" "$work/$host/log")" "warnings of $host"; done
+
+is 0 "$(total concordfs_quota_full)" "a quota that history has filled"
+key=0
+for size in 100000 10000 1000 100; do
+    while put "/fill$key" "$(head -c "$size" /dev/zero | tr '\0' x)" 2>"$work/err"; do
+        key=$((key + 1))
+    done
+done
+reaches concordfs_quota_full 2
+
+before=$(total etcd_network_peer_sent_failures_total)
+kill_hosts c
+reaches etcd_network_peer_sent_failures_total $((before + 1))
+finish
