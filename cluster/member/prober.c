@@ -9,9 +9,12 @@
 enum {
     KIND_HERE = PEER_KIND_OWN + 48, /* empty; or 1 byte: the sender asks where the others are */
     KIND_WHERE, /* 8 bytes: an id; then the address at which the sender reaches that member */
+    KIND_PING,  /* 8 bytes: the sender's monotonic time. Versions before 0.3 ignore it */
+    KIND_PONG,  /* the bytes of that ping */
 };
 
 #define PERIOD_NS (500 * NS_PER_MS)
+#define PING_PERIOD_NS (5 * NS_PER_S)
 
 /* ---- where they are ---- */
 
@@ -52,13 +55,42 @@ static void tell_places(struct common *common, raft_id to)
     buf_release(&frame);
 }
 
+/* ---- round-trip times ---- */
+
+static void ping(struct prober *prober, int64_t now)
+{
+    uint8_t time[8];
+    put_le64(time, (uint64_t)now);
+    common_tell(prober->common, KIND_PING, bytes_of(time, sizeof time));
+    prober->next_ping_ns = now + PING_PERIOD_NS;
+}
+
+static void on_ping(struct common *common, raft_id from, struct bytes time)
+{
+    (void)!peers_send_frame(common->peers, from, PEER_RAFT, KIND_PONG, time);
+    common_wake(common);
+}
+
+/* A time outside the life of this process is from a ping of an earlier one. */
+static void on_pong(const struct prober *prober, raft_id from, int64_t sent_ns)
+{
+    int64_t now = common_now(prober->common);
+    if (prober->began_ns && sent_ns >= prober->began_ns && sent_ns <= now)
+        peers_note_round_trip(prober->common->peers, from, now - sent_ns);
+}
+
 static void on_frame(void *part, raft_id from, uint32_t kind, struct bytes bytes)
 {
-    struct common *common = ((struct prober *)part)->common;
+    struct prober *prober = part;
+    struct common *common = prober->common;
     if (kind == KIND_HERE && bytes.size)
         tell_places(common, from);
     else if (kind == KIND_WHERE && bytes.size > 8)
         peers_hint(common->peers, get_le64(bytes.data), PEER_BY_OTHERS, bytes_skip(bytes, 8));
+    else if (kind == KIND_PING && bytes.size == 8)
+        on_ping(common, from, bytes);
+    else if (kind == KIND_PONG && bytes.size == 8)
+        on_pong(prober, from, (int64_t)get_le64(bytes.data));
 }
 
 /* ---- the log ---- */
@@ -131,6 +163,8 @@ static bool end(void *part)
     prober->next_ns = now + PERIOD_NS;
     prober->began_ns = prober->began_ns ? prober->began_ns : now;
     common_tell(common, KIND_HERE, common->leader_lost_ns ? BYTES_LITERAL("?") : BYTES_EMPTY);
+    if (now >= prober->next_ping_ns)
+        ping(prober, now);
     /* before that, forming and joining tell */
     if (raft_current_term(common->raft) > 1 && !common_is_ending(common))
         say_changes(prober, now);
@@ -152,4 +186,4 @@ const struct part_ops prober_part = {.end = end,
                                      .on_membership = on_membership,
                                      .on_frame = on_frame,
                                      .frame_first = KIND_HERE,
-                                     .frame_last = KIND_WHERE};
+                                     .frame_last = KIND_PONG};

@@ -4,6 +4,8 @@
  * addresses at which they reach the other voters, because it cannot receive those addresses through
  * the log then.
  *
+ * Every five seconds, it measures the round-trip time to each member, for monitoring.
+ *
  * The prober logs one message when a member or the quorum is lost, and one when it returns. It
  * also warns when the number of voters grows beyond the advisable one.
  */
@@ -16,7 +18,7 @@
 struct prober {
     struct common *common;
 
-    int64_t began_ns, next_ns;
+    int64_t began_ns, next_ns, next_ping_ns;
     struct raft_id_set said_missing;
     int64_t said_lost_ns; /* since when there is no quorum, as the log says; 0: it does not */
     size_t voter_count;   /* of the previous membership */
