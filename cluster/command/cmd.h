@@ -55,6 +55,7 @@ int cmd_rebuild(int argc, char **argv);
 int cmd_recover(int argc, char **argv);
 int cmd_rejoin(int argc, char **argv);
 int cmd_snapshot(int argc, char **argv);
+int cmd_import(int argc, char **argv);
 int cmd_serve(int argc, char **argv);
 int cmd_wal(int argc, char **argv);
 int cmd_bench(int argc, char **argv);
@@ -105,6 +106,8 @@ int cmd_role(int argc, char **argv);
       "manage roles and their permissions")                                                        \
     X(CMD_GROUP_RECOVERY, "snapshot", cmd_snapshot, "save|status|restore FILE",                    \
       "save, check or restore a backup")                                                           \
+    X(CMD_GROUP_RECOVERY, "import", cmd_import, "OPTION..",                                        \
+      "make a new cluster from a running etcd")                                                    \
     X(CMD_GROUP_RECOVERY, "rebuild", cmd_rebuild, "[--keep] [--data DIR]",                         \
       "replace a stopped member's store with the leader's")                                        \
     X(CMD_GROUP_RECOVERY, "rejoin", cmd_rejoin, "[--data DIR] [FILE]",                             \

@@ -9,7 +9,7 @@
 #include "proto/base/mem.h"
 #include "proto/level.h"
 
-static enum err_code fill(struct opening *opening, FILE *file, struct archive_summary *ret,
+static enum err_code fill(struct opening *opening, const struct restoring_source *source,
                           struct err *err)
 {
     struct home *home = NULL;
@@ -18,7 +18,7 @@ static enum err_code fill(struct opening *opening, FILE *file, struct archive_su
     if (!code)
         code = home_open(home, true, &backend, err);
     if (!code)
-        code = archive_read(file, backend, ret, err);
+        code = source->fill(source->context, backend, err);
     if (!code)
         code = opening_restore(opening, home, backend, err);
     else
@@ -27,8 +27,8 @@ static enum err_code fill(struct opening *opening, FILE *file, struct archive_su
     return code;
 }
 
-static enum err_code restore(struct datadir *folder, FILE *file, const char *name,
-                             struct archive_summary *ret, struct err *err)
+static enum err_code restore(struct datadir *folder, const struct restoring_source *source,
+                             const char *name, struct err *err)
 {
     struct opening *opening = mem_xzalloc(sizeof *opening);
     struct opening_options options = {.start.name = name,
@@ -50,7 +50,7 @@ static enum err_code restore(struct datadir *folder, FILE *file, const char *nam
     if (!code)
         code = own_key_open(&key, &opening->start, folder, err);
     if (!code)
-        code = fill(opening, file, ret, err);
+        code = fill(opening, source, err);
     if (!code)
         founding_remove_marks(folder);
     if (code == ERR_CORRUPT || code == ERR_NO_SPACE)
@@ -59,9 +59,9 @@ static enum err_code restore(struct datadir *folder, FILE *file, const char *nam
     return code;
 }
 
-/* Only marks the folder if file is NULL. */
-static enum err_code run(FILE *file, const char *data_path, const char *name,
-                         struct archive_summary *ret, struct err *err)
+/* Only marks the folder if source is NULL. */
+enum err_code restoring_run_from(const struct restoring_source *source, const char *data_path,
+                                 const char *name, struct err *err)
 {
     struct datadir folder = {.lock_fd = -1};
     enum err_code code = founding_check_place(data_path, err);
@@ -74,19 +74,31 @@ static enum err_code run(FILE *file, const char *data_path, const char *name,
     if (!code)
         code = remains_check(&folder, err);
     if (!code)
-        code = file ? restore(&folder, file, name, ret, err) : founding_begin_restore(&folder, err);
+        code = source ? restore(&folder, source, name, err) : founding_begin_restore(&folder, err);
     datadir_close(&folder);
     return code;
+}
+
+struct backup {
+    FILE *file;
+    struct archive_summary *summary;
+};
+
+static enum err_code read_backup(void *context, struct backend *backend, struct err *err)
+{
+    struct backup *backup = context;
+    return archive_read(backup->file, backend, backup->summary, err);
 }
 
 enum err_code restoring_run(FILE *file, const char *data_path, const char *name,
                             struct archive_summary *ret, struct err *err)
 {
-    return run(file, data_path, name, ret, err);
+    struct restoring_source source = {read_backup, &(struct backup){file, ret}};
+    return restoring_run_from(&source, data_path, name, err);
 }
 
 void restoring_note_failure(const char *data_path)
 {
     struct err ignored;
-    (void)!run(NULL, data_path, NULL, NULL, &ignored);
+    (void)!restoring_run_from(NULL, data_path, NULL, &ignored);
 }

@@ -1,0 +1,142 @@
+/* concordfs import: makes a new cluster from a running etcd, and says what is left to do. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cluster/command/flags.h"
+#include "cluster/import/import.h"
+#include "mvcc/home/restore.h"
+
+static const char help[] =
+    "usage: concordfs import --endpoints LIST --data DIR [OPTION..]\n"
+    "\n"
+    "Makes a new cluster of one member from a running etcd 3.4 to 3.6. Copies all keys with their\n"
+    "revisions and leases, and users and roles without passwords, and verifies the keys. The\n"
+    "source is only read. Stop its clients first: later writes are not copied.\n"
+    "\n"
+    "  --endpoints LIST    members of the source: HOST:PORT,... concordfs(8) has the options\n"
+    "                      for certificates, users and timeouts\n"
+    "  --data DIR          the new data folder\n"
+    "  --name NAME         the name of the new member (default: the host name)\n"
+    "  --skip-unsupported  leave out keys that are reserved or too large, instead of failing\n"
+    "\n"
+    "Examples:\n"
+    "  concordfs import --endpoints 10.0.0.9:2379 --data /var/lib/imported\n"
+    "  concordfs import --endpoints https://etcd:2379 --cacert ca.pem --user root --data new\n"
+    "\n"
+    "Exit status: 0 done, 1 failed, 2 usage.\n";
+
+enum { OPTION_NAME = 256, OPTION_SKIP };
+
+static const struct option options[] = {{"name", required_argument, NULL, OPTION_NAME},
+                                        {"skip-unsupported", no_argument, NULL, OPTION_SKIP},
+                                        FLAGS,
+                                        {0}};
+
+static void say(const char *line)
+{
+    fprintf(stderr, "concordfs import: %s\n", line);
+}
+
+static void print_result(const struct import_summary *summary)
+{
+    printf("imported and verified %" PRIu64 " keys (%" PRIu64 " bytes) at revision %" PRId64 "\n",
+           summary->totals.keys, summary->totals.bytes, summary->revision);
+    printf("leases: %" PRIu64 ", users: %zu, roles: %zu, authentication: %s\n",
+           summary->totals.leases, summary->accounts.users, summary->accounts.roles,
+           summary->accounts.is_enabled ? "required" : "not required");
+    printf("the new cluster is at revision %" PRId64 "; older revisions count as compacted\n",
+           summary->revision + RESTORE_REVISION_GAP);
+    puts("on mounts, the keys are private to the member's user (setting client_keys)");
+    if (summary->skipped_keys)
+        printf("warning: %" PRIu64 " unsupported keys were skipped\n", summary->skipped_keys);
+    if (summary->ended_leases)
+        printf("%" PRIu64 " leases ended in the source meanwhile; their keys expire at the start\n",
+               summary->ended_leases);
+}
+
+static void print_writes(const struct import_summary *summary)
+{
+    kv_rev included = summary->revision - summary->first_revision;
+    kv_rev missed = summary->source_revision - summary->revision;
+    if (included)
+        printf("warning: the source is in use: it took %" PRId64 " writes during the import, which "
+               "the copy includes\n",
+               included);
+    if (!summary->source_revision)
+        puts("warning: the source no longer responds, so it is not known if it took later writes");
+    else if (missed)
+        printf("warning: the source took %" PRId64 " writes after revision %" PRId64
+               ", which the copy lacks\n",
+               missed, summary->revision);
+    else if (!included)
+        puts("the source took no writes during the import");
+    if (included || missed)
+        puts("to lose no write, stop the source's clients and import again into a new folder");
+}
+
+static void print_steps(const struct import_summary *summary, const char *data)
+{
+    printf(
+        "\nleft to do:\n"
+        "  start the member: concordfs serve --data %s --listen HOST --listen-client HOST:2379\n",
+        data);
+    if (summary->accounts.users)
+        printf("  set the passwords, which etcd does not give out: "
+               "concordfs user --data %s passwd USER\n",
+               data);
+    printf("  add members: concordfs member invite --data %s\n"
+           "  point the clients to the new cluster, and stop etcd\n",
+           data);
+    if (summary->totals.leases)
+        puts("each lease gets its full TTL when the member starts; its client must renew it by "
+             "then");
+}
+
+static int run(struct flags *flags, struct import_options *import)
+{
+    struct import_summary summary;
+    struct err err = {0};
+    if (!import->data)
+        return cmd_usage("import", "--data with a new folder is missing");
+    int status = flags_complete(flags);
+    if (status != CMD_OK)
+        return status;
+    if (!flags->remote.endpoints)
+        return cmd_usage("import", "--endpoints with the address of etcd is missing");
+    import->source = flags->remote;
+    enum err_code code = import_run(import, &summary, &err);
+    if (code) {
+        cmd_fail_reading("import", code, &err);
+        return CMD_FAILED;
+    }
+    print_result(&summary);
+    print_writes(&summary);
+    print_steps(&summary, import->data);
+    return CMD_OK;
+}
+
+int cmd_import(int argc, char **argv)
+{
+    struct flags flags;
+    struct import_options import = {.say = say};
+    int option = 0, status = CMD_OK;
+    flags_init(&flags, "import");
+    optind = 0;
+    while (status == CMD_OK && (option = getopt_long(argc, argv, ":h", options, NULL)) != -1 &&
+           option != 'h') {
+        if (option == OPTION_NAME)
+            import.name = optarg;
+        else if (option == FLAG_DATA) /* not the server to ask, as in other commands */
+            import.data = optarg;
+        else if (option == OPTION_SKIP)
+            import.skips_unsupported = true;
+        else
+            status = flags_take(&flags, option, argv);
+    }
+    if (option == 'h')
+        fputs(help, stdout);
+    else if (status == CMD_OK)
+        status = optind < argc ? cmd_usage("import", "too many arguments") : run(&flags, &import);
+    flags_release(&flags);
+    return cmd_finish("import", status);
+}

@@ -1,0 +1,78 @@
+#include "cluster/import/pager.h"
+
+#include "proto/base/limits.h"
+
+#define KEYS_FIRST 4
+#define KEYS_MAX 64 /* 96 MiB, if the largest values follow small ones */
+#define BYTES_WANTED (4LL * MIB)
+#define COUNT_WANTED 4096
+
+void pager_init(struct pager *pager)
+{
+    *pager = (struct pager){.limit = KEYS_FIRST, .step = 1};
+    buf_assign(&pager->from, SOURCE_ALL);
+    buf_assign(&pager->end, SOURCE_ALL);
+}
+
+void pager_release(struct pager *pager)
+{
+    buf_release(&pager->from);
+    buf_release(&pager->end);
+    buf_release(&pager->prefix);
+}
+
+struct kv_range pager_range(const struct pager *pager)
+{
+    return (struct kv_range){
+        .key = buf_bytes(&pager->from), .range_end = buf_bytes(&pager->end), .limit = pager->limit};
+}
+
+static void adjust_limit(struct pager *pager, const struct source_page *page)
+{
+    int64_t fitting = BYTES_WANTED * (int64_t)page->range.count / (int64_t)(page->size + 1);
+    int64_t most = 2 * pager->limit < KEYS_MAX ? 2 * pager->limit : KEYS_MAX;
+    pager->limit = fitting < 1 ? 1 : fitting < most ? fitting : most;
+}
+
+static void narrow(struct pager *pager, struct bytes first, struct bytes last)
+{
+    size_t common = 0;
+    while (common < first.size && common < last.size && first.data[common] == last.data[common])
+        common++;
+    if (common <= pager->prefix.size)
+        return;
+    buf_assign(&pager->prefix, bytes_of(last.data, common));
+    kv_prefix_end(&pager->end, buf_bytes(&pager->prefix));
+}
+
+/* Long prefixes lead through many empty ranges, so the step doubles with each. */
+static void widen(struct pager *pager)
+{
+    pager->is_done = bytes_equal(buf_bytes(&pager->end), SOURCE_ALL);
+    if (pager->is_done)
+        return;
+    buf_assign(&pager->from, buf_bytes(&pager->end));
+    do {
+        pager->prefix.size -= pager->step < pager->prefix.size ? pager->step : pager->prefix.size;
+        kv_prefix_end(&pager->end, buf_bytes(&pager->prefix));
+    } while (bytes_equal(buf_bytes(&pager->end), buf_bytes(&pager->from)));
+    pager->step *= 2;
+}
+
+void pager_advance(struct pager *pager, const struct source_page *page)
+{
+    const struct kv_range_result *range = &page->range;
+    if (range->count) {
+        adjust_limit(pager, page);
+        pager->step = 1;
+    }
+    if (!range->more) {
+        widen(pager);
+        return;
+    }
+    struct bytes last = range->items[range->count - 1].key;
+    buf_assign(&pager->from, last);
+    buf_append_u8(&pager->from, 0);
+    if (range->total > COUNT_WANTED)
+        narrow(pager, range->items[0].key, last);
+}
