@@ -85,7 +85,7 @@ struct client_header {
 enum err_code client_range(struct client *client, const struct client_range *walk,
                            struct client_header *ret_header, struct err *err) MUST_USE;
 
-/* ---- client_find.c and client_remote.c, for client.c alone ---- */
+/* ---- client_find.c and client_remote_pb.c, for client.c alone ---- */
 
 /* The search of client_find. It blocks on a frozen mount. */
 enum err_code client_find_unbounded(const char *place, char **ret_folder, struct err *err) MUST_USE;

@@ -4,15 +4,16 @@
 #include <stdlib.h>
 
 #include "cluster/client/client.h"
+#include "cluster/client/login.h"
 #include "cluster/client/patience.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
-#include "proto/base/wire.h"
 
-#define PING_AFTER_MS                                                                              \
-    6000 /* of silence; etcd disconnects clients that ping more often than 5 s                     \
-          */
+/* Times of silence. etcd disconnects clients that keep pinging more often than every 5 s, so there
+ * is only one early ping for a request. */
+#define PING_AFTER_MS 6000
+#define EARLY_PING_AFTER_MS 1000
 
 struct remote {
     struct remote_options options;
@@ -31,6 +32,8 @@ struct remote {
     int64_t silence_until_ms;
     bool has_met_frozen;     /* a server was frozen, and none has been heard since */
     int64_t frozen_until_ms; /* until then another endpoint may come back, after a restart */
+    bool needs_login;        /* the connection has no token yet, or it was rejected */
+    int rejections;          /* of tokens, since the last response to a call other than a login */
 };
 
 /* ---- errors ---- */
@@ -134,6 +137,7 @@ static enum err_code connect_to(struct remote *remote, int64_t until_ms, struct 
     if (code != ERR_OK)
         return code;
     remote->has_heard = false;
+    remote->needs_login = remote->options.user != NULL;
     remote->is_probing = true;
     remote->silence_until_ms = 0;
     char *authority = bytes_to_text(channel_authority(remote_endpoint(remote)));
@@ -144,7 +148,7 @@ static enum err_code connect_to(struct remote *remote, int64_t until_ms, struct 
     return ERR_OK;
 }
 
-static enum err_code log_in(struct remote *remote, struct err *err);
+static enum err_code log_in(struct remote *remote, int64_t until_ms, struct err *err);
 
 /* Another endpoint may do better. */
 static bool is_absent(enum err_code code)
@@ -175,7 +179,9 @@ static enum err_code await_greeting(struct remote *remote, int64_t until_ms, str
  * last one. A single endpoint gets the patience of a request, unless it was frozen before. */
 static enum err_code reconnect(struct remote *remote, int64_t until_ms, struct err *err)
 {
-    enum err_code code = remote->client ? ERR_OK : ERR_NO_LEADER;
+    enum err_code code = remote->client ? log_in(remote, until_ms, err) : ERR_NO_LEADER;
+    if (is_absent(code))
+        remote_move_on(remote);
     for (size_t i = 0; i < remote->count && is_absent(code); i++) {
         size_t tried = remote->current;
         int64_t dial_until_ms =
@@ -183,8 +189,8 @@ static enum err_code reconnect(struct remote *remote, int64_t until_ms, struct e
         code = connect_to(remote, dial_until_ms, err);
         if (code == ERR_OK && (remote->count > 1 || remote->has_met_frozen))
             code = await_greeting(remote, dial_until_ms, err);
-        if (code == ERR_OK && remote->options.user)
-            code = log_in(remote, err);
+        if (code == ERR_OK)
+            code = log_in(remote, until_ms, err);
         if (code == ERR_OK)
             return code;
         remote->current = tried;
@@ -251,34 +257,59 @@ void remote_turn(struct remote *remote, int timeout_ms)
 static void on_message(struct rpc_ask *ask, struct bytes message)
 {
     struct remote_stream *stream = container_of(ask, struct remote_stream, ask);
+    if (!stream->remote->needs_login)
+        stream->remote->rejections = 0;
     buf_append_le32(&stream->in, (uint32_t)message.size);
     buf_append(&stream->in, message);
+}
+
+static void end_with_connection(struct remote_stream *stream, const struct err *why)
+{
+    stream->is_abandoned = why->code != ERR_CLOSING;
+    stream->code =
+        err_set(&stream->err, why->code == ERR_NOT_CAPABLE ? ERR_NOT_CAPABLE : ERR_TIMEOUT, "%s",
+                why->text);
+}
+
+static void end_with_error(struct remote_stream *stream, enum grpc_status status, struct bytes text)
+{
+    struct remote *remote = stream->remote;
+    stream->code = fail(status, text, &stream->err);
+    if (!remote->options.user || !login_is_needed(text))
+        return;
+    remote->needs_login = true;
+    stream->needs_login = remote->rejections < LOGIN_RETRIES_MAX;
+    if (stream->needs_login) {
+        remote->rejections++;
+        stream->code = stream->err.code = ERR_BUSY;
+    }
 }
 
 static void on_ended(struct rpc_ask *ask, enum grpc_status status, struct bytes text)
 {
     struct remote_stream *stream = container_of(ask, struct remote_stream, ask);
-    const struct remote *remote = stream->remote;
     stream->has_ended = true;
-    if (!remote->client)
-        stream->code = err_set(&stream->err,
-                               remote->why.code == ERR_NOT_CAPABLE ? ERR_NOT_CAPABLE : ERR_TIMEOUT,
-                               "%s", remote->why.text);
-    else
-        stream->code = status == GRPC_OK ? ERR_OK : fail(status, text, &stream->err);
+    if (!stream->remote->client)
+        end_with_connection(stream, &stream->remote->why);
+    else if (status != GRPC_OK)
+        end_with_error(stream, status, text);
+}
+
+static void start_stream(struct remote *remote, struct remote_stream *stream, const char *path)
+{
+    *stream = (struct remote_stream){
+        .ask = {.message = on_message, .ended = on_ended}, .remote = remote, .in = stream->in};
+    buf_clear(&stream->in);
+    rpc_client_call(remote->client, &stream->ask, path);
 }
 
 enum err_code remote_stream_open(struct remote *remote, struct remote_stream *stream,
                                  const char *path, struct err *err)
 {
     enum err_code code = reconnect(remote, DEADLINE_NONE, err);
-    if (code != ERR_OK)
-        return code;
-    *stream = (struct remote_stream){
-        .ask = {.message = on_message, .ended = on_ended}, .remote = remote, .in = stream->in};
-    buf_clear(&stream->in);
-    rpc_client_call(remote->client, &stream->ask, path);
-    return ERR_OK;
+    if (code == ERR_OK)
+        start_stream(remote, stream, path);
+    return code;
 }
 
 void remote_stream_send(struct remote_stream *stream, struct bytes message, bool is_last)
@@ -311,61 +342,115 @@ void remote_stream_close(struct remote_stream *stream)
     *stream = (struct remote_stream){0};
 }
 
-/* ---- questions ---- */
+/* ---- requests ---- */
 
-static enum err_code ask_once(struct remote *remote, const char *path, struct bytes request,
-                              int64_t until_ms, struct buf *ret, struct err *err)
+struct request {
+    const char *path;
+    struct bytes message;
+    bool is_repeatable;
+    int64_t until_ms;
+};
+
+static void await_end(const struct remote_stream *stream, int64_t until_ms)
+{
+    while (!stream->has_ended && deadline_left_ms(until_ms))
+        remote_turn(stream->remote, deadline_left_ms(until_ms));
+}
+
+/* Leaves a frozen server while there is time to send the request to another one. */
+static void ping_early(const struct remote_stream *stream, int64_t until_ms)
+{
+    struct remote *remote = stream->remote;
+    await_end(stream, deadline_earlier(until_ms, deadline_after_ms(EARLY_PING_AFTER_MS)));
+    if (stream->has_ended || !deadline_left_ms(until_ms))
+        return;
+    remote->is_probing = remote->is_probing || rpc_client_ping(remote->client);
+    remote->silence_until_ms = deadline_after_ms(remote->options.dial_timeout_ms);
+}
+
+/* Sends request once, on the current connection. */
+static enum err_code exchange(struct remote *remote, const struct request *request, struct buf *ret,
+                              bool *ret_needs_login, struct err *err)
 {
     struct remote_stream stream = {0};
-    struct bytes answer;
-    enum err_code code = remote_stream_open(remote, &stream, path, err);
-    if (code != ERR_OK)
-        return code;
-    remote_stream_send(&stream, request, true);
-    while (!stream.has_ended && deadline_left_ms(until_ms))
-        remote_turn(remote, deadline_left_ms(until_ms));
+    struct bytes response;
+    enum err_code code = ERR_OK;
+    start_stream(remote, &stream, request->path);
+    remote_stream_send(&stream, request->message, true);
+    if (request->is_repeatable && remote_has_alternative(remote))
+        ping_early(&stream, request->until_ms);
+    await_end(&stream, request->until_ms);
     if (!stream.has_ended)
         code = err_set(err, ERR_TIMEOUT, "no answer from \"%s\" in time%s", remote_endpoint(remote),
                        remote->is_probing ? "; " FROZEN_ADVICE : "");
     else if (stream.code != ERR_OK)
         code = err_set(err, stream.code, "%s", stream.err.text);
-    else if (remote_stream_take(&stream, &answer))
-        buf_append(ret, answer);
+    else if (remote_stream_take(&stream, &response))
+        buf_append(ret, response);
     else
         code = err_set(err, ERR_CORRUPT, "the server's answer is empty");
+    *ret_needs_login = stream.needs_login;
     remote_stream_close(&stream);
     return code;
 }
 
-/* Each connection has a token of its own, so that it is never older than the connection. */
-static enum err_code authenticate(struct remote *remote, struct bytes password, struct err *err)
+static enum err_code authenticate(struct remote *remote, struct bytes password, int64_t until_ms,
+                                  struct err *err)
 {
-    struct buf request = {0}, answer = {0};
+    struct buf message = {0}, response = {0}, token = {0};
     struct err why = {0};
-    wire_put_some_bytes(&request, 1, bytes_of_text(remote->options.user));
-    wire_put_some_bytes(&request, 2, password);
-    enum err_code code =
-        ask_once(remote, "/etcdserverpb.Auth/Authenticate", buf_bytes(&request),
-                 deadline_after_ms(remote->options.command_timeout_ms), &answer, &why);
-    struct bytes token = wire_find_bytes(buf_bytes(&answer), 2);
-    if (code == ERR_OK && token.size)
-        rpc_client_set_header(remote->client, "token", token);
-    buf_release(&request);
-    buf_release(&answer);
-    bool is_off = code == ERR_NOT_CAPABLE && strstr(why.text, "authentication is not enabled");
-    if (code != ERR_OK && err)
+    bool ignored;
+    login_encode_request(bytes_of_text(remote->options.user), password, &message);
+    const struct request request = {
+        LOGIN_PATH, buf_bytes(&message), true,
+        deadline_earlier(until_ms, deadline_after_ms(remote->options.command_timeout_ms))};
+    /* Some versions of etcd reject a login that carries an expired token. */
+    rpc_client_set_header(remote->client, "token", BYTES_EMPTY);
+    enum err_code code = exchange(remote, &request, &response, &ignored, &why);
+    if (code == ERR_OK && !login_decode_token(buf_bytes(&response), &token))
+        code = err_set(&why, ERR_CORRUPT, "the server's response to the login is malformed");
+    if (code == ERR_NOT_CAPABLE && strstr(why.text, "authentication is not enabled"))
+        code = ERR_OK;
+    if (code == ERR_OK && !remote->client) /* it broke right after the response */
+        code = err_set(&why, ERR_TIMEOUT, "%s", remote->why.text);
+    if (code == ERR_OK)
+        rpc_client_set_header(remote->client, "token", buf_bytes(&token));
+    else if (err)
         *err = why;
-    return is_off ? ERR_OK : code;
+    buf_release(&message);
+    buf_release(&response);
+    buf_release(&token);
+    return code;
 }
 
-/* Passwords are stored without a byte order mark and a line end. etcd and members of version 0.2
- * do not remove these at a login. */
-static enum err_code log_in(struct remote *remote, struct err *err)
+/* Logs in if the connection needs a token. Passwords are stored without a byte order mark and a
+ * line end. etcd and members of version 0.2 do not remove these at a login. */
+static enum err_code log_in(struct remote *remote, int64_t until_ms, struct err *err)
 {
+    if (!remote->needs_login)
+        return ERR_OK;
     struct bytes typed = bytes_of_text(remote->options.password ? remote->options.password : "");
     struct bytes line = text_strip_line(typed);
-    enum err_code code = authenticate(remote, typed, err);
-    return code == ERR_DENIED && line.size < typed.size ? authenticate(remote, line, err) : code;
+    enum err_code code = authenticate(remote, typed, until_ms, err);
+    if (code == ERR_DENIED && line.size < typed.size && remote->client)
+        code = authenticate(remote, line, until_ms, err);
+    remote->needs_login = code != ERR_OK;
+    return code;
+}
+
+/* Sends request to one endpoint; again after a login, if the token was rejected. */
+static enum err_code ask_once(struct remote *remote, const struct request *request, struct buf *ret,
+                              struct err *err)
+{
+    enum err_code code;
+    bool needs_login;
+    do {
+        needs_login = false;
+        code = reconnect(remote, DEADLINE_NONE, err);
+        if (code == ERR_OK)
+            code = exchange(remote, request, ret, &needs_login, err);
+    } while (needs_login && deadline_left_ms(request->until_ms));
+    return code;
 }
 
 static bool may_repeat(enum err_code code, enum remote_repeat repeat)
@@ -380,11 +465,12 @@ enum err_code remote_ask(struct remote *remote, const char *path, struct bytes r
                          enum remote_repeat repeat, struct buf *ret, struct err *err)
 {
     int64_t until_ms = deadline_after_ms(remote->options.command_timeout_ms);
-    enum err_code code = ask_once(remote, path, request, until_ms, ret, err);
+    const struct request call = {path, request, repeat == REMOTE_REPEATED, until_ms};
+    enum err_code code = ask_once(remote, &call, ret, err);
     for (size_t i = 1;
          i < 2 * remote->count && may_repeat(code, repeat) && deadline_left_ms(until_ms); i++) {
         remote_move_on(remote);
-        code = ask_once(remote, path, request, until_ms, ret, err);
+        code = ask_once(remote, &call, ret, err);
     }
     return code;
 }
@@ -462,8 +548,20 @@ enum err_code remote_connect(struct remote *remote, int timeout_ms, struct err *
 
 void remote_move_on(struct remote *remote)
 {
-    if (remote->client)
-        leave(remote);
+    if (!remote->client)
+        return;
+    err_set(&remote->why, ERR_TIMEOUT, "no answer from \"%s\" in time", remote_endpoint(remote));
+    leave(remote);
+}
+
+bool remote_has_alternative(const struct remote *remote)
+{
+    return remote->count > 1;
+}
+
+bool remote_is_transient(enum err_code code)
+{
+    return code == ERR_TIMEOUT || code == ERR_NO_LEADER || code == ERR_BUSY;
 }
 
 bool remote_is_connected(const struct remote *remote)

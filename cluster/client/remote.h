@@ -12,6 +12,10 @@
  * then remote_stream_take to read the messages.
  *
  * A silent server is pinged. If it is frozen (patience.h), its connection ends like a broken one.
+ * With several endpoints, a request that may be repeated waits only the dial timeout for the ping.
+ *
+ * If the server rejects the token (login.h), the next call logs in again. remote_ask then repeats
+ * its request, which had no effect; a stream ends with BUSY, and its owner opens it again.
  *
  * Errors carry the server's message without the "etcdserver: " prefix, and one of these codes:
  *   NO_LEADER   no endpoint responds, or there is no leader; the request had no effect
@@ -61,6 +65,11 @@ void remote_want_leader(struct remote *remote);
 enum err_code remote_connect(struct remote *remote, int timeout_ms, struct err *err) MUST_USE;
 /* Ends the connection: the next one goes to the next endpoint. */
 void remote_move_on(struct remote *remote);
+/* Returns true if there is more than one endpoint. */
+bool remote_has_alternative(const struct remote *remote);
+/* Returns true if a stream or connection that failed with code may succeed when it is opened again.
+ */
+bool remote_is_transient(enum err_code code);
 /* Whether there is a connection now; what opens or asks makes one. */
 bool remote_is_connected(const struct remote *remote);
 /* The endpoint that answers now. */
@@ -82,6 +91,8 @@ struct remote_stream {
     bool has_ended; /* no more messages come than those that wait; code and err say why */
     enum err_code code;
     struct err err;
+    bool needs_login;  /* it ended because the token was rejected */
+    bool is_abandoned; /* it ended on this side only: the server may notice that much later */
     /* its own */
     struct rpc_ask ask;
     struct remote *remote;

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "cluster/command/signals.h"
+#include "cluster/command/terminal.h"
 
 _Noreturn static void become(char *const *argv, char *const *environment, int input, pid_t parent)
 {
@@ -22,7 +23,7 @@ _Noreturn static void become(char *const *argv, char *const *environment, int in
     for (; environment && *environment; environment++)
         (void)putenv(*environment);
     execvp(argv[0], argv);
-    fprintf(stderr, "concordfs: cannot run \"%s\": %s\n", argv[0], strerror(errno));
+    terminal_print_line(stderr, "concordfs: cannot run \"%s\": %s", argv[0], strerror(errno));
     _exit(127);
 }
 

@@ -8,13 +8,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/command/terminal.h"
+#include "proto/base/check.h"
 #include "proto/kv.h"
 
 static int fail(const char *command, enum err_code code, const struct err *err, const char *note)
 {
     const char *text = err && err->text[0] ? err->text : err_text(code);
     fflush(stdout);
-    fprintf(stderr, "concordfs %s: %s%s\n", command, text, note);
+    terminal_print_line(stderr, "concordfs %s: %s%s", command, text, note);
     return code == ERR_NOT_FOUND ? CMD_NOT_FOUND : CMD_FAILED;
 }
 
@@ -31,11 +33,13 @@ int cmd_fail_reading(const char *command, enum err_code code, const struct err *
 int cmd_usage(const char *command, const char *format, ...)
 {
     va_list arguments;
-    fprintf(stderr, "concordfs %s: ", command);
+    char *text = NULL;
     va_start(arguments, format);
-    vfprintf(stderr, format, arguments);
+    int size = vasprintf(&text, format, arguments);
     va_end(arguments);
-    fprintf(stderr, "; \"concordfs %s --help\" tells more\n", command);
+    CHECK(size >= 0);
+    terminal_print_line(stderr, "concordfs %s: %s; \"concordfs %s --help\" tells more", command, text, command);
+    free(text);
     return CMD_USAGE;
 }
 
@@ -103,8 +107,8 @@ int cmd_run(const struct command *table, int argc, char **argv)
     for (const struct command *row = table; row->name; row++)
         if (!strcmp(row->name, argv[0]))
             return row->run(argc, argv);
-    fprintf(stderr, "concordfs: unknown command: \"%s\"; \"concordfs --help\" lists them all\n",
-            argv[0]);
+    terminal_print_line(stderr, "concordfs: unknown command: \"%s\"; \"concordfs --help\" lists them all",
+                        argv[0]);
     return CMD_USAGE;
 }
 

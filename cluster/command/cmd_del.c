@@ -226,7 +226,7 @@ static void del_print_plain(const struct del *del)
 {
     printf("%" PRId64 "\n", del->deleted);
     for (size_t i = 0; i < del->previous_count; i++) {
-        print_line(del->previous[i].key);
+        print_name_line(del->previous[i].key);
         print_line(del->previous[i].value);
     }
 }

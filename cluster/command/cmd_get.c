@@ -85,7 +85,7 @@ static int get_option(struct get *get, int option, char **argv)
 static void get_print_plain(const struct get *get, const struct kv_item *item)
 {
     if (!get->values_only)
-        print_line(item->key);
+        print_name_line(item->key);
     if (!get->keys_only)
         print_line(item->value);
 }

@@ -9,6 +9,7 @@
 
 #include "cluster/client/client.h"
 #include "cluster/command/flags.h"
+#include "cluster/command/terminal.h"
 #include "proto/status.h"
 
 #define TIMEOUT_DEFAULT_MS 3000
@@ -105,7 +106,7 @@ static int check(const struct remote_options *where, int timeout_ms)
     for (char *at = line; *at; at++)
         if ((unsigned char)*at < ' ')
             *at = '?';
-    puts(line);
+    terminal_print_line(stdout, "%s", line);
     return cmd_finish("health", strncmp(line, HEALTHY, strlen(HEALTHY)) == 0 ? CMD_OK : CMD_FAILED);
 }
 

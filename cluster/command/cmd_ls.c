@@ -271,7 +271,7 @@ static void ls_print(const struct ls *ls)
     for (size_t i = 0; i < ls->count; i++) {
         if (ls->is_long)
             ls_print_long(&ls->names[i]);
-        print_bytes(ls->names[i].name);
+        print_name(ls->names[i].name);
         puts(ls->names[i].is_directory ? "/" : "");
     }
 }

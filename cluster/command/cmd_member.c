@@ -4,6 +4,7 @@
 #include "cluster/command/report.h"
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
+#include "cluster/command/terminal.h"
 #include "cluster/membership/first_members.h"
 
 static const char help[] =
@@ -92,7 +93,7 @@ static int ask(const struct remote_options *where, const struct action *action, 
     if (code == ERR_INVALID && strstr(err.text, UNKNOWN_ACTION_TEXT))
         err_set(&err, code, "the running member is too old for \"member %s\": upgrade and restart all members", action->name);
     if (code == ERR_OK && action->done && member->target[0])
-        printf("%s %s\n", action->done, member->target);
+        terminal_print_line(stdout, "%s %s", action->done, member->target);
     else if (code == ERR_OK && is_json)
         report_members(response.status, stdout);
     else if (code == ERR_OK)

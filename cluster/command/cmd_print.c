@@ -5,7 +5,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cluster/command/rpc_command.h"
+#include "cluster/api/gateway/json.h"
+#include "cluster/client/kv_fields.h"
+#include "cluster/command/terminal.h"
+#include "proto/base/base64.h"
+#include "proto/base/wire.h"
 
 enum err_code cmd_parse_format(const char *text, enum cmd_format *ret)
 {
@@ -22,8 +26,7 @@ enum err_code cmd_parse_format(const char *text, enum cmd_format *ret)
 
 void print_bytes(struct bytes bytes)
 {
-    if (bytes.size)
-        fwrite(bytes.data, 1, bytes.size, stdout);
+    terminal_write(stdout, bytes, TERMINAL_TEXT);
 }
 
 void print_line(struct bytes bytes)
@@ -32,21 +35,28 @@ void print_line(struct bytes bytes)
     putchar('\n');
 }
 
-void print_base64(struct bytes bytes)
+void print_name(struct bytes name)
 {
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    for (size_t i = 0; i < bytes.size; i += 3) {
-        size_t here = bytes.size - i < 3 ? bytes.size - i : 3;
-        uint32_t bits = (uint32_t)bytes.data[i] << 16;
-        if (here > 1)
-            bits |= (uint32_t)bytes.data[i + 1] << 8;
-        if (here > 2)
-            bits |= bytes.data[i + 2];
-        putchar(digits[bits >> 18]);
-        putchar(digits[bits >> 12 & 63]);
-        putchar(here > 1 ? digits[bits >> 6 & 63] : '=');
-        putchar(here > 2 ? digits[bits & 63] : '=');
-    }
+    terminal_write(stdout, name, TERMINAL_NAME);
+}
+
+void print_name_line(struct bytes name)
+{
+    print_name(name);
+    putchar('\n');
+}
+
+void print_json_text(struct bytes json)
+{
+    terminal_write(stdout, json, TERMINAL_JSON);
+}
+
+static void print_base64(struct bytes bytes)
+{
+    struct buf text = {0};
+    base64_encode(bytes, &text);
+    print_bytes(buf_bytes(&text));
+    buf_release(&text);
 }
 
 void print_json_header(const struct client_header *header)
@@ -96,8 +106,8 @@ struct client_header print_header_of(const struct socket_response *response)
 
 void answer_print_pair(struct bytes key_value)
 {
-    print_line(wire_find_bytes(key_value, 1));
-    print_line(wire_find_bytes(key_value, 5));
+    print_name_line(wire_find_bytes(key_value, KEY_VALUE_KEY));
+    print_line(wire_find_bytes(key_value, KEY_VALUE_VALUE));
 }
 
 /* ---- fields: "Name" : value ---- */
@@ -137,12 +147,12 @@ void answer_quote(struct bytes from, struct buf *to)
 
 static void put_header(struct bytes header, struct buf *to)
 {
-    uint64_t revision = wire_find_u64(header, 3);
-    buf_append_format(to, "\"ClusterID\" : %" PRIu64 "\n\"MemberID\" : %" PRIu64 "\n", wire_find_u64(header, 1),
-                      wire_find_u64(header, 2));
+    uint64_t revision = wire_find_u64(header, HEADER_REVISION);
+    buf_append_format(to, "\"ClusterID\" : %" PRIu64 "\n\"MemberID\" : %" PRIu64 "\n", wire_find_u64(header, HEADER_CLUSTER_ID),
+                      wire_find_u64(header, HEADER_MEMBER_ID));
     if (revision)
         buf_append_format(to, "\"Revision\" : %" PRIu64 "\n", revision);
-    buf_append_format(to, "\"RaftTerm\" : %" PRIu64 "\n", wire_find_u64(header, 4));
+    buf_append_format(to, "\"RaftTerm\" : %" PRIu64 "\n", wire_find_u64(header, HEADER_RAFT_TERM));
 }
 
 static void put_fields(const struct schema *schema, struct bytes message, const char *prefix, struct buf *to);
@@ -217,6 +227,6 @@ void answer_print(const struct schema *schema, struct bytes message, enum cmd_fo
         json_write(schema, message, JSON_ETCDCTL, &text);
         buf_append_u8(&text, '\n');
     }
-    print_bytes(buf_bytes(&text));
+    terminal_write(stdout, buf_bytes(&text), format == CMD_FIELDS ? TERMINAL_TEXT : TERMINAL_JSON);
     buf_release(&text);
 }

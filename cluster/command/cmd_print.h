@@ -6,14 +6,20 @@
 
 #include "cluster/client/client.h"
 
+struct schema;
+
 enum cmd_format { CMD_PLAIN, CMD_JSON, CMD_FIELDS };
 
 /* "plain" or "simple", "json", "fields"; INVALID for anything else. */
 enum err_code cmd_parse_format(const char *text, enum cmd_format *ret) MUST_USE;
 
-void print_bytes(struct bytes bytes);                   /* as they are */
+/* These escape control characters on a terminal (terminal.h). */
+void print_bytes(struct bytes bytes);                   /* text, which may have several lines */
 void print_line(struct bytes bytes);                    /* and a newline */
-void print_base64(struct bytes bytes);                  /* without quotes */
+void print_name(struct bytes name);                     /* a key or a name */
+void print_name_line(struct bytes name);                /* and a newline */
+void print_json_text(struct bytes json);
+
 void print_json_header(const struct client_header *header);     /* "header":{...} */
 void print_json_item(const struct kv_item *item);       /* {"key":...} */
 
@@ -23,5 +29,12 @@ void print_fields_item(const char *prefix, const struct kv_item *item);
 
 /* What an answer's header says. */
 struct client_header print_header_of(const struct socket_response *response);
+
+/* One message of etcd's API in JSON or as fields, with the newline. */
+void answer_print(const struct schema *schema, struct bytes message, enum cmd_format format);
+/* Appends a quoted string, as Go's %q has it. */
+void answer_quote(struct bytes from, struct buf *to);
+/* A KeyValue, as its key and its value in lines of their own. */
+void answer_print_pair(struct bytes key_value);
 
 #endif

@@ -144,7 +144,7 @@ static void put_print(const struct put *put, const struct socket_response *respo
     }
     puts("OK");
     if (result->put.has_previous) {
-        print_line(result->put.previous.key);
+        print_name_line(result->put.previous.key);
         print_line(result->put.previous.value);
     }
 }

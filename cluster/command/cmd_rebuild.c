@@ -5,6 +5,7 @@
 
 #include "cluster/command/cmd.h"
 #include "cluster/command/repair.h"
+#include "cluster/command/terminal.h"
 #include "mvcc/home/home.h"
 
 static const char help[] =
@@ -48,9 +49,9 @@ static enum err_code judge(const struct datadir *folder, enum home_verdict verdi
 static void say_done(const struct datadir *folder, enum home_verdict verdict)
 {
     if (verdict == HOME_SOUND)
-        printf("\"%s\" keeps its store\n", folder->identity.name);
+        terminal_print_line(stdout, "\"%s\" keeps its store", folder->identity.name);
     else
-        printf("the next start of \"%s\" fetches its store from the other members\n",
+        terminal_print_line(stdout, "the next start of \"%s\" fetches its store from the other members",
                folder->identity.name);
 }
 

@@ -6,6 +6,7 @@
 
 #include "cluster/command/cmd.h"
 #include "cluster/command/repair.h"
+#include "cluster/command/terminal.h"
 #include "cluster/start/recovery.h"
 #include "mvcc/home/restore.h"
 #include "proto/base/mem.h"
@@ -48,7 +49,7 @@ static void show(const struct former *former, const struct recovery_summary *sum
     printf("last entry: term %" PRIu64 ", index %" PRIu64 ", %.*s\n", summary->term, summary->index,
            (int)when.size, (const char *)when.data);
     for (size_t i = 0; i < former->count; i++)
-        printf("member: %s %s%s\n", former->members[i].name, former->members[i].address,
+        terminal_print_line(stdout, "member: %s %s%s", former->members[i].name, former->members[i].address,
                former->members[i].id == former->self ? " (this one)" : "");
     if (summary->is_retired)
         printf("warning: this folder was told to stop; another one has later data\n");
@@ -73,8 +74,9 @@ static enum err_code check_silence(const struct opening *opening, struct err *er
 static enum err_code ask(const char *name, struct err *err)
 {
     char line[64], word[8] = "";
-    fprintf(stderr, "Make \"%s\" a cluster of one? The other members can never serve again. [y/N] ",
-            name);
+    fputs("Make \"", stderr);
+    terminal_write(stderr, bytes_of_text(name), TERMINAL_NAME);
+    fputs("\" a cluster of one? The other members can never serve again. [y/N] ", stderr);
     if (fgets(line, sizeof line, stdin))
         (void)sscanf(line, "%7s", word);
     else
@@ -118,13 +120,12 @@ static enum err_code recover(struct datadir *folder, bool is_sure, struct err *e
         code = decide(opening, home, is_sure, err);
     if (!code)
         code = recovery_run(opening, home, err);
-    if (!code)
-        printf("\"%s\" is the only member of the new cluster %016" PRIx64
-               "; revisions go on %d higher\n"
-               "start it as usual; then on each old host: ssh %s concordfs member invite | "
-               "concordfs rejoin\n",
-               folder->identity.name, folder->identity.cluster_id, RESTORE_REVISION_GAP,
-               folder->identity.name);
+    if (!code) {
+        terminal_print_line(stdout, "\"%s\" is the only member of the new cluster %016" PRIx64 "; revisions go on %d higher",
+               folder->identity.name, folder->identity.cluster_id, RESTORE_REVISION_GAP);
+        terminal_print_line(stdout, "start it as usual; then on each old host: ssh %s concordfs member invite | "
+               "concordfs rejoin", folder->identity.name);
+    }
     home_leveldb_free(home);
     free(opening);
     return code;

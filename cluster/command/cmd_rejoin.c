@@ -6,6 +6,7 @@
 #include "cluster/command/daemon.h"
 #include "cluster/command/flags.h"
 #include "cluster/command/repair.h"
+#include "cluster/command/terminal.h"
 #include "cluster/serve/join_source.h"
 #include "cluster/serve/loop_uv.h"
 #include "proto/base/mem.h"
@@ -49,7 +50,7 @@ static void say(void *context, enum log_level level, const char *line)
 {
     (void)context;
     if (level == LOG_LEVEL_WARNING)
-        fprintf(stderr, "concordfs rejoin: %s\n", line);
+        terminal_print_line(stderr, "concordfs rejoin: %s", line);
 }
 
 /* Returns true if an earlier call has set the data aside, and was not let in. */
@@ -80,7 +81,7 @@ static enum err_code leave(struct datadir *folder, struct start_options given, s
     if (!code)
         code = datadir_set_aside(folder, &aside, err);
     if (!code)
-        printf("the old data is in \"%s\"\n", aside);
+        terminal_print_line(stdout, "the old data is in \"%s\"", aside);
     fflush(stdout);
     free(aside);
     return code;

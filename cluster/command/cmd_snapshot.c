@@ -4,8 +4,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cluster/client/kv_fields.h"
 #include "cluster/command/download.h"
 #include "cluster/command/flags.h"
+#include "cluster/command/terminal.h"
 #include "cluster/membership/member_key.h"
 #include "cluster/serve/restoring.h"
 #include "proto/base/limits.h"
@@ -50,7 +52,7 @@ static bool may_be_stale(struct remote *remote)
 {
     struct buf request = {0}, response = {0};
     struct err err;
-    wire_put_bytes(&request, 1, BYTES_LITERAL("health"));
+    wire_put_bytes(&request, RANGE_KEY, BYTES_LITERAL("health"));
     enum err_code code = remote_ask(remote, "/etcdserverpb.KV/Range", buf_bytes(&request),
                                     REMOTE_NO_FAILOVER, &response, &err);
     buf_release(&request);
@@ -81,7 +83,7 @@ static int save(struct flags *flags, const char *path, bool has_history)
               "if other members run, save one from them too\n",
               stderr);
     if (!is_output)
-        printf("Snapshot saved at %s\n", path);
+        terminal_print_line(stdout, "Snapshot saved at %s", path);
     return CMD_OK;
 }
 
@@ -116,12 +118,13 @@ static int read_backup(const char *path, const char *data, const char *name)
     if (code)
         return cmd_fail_reading(
             "snapshot", err_wrap(&err, code, "%s \"%s\"", data ? "restore" : "check", path), &err);
-    if (data)
-        printf("restored revision %" PRId64 " as revision %" PRId64 " of a new cluster\n"
-               "mount it with: concordfs mount --data %s DIR\n",
-               summary.state.revision, summary.state.revision + RESTORE_REVISION_GAP, data);
-    else
+    if (data) {
+        printf("restored revision %" PRId64 " as revision %" PRId64 " of a new cluster\n",
+               summary.state.revision, summary.state.revision + RESTORE_REVISION_GAP);
+        terminal_print_line(stdout, "mount it with: concordfs mount --data %s DIR", data);
+    } else {
         print_summary(&summary);
+    }
     return CMD_OK;
 }
 

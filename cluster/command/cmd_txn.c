@@ -3,10 +3,14 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "cluster/command/rpc_command.h"
+#include "cluster/api/gateway/json.h"
+#include "cluster/client/kv_fields.h"
+#include "cluster/command/cmd_print.h"
+#include "cluster/command/flags.h"
 #include "cluster/command/txn_text.h"
 #include "proto/base/limits.h"
 #include "proto/base/text.h"
+#include "proto/base/wire.h"
 
 static const char help[] =
     "usage: concordfs txn [OPTION..] < TXN\n"
@@ -82,7 +86,7 @@ static int read_part(struct txn *txn, uint32_t part)
         else if (!text[strspn(text, " \t\r")])
             break;
         else
-            code = part == 1 ? txn_text_compare(text, &txn->request, &err)
+            code = part == TXN_COMPARE ? txn_text_compare(text, &txn->request, &err)
                              : txn_text_operation(text, part, &txn->request, &err);
         if (code == ERR_OK && txn->request.size > REQUEST_SIZE_MAX)
             code = err_set(&err, ERR_TOO_BIG, "the txn is larger than %d bytes", REQUEST_SIZE_MAX);
@@ -108,16 +112,16 @@ static void print_pairs(struct bytes message, uint32_t number)
 static void print_operation(const struct wire_field *answer)
 {
     switch (answer->number) {
-    case 1:
-        print_pairs(answer->bytes, 2);
+    case OPERATION_RANGE:
+        print_pairs(answer->bytes, RANGE_RESPONSE_KVS);
         break;
-    case 2:
+    case OPERATION_PUT:
         puts("OK");
-        print_pairs(answer->bytes, 2);
+        print_pairs(answer->bytes, PUT_RESPONSE_PREV_KV);
         break;
-    case 3:
-        printf("%lld\n", (long long)wire_find_u64(answer->bytes, 2));
-        print_pairs(answer->bytes, 3);
+    case OPERATION_DELETE:
+        printf("%lld\n", (long long)wire_find_u64(answer->bytes, DELETE_RESPONSE_DELETED));
+        print_pairs(answer->bytes, DELETE_RESPONSE_PREV_KVS);
         break;
     }
 }
@@ -126,10 +130,10 @@ static void print_answer(struct bytes answer)
 {
     struct cursor cursor = cursor_of(answer);
     struct wire_field field, inner;
-    puts(wire_find_u64(answer, 2) ? "SUCCESS" : "FAILURE");
+    puts(wire_find_u64(answer, TXN_RESPONSE_SUCCEEDED) ? "SUCCESS" : "FAILURE");
     while (wire_next(&cursor, &field)) {
         struct cursor one = cursor_of(field.bytes);
-        if (field.number != 3 || !wire_next(&one, &inner))
+        if (field.number != TXN_RESPONSE_RESPONSES || !wire_next(&one, &inner))
             continue;
         putchar('\n');
         print_operation(&inner);

@@ -6,6 +6,7 @@
 
 #include "cluster/client/client.h"
 #include "cluster/command/cmd.h"
+#include "cluster/command/terminal.h"
 #include "proto/base/mem.h"
 #include "wal/dump.h"
 
@@ -32,7 +33,7 @@ static const struct option options[] = {
 static void print_record(void *context, const char *line)
 {
     (void)context;
-    puts(line);
+    terminal_print_line(stdout, "%s", line);
 }
 
 /* A data folder keeps its log in "wal". */

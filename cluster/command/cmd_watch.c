@@ -10,11 +10,16 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "cluster/api/gateway/json.h"
+#include "cluster/client/kv_fields.h"
+#include "cluster/client/login.h"
 #include "cluster/command/child.h"
+#include "cluster/command/cmd_print.h"
+#include "cluster/command/flags.h"
 #include "cluster/command/signals.h"
-#include "cluster/command/rpc_command.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
+#include "proto/base/wire.h"
 #include "proto/kv.h"
 
 #define AGAIN_MS 200                  /* between two attempts to reach a server */
@@ -71,6 +76,7 @@ struct watch {
 
     struct remote *remote;
     struct remote_stream stream;
+    int rejections; /* of the token, since the watch was last created */
     struct buf batch;
 };
 
@@ -107,12 +113,12 @@ static int take_option(struct watch *watch, int option, char **argv)
 
 static const char *type_of(struct bytes event)
 {
-    return wire_find_u64(event, 1) == KV_EVENT_DELETE ? "DELETE" : "PUT";
+    return wire_find_u64(event, EVENT_TYPE) == KV_EVENT_DELETE ? "DELETE" : "PUT";
 }
 
 static void print_event(const struct watch *watch, struct bytes event)
 {
-    struct bytes previous = wire_find_bytes(event, 3);
+    struct bytes previous = wire_find_bytes(event, EVENT_PREV_KV);
     if (watch->format == CMD_FIELDS) {
         answer_print(&schema_event, event, CMD_FIELDS);
         return;
@@ -120,7 +126,7 @@ static void print_event(const struct watch *watch, struct bytes event)
     puts(type_of(event));
     if (previous.size)
         answer_print_pair(previous);
-    answer_print_pair(wire_find_bytes(event, 2));
+    answer_print_pair(wire_find_bytes(event, EVENT_KV));
 }
 
 /* etcdctl prints a struct of Go's. */
@@ -131,17 +137,17 @@ static void print_json(struct bytes answer)
     struct wire_field field;
     const char *between = "";
     buf_append(&text, BYTES_LITERAL("{\"Header\":"));
-    json_write(&schema_header, wire_find_bytes(answer, 1), JSON_ETCDCTL, &text);
+    json_write(&schema_header, wire_find_bytes(answer, RESPONSE_HEADER), JSON_ETCDCTL, &text);
     buf_append(&text, BYTES_LITERAL(",\"Events\":["));
     while (wire_next(&cursor, &field))
-        if (field.number == 11) {
+        if (field.number == WATCH_RESPONSE_EVENTS) {
             buf_append_format(&text, "%s", between);
             json_write(&schema_event, field.bytes, JSON_ETCDCTL, &text);
             between = ",";
         }
     buf_append_format(&text, "],\"CompactRevision\":%" PRIu64 ",\"Canceled\":%s,\"Created\":%s}\n",
-                      wire_find_u64(answer, 5), wire_find_u64(answer, 4) ? "true" : "false",
-                      wire_find_u64(answer, 3) ? "true" : "false");
+                      wire_find_u64(answer, WATCH_RESPONSE_COMPACT_REVISION), wire_find_u64(answer, WATCH_RESPONSE_CANCELED) ? "true" : "false",
+                      wire_find_u64(answer, WATCH_RESPONSE_CREATED) ? "true" : "false");
     print_bytes(buf_bytes(&text));
     buf_release(&text);
 }
@@ -186,8 +192,8 @@ static int run_command(const struct watch *watch, char *const *environment, int 
 
 static int run_for_event(const struct watch *watch, struct bytes event, uint64_t revision)
 {
-    struct bytes pair = wire_find_bytes(event, 2), key = wire_find_bytes(pair, 1),
-                 value = wire_find_bytes(pair, 5);
+    struct bytes pair = wire_find_bytes(event, EVENT_KV), key = wire_find_bytes(pair, KEY_VALUE_KEY),
+                 value = wire_find_bytes(pair, KEY_VALUE_VALUE);
     char *environment[7] = {mem_xformat("ETCD_WATCH_REVISION=%" PRIu64, revision),
                             variable("ETCD_WATCH_EVENT_TYPE", bytes_of_text(type_of(event)), true),
                             variable("ETCD_WATCH_KEY", key, true),
@@ -243,7 +249,7 @@ static int take_event(struct watch *watch, struct bytes event, uint64_t revision
 
 static int take_events(struct watch *watch, struct bytes answer)
 {
-    uint64_t revision = wire_find_u64(wire_find_bytes(answer, 1), 3);
+    uint64_t revision = wire_find_u64(wire_find_bytes(answer, RESPONSE_HEADER), HEADER_REVISION);
     struct cursor cursor = cursor_of(answer);
     struct wire_field field;
     int status = CMD_OK;
@@ -252,23 +258,23 @@ static int take_events(struct watch *watch, struct bytes answer)
     else if (watch->format == CMD_JSON)
         print_json(answer);
     while (watch->format != CMD_JSON && wire_next(&cursor, &field))
-        if (field.number == 11)
+        if (field.number == WATCH_RESPONSE_EVENTS)
             print_event(watch, field.bytes);
     (void)fflush(stdout);
     cursor = cursor_of(answer);
     while (status == CMD_OK && !signals_are_kept() && wire_next(&cursor, &field))
-        if (field.number == 11) {
+        if (field.number == WATCH_RESPONSE_EVENTS) {
             status = take_event(watch, field.bytes, revision);
-            watch->next_revision = (long long)wire_find_u64(wire_find_bytes(field.bytes, 2), 3) + 1;
+            watch->next_revision = (long long)wire_find_u64(wire_find_bytes(field.bytes, EVENT_KV), KEY_VALUE_MOD_REVISION) + 1;
         }
     return status;
 }
 
 static int refused(struct bytes answer)
 {
-    struct bytes reason = wire_find_bytes(answer, 6);
+    struct bytes reason = wire_find_bytes(answer, WATCH_RESPONSE_CANCEL_REASON);
     struct err err = {0};
-    uint64_t compacted = wire_find_u64(answer, 5);
+    uint64_t compacted = wire_find_u64(answer, WATCH_RESPONSE_COMPACT_REVISION);
     if (compacted)
         err_set(&err, ERR_COMPACTED,
                 "the revision has been compacted; the oldest that can be watched is %" PRIu64,
@@ -279,14 +285,26 @@ static int refused(struct bytes answer)
     return cmd_fail_reading("watch", err.code, &err);
 }
 
+/* A watch that was canceled for its token continues on a new connection, which logs in. */
+static int take_cancellation(struct watch *watch, struct bytes answer)
+{
+    if (!watch->flags.remote.user || watch->rejections == LOGIN_RETRIES_MAX ||
+        !login_is_needed(wire_find_bytes(answer, WATCH_RESPONSE_CANCEL_REASON)))
+        return refused(answer);
+    watch->rejections++;
+    remote_move_on(watch->remote);
+    return CMD_OK;
+}
+
 static int take_answer(struct watch *watch, struct bytes answer)
 {
-    long long revision = (long long)wire_find_u64(wire_find_bytes(answer, 1), 3);
-    if (wire_find_u64(answer, 4))
-        return refused(answer);
-    if (wire_count(answer, 11))
+    long long revision = (long long)wire_find_u64(wire_find_bytes(answer, RESPONSE_HEADER), HEADER_REVISION);
+    if (wire_find_u64(answer, WATCH_RESPONSE_CANCELED))
+        return take_cancellation(watch, answer);
+    watch->rejections = 0;
+    if (wire_count(answer, WATCH_RESPONSE_EVENTS))
         return take_events(watch, answer);
-    bool is_created = wire_find_u64(answer, 3);
+    bool is_created = wire_find_u64(answer, WATCH_RESPONSE_CREATED);
     if (!is_created && watch->wants_progress) {
         printf("progress notify: %lld\n", revision);
         (void)fflush(stdout);
@@ -306,12 +324,12 @@ static enum err_code begin(struct watch *watch, struct err *err)
         remote_stream_open(watch->remote, &watch->stream, "/etcdserverpb.Watch/Watch", err);
     if (code != ERR_OK)
         return code;
-    wire_put_some_bytes(&create, 1, watch->key);
-    wire_put_some_bytes(&create, 2, buf_bytes(&watch->end));
-    wire_put_some_u64(&create, 3, (uint64_t)watch->next_revision);
-    wire_put_some_u64(&create, 4, watch->wants_progress);
-    wire_put_some_u64(&create, 6, watch->wants_previous);
-    wire_put_bytes(&request, 1, buf_bytes(&create));
+    wire_put_some_bytes(&create, WATCH_CREATE_KEY, watch->key);
+    wire_put_some_bytes(&create, WATCH_CREATE_RANGE_END, buf_bytes(&watch->end));
+    wire_put_some_u64(&create, WATCH_CREATE_START_REVISION, (uint64_t)watch->next_revision);
+    wire_put_some_u64(&create, WATCH_CREATE_PROGRESS_NOTIFY, watch->wants_progress);
+    wire_put_some_u64(&create, WATCH_CREATE_PREV_KV, watch->wants_previous);
+    wire_put_bytes(&request, WATCH_REQUEST_CREATE, buf_bytes(&create));
     remote_stream_send(&watch->stream, buf_bytes(&request), false);
     buf_release(&create);
     buf_release(&request);
@@ -320,7 +338,7 @@ static enum err_code begin(struct watch *watch, struct err *err)
 
 static bool may_go_on(enum err_code code)
 {
-    return code == ERR_OK || code == ERR_TIMEOUT || code == ERR_NO_LEADER || code == ERR_BUSY;
+    return code == ERR_OK || remote_is_transient(code);
 }
 
 /* Begins again where it was, on another server if there is one. */

@@ -7,6 +7,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "cluster/command/terminal.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/base/units.h"
@@ -194,7 +195,10 @@ static enum err_code read_silently(int fd, const char *prompt, char **ret, struc
     silent = before;
     /* who is interrupted has to turn the echo on again */
     silent.c_lflag &= ~(tcflag_t)(ECHO | ISIG);
-    dprintf(fd, "%s", prompt);
+    struct buf shown = {0};
+    terminal_escape(bytes_of_text(prompt), TERMINAL_NAME, &shown);
+    dprintf(fd, "%.*s", (int)shown.size, (const char *)shown.data);
+    buf_release(&shown);
     is_set = is_set && tcsetattr(fd, TCSAFLUSH, &silent) == 0;
     enum err_code code = read_line(fd, ret, err);
     if (is_set)

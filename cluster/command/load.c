@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/client/kv_fields.h"
 #include "cluster/client/patience.h"
 #include "cluster/host/clock.h"
 #include "cluster/rpc/rpc_client.h"
@@ -14,8 +15,8 @@
 #include "proto/base/rand.h"
 #include "proto/base/wire.h"
 
-#define WATCH_FIELD_CREATED 3
-#define WATCH_FIELD_EVENTS 11
+#define LEASE_GRANT_TTL 1 /* field of LeaseGrantRequest */
+#define LEASE_TTL_S 60
 
 struct load;
 
@@ -72,8 +73,8 @@ static void make_put(struct load *load, struct buf *to)
 {
     char room[256];
     wire_put_bytes(
-        to, 1, key_of(load, (long)rand_below(&load->rand, (uint64_t)load->options->keys), room));
-    wire_put_bytes(to, 2, buf_bytes(&load->value));
+        to, PUT_KEY, key_of(load, (long)rand_below(&load->rand, (uint64_t)load->options->keys), room));
+    wire_put_bytes(to, PUT_VALUE, buf_bytes(&load->value));
 }
 
 /* A put, if the key is there or not: what Kubernetes does, without its condition. */
@@ -81,8 +82,8 @@ static void make_txn(struct load *load, struct buf *to)
 {
     struct buf put = {0}, op = {0};
     make_put(load, &put);
-    wire_put_bytes(&op, 2, buf_bytes(&put));
-    wire_put_bytes(to, 2, buf_bytes(&op));
+    wire_put_bytes(&op, OPERATION_PUT, buf_bytes(&put));
+    wire_put_bytes(to, TXN_SUCCESS, buf_bytes(&op));
     buf_release(&put);
     buf_release(&op);
 }
@@ -91,8 +92,8 @@ static void make_watch(struct load *load, struct buf *to)
 {
     struct buf create = {0};
     char room[256];
-    wire_put_bytes(&create, 1, key_of(load, 0, room));
-    wire_put_bytes(to, 1, buf_bytes(&create));
+    wire_put_bytes(&create, WATCH_CREATE_KEY, key_of(load, 0, room));
+    wire_put_bytes(to, WATCH_REQUEST_CREATE, buf_bytes(&create));
     buf_release(&create);
 }
 
@@ -110,18 +111,18 @@ static void make_request(struct load *load, enum load_kind kind)
         break;
     case LOAD_GET:
         wire_put_bytes(
-            to, 1,
+            to, RANGE_KEY,
             key_of(load, (long)rand_below(&load->rand, (uint64_t)load->options->keys), room));
         break;
     case LOAD_RANGE:
-        wire_put_bytes(to, 1, key_of(load, 0, room));
-        wire_put_bytes(to, 2, key_of(load, load->options->keys, room));
+        wire_put_bytes(to, RANGE_KEY, key_of(load, 0, room));
+        wire_put_bytes(to, RANGE_END, key_of(load, load->options->keys, room));
         break;
     case LOAD_WATCH:
         make_watch(load, to);
         break;
     case LOAD_LEASE:
-        wire_put_u64(to, 1, 60);
+        wire_put_u64(to, LEASE_GRANT_TTL, LEASE_TTL_S);
         break;
     }
 }
@@ -221,8 +222,8 @@ static void on_watched(struct rpc_ask *ask, struct bytes message)
     struct wire_field field;
     bool counts = false, is_event = false;
     while (wire_next(&cursor, &field)) {
-        counts |= field.number == WATCH_FIELD_CREATED || field.number == WATCH_FIELD_EVENTS;
-        is_event |= field.number == WATCH_FIELD_EVENTS;
+        counts |= field.number == WATCH_RESPONSE_CREATED || field.number == WATCH_RESPONSE_EVENTS;
+        is_event |= field.number == WATCH_RESPONSE_EVENTS;
     }
     if (is_event)
         note(load, load->writer.started_ns);

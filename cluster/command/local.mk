@@ -1,17 +1,17 @@
 # command: command line
 libcluster_a_SOURCES += \
-	cluster/command/rpc_command.c cluster/command/rpc_command.h \
+	cluster/command/rpc_command_pb.c cluster/command/rpc_command_pb.h \
 	cluster/command/child.c cluster/command/child.h \
 	cluster/command/cmd.c cluster/command/cmd.h \
-	cluster/command/cmd_alarm.c \
-	cluster/command/cmd_auth.c \
+	cluster/command/cmd_alarm_pb.c \
+	cluster/command/cmd_auth_pb.c \
 	cluster/command/cmd_bench.c \
 	cluster/command/cmd_compact.c \
 	cluster/command/cmd_del.c \
 	cluster/command/cmd_get.c \
 	cluster/command/cmd_health.c \
-	cluster/command/cmd_lease.c \
-	cluster/command/cmd_lock.c \
+	cluster/command/cmd_lease_pb.c \
+	cluster/command/cmd_lock_pb.c \
 	cluster/command/cmd_ls.c \
 	cluster/command/cmd_member.c \
 	cluster/command/cmd_print.c cluster/command/cmd_print.h \
@@ -19,7 +19,7 @@ libcluster_a_SOURCES += \
 	cluster/command/cmd_rebuild.c \
 	cluster/command/cmd_recover.c \
 	cluster/command/cmd_rejoin.c \
-	cluster/command/cmd_role.c \
+	cluster/command/cmd_role_pb.c \
 	cluster/command/cmd_serve.c \
 	cluster/command/cmd_snapshot.c \
 	cluster/command/cmd_status.c \
@@ -27,14 +27,15 @@ libcluster_a_SOURCES += \
 	cluster/command/cmd_wal.c \
 	cluster/command/cmd_watch.c \
 	cluster/command/daemon.c cluster/command/daemon.h \
-	cluster/command/download.c cluster/command/download.h \
+	cluster/command/download_pb.c cluster/command/download.h \
 	cluster/command/flags.c cluster/command/flags.h \
 	cluster/command/load.c cluster/command/load.h \
 	cluster/command/probe_uv.c \
 	cluster/command/repair.c cluster/command/repair.h \
 	cluster/command/report.h \
 	cluster/command/report_jansson.c \
-	cluster/command/session.c cluster/command/session.h \
+	cluster/command/session_pb.c cluster/command/session.h \
 	cluster/command/signals.c cluster/command/signals.h \
 	cluster/command/supervisor.c cluster/command/supervisor.h \
+	cluster/command/terminal.c cluster/command/terminal.h \
 	cluster/command/txn_text.c cluster/command/txn_text.h

@@ -6,7 +6,8 @@
  *     session_close(&session);                    revokes the lease, which deletes its keys
  *
  * The session is considered lost as soon as the lease may have expired on the server: one TTL after
- * the last acknowledged renewal was sent.
+ * the last acknowledged renewal was sent. If a renewal fails or stays unanswered, and there are
+ * other endpoints, the session moves the remote to the next one long before that.
  */
 #ifndef CLUSTER_SESSION_H
 #define CLUSTER_SESSION_H
@@ -15,10 +16,13 @@
 
 struct session {
     int64_t lease;
+    int64_t ttl_s;       /* of the last renewal; 0: the server reports that the lease has ended */
+    struct buf response; /* the last LeaseKeepAliveResponse; the caller may clear it */
+    struct err failure;  /* of the last renewal; its code is OK if that was answered */
     /* its own */
     struct remote *remote;
-    int64_t ttl_ms;
-    int64_t sent_ms, alive_until_ms; /* the last renewal; 0: it was answered */
+    int64_t sent_ms; /* the last renewal; 0: it was answered */
+    int64_t alive_until_ms;
     int64_t next_ms;                 /* when the next is due */
     struct remote_stream stream;
 };
@@ -26,9 +30,14 @@ struct session {
 /* Grants the lease. remote is borrowed until the close. */
 enum err_code session_open(struct session *session, struct remote *remote, int64_t ttl_s,
                            struct err *err) MUST_USE;
+/* Renews an existing lease once, and takes it over as session_open does. */
+enum err_code session_adopt(struct session *session, struct remote *remote, int64_t lease,
+                            struct err *err) MUST_USE;
 /* Renews it when that is due, and waits up to timeout_ms (negative: no limit of its own) for
  * something to come, or for a signal. False: the lease is lost. */
 bool session_turn(struct session *session, int timeout_ms);
+/* Frees the session, and leaves the lease to expire. Zeroed memory is fine. */
+void session_release(struct session *session);
 /* Ends the lease, if a server answers. Zeroed memory is fine. */
 void session_close(struct session *session);
 

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "cluster/client/kv_fields.h"
 #include "cluster/write/setting_units.h"
 #include "proto/base/check.h"
 #include "proto/base/wire.h"
@@ -73,9 +74,9 @@ static const struct target {
     uint32_t field; /* of Compare, with the value */
     int base;       /* 0: it is no number */
 } targets[] = {
-    {"version", "ver", KV_COMPARE_VERSION, 4, 10}, {"create", "c", KV_COMPARE_CREATE, 5, 10},
-    {"mod", "m", KV_COMPARE_MOD, 6, 10},           {"value", "val", KV_COMPARE_VALUE, 7, 0},
-    {"lease", "lease", KV_COMPARE_LEASE, 8, 16},
+    {"version", "ver", KV_COMPARE_VERSION, COMPARE_VERSION, 10}, {"create", "c", KV_COMPARE_CREATE, COMPARE_CREATE_REVISION, 10},
+    {"mod", "m", KV_COMPARE_MOD, COMPARE_MOD_REVISION, 10},           {"value", "val", KV_COMPARE_VALUE, COMPARE_VALUE, 0},
+    {"lease", "lease", KV_COMPARE_LEASE, COMPARE_LEASE, 16},
 };
 
 static const struct target *take_target(const char **at)
@@ -134,13 +135,13 @@ enum err_code txn_text_compare(const char *line, struct buf *request, struct err
                    take_quoted(&at, &value);
     if (is_good) {
         skip_blanks(&at);
-        wire_put_some_u64(&compare, 1, result);
-        wire_put_some_u64(&compare, 2, target->target);
-        wire_put_some_bytes(&compare, 3, buf_bytes(&key));
+        wire_put_some_u64(&compare, COMPARE_RESULT, result);
+        wire_put_some_u64(&compare, COMPARE_TARGET, target->target);
+        wire_put_some_bytes(&compare, COMPARE_KEY, buf_bytes(&key));
         is_good = !*at && put_value(target, &value, &compare);
     }
     if (is_good)
-        wire_put_bytes(request, 1, buf_bytes(&compare));
+        wire_put_bytes(request, TXN_COMPARE, buf_bytes(&compare));
     buf_release(&key);
     buf_release(&value);
     buf_release(&compare);
@@ -309,8 +310,8 @@ static bool put_range(const struct operation *operation, struct buf *to)
         buf_append_u8(&end, 0);
     else if (operation->is_prefix)
         kv_prefix_end(&end, key);
-    wire_put_some_bytes(to, 1, key.size || !end.size ? key : BYTES_LITERAL("\0"));
-    wire_put_some_bytes(to, 2, buf_bytes(&end));
+    wire_put_some_bytes(to, RANGE_KEY, key.size || !end.size ? key : BYTES_LITERAL("\0"));
+    wire_put_some_bytes(to, RANGE_END, buf_bytes(&end));
     buf_release(&end);
     return true;
 }
@@ -318,32 +319,32 @@ static bool put_range(const struct operation *operation, struct buf *to)
 static bool put_get(const struct operation *operation, struct buf *to)
 {
     bool is_good = put_range(operation, to);
-    wire_put_some_u64(to, 3, (uint64_t)operation->limit);
-    wire_put_some_u64(to, 4, (uint64_t)operation->revision);
-    wire_put_some_u64(to, 5,
+    wire_put_some_u64(to, RANGE_LIMIT, (uint64_t)operation->limit);
+    wire_put_some_u64(to, RANGE_REVISION, (uint64_t)operation->revision);
+    wire_put_some_u64(to, RANGE_SORT_ORDER,
                       operation->target && !operation->order ? KV_SORT_ASCEND
                                                              : (uint64_t)operation->order);
-    wire_put_some_u64(to, 6, (uint64_t)operation->target);
-    wire_put_some_u64(to, 8, operation->is_keys_only);
-    wire_put_some_u64(to, 9, operation->is_count_only);
+    wire_put_some_u64(to, RANGE_SORT_TARGET, (uint64_t)operation->target);
+    wire_put_some_u64(to, RANGE_KEYS_ONLY, operation->is_keys_only);
+    wire_put_some_u64(to, RANGE_COUNT_ONLY, operation->is_count_only);
     return is_good;
 }
 
 static bool put_put(const struct operation *operation, struct buf *to)
 {
-    wire_put_some_bytes(to, 1, operation->places[0]);
-    wire_put_some_bytes(to, 2, operation->places[1]);
-    wire_put_some_u64(to, 3, (uint64_t)operation->lease);
-    wire_put_some_u64(to, 4, operation->is_previous);
-    wire_put_some_u64(to, 5, operation->is_value_ignored);
-    wire_put_some_u64(to, 6, operation->is_lease_ignored);
+    wire_put_some_bytes(to, PUT_KEY, operation->places[0]);
+    wire_put_some_bytes(to, PUT_VALUE, operation->places[1]);
+    wire_put_some_u64(to, PUT_LEASE, (uint64_t)operation->lease);
+    wire_put_some_u64(to, PUT_PREV_KV, operation->is_previous);
+    wire_put_some_u64(to, PUT_IGNORE_VALUE, operation->is_value_ignored);
+    wire_put_some_u64(to, PUT_IGNORE_LEASE, operation->is_lease_ignored);
     return operation->place_count == (operation->is_value_ignored ? 1 : 2);
 }
 
 static bool put_delete(const struct operation *operation, struct buf *to)
 {
     bool is_good = put_range(operation, to);
-    wire_put_some_u64(to, 3, operation->is_previous);
+    wire_put_some_u64(to, DELETE_PREV_KV, operation->is_previous);
     return is_good;
 }
 
@@ -351,9 +352,9 @@ static const struct {
     const char *name;
     bool (*put)(const struct operation *operation, struct buf *to);
     uint32_t field; /* of RequestOp */
-} verbs[] = {[VERB_GET] = {"get", put_get, 1},
-             [VERB_PUT] = {"put", put_put, 2},
-             [VERB_DELETE] = {"del", put_delete, 3}};
+} verbs[] = {[VERB_GET] = {"get", put_get, OPERATION_RANGE},
+             [VERB_PUT] = {"put", put_put, OPERATION_PUT},
+             [VERB_DELETE] = {"del", put_delete, OPERATION_DELETE}};
 
 static enum err_code convert_setting(struct operation *operation, struct arena *arena,
                                      struct err *err)

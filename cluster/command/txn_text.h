@@ -16,7 +16,7 @@
 /* Appends one line to a TxnRequest (proto/schema/kv.proto). INVALID, whose text has the line: it is
  * none. */
 enum err_code txn_text_compare(const char *line, struct buf *request, struct err *err) MUST_USE;
-/* field: 2 if the comparisons hold, 3 else. Settings are converted to decimal numbers. Errors:
+/* field: TXN_SUCCESS or TXN_FAILURE. Settings are converted to decimal numbers. Errors:
  * INVALID as above; DENIED the line is valid, but puts a setting that cannot be read. */
 enum err_code txn_text_operation(const char *line, uint32_t field, struct buf *request,
                                  struct err *err) MUST_USE;

@@ -42,7 +42,7 @@ struct rpc_client *rpc_client_new(const char *authority);
 void rpc_client_free(struct rpc_client *client);
 
 /* Every later call has that header, such as "token"; again: with the new value. name is static and
- * in lower case, value is copied. */
+ * in lower case, value is copied. An empty value is not sent. */
 void rpc_client_set_header(struct rpc_client *client, const char *name, struct bytes value);
 /* path: lives as long as the call. */
 void rpc_client_call(struct rpc_client *client, struct rpc_ask *ask, const char *path);

@@ -76,7 +76,8 @@ void rpc_client_call(struct rpc_client *client, struct rpc_ask *ask, const char 
     };
     size_t count = 6;
     for (size_t i = 0; i < client->extra_count; i++)
-        headers[count++] = header(client->extras[i].name, client->extras[i].value);
+        if (client->extras[i].value[0])
+            headers[count++] = header(client->extras[i].name, client->extras[i].value);
     nghttp2_data_provider provider = {.source.ptr = ask, .read_callback = on_read};
     ask->client = client;
     ask->status = GRPC_UNKNOWN;

@@ -15,6 +15,7 @@
 #include "cluster/client/client.h"
 #include "cluster/command/cmd.h"
 #include "cluster/command/cmd_print.h"
+#include "cluster/command/terminal.h"
 #include "fs/open/conflict_store.h"
 #include "fs/program/mount_note.h"
 #include "proto/base/log.h"
@@ -97,9 +98,7 @@ static void tell_mount(const struct place *place)
 
 static void append_shown(struct buf *ret, struct bytes text)
 {
-    char room[5];
-    while (text.size)
-        buf_append(ret, log_take_character(&text, room));
+    terminal_escape(text, TERMINAL_NAME, ret);
 }
 
 static void print_file(const struct conflict_file *file)

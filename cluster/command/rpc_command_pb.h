@@ -3,18 +3,18 @@
  *
  *     static const struct rpc_command_action actions[] = {
  *         {"grant", "TTL", 1, 1, "/etcdserverpb.Lease/LeaseGrant", &schema_lease_grant_response,
- *          grant_fill, grant_print},
+ *          &kv__lease_grant_response__descriptor, grant_fill, grant_print},
  *         {0}};
  *     static const struct rpc_command_spec command = {"lease", help, options, actions};
  *     int cmd_lease(int argc, char **argv) { return rpc_command_run(&command, argc, argv); }
  */
-#ifndef CLUSTER_COMMAND_RPC_COMMAND_H
-#define CLUSTER_COMMAND_RPC_COMMAND_H
+#ifndef CLUSTER_COMMAND_RPC_COMMAND_PB_H
+#define CLUSTER_COMMAND_RPC_COMMAND_PB_H
 
+#include "cluster/client/remote_pb.h"
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
 #include "cluster/api/gateway/json.h"
-#include "proto/base/wire.h"
 
 /* Options that a command may have beside FLAGS; each lists its own. */
 enum {
@@ -33,17 +33,21 @@ struct rpc_command {
     enum cmd_format format;
     bool is_prefix, is_from_key, wants_keys, is_once, wants_detail, has_no_password, is_interactive;
     const char *new_password;
+    int64_t lease; /* that the words name */
     int count; /* of words: what follows the action's name */
     char **words;
     struct remote *remote;
-    struct buf request, answer;
+    struct buf request;   /* packed */
+    const void *response; /* of the action's type, in arena */
+    struct arena arena;
 };
 
 struct rpc_command_action {
     const char *name, *words;    /* words: for the usage: "USER ROLE" */
     int least, most;             /* how many of them */
     const char *path;            /* NULL: print does all of it */
-    const struct schema *schema; /* of the answer */
+    const struct schema *schema; /* of the response, for JSON and fields */
+    const ProtobufCMessageDescriptor *type; /* of the response, for print */
     /* the request; returns a status of cmd.h. NULL: it is empty */
     int (*fill)(struct rpc_command *command);
     int (*print)(struct rpc_command *command); /* in the simple form; returns a status of cmd.h */
@@ -59,21 +63,23 @@ int rpc_command_run(const struct rpc_command_spec *spec, int argc, char **argv);
 
 /* ---- for actions ---- */
 
-/* A further question within an action. */
-enum err_code rpc_command_more(struct rpc_command *command, const char *path, struct bytes request,
-                               struct buf *ret, struct err *err) MUST_USE;
+/* Sends a further request within an action, as remote_call does. The response is in the arena. */
+void *rpc_command_call(struct rpc_command *command, const char *path,
+                       const ProtobufCMessage *request, enum remote_repeat repeat,
+                       const ProtobufCMessageDescriptor *type, struct err *err);
 
-/* Prints the names in an answer, one a line; a role with its permissions. */
+/* Returns a word of the action as a field of a request. */
+static inline ProtobufCBinaryData rpc_command_word(const struct rpc_command *command, int index)
+{
+    return message_field(bytes_of_text(command->words[index]));
+}
+
+/* ---- shared by "user" and "role" ---- */
+
+/* Fills a request that has only the name of a user or role. */
+int rpc_command_fill_name(struct rpc_command *command);
+/* Prints the names in a list of users or roles, one a line. */
 int rpc_command_print_names(struct rpc_command *command);
-void rpc_command_print_role(struct bytes name, struct bytes answer);
-
-/* ---- cmd_print.c: answers in the forms of etcdctl ---- */
-
-/* One message in JSON or as fields, with the newline. */
-void answer_print(const struct schema *schema, struct bytes message, enum cmd_format format);
-/* Appends a quoted string, as Go's %q has it. */
-void answer_quote(struct bytes from, struct buf *to);
-/* A KeyValue, as its key and its value in lines of their own. */
-void answer_print_pair(struct bytes key_value);
+void rpc_command_print_role(struct bytes name, const Api__AuthRoleGetResponse *role);
 
 #endif

@@ -8,12 +8,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cluster/client/remote_pb.h"
 #include "cluster/member/backup/archive.h"
 #include "cluster/host/clock.h"
 #include "cluster/host/datadir.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
-#include "proto/base/wire.h"
 
 #define WRITE_BEHIND_BYTES (96 * KIB)
 
@@ -62,6 +62,16 @@ static enum err_code take(struct download *download, struct bytes bytes)
     return ERR_OK;
 }
 
+static enum err_code take_response(struct download *download, struct bytes message)
+{
+    struct arena arena = {0};
+    const Api__SnapshotResponse *response =
+        remote_unpack(&api__snapshot_response__descriptor, message, &arena, download->err);
+    enum err_code code = response ? take(download, message_bytes(response->blob)) : ERR_CORRUPT;
+    arena_release(&arena);
+    return code;
+}
+
 static enum err_code take_all(struct download *download, struct remote_stream *stream)
 {
     enum err_code code = ERR_OK;
@@ -69,7 +79,7 @@ static enum err_code take_all(struct download *download, struct remote_stream *s
     while (!code) {
         struct bytes message;
         if (remote_stream_take(stream, &message)) {
-            code = take(download, wire_find_bytes(message, 3));
+            code = take_response(download, message);
             heard_ns = clock_monotonic_ns(clock_system());
         } else if (stream->has_ended) {
             *download->err = stream->err;
@@ -105,12 +115,15 @@ static enum err_code receive(struct download *download)
         return take_rows(download);
     struct remote_stream stream = {0};
     uint8_t digest[ARCHIVE_DIGEST_SIZE];
-    enum err_code code = remote_stream_open(download->remote, &stream,
-                                            "/etcdserverpb.Maintenance/Snapshot", download->err);
-    if (code)
-        return code;
-    remote_stream_send(&stream, BYTES_EMPTY, true);
-    code = take_all(download, &stream);
+    enum err_code code;
+    do {
+        code = remote_stream_open(download->remote, &stream, "/etcdserverpb.Maintenance/Snapshot",
+                                  download->err);
+        if (code)
+            break;
+        remote_stream_send(&stream, BYTES_EMPTY, true);
+        code = take_all(download, &stream);
+    } while (stream.needs_login && !download->size && !download->tail.size);
     remote_stream_close(&stream);
     CHECK(EVP_DigestFinal_ex(download->digest, digest, NULL));
     if (!code && !bytes_equal(buf_bytes(&download->tail), bytes_of(digest, sizeof digest)))

@@ -3,15 +3,19 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/command/rpc_command.h"
+#include "cluster/command/rpc_command_pb.h"
+#include "cluster/command/terminal.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 
 #define AUTH(method) "/etcdserverpb.Auth/" method
 
-static void put_text(struct rpc_command *command, uint32_t number, const char *text)
+static enum err_code change(struct rpc_command *command, const char *path,
+                            const ProtobufCMessage *request, struct err *err)
 {
-    wire_put_some_bytes(&command->request, number, bytes_of_text(text));
+    return rpc_command_call(command, path, request, REMOTE_ONCE, &api__response__descriptor, err)
+               ? ERR_OK
+               : err->code;
 }
 
 /* ---- auth ---- */
@@ -40,15 +44,12 @@ static const struct option auth_options[] = {
 /* Gives the user root the role root, which has to be there. */
 static enum err_code make_root(struct rpc_command *command, struct err *err)
 {
-    struct buf request = {0}, answer = {0};
-    wire_put_bytes(&request, 1, BYTES_LITERAL("root"));
-    enum err_code code =
-        rpc_command_more(command, AUTH("RoleAdd"), buf_bytes(&request), &answer, err);
-    wire_put_bytes(&request, 2, BYTES_LITERAL("root"));
+    Api__AuthNameRequest add = API__AUTH_NAME_REQUEST__INIT;
+    Api__AuthUserGrantRoleRequest grant = API__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
+    add.name = grant.user = grant.role = message_field(BYTES_LITERAL("root"));
+    enum err_code code = change(command, AUTH("RoleAdd"), &add.base, err);
     if (code == ERR_OK || code == ERR_EXISTS)
-        code = rpc_command_more(command, AUTH("UserGrantRole"), buf_bytes(&request), &answer, err);
-    buf_release(&request);
-    buf_release(&answer);
+        code = change(command, AUTH("UserGrantRole"), &grant.base, err);
     return code;
 }
 
@@ -56,12 +57,12 @@ static int enable(struct rpc_command *command)
 {
     struct err err = {0};
     enum err_code code =
-        rpc_command_more(command, AUTH("AuthEnable"), BYTES_EMPTY, &command->answer, &err);
+        change(command, AUTH("AuthEnable"), NULL, &err);
     if (code != ERR_OK && strstr(err.text, "root user does not have root role")) {
         code = make_root(command, &err);
         if (code == ERR_OK)
             code =
-                rpc_command_more(command, AUTH("AuthEnable"), BYTES_EMPTY, &command->answer, &err);
+                change(command, AUTH("AuthEnable"), NULL, &err);
     }
     if (code != ERR_OK)
         return cmd_fail("auth", code, &err);
@@ -82,16 +83,16 @@ static int print_disabled(struct rpc_command *command)
 
 static int print_status(struct rpc_command *command)
 {
-    struct bytes answer = buf_bytes(&command->answer);
+    const Api__AuthStatusResponse *status = command->response;
     printf("Authentication Status: %s\nAuthRevision: %" PRIu64 "\n",
-           wire_find_u64(answer, 2) ? "true" : "false", wire_find_u64(answer, 3));
+           status->enabled ? "true" : "false", status->authrevision);
     return CMD_OK;
 }
 
 static const struct rpc_command_action auth_actions[] = {
-    {"enable", "", 0, 0, NULL, NULL, NULL, enable},
-    {"disable", "", 0, 0, AUTH("AuthDisable"), &schema_header_response, NULL, print_disabled},
-    {"status", "", 0, 0, AUTH("AuthStatus"), &schema_auth_status_response, NULL, print_status},
+    {"enable", "", 0, 0, NULL, NULL, NULL, NULL, enable},
+    {"disable", "", 0, 0, AUTH("AuthDisable"), &schema_header_response, &api__response__descriptor, NULL, print_disabled},
+    {"status", "", 0, 0, AUTH("AuthStatus"), &schema_auth_status_response, &api__auth_status_response__descriptor, NULL, print_status},
     {0},
 };
 
@@ -155,15 +156,17 @@ static int read_new_password(const struct rpc_command *command, const char *name
     return code == ERR_OK ? CMD_OK : cmd_fail_reading("user", code, &err);
 }
 
-static int fill_password(struct rpc_command *command, const char *name)
+/* Returns the password of the user that the first word names, in the command's arena. */
+static int get_password(struct rpc_command *command, ProtobufCBinaryData *ret)
 {
-    char *password = NULL;
-    int status = command->new_password ? CMD_OK : read_new_password(command, name, &password);
-    if (status == CMD_OK)
-        wire_put_some_bytes(&command->request, 2,
-                            text_strip_line(bytes_of_text(
-                                command->new_password ? command->new_password : password)));
-    free(password);
+    char *typed = NULL;
+    int status =
+        command->new_password ? CMD_OK : read_new_password(command, command->words[0], &typed);
+    if (status == CMD_OK) {
+        struct bytes line = bytes_of_text(command->new_password ? command->new_password : typed);
+        *ret = message_field(arena_copy(&command->arena, text_strip_line(line)));
+    }
+    free(typed);
     return status;
 }
 
@@ -177,37 +180,51 @@ static int fill_add(struct rpc_command *command)
     }
     if (!*command->words[0])
         return cmd_usage("user", "the name is empty");
-    put_text(command, 1, command->words[0]);
-    int status = command->has_no_password ? CMD_OK : fill_password(command, command->words[0]);
-    if (command->has_no_password)
-        wire_put_bytes(&command->request, 3, BYTES_LITERAL("\x08\x01"));
-    else
-        wire_put_bytes(&command->request, 3, BYTES_EMPTY);
+    Api__AuthUserAddRequest request = API__AUTH_USER_ADD_REQUEST__INIT;
+    Api__UserAddOptions options = API__USER_ADD_OPTIONS__INIT;
+    options.no_password = command->has_no_password;
+    request.name = rpc_command_word(command, 0);
+    request.options = &options;
+    int status = command->has_no_password ? CMD_OK : get_password(command, &request.password);
+    message_append(&request.base, &command->request);
     return status;
 }
 
 static int fill_passwd(struct rpc_command *command)
 {
-    put_text(command, 1, command->words[0]);
-    return fill_password(command, command->words[0]);
+    Api__AuthUserChangePasswordRequest request = API__AUTH_USER_CHANGE_PASSWORD_REQUEST__INIT;
+    request.name = rpc_command_word(command, 0);
+    int status = get_password(command, &request.password);
+    message_append(&request.base, &command->request);
+    return status;
 }
 
-static int fill_words(struct rpc_command *command)
+int rpc_command_fill_name(struct rpc_command *command)
 {
-    for (int i = 0; i < command->count; i++)
-        put_text(command, (uint32_t)i + 1, command->words[i]);
+    Api__AuthNameRequest request = API__AUTH_NAME_REQUEST__INIT;
+    request.name = rpc_command_word(command, 0);
+    message_append(&request.base, &command->request);
+    return CMD_OK;
+}
+
+static int fill_user_and_role(struct rpc_command *command)
+{
+    Api__AuthUserGrantRoleRequest request = API__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
+    request.user = rpc_command_word(command, 0);
+    request.role = rpc_command_word(command, 1);
+    message_append(&request.base, &command->request);
     return CMD_OK;
 }
 
 static int print_added(struct rpc_command *command)
 {
-    printf("User %s created\n", command->words[0]);
+    terminal_print_line(stdout, "User %s created", command->words[0]);
     return CMD_OK;
 }
 
 static int print_deleted(struct rpc_command *command)
 {
-    printf("User %s deleted\n", command->words[0]);
+    terminal_print_line(stdout, "User %s deleted", command->words[0]);
     return CMD_OK;
 }
 
@@ -220,77 +237,69 @@ static int print_changed(struct rpc_command *command)
 
 static int print_granted(struct rpc_command *command)
 {
-    printf("Role %s is granted to user %s\n", command->words[1], command->words[0]);
+    terminal_print_line(stdout, "Role %s is granted to user %s", command->words[1], command->words[0]);
     return CMD_OK;
 }
 
 static int print_revoked(struct rpc_command *command)
 {
-    printf("Role %s is revoked from user %s\n", command->words[1], command->words[0]);
+    terminal_print_line(stdout, "Role %s is revoked from user %s", command->words[1], command->words[0]);
     return CMD_OK;
 }
 
 int rpc_command_print_names(struct rpc_command *command)
 {
-    struct cursor cursor = cursor_of(buf_bytes(&command->answer));
-    struct wire_field field;
-    while (wire_next(&cursor, &field))
-        if (field.number == 2)
-            print_line(field.bytes);
+    const Api__AuthUserGetResponse *list = command->response;
+    for (size_t i = 0; i < list->n_roles; i++)
+        print_name_line(message_bytes(list->roles[i]));
     return CMD_OK;
 }
 
 /* The permissions of each role, in the order of the roles. */
-static int print_detail(struct rpc_command *command)
+static int print_detail(struct rpc_command *command, const Api__AuthUserGetResponse *user)
 {
-    struct cursor cursor = cursor_of(buf_bytes(&command->answer));
-    struct wire_field field;
-    struct err err = {0};
-    enum err_code code = ERR_OK;
-    printf("User: %s\n", command->words[0]);
-    while (code == ERR_OK && wire_next(&cursor, &field)) {
-        struct buf request = {0}, answer = {0};
-        if (field.number != 2)
-            continue;
-        wire_put_bytes(&request, 1, field.bytes);
-        code = rpc_command_more(command, AUTH("RoleGet"), buf_bytes(&request), &answer, &err);
+    for (size_t i = 0; i < user->n_roles; i++) {
+        struct err err = {0};
+        Api__AuthNameRequest request = API__AUTH_NAME_REQUEST__INIT;
+        request.name = user->roles[i];
+        const Api__AuthRoleGetResponse *role =
+            rpc_command_call(command, AUTH("RoleGet"), &request.base, REMOTE_REPEATED,
+                             &api__auth_role_get_response__descriptor, &err);
         putchar('\n');
-        if (code == ERR_OK)
-            rpc_command_print_role(field.bytes, buf_bytes(&answer));
-        buf_release(&request);
-        buf_release(&answer);
+        if (!role)
+            return cmd_fail_reading("user", err.code, &err);
+        rpc_command_print_role(message_bytes(user->roles[i]), role);
     }
-    return code == ERR_OK ? CMD_OK : cmd_fail("user", code, &err);
+    return CMD_OK;
 }
 
 static int print_user(struct rpc_command *command)
 {
-    struct cursor cursor = cursor_of(buf_bytes(&command->answer));
-    struct wire_field field;
+    const Api__AuthUserGetResponse *user = command->response;
+    terminal_print_line(stdout, "User: %s", command->words[0]);
     if (command->wants_detail)
-        return print_detail(command);
-    printf("User: %s\nRoles:", command->words[0]);
-    while (wire_next(&cursor, &field))
-        if (field.number == 2) {
-            putchar(' ');
-            print_bytes(field.bytes);
-        }
+        return print_detail(command, user);
+    fputs("Roles:", stdout);
+    for (size_t i = 0; i < user->n_roles; i++) {
+        putchar(' ');
+        print_name(message_bytes(user->roles[i]));
+    }
     putchar('\n');
     return CMD_OK;
 }
 
 static const struct rpc_command_action user_actions[] = {
-    {"add", "NAME", 1, 1, AUTH("UserAdd"), &schema_header_response, fill_add, print_added},
-    {"passwd", "NAME", 1, 1, AUTH("UserChangePassword"), &schema_header_response, fill_passwd,
+    {"add", "NAME", 1, 1, AUTH("UserAdd"), &schema_header_response, &api__response__descriptor, fill_add, print_added},
+    {"passwd", "NAME", 1, 1, AUTH("UserChangePassword"), &schema_header_response, &api__response__descriptor, fill_passwd,
      print_changed},
-    {"get", "NAME", 1, 1, AUTH("UserGet"), &schema_roles_response, fill_words, print_user},
-    {"delete", "NAME", 1, 1, AUTH("UserDelete"), &schema_header_response, fill_words,
+    {"get", "NAME", 1, 1, AUTH("UserGet"), &schema_roles_response, &api__auth_user_get_response__descriptor, rpc_command_fill_name, print_user},
+    {"delete", "NAME", 1, 1, AUTH("UserDelete"), &schema_header_response, &api__response__descriptor, rpc_command_fill_name,
      print_deleted},
-    {"list", "", 0, 0, AUTH("UserList"), &schema_users_response, NULL, rpc_command_print_names},
-    {"grant-role", "NAME and ROLE", 2, 2, AUTH("UserGrantRole"), &schema_header_response,
-     fill_words, print_granted},
-    {"revoke-role", "NAME and ROLE", 2, 2, AUTH("UserRevokeRole"), &schema_header_response,
-     fill_words, print_revoked},
+    {"list", "", 0, 0, AUTH("UserList"), &schema_users_response, &api__auth_user_get_response__descriptor, NULL, rpc_command_print_names},
+    {"grant-role", "NAME and ROLE", 2, 2, AUTH("UserGrantRole"), &schema_header_response, &api__response__descriptor,
+     fill_user_and_role, print_granted},
+    {"revoke-role", "NAME and ROLE", 2, 2, AUTH("UserRevokeRole"), &schema_header_response, &api__response__descriptor,
+     fill_user_and_role, print_revoked},
     {0},
 };
 

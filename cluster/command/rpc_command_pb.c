@@ -1,4 +1,4 @@
-#include "cluster/command/rpc_command.h"
+#include "cluster/command/rpc_command_pb.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -74,21 +74,34 @@ static int find_action(const struct rpc_command_spec *spec, struct rpc_command *
 
 /* ---- running ---- */
 
-enum err_code rpc_command_more(struct rpc_command *command, const char *path, struct bytes request,
-                               struct buf *ret, struct err *err)
+void *rpc_command_call(struct rpc_command *command, const char *path,
+                       const ProtobufCMessage *request, enum remote_repeat repeat,
+                       const ProtobufCMessageDescriptor *type, struct err *err)
 {
-    return remote_ask(command->remote, path, request, REMOTE_REPEATED, ret, err);
+    return remote_call(command->remote, path, request, repeat, type, &command->arena, err);
 }
 
 static bool only_reads(const struct rpc_command_action *action)
 {
     return strcmp(action->name, "list") == 0 || strcmp(action->name, "get") == 0 ||
-           strcmp(action->name, "timetolive") == 0;
+           strcmp(action->name, "timetolive") == 0 || strcmp(action->name, "status") == 0;
+}
+
+static enum err_code send_request(const struct rpc_command_action *action,
+                                  struct rpc_command *command, struct buf *ret, struct err *err)
+{
+    enum err_code code = remote_ask(command->remote, action->path, buf_bytes(&command->request),
+                                    only_reads(action) ? REMOTE_REPEATED : REMOTE_ONCE, ret, err);
+    if (code != ERR_OK)
+        return code;
+    command->response = remote_unpack(action->type, buf_bytes(ret), &command->arena, err);
+    return command->response ? ERR_OK : ERR_CORRUPT;
 }
 
 static int run_action(const struct rpc_command_action *action, struct rpc_command *command)
 {
     const char *name = command->flags.command;
+    struct buf response = {0};
     struct err err = {0};
     CHECK(action);
     int status = action->fill ? action->fill(command) : CMD_OK;
@@ -96,14 +109,15 @@ static int run_action(const struct rpc_command_action *action, struct rpc_comman
         return status;
     enum err_code code = remote_open(&command->remote, &command->flags.remote, &err);
     if (code == ERR_OK && action->path)
-        code = remote_ask(command->remote, action->path, buf_bytes(&command->request), REMOTE_ONCE,
-                          &command->answer, &err);
+        code = send_request(action, command, &response, &err);
     if (code != ERR_OK)
-        return only_reads(action) ? cmd_fail_reading(name, code, &err) : cmd_fail(name, code, &err);
-    if (command->format == CMD_PLAIN || !action->schema)
-        return cmd_finish(name, action->print(command));
-    answer_print(action->schema, buf_bytes(&command->answer), command->format);
-    return cmd_finish(name, CMD_OK);
+        status = (only_reads(action) ? cmd_fail_reading : cmd_fail)(name, code, &err);
+    else if (command->format == CMD_PLAIN || !action->schema)
+        status = action->print(command);
+    else
+        answer_print(action->schema, buf_bytes(&response), command->format);
+    buf_release(&response);
+    return cmd_finish(name, status);
 }
 
 int rpc_command_run(const struct rpc_command_spec *spec, int argc, char **argv)
@@ -131,7 +145,7 @@ int rpc_command_run(const struct rpc_command_spec *spec, int argc, char **argv)
         status = run_action(action, &command);
     remote_close(command.remote);
     buf_release(&command.request);
-    buf_release(&command.answer);
+    arena_release(&command.arena);
     flags_release(&command.flags);
     return status;
 }

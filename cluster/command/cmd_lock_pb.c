@@ -8,10 +8,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/client/remote_pb.h"
 #include "cluster/command/child.h"
+#include "cluster/command/cmd_print.h"
+#include "cluster/command/flags.h"
 #include "cluster/command/session.h"
 #include "cluster/command/signals.h"
-#include "cluster/command/rpc_command.h"
 #include "cluster/host/clock.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
@@ -20,16 +22,17 @@
 #define LOCK_TTL_S 10 /* etcdctl's */
 #define ELECT_TTL_S 60
 #define TTL_MAX_S (24 * 3600)
+#define AGAIN_MS 200 /* between two attempts to reach a server */
 #define KILL_AFTER_MS 5000 /* a command that does not end when it has lost its lock */
 
 struct contest {
     struct flags flags;
-    const char *name;
+    const char *name, *value; /* value: of a candidate */
     long long ttl_s;
     struct session session;
     struct remote *remote;
     struct remote_stream turn; /* answers when it is ours */
-    struct buf answer;
+    struct arena arena;        /* of responses */
     int number; /* the signal that ended it */
 };
 
@@ -45,71 +48,113 @@ static int lost(struct contest *contest)
 
 /* ---- waiting ---- */
 
-static void ask_for_turn(struct contest *contest, const char *path, const char *value)
+static void send_lock(struct contest *contest)
 {
-    struct buf request = {0};
+    Api__LockRequest request = API__LOCK_REQUEST__INIT;
+    request.name = message_field(bytes_of_text(contest->name));
+    request.lease = contest->session.lease;
+    remote_stream_send_message(&contest->turn, &request.base, true);
+}
+
+static void send_campaign(struct contest *contest)
+{
+    Api__CampaignRequest request = API__CAMPAIGN_REQUEST__INIT;
+    request.name = message_field(bytes_of_text(contest->name));
+    request.lease = contest->session.lease;
+    request.value = message_field(bytes_of_text(contest->value));
+    remote_stream_send_message(&contest->turn, &request.base, true);
+}
+
+/* A call that responds when this process has the lock or leads. */
+struct method {
+    const char *path;
+    void (*send)(struct contest *contest);
+    const ProtobufCMessageDescriptor *response_type;
+};
+
+/* A server deletes the key of a waiter when it notices that the call has ended. One that was frozen
+ * or cut off may do so after another server has granted the lock, so the key must not be used
+ * again. Its name comes from the lease. */
+static enum err_code replace_lease(struct contest *contest, struct err *err)
+{
+    struct session next;
+    enum err_code code = session_open(&next, contest->remote, contest->ttl_s, err);
+    if (code != ERR_OK)
+        return code;
+    session_close(&contest->session);
+    contest->session = next; /* it has no stream yet */
+    contest->turn.is_abandoned = false;
+    return ERR_OK;
+}
+
+/* With the same lease, the request keeps its place in the queue. */
+static void ask_for_turn(struct contest *contest, const struct method *method)
+{
+    struct remote_stream *turn = &contest->turn;
     struct err err = {0};
-    enum err_code code = remote_stream_open(contest->remote, &contest->turn, path, &err);
-    if (code != ERR_OK) {
-        contest->turn.has_ended = true;
-        contest->turn.code = code;
-        contest->turn.err = err;
+    enum err_code code = turn->is_abandoned ? replace_lease(contest, &err) : ERR_OK;
+    if (code == ERR_OK)
+        code = remote_stream_open(contest->remote, turn, method->path, &err);
+    if (code == ERR_OK) {
+        method->send(contest);
         return;
     }
-    wire_put_some_bytes(&request, 1, bytes_of_text(contest->name));
-    wire_put_u64(&request, 2, (uint64_t)contest->session.lease);
-    if (value)
-        wire_put_some_bytes(&request, 3, bytes_of_text(value));
-    remote_stream_send(&contest->turn, buf_bytes(&request), true);
-    buf_release(&request);
+    turn->has_ended = true;
+    turn->code = code;
+    turn->err = err;
 }
 
-/* The same lease asks again for the same place in the queue, so a broken connection costs
- * nothing. */
-static bool may_ask_again(enum err_code code)
+/* Returns the response; or NULL after an error or a signal, with the exit status in *ret_status. */
+static const void *wait_for_turn(struct contest *contest, const struct method *method,
+                                 int *ret_status)
 {
-    return code == ERR_TIMEOUT || code == ERR_NO_LEADER || code == ERR_BUSY;
-}
-
-/* Returns CMD_OK with the answer, or with a signal in number. */
-static int wait_for_turn(struct contest *contest, const char *path, const char *value)
-{
-    struct bytes answer;
-    ask_for_turn(contest, path, value);
+    struct remote_stream *turn = &contest->turn;
+    struct bytes message;
+    ask_for_turn(contest, method);
     for (;;) {
-        if (!session_turn(&contest->session, contest->turn.has_ended ? 200 : -1))
-            return lost(contest);
-        contest->number = signals_end();
-        if (contest->number)
-            return CMD_OK;
-        if (remote_stream_take(&contest->turn, &answer)) {
-            buf_assign(&contest->answer, answer);
-            return CMD_OK;
+        bool is_alive = session_turn(&contest->session, turn->has_ended ? AGAIN_MS : -1);
+        contest->number = is_alive ? signals_end() : 0;
+        if (!is_alive || contest->number) {
+            *ret_status = is_alive ? CMD_OK : lost(contest);
+            return NULL;
         }
-        if (contest->turn.has_ended && !may_ask_again(contest->turn.code))
-            return cmd_fail(contest->flags.command, contest->turn.code, &contest->turn.err);
-        if (contest->turn.has_ended)
-            ask_for_turn(contest, path, value);
+        if (remote_stream_take(turn, &message))
+            break;
+        if (turn->has_ended && !remote_is_transient(turn->code)) {
+            *ret_status = cmd_fail(contest->flags.command, turn->code, &turn->err);
+            return NULL;
+        }
+        if (turn->has_ended)
+            ask_for_turn(contest, method);
     }
+    struct err err = {0};
+    const void *response = remote_unpack(method->response_type, message, &contest->arena, &err);
+    *ret_status = response ? CMD_OK : cmd_fail(contest->flags.command, err.code, &err);
+    return response;
+}
+
+static void print_pair(const Kv__KeyValue *pair)
+{
+    print_name_line(pair ? message_bytes(pair->key) : BYTES_EMPTY);
+    print_line(pair ? message_bytes(pair->value) : BYTES_EMPTY);
+    (void)fflush(stdout);
 }
 
 /* Prints the key that stands for it, as etcdctl does. */
 static int print_key(struct contest *contest, struct bytes key)
 {
-    struct buf request = {0}, answer = {0};
     struct err err = {0};
-    wire_put_bytes(&request, 1, key);
-    enum err_code code = remote_ask(contest->remote, "/etcdserverpb.KV/Range", buf_bytes(&request),
-                                    REMOTE_REPEATED, &answer, &err);
-    struct bytes pair = wire_find_bytes(buf_bytes(&answer), 2);
-    if (code == ERR_OK && pair.size)
-        answer_print_pair(pair);
-    (void)fflush(stdout);
-    buf_release(&request);
-    buf_release(&answer);
-    if (code == ERR_OK && !pair.size)
+    Kv__RangeRequest request = KV__RANGE_REQUEST__INIT;
+    request.key = message_field(key);
+    const Kv__RangeResponse *response =
+        remote_call(contest->remote, "/etcdserverpb.KV/Range", &request.base, REMOTE_REPEATED,
+                    &kv__range_response__descriptor, &contest->arena, &err);
+    if (!response)
+        return cmd_fail(contest->flags.command, err.code, &err);
+    if (!response->n_kvs)
         return lost(contest);
-    return code == ERR_OK ? CMD_OK : cmd_fail(contest->flags.command, code, &err);
+    print_pair(response->kvs[0]);
+    return CMD_OK;
 }
 
 /* Until somebody ends it, or the lease is lost. */
@@ -138,13 +183,13 @@ static void end_child(struct child *child)
 }
 
 /* Returns its exit status. Signals are passed on, and it decides what they mean. */
-static int run_locked(struct contest *contest, char **argv)
+static int run_locked(struct contest *contest, const Api__LockResponse *lock, char **argv)
 {
     struct child child = {0};
-    struct bytes key = wire_find_bytes(buf_bytes(&contest->answer), 2),
-                 header = wire_find_bytes(buf_bytes(&contest->answer), 1);
+    struct bytes key = message_bytes(lock->key);
+    int64_t revision = lock->header ? lock->header->revision : 0;
     char *environment[] = {mem_xformat("ETCD_LOCK_KEY=%.*s", (int)key.size, (const char *)key.data),
-                           mem_xformat("ETCD_LOCK_REV=%" PRIu64, wire_find_u64(header, 3)), NULL};
+                           mem_xformat("ETCD_LOCK_REV=%" PRId64, revision), NULL};
     struct err err = {0};
     if (!child_start(&child, argv, environment, -1))
         return cmd_fail_reading(
@@ -192,12 +237,15 @@ static const struct option lock_options[] = {
 
 static int lock_run(struct contest *contest, char **argv)
 {
-    int status = wait_for_turn(contest, "/v3lockpb.Lock/Lock", NULL);
-    if (status != CMD_OK || contest->number)
+    static const struct method method = {"/v3lockpb.Lock/Lock", send_lock,
+                                         &api__lock_response__descriptor};
+    int status;
+    const Api__LockResponse *lock = wait_for_turn(contest, &method, &status);
+    if (!lock)
         return status;
     if (*argv)
-        return run_locked(contest, argv);
-    status = print_key(contest, wire_find_bytes(buf_bytes(&contest->answer), 2));
+        return run_locked(contest, lock, argv);
+    status = print_key(contest, message_bytes(lock->key));
     return status == CMD_OK ? hold(contest) : status;
 }
 
@@ -221,42 +269,57 @@ static const struct option elect_options[] = {{"listen", no_argument, NULL, 'l'}
 
 static int elect_run(struct contest *contest, char **argv)
 {
-    int status = wait_for_turn(contest, "/v3electionpb.Election/Campaign", argv[0]);
-    if (status != CMD_OK || contest->number)
+    static const struct method method = {"/v3electionpb.Election/Campaign", send_campaign,
+                                         &api__campaign_response__descriptor};
+    int status;
+    contest->value = argv[0];
+    const Api__CampaignResponse *won = wait_for_turn(contest, &method, &status);
+    if (!won)
         return status;
-    status =
-        print_key(contest, wire_find_bytes(wire_find_bytes(buf_bytes(&contest->answer), 2), 2));
+    status = print_key(contest, won->leader ? message_bytes(won->leader->key) : BYTES_EMPTY);
     return status == CMD_OK ? hold(contest) : status;
+}
+
+/* Prints leaders until the stream ends, or a signal comes. */
+static enum err_code observe(struct contest *contest, struct err *err)
+{
+    struct remote_stream *stream = &contest->turn;
+    struct bytes message;
+    Api__LeaderRequest request = API__LEADER_REQUEST__INIT;
+    request.name = message_field(bytes_of_text(contest->name));
+    enum err_code code =
+        remote_stream_open(contest->remote, stream, "/v3electionpb.Election/Observe", err);
+    if (code != ERR_OK)
+        return code;
+    remote_stream_send_message(stream, &request.base, true);
+    while (!stream->has_ended && !signals_are_kept()) {
+        remote_turn(contest->remote, -1);
+        while (remote_stream_take(stream, &message)) {
+            arena_clear(&contest->arena);
+            const Api__LeaderResponse *leader =
+                remote_unpack(&api__leader_response__descriptor, message, &contest->arena, err);
+            if (!leader)
+                return ERR_CORRUPT;
+            print_pair(leader->kv);
+        }
+    }
+    *err = stream->err;
+    return stream->code;
 }
 
 static int listen_run(struct contest *contest)
 {
-    struct buf request = {0};
-    struct bytes answer;
     struct err err = {0};
-    struct remote_stream *stream = &contest->turn;
-    enum err_code code = ERR_OK;
-    wire_put_some_bytes(&request, 1, bytes_of_text(contest->name));
-    stream->has_ended = true;
-    while (!signals_end() && code == ERR_OK) {
-        if (stream->has_ended) {
-            code =
-                remote_stream_open(contest->remote, stream, "/v3electionpb.Election/Observe", &err);
-            if (code == ERR_OK)
-                remote_stream_send(stream, buf_bytes(&request), true);
-            else if (may_ask_again(code))
-                code = ERR_OK, signals_wait(200);
-        }
-        remote_turn(contest->remote, -1);
-        while (remote_stream_take(stream, &answer)) {
-            answer_print_pair(wire_find_bytes(answer, 2));
-            (void)fflush(stdout);
-        }
-        if (stream->has_ended && !may_ask_again(stream->code) && stream->code != ERR_OK)
-            code = err_set(&err, stream->code, "%s", stream->err.text);
+    while (!signals_end()) {
+        enum err_code code = observe(contest, &err);
+        if (code != ERR_OK && !remote_is_transient(code))
+            return cmd_fail_reading("elect", code, &err);
+        if (signals_are_kept())
+            break;
+        remote_move_on(contest->remote);
+        signals_wait(AGAIN_MS);
     }
-    buf_release(&request);
-    return code == ERR_OK ? CMD_OK : cmd_fail_reading("elect", code, &err);
+    return CMD_OK;
 }
 
 /* ---- both ---- */
@@ -277,7 +340,7 @@ static int contest_run(struct contest *contest, char **argv,
     remote_stream_close(&contest->turn);
     session_close(&contest->session);
     remote_close(contest->remote);
-    buf_release(&contest->answer);
+    arena_release(&contest->arena);
     return status;
 }
 

@@ -1,0 +1,75 @@
+/* concordfs alarm: what stops all writes until somebody ends it. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cluster/command/rpc_command_pb.h"
+
+#define ALARM "/etcdserverpb.Maintenance/Alarm"
+#define DEACTIVATE 2
+
+static const char help[] =
+    "usage: concordfs alarm [OPTION..] list\n"
+    "       concordfs alarm [OPTION..] disarm\n"
+    "\n"
+    "Lists the alarms of all members, or ends them. NOSPACE means that the quota is used up, or a "
+    "disk: only\n"
+    "deletes and compactions work. Members of concordfs end it by themselves when there is room "
+    "again.\n"
+    "An alarm that a client has raised lasts until disarm.\n"
+    "\n"
+    "  -w, --write-out F   simple (default), json or fields\n" FLAGS_HELP "\n"
+    "Example:\n"
+    "  concordfs alarm list\n"
+    "\n"
+    "Exit status: 0 done, 1 failed, 2 usage.\n";
+
+static const struct option options[] = {{"write-out", required_argument, NULL, 'w'}, FLAGS, {0}};
+
+static void print_one(const Api__AlarmMember *alarm)
+{
+    static const char *const names[] = {"NONE", "NOSPACE", "CORRUPT"};
+    size_t kind = (size_t)alarm->alarm;
+    printf("memberID:%" PRIu64 " alarm:%s \n", alarm->memberid,
+           kind < ARRAY_COUNT(names) ? names[kind] : "?");
+}
+
+static int print_list(struct rpc_command *command)
+{
+    const Api__AlarmResponse *list = command->response;
+    for (size_t i = 0; i < list->n_alarms; i++)
+        print_one(list->alarms[i]);
+    return CMD_OK;
+}
+
+/* A request ends only one alarm of one member. */
+static int disarm(struct rpc_command *command)
+{
+    const ProtobufCMessageDescriptor *type = &api__alarm_response__descriptor;
+    struct err err = {0};
+    const Api__AlarmResponse *list =
+        rpc_command_call(command, ALARM, NULL, REMOTE_REPEATED, type, &err);
+    if (!list)
+        return cmd_fail_reading("alarm", err.code, &err);
+    for (size_t i = 0; i < list->n_alarms; i++) {
+        Api__AlarmRequest request = API__ALARM_REQUEST__INIT;
+        request.action = DEACTIVATE;
+        request.memberid = list->alarms[i]->memberid;
+        request.alarm = list->alarms[i]->alarm;
+        if (!rpc_command_call(command, ALARM, &request.base, REMOTE_ONCE, type, &err))
+            return cmd_fail("alarm", err.code, &err);
+        print_one(list->alarms[i]);
+    }
+    return CMD_OK;
+}
+
+static const struct rpc_command_action actions[] = {
+    {"list", "", 0, 0, ALARM, &schema_alarm_response, &api__alarm_response__descriptor, NULL, print_list},
+    {"disarm", "", 0, 0, NULL, NULL, NULL, NULL, disarm},
+    {0},
+};
+
+int cmd_alarm(int argc, char **argv)
+{
+    static const struct rpc_command_spec spec = {"alarm", help, options, actions};
+    return rpc_command_run(&spec, argc, argv);
+}

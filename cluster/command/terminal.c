@@ -1,0 +1,81 @@
+#include "cluster/command/terminal.h"
+
+#include <stdarg.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "proto/base/check.h"
+#include "proto/base/log.h"
+
+static bool is_layout(struct bytes text)
+{
+    return text.data[0] == '\n' || text.data[0] == '\t' ||
+           bytes_starts_with(text, BYTES_LITERAL("\r\n"));
+}
+
+static void take_character(struct bytes *text, enum terminal_kind kind, struct buf *ret)
+{
+    char room[5];
+    struct bytes rest = *text;
+    if (kind != TERMINAL_NAME && is_layout(rest)) {
+        buf_append_u8(ret, rest.data[0]);
+        *text = bytes_skip(rest, 1);
+        return;
+    }
+    struct bytes shown = log_take_character(text, room);
+    if (kind != TERMINAL_JSON || shown.data == rest.data) {
+        buf_append(ret, shown);
+        return;
+    }
+    size_t size = bytes_utf8_size(rest); /* the last byte of a control character is its code */
+    buf_append_format(ret, "\\u%04x", size ? rest.data[size - 1] : 0xfffdU);
+    *text = bytes_skip(rest, size ? size : 1);
+}
+
+void terminal_escape(struct bytes text, enum terminal_kind kind, struct buf *ret)
+{
+    while (text.size)
+        take_character(&text, kind, ret);
+}
+
+/* Standard output is checked once, because a listing has a write for each key. */
+static bool is_terminal(FILE *file)
+{
+    static int is_output_terminal = -1;
+    if (file != stdout)
+        return isatty(fileno(file));
+    if (is_output_terminal < 0)
+        is_output_terminal = isatty(STDOUT_FILENO);
+    return is_output_terminal;
+}
+
+void terminal_write(FILE *to, struct bytes text, enum terminal_kind kind)
+{
+    struct buf escaped = {0};
+    if (is_terminal(to)) {
+        terminal_escape(text, kind, &escaped);
+        text = buf_bytes(&escaped);
+    }
+    if (text.size)
+        fwrite(text.data, 1, text.size, to);
+    buf_release(&escaped);
+}
+
+void terminal_print_line(FILE *to, const char *format, ...)
+{
+    va_list arguments;
+    char *line = NULL;
+    va_start(arguments, format);
+    int size = vasprintf(&line, format, arguments);
+    va_end(arguments);
+    CHECK(size >= 0);
+    struct buf shown = {0};
+    if (is_terminal(to))
+        terminal_escape(bytes_of(line, (size_t)size), TERMINAL_NAME, &shown);
+    else
+        buf_append(&shown, bytes_of(line, (size_t)size));
+    buf_append_u8(&shown, '\n');
+    fwrite(shown.data, 1, shown.size, to); /* in one piece: standard error has no buffer */
+    buf_release(&shown);
+    free(line);
+}

@@ -1,0 +1,27 @@
+/* Output of text that others have chosen: keys, values, names and error messages.
+ *
+ * On a terminal, control characters (C0, DEL and C1) and bytes that are not UTF-8 are written as
+ * "\xHH", as in the log. Pipes and files get every byte unchanged.
+ *
+ * Single-threaded.
+ */
+#ifndef CLUSTER_COMMAND_TERMINAL_H
+#define CLUSTER_COMMAND_TERMINAL_H
+
+#include <stdio.h>
+
+#include "proto/base/bytes.h"
+
+enum terminal_kind {
+    TERMINAL_NAME, /* stays on one line: line ends and tabs are escaped too */
+    TERMINAL_TEXT, /* keeps LF, CR LF and tabs */
+    TERMINAL_JSON, /* stays valid JSON: escapes are "\u00HH" */
+};
+
+/* Appends text as a terminal gets it. */
+void terminal_escape(struct bytes text, enum terminal_kind kind, struct buf *ret);
+void terminal_write(FILE *to, struct bytes text, enum terminal_kind kind);
+/* Formats one line, writes it as TERMINAL_NAME, and adds the line end. */
+void terminal_print_line(FILE *to, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+#endif
