@@ -256,8 +256,8 @@ static enum err_code call(struct client *client, const struct socket_request *re
 {
     CHECK(client->is_open);
     arena_clear(&client->arena);
-    enum err_code code = client->remote ? client_ask_remote(client, request, err) : ask_socket(client, request, err);
-    if (code == ERR_OK)
+    enum err_code code = client->remote ? client_ask_remote(client, request, ret, err) : ask_socket(client, request, err);
+    if (code == ERR_OK && !client->remote)
         code = socket_response_decode(buf_bytes(&client->in), &client->arena, ret, err);
     if (code != ERR_OK)
         return code;

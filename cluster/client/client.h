@@ -90,7 +90,8 @@ enum err_code client_range(struct client *client, const struct client_range *wal
 /* The search of client_find. It blocks on a frozen mount. */
 enum err_code client_find_unbounded(const char *place, char **ret_folder, struct err *err) MUST_USE;
 
-/* Asks the server, and leaves its answer in client->in as the socket would have sent it. */
-enum err_code client_ask_remote(struct client *client, const struct socket_request *request, struct err *err) MUST_USE;
+/* Asks the server, and returns its answer as the socket would have sent it. */
+enum err_code client_ask_remote(struct client *client, const struct socket_request *request, struct socket_response *ret,
+                                struct err *err) MUST_USE;
 
 #endif

@@ -6,14 +6,20 @@
 #include <stdlib.h>
 
 #include "cluster/client/client.h"
-#include "cluster/client/remote.h"
+#include "cluster/client/kv_fields.h"
+#include "cluster/client/remote_pb.h"
 #include "proto/base/mem.h"
 #include "proto/base/wire.h"
+#include "proto/status_report.h"
 
 #define CLUSTER "/etcdserverpb.Cluster/"
 #define MAINTENANCE "/etcdserverpb.Maintenance/"
 
 /* ---- keys ---- */
+
+/* Fields of the socket's messages (proto/schema/kv.proto). */
+enum { ENVELOPE_REQUEST_SCAN = 7, ENVELOPE_SCAN_RANGE = 1 };
+enum { ENVELOPE_KIND = 1, ENVELOPE_HEADER = 4, ENVELOPE_RANGE = 5, ENVELOPE_TXN = 6 };
 
 /* Etcd's message out of the socket's: the only field, or for a scan the first one of that. */
 static struct bytes unwrap(const struct buf *framed)
@@ -22,23 +28,21 @@ static struct bytes unwrap(const struct buf *framed)
     struct wire_field field;
     bool is_found = wire_next(&cursor, &field);
     CHECK(is_found && field.type == WIRE_BYTES);
-    return field.number == 7 ? wire_find_bytes(field.bytes, 1) : field.bytes;
+    return field.number == ENVELOPE_REQUEST_SCAN ? wire_find_bytes(field.bytes, ENVELOPE_SCAN_RANGE) : field.bytes;
 }
 
-/* The answer as field number of the socket's; 0: it has none. */
-static void wrap(struct client *client, enum socket_kind kind, uint32_t number, struct bytes answer,
-                 struct bytes status)
+/* Leaves response in client->in, as the socket would have sent it. */
+static void wrap(struct client *client, enum socket_kind kind, struct bytes response)
 {
     buf_clear(&client->in);
-    wire_put_u64(&client->in, 1, kind);
-    wire_put_some_bytes(&client->in, 4, wire_find_bytes(answer, 1));
-    if (number)
-        wire_put_bytes(&client->in, number, answer);
-    wire_put_some_bytes(&client->in, 7, status);
+    wire_put_u64(&client->in, ENVELOPE_KIND, kind);
+    wire_put_some_bytes(&client->in, ENVELOPE_HEADER, wire_find_bytes(response, RESPONSE_HEADER));
+    if (kind != SOCKET_COMPACT)
+        wire_put_bytes(&client->in, kind == SOCKET_RANGE ? ENVELOPE_RANGE : ENVELOPE_TXN, response);
 }
 
 static enum err_code ask_keys(struct client *client, const struct socket_request *request,
-                              const char *path, uint32_t number, enum remote_repeat repeat,
+                              const char *path, enum remote_repeat repeat, struct socket_response *ret,
                               struct err *err)
 {
     struct buf answer = {0};
@@ -50,225 +54,194 @@ static enum err_code ask_keys(struct client *client, const struct socket_request
     socket_request_encode(&known, &client->out);
     enum err_code code =
         remote_ask(client->remote, path, unwrap(&client->out), repeat, &answer, err);
-    if (code == ERR_OK)
-        wrap(client, request->kind, number, buf_bytes(&answer), BYTES_EMPTY);
+    if (code == ERR_OK) {
+        wrap(client, request->kind, buf_bytes(&answer));
+        code = socket_response_decode(buf_bytes(&client->in), &client->arena, ret, err);
+    }
     buf_release(&answer);
     return code;
 }
 
 /* ---- members ---- */
 
-static enum err_code ask_simple(struct client *client, const char *path, struct bytes request,
-                                struct buf *ret, struct err *err)
-{
-    buf_clear(ret);
-    return remote_ask(client->remote, path, request, REMOTE_REPEATED, ret, err);
-}
-
-struct member {
-    uint64_t id;
-    struct bytes name, address;
-    bool is_learner;
+/* A server's status and its list of members, in the client's arena. */
+struct view {
+    const Api__StatusResponse *status;
+    const Api__MemberListResponse *list;
+    Kv__ResponseHeader header; /* of the status */
 };
 
-/* An address of ours is "HOST:PORT", an URL of etcd's begins with "http://". */
-static struct bytes without_scheme(struct bytes url)
+static enum err_code get_view(struct client *client, struct view *ret, struct err *err)
 {
-    const uint8_t *at = url.size ? memmem(url.data, url.size, "://", 3) : NULL;
-    return at ? bytes_skip(url, (size_t)(at - url.data) + 3) : url;
+    ret->status = remote_call(client->remote, MAINTENANCE "Status", NULL, REMOTE_REPEATED,
+                              &api__status_response__descriptor, &client->arena, err);
+    if (!ret->status)
+        return err->code;
+    if (ret->status->header)
+        ret->header = *ret->status->header;
+    ret->list = remote_call(client->remote, CLUSTER "MemberList", NULL, REMOTE_REPEATED,
+                            &api__member_list_response__descriptor, &client->arena, err);
+    return ret->list ? ERR_OK : err->code;
 }
 
-/* Calls each for every member of a list; stops when it returns false. */
-static void for_members(struct bytes list, bool (*each)(void *context, const struct member *member),
-                        void *context)
+/* An address of ours is "HOST:PORT", an URL of etcd's begins with "http://". */
+static struct bytes address_of(const Api__Member *member)
 {
-    struct cursor cursor = cursor_of(list);
-    struct wire_field field;
-    while (wire_next(&cursor, &field)) {
-        if (field.number != 2 || field.type != WIRE_BYTES)
-            continue;
-        const struct member member = {
-            wire_find_u64(field.bytes, 1), wire_find_bytes(field.bytes, 2),
-            without_scheme(wire_find_bytes(field.bytes, 3)), wire_find_u64(field.bytes, 5) != 0};
-        if (!each(context, &member))
-            return;
+    const char *url = member->n_peerurls ? member->peerurls[member->n_peerurls - 1] : "";
+    const char *at = strstr(url, "://");
+    return bytes_of_text(at ? at + 3 : url);
+}
+
+static void write_members(const struct status_writer *to, const struct view *view, const char *prefix)
+{
+    for (size_t i = 0; i < view->list->n_members; i++) {
+        const Api__Member *from = view->list->members[i];
+        const struct status_member member = {.id = from->id,
+                                             .name = bytes_of_text(from->name),
+                                             .address = address_of(from),
+                                             .is_voter = !from->islearner,
+                                             .has_joined = from->name[0] != '\0',
+                                             .is_leader = from->id == view->status->leader,
+                                             .is_self = from->id == view->header.member_id};
+        buf_append(to->text, bytes_of_text(prefix));
+        status_write_member(to, &member);
     }
 }
 
-struct writer {
-    struct buf *to;
-    const char *prefix;
-    uint64_t leader, self;
-};
-
-static bool write_member(void *context, const struct member *member)
+/* Returns the id of the member that word names, by name or in hexadecimal; 0: there is none. */
+static uint64_t find_member(const Api__MemberListResponse *list, const char *word)
 {
-    const struct writer *writer = context;
-    char *name = bytes_to_text(member->name), *address = bytes_to_text(member->address);
-    buf_append_format(writer->to, "%s%016" PRIx64 " %-16s %-24s %s%s%s%s\n", writer->prefix,
-                      member->id, *name ? name : "-", *address ? address : "-",
-                      member->is_learner ? "learner" : "voter", *name ? "" : " not-joined",
-                      member->id == writer->leader ? " leader" : "",
-                      member->id == writer->self ? " self" : "");
-    free(name);
-    free(address);
-    return true;
+    for (size_t i = 0; i < list->n_members; i++) {
+        char id[17];
+        snprintf(id, sizeof(id), "%" PRIx64, list->members[i]->id);
+        if (strcmp(list->members[i]->name, word) == 0 || strcmp(id, word + strspn(word, "0")) == 0)
+            return list->members[i]->id;
+    }
+    return 0;
 }
 
-/* Both answers: what this server says of itself, and the members. */
-static enum err_code look(struct client *client, struct buf *status, struct buf *members,
-                          struct err *err)
+static enum err_code add_member(struct client *client, const char *address, uint64_t *ret_id,
+                                struct err *err)
 {
-    enum err_code code = ask_simple(client, MAINTENANCE "Status", BYTES_EMPTY, status, err);
-    return code == ERR_OK ? ask_simple(client, CLUSTER "MemberList", BYTES_EMPTY, members, err)
-                          : code;
+    char *url = mem_xformat("http://%s", address);
+    Api__MemberAddRequest request = API__MEMBER_ADD_REQUEST__INIT;
+    request.n_peerurls = 1;
+    request.peerurls = &url;
+    const Api__MemberAddResponse *response =
+        remote_call(client->remote, CLUSTER "MemberAdd", &request.base, REMOTE_ONCE,
+                    &api__member_add_response__descriptor, &client->arena, err);
+    free(url);
+    if (!response)
+        return err->code;
+    *ret_id = response->member ? response->member->id : 0;
+    return ERR_OK;
 }
 
-struct search {
-    const char *word; /* a name, or an id in hexadecimal */
-    uint64_t id;      /* found; 0: not */
-};
-
-static bool match(void *context, const struct member *member)
+static enum err_code change_member(struct client *client, enum socket_member_action action,
+                                   uint64_t id, struct err *err)
 {
-    struct search *search = context;
-    char id[20];
-    snprintf(id, sizeof(id), "%" PRIx64, member->id);
-    const char *word = search->word + strspn(search->word, "0");
-    if (bytes_equal(member->name, bytes_of_text(search->word)) || strcmp(id, word) == 0)
-        search->id = member->id;
-    return !search->id;
-}
-
-static enum err_code change(struct client *client, const struct socket_member *member,
-                            struct bytes members, struct buf *ret, struct err *err)
-{
-    static const char *const paths[] = {
-        [SOCKET_MEMBER_ADD] = CLUSTER "MemberAdd",
-        [SOCKET_MEMBER_REMOVE] = CLUSTER "MemberRemove",
-        [SOCKET_MEMBER_PROMOTE] = CLUSTER "MemberPromote",
-        [SOCKET_MEMBER_TRANSFER] = MAINTENANCE "MoveLeader",
+    Api__MemberRemoveRequest removal = API__MEMBER_REMOVE_REQUEST__INIT;
+    Api__MemberPromoteRequest promotion = API__MEMBER_PROMOTE_REQUEST__INIT;
+    Api__MoveLeaderRequest transfer = API__MOVE_LEADER_REQUEST__INIT;
+    removal.id = promotion.id = transfer.targetid = id;
+    const struct {
+        const char *path;
+        const ProtobufCMessage *request;
+    } calls[] = {
+        [SOCKET_MEMBER_REMOVE] = {CLUSTER "MemberRemove", &removal.base},
+        [SOCKET_MEMBER_PROMOTE] = {CLUSTER "MemberPromote", &promotion.base},
+        [SOCKET_MEMBER_TRANSFER] = {MAINTENANCE "MoveLeader", &transfer.base},
     };
-    struct buf request = {0}, answer = {0};
-    struct search search = {.word = member->target};
-    if (member->action >= ARRAY_COUNT(paths))
+    CHECK(action < ARRAY_COUNT(calls) && calls[action].path);
+    return remote_call(client->remote, calls[action].path, calls[action].request, REMOTE_ONCE,
+                       &api__response__descriptor, &client->arena, err)
+               ? ERR_OK
+               : err->code;
+}
+
+/* Appends the id of the member to ret. */
+static enum err_code change(struct client *client, const struct socket_member *member,
+                            const struct view *view, struct buf *ret, struct err *err)
+{
+    if (member->action > SOCKET_MEMBER_TRANSFER)
         return err_set(err, ERR_NOT_CAPABLE,
                        "this works on the host of a member alone: leave out --endpoints");
     if (member->force)
         return err_set(err, ERR_NOT_CAPABLE, "--force works on the host of a member alone");
-    if (member->action == SOCKET_MEMBER_ADD) {
-        char *url = mem_xformat("http://%s", member->address);
-        wire_put_bytes(&request, 1, bytes_of_text(url));
-        free(url);
-    } else {
-        for_members(members, match, &search);
-        if (!search.id)
-            return err_set(err, ERR_NOT_FOUND, "there is no member \"%.80s\"", member->target);
-        wire_put_u64(&request, 1, search.id);
-    }
-    enum err_code code = remote_ask(client->remote, paths[member->action], buf_bytes(&request),
-                                    REMOTE_ONCE, &answer, err);
-    uint64_t id = search.id ? search.id : wire_find_u64(wire_find_bytes(buf_bytes(&answer), 2), 1);
+    bool is_new = member->action == SOCKET_MEMBER_ADD;
+    uint64_t id = is_new ? 0 : find_member(view->list, member->target);
+    if (!is_new && !id)
+        return err_set(err, ERR_NOT_FOUND, "there is no member \"%.80s\"", member->target);
+    enum err_code code = is_new ? add_member(client, member->address, &id, err)
+                                : change_member(client, member->action, id, err);
     buf_append_format(ret, "%016" PRIx64 "\n", id);
-    buf_release(&request);
-    buf_release(&answer);
-    return code;
-}
-
-static enum err_code ask_member(struct client *client, const struct socket_member *member,
-                                struct err *err)
-{
-    struct buf status = {0}, members = {0}, text = {0};
-    enum err_code code = look(client, &status, &members, err);
-    if (code == ERR_OK && member->action == SOCKET_MEMBER_LIST) {
-        struct writer writer = {&text, "", wire_find_u64(buf_bytes(&status), 4),
-                                wire_find_u64(wire_find_bytes(buf_bytes(&status), 1), 2)};
-        for_members(buf_bytes(&members), write_member, &writer);
-    } else if (code == ERR_OK) {
-        code = change(client, member, buf_bytes(&members), &text, err);
-    }
-    if (code == ERR_OK)
-        wrap(client, SOCKET_MEMBER, 0, buf_bytes(&members), buf_bytes(&text));
-    buf_release(&status);
-    buf_release(&members);
-    buf_release(&text);
     return code;
 }
 
 /* ---- status ---- */
 
-static void write_errors(struct bytes status, struct buf *to)
+/* The lines of a member's own status that etcd's API knows. */
+static void write_status(const struct status_writer *to, const char *endpoint, const struct view *view)
 {
-    struct cursor cursor = cursor_of(status);
-    struct wire_field field;
-    bool any = false;
-    while (wire_next(&cursor, &field))
-        if (field.number == 8 && field.type == WIRE_BYTES) {
-            buf_append_format(to, "last error: %.*s\n", (int)field.bytes.size,
-                              (const char *)field.bytes.data);
-            any = true;
-        }
-    if (!any)
-        buf_append(to, BYTES_LITERAL("last error: none\n"));
+    const Api__StatusResponse *status = view->status;
+    status_write_text(to, "endpoint", endpoint);
+    status_write_text(to, "etcd version", status->version);
+    status_write_ids(to, view->header.cluster_id, view->header.member_id, status->leader);
+    status_write_flag(to, "quorum", status->leader != 0, status->leader ? "yes" : "lost");
+    status_write_number(to, "revision", (uint64_t)view->header.revision);
+    status_write_quota(to, (uint64_t)status->dbsize, (uint64_t)status->dbsizequota);
+    status_write_log(to, status->raftterm, status->raftindex, status->raftappliedindex);
+    write_members(to, view, "member ");
+    for (size_t i = 0; i < status->n_errors; i++)
+        status_write_text(to, "last error", status->errors[i]);
+    if (!status->n_errors)
+        status_write_none(to, "last error", "none");
 }
 
-/* The lines of a member's own text that etcd's API knows. */
-static void write_status(const char *endpoint, struct bytes status, struct bytes members,
-                         struct buf *to)
+/* Serves SOCKET_STATUS and SOCKET_MEMBER. */
+static enum err_code ask_cluster(struct client *client, const struct socket_request *request,
+                                 struct socket_response *ret, struct err *err)
 {
-    struct bytes header = wire_find_bytes(status, 1), version = wire_find_bytes(status, 2);
-    uint64_t leader = wire_find_u64(status, 4), self = wire_find_u64(header, 2),
-             index = wire_find_u64(status, 5), applied = wire_find_u64(status, 7);
-    struct writer writer = {to, "member ", leader, self};
-    buf_append_format(to, "endpoint: %s\netcd version: %.*s\n", endpoint, (int)version.size,
-                      (const char *)version.data);
-    buf_append_format(to, "cluster: %016" PRIx64 "\nmember: %016" PRIx64 "\n",
-                      wire_find_u64(header, 1), self);
-    if (leader)
-        buf_append_format(to, "leader: %016" PRIx64 "%s\nquorum: yes\n", leader,
-                          leader == self ? " (this member)" : "");
+    struct view view = {0};
+    struct buf text = {0};
+    enum err_code code = get_view(client, &view, err);
+    if (!view.list)
+        return code;
+    const struct status_writer to = {&text, status_report_new(&client->arena)};
+    if (request->kind == SOCKET_STATUS)
+        write_status(&to, remote_endpoint(client->remote), &view);
+    else if (request->member.action == SOCKET_MEMBER_LIST)
+        write_members(&to, &view, "");
     else
-        buf_append(to, BYTES_LITERAL("leader: none\nquorum: lost\n"));
-    buf_append_format(to, "revision: %" PRIu64 "\n", wire_find_u64(header, 3));
-    buf_append_format(to, "quota: %" PRIu64 " of %" PRIu64 " bytes\n", wire_find_u64(status, 3),
-                      wire_find_u64(status, 12));
-    buf_append_format(
-        to, "term: %" PRIu64 "\nindex: %" PRIu64 "\napplied: %" PRIu64 "\nlag: %" PRIu64 "\n",
-        wire_find_u64(status, 6), index, applied, index > applied ? index - applied : 0);
-    for_members(members, write_member, &writer);
-    write_errors(status, to);
-}
-
-static enum err_code ask_status(struct client *client, struct err *err)
-{
-    struct buf status = {0}, members = {0}, text = {0};
-    enum err_code code = look(client, &status, &members, err);
-    if (code == ERR_OK) {
-        write_status(remote_endpoint(client->remote), buf_bytes(&status), buf_bytes(&members),
-                     &text);
-        wrap(client, SOCKET_STATUS, 0, buf_bytes(&status), buf_bytes(&text));
-    }
-    buf_release(&status);
-    buf_release(&members);
+        code = change(client, &request->member, &view, &text, err);
+    if (code == ERR_OK)
+        *ret = (struct socket_response){.kind = request->kind,
+                                        .cluster_id = view.header.cluster_id,
+                                        .member_id = view.header.member_id,
+                                        .raft_term = view.header.raft_term,
+                                        .revision = view.header.revision,
+                                        .status = arena_copy(&client->arena, buf_bytes(&text)),
+                                        .report = to.report};
     buf_release(&text);
     return code;
 }
 
 enum err_code client_ask_remote(struct client *client, const struct socket_request *request,
-                                struct err *err)
+                                struct socket_response *ret, struct err *err)
 {
+    struct err unused;
+    err = err ? err : &unused;
     switch (request->kind) {
     case SOCKET_RANGE:
-        return ask_keys(client, request, "/etcdserverpb.KV/Range", 5, REMOTE_REPEATED, err);
+        return ask_keys(client, request, "/etcdserverpb.KV/Range", REMOTE_REPEATED, ret, err);
     case SOCKET_TXN:
-        return ask_keys(client, request, "/etcdserverpb.KV/Txn", 6, REMOTE_ONCE, err);
+        return ask_keys(client, request, "/etcdserverpb.KV/Txn", REMOTE_ONCE, ret, err);
     case SOCKET_COMPACT:
         remote_be_patient(client->remote);
-        return ask_keys(client, request, "/etcdserverpb.KV/Compact", 0, REMOTE_ONCE, err);
+        return ask_keys(client, request, "/etcdserverpb.KV/Compact", REMOTE_ONCE, ret, err);
     case SOCKET_STATUS:
-        return ask_status(client, err);
     case SOCKET_MEMBER:
-        return ask_member(client, &request->member, err);
+        return ask_cluster(client, request, ret, err);
     case SOCKET_STOP:
         break;
     }

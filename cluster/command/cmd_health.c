@@ -47,12 +47,21 @@ static bool add_fact(struct buf *facts, struct bytes status, const char *name)
     return true;
 }
 
+/* etcd's API gives only the kind of an alarm, as in "memberID:1 alarm:NOSPACE ". */
+static void explain_alarm(struct buf *facts, struct bytes error)
+{
+    if (error.size && memmem(error.data, error.size, "alarm:NOSPACE", strlen("alarm:NOSPACE")))
+        buf_append_format(facts, "(the quota or a disk is full: delete data, or raise the quota; if a "
+                                 "client has raised the alarm, run \"concordfs alarm disarm\")");
+}
+
 static bool judge(struct bytes status, struct buf *ret_facts)
 {
     add_fact(ret_facts, status, "quorum");
     add_fact(ret_facts, status, "missing");
     bool has_alarm = add_fact(ret_facts, status, "alarm"),
          has_error = add_fact(ret_facts, status, "last error");
+    explain_alarm(ret_facts, status_find(status, "last error"));
     return !has_alarm && !has_error &&
            bytes_starts_with(status_find(status, "quorum"), BYTES_LITERAL("yes"));
 }

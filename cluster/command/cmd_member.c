@@ -95,7 +95,7 @@ static int ask(const struct remote_options *where, const struct action *action, 
     if (code == ERR_OK && action->done && member->target[0])
         terminal_print_line(stdout, "%s %s", action->done, member->target);
     else if (code == ERR_OK && is_json)
-        report_members(response.status, stdout);
+        report_print_members(response.report ? response.report : report_parse_members(response.status, &client.arena));
     else if (code == ERR_OK)
         print_bytes(response.status);
     client_close(&client);

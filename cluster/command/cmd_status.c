@@ -80,9 +80,9 @@ static int parse_place(struct flags *flags, const struct option *options, const 
 }
 
 /* The mount counts them, too; but only the member has answered. */
-static void add_conflicts(struct buf *status)
+static void add_conflicts(const struct status_writer *to)
 {
-    struct bytes data = status_find(buf_bytes(status), "data");
+    struct bytes data = status_find(buf_bytes(to->text), "data");
     char *path = mem_xformat("%.*s/conflicts", (int)data.size, (const char *)data.data);
     size_t count = 0;
     DIR *dir = opendir(path);
@@ -90,13 +90,26 @@ static void add_conflicts(struct buf *status)
         count += entry->d_name[0] != '.';
     if (dir)
         closedir(dir);
-    status_format_conflicts(status, count);
+    status_write_conflicts(to, count);
     free(path);
+}
+
+/* Returns the report of a status response in arena, where it outlives the next request. */
+static struct status_report *keep_report(const struct socket_response *response, struct arena *arena)
+{
+    if (!response->report)
+        return report_parse_status(response->status, arena);
+    struct status_report *report = status_report_new(arena);
+    for (const struct status_field *field = response->report->fields; field; field = field->next)
+        status_report_add(report, field);
+    return report;
 }
 
 static int ask_status(const struct remote_options *where, bool is_json)
 {
     struct buf text = {0};
+    struct arena arena = {0};
+    struct status_writer status = {.text = &text};
     struct client client = {0};
     struct socket_response response;
     struct err err = {0};
@@ -106,17 +119,19 @@ static int ask_status(const struct remote_options *where, bool is_json)
         code = client_call(&client, &request, &response, &err);
     if (code == ERR_OK) {
         buf_append(&text, response.status);
+        status.report = is_json ? keep_report(&response, &arena) : NULL;
         if (!where->endpoints)
-            add_conflicts(&text);
+            add_conflicts(&status);
     }
     request = (struct socket_request){.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
     if (code == ERR_OK && is_json)
         code = client_call(&client, &request, &response, &err);
     if (code == ERR_OK && is_json)
-        report_status(buf_bytes(&text), response.status, stdout);
+        report_print_status(status.report, response.report ? response.report : report_parse_members(response.status, &arena));
     else if (code == ERR_OK)
         print_bytes(buf_bytes(&text));
     buf_release(&text);
+    arena_release(&arena);
     client_close(&client);
     return code == ERR_OK ? cmd_finish("status", CMD_OK) : cmd_fail_reading("status", code, &err);
 }

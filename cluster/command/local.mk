@@ -34,6 +34,7 @@ libcluster_a_SOURCES += \
 	cluster/command/repair.c cluster/command/repair.h \
 	cluster/command/report.h \
 	cluster/command/report_jansson.c \
+	cluster/command/report_text.c \
 	cluster/command/session_pb.c cluster/command/session.h \
 	cluster/command/signals.c cluster/command/signals.h \
 	cluster/command/supervisor.c cluster/command/supervisor.h \

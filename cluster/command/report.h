@@ -1,16 +1,16 @@
-/* Converts the text output of "status" and "member list" to single-line JSON. The conversion is
- * done by the command, so it works with members of every version. */
-#ifndef CLUSTER_CLIENT_REPORT_H
-#define CLUSTER_CLIENT_REPORT_H
+/* The output of "status --json" and "member list --json": one line of JSON. */
+#ifndef CLUSTER_COMMAND_REPORT_H
+#define CLUSTER_COMMAND_REPORT_H
 
-#include <stdio.h>
+#include "proto/status_report.h"
 
-#include "proto/base/bytes.h"
+/* Prints an object with the fields of status, and the members of list as its field "members". */
+void report_print_status(const struct status_report *status, const struct status_report *list);
+/* Prints an array with an object for each member. */
+void report_print_members(const struct status_report *list);
 
-/* Prints an object with a field for each line of status (proto/status.h), and members as its field
- * "members". */
-void report_status(struct bytes status, struct bytes members, FILE *to);
-/* Prints an array with an object for each line of members. */
-void report_members(struct bytes members, FILE *to);
+/* Members of versions 0.1 and 0.2 send only text. These make a report of it, in arena. */
+struct status_report *report_parse_status(struct bytes text, struct arena *arena);
+struct status_report *report_parse_members(struct bytes text, struct arena *arena);
 
 #endif

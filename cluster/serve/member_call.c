@@ -9,6 +9,7 @@
 #include "cluster/net/key_tls.h"
 #include "proto/base/mem.h"
 #include "proto/base/rand.h"
+#include "proto/status_report.h"
 
 struct work {
     struct node *node;
@@ -28,36 +29,32 @@ static const struct kv_member_status *status_of(const struct kv_status *status, 
 }
 
 static void list_one(const struct node *node, const struct membership_member *member,
-                     const struct kv_status *status, bool is_voter, struct buf *ret)
+                     const struct kv_status *status, bool is_voter, const struct status_writer *to)
 {
     const struct kv_member_status *more = status_of(status, member->id);
-    buf_append_format(ret, "%016" PRIx64 " %-16s %-24s %s", member->id,
-                      member->name[0] ? member->name : "-",
-                      member->address[0] ? member->address : "-", is_voter ? "voter" : "learner");
-    if (member->generation == MEMBER_RESERVED)
-        buf_append_format(ret, " not-joined");
-    if (more && more->is_leader)
-        buf_append_format(ret, " leader");
-    if (more && more->is_self)
-        buf_append_format(ret, " self");
-    else if (more && status->leader_id == status->member_id)
-        buf_append_format(ret, " match=%" PRIu64, more->match_index);
-    if (more && !more->is_self && more->last_contact_ns)
-        buf_append_format(ret, " heard=%" PRId64 "ms",
-                          (int64_t)(more->last_contact_ns / NS_PER_MS));
-    if (node_is_encrypted(node, member->id))
-        buf_append_format(ret, " encrypted");
-    buf_append_u8(ret, '\n');
+    struct status_member line = {.id = member->id, .name = bytes_of_text(member->name),
+                                 .address = bytes_of_text(member->address), .is_voter = is_voter,
+                                 .has_joined = member->generation != MEMBER_RESERVED,
+                                 .is_encrypted = node_is_encrypted(node, member->id)};
+    if (more) {
+        line.is_leader = more->is_leader;
+        line.is_self = more->is_self;
+        line.has_match = !more->is_self && status->leader_id == status->member_id;
+        line.match_index = more->match_index;
+        line.was_heard = !more->is_self && more->last_contact_ns;
+        line.heard_ms = (uint64_t)(more->last_contact_ns / NS_PER_MS);
+    }
+    status_write_member(to, &line);
 }
 
-static void list(struct node *node, struct buf *ret)
+static void list(struct node *node, const struct status_writer *to)
 {
     const struct membership *membership = node_membership(node);
     struct kv_status status;
     kv_status_get(node_kv(node), &status);
     for (size_t i = 0; i < membership->count; i++)
         list_one(node, &membership->members[i], &status,
-                 membership_is_voter(membership, membership->members[i].id), ret);
+                 membership_is_voter(membership, membership->members[i].id), to);
 }
 
 /* ---- keys and encryption ---- */
@@ -237,7 +234,7 @@ static enum err_code make_ask(struct node *node, struct socket_member_call *call
 void member_call_begin(struct node *node, struct socket_member_call *call)
 {
     if (call->request.action == SOCKET_MEMBER_LIST) {
-        list(node, &call->text);
+        list(node, &(struct status_writer){&call->text, call->report});
         call->done(call, ERR_OK);
         return;
     }
