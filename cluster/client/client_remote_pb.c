@@ -28,7 +28,8 @@ static struct bytes unwrap(const struct buf *framed)
     struct wire_field field;
     bool is_found = wire_next(&cursor, &field);
     CHECK(is_found && field.type == WIRE_BYTES);
-    return field.number == ENVELOPE_REQUEST_SCAN ? wire_find_bytes(field.bytes, ENVELOPE_SCAN_RANGE) : field.bytes;
+    return field.number == ENVELOPE_REQUEST_SCAN ? wire_find_bytes(field.bytes, ENVELOPE_SCAN_RANGE)
+                                                 : field.bytes;
 }
 
 /* Leaves response in client->in, as the socket would have sent it. */
@@ -42,8 +43,8 @@ static void wrap(struct client *client, enum socket_kind kind, struct bytes resp
 }
 
 static enum err_code ask_keys(struct client *client, const struct socket_request *request,
-                              const char *path, enum remote_repeat repeat, struct socket_response *ret,
-                              struct err *err)
+                              const char *path, enum remote_repeat repeat,
+                              struct socket_response *ret, struct err *err)
 {
     struct buf answer = {0};
     struct socket_request known = *request;
@@ -92,7 +93,8 @@ static struct bytes address_of(const Api__Member *member)
     return bytes_of_text(at ? at + 3 : url);
 }
 
-static void write_members(const struct status_writer *to, const struct view *view, const char *prefix)
+static void write_members(const struct status_writer *to, const struct view *view,
+                          const char *prefix)
 {
     for (size_t i = 0; i < view->list->n_members; i++) {
         const Api__Member *from = view->list->members[i];
@@ -181,7 +183,8 @@ static enum err_code change(struct client *client, const struct socket_member *m
 /* ---- status ---- */
 
 /* The lines of a member's own status that etcd's API knows. */
-static void write_status(const struct status_writer *to, const char *endpoint, const struct view *view)
+static void write_status(const struct status_writer *to, const char *endpoint,
+                         const struct view *view)
 {
     const Api__StatusResponse *status = view->status;
     status_write_text(to, "endpoint", endpoint);

@@ -63,7 +63,8 @@ static int disarm(struct rpc_command *command)
 }
 
 static const struct rpc_command_action actions[] = {
-    {"list", "", 0, 0, ALARM, &schema_alarm_response, &api__alarm_response__descriptor, NULL, print_list},
+    {"list", "", 0, 0, ALARM, &schema_alarm_response, &api__alarm_response__descriptor, NULL,
+     print_list},
     {"disarm", "", 0, 0, NULL, NULL, NULL, NULL, disarm},
     {0},
 };

@@ -56,13 +56,11 @@ static enum err_code make_root(struct rpc_command *command, struct err *err)
 static int enable(struct rpc_command *command)
 {
     struct err err = {0};
-    enum err_code code =
-        change(command, AUTH("AuthEnable"), NULL, &err);
+    enum err_code code = change(command, AUTH("AuthEnable"), NULL, &err);
     if (code != ERR_OK && strstr(err.text, "root user does not have root role")) {
         code = make_root(command, &err);
         if (code == ERR_OK)
-            code =
-                change(command, AUTH("AuthEnable"), NULL, &err);
+            code = change(command, AUTH("AuthEnable"), NULL, &err);
     }
     if (code != ERR_OK)
         return cmd_fail("auth", code, &err);
@@ -91,8 +89,10 @@ static int print_status(struct rpc_command *command)
 
 static const struct rpc_command_action auth_actions[] = {
     {"enable", "", 0, 0, NULL, NULL, NULL, NULL, enable},
-    {"disable", "", 0, 0, AUTH("AuthDisable"), &schema_header_response, &api__response__descriptor, NULL, print_disabled},
-    {"status", "", 0, 0, AUTH("AuthStatus"), &schema_auth_status_response, &api__auth_status_response__descriptor, NULL, print_status},
+    {"disable", "", 0, 0, AUTH("AuthDisable"), &schema_header_response, &api__response__descriptor,
+     NULL, print_disabled},
+    {"status", "", 0, 0, AUTH("AuthStatus"), &schema_auth_status_response,
+     &api__auth_status_response__descriptor, NULL, print_status},
     {0},
 };
 
@@ -237,13 +237,15 @@ static int print_changed(struct rpc_command *command)
 
 static int print_granted(struct rpc_command *command)
 {
-    terminal_print_line(stdout, "Role %s is granted to user %s", command->words[1], command->words[0]);
+    terminal_print_line(stdout, "Role %s is granted to user %s", command->words[1],
+                        command->words[0]);
     return CMD_OK;
 }
 
 static int print_revoked(struct rpc_command *command)
 {
-    terminal_print_line(stdout, "Role %s is revoked from user %s", command->words[1], command->words[0]);
+    terminal_print_line(stdout, "Role %s is revoked from user %s", command->words[1],
+                        command->words[0]);
     return CMD_OK;
 }
 
@@ -289,17 +291,20 @@ static int print_user(struct rpc_command *command)
 }
 
 static const struct rpc_command_action user_actions[] = {
-    {"add", "NAME", 1, 1, AUTH("UserAdd"), &schema_header_response, &api__response__descriptor, fill_add, print_added},
-    {"passwd", "NAME", 1, 1, AUTH("UserChangePassword"), &schema_header_response, &api__response__descriptor, fill_passwd,
-     print_changed},
-    {"get", "NAME", 1, 1, AUTH("UserGet"), &schema_roles_response, &api__auth_user_get_response__descriptor, rpc_command_fill_name, print_user},
-    {"delete", "NAME", 1, 1, AUTH("UserDelete"), &schema_header_response, &api__response__descriptor, rpc_command_fill_name,
-     print_deleted},
-    {"list", "", 0, 0, AUTH("UserList"), &schema_users_response, &api__auth_user_get_response__descriptor, NULL, rpc_command_print_names},
-    {"grant-role", "NAME and ROLE", 2, 2, AUTH("UserGrantRole"), &schema_header_response, &api__response__descriptor,
-     fill_user_and_role, print_granted},
-    {"revoke-role", "NAME and ROLE", 2, 2, AUTH("UserRevokeRole"), &schema_header_response, &api__response__descriptor,
-     fill_user_and_role, print_revoked},
+    {"add", "NAME", 1, 1, AUTH("UserAdd"), &schema_header_response, &api__response__descriptor,
+     fill_add, print_added},
+    {"passwd", "NAME", 1, 1, AUTH("UserChangePassword"), &schema_header_response,
+     &api__response__descriptor, fill_passwd, print_changed},
+    {"get", "NAME", 1, 1, AUTH("UserGet"), &schema_roles_response,
+     &api__auth_user_get_response__descriptor, rpc_command_fill_name, print_user},
+    {"delete", "NAME", 1, 1, AUTH("UserDelete"), &schema_header_response,
+     &api__response__descriptor, rpc_command_fill_name, print_deleted},
+    {"list", "", 0, 0, AUTH("UserList"), &schema_users_response,
+     &api__auth_user_get_response__descriptor, NULL, rpc_command_print_names},
+    {"grant-role", "NAME and ROLE", 2, 2, AUTH("UserGrantRole"), &schema_header_response,
+     &api__response__descriptor, fill_user_and_role, print_granted},
+    {"revoke-role", "NAME and ROLE", 2, 2, AUTH("UserRevokeRole"), &schema_header_response,
+     &api__response__descriptor, fill_user_and_role, print_revoked},
     {0},
 };
 

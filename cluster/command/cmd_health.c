@@ -51,8 +51,9 @@ static bool add_fact(struct buf *facts, struct bytes status, const char *name)
 static void explain_alarm(struct buf *facts, struct bytes error)
 {
     if (error.size && memmem(error.data, error.size, "alarm:NOSPACE", strlen("alarm:NOSPACE")))
-        buf_append_format(facts, "(the quota or a disk is full: delete data, or raise the quota; if a "
-                                 "client has raised the alarm, run \"concordfs alarm disarm\")");
+        buf_append_format(facts,
+                          "(the quota or a disk is full: delete data, or raise the quota; if a "
+                          "client has raised the alarm, run \"concordfs alarm disarm\")");
 }
 
 static bool judge(struct bytes status, struct buf *ret_facts)

@@ -53,7 +53,8 @@ static int fill_grant(struct rpc_command *command)
 static int print_grant(struct rpc_command *command)
 {
     const Kv__LeaseGrantResponse *lease = command->response;
-    printf("lease %016" PRIx64 " granted with TTL(%" PRId64 "s)\n", (uint64_t)lease->id, lease->ttl);
+    printf("lease %016" PRIx64 " granted with TTL(%" PRId64 "s)\n", (uint64_t)lease->id,
+           lease->ttl);
     return CMD_OK;
 }
 
@@ -173,12 +174,14 @@ static int keep_alive(struct rpc_command *command)
 }
 
 static const struct rpc_command_action actions[] = {
-    {"grant", "TTL", 1, 1, LEASE("LeaseGrant"), &schema_lease_grant_response, &kv__lease_grant_response__descriptor, fill_grant,
-     print_grant},
-    {"revoke", "LEASE", 1, 1, LEASE("LeaseRevoke"), &schema_header_response, &api__response__descriptor, fill_revoke, print_revoke},
-    {"timetolive", "LEASE", 1, 1, LEASE("LeaseTimeToLive"), &schema_lease_time_response, &kv__lease_time_to_live_response__descriptor, fill_time,
-     print_time},
-    {"list", "", 0, 0, LEASE("LeaseLeases"), &schema_leases_response, &kv__lease_leases_response__descriptor, NULL, print_list},
+    {"grant", "TTL", 1, 1, LEASE("LeaseGrant"), &schema_lease_grant_response,
+     &kv__lease_grant_response__descriptor, fill_grant, print_grant},
+    {"revoke", "LEASE", 1, 1, LEASE("LeaseRevoke"), &schema_header_response,
+     &api__response__descriptor, fill_revoke, print_revoke},
+    {"timetolive", "LEASE", 1, 1, LEASE("LeaseTimeToLive"), &schema_lease_time_response,
+     &kv__lease_time_to_live_response__descriptor, fill_time, print_time},
+    {"list", "", 0, 0, LEASE("LeaseLeases"), &schema_leases_response,
+     &kv__lease_leases_response__descriptor, NULL, print_list},
     {"keep-alive", "LEASE", 1, 1, NULL, NULL, NULL, parse_lease, keep_alive},
     {0},
 };

@@ -22,7 +22,7 @@
 #define LOCK_TTL_S 10 /* etcdctl's */
 #define ELECT_TTL_S 60
 #define TTL_MAX_S (24 * 3600)
-#define AGAIN_MS 200 /* between two attempts to reach a server */
+#define AGAIN_MS 200       /* between two attempts to reach a server */
 #define KILL_AFTER_MS 5000 /* a command that does not end when it has lost its lock */
 
 struct contest {
@@ -33,7 +33,7 @@ struct contest {
     struct remote *remote;
     struct remote_stream turn; /* answers when it is ours */
     struct arena arena;        /* of responses */
-    int number; /* the signal that ended it */
+    int number;                /* the signal that ended it */
 };
 
 static int lost(struct contest *contest)

@@ -49,8 +49,9 @@ static void show(const struct former *former, const struct recovery_summary *sum
     printf("last entry: term %" PRIu64 ", index %" PRIu64 ", %.*s\n", summary->term, summary->index,
            (int)when.size, (const char *)when.data);
     for (size_t i = 0; i < former->count; i++)
-        terminal_print_line(stdout, "member: %s %s%s", former->members[i].name, former->members[i].address,
-               former->members[i].id == former->self ? " (this one)" : "");
+        terminal_print_line(stdout, "member: %s %s%s", former->members[i].name,
+                            former->members[i].address,
+                            former->members[i].id == former->self ? " (this one)" : "");
     if (summary->is_retired)
         printf("warning: this folder was told to stop; another one has later data\n");
     fflush(stdout);
@@ -121,10 +122,16 @@ static enum err_code recover(struct datadir *folder, bool is_sure, struct err *e
     if (!code)
         code = recovery_run(opening, home, err);
     if (!code) {
-        terminal_print_line(stdout, "\"%s\" is the only member of the new cluster %016" PRIx64 "; revisions go on %d higher",
-               folder->identity.name, folder->identity.cluster_id, RESTORE_REVISION_GAP);
-        terminal_print_line(stdout, "start it as usual; then on each old host: ssh %s concordfs member invite | "
-               "concordfs rejoin", folder->identity.name);
+        terminal_print_line(stdout,
+                            "\"%s\" is the only member of the new cluster %016" PRIx64
+                            "; revisions go on %d higher",
+                            folder->identity.name, folder->identity.cluster_id,
+                            RESTORE_REVISION_GAP);
+        terminal_print_line(
+            stdout,
+            "start it as usual; then on each old host: ssh %s concordfs member invite | "
+            "concordfs rejoin",
+            folder->identity.name);
     }
     home_leveldb_free(home);
     free(opening);

@@ -87,7 +87,7 @@ static int read_part(struct txn *txn, uint32_t part)
             break;
         else
             code = part == TXN_COMPARE ? txn_text_compare(text, &txn->request, &err)
-                             : txn_text_operation(text, part, &txn->request, &err);
+                                       : txn_text_operation(text, part, &txn->request, &err);
         if (code == ERR_OK && txn->request.size > REQUEST_SIZE_MAX)
             code = err_set(&err, ERR_TOO_BIG, "the txn is larger than %d bytes", REQUEST_SIZE_MAX);
     }

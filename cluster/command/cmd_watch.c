@@ -146,7 +146,8 @@ static void print_json(struct bytes answer)
             between = ",";
         }
     buf_append_format(&text, "],\"CompactRevision\":%" PRIu64 ",\"Canceled\":%s,\"Created\":%s}\n",
-                      wire_find_u64(answer, WATCH_RESPONSE_COMPACT_REVISION), wire_find_u64(answer, WATCH_RESPONSE_CANCELED) ? "true" : "false",
+                      wire_find_u64(answer, WATCH_RESPONSE_COMPACT_REVISION),
+                      wire_find_u64(answer, WATCH_RESPONSE_CANCELED) ? "true" : "false",
                       wire_find_u64(answer, WATCH_RESPONSE_CREATED) ? "true" : "false");
     print_bytes(buf_bytes(&text));
     buf_release(&text);
@@ -192,7 +193,8 @@ static int run_command(const struct watch *watch, char *const *environment, int 
 
 static int run_for_event(const struct watch *watch, struct bytes event, uint64_t revision)
 {
-    struct bytes pair = wire_find_bytes(event, EVENT_KV), key = wire_find_bytes(pair, KEY_VALUE_KEY),
+    struct bytes pair = wire_find_bytes(event, EVENT_KV),
+                 key = wire_find_bytes(pair, KEY_VALUE_KEY),
                  value = wire_find_bytes(pair, KEY_VALUE_VALUE);
     char *environment[7] = {mem_xformat("ETCD_WATCH_REVISION=%" PRIu64, revision),
                             variable("ETCD_WATCH_EVENT_TYPE", bytes_of_text(type_of(event)), true),
@@ -265,7 +267,9 @@ static int take_events(struct watch *watch, struct bytes answer)
     while (status == CMD_OK && !signals_are_kept() && wire_next(&cursor, &field))
         if (field.number == WATCH_RESPONSE_EVENTS) {
             status = take_event(watch, field.bytes, revision);
-            watch->next_revision = (long long)wire_find_u64(wire_find_bytes(field.bytes, EVENT_KV), KEY_VALUE_MOD_REVISION) + 1;
+            watch->next_revision = (long long)wire_find_u64(wire_find_bytes(field.bytes, EVENT_KV),
+                                                            KEY_VALUE_MOD_REVISION) +
+                                   1;
         }
     return status;
 }
@@ -298,7 +302,8 @@ static int take_cancellation(struct watch *watch, struct bytes answer)
 
 static int take_answer(struct watch *watch, struct bytes answer)
 {
-    long long revision = (long long)wire_find_u64(wire_find_bytes(answer, RESPONSE_HEADER), HEADER_REVISION);
+    long long revision =
+        (long long)wire_find_u64(wire_find_bytes(answer, RESPONSE_HEADER), HEADER_REVISION);
     if (wire_find_u64(answer, WATCH_RESPONSE_CANCELED))
         return take_cancellation(watch, answer);
     watch->rejections = 0;

@@ -73,7 +73,8 @@ static void make_put(struct load *load, struct buf *to)
 {
     char room[256];
     wire_put_bytes(
-        to, PUT_KEY, key_of(load, (long)rand_below(&load->rand, (uint64_t)load->options->keys), room));
+        to, PUT_KEY,
+        key_of(load, (long)rand_below(&load->rand, (uint64_t)load->options->keys), room));
     wire_put_bytes(to, PUT_VALUE, buf_bytes(&load->value));
 }
 

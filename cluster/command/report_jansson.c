@@ -22,12 +22,12 @@ static json_t *string_of(struct bytes from)
 
 static json_t *member_of(const struct status_member *member)
 {
-    json_t *object = json_pack(
-        "{so so so ss sb sb sb sb}", "id", json_sprintf("%016" PRIx64, member->id), "name",
-        member->name.size ? string_of(member->name) : json_null(), "address",
-        member->address.size ? string_of(member->address) : json_null(), "role",
-        member->is_voter ? "voter" : "learner", "leader", member->is_leader, "self",
-        member->is_self, "joined", member->has_joined, "encrypted", member->is_encrypted);
+    json_t *object =
+        json_pack("{so so so ss sb sb sb sb}", "id", json_sprintf("%016" PRIx64, member->id),
+                  "name", member->name.size ? string_of(member->name) : json_null(), "address",
+                  member->address.size ? string_of(member->address) : json_null(), "role",
+                  member->is_voter ? "voter" : "learner", "leader", member->is_leader, "self",
+                  member->is_self, "joined", member->has_joined, "encrypted", member->is_encrypted);
     if (member->has_match)
         json_object_set_new(object, "match", json_integer((json_int_t)member->match_index));
     if (member->was_heard)

@@ -76,9 +76,12 @@ static bool add_numbers(struct status_report *report, const char *name, const ch
     static const struct {
         const char *line, *field, *before;
     } numbers[] = {
-        {"quota", "quota_used", ""},          {"quota", "quota_limit", " of "},
-        {"disk", "disk_free", ""},            {"disk", "disk_total", " of "},
-        {"quorum", "quorum_lost_s", "lost "}, {"clock behind", "clock_behind_s", ""},
+        {"quota", "quota_used", ""},
+        {"quota", "quota_limit", " of "},
+        {"disk", "disk_free", ""},
+        {"disk", "disk_total", " of "},
+        {"quorum", "quorum_lost_s", "lost "},
+        {"clock behind", "clock_behind_s", ""},
     };
     bool has_numbers = false;
     for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) {
@@ -103,12 +106,14 @@ static void add_line(struct status_report *report, char *name)
         .name = bytes_of_text(name), .type = STATUS_TEXT, .text = bytes_of_text(value)};
     bool has_numbers = add_numbers(report, name, value);
     if (strcmp(name, "quorum") == 0)
-        field = (struct status_field){.name = field.name, .type = STATUS_FLAG, .number = *value == 'y'};
+        field =
+            (struct status_field){.name = field.name, .type = STATUS_FLAG, .number = *value == 'y'};
     else if (has_numbers || strncmp(name, "member ", 7) == 0)
         return;
     else if (strcmp(value, "none") == 0 || strcmp(value, "unknown") == 0)
         field.type = STATUS_NONE;
-    else if (strcmp(name, "cluster") == 0 || strcmp(name, "member") == 0 || strcmp(name, "leader") == 0)
+    else if (strcmp(name, "cluster") == 0 || strcmp(name, "member") == 0 ||
+             strcmp(name, "leader") == 0)
         field.text.size = strcspn(value, " ");
     else if (units_count(field.text, &field.number))
         field.type = STATUS_NUMBER;

@@ -34,7 +34,7 @@ struct rpc_command {
     bool is_prefix, is_from_key, wants_keys, is_once, wants_detail, has_no_password, is_interactive;
     const char *new_password;
     int64_t lease; /* that the words name */
-    int count; /* of words: what follows the action's name */
+    int count;     /* of words: what follows the action's name */
     char **words;
     struct remote *remote;
     struct buf request;   /* packed */
@@ -43,10 +43,10 @@ struct rpc_command {
 };
 
 struct rpc_command_action {
-    const char *name, *words;    /* words: for the usage: "USER ROLE" */
-    int least, most;             /* how many of them */
-    const char *path;            /* NULL: print does all of it */
-    const struct schema *schema; /* of the response, for JSON and fields */
+    const char *name, *words;               /* words: for the usage: "USER ROLE" */
+    int least, most;                        /* how many of them */
+    const char *path;                       /* NULL: print does all of it */
+    const struct schema *schema;            /* of the response, for JSON and fields */
     const ProtobufCMessageDescriptor *type; /* of the response, for print */
     /* the request; returns a status of cmd.h. NULL: it is empty */
     int (*fill)(struct rpc_command *command);

@@ -23,7 +23,7 @@ struct session {
     struct remote *remote;
     int64_t sent_ms; /* the last renewal; 0: it was answered */
     int64_t alive_until_ms;
-    int64_t next_ms;                 /* when the next is due */
+    int64_t next_ms; /* when the next is due */
     struct remote_stream stream;
 };
 

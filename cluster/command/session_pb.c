@@ -75,8 +75,8 @@ static int64_t response_deadline_ms(const struct session *session)
 {
     if (!remote_has_alternative(session->remote))
         return DEADLINE_NONE;
-    int64_t wait_ms =
-        session->ttl_s < 6 * REMOTE_COMMAND_MS / 1000 ? session->ttl_s * 1000 / 6 : REMOTE_COMMAND_MS;
+    int64_t wait_ms = session->ttl_s < 6 * REMOTE_COMMAND_MS / 1000 ? session->ttl_s * 1000 / 6
+                                                                    : REMOTE_COMMAND_MS;
     return session->sent_ms + (wait_ms > RESPONSE_WAIT_MIN_MS ? wait_ms : RESPONSE_WAIT_MIN_MS);
 }
 

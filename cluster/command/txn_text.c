@@ -74,8 +74,10 @@ static const struct target {
     uint32_t field; /* of Compare, with the value */
     int base;       /* 0: it is no number */
 } targets[] = {
-    {"version", "ver", KV_COMPARE_VERSION, COMPARE_VERSION, 10}, {"create", "c", KV_COMPARE_CREATE, COMPARE_CREATE_REVISION, 10},
-    {"mod", "m", KV_COMPARE_MOD, COMPARE_MOD_REVISION, 10},           {"value", "val", KV_COMPARE_VALUE, COMPARE_VALUE, 0},
+    {"version", "ver", KV_COMPARE_VERSION, COMPARE_VERSION, 10},
+    {"create", "c", KV_COMPARE_CREATE, COMPARE_CREATE_REVISION, 10},
+    {"mod", "m", KV_COMPARE_MOD, COMPARE_MOD_REVISION, 10},
+    {"value", "val", KV_COMPARE_VALUE, COMPARE_VALUE, 0},
     {"lease", "lease", KV_COMPARE_LEASE, COMPARE_LEASE, 16},
 };
 
