@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cluster/command/supervisor.h"
+#include "cluster/command/terminal.h"
 #include "cluster/host/foreign.h"
 #include "cluster/host/founding.h"
 #include "cluster/host/remains.h"
@@ -32,8 +33,10 @@ void daemon_say(const struct daemon *daemon, enum log_level level, const char *l
 
 static void show(const char *line)
 {
-    if (isatty(STDERR_FILENO))
-        fprintf(stderr, "\r\033[K%s", line);
+    if (isatty(STDERR_FILENO)) {
+        fputs("\r\033[K", stderr);
+        terminal_write(stderr, bytes_of_text(line), TERMINAL_NAME);
+    }
     fflush(stderr);
 }
 
@@ -144,9 +147,9 @@ static int listen_to_child(const struct daemon *daemon, FILE *pipe)
     if (status < 0)
         fprintf(stderr, "concordfs %s: the daemon ended before it served\n", daemon->command);
     else if (status != CMD_OK)
-        fprintf(stderr, "concordfs %s: %s\n", daemon->command, line);
+        terminal_print_line(stderr, "concordfs %s: %s", daemon->command, line);
     else if (line[0])
-        fprintf(stderr, "concordfs %s: warning: %s\n", daemon->command, line);
+        terminal_print_line(stderr, "concordfs %s: warning: %s", daemon->command, line);
     return status < 0 ? CMD_FAILED : status;
 }
 
