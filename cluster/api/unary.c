@@ -176,7 +176,7 @@ static bool defer_denied_range(struct unary *unary)
 {
     struct kv_request *request = &unary->request;
     if (request->kind != KV_RANGE || request->range.serializable ||
-        guard_check_read(unary->api, request) == ERR_OK)
+        guard_check_read(unary->api, request) == ERR_OK || !is_valid(request))
         return false;
     struct kv_range *range = ARENA_NEW(&unary->arena, struct kv_range);
     *range = request->range;

@@ -2,6 +2,7 @@ package main
 
 import (
 	"math/rand"
+	"reflect"
 	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -229,6 +230,53 @@ func (d *draw) txn(depth int) *pb.TxnRequest {
 		request.Compare = append(request.Compare, d.compare())
 	}
 	return request
+}
+
+// adapt keeps a request of a user other than root clear of the known differences.
+func adapt(request message, user int) {
+	txn, isTxn := request.(*pb.TxnRequest)
+	if user == limited {
+		dropEmptyIntervals(reflect.ValueOf(request))
+	}
+	if user == limited && isTxn {
+		nestRanges(txn.Success)
+		nestRanges(txn.Failure)
+	}
+	if user == anonymous && isTxn { // etcd wants no credentials for a txn that names no key
+		txn.Compare = append(txn.Compare, &pb.Compare{Key: []byte("a")})
+	}
+}
+
+// dropEmptyIntervals turns each interval that ends at or before its first key into that key. It contains no key; ours
+// wants the permission for the first one, and etcd's verdict depends on the shape of its interval tree.
+func dropEmptyIntervals(value reflect.Value) {
+	switch value.Kind() {
+	case reflect.Pointer, reflect.Interface:
+		dropEmptyIntervals(value.Elem())
+	case reflect.Slice:
+		for i := 0; i < value.Len() && value.Type().Elem().Kind() != reflect.Uint8; i++ {
+			dropEmptyIntervals(value.Index(i))
+		}
+	case reflect.Struct:
+		if end := value.FieldByName("RangeEnd"); end.IsValid() && string(end.Bytes()) != "\x00" &&
+			string(end.Bytes()) <= string(value.FieldByName("Key").Bytes()) {
+			end.SetBytes(nil)
+		}
+		for i := range value.NumField() {
+			dropEmptyIntervals(value.Field(i))
+		}
+	}
+}
+
+// nestRanges moves each range into a txn of its own. The members of etcd 3.6 that were not asked drop the outermost ranges
+// of a txn before they check permissions, so they would apply a txn that the asked member denies.
+func nestRanges(operations []*pb.RequestOp) {
+	for i, operation := range operations {
+		if operation.GetRequestRange() != nil {
+			nested := &pb.TxnRequest{Success: []*pb.RequestOp{operation}}
+			operations[i] = &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: nested}}
+		}
+	}
 }
 
 func (d *draw) compaction() *pb.CompactionRequest {

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"reflect"
+	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -45,7 +46,12 @@ func (r *round) ask(request message) answer {
 	other := make(chan answer, 1)
 	go func() { other <- r.servers[1].ask(request) }()
 	first := r.servers[0].ask(request)
-	if found := first.difference(<-other); found != "" {
+	second := <-other
+	// Ours refuses a client without credentials before it looks at the request; etcd validates the request first.
+	if r.hasAuth && r.servers[0].user == anonymous && first.err != "" && strings.HasSuffix(second.err, "user name is empty") {
+		second.err = first.err
+	}
+	if found := first.difference(second); found != "" {
 		r.differs(fmt.Sprintf("%T %s", request, request), found)
 	}
 	r.learn(first)
@@ -61,17 +67,18 @@ func (r *round) setUser(user int) {
 // drawUser picks one of userNames for the next request. The round's own requests are root's.
 func (r *round) drawUser() {
 	if !r.hasAuth || r.one(40) {
-		r.setUser(0)
+		r.setUser(root)
 	} else if r.one(95) {
-		r.setUser(1)
+		r.setUser(limited)
 	} else {
-		r.setUser(2)
+		r.setUser(anonymous)
 	}
 }
 
 func (r *round) askAsAnyUser(request message) answer {
 	r.drawUser()
-	defer r.setUser(0)
+	defer r.setUser(root)
+	adapt(request, r.servers[0].user)
 	return r.ask(request)
 }
 

@@ -24,6 +24,12 @@ type message interface {
 // With authentication, requests come from these users. differ-rounds creates them, each with its name as the password.
 var userNames = []string{"root", "limited", ""}
 
+const (
+	root = iota
+	limited
+	anonymous
+)
+
 // A session is one user's connection to one member: over gRPC, or else through the gateway.
 type session struct {
 	client  *clientv3.Client

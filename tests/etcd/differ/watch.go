@@ -106,7 +106,8 @@ func (r *round) openWatch() {
 		w.noDelete, create.Filters = true, append(create.Filters, pb.WatchCreateRequest_NODELETE)
 	}
 	r.drawUser()
-	defer r.setUser(0)
+	defer r.setUser(root)
+	adapt(&create, r.servers[0].user)
 	w.text = fmt.Sprintf("watch %q to %q from %d, no puts %v, no deletes %v", key, end, w.start, w.noPut, w.noDelete)
 	for i, s := range r.servers {
 		w.feeds[i] = s.watch(create)
