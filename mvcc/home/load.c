@@ -13,7 +13,9 @@
 
 #define BATCH_CHANGES_MAX 1024
 #define BATCH_BYTES_MAX ((size_t)MIB)
-#define GRANT_INDEX 1 /* the first membership has this index, so no renewal can have it */
+/* The load counts as the first log entry. The cluster then begins as a restored one does, at the
+ * highest level, so that no older program opens it and ignores its users and settings. */
+#define LOAD_INDEX 1
 
 struct load {
     struct store *store;
@@ -26,7 +28,12 @@ struct load *load_new(struct backend *backend, kv_time now)
 {
     struct load *load = mem_xzalloc(sizeof *load);
     load->store = store_new(backend);
-    load->store->state = (struct store_state){.revision = 1, .floor_time = now, .clock = now};
+    load->store->state = (struct store_state){.applied = LOAD_INDEX,
+                                              .since = LOAD_INDEX,
+                                              .term = 1,
+                                              .revision = 1,
+                                              .floor_time = now,
+                                              .clock = now};
     config_set_quota_default(load->store->config, INT64_MAX); /* refuses no lease */
     return load;
 }
@@ -138,7 +145,7 @@ enum err_code load_lease(struct load *load, int64_t id, int64_t ttl_s, struct er
                       .store = store,
                       .time = store->state.clock};
     enum err_code code = lease_rows_grant(&txn, &(struct kv_lease){.id = id, .ttl_s = ttl_s}, 0,
-                                          GRANT_INDEX, &change, err);
+                                          LOAD_INDEX, &change, err);
     if (code)
         return code == ERR_EXISTS ? ERR_OK : code;
     load->totals.leases++;

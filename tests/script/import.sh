@@ -5,6 +5,7 @@ client() { python3 "$SRCDIR/tests/script/import_client.py" "$@"; }
 from() { c "$@" --endpoints "${at[source]}"; }
 
 start_relay() { # mode
+    rm -f "$work/$1"
     python3 "$SRCDIR/tests/script/import_client.py" relay "${at[$1]}" "${at[source]}" 100000 "$1" \
         >"$work/$1" 2>/dev/null &
     relay=$!
@@ -39,7 +40,7 @@ check_copy() { # number of keys
     local out revision
     say "it can be repeated, survives a broken connection, and equals its source"
     client dump "${at[source]}" >"$work/wanted"
-    is "enough keys" $(($(wc -l <"$work/wanted") > $1 * 99 / 100)) 1
+    is "enough keys" $(($(wc -l <"$work/wanted") > $1)) 1
     start_relay cut
     out=$(c import --endpoints "${at[cut]}" --data "$(data copy)" --name copy)
     end_process "$relay"
@@ -67,6 +68,16 @@ check_busy_source() {
         "$program" import --endpoints "${at[source]}" --data "$(data busy)" --name busy)" \
         "stop the source's clients"
     equals_source busy
+}
+
+check_lost_watch() {
+    say "a source that compacts while the connection is broken"
+    start_relay cut
+    client churn "${at[source]}" "$work/wanted" \
+        "$program" import --endpoints "${at[cut]}" --data "$(data again)" --name again >/dev/null
+    end_process "$relay"
+    equals_source again
+    c stop --data "$(data again)"
 }
 
 check_authentication() {
@@ -105,6 +116,7 @@ check_import() { # number of keys
     check_interruption
     check_copy "$1"
     check_busy_source
+    [ "$1" -gt 10000 ] || check_lost_watch # more keys would only take longer
     check_authentication
 }
-pick_ports source source.peer copy busy guarded stall cut
+pick_ports source source.peer copy busy again guarded stall cut

@@ -138,7 +138,7 @@ def relay(target: str, left: int, mode: str) -> None:
 
 
 if action == "fill":
-    fill(int(arguments[0]))
+    fill(int(arguments[0]) * 501 // 500)  # it deletes one in a thousand
 elif action == "dump":
     sys.stdout.write(dump(read_keys()))
 elif action == "churn":
