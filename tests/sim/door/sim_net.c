@@ -327,7 +327,8 @@ static const char *on_address(const struct net *net, const struct net_stream *st
 }
 
 static const struct net_calls sim_calls = {
-    on_listen, on_listener_close, on_connect, on_write, on_unsent, on_close, on_address,
+    .listen = on_listen, .listener_close = on_listener_close, .connect = on_connect, .write = on_write,
+    .unsent = on_unsent, .close = on_close, .address = on_address,
 };
 
 /* --- delivery --------------------------------------------------------------------------------- */
