@@ -1,4 +1,4 @@
-/* cluster/api/cluster.c and membership_call.c: the members, asked for and changed by etcd's
+/* cluster/api/cluster_pb.c and membership_call.c: the members, asked for and changed by etcd's
  * clients. */
 #include "proto/schema/api.pb-c.h"
 #include "tests/unit/api/fake_rpc.h"
@@ -9,7 +9,7 @@
 static struct api api_of(struct fixture *fixture)
 {
     return (struct api){
-        .kv = node_kv(fixture->node), .node = fixture->node, .client_address = "http://here:2379"};
+        .kv = node_kv(fixture->node), .node = fixture->node};
 }
 
 static struct rpc_call *ask(struct fixture *fixture, struct api *api, const char *path,

@@ -1,4 +1,4 @@
-/* cluster/api/maintenance.c, hash.c and health.c. */
+/* cluster/api/maintenance_pb.c, hash_pb.c and health_pb.c. */
 #include "proto/schema/api.pb-c.h"
 #include "tests/unit/api/api_fixture.h"
 
@@ -68,9 +68,11 @@ static void test_alarm(void **state)
     assert_int_equal(status->n_errors, 2);
     assert_string_equal(status->errors[0], "memberID:2 alarm:NOSPACE ");
     message_free(status);
-    request.action = 1;
+    request.alarm = KV_ALARM_CORRUPT;
     call = client_ask(fixture, SERVICE "Alarm", &request.base);
-    assert_int_equal(call->status, GRPC_UNIMPLEMENTED);
+    answer = client_next(call, &api__alarm_response__descriptor);
+    assert_int_equal(answer->n_alarms, 0);
+    message_free(answer);
     client_free(call);
 }
 

@@ -79,6 +79,7 @@ static inline void start_only(struct fixture *fixture)
         .worker = &fixture->worker.door, .recovery = &recovery, .seed = 42,
         .home = home_memory_door(fixture->home), .trace = &fixture->trace, .wake = wake, .wake_context = fixture,
     };
+    options.client_url = "http://here:2379";
     options.store = open_store(fixture, false);
     assert_ok(open_wal(fixture, false, &options.wal, &recovery));
     assert_ok(node_open(&fixture->node, &options, &err));
