@@ -83,6 +83,7 @@ libcluster_a_SOURCES += \
 # member/history: retention and compaction
 libcluster_a_SOURCES += \
 	cluster/member/history/compaction.c cluster/member/history/compaction.h \
+	cluster/member/history/history_warning.c cluster/member/history/history_warning.h \
 	cluster/member/history/reclaimer.c cluster/member/history/reclaimer.h \
 	cluster/member/history/retainer.c cluster/member/history/retainer.h \
 	cluster/member/history/retention.c cluster/member/history/retention.h
@@ -125,6 +126,7 @@ libcluster_a_SOURCES += \
 	cluster/member/node.c cluster/member/node.h \
 	cluster/member/node_internal.h \
 	cluster/member/node_kv.c \
+	cluster/member/node_metrics.c cluster/member/node_metrics.h \
 	cluster/member/node_open.c \
 	cluster/member/node_turn.c \
 	cluster/member/removal.c cluster/member/removal.h \

@@ -31,11 +31,13 @@ noinst_LIBRARIES += libproto.a
 libproto_a_SOURCES = \
 	proto/auth.c proto/auth.h \
 	proto/entry_put.c proto/entry_put.h \
+	proto/entry_width.c \
 	proto/kv.c proto/kv.h \
 	proto/kv_pb.c proto/kv_pb.h \
 	proto/level.h \
 	proto/message_pb.c proto/message_pb.h \
 	proto/meta.c proto/meta.h proto/pieces.c proto/pieces.h \
+	proto/mount_metrics.h \
 	proto/request.h proto/request_pb.h \
 	proto/socket_pb.c \
 	proto/status.c proto/status.h \

@@ -18,6 +18,8 @@ libcluster_a_SOURCES += \
 	cluster/api/lock_pb.c \
 	cluster/api/maintenance_pb.c \
 	cluster/api/metrics.c \
+	cluster/api/metrics_peers.c cluster/api/metrics_peers.h \
+	cluster/api/metrics_process.c cluster/api/metrics_process.h \
 	cluster/api/range_cache.c cluster/api/range_cache.h \
 	cluster/api/reply.c cluster/api/reply.h \
 	cluster/api/response.c cluster/api/response.h \

@@ -1,6 +1,7 @@
 # rpc: gRPC and HTTP
 libcluster_a_SOURCES += \
 	cluster/rpc/call_metrics.c cluster/rpc/call_metrics.h \
+	cluster/rpc/metrics_text.c cluster/rpc/metrics_text.h \
 	cluster/rpc/percent.h \
 	cluster/rpc/rpc.c cluster/rpc/rpc.h \
 	cluster/rpc/rpc_call.c \

@@ -89,6 +89,8 @@ static void step_changed(struct fs *fs, const struct notify_place *place, size_t
         replay(fs, place, changed, changed->changes);   /* who watches the directory need not have looked
                                                            at what is in it */
     }
+    if (is_last && node && node->told.is_linked)
+        forget_name(fs, node);          /* a client's put makes this name a file of its own */
     if (is_last && node) {
         place->node->told.is_plain = false;
         notify_attr(fs, node->id);

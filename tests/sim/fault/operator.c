@@ -82,6 +82,7 @@ static void note_answer(struct world *world, const struct node_ask *ask)
     case NODE_ASK_INVITE:
     case NODE_ASK_ENCRYPT:
     case NODE_ASK_KEY:
+    case NODE_ASK_PUBLISH:
     case NODE_ASK_TRANSFER: break;
     }
 }
