@@ -5,7 +5,8 @@
 #include "cluster/command/signals.h"
 
 #define LEASE(method) "/etcdserverpb.Lease/" method
-#define AGAIN_MS 200 /* after a connection broke */
+#define AGAIN_MS 200          /* after a connection broke */
+#define AGAIN_REFUSED_MS 2000 /* after a failed login, which costs the server a password hash */
 #define RESPONSE_WAIT_MIN_MS 500
 
 static void note_renewal(struct session *session, int64_t sent_ms, int64_t ttl_s)
@@ -120,7 +121,8 @@ static void renew(struct session *session)
     if (!stream->remote || stream->has_ended)
         session->failure.code = open_stream(session, &session->failure);
     int64_t now_ms = deadline_now_ms();
-    session->next_ms = now_ms + AGAIN_MS; /* if no response comes */
+    bool is_refused = session->failure.code == ERR_DENIED;
+    session->next_ms = now_ms + (is_refused ? AGAIN_REFUSED_MS : AGAIN_MS); /* without a response */
     if (!stream->remote || stream->has_ended)
         return;
     Kv__LeaseKeepAliveRequest request = KV__LEASE_KEEP_ALIVE_REQUEST__INIT;
