@@ -442,7 +442,8 @@ static enum auth_refusal role_respond(const struct query *query)
 #define QUERY(name, responder, owner_test)                                                         \
     static void name(struct rpc_call *call, struct bytes message)                                  \
     {                                                                                              \
-        query_begin(call, message, (struct query){.respond = responder, .is_own = owner_test});    \
+        query_begin(call, message,                                                                 \
+                    (struct query){.respond = (responder), .is_own = (owner_test)});               \
     }
 
 QUERY(status, status_respond, NULL)

@@ -115,7 +115,9 @@ def check_hashes(root: str) -> None:
     hashed = {"hashedPassword": base64.b64encode(HASH_OF_NEW).decode()}
     change("auth/user/add", {"name": "h", **hashed}, root)
     expect_passwords("h", ["new"])
-    for body, valid in [({"password": "pw", **hashed}, ["pw"]), ({}, []), (hashed, ["new"])]:
+    changes: list[tuple[dict[str, str], list[str]]] = [
+        ({"password": "pw", **hashed}, ["pw"]), ({}, []), (hashed, ["new"])]
+    for body, valid in changes:
         change("auth/user/changepw", {"name": "h", **body}, root)
         expect_passwords("h", valid)
     for wrong in ("!", "bmV3", HASH_OF_NEW.decode()):
