@@ -8,5 +8,6 @@ libcluster_a_SOURCES += \
 	cluster/net/net_stream_uv.c \
 	cluster/net/net_tls.c cluster/net/net_tls.h \
 	cluster/net/net_uv.c cluster/net/net_uv.h \
+	cluster/net/tls_check.c cluster/net/tls_check.h \
 	cluster/net/tls_context.c cluster/net/tls_context.h \
 	cluster/net/tls_pipe.c cluster/net/tls_pipe.h

@@ -84,6 +84,7 @@ struct net_calls {
     size_t (*unsent)(const struct net *net, const struct net_stream *stream);
     void (*close)(struct net *net, struct net_stream *stream);
     const char *(*address)(const struct net *net, const struct net_stream *stream);
+    void (*pause)(struct net *net, struct net_stream *stream, bool is_paused);  /* may be NULL */
 };
 
 /* Of nets that know keys. Their listeners take streams of both kinds, and their other connects are encrypted. */
@@ -158,6 +159,13 @@ static inline size_t net_unsent(const struct net *net, const struct net_stream *
 static inline void net_close(struct net *net, struct net_stream *stream)
 {
     net->calls->close(net, stream);
+}
+/* Stops or resumes reading, if the net can. Bytes that it has read already still arrive. The end of
+ * a paused stream is noticed only when a write fails. */
+static inline void net_pause(struct net *net, struct net_stream *stream, bool is_paused)
+{
+    if (net->calls->pause)
+        net->calls->pause(net, stream, is_paused);
 }
 /* Of the other side, for people; lives as long as the stream. */
 static inline const char *net_address(const struct net *net, const struct net_stream *stream)

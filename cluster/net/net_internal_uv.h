@@ -25,6 +25,7 @@ struct net_uv {
     uv_timer_t anchor;                  /* never runs: its end comes after net_uv_close */
     struct list streams, listeners, lookups;
     size_t open_count;                  /* of all these, and the anchor */
+    size_t stream_count;
     struct list answers;                /* of look-ups that nobody waited for; not counted */
     bool is_closing;
     void (*closed)(void *context);
@@ -68,6 +69,7 @@ enum err_code net_stream_write(struct net *net, struct net_stream *stream, struc
 size_t net_stream_unsent(const struct net *net, const struct net_stream *stream);
 void net_stream_close(struct net *net, struct net_stream *stream);
 const char *net_stream_address(const struct net *net, const struct net_stream *stream);
+void net_stream_pause(struct net *net, struct net_stream *stream, bool is_paused);
 void net_stream_close_all(struct net_uv *net);
 
 /* ---- listeners ---- */

@@ -2,6 +2,7 @@
  * descriptors, and would take the last of them before that; so the sockets are polled and accepted
  * from here. */
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -11,7 +12,7 @@
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
-#define BACKLOG 128
+#define BACKLOG 65535                   /* the kernel lowers it to net.core.somaxconn */
 #define AWAIT_MS 1000                   /* between two tries of an address that is not there yet */
 #define ACCEPTS_AT_ONCE 16              /* then others have their turn */
 
@@ -32,6 +33,7 @@ struct net_listener {
     struct net_address address;
     struct net_lookup_wait lookup;      /* while count is 0, in turn with pause */
     int said_error;
+    bool is_full;                       /* logged; until the backlog is empty */
     bool is_closing;
 };
 
@@ -65,6 +67,36 @@ static bool is_reserved(int fd)
            (rlim_t)fd + NET_DESCRIPTORS_RESERVED >= limit.rlim_cur;
 }
 
+/* Returns the bound of net_uv_options that another stream would exceed, or NULL. */
+static const char *exceeded_bound(const struct place *place)
+{
+    const struct net_uv *net = place->listener->net;
+    rlim_t reserved = net->options.descriptors_reserved;
+    struct rlimit limit;
+    if (net->options.streams_max && net->stream_count >= net->options.streams_max)
+        return "the limit of connections";
+    if (!reserved || getrlimit(RLIMIT_NOFILE, &limit) != 0)
+        return NULL;
+    if (reserved > limit.rlim_cur / 4)
+        reserved = limit.rlim_cur / 4;
+    int next = fcntl(place->fd, F_DUPFD_CLOEXEC, 0);
+    if (next >= 0)
+        close(next);
+    return next < 0 || (rlim_t)next + reserved >= limit.rlim_cur ? "the limit of open files" : NULL;
+}
+
+static void say_full(struct net_listener *listener, const char *bound)
+{
+    const struct net_uv *net = listener->net;
+    if (listener->is_full || !net->options.say_full)
+        return;
+    listener->is_full = true;
+    char *line = mem_xformat("new connections to port %u wait: %s is reached with %zu connections",
+                             listener->address.port, bound, net->stream_count);
+    net->options.say_full(net->options.context, line);
+    free(line);
+}
+
 /* False: nobody waits, or nobody may come in now. */
 static bool accept_one(struct place *place)
 {
@@ -72,11 +104,18 @@ static bool accept_one(struct place *place)
     union net_sockaddr from = {0};
     socklen_t size = sizeof(from);
     char address[NET_ADDRESS_TEXT_SIZE];
+    const char *bound = exceeded_bound(place);
+    if (bound) {
+        say_full(listener, bound);
+        listener_pause(listener);
+        return false;
+    }
     int fd = accept4(place->fd, &from.any, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd < 0 && (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM)) {
         listener_pause(listener);
         return false;
     }
+    listener->is_full &= fd >= 0;
     if (fd < 0)                         /* an error of the one who came is his */
         return errno != EAGAIN && errno != EWOULDBLOCK;
     if (is_reserved(fd)) {

@@ -62,6 +62,7 @@ struct net_stream {
     bool has_ended, is_shut; /* LINGERING: their direction, ours */
     size_t wasted;           /* LINGERING: bytes read */
     bool owes_drained;
+    bool is_paused;
 };
 
 /* Bytes that wait for the system. */
@@ -114,6 +115,7 @@ static struct net_stream *stream_new(struct net_uv *net, const char *address,
     stream->handle_count = 1;
     list_push_back(&net->streams, &stream->link);
     net->open_count++;
+    net->stream_count++;
     return stream;
 }
 
@@ -136,6 +138,7 @@ static void handle_closed(struct net_stream *stream)
     list_remove(&stream->link);
     free(stream->address);
     free(stream);
+    net->stream_count--;
     net_uv_drop(net);
 }
 
@@ -392,6 +395,7 @@ void net_stream_close(struct net *net, struct net_stream *stream)
     CHECK(stream->net == net_uv_of(net));
     if (stream->close_asked || stream->state == STREAM_ENDING)
         return;
+    net_stream_pause(net, stream, false);
     stream->close_asked = true;
     if (stream->state == STREAM_BROKEN || (is_young(stream) && !stream->queued_bytes)) {
         stream_end_asked(stream);
@@ -444,6 +448,8 @@ static int socket_prepare(const struct net_uv *net, int fd)
         error = set(fd, IPPROTO_TCP, TCP_KEEPIDLE, probe_s);
     if (!error)
         error = set(fd, IPPROTO_TCP, TCP_KEEPINTVL, probe_s);
+    if (!error && net->options.kernel_unsent_max)
+        (void)set(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, net->options.kernel_unsent_max);
     return error ? error : set(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
 }
 
@@ -467,6 +473,18 @@ static int tcp_open(struct net_stream *stream, int fd)
 static void read_start(struct net_stream *stream)
 {
     CHECK(uv_read_start(uv_of(stream), on_alloc, on_read) == 0);
+}
+
+void net_stream_pause(struct net *net, struct net_stream *stream, bool is_paused)
+{
+    CHECK(stream->net == net_uv_of(net));
+    if (stream->state != STREAM_OPEN || stream->is_paused == is_paused)
+        return;
+    stream->is_paused = is_paused;
+    if (is_paused)
+        uv_read_stop(uv_of(stream));
+    else
+        read_start(stream);
 }
 
 void net_uv_give(struct net *net, int fd, const char *address, struct bytes first,

@@ -14,6 +14,7 @@
 #define RECORD_SIZE (16 * KIB) /* of TLS, at most */
 #define RECORDS_MAX (1u << 24) /* with one key: AES-GCM's bound is 2^24.5 (RFC 8446, 5.5) */
 #define FIRST_SIZE 3           /* bytes that tell TLS from plain text */
+#define STARTS_PER_TURN 8 /* each costs a signature, up to several milliseconds */
 
 struct tls {
     struct net net;
@@ -21,6 +22,9 @@ struct tls {
     struct tls_context *server, *client;
     struct list greeting; /* accepted streams whose handshake is under way, oldest first */
     size_t greeting_count;
+    struct list silent, queued; /* with want_turn: before the first byte; then until their turn */
+    void (*want_turn)(void *context);
+    int64_t (*now_ms)(void);
     void (*say)(void *context, const char *line);
     void *say_context;
     void (*refused)(void *context, const char *address, const char *why);
@@ -43,7 +47,10 @@ struct tls_stream {
     struct member_key key;         /* that the other side must prove; then, that it has proved */
     struct net_handler owner;      /* events NULL: nobody yet */
     struct tls_listener *listener; /* while it greets */
-    struct list link;              /* in greeting */
+    struct list link;              /* in silent, queued or greeting */
+    int64_t since_ms; /* in that list */
+    bool is_waiting;  /* it is in silent or queued */
+    uint8_t first_byte;
     struct buf early;              /* written before the handshake was done */
     struct err why;                /* why it ends, where the net below cannot know */
     time_t expires;
@@ -79,7 +86,9 @@ static void leave_greeting(struct tls_stream *stream)
     if (!stream->listener)
         return;
     list_remove(&stream->link);
-    stream->tls->greeting_count--;
+    stream->tls->greeting_count -= !stream->is_waiting;
+    if (!list_is_empty(&stream->tls->queued))
+        stream->tls->want_turn(stream->tls->say_context);
     listener_unref(stream->listener);
     stream->listener = NULL;
 }
@@ -331,6 +340,80 @@ static void take(struct tls_stream *stream, struct bytes from)
     stream->pipe.in = BYTES_EMPTY;
 }
 
+/* ---- the queue of handshakes ---- */
+
+static void move_to(struct list *list, struct tls_stream *stream)
+{
+    list_remove(&stream->link);
+    list_push_back(list, &stream->link);
+    stream->since_ms = stream->tls->now_ms();
+}
+
+/* The rest of the client's hello stays in the kernel. */
+static void enqueue(struct tls_stream *stream, struct bytes from)
+{
+    struct tls *tls = stream->tls;
+    if (!stream->first.size) {
+        move_to(&tls->queued, stream);
+        net_pause(tls->below, stream->below, true);
+        tls->want_turn(tls->say_context);
+    }
+    buf_append(&stream->first, from);
+}
+
+static void take_first(struct tls_stream *stream)
+{
+    struct buf first = stream->first;
+    stream->first = (struct buf){0};
+    take(stream, buf_bytes(&first));
+    buf_release(&first);
+}
+
+static void begin_accepting(struct tls_stream *stream)
+{
+    begin_tls(stream, stream->tls->server);
+    SSL_set_accept_state(stream->ssl);
+    stream->is_sorted = true;
+}
+
+static struct tls_stream *oldest(const struct list *list)
+{
+    return list_is_empty(list) ? NULL : container_of(list->next, struct tls_stream, link);
+}
+
+static void abort_older(struct list *list, int64_t since_ms)
+{
+    for (struct tls_stream *stream; (stream = oldest(list)) && stream->since_ms <= since_ms;)
+        give_up(stream, "the handshake takes too long");
+}
+
+void net_tls_turn(struct net *net)
+{
+    struct tls *tls = tls_of(net);
+    if (!oldest(&tls->silent) && !oldest(&tls->queued) && !oldest(&tls->greeting))
+        return;
+    int64_t now_ms = tls->now_ms();
+    bool is_busy = oldest(&tls->queued) && tls->greeting_count >= TLS_QUEUED_ACTIVE_MAX;
+    abort_older(&tls->silent, now_ms - TLS_HANDSHAKE_MAX_MS);
+    abort_older(&tls->greeting,
+                now_ms - (is_busy ? TLS_BUSY_HANDSHAKE_MAX_MS : TLS_HANDSHAKE_MAX_MS));
+    for (int i = 0; oldest(&tls->queued) && tls->greeting_count < TLS_QUEUED_ACTIVE_MAX; i++) {
+        if (i == STARTS_PER_TURN) {
+            tls->want_turn(tls->say_context);
+            return;
+        }
+        struct tls_stream *stream = oldest(&tls->queued);
+        move_to(&tls->greeting, stream);
+        tls->greeting_count++;
+        stream->is_waiting = false;
+        begin_accepting(stream);
+        net_pause(tls->below, stream->below, false);
+        take_first(stream);
+    }
+}
+
+/* ---- callbacks ---- */
+
 static void on_connected(void *context)
 {
     struct tls_stream *stream = context;
@@ -343,6 +426,10 @@ static void on_connected(void *context)
 static uint8_t *on_room(void *context, size_t *ret_size)
 {
     struct tls_stream *stream = context;
+    if (stream->is_waiting && !stream->first.size) {
+        *ret_size = 1;
+        return &stream->first_byte;
+    }
     bool is_passed_on = stream->is_plain && !stream->is_closing && stream->owner.events &&
                         stream->owner.events->room;
     return is_passed_on ? stream->owner.events->room(stream->owner.context, ret_size) : NULL;
@@ -353,17 +440,17 @@ static void on_read(void *context, struct bytes from)
     struct tls_stream *stream = context;
     if (stream->is_closing || is_expired(stream))
         return;
+    if (stream->is_waiting) {
+        enqueue(stream, from);
+        return;
+    }
     if (stream->is_sorted) {
         take(stream, from);
         return;
     }
     buf_append(&stream->first, from);
-    if (!sort(stream))
-        return;
-    struct buf first = stream->first;
-    stream->first = (struct buf){0};
-    take(stream, buf_bytes(&first));
-    buf_release(&first);
+    if (sort(stream))
+        take_first(stream);
 }
 
 static void on_drained(void *context)
@@ -398,19 +485,21 @@ static bool on_accepted(void *context, struct net_stream *below, struct net_hand
 {
     struct tls_listener *listener = context;
     struct tls *tls = listener->tls;
-    if (tls->greeting_count >= TLS_HANDSHAKES_MAX)
-        give_up(container_of(tls->greeting.next, struct tls_stream, link), "others wait");
     struct tls_stream *stream = stream_new(tls);
     stream->below = below;
-    if (!tls->net.key_calls) {
-        begin_tls(stream, tls->server);
-        SSL_set_accept_state(stream->ssl);
-        stream->is_sorted = true;
-    }
     stream->listener = listener;
     listener->references++;
-    list_push_back(&tls->greeting, &stream->link);
-    tls->greeting_count++;
+    stream->is_waiting = tls->want_turn != NULL;
+    if (stream->is_waiting) {
+        move_to(&tls->silent, stream);
+    } else {
+        if (tls->greeting_count >= TLS_HANDSHAKES_MAX)
+            give_up(oldest(&tls->greeting), "others wait");
+        if (!tls->net.key_calls)
+            begin_accepting(stream);
+        list_push_back(&tls->greeting, &stream->link);
+        tls->greeting_count++;
+    }
     *ret_handler = (struct net_handler){&events, stream};
     return true;
 }
@@ -545,6 +634,11 @@ static const char *tls_address(const struct net *net, const struct net_stream *d
     return net_address(stream->tls->below, stream->below);
 }
 
+static void tls_pause(struct net *net, struct net_stream *door, bool is_paused)
+{
+    net_pause(tls_of(net)->below, stream_of(door)->below, is_paused);
+}
+
 static const struct net_calls calls = {
     .listen = tls_listen,
     .listener_close = tls_listener_close,
@@ -553,6 +647,7 @@ static const struct net_calls calls = {
     .unsent = tls_unsent,
     .close = tls_close,
     .address = tls_address,
+    .pause = tls_pause,
 };
 
 static const struct net_key_calls key_calls = {.connect = tls_connect_way,
@@ -581,7 +676,12 @@ enum err_code net_tls_new(struct net **ret, const struct net_tls_options *option
     tls->say = options->say;
     tls->say_context = options->say_context;
     tls->refused = options->refused;
+    tls->want_turn = options->want_turn;
+    tls->now_ms = options->now_ms;
+    CHECK(!options->want_turn || (options->now_ms && !options->member));
     list_init(&tls->greeting);
+    list_init(&tls->silent);
+    list_init(&tls->queued);
     if (options->member)
         code = open_member(tls, options, err);
     else if (options->server)
@@ -615,13 +715,19 @@ struct net_listener *net_tls_below(const struct net_listener *listener)
 
 void net_tls_peer_name(const struct net_stream *door, struct buf *ret)
 {
-    X509 *certificate = SSL_get1_peer_certificate(stream_of(door)->ssl);
-    char name[256];
+    X509 *certificate = SSL_get0_peer_certificate(stream_of(door)->ssl);
     if (!certificate)
         return;
-    int size = X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_commonName, name,
-                                         sizeof(name));
+    const X509_NAME *subject = X509_get_subject_name(certificate);
+    int last = -1;
+    for (int at = -1; (at = X509_NAME_get_index_by_NID(subject, NID_commonName, at)) >= 0;)
+        last = at;
+    if (last < 0)
+        return;
+    unsigned char *name = NULL;
+    int size =
+        ASN1_STRING_to_UTF8(&name, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, last)));
     if (size > 0)
         buf_append(ret, bytes_of(name, (size_t)size));
-    X509_free(certificate);
+    OPENSSL_free(name);
 }

@@ -1,9 +1,12 @@
 /* A net (net.h) with encrypted streams: TLS 1.2 or later over the streams of another net.
  *
  * An incoming connection is accepted only after a successful handshake, so unauthenticated peers
- * never reach the acceptor. At most TLS_HANDSHAKES_MAX handshakes are in progress; beyond that, the
- * oldest is aborted. After the peer's certificate expires, the stream is closed on the next send or
- * receive.
+ * never reach the acceptor. After the peer's certificate expires, the stream is closed on the next
+ * send or receive.
+ *
+ * With want_turn, handshakes are queued: at most TLS_QUEUED_ACTIVE_MAX are in progress, and a few
+ * start in each loop iteration. Without it, the oldest is aborted above TLS_HANDSHAKES_MAX; members
+ * use that, because they reconnect at once.
  *
  * With a member's key pair, the net supports keys (net.h). A listener then also accepts plaintext
  * streams, which it recognizes by their first bytes.
@@ -19,6 +22,9 @@
 #include "cluster/net/tls_context.h"
 
 #define TLS_HANDSHAKES_MAX 256
+#define TLS_QUEUED_ACTIVE_MAX 512
+#define TLS_BUSY_HANDSHAKE_MAX_MS 10000 /* while other handshakes wait */
+#define TLS_HANDSHAKE_MAX_MS 60000      /* otherwise, and until the first byte */
 
 struct net_tls_options {
     struct net *below;              /* borrowed; outlives this one and its streams */
@@ -32,6 +38,9 @@ struct net_tls_options {
     void (*refused)(void *context, const char *address, const char *why);
     /* For members, in place of server and client: the net knows keys (net.h). NULL: it does not. */
     const struct tls_member *member;
+    /* Requests a call of net_tls_turn at the end of the loop iteration; gets say_context. */
+    void (*want_turn)(void *context);
+    int64_t (*now_ms)(void); /* monotonic; with want_turn */
 };
 
 /* Errors as tls_context_new. */
@@ -39,9 +48,11 @@ enum err_code net_tls_new(struct net **ret, const struct net_tls_options *option
                           struct err *err) MUST_USE;
 /* All listeners and streams have ended. NULL is fine. */
 void net_tls_free(struct net *net);
+/* Starts queued handshakes and aborts late ones. Call it after want_turn, and once a second. */
+void net_tls_turn(struct net *net);
 /* The listener of the net below. */
 struct net_listener *net_tls_below(const struct net_listener *listener);
-/* The common name of the other side's certificate; appends nothing where it has none. */
+/* Appends the last common name of the peer's certificate in UTF-8, or nothing if it has none. */
 void net_tls_peer_name(const struct net_stream *stream, struct buf *ret);
 
 #endif

@@ -16,6 +16,7 @@ static const struct net_calls calls = {
     .unsent = net_stream_unsent,
     .close = net_stream_close,
     .address = net_stream_address,
+    .pause = net_stream_pause,
 };
 
 struct net_uv *net_uv_of(const struct net *net)

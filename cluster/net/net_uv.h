@@ -39,6 +39,11 @@ struct net_uv_options {
      * not resolve, succeeds, and is tried again every second. */
     void (*say_waiting)(void *context, const char *line);
     void *context;
+    /* With so many streams, or when only the reserved descriptors are left, new connections wait in
+     * the listen backlog. The reserve is at most a quarter of the limit. 0: no such bound. */
+    size_t streams_max, descriptors_reserved;
+    void (*say_full)(void *context, const char *line); /* logs that they wait; may be NULL */
+    int kernel_unsent_max;      /* bytes of one socket (TCP_NOTSENT_LOWAT); 0: the system's bound */
 };
 
 /* The loop is borrowed until closed; its thread is the calling one. options may be NULL. A process

@@ -1,5 +1,6 @@
 #include "cluster/net/tls_context.h"
 
+#include <errno.h>
 #include <openssl/err.h>
 #include <openssl/x509_vfy.h>
 #include <stdio.h>
@@ -8,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cluster/net/tls_check.h"
 #include "proto/base/bytes.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
@@ -64,8 +66,41 @@ static const char *reason(void)
 static enum err_code refuse(const struct tls_context *context, int file, const char *what,
                             struct err *err)
 {
-    return err_set(err, access(context->paths[file], R_OK) == 0 ? ERR_INVALID : ERR_IO,
-                   "no %s in \"%s\": %s", what, context->paths[file], reason());
+    const char *path = context->paths[file];
+    if (access(path, R_OK) != 0)
+        return err_set(err, ERR_IO, "no %s in \"%s\": %s", what, path, strerror(errno));
+    return err_set(err, ERR_INVALID, "no %s in \"%s\": %s", what, path, reason());
+}
+
+/* Replaces OpenSSL's prompt on the terminal. */
+static int refuse_password(char *to, int room, int is_writing, void *ret_is_encrypted)
+{
+    (void)is_writing;
+    if (room > 0)
+        to[0] = '\0';
+    *(bool *)ret_is_encrypted = true;
+    return -1;
+}
+
+static enum err_code load_key(const struct tls_context *context, SSL_CTX *openssl, struct err *err)
+{
+    const char *path = context->paths[FILE_KEY];
+    bool is_encrypted = false;
+    SSL_CTX_set_default_passwd_cb(openssl, refuse_password);
+    SSL_CTX_set_default_passwd_cb_userdata(openssl, &is_encrypted);
+    int result = SSL_CTX_use_PrivateKey_file(openssl, path, SSL_FILETYPE_PEM);
+    SSL_CTX_set_default_passwd_cb(openssl, NULL);
+    SSL_CTX_set_default_passwd_cb_userdata(openssl, NULL);
+    if (is_encrypted)
+        return err_set(err, ERR_INVALID,
+                       "the key in \"%s\" is encrypted: remove its password with \"openssl pkey\"",
+                       path);
+    if (result != 1)
+        return refuse(context, FILE_KEY, "key for the certificate", err);
+    if (SSL_CTX_check_private_key(openssl) != 1)
+        return err_set(err, ERR_INVALID,
+                       "no key for the certificate in \"%s\": the key is of another type", path);
+    return ERR_OK;
 }
 
 static void use_own_key(const struct tls_context *context, SSL_CTX *openssl)
@@ -86,9 +121,9 @@ static enum err_code load(const struct tls_context *context, SSL_CTX *openssl, s
     if (paths[FILE_CERTIFICATE] &&
         SSL_CTX_use_certificate_chain_file(openssl, paths[FILE_CERTIFICATE]) != 1)
         return refuse(context, FILE_CERTIFICATE, "certificate", err);
-    if (paths[FILE_KEY] &&
-        SSL_CTX_use_PrivateKey_file(openssl, paths[FILE_KEY], SSL_FILETYPE_PEM) != 1)
-        return refuse(context, FILE_KEY, "key for the certificate", err);
+    enum err_code code = paths[FILE_KEY] ? load_key(context, openssl, err) : ERR_OK;
+    if (code != ERR_OK)
+        return code;
     if (paths[FILE_AUTHORITY] &&
         SSL_CTX_load_verify_locations(openssl, paths[FILE_AUTHORITY], NULL) != 1)
         return refuse(context, FILE_AUTHORITY, "certificate of an authority", err);
@@ -99,16 +134,51 @@ static enum err_code load(const struct tls_context *context, SSL_CTX *openssl, s
     return ERR_OK;
 }
 
-/* gRPC's clients know HTTP/2 alone; who knows both asks for what HTTP/1.1 is there for. */
+/* Without an authority, members compare keys and ignore the rest of a certificate. */
+static enum err_code check(const struct tls_context *context, SSL_CTX *openssl, struct err *err)
+{
+    const char *certificate = context->paths[FILE_CERTIFICATE];
+    const char *authority = context->paths[FILE_AUTHORITY];
+    if (!context->is_server || !certificate || (context->is_member && !authority))
+        return ERR_OK;
+    enum err_code code = tls_check_certificate(openssl, context->is_member, certificate, err);
+    return code == ERR_OK && authority ? tls_check_authority(openssl, authority, err) : code;
+}
+
+/* A client whose certificate has expired since its ticket was issued needs a full handshake. */
+static SSL_TICKET_RETURN check_ticket(SSL *ssl, SSL_SESSION *session, const unsigned char *name,
+                                      size_t name_size, SSL_TICKET_STATUS status, void *argument)
+{
+    (void)ssl, (void)name, (void)name_size, (void)argument;
+    if (status != SSL_TICKET_SUCCESS && status != SSL_TICKET_SUCCESS_RENEW)
+        return SSL_TICKET_RETURN_IGNORE_RENEW;
+    const X509 *certificate = SSL_SESSION_get0_peer(session);
+    return certificate && tls_has_expired(certificate) ? SSL_TICKET_RETURN_IGNORE_RENEW
+                                                       : SSL_TICKET_RETURN_USE_RENEW;
+}
+
+/* Prefers HTTP/2, which serves both gRPC and plain requests. */
 static int choose_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_size,
                            const unsigned char *offered, unsigned offered_size, void *argument)
 {
-    static const unsigned char known[] = "\x08http/1.1\x02h2";
+    static const unsigned char known[] = "\x02h2\x08http/1.1";
     (void)ssl;
     (void)argument;
     int found = SSL_select_next_proto((unsigned char **)(uintptr_t)ret, ret_size, known,
                                       sizeof(known) - 1, offered, offered_size);
     return found == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
+}
+
+/* Sessions are resumed from tickets, which cost no memory here. Each context has its own ticket
+ * key, so a changed authority invalidates them. */
+static void set_up_server(SSL_CTX *openssl)
+{
+    static const unsigned char name[] = "concordfs";
+    SSL_CTX_set_alpn_select_cb(openssl, choose_protocol, NULL);
+    SSL_CTX_set_options(openssl, SSL_OP_NO_RENEGOTIATION);
+    SSL_CTX_set_session_cache_mode(openssl, SSL_SESS_CACHE_OFF);
+    CHECK(SSL_CTX_set_session_id_context(openssl, name, sizeof(name) - 1) == 1);
+    CHECK(SSL_CTX_set_session_ticket_cb(openssl, NULL, check_ticket, NULL) == 1);
 }
 
 static int take_any(X509_STORE_CTX *store, void *argument)
@@ -146,8 +216,12 @@ static enum err_code make(const struct tls_context *context, SSL_CTX **ret, stru
     else if (context->paths[FILE_AUTHORITY])
         SSL_CTX_set_verify(openssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     if (context->is_server && !context->is_member)
-        SSL_CTX_set_alpn_select_cb(openssl, choose_protocol, NULL);
+        set_up_server(openssl);
+    /* Each certificate in the authority's file is trusted, even if it is not a root. */
+    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(openssl), X509_V_FLAG_PARTIAL_CHAIN);
     enum err_code code = load(context, openssl, err);
+    if (code == ERR_OK)
+        code = check(context, openssl, err);
     if (code == ERR_OK)
         *ret = openssl;
     else

@@ -1,0 +1,74 @@
+#include "cluster/net/tls_check.h"
+
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
+#include <time.h>
+
+#include "cluster/net/tls_pipe.h"
+#include "proto/base/check.h"
+
+bool tls_has_expired(const X509 *certificate)
+{
+    return X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0;
+}
+
+/* Returns true if context can respond to the hello of a client with default settings. */
+static bool can_respond(SSL_CTX *context)
+{
+    struct tls_pipe client_pipe = {0}, server_pipe = {0};
+    SSL_CTX *client_context = SSL_CTX_new(TLS_client_method());
+    CHECK(client_context);
+    SSL *client = SSL_new(client_context), *server = SSL_new(context);
+    CHECK(client && server);
+    tls_pipe_connect(&client_pipe, client);
+    tls_pipe_connect(&server_pipe, server);
+    (void)SSL_connect(client);
+    server_pipe.in = buf_bytes(&client_pipe.out);
+    ERR_clear_error();
+    bool has_responded = SSL_get_error(server, SSL_accept(server)) == SSL_ERROR_WANT_READ;
+    SSL_free(client);
+    SSL_free(server);
+    SSL_CTX_free(client_context);
+    buf_release(&client_pipe.out);
+    buf_release(&server_pipe.out);
+    return has_responded;
+}
+
+enum err_code tls_check_certificate(SSL_CTX *context, bool is_client_too, const char *path,
+                                    struct err *err)
+{
+    X509 *certificate = SSL_CTX_get0_certificate(context);
+    uint32_t usage = X509_get_extended_key_usage(certificate);
+    if (tls_has_expired(certificate)) {
+        struct tm end = {0};
+        char date[32] = "";
+        (void)ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end);
+        (void)strftime(date, sizeof(date), "%Y-%m-%d %H:%M:%S", &end);
+        return err_set(err, ERR_INVALID, "the certificate in \"%s\" has expired on %s UTC", path,
+                       date);
+    }
+    if (!(usage & (XKU_SSL_SERVER | XKU_ANYEKU)))
+        return err_set(err, ERR_INVALID,
+                       "the certificate in \"%s\" lacks the extended key usage serverAuth", path);
+    if (is_client_too && !(usage & (XKU_SSL_CLIENT | XKU_ANYEKU)))
+        return err_set(err, ERR_INVALID,
+                       "the certificate in \"%s\" lacks the extended key usage clientAuth", path);
+    if (!can_respond(context))
+        return err_set(err, ERR_INVALID,
+                       "TLS cannot use the key of the certificate in \"%s\": use RSA, P-256, "
+                       "P-384 or Ed25519, with the key usage digitalSignature",
+                       path);
+    return ERR_OK;
+}
+
+enum err_code tls_check_authority(SSL_CTX *context, const char *path, struct err *err)
+{
+    STACK_OF(X509) *all = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(context));
+    bool has_valid = false;
+    for (int i = 0; i < sk_X509_num(all); i++)
+        has_valid |= !tls_has_expired(sk_X509_value(all, i));
+    sk_X509_pop_free(all, X509_free);
+    if (has_valid)
+        return ERR_OK;
+    return err_set(err, ERR_INVALID, "\"%s\" has no certificate that has not expired", path);
+}
