@@ -1,1 +1,15 @@
 # Tests of limits, HTTP and TLS of the client port.
+UNIT += tests/unit/rpc/test_budget tests/unit/gateway/test_schema
+tests_unit_rpc_test_budget_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_rpc_test_budget_LDADD = $(RPC_LDADD)
+tests_unit_gateway_test_schema_CFLAGS = $(UNIT_CFLAGS) $(PROTOBUF_C_CFLAGS)
+tests_unit_gateway_test_schema_LDADD = libcluster.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(CMOCKA_LIBS)
+
+dist_check_SCRIPTS += tests/script/client-port
+TESTS += tests/script/client-port
+EXTRA_DIST += tests/script/overload tests/script/overload.py
+
+# Clients that do not read, under a memory cap; then 5,000 TLS clients at once. Needs root.
+.PHONY: overload
+overload: concordfs
+	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/script/overload

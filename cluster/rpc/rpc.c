@@ -13,7 +13,7 @@ struct rpc *rpc_new(const struct rpc_host *host, const char *peer, int64_t now_m
     struct rpc *rpc = mem_xzalloc(sizeof(*rpc));
     rpc->host = *host;
     rpc->peer = mem_xstrdup(peer);
-    rpc->now_ms = rpc->heard_ms = rpc->idle_frames_ms = now_ms;
+    rpc->now_ms = rpc->opened_ms = rpc->heard_ms = rpc->idle_frames_ms = now_ms;
     rpc->due_ms = INT64_MAX;
     list_init(&rpc->calls);
     list_init(&rpc->waiting);
@@ -34,6 +34,7 @@ void rpc_free(struct rpc *rpc)
         http2_close(rpc);
     else if (rpc->protocol == RPC_HTTP1)
         http1_close(rpc);
+    budget_leave(&rpc->share);
     free(rpc->peer);
     buf_release(&rpc->certificate);
     free(rpc);
@@ -53,6 +54,40 @@ void rpc_trust(struct rpc *rpc)
 void rpc_set_certificate(struct rpc *rpc, struct bytes name)
 {
     buf_assign(&rpc->certificate, name);
+}
+
+/* ---- the budget ---- */
+
+static void on_resume(struct budget_share *share)
+{
+    struct rpc *rpc = container_of(share, struct rpc, share);
+    if (rpc->protocol == RPC_HTTP1)
+        http1_resume(rpc);
+    rpc_frame_admit_waiting(rpc);
+    rpc_call_fill_places(rpc);
+}
+
+static void on_evict(struct budget_share *share)
+{
+    struct rpc *rpc = container_of(share, struct rpc, share);
+    rpc->evict(rpc->owner);
+}
+
+void rpc_set_budget(struct rpc *rpc, struct budget *budget, void (*evict)(void *owner))
+{
+    rpc->evict = evict;
+    rpc->share = (struct budget_share){.resume = on_resume, .evict = on_evict};
+    budget_join(budget, &rpc->share);
+}
+
+struct budget_share *rpc_share(struct rpc *rpc)
+{
+    return &rpc->share;
+}
+
+bool rpc_wants_input(const struct rpc *rpc)
+{
+    return rpc->protocol != RPC_HTTP1 || http1_wants_input(rpc);
 }
 
 void rpc_has_output(struct rpc *rpc)
@@ -109,7 +144,7 @@ enum err_code rpc_receive(struct rpc *rpc, struct bytes from, int64_t now_ms, st
 
 /* ---- what goes ---- */
 
-static void run_drained(struct rpc *rpc)
+void rpc_run_drained(struct rpc *rpc)
 {
     for (struct list *link; (link = list_pop_front(&rpc->drained));) {
         struct rpc_call *call = container_of(link, struct rpc_call, drains);
@@ -130,7 +165,7 @@ bool rpc_take(struct rpc *rpc, struct buf *to, size_t size)
     else
         http1_take(rpc);
     rpc->to = NULL;
-    run_drained(rpc);
+    rpc_run_drained(rpc);
     return rpc_wants_to_send(rpc);
 }
 
@@ -166,7 +201,7 @@ static void expire(struct rpc_call *call)
     if (rpc_call_drop_unsent(call))
         rpc_finish(call, GRPC_DEADLINE_EXCEEDED, "context deadline exceeded");
     else
-        http2_reset(call);
+        rpc_call_reset(call);
 }
 
 static void expire_calls(struct rpc *rpc)
@@ -176,7 +211,7 @@ static void expire_calls(struct rpc *rpc)
     rpc->due_ms = INT64_MAX;
     LIST_FOR_EACH(link, &rpc->calls) {
         struct rpc_call *call = container_of(link, struct rpc_call, link);
-        if (call->is_finished)
+        if (call->is_finished || call->kind == RPC_CALL_HTTP)
             continue;
         if (call->deadline_ms <= rpc->now_ms)
             expire(call);
@@ -186,21 +221,24 @@ static void expire_calls(struct rpc *rpc)
 }
 
 /* Returns when something has to have come. */
-static int64_t silence_due(struct rpc *rpc)
+static int64_t silence_due(const struct rpc *rpc)
 {
-    if (rpc->protocol == RPC_UNKNOWN)
-        return rpc->heard_ms + RPC_HELLO_MAX_MS;
     if (rpc->protocol == RPC_HTTP1)
         return http1_due_ms(rpc);
+    if (!rpc->has_greeted)
+        return rpc->opened_ms + RPC_HELLO_MAX_MS;
     return rpc->pinged_ms ? rpc->pinged_ms + RPC_PONG_MAX_MS : rpc->heard_ms + RPC_PING_AFTER_MS;
 }
 
 int64_t rpc_tick(struct rpc *rpc, int64_t now_ms)
 {
     rpc->now_ms = now_ms;
+    if (rpc->has_sent)
+        rpc->heard_ms = now_ms;
+    rpc->has_sent = false;
     expire_calls(rpc);
     if (now_ms >= silence_due(rpc)) {
-        if (rpc->protocol == RPC_HTTP2 && !rpc->pinged_ms) {
+        if (rpc->has_greeted && !rpc->pinged_ms) {
             rpc->pinged_ms = now_ms;
             http2_ping(rpc);
             rpc_has_output(rpc);
@@ -209,6 +247,11 @@ int64_t rpc_tick(struct rpc *rpc, int64_t now_ms)
             return INT64_MAX;
         }
     }
-    int64_t silence_ms = silence_due(rpc);
+    return rpc_due_ms(rpc);
+}
+
+int64_t rpc_due_ms(const struct rpc *rpc)
+{
+    int64_t silence_ms = rpc->is_broken ? INT64_MAX : silence_due(rpc);
     return silence_ms < rpc->due_ms ? silence_ms : rpc->due_ms;
 }

@@ -1,4 +1,4 @@
-/* The server side of one client connection: gRPC calls over HTTP/2, or plain HTTP/1.1 requests. It
+/* The server side of one client connection: gRPC calls, and plain HTTP/1 or HTTP/2 requests. It
  * does no I/O and reads no clock. The caller (server.h, a test, a fuzzer) passes in received bytes
  * and the current time, and takes the bytes to send.
  *
@@ -12,7 +12,7 @@
  *   R1  ended runs exactly once for each call whose begin has run. The call is freed when ended
  *       returns.
  *   R2  No callback runs inside rpc_send or rpc_finish. Callbacks run in rpc_receive, rpc_take,
- *       rpc_tick, rpc_admit and rpc_free.
+ *       rpc_tick, rpc_admit, rpc_free and budget_run.
  *   R3  A method's message callback receives complete messages, in order, each of at most
  *       RPC_MESSAGE_SIZE_MAX.
  *   R4  Memory is bounded by the calls per connection (RPC_CALLS_MAX), by the bytes that a call may
@@ -21,6 +21,7 @@
  *       responses.
  *   R6  A client that floods the connection (settings, pings, resets, continuations, empty frames)
  *       is disconnected.
+ *   R7  All requests and unsent responses are charged to the connection's budget (budget.h).
  *
  * Loop thread only.
  */
@@ -34,11 +35,15 @@
 #define RPC_CALLS_MAX 4096 /* open ones of one connection */
 /* etcd's: the request and its envelope */
 #define RPC_MESSAGE_SIZE_MAX (REQUEST_SIZE_MAX + 512 * KIB)
+/* of a plain HTTP request: JSON encodes bytes in base64 */
+#define RPC_BODY_SIZE_MAX ((size_t)RPC_MESSAGE_SIZE_MAX / 3 * 4)
 #define RPC_HEADERS_SIZE_MAX (16 * KIB) /* of one call */
 /* calls of one connection whose answers may be large, at a time: each may hold one */
 #define RPC_LARGE_MAX 8
 #define RPC_UNSENT_LOW (64 * KIB) /* drained runs when no more than this waits in a call */
 
+struct budget;
+struct budget_share;
 struct rpc;
 struct rpc_call;
 
@@ -66,15 +71,12 @@ struct rpc_method {
     bool is_unary;
 };
 
-/* A request over HTTP/1.1, whole. */
+/* A complete HTTP request that is not a gRPC call. */
 struct rpc_http {
     struct bytes method;      /* "GET" */
     struct bytes path, query; /* decoded; as it came, without the '?' */
-    struct bytes body;
-    struct bytes authorization; /* that header; empty: none */
-    const char *peer;           /* as rpc_peer and rpc_is_trusted */
-    bool is_trusted;
-    bool is_of_page; /* a browser sent it for a web page: the header "Origin" */
+    struct bytes body;        /* after rpc_http_keep, valid until the response ends */
+    struct bytes headers;     /* headers.h */
 };
 
 /* Bytes of gRPC messages, without their framing. */
@@ -125,6 +127,8 @@ bool rpc_is_over(const struct rpc *rpc);
 /* Ends calls whose deadline has passed, pings silent clients, closes idle ones. Returns when it is
  * due next (monotonic ms; INT64_MAX: never). */
 int64_t rpc_tick(struct rpc *rpc, int64_t now_ms);
+/* Returns when rpc_tick is due next. rpc_take can make that earlier. */
+int64_t rpc_due_ms(const struct rpc *rpc);
 /* Has output called whenever there is something new to send, also inside rpc_send and
  * rpc_finish. */
 void rpc_on_output(struct rpc *rpc, void (*output)(void *owner), void *owner);
@@ -134,6 +138,13 @@ void rpc_trust(struct rpc *rpc);
 /* The common name of its client's certificate, which was checked; copied. Before anything is
  * received. */
 void rpc_set_certificate(struct rpc *rpc, struct bytes name);
+/* Charges the connection to budget, before anything is received. evict gets the owner of
+ * rpc_on_output, and must call rpc_free. */
+void rpc_set_budget(struct rpc *rpc, struct budget *budget, void (*evict)(void *owner));
+/* Returns the connection's share, to which the owner charges its own buffers. */
+struct budget_share *rpc_share(struct rpc *rpc);
+/* Returns false while the owner must stop reading. Check it after rpc_receive and rpc_take. */
+bool rpc_wants_input(const struct rpc *rpc);
 /* Lets the calls that are open end, takes no new ones (GOAWAY), and is over then. */
 void rpc_shut_down(struct rpc *rpc);
 
@@ -156,9 +167,13 @@ struct bytes rpc_header(const struct rpc_call *call, const char *name);
 int64_t rpc_time_left(const struct rpc_call *call);
 
 /* Sends one message: head, then body, which may be shared by many calls (a reference is taken;
- * NULL: nothing). After rpc_finish, or once the client is gone, it is dropped. */
+ * NULL: nothing). After rpc_finish, or once the client is gone, it is dropped. Fails the call like
+ * rpc_reserve. */
 void rpc_send(struct rpc_call *call, struct bytes head, struct blob *body);
-/* The same in parts, for a message that is too large to be encoded at once: announces size bytes,
+/* Returns true if the budget has room for a response of size bytes. Otherwise finishes the call
+ * with UNAVAILABLE. Call it before rpc_send_long. */
+bool rpc_reserve(struct rpc_call *call, size_t size);
+/* Sends a message in parts, if it is too large to be encoded at once: announces size bytes,
  * which rpc_send_part adds, the next ones each time drained has run. Nothing else is sent before it
  * is whole; rpc_finish may come with the last part. */
 void rpc_send_long(struct rpc_call *call, size_t size);
@@ -166,13 +181,14 @@ void rpc_send_part(struct rpc_call *call, struct blob *part);
 /* Asks for a place among the calls with large answers, until the call ends. Returns true: it has
  * one, and is served now. False: turn will run, unless the call ends before. Once for each call. */
 bool rpc_enter(struct rpc_call *call);
-/* Bytes of this call that are not taken yet. */
+/* Returns the bytes of this call that are not taken yet. Under back-pressure it returns more than
+ * any sender allows, until drained runs. */
 size_t rpc_unsent(const struct rpc_call *call);
 /* Ends the call behind what was sent. text: for the client; NULL with OK. Twice is fine, the first
  * one counts. */
 void rpc_finish(struct rpc_call *call, enum grpc_status status, const char *text);
 
-/* ---- HTTP/1.1 ---- */
+/* ---- plain HTTP ---- */
 
 /* Answers one request; one whose connection is gone is passed over. type: "application/json". */
 void rpc_http_answer(struct rpc *rpc, uint64_t token, int status, const char *type,
@@ -193,6 +209,6 @@ void rpc_http_keep(struct rpc *rpc, uint64_t token, const struct rpc_http_answer
 void rpc_http_begin(struct rpc *rpc, uint64_t token, const char *type);
 void rpc_http_part(struct rpc *rpc, uint64_t token, struct bytes part);
 void rpc_http_end(struct rpc *rpc, uint64_t token);
-size_t rpc_http_unsent(const struct rpc *rpc);
+size_t rpc_http_unsent(const struct rpc *rpc, uint64_t token);
 
 #endif

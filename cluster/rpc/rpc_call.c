@@ -3,7 +3,42 @@
 
 #include <stdlib.h>
 
+#include "cluster/rpc/headers.h"
 #include "proto/base/mem.h"
+
+#define CALL_OVERHEAD 2048 /* this struct, nghttp2's stream and the method's state */
+#define THROTTLE_SIZE_MIN ((size_t)8 * KIB) /* a call with less unsent is never throttled */
+#define THROTTLED_UNSENT ((size_t)1024 * MIB)
+
+void rpc_call_account(struct rpc_call *call)
+{
+    struct budget_share *share = &call->rpc->share;
+    size_t body_size = call->body.capacity > call->let_in ? call->body.capacity : call->let_in;
+    budget_set(share, &call->charged,
+               CALL_OVERHEAD + call->headers.capacity + call->held.capacity + body_size +
+                   call->request_size + call->queue_size +
+                   budget_capped(share, call->long_size + call->response.size));
+}
+
+void rpc_call_wake(struct rpc_call *call)
+{
+    if (call->kind != RPC_CALL_LOCAL && call->rpc->protocol == RPC_HTTP2)
+        http2_send(call);
+    else if (call->kind != RPC_CALL_LOCAL)
+        rpc_has_output(call->rpc);
+    else if (call->wake)
+        call->wake(call->wake_context);
+}
+
+void rpc_call_reset(struct rpc_call *call)
+{
+    call->is_finished = true;
+    call->status = GRPC_CANCELLED;
+    if (call->kind == RPC_CALL_LOCAL)
+        rpc_call_wake(call);
+    else
+        http2_reset(call);
+}
 
 struct rpc_call *rpc_call_new(struct rpc *rpc, int32_t stream_id)
 {
@@ -17,6 +52,7 @@ struct rpc_call *rpc_call_new(struct rpc *rpc, int32_t stream_id)
     list_init(&call->drains);
     list_init(&call->entry);
     list_push_back(&rpc->calls, &call->link);
+    rpc_call_account(call);
     return call;
 }
 
@@ -30,6 +66,14 @@ void rpc_call_begin(struct rpc_call *call)
         call->method->begin(call);
 }
 
+void rpc_call_start(struct rpc_call *call)
+{
+    const struct rpc_host *host = &call->rpc->host;
+    call->is_held = host->admit && !host->admit(host->context, call, call->method);
+    if (!call->is_held)
+        rpc_call_begin(call);
+}
+
 void rpc_admit(struct rpc_call *call)
 {
     CHECK(call->is_held);
@@ -37,10 +81,14 @@ void rpc_admit(struct rpc_call *call)
     call->user = NULL;
     rpc_call_begin(call);
     rpc_frame_go_on(call);
+    if (call->kind == RPC_CALL_LOCAL)
+        rpc_call_wake(call);
 }
 
-static void out_free(struct rpc_out *out)
+static void out_free(struct rpc_call *call, struct rpc_out *out)
 {
+    call->queue_size -= sizeof(*out) + out->head_size;
+    budget_drop(&call->rpc->share, out->body);
     list_remove(&out->link);
     blob_unref(out->body);
     free(out);
@@ -49,54 +97,56 @@ static void out_free(struct rpc_out *out)
 static void drop_all(struct rpc_call *call)
 {
     LIST_FOR_EACH_SAFE(link, &call->out)
-        out_free(container_of(link, struct rpc_out, link));
+        out_free(call, container_of(link, struct rpc_out, link));
     call->rpc->unsent -= call->unsent;
     call->unsent = call->offset = 0;
 }
 
 /* ---- large answers ---- */
 
+static bool has_free_place(struct rpc *rpc)
+{
+    return rpc->large_count < RPC_LARGE_MAX && budget_admit(&rpc->share, rpc->large_count > 0);
+}
+
 bool rpc_enter(struct rpc_call *call)
 {
     struct rpc *rpc = call->rpc;
     CHECK(call->method->turn && !call->has_place);
-    call->has_place = rpc->large_count < RPC_LARGE_MAX && list_is_empty(&rpc->entering);
+    call->has_place = list_is_empty(&rpc->entering) && has_free_place(rpc);
     rpc->large_count += call->has_place;
     if (!call->has_place)
         list_push_back(&rpc->entering, &call->entry);
     return call->has_place;
 }
 
-/* Gives the place of a call that ends to the next one. */
-static void leave(struct rpc_call *call)
+void rpc_call_fill_places(struct rpc *rpc)
 {
-    struct rpc *rpc = call->rpc;
-    list_remove(&call->entry);
-    if (!call->has_place)
-        return;
-    call->has_place = false;
-    rpc->large_count--;
-    struct list *link = rpc->is_broken ? NULL : list_pop_front(&rpc->entering);
-    if (!link)
-        return;
-    struct rpc_call *next = container_of(link, struct rpc_call, entry);
-    next->has_place = true;
-    rpc->large_count++;
-    next->method->turn(next);
+    while (!rpc->is_broken && !list_is_empty(&rpc->entering) && has_free_place(rpc)) {
+        struct rpc_call *next =
+            container_of(list_pop_front(&rpc->entering), struct rpc_call, entry);
+        next->has_place = true;
+        rpc->large_count++;
+        next->method->turn(next);
+    }
 }
 
 void rpc_call_end(struct rpc_call *call)
 {
-    const struct rpc_host *host = &call->rpc->host;
+    struct rpc *rpc = call->rpc;
+    const struct rpc_host *host = &rpc->host;
     if (call->has_begun && host->ended)
         host->ended(host->context, call->method, call->is_finished ? call->status : GRPC_CANCELLED,
                     call->begun);
     call->is_finished = true; /* ended may still call rpc_send */
-    if (call->has_begun)
+    list_remove(&call->entry);
+    if (call->has_begun || call->kind == RPC_CALL_HTTP)
         call->method->ended(call);
     else if (call->is_held)
         call->rpc->host.left(call->rpc->host.context, call);
-    leave(call);
+    if (call->kind == RPC_CALL_HTTP && rpc->protocol == RPC_HTTP1)
+        http1_forget(call);
+    rpc->large_count -= call->has_place;
     rpc_frame_release(call);
     list_remove(&call->link);
     list_remove(&call->drains);
@@ -104,31 +154,18 @@ void rpc_call_end(struct rpc_call *call)
     buf_release(&call->headers);
     buf_release(&call->body);
     buf_release(&call->held);
+    buf_release(&call->response);
+    budget_set(&rpc->share, &call->charged, 0);
     free(call->text);
     free(call);
+    rpc_call_fill_places(rpc);
 }
 
 /* ---- headers ---- */
 
-void rpc_call_add_header(struct rpc_call *call, struct bytes name, struct bytes value)
-{
-    buf_append_le32(&call->headers, (uint32_t)name.size);
-    buf_append_le32(&call->headers, (uint32_t)value.size);
-    buf_append(&call->headers, name);
-    buf_append(&call->headers, value);
-}
-
 struct bytes rpc_header(const struct rpc_call *call, const char *name)
 {
-    struct cursor cursor = cursor_of(buf_bytes(&call->headers));
-    while (cursor.rest.size) {
-        uint32_t name_size = cursor_le32(&cursor), value_size = cursor_le32(&cursor);
-        struct bytes found = cursor_take(&cursor, name_size),
-                     value = cursor_take(&cursor, value_size);
-        if (bytes_equal(found, bytes_of_text(name)))
-            return value;
-    }
-    return BYTES_EMPTY;
+    return headers_find(buf_bytes(&call->headers), name);
 }
 
 /* Nanoseconds of a unit of grpc-timeout; 0: there is no such unit. */
@@ -200,7 +237,7 @@ bool rpc_is_trusted(const struct rpc_call *call)
 }
 struct bytes rpc_certificate(const struct rpc_call *call)
 {
-    return buf_bytes(&call->rpc->certificate);
+    return call->kind == RPC_CALL_LOCAL ? BYTES_EMPTY : buf_bytes(&call->rpc->certificate);
 }
 
 /* ---- what goes ---- */
@@ -211,30 +248,48 @@ static void push(struct rpc_call *call, size_t prefix, size_t message_size, stru
 {
     CHECK(message_size <= UINT32_MAX);
     struct rpc_out *out = mem_xalloc(sizeof(*out) + prefix + head.size);
-    uint32_t size_be = htobe32((uint32_t)message_size);
-    if (call->rpc->host.traffic)
+    if (call->rpc->host.traffic && call->kind != RPC_CALL_HTTP)
         call->rpc->host.traffic->sent_bytes += head.size + blob_bytes(body).size;
     out->begins = prefix > 0;
     out->body = blob_ref(body);
     out->head_size = prefix + head.size;
-    if (prefix) {
-        out->head[0] = 0;
-        memcpy(out->head + 1, &size_be, sizeof(size_be));
-    }
+    if (prefix)
+        rpc_frame_prefix(message_size, out->head);
     if (head.size)
         memcpy(out->head + prefix, head.data, head.size);
     list_push_back(&call->out, &out->link);
     call->unsent += out->head_size + blob_bytes(body).size;
     call->rpc->unsent += out->head_size + blob_bytes(body).size;
-    call->was_full |= call->unsent > RPC_UNSENT_LOW || call->missing;
-    http2_send(call);
+    call->queue_size += sizeof(*out) + out->head_size;
+    call->request_size = 0;
+    budget_hold(&call->rpc->share, body);
+    rpc_call_account(call);
+    call->is_throttled |= call->unsent > THROTTLE_SIZE_MIN && budget_is_tight(&call->rpc->share);
+    call->was_full |= call->unsent > RPC_UNSENT_LOW || call->missing || call->is_throttled;
+    rpc_call_wake(call);
+}
+
+void rpc_call_push(struct rpc_call *call, struct bytes head, struct blob *body)
+{
+    push(call, 0, 0, head, body);
+}
+
+/* UNAVAILABLE lets clients repeat a read or resume a watch, and leaves a write's outcome open. */
+bool rpc_reserve(struct rpc_call *call, size_t size)
+{
+    if (budget_has_room(&call->rpc->share, size))
+        return true;
+    rpc_finish(call, GRPC_UNAVAILABLE, "etcdserver: too much memory is used for responses");
+    return false;
 }
 
 void rpc_send(struct rpc_call *call, struct bytes head, struct blob *body)
 {
     CHECK(!call->missing || call->is_finished);
-    if (!call->is_finished)
-        push(call, RPC_PREFIX_SIZE, head.size + blob_bytes(body).size, head, body);
+    size_t size = head.size + blob_bytes(body).size;
+    if (!call->is_finished &&
+        rpc_reserve(call, budget_is_held(&call->rpc->share, body) ? head.size : size))
+        push(call, RPC_PREFIX_SIZE, size, head, body);
 }
 
 void rpc_send_long(struct rpc_call *call, size_t size)
@@ -242,7 +297,7 @@ void rpc_send_long(struct rpc_call *call, size_t size)
     CHECK(!call->missing || call->is_finished);
     if (call->is_finished)
         return;
-    call->missing = size;
+    call->missing = call->long_size = size;
     push(call, RPC_PREFIX_SIZE, size, BYTES_EMPTY, NULL);
 }
 
@@ -253,12 +308,14 @@ void rpc_send_part(struct rpc_call *call, struct blob *part)
         return;
     CHECK(size <= call->missing);
     call->missing -= size;
+    if (!call->missing)
+        call->long_size = 0;
     push(call, 0, 0, BYTES_EMPTY, part);
 }
 
 size_t rpc_unsent(const struct rpc_call *call)
 {
-    return call->unsent;
+    return call->is_throttled ? THROTTLED_UNSENT + call->unsent : call->unsent;
 }
 
 /* Whether the client has the beginning of a message, and not all of it. */
@@ -301,7 +358,7 @@ static size_t take_first(struct rpc_call *call, struct buf *to, size_t size)
         list_push_front(&call->out, link);
         return piece.size;
     }
-    out_free(out);
+    out_free(call, out);
     call->offset = 0;
     return piece.size;
 }
@@ -311,10 +368,14 @@ void rpc_call_take(struct rpc_call *call, struct buf *to, size_t size)
     CHECK(size <= call->unsent);
     call->unsent -= size;
     call->rpc->unsent -= size;
+    call->rpc->share.moved += size;
     while (size)
         size -= take_first(call, to, size);
-    if (call->was_full && call->unsent <= RPC_UNSENT_LOW) {
+    rpc_call_account(call);
+    call->is_throttled &= call->unsent > 0;
+    if (call->was_full && call->unsent <= RPC_UNSENT_LOW && !call->is_throttled) {
         call->was_full = false;
+        list_remove(&call->drains);
         list_push_back(&call->rpc->drained, &call->drains);
     }
 }
@@ -338,11 +399,11 @@ void rpc_finish(struct rpc_call *call, enum grpc_status status, const char *text
     if (call->is_finished)
         return;
     if (call->missing && !rpc_call_drop_unsent(call)) {
-        http2_reset(call); /* a status can follow only whole messages */
+        rpc_call_reset(call);
         return;
     }
     call->is_finished = true;
     call->status = status;
     call->text = text && *text ? encoded(text) : NULL;
-    http2_send(call);
+    rpc_call_wake(call);
 }

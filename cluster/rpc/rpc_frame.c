@@ -5,10 +5,23 @@
 
 #include <stdio.h>
 
-static uint32_t message_size(const struct rpc_call *call)
+#include "cluster/rpc/gzip.h"
+
+/* Inflating costs time on the loop. Output above the usual ratio is limited per connection. */
+#define INFLATE_RATIO_FREE 32
+#define INFLATE_BYTES_PER_S ((size_t)64 * MIB)
+
+void rpc_frame_prefix(size_t size, uint8_t ret[RPC_PREFIX_SIZE])
+{
+    uint32_t size_be = htobe32((uint32_t)size);
+    ret[0] = 0;
+    memcpy(ret + 1, &size_be, sizeof(size_be));
+}
+
+uint32_t rpc_frame_size(const uint8_t prefix[RPC_PREFIX_SIZE])
 {
     uint32_t size_be;
-    memcpy(&size_be, call->prefix + 1, sizeof(size_be));
+    memcpy(&size_be, prefix + 1, sizeof(size_be));
     return be32toh(size_be);
 }
 
@@ -18,16 +31,22 @@ static void let_in(struct rpc_call *call, size_t size)
 {
     call->let_in += size;
     call->rpc->let_in += size;
+    rpc_call_account(call);
     http2_grant(call, size);
+}
+
+static bool may_let_in(struct rpc *rpc, size_t size)
+{
+    return rpc->let_in + size <= RPC_LET_IN_MAX && budget_admit(&rpc->share, rpc->let_in > 0);
 }
 
 /* missing: what is still to come of a message. */
 static void ask_for_window(struct rpc_call *call, size_t missing)
 {
-    if (missing <= call->window || call->to_let_in)
+    if (missing <= call->window || call->to_let_in || call->kind == RPC_CALL_LOCAL)
         return;
     size_t size = missing - call->window;
-    if (call->rpc->let_in + size <= RPC_LET_IN_MAX && list_is_empty(&call->rpc->waiting)) {
+    if (list_is_empty(&call->rpc->waiting) && may_let_in(call->rpc, size)) {
         let_in(call, size);
         return;
     }
@@ -35,11 +54,11 @@ static void ask_for_window(struct rpc_call *call, size_t missing)
     list_push_back(&call->rpc->waiting, &call->waits);
 }
 
-static void let_others_in(struct rpc *rpc)
+void rpc_frame_admit_waiting(struct rpc *rpc)
 {
     while (!list_is_empty(&rpc->waiting)) {
         struct rpc_call *call = container_of(rpc->waiting.next, struct rpc_call, waits);
-        if (rpc->let_in + call->to_let_in > RPC_LET_IN_MAX)
+        if (!may_let_in(rpc, call->to_let_in))
             return;
         list_remove(&call->waits);
         let_in(call, call->to_let_in);
@@ -54,12 +73,13 @@ void rpc_frame_release(struct rpc_call *call)
     list_remove(&call->waits);
     if (call->rpc->lent == call)
         call->rpc->lent = NULL;
-    let_others_in(call->rpc);
+    rpc_call_account(call);
+    rpc_frame_admit_waiting(call->rpc);
 }
 
 void rpc_frame_return_window(struct rpc_call *call)
 {
-    if (!call->method->is_unary && call->unsent <= RPC_UNSENT_LOW &&
+    if (call->kind == RPC_CALL_GRPC && !call->method->is_unary && call->unsent <= RPC_UNSENT_LOW &&
         call->window < RPC_WINDOW_SIZE / 2)
         http2_grant(call, RPC_WINDOW_SIZE - call->window);
 }
@@ -85,6 +105,45 @@ void rpc_frame_keep_lent(struct rpc *rpc)
     rpc->lent = NULL;
     buf_assign(&call->body, call->message);
     call->message = buf_bytes(&call->body);
+    rpc_call_account(call);
+}
+
+/* Returns false after finishing the call. */
+static bool decompress(struct rpc_call *call, struct bytes message, struct buf *ret)
+{
+    struct rpc *rpc = call->rpc;
+    if (rpc->now_ms - rpc->inflated_ms >= 1000) {
+        rpc->inflated_ms = rpc->now_ms;
+        rpc->inflated = 0;
+    }
+    if (rpc->inflated > INFLATE_BYTES_PER_S) {
+        rpc_finish(call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests");
+        return false;
+    }
+    enum err_code code = gzip_inflate(message, RPC_MESSAGE_SIZE_MAX, ret);
+    if (ret->size > message.size * INFLATE_RATIO_FREE)
+        rpc->inflated += ret->size - message.size * INFLATE_RATIO_FREE;
+    if (code == ERR_TOO_BIG)
+        rpc_finish(call, GRPC_RESOURCE_EXHAUSTED,
+                   "grpc: received message after decompression larger than max");
+    else if (code != ERR_OK)
+        rpc_finish(call, GRPC_INTERNAL, "grpc: failed to decompress the received message");
+    return code == ERR_OK && rpc_reserve(call, ret->size);
+}
+
+static void deliver(struct rpc_call *call, struct bytes message)
+{
+    struct buf plain = {0};
+    bool is_compressed = call->prefix[0];
+    if (!is_compressed || decompress(call, message, &plain)) {
+        if (is_compressed)
+            message = buf_bytes(&plain);
+        call->request_size = call->method->is_unary ? message.size : 0;
+        call->method->message(call, message);
+    }
+    buf_release(&plain);
+    buf_release(&call->body);
+    rpc_frame_release(call);
 }
 
 static void on_message(struct rpc_call *call, struct bytes message)
@@ -96,9 +155,7 @@ static void on_message(struct rpc_call *call, struct bytes message)
         keep_unary(call, message);
         return;
     }
-    call->method->message(call, message);
-    buf_release(&call->body);
-    rpc_frame_release(call);
+    deliver(call, message);
     rpc_frame_return_window(call);
 }
 
@@ -106,8 +163,12 @@ static void on_message(struct rpc_call *call, struct bytes message)
 static bool check_prefix(struct rpc_call *call)
 {
     char text[100];
-    uint32_t size = message_size(call);
-    if (call->prefix[0]) {
+    uint32_t size = rpc_frame_size(call->prefix);
+    if (call->prefix[0] > 1) {
+        rpc_finish(call, GRPC_INTERNAL, "grpc: received unexpected payload format");
+        return false;
+    }
+    if (call->prefix[0] && !call->is_gzip) {
         rpc_finish(call, GRPC_INTERNAL,
                    "grpc: compressed flag set with identity or empty encoding");
         return false;
@@ -138,7 +199,7 @@ static bool take_prefix(struct rpc_call *call, struct bytes *chunk)
 /* Takes bytes of the message; true: it is whole. */
 static bool take_body(struct rpc_call *call, struct bytes *chunk, struct bytes *ret_message)
 {
-    size_t missing = message_size(call) - call->body.size;
+    size_t missing = rpc_frame_size(call->prefix) - call->body.size;
     struct bytes part = bytes_of(chunk->data, missing < chunk->size ? missing : chunk->size);
     *chunk = bytes_skip(*chunk, part.size);
     if (part.size == missing && !call->body.size) {
@@ -162,13 +223,31 @@ static void take(struct rpc_call *call, struct bytes chunk)
     }
 }
 
+/* The body of a plain request over HTTP/2 is admitted like a message of the largest size. */
+static void take_plain(struct rpc_call *call, struct bytes chunk)
+{
+    if (call->is_finished)
+        return;
+    if (call->body.size + chunk.size > RPC_BODY_SIZE_MAX) {
+        http2_refuse(call, "413");
+        return;
+    }
+    buf_append(&call->body, chunk);
+    if (call->window < RPC_WINDOW_SIZE / 2 && !call->let_in)
+        ask_for_window(call, RPC_BODY_SIZE_MAX + 1 - call->body.size);
+}
+
 void rpc_frame_received(struct rpc_call *call, struct bytes chunk)
 {
     call->window -= chunk.size < call->window ? chunk.size : call->window;
-    if (call->is_held)
+    call->rpc->share.moved += chunk.size;
+    if (call->kind == RPC_CALL_HTTP)
+        take_plain(call, chunk);
+    else if (call->is_held)
         buf_append(&call->held, chunk);
     else
         take(call, chunk);
+    rpc_call_account(call);
 }
 
 void rpc_frame_go_on(struct rpc_call *call)
@@ -187,6 +266,10 @@ void rpc_frame_half_closed(struct rpc_call *call)
     call->is_half_closed = true;
     if (call->is_finished || call->is_held)
         return;
+    if (call->kind == RPC_CALL_HTTP) {
+        rpc_http_dispatch(call);
+        return;
+    }
     if (call->prefix_size || (call->method->is_unary && !call->has_message)) {
         rpc_finish(call, GRPC_INTERNAL, "the call ended before its message");
         return;
@@ -201,7 +284,7 @@ void rpc_frame_half_closed(struct rpc_call *call)
     if (call->rpc->unsent > RPC_ANSWERS_MAX)
         rpc_finish(call, GRPC_RESOURCE_EXHAUSTED, "the client does not read its answers");
     else
-        call->method->message(call, call->message);
-    rpc_frame_release(call);
+        deliver(call, call->message);
     buf_release(&call->body);
+    rpc_frame_release(call);
 }

@@ -1,6 +1,6 @@
 /* Internals of an rpc.h connection. rpc.c detects the protocol, rpc_call.c implements a method's
  * operations on a call, rpc_frame.c splits received bytes into messages, *_nghttp2.c use nghttp2,
- * and rpc_http1.c implements HTTP/1.1.
+ * rpc_http1.c implements HTTP/1, and rpc_http.c plain requests over both versions.
  *
  * Flow control: on each call, the client may send RPC_WINDOW_SIZE bytes that the method has not yet
  * received. A message that needs more is admitted as a whole, as long as the extra window of all
@@ -10,6 +10,7 @@
 #ifndef CLUSTER_RPC_INTERNAL_H
 #define CLUSTER_RPC_INTERNAL_H
 
+#include "cluster/rpc/budget.h"
 #include "cluster/rpc/rpc.h"
 #include "proto/base/list.h"
 
@@ -27,11 +28,13 @@
 #define RPC_IDLE_FRAMES_PER_S 330 /* so many are forgotten */
 #define RPC_IDLE_FRAMES_PER_SENT                                                                   \
     4 /* and so many for each frame with an answer: gRPC clients ping to measure */
+#define RPC_SIZE_UNKNOWN SIZE_MAX
 
 static_assert(RPC_MESSAGE_SIZE_MAX <= RPC_LET_IN_MAX, "each message can be let in");
 static_assert(RPC_IDLE_FRAMES_MAX > RPC_CALLS_MAX, "a client may end all its calls at once");
 
 enum rpc_protocol { RPC_UNKNOWN, RPC_HTTP2, RPC_HTTP1 };
+enum rpc_call_kind { RPC_CALL_GRPC, RPC_CALL_HTTP, RPC_CALL_LOCAL };
 
 /* A message on its way to the client, or a part of one: its prefix and head, then body. */
 struct rpc_out {
@@ -45,13 +48,14 @@ struct rpc_out {
 struct rpc_call {
     struct rpc *rpc;
     const struct rpc_method *method; /* NULL: unknown */
+    enum rpc_call_kind kind;
     void *user;
     int32_t stream_id;
     struct list link;    /* in rpc.calls */
-    struct buf headers;  /* name size, value size, name, value */
+    struct buf headers;  /* headers.h */
     size_t headers_size; /* as HTTP/2 counts them */
     int64_t deadline_ms;
-    bool is_grpc, is_post;
+    bool is_grpc, is_post, is_gzip;
     bool has_begun;  /* ended is owed */
     bool is_held;    /* until rpc_admit */
     struct buf held; /* what has come meanwhile: a window at most */
@@ -83,6 +87,22 @@ struct rpc_call {
     bool is_finished;
     enum grpc_status status;
     char *text; /* percent-encoded; NULL: none */
+
+    /* the budget */
+    size_t charged;
+    size_t request_size; /* of a unary request, which the method holds until it responds */
+    size_t long_size;    /* of a long message, which the method holds until the last part */
+    size_t queue_size;   /* of out, without the bodies */
+    bool is_throttled;   /* the sender is to pause until all is sent */
+
+    /* RPC_CALL_HTTP */
+    const struct rpc_http_answerer *answerer; /* its context is user */
+    bool is_head, is_chunked;
+
+    /* RPC_CALL_LOCAL */
+    void (*wake)(void *context);
+    void *wake_context;
+    struct buf response; /* with its prefix */
 };
 
 struct rpc_http1;
@@ -92,7 +112,15 @@ struct rpc {
     char *peer;
     struct buf certificate;
     void (*output)(void *owner);
+    void (*evict)(void *owner);
     void *owner;
+    struct budget_share share;
+    size_t frames_charged; /* for control frames in nghttp2's queue */
+    size_t inflated;       /* since inflated_ms, beyond the usual ratio */
+    int64_t inflated_ms;
+    int64_t opened_ms;
+    bool has_sent; /* HTTP/1: since the last tick, at which the idle time then restarts */
+    bool has_greeted; /* HTTP/2: the preface and a frame have arrived */
     enum rpc_protocol protocol;
     int64_t now_ms, heard_ms, pinged_ms; /* pinged_ms: 0: no answer is awaited */
     int64_t due_ms;                      /* no deadline is earlier */
@@ -117,14 +145,26 @@ struct rpc {
 
 /* ---- rpc.c ---- */
 void rpc_has_output(struct rpc *rpc);
+void rpc_run_drained(struct rpc *rpc);
 
 /* ---- rpc_call.c ---- */
 struct rpc_call *rpc_call_new(struct rpc *rpc, int32_t stream_id);
+/* Begins the call, or holds it until rpc_admit. */
+void rpc_call_start(struct rpc_call *call);
+/* Updates the call's charge after its buffers have changed. */
+void rpc_call_account(struct rpc_call *call);
+/* Queues bytes without a gRPC prefix. Takes a reference to body. */
+void rpc_call_push(struct rpc_call *call, struct bytes head, struct blob *body);
+/* Notifies the transport that the call has output, or is finished. */
+void rpc_call_wake(struct rpc_call *call);
+/* Finishes the call in the middle of a message, where no status can follow. */
+void rpc_call_reset(struct rpc_call *call);
+/* Gives free places to the calls that wait in rpc_enter. */
+void rpc_call_fill_places(struct rpc *rpc);
 /* Runs begin, unless the call was finished. */
 void rpc_call_begin(struct rpc_call *call);
 /* Runs ended, if it is owed, and frees the call. */
 void rpc_call_end(struct rpc_call *call);
-void rpc_call_add_header(struct rpc_call *call, struct bytes name, struct bytes value);
 void rpc_call_set_timeout(struct rpc_call *call, struct bytes timeout);
 /* Drops what is not sent. False: a message is sent in part, so that no status can follow. */
 bool rpc_call_drop_unsent(struct rpc_call *call);
@@ -132,6 +172,10 @@ bool rpc_call_drop_unsent(struct rpc_call *call);
 void rpc_call_take(struct rpc_call *call, struct buf *to, size_t size);
 
 /* ---- rpc_frame.c ---- */
+void rpc_frame_prefix(size_t size, uint8_t ret[RPC_PREFIX_SIZE]);
+uint32_t rpc_frame_size(const uint8_t prefix[RPC_PREFIX_SIZE]);
+/* Admits the large messages that wait, as far as the limits allow. */
+void rpc_frame_admit_waiting(struct rpc *rpc);
 void rpc_frame_received(struct rpc_call *call, struct bytes chunk);
 void rpc_frame_half_closed(struct rpc_call *call);
 /* Takes what came while the call was held. */
@@ -157,13 +201,26 @@ void http2_ping(struct rpc *rpc);
 void http2_send(struct rpc_call *call);
 void http2_reset(struct rpc_call *call);
 void http2_refuse(struct rpc_call *call, const char *http_status);
+void http2_send_head(struct rpc_call *call, int status, const char *type, size_t size);
+struct rpc_call *http2_find(const struct rpc *rpc, int32_t stream_id);
 void http2_grant(struct rpc_call *call, size_t size);
 
 /* ---- rpc_received_nghttp2.c: what nghttp2 tells of what came ---- */
 struct nghttp2_session_callbacks;
 void http2_set_received_callbacks(struct nghttp2_session_callbacks *callbacks);
 
+/* ---- rpc_http.c ---- */
+/* Makes call a plain HTTP request. */
+void rpc_http_open(struct rpc_call *call);
+/* Passes the complete request to the host. */
+void rpc_http_dispatch(struct rpc_call *call);
+
 /* ---- rpc_http1.c ---- */
+struct rpc_call *http1_current(const struct rpc *rpc);
+void http1_forget(struct rpc_call *call);
+void http1_send_head(struct rpc_call *call, int status, const char *type, size_t size);
+void http1_resume(struct rpc *rpc);
+bool http1_wants_input(const struct rpc *rpc);
 void http1_open(struct rpc *rpc);
 void http1_close(struct rpc *rpc);
 enum err_code http1_receive(struct rpc *rpc, struct bytes from, struct err *err) MUST_USE;

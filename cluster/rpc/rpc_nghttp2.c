@@ -15,6 +15,7 @@
 
 #define FRAME_HEAD_SIZE 9
 #define STATUS_HEADERS_MAX 2
+#define QUEUED_FRAME_SIZE 256 /* nghttp2's memory for a frame that waits */
 
 /* ---- what is sent ---- */
 
@@ -57,7 +58,9 @@ static ssize_t on_read(nghttp2_session *session, int32_t stream_id, uint8_t *roo
     *ret_flags = NGHTTP2_DATA_FLAG_NO_COPY;
     if (size < call->unsent)
         return (ssize_t)size;
-    if (call->is_finished) {
+    if (call->is_finished && call->kind == RPC_CALL_HTTP) {
+        *ret_flags |= NGHTTP2_DATA_FLAG_EOF;
+    } else if (call->is_finished) {
         *ret_flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
         submit_trailer(call);
     }
@@ -93,7 +96,7 @@ static void submit_status(struct rpc_call *call)
         STATIC_HEADER(":status", "200"), STATIC_HEADER("content-type", "application/grpc")};
     size_t count = 2 + status_headers(call, digits, headers + 2);
     if (call->status == GRPC_UNIMPLEMENTED)
-        headers[count++] = (nghttp2_nv)STATIC_HEADER("grpc-accept-encoding", "identity");
+        headers[count++] = (nghttp2_nv)STATIC_HEADER("grpc-accept-encoding", "identity,gzip");
     (void)nghttp2_submit_response(call->rpc->session, call->stream_id, headers, count, NULL);
 }
 
@@ -112,6 +115,24 @@ void http2_send(struct rpc_call *call)
     rpc_has_output(call->rpc);
 }
 
+void http2_send_head(struct rpc_call *call, int status, const char *type, size_t size)
+{
+    char status_text[12], size_text[24];
+    (void)snprintf(status_text, sizeof(status_text), "%d", status);
+    (void)snprintf(size_text, sizeof(size_text), "%zu", size);
+    nghttp2_nv headers[] = {text_header(":status", status_text), text_header("content-type", type),
+                            text_header("content-length", size_text)};
+    nghttp2_data_provider provider = {{.ptr = call}, on_read};
+    (void)nghttp2_submit_response(call->rpc->session, call->stream_id, headers,
+                                  ARRAY_COUNT(headers) - (size == RPC_SIZE_UNKNOWN), &provider);
+    rpc_has_output(call->rpc);
+}
+
+struct rpc_call *http2_find(const struct rpc *rpc, int32_t stream_id)
+{
+    return nghttp2_session_get_stream_user_data(rpc->session, stream_id);
+}
+
 void http2_refuse(struct rpc_call *call, const char *http_status)
 {
     nghttp2_nv header = text_header(":status", http_status);
@@ -121,7 +142,6 @@ void http2_refuse(struct rpc_call *call, const char *http_status)
 
 void http2_reset(struct rpc_call *call)
 {
-    call->is_finished = true;
     (void)nghttp2_submit_rst_stream(call->rpc->session, NGHTTP2_FLAG_NONE, call->stream_id,
                                     NGHTTP2_CANCEL);
     rpc_has_output(call->rpc);
@@ -202,9 +222,16 @@ void http2_close(struct rpc *rpc)
     rpc->session = NULL;
 }
 
+static void account_frames(struct rpc *rpc)
+{
+    budget_set(&rpc->share, &rpc->frames_charged,
+               nghttp2_session_get_outbound_queue_size(rpc->session) * QUEUED_FRAME_SIZE);
+}
+
 enum err_code http2_receive(struct rpc *rpc, struct bytes from, struct err *err)
 {
     ssize_t size = nghttp2_session_mem_recv(rpc->session, from.data, from.size);
+    account_frames(rpc);
     if (size >= 0)
         return ERR_OK;
     bool floods = rpc->idle_frames > RPC_IDLE_FRAMES_MAX || size == NGHTTP2_ERR_FLOODED;
@@ -225,6 +252,7 @@ void http2_take(struct rpc *rpc)
             buf_append(rpc->to, bytes_of(data, (size_t)size));
     }
     rpc->is_broken |= size < 0;
+    account_frames(rpc);
 }
 
 bool http2_wants_to_send(const struct rpc *rpc)

@@ -6,6 +6,8 @@
 #include <nghttp2/nghttp2.h>
 #include <stdio.h>
 
+#include "cluster/rpc/headers.h"
+
 /* ---- floods ---- */
 
 /* 0, or that the connection ends. */
@@ -22,11 +24,13 @@ static int count_idle_frame(struct rpc *rpc)
 /* Window updates follow what was sent; headers and data are requests, unless they are empty. */
 static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *head, void *context)
 {
+    struct rpc *rpc = context;
     (void)session;
+    rpc->has_greeted = true;
     bool is_work =
         head->type == NGHTTP2_HEADERS || head->type == NGHTTP2_WINDOW_UPDATE ||
         (head->type == NGHTTP2_DATA && (head->length || head->flags & NGHTTP2_FLAG_END_STREAM));
-    return is_work ? 0 : count_idle_frame(context);
+    return is_work ? 0 : count_idle_frame(rpc);
 }
 
 /* Calls above RPC_CALLS_MAX among them: nghttp2 refuses each of them, as long as the client has not
@@ -62,16 +66,20 @@ static void read_header(struct rpc_call *call, struct bytes name, struct bytes v
     if (bytes_equal(name, BYTES_LITERAL(":path"))) {
         call->method = call->rpc->host.find(call->rpc->host.context, value);
         if (!call->method)
-            rpc_call_add_header(call, name, value);
+            headers_add(&call->headers, name, value);
     } else if (bytes_equal(name, BYTES_LITERAL(":method"))) {
         call->is_post = bytes_equal(value, BYTES_LITERAL("POST"));
+        if (!call->is_post)
+            headers_add(&call->headers, name, value);
     } else if (bytes_equal(name, BYTES_LITERAL("content-type"))) {
         call->is_grpc = is_grpc(value);
     } else if (bytes_equal(name, BYTES_LITERAL("grpc-timeout"))) {
         rpc_call_set_timeout(call, value);
+        if (!call->method) /* for the gateway */
+            headers_add(&call->headers, name, value);
     } else if (name.size && name.data[0] != ':' && !bytes_equal(name, BYTES_LITERAL("te")) &&
                !bytes_equal(name, BYTES_LITERAL("user-agent"))) {
-        rpc_call_add_header(call, name, value);
+        headers_add(&call->headers, name, value);
     }
 }
 
@@ -87,6 +95,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     if (call->headers_size > RPC_HEADERS_SIZE_MAX)
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     read_header(call, bytes_of(name, name_size), bytes_of(value, value_size));
+    rpc_call_account(call);
     return 0;
 }
 
@@ -113,19 +122,19 @@ static void refuse_encoding(struct rpc_call *call, struct bytes encoding)
 static void begin(struct rpc_call *call)
 {
     struct bytes encoding = rpc_header(call, "grpc-encoding");
-    if (!call->is_post) {
+    call->is_gzip = bytes_equal(encoding, BYTES_LITERAL("gzip"));
+    if (!call->is_grpc && !call->method && call->rpc->host.http) {
+        rpc_http_open(call);
+    } else if (!call->is_post) {
         http2_refuse(call, "405");
     } else if (!call->is_grpc) {
         http2_refuse(call, "415");
     } else if (!call->method) {
         refuse_unknown(call);
-    } else if (encoding.size && !bytes_equal(encoding, BYTES_LITERAL("identity"))) {
+    } else if (encoding.size && !call->is_gzip && !bytes_equal(encoding, BYTES_LITERAL("identity"))) {
         refuse_encoding(call, encoding);
     } else {
-        const struct rpc_host *host = &call->rpc->host;
-        call->is_held = host->admit && !host->admit(host->context, call, call->method);
-        if (!call->is_held)
-            rpc_call_begin(call);
+        rpc_call_start(call);
     }
 }
 

@@ -5,15 +5,17 @@
 #include "proto/base/list.h"
 #include "proto/base/mem.h"
 
+#define TIGHT_WRITE_SIZE ((size_t)16 * KIB) /* of one write while the budget is full */
 #define WRITES_MAX 8 /* for one client before others have their turn */
 /* between two looks at all clients, each of which may have calls that end soon */
 #define TICK_MIN_MS 20
 
 struct rpc_server {
     struct rpc_server_options options;
-    struct net_listener *listener;
+    struct net_listener *listeners[RPC_LISTENERS_MAX];
+    size_t listener_count;
     struct list clients, to_flush;
-    size_t client_count;
+    size_t client_count, trusted_count;
     int64_t alarm_ms;  /* of the next tick */
     int64_t ticked_ms; /* of the last one */
     bool is_closing;
@@ -27,6 +29,9 @@ struct client {
     struct net_stream *stream;
     struct rpc *rpc;           /* NULL: the stream is ending */
     struct list link, flushes; /* in the server's lists */
+    struct budget *budget;
+    size_t charged; /* for the stream's unsent bytes */
+    bool is_trusted, is_paused;
 };
 
 /* ---- time ---- */
@@ -72,6 +77,33 @@ static void end_client(struct client *client)
     net_close(client->net, client->stream);
 }
 
+static void on_evict(void *owner)
+{
+    struct client *client = owner;
+    const struct rpc_server_options *options = &client->server->options;
+    char *line = mem_xformat("closing the connection of %s: it holds %zu KiB of requests and unread "
+                             "responses, and the memory for clients is used up",
+                             net_address(client->net, client->stream),
+                             rpc_share(client->rpc)->used / KIB);
+    if (options->warn)
+        options->warn(options->context, line);
+    free(line);
+    end_client(client);
+}
+
+static void update_reading(struct client *client)
+{
+    bool is_paused = !rpc_wants_input(client->rpc);
+    if (is_paused != client->is_paused)
+        net_pause(client->net, client->stream, is_paused);
+    client->is_paused = is_paused;
+}
+
+static void account_stream(struct client *client)
+{
+    budget_set(rpc_share(client->rpc), &client->charged, net_unsent(client->net, client->stream));
+}
+
 static void on_read(void *context, struct bytes from)
 {
     struct client *client = context;
@@ -80,15 +112,20 @@ static void on_read(void *context, struct bytes from)
     if (!client->rpc)
         return;
     enum err_code code = rpc_receive(client->rpc, from, now_ms, NULL);
+    set_due(server, rpc_tick(client->rpc, now_ms));
     if (code != ERR_OK || rpc_wants_to_send(client->rpc) || rpc_is_over(client->rpc))
         want_flush(client);
-    set_due(server, rpc_tick(client->rpc, now_ms));
+    update_reading(client);
+    budget_enforce(client->budget);
 }
 
 static void on_drained(void *context)
 {
     struct client *client = context;
-    if (client->rpc && (rpc_wants_to_send(client->rpc) || rpc_is_over(client->rpc)))
+    if (!client->rpc)
+        return;
+    account_stream(client);
+    if (rpc_wants_to_send(client->rpc) || rpc_is_over(client->rpc))
         want_flush(client);
 }
 
@@ -101,8 +138,9 @@ static void on_closed(void *context, const struct err *why)
     list_remove(&client->flushes);
     rpc_free(client->rpc);
     list_remove(&client->link);
-    free(client);
+    server->trusted_count -= client->is_trusted;
     server->client_count--;
+    free(client);
     if (server->is_closing && !server->client_count)
         set_alarm(server, server->options.now_ms());
 }
@@ -112,7 +150,9 @@ bool rpc_server_accept(struct rpc_server *server, struct net *net, struct net_st
 {
     static const struct net_events events = {
         .read = on_read, .drained = on_drained, .closed = on_closed};
-    if (server->client_count >= RPC_CONNECTIONS_MAX || server->is_closing)
+    bool is_full = is_trusted ? server->trusted_count >= RPC_TRUSTED_MAX
+                              : server->client_count - server->trusted_count >= RPC_CONNECTIONS_MAX;
+    if (is_full || server->is_closing)
         return false;
     int64_t now_ms = server->options.now_ms();
     struct client *client = mem_xzalloc(sizeof(*client));
@@ -123,6 +163,10 @@ bool rpc_server_accept(struct rpc_server *server, struct net *net, struct net_st
     if (is_trusted)
         rpc_trust(client->rpc);
     rpc_on_output(client->rpc, on_output, client);
+    client->is_trusted = is_trusted;
+    client->budget = is_trusted ? server->options.budgets.reserve : server->options.budgets.clients;
+    rpc_set_budget(client->rpc, client->budget, on_evict);
+    server->trusted_count += is_trusted;
     list_init(&client->flushes);
     list_push_back(&server->clients, &client->link);
     server->client_count++;
@@ -153,9 +197,11 @@ static bool write_some(struct client *client)
 {
     struct net *net = client->net;
     struct buf buf = {0};
-    if (net_unsent(net, client->stream) >= RPC_STREAM_UNSENT_MAX)
+    bool is_tight = budget_is_tight(rpc_share(client->rpc));
+    if (net_unsent(net, client->stream) >= (is_tight ? 1 : RPC_STREAM_UNSENT_MAX))
         return false;
-    bool has_more = rpc_take(client->rpc, &buf, RPC_STREAM_UNSENT_MAX);
+    size_t size = budget_is_full(rpc_share(client->rpc)) ? TIGHT_WRITE_SIZE : RPC_STREAM_UNSENT_MAX;
+    bool has_more = rpc_take(client->rpc, &buf, size);
     bool is_written = buf.size && net_write(net, client->stream, &buf) == ERR_OK;
     buf_release(&buf);
     return has_more && is_written;
@@ -164,12 +210,14 @@ static bool write_some(struct client *client)
 static void flush(struct client *client)
 {
     size_t writes = 0;
-    while (write_some(client))
-        if (++writes == WRITES_MAX) {
-            want_flush(client);
-            return;
-        }
-    if (rpc_is_over(client->rpc))
+    while (writes < WRITES_MAX && write_some(client))
+        writes++;
+    account_stream(client);
+    update_reading(client);
+    set_due(client->server, rpc_due_ms(client->rpc));
+    if (writes == WRITES_MAX)
+        want_flush(client);
+    else if (rpc_is_over(client->rpc))
         end_client(client);
 }
 
@@ -184,6 +232,30 @@ void rpc_server_flush(struct rpc_server *server)
 
 /* ---- the server ---- */
 
+static void close_listeners(struct rpc_server *server)
+{
+    while (server->listener_count)
+        net_listener_close(server->options.net, server->listeners[--server->listener_count]);
+}
+
+static enum err_code open_listeners(struct rpc_server *server, const char *list, struct err *err)
+{
+    struct net_acceptor acceptor = {on_accepted, server};
+    enum err_code code = ERR_OK;
+    while (list && *list && code == ERR_OK) {
+        if (server->listener_count == RPC_LISTENERS_MAX)
+            return err_set(err, ERR_INVALID, "more than %d addresses", RPC_LISTENERS_MAX);
+        size_t size = strcspn(list, ",");
+        char *address = bytes_to_text(bytes_of(list, size));
+        code = net_listen(server->options.net, address, &acceptor,
+                          &server->listeners[server->listener_count], err);
+        server->listener_count += code == ERR_OK;
+        free(address);
+        list += size + (list[size] == ',');
+    }
+    return code;
+}
+
 enum err_code rpc_server_open(struct rpc_server **ret, const struct rpc_server_options *options,
                               struct err *err)
 {
@@ -193,11 +265,9 @@ enum err_code rpc_server_open(struct rpc_server **ret, const struct rpc_server_o
     server->alarm_ms = INT64_MAX;
     list_init(&server->clients);
     list_init(&server->to_flush);
-    struct net_acceptor acceptor = {on_accepted, server};
-    enum err_code code = ERR_OK;
-    if (options->address)
-        code = net_listen(options->net, options->address, &acceptor, &server->listener, err);
+    enum err_code code = open_listeners(server, options->address, err);
     if (code != ERR_OK) {
+        close_listeners(server);
         free(server);
         return code;
     }
@@ -246,8 +316,7 @@ void rpc_server_close(struct rpc_server *server, int64_t grace_ms, void (*closed
     server->is_closing = true;
     server->close_ms = now_ms + grace_ms;
     server->closed = closed;
-    net_listener_close(server->options.net, server->listener);
-    server->listener = NULL;
+    close_listeners(server);
     LIST_FOR_EACH(link, &server->clients) {
         struct client *client = container_of(link, struct client, link);
         if (client->rpc) {

@@ -1,4 +1,4 @@
-/* The RPC server: a listener on a net (cluster/net/net.h), and one connection (rpc.h) per stream.
+/* The RPC server: listeners on a net (cluster/net/net.h), and one connection (rpc.h) per stream.
  *
  * Nothing is written inside a callback. rpc_server_flush sends the output of a loop iteration in
  * one write per client. At most RPC_STREAM_UNSENT_MAX is queued in a stream. Further output stays
@@ -11,16 +11,20 @@
 #define CLUSTER_RPC_SERVER_H
 
 #include "cluster/net/net.h"
+#include "cluster/rpc/budget.h"
 #include "cluster/rpc/rpc.h"
 
 #define RPC_CONNECTIONS_MAX 10000 /* of one member; then the next is closed at once */
+#define RPC_TRUSTED_MAX 256 /* connections of root on the local socket, in addition */
+#define RPC_LISTENERS_MAX 16
 #define RPC_STREAM_UNSENT_MAX (256 * KIB)
 
 struct rpc_server;
 
 struct rpc_server_options {
     struct net *net;     /* borrowed until closed */
-    const char *address; /* HOST:PORT; copied. NULL: streams come by rpc_server_accept alone */
+    const char *address; /* HOST:PORT, or several with commas; NULL: only rpc_server_accept */
+    struct budgets budgets;
     struct rpc_host host;
     int64_t (*now_ms)(void); /* monotonic */
     /* Has rpc_server_tick called at that time at the latest. Each call replaces the one before. */
@@ -29,7 +33,9 @@ struct rpc_server_options {
     void (*want_flush)(void *context);
     /* Appends the common name of a client's certificate; NULL: they have none. */
     void (*certificate)(const struct net_stream *stream, struct buf *ret);
-    void *context; /* of set_alarm and want_flush, and of closed */
+    /* Logs a warning. May be NULL. */
+    void (*warn)(void *context, const char *line);
+    void *context; /* of set_alarm, want_flush, warn and closed */
 };
 
 /* Begins to listen. Errors as net_listen. */

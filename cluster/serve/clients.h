@@ -1,6 +1,7 @@
 /* Serves etcd clients: a server (cluster/rpc/server.h) with the services of cluster/api. It runs on
  * the member's loop and has its own net, whose streams time out later than those between members.
  * Clients connect to the --listen-client port, if one is set, or to the local socket (socket.h).
+ * A second server on the --listen-metrics port serves only health and metrics, without TLS.
  *
  * Loop thread only.
  */
@@ -10,12 +11,18 @@
 #include <stdbool.h>
 
 #include "cluster/host/settler.h"
+#include "cluster/rpc/budget.h"
 #include "cluster/start/start.h"
 #include "proto/base/bytes.h"
 
 #define CLIENTS_SILENCE_MAX_MS 20000 /* unacknowledged bytes; etcd's patience */
 /* for calls that are open at a stop; a watch never ends by itself */
 #define CLIENTS_GRACE_MS 500
+/* never given to clients: for the store's files, the log, the peers, the mount and the socket */
+#define CLIENTS_DESCRIPTORS_RESERVED 1536
+#define CLIENTS_MONITORS_MAX 64 /* connections to the metrics port */
+#define CLIENTS_LOG_LINES_MAX 10 /* about clients in each period; the rest is counted */
+#define CLIENTS_LOG_PERIOD_MS 10000
 
 struct clients;
 struct access;
@@ -27,6 +34,7 @@ struct clients_options {
     struct uv_loop_s *loop;
     const struct start *start; /* where it listens; borrowed for the call */
     struct node *node;
+    struct budgets budgets; /* outlive the clients */
     struct access *access;             /* these two outlive the clients, */
     struct worker *worker;             /* and its jobs are done before access ends */
     void (*want_flush)(void *context); /* has clients_flush called at the end of this turn */

@@ -17,7 +17,8 @@
  *   - Answers leave in the order of the requests of their connection.
  *   - At most SOCKET_REQUESTS_MAX requests of a connection are unanswered or unsent; above that its
  *     bytes stay in the kernel. At most SOCKET_CONNECTIONS_MAX connections are served; one more is
- *     answered BUSY and closed.
+ *     answered BUSY and closed. Privileged peers and others are counted separately.
+ *   - Requests and unsent responses are charged to a budget: the reserve for privileged peers.
  *   - A frame that is too large or does not decode is answered (TOO_BIG, INVALID) and its connection
  *     closed after the answers before it.
  *   - A write is answered after options.settle said so: a command's exit means that a watcher on this
@@ -29,6 +30,7 @@
 #ifndef CLUSTER_SOCKET_H
 #define CLUSTER_SOCKET_H
 
+#include "cluster/rpc/budget.h"
 #include "proto/kv_pb.h"
 
 struct socket;
@@ -47,6 +49,7 @@ struct socket_member_call {
 struct socket_options {
     const char *path;           /* of the socket; a stale one is replaced. Copied */
     const char *data_path;      /* the data folder that the status names; borrowed until closed; may be NULL */
+    struct budgets budgets;     /* borrowed until closed */
     struct kv *kv;              /* borrowed until closed */
     void *context;              /* of the calls below, each on the loop thread */
     /* One screen of text for "concordfs status": appended. NULL: status_format of kv_status_get. */

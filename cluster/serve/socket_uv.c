@@ -35,7 +35,7 @@
 #include "proto/status.h"
 
 #define READ_SIZE 65536
-#define BACKLOG 128
+#define BACKLOG 4096
 
 struct socket {
     uv_pipe_t pipe;                 /* listens */
@@ -43,7 +43,7 @@ struct socket {
     char *path;
     struct settler *settler;        /* NULL: nothing to wait for */
     struct list connections;
-    size_t connection_count;
+    size_t connection_count, privileged_count;
     bool is_closing, is_pipe_closed;
     void (*closed)(void *context);
     void *closed_context;
@@ -56,6 +56,10 @@ struct connection {
     struct list calls;              /* in the order of their requests */
     size_t call_count, unsent_bytes;
     struct buf in;
+    size_t parsed;                  /* of in */
+    size_t request_bytes;           /* in the frames of the calls */
+    struct budget_share share;
+    size_t charged;
     bool is_privileged;
     bool is_framed;                 /* the first bytes were no HTTP */
     bool is_reading;
@@ -81,6 +85,12 @@ struct call {
 
 static void connection_parse(struct connection *connection);
 static void connection_flow(struct connection *connection);
+
+static void connection_account(struct connection *connection)
+{
+    budget_set(&connection->share, &connection->charged,
+               connection->in.capacity + connection->request_bytes + connection->unsent_bytes);
+}
 
 /* ---- ends ---- */
 
@@ -112,6 +122,7 @@ static void connection_check_gone(struct connection *connection)
         return;
     list_remove(&connection->link);
     server->connection_count--;
+    server->privileged_count -= connection->is_privileged;
     buf_release(&connection->in);
     free(connection);
     server_check_closed(server);
@@ -131,6 +142,9 @@ static void call_free(struct call *call)
     list_remove(&call->link);
     connection->call_count--;
     connection->unsent_bytes -= call->out.size;
+    connection->request_bytes -= call->frame.size;
+    connection->share.moved += call->out.size;
+    connection_account(connection);
     kv_request_release(&call->kv);
     arena_release(&call->arena);
     buf_release(&call->frame);
@@ -156,6 +170,7 @@ static void connection_drop(struct connection *connection)
         return;
     connection->is_closing = connection->is_ending = true;
     connection->is_reading = false;
+    budget_leave(&connection->share);
     uv_close((uv_handle_t *)&connection->pipe, connection_on_closed);
     LIST_FOR_EACH_SAFE(link, &connection->calls) {
         struct call *call = container_of(link, struct call, link);
@@ -215,15 +230,19 @@ static void call_encode(struct call *call)
     if (!response->revision)
         response->revision = status.revision;
     socket_response_encode(response, &call->out);
-    if (call->out.size <= SOCKET_RESPONSE_SIZE_MAX)
-        return;
     size_t size = call->out.size;
-    response->code = err_set(&response->err, ERR_TOO_BIG,
-                             "an answer of %zu bytes is too large; ask with a limit", size);
+    if (size > SOCKET_RESPONSE_SIZE_MAX)
+        response->code = err_set(&response->err, ERR_TOO_BIG,
+                                 "an answer of %zu bytes is too large; ask with a limit", size);
+    else if (!budget_has_room(&call->connection->share, size) && response->kind == SOCKET_RANGE)
+        response->code = err_set(&response->err, ERR_BUSY,
+                                 "too much memory is used for responses; try again");
+    else
+        return;
     response->result = (struct kv_op_result){0};
     response->status = BYTES_EMPTY;
     response->report = NULL;
-    buf_clear(&call->out);
+    buf_release(&call->out);
     socket_response_encode(response, &call->out);
 }
 
@@ -240,6 +259,7 @@ static void call_answer(struct call *call)
     kv_request_release(&call->kv);
     call->is_answered = true;
     connection->unsent_bytes += call->out.size;
+    connection_account(connection);
     connection_send(connection);
 }
 
@@ -415,6 +435,7 @@ static struct call *call_new(struct connection *connection, struct bytes frame)
     list_push_back(&connection->calls, &call->link);
     connection->call_count++;
     buf_append(&call->frame, frame);
+    connection->request_bytes += frame.size;
     return call;
 }
 
@@ -423,7 +444,8 @@ static struct call *call_new(struct connection *connection, struct bytes frame)
 static bool connection_is_full(const struct connection *connection)
 {
     return connection->call_count >= SOCKET_REQUESTS_MAX ||
-           connection->unsent_bytes >= SOCKET_OUTPUT_BYTES_MAX;
+           connection->unsent_bytes >= SOCKET_OUTPUT_BYTES_MAX ||
+           (connection->call_count && budget_is_tight(&connection->share));
 }
 
 /* One answer without a request, and the end. */
@@ -433,27 +455,27 @@ static void connection_refuse(struct connection *connection, const struct err *e
     call->request.kind = SOCKET_STATUS;
     connection->is_ending = true;
     buf_clear(&connection->in);
+    connection->parsed = 0;
     call_fail(call, err->code, err);
 }
 
 /* Cuts one frame from the front and starts it. False: there is no whole one, or no room. */
 static bool connection_parse_one(struct connection *connection)
 {
-    if (connection->is_ending || connection_is_full(connection) || connection->in.size < 4)
+    struct bytes rest = bytes_skip(buf_bytes(&connection->in), connection->parsed);
+    if (connection->is_ending || connection_is_full(connection) || rest.size < 4)
         return false;
-    size_t size = get_le32(connection->in.data);
+    size_t size = get_le32(rest.data);
     if (size > SOCKET_REQUEST_SIZE_MAX) {
         struct err err;
         (void)err_set(&err, ERR_TOO_BIG, "a request of %zu bytes is too large", size);
         connection_refuse(connection, &err);
         return false;
     }
-    if (connection->in.size < 4 + size)
+    if (rest.size < 4 + size)
         return false;
-    struct call *call = call_new(connection, bytes_of(connection->in.data + 4, size));
-    size_t rest = connection->in.size - 4 - size;
-    memmove(connection->in.data, connection->in.data + 4 + size, rest);
-    connection->in.size = rest;
+    struct call *call = call_new(connection, bytes_of(rest.data + 4, size));
+    connection->parsed += 4 + size;
     call_start(call);
     return true;
 }
@@ -462,6 +484,16 @@ static void connection_parse(struct connection *connection)
 {
     while (connection_parse_one(connection))
         continue;
+    size_t rest = connection->in.size - connection->parsed;
+    if (!rest) {
+        buf_release(&connection->in);
+        connection->parsed = 0;
+    } else if (connection->parsed >= rest) {    /* so that the cost stays linear */
+        memmove(connection->in.data, connection->in.data + connection->parsed, rest);
+        connection->in.size = rest;
+        connection->parsed = 0;
+    }
+    connection_account(connection);
 }
 
 /* ---- HTTP ---- */
@@ -510,6 +542,7 @@ static void on_read(uv_stream_t *stream, ssize_t got, const uv_buf_t *buf)
         return;
     }
     connection->in.size += (size_t)got;
+    connection->share.moved += (size_t)got;
     if (connection_give(connection))
         return;
     connection_parse(connection);
@@ -548,6 +581,11 @@ static bool peer_is_privileged(const uv_pipe_t *pipe)
     return peer.uid == 0 || peer.uid == geteuid();
 }
 
+static void connection_on_evicted(struct budget_share *share)
+{
+    connection_drop(container_of(share, struct connection, share));
+}
+
 static void on_connection(uv_stream_t *stream, int status)
 {
     struct socket *server = container_of((uv_pipe_t *)stream, struct socket, pipe);
@@ -564,7 +602,12 @@ static void on_connection(uv_stream_t *stream, int status)
         return;
     }
     connection->is_privileged = peer_is_privileged(&connection->pipe);
-    if (server->connection_count > SOCKET_CONNECTIONS_MAX) {
+    const struct budgets *budgets = &server->options.budgets;
+    connection->share.evict = connection_on_evicted;
+    budget_join(connection->is_privileged ? budgets->reserve : budgets->clients, &connection->share);
+    server->privileged_count += connection->is_privileged;
+    size_t others = server->connection_count - server->privileged_count;
+    if ((connection->is_privileged ? server->privileged_count : others) > SOCKET_CONNECTIONS_MAX) {
         struct err err;
         (void)err_set(&err, ERR_BUSY, "more than %d connections", SOCKET_CONNECTIONS_MAX);
         connection_refuse(connection, &err);

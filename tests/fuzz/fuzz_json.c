@@ -31,6 +31,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     check(&schema_txn_request, bytes_of(data, size));
     check(&schema_watch_request, bytes_of(data, size));
+    check(&schema_user_add_request, bytes_of(data, size));
     check(&schema_alarm_response, bytes_of(data, size));
     return 0;
 }

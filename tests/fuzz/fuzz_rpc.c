@@ -60,7 +60,13 @@ static void on_http(void *context, struct rpc *rpc, uint64_t token, const struct
     (void)context;
     seen.requests++;
     seen.bytes += request->body.size + request->path.size;
-    rpc_http_answer(rpc, token, 200, "text/plain", request->path);
+    if (request->query.size) {
+        rpc_http_begin(rpc, token, "text/plain");
+        rpc_http_part(rpc, token, request->query);
+        rpc_http_end(rpc, token);
+    } else {
+        rpc_http_answer(rpc, token, 200, "text/plain", request->path);
+    }
 }
 
 static void take(struct rpc *rpc)

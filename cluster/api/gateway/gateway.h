@@ -1,7 +1,7 @@
-/* The etcd API over HTTP/1.1. For example, POST /v3/kv/range with a JSON body calls KV.Range.
+/* The etcd API over HTTP and JSON. For example, POST /v3/kv/range with a JSON body calls KV.Range.
  *
- * The gateway is an in-memory gRPC client of the services. Each request gets its own connection to
- * the same rpc_host, so limits, authentication and semantics are the same as for any other client.
+ * Each request becomes a local call (rpc_local.h) on the client's connection, so limits,
+ * authentication and semantics are the same as for any other client.
  * Responses are translated to JSON. Streams (/v3/watch, ...) use chunked encoding with one object
  * per line, and stay open until either side ends them.
  *
@@ -15,8 +15,6 @@
 struct gateway;
 
 struct gateway_options {
-    struct rpc_host host; /* whose methods are called; its http is not used */
-    int64_t (*now_ms)(void);
     /* Has gateway_flush called soon, and then that of the server. */
     void (*want_flush)(void *context);
     void *context;

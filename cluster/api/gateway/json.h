@@ -25,7 +25,5 @@ enum err_code json_read(const struct schema *schema, struct bytes *text, struct 
                         struct err *err) MUST_USE;
 /* Appends a string with its quotes. from is UTF-8; other bytes become U+FFFD. */
 void json_write_text(struct bytes from, struct buf *to);
-/* Without quotes. */
-void json_write_base64(struct bytes from, struct buf *to);
 
 #endif

@@ -10,11 +10,12 @@
 #include <stdlib.h>
 
 #include "cluster/api/gateway/json.h"
+#include "proto/base/base64.h"
 #include "proto/base/wire.h"
 
 /* ---- bounds ---- */
 
-/* Counts outside of strings. */
+/* Counts outside of strings, up to the end of the first message. */
 static enum err_code check_bounds(struct bytes text, struct err *err)
 {
     size_t depth = 0, values = 0;
@@ -34,6 +35,8 @@ static enum err_code check_bounds(struct bytes text, struct err *err)
             return err_set(err, ERR_INVALID, "JSON is nested deeper than %d", JSON_DEPTH_MAX);
         if (values > JSON_VALUES_MAX)
             return err_set(err, ERR_INVALID, "JSON has more than %d values", JSON_VALUES_MAX);
+        if (!depth && (one == '}' || one == ']'))
+            break;
     }
     return ERR_OK;
 }
@@ -46,40 +49,6 @@ static enum err_code refuse(const struct schema_field *field, struct err *err)
                                         "enum", "bytes", "string", "message"};
     return err_set(err, ERR_INVALID, "invalid value for %s field %s", names[field->type],
                    field->name);
-}
-
-static int digit_of(char digit)
-{
-    if (digit >= 'A' && digit <= 'Z')
-        return digit - 'A';
-    if (digit >= 'a' && digit <= 'z')
-        return digit - 'a' + 26;
-    if (digit >= '0' && digit <= '9')
-        return digit - '0' + 52;
-    return digit == '+' || digit == '-' ? 62 : digit == '/' || digit == '_' ? 63 : -1;
-}
-
-/* Both alphabets, with padding or without. */
-static bool read_base64(const char *from, size_t size, struct buf *ret)
-{
-    uint32_t bits = 0;
-    size_t count = 0;
-    while (size && from[size - 1] == '=')
-        size--;
-    if (size % 4 == 1)
-        return false;
-    for (size_t i = 0; i < size; i++) {
-        int digit = digit_of(from[i]);
-        if (digit < 0)
-            return false;
-        bits = bits << 6 | (uint32_t)digit;
-        count += 6;
-        if (count >= 8) {
-            count -= 8;
-            buf_append_u8(ret, (uint8_t)(bits >> count));
-        }
-    }
-    return true;
 }
 
 static bool read_number_text(const struct schema_field *field, const char *text, uint64_t *ret)
@@ -145,7 +114,7 @@ static enum err_code bytes_read(const struct schema_field *field, const json_t *
     struct buf inner = {0};
     bool is_good = json_is_string(value);
     if (is_good && field->type == SCHEMA_BYTES)
-        is_good = read_base64(json_string_value(value), json_string_length(value), &inner);
+        is_good = base64_decode(bytes_of(json_string_value(value), json_string_length(value)), &inner);
     else if (is_good)
         buf_append(&inner, bytes_of(json_string_value(value), json_string_length(value)));
     if (is_good && (inner.size || field->is_repeated))

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "cluster/api/gateway/json.h"
+#include "proto/base/base64.h"
 #include "proto/base/wire.h"
 
 static void put(struct buf *to, const char *text)
@@ -10,22 +11,6 @@ static void put(struct buf *to, const char *text)
 }
 
 /* ---- values ---- */
-
-void json_write_base64(struct bytes from, struct buf *to)
-{
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    uint8_t *at = buf_extend(to, (from.size + 2) / 3 * 4);
-    for (size_t i = 0; i < from.size; i += 3) {
-        size_t left = from.size - i;
-        uint32_t bits = (uint32_t)from.data[i] << 16;
-        bits |= left > 1 ? (uint32_t)from.data[i + 1] << 8 : 0;
-        bits |= left > 2 ? from.data[i + 2] : 0;
-        *at++ = (uint8_t)digits[bits >> 18];
-        *at++ = (uint8_t)digits[bits >> 12 & 63];
-        *at++ = left > 1 ? (uint8_t)digits[bits >> 6 & 63] : '=';
-        *at++ = left > 2 ? (uint8_t)digits[bits & 63] : '=';
-    }
-}
 
 void json_write_text(struct bytes from, struct buf *to)
 {
@@ -91,7 +76,7 @@ static void value_write(const struct schema_field *field, const struct wire_fiel
         break;
     case SCHEMA_BYTES:
         buf_append_u8(to, '"');
-        json_write_base64(value->bytes, to);
+        base64_encode(value->bytes, to);
         buf_append_u8(to, '"');
         break;
     }

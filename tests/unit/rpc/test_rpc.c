@@ -1,6 +1,8 @@
 /* Calls of a client by nghttp2: unary and streams, their ends, and what is refused. */
 #include "tests/unit/rpc/rpc_fixture.h"
 
+#include <zlib.h>
+
 static void test_unary(void **state)
 {
     (void)state;
@@ -90,11 +92,11 @@ static void test_compression(void **state)
     (void)state;
     struct client client;
     client_open(&client, NULL);
-    struct answer *answer = call_with(&client, "/t/Echo", "grpc-encoding", "gzip");
+    struct answer *answer = call_with(&client, "/t/Echo", "grpc-encoding", "snappy");
     assert_string_equal(answer->grpc_status, "12");
     assert_string_equal(answer->text,
-                        "grpc: Decompressor is not installed for grpc-encoding \"gzip\"");
-    assert_string_equal(answer->encodings, "identity");
+                        "grpc: Decompressor is not installed for grpc-encoding \"snappy\"");
+    assert_string_equal(answer->encodings, "identity,gzip");
     assert_string_equal(call_with(&client, "/t/Echo", "grpc-encoding", "identity")->grpc_status,
                         "0");
 
@@ -103,6 +105,38 @@ static void test_compression(void **state)
     answer_of(&client, id)->request.data[0] = 1;
     pump(&client);
     assert_string_equal(answer_of(&client, id)->grpc_status, "13");
+    client_close(&client);
+}
+
+/* Sends size zeros with gzip, without the last cut bytes. */
+static struct answer *call_gzip(struct client *client, const char *path, size_t size, size_t cut)
+{
+    uint8_t *plain = mem_xzalloc(size), packed[16384];
+    z_stream stream = {
+        .next_in = plain, .avail_in = (uInt)size, .next_out = packed, .avail_out = sizeof(packed)};
+    assert_int_equal(deflateInit2(&stream, 6, Z_DEFLATED, 16 + MAX_WBITS, 8, 0), Z_OK);
+    assert_int_equal(deflate(&stream, Z_FINISH), Z_STREAM_END);
+    int32_t id = client_begin(client, path, "grpc-encoding", "gzip");
+    client_send(client, id, bytes_of(packed, stream.total_out - cut), true);
+    answer_of(client, id)->request.data[0] = 1;
+    deflateEnd(&stream);
+    free(plain);
+    pump(client);
+    return answer_of(client, id);
+}
+
+static void test_gzip(void **state)
+{
+    (void)state;
+    struct client client;
+    client_open(&client, NULL);
+    assert_message(call_gzip(&client, "/t/Echo", 3, 0), BYTES_LITERAL("\0\0\0"));
+    assert_string_equal(call_gzip(&client, "/t/Chat", RPC_MESSAGE_SIZE_MAX, 0)->grpc_status, "0");
+    assert_int_equal(seen.last.size, RPC_MESSAGE_SIZE_MAX);
+    assert_string_equal(call_gzip(&client, "/t/Echo", RPC_MESSAGE_SIZE_MAX + 1, 0)->grpc_status,
+                        "8");
+    assert_string_equal(call_gzip(&client, "/t/Echo", 100, 1)->grpc_status, "13");
+    assert_int_equal(seen.messages, 2);
     client_close(&client);
 }
 
@@ -240,6 +274,7 @@ int main(void)
         cmocka_unit_test(test_held),           cmocka_unit_test(test_unary),
         cmocka_unit_test(test_error),          cmocka_unit_test(test_stream),
         cmocka_unit_test(test_unknown_method), cmocka_unit_test(test_compression),
+        cmocka_unit_test(test_gzip),
         cmocka_unit_test(test_message_count),  cmocka_unit_test(test_no_grpc),
         cmocka_unit_test(test_many_headers),
     };

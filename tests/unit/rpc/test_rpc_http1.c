@@ -2,6 +2,7 @@
  * those that are refused. */
 #include "tests/test.h"
 
+#include "cluster/rpc/headers.h"
 #include "cluster/rpc/rpc.h"
 #include "proto/base/check.h"
 
@@ -27,7 +28,7 @@ static void on_http(void *context, struct rpc *rpc, uint64_t token, const struct
     append(&fixture.seen, "", request->method);
     append(&fixture.seen, " ", request->path);
     append(&fixture.seen, "?", request->query);
-    append(&fixture.seen, " [", request->authorization);
+    append(&fixture.seen, " [", headers_find(request->headers, "authorization"));
     append(&fixture.seen, "] ", request->body);
     buf_append(&fixture.seen, BYTES_LITERAL(";"));
     fixture.token = token;
@@ -162,8 +163,46 @@ static void test_refused(void **state)
     refuse("GET / SMTP\r\n\r\n", "400");
     refuse("GET nowhere HTTP/1.1\r\n\r\n", "400");
     refuse("POST / HTTP/1.1\r\nContent-Length: x\r\n\r\n", "400");
-    refuse("POST / HTTP/1.1\r\nContent-Length: 99999999999999999999999999\r\n\r\n", "413");
-    refuse("POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n", "411");
+    refuse("POST / HTTP/1.1\r\nContent-Length: 9999999999\r\n\r\n", "413");
+    refuse("POST / HTTP/1.1\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\nab", "400");
+    refuse("POST / HTTP/1.1\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n", "400");
+    refuse("POST / HTTP/1.1\r\nTransfer-Encoding: gzip, chunked\r\n\r\n", "501");
+    refuse("POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\nx\r\n", "400");
+    refuse("GET / HTTP/1.1\r\nA : b\r\n\r\n", "400");
+    refuse("GET / HTTP/1.1\r\nA: b\r\n c\r\n\r\n", "400");
+    refuse("GET / HTTP/1.1\r\nA: b\rc\r\n\r\n", "400");
+}
+
+static void test_forms(void **state)
+{
+    (void)state;
+    for (size_t piece = 1; piece < 400; piece *= 3) {
+        begin();
+        send_pieces("\r\nGET http://m:1/a?b HTTP/1.1\nEmpty:\nAUTHORIZATION: me\n\n"
+                    "POST /c HTTP/1.1\r\nTransfer-Encoding: Chunked\r\n\r\n"
+                    "2;x=y\r\nab\r\n1\r\nc\r\n0\r\nAuthorization: late\r\n\r\n"
+                    "POST /u HTTP/1.1\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n"
+                    "Content-Length: 1\r\n\r\nuGET /old HTTP/1.0\n\n",
+                    piece);
+        assert_text(&fixture.seen, "GET /a?b [me] ;POST /c? [] abc;POST /u? [] u;GET /old? [] ;");
+        assert_true(rpc_is_over(fixture.rpc));
+        end();
+    }
+}
+
+static void test_unread_response_stops_input(void **state)
+{
+    (void)state;
+    size_t count = 0;
+    begin();
+    for (; count < 10000 && rpc_wants_input(fixture.rpc); count++)
+        assert_ok(rpc_receive(fixture.rpc, BYTES_LITERAL("GET / HTTP/1.1\r\n\r\n"), 1000, NULL));
+    assert_true(count < 1000);
+    assert_text(&fixture.seen, "GET /? [] ;");
+    take();
+    assert_int_equal(fixture.seen.size, count * strlen("GET /? [] ;"));
+    assert_true(rpc_wants_input(fixture.rpc));
+    end();
 }
 
 static void test_idle(void **state)
@@ -184,7 +223,8 @@ int main(void)
         cmocka_unit_test(test_requests),  cmocka_unit_test(test_head_and_close),
         cmocka_unit_test(test_last_body), cmocka_unit_test(test_late_answer),
         cmocka_unit_test(test_expect),    cmocka_unit_test(test_refused),
-        cmocka_unit_test(test_idle),
+        cmocka_unit_test(test_idle),      cmocka_unit_test(test_forms),
+        cmocka_unit_test(test_unread_response_stops_input),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
