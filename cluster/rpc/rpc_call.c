@@ -8,6 +8,7 @@
 
 #define CALL_OVERHEAD 2048 /* this struct, nghttp2's stream and the method's state */
 #define THROTTLE_SIZE_MIN ((size_t)8 * KIB) /* a call with less unsent is never throttled */
+#define TRUSTED_SHARE_MIN ((size_t)6 * MIB) /* always granted to root: enough for a backup */
 #define THROTTLED_UNSENT ((size_t)1024 * MIB)
 
 void rpc_call_account(struct rpc_call *call)
@@ -277,7 +278,9 @@ void rpc_call_push(struct rpc_call *call, struct bytes head, struct blob *body)
 /* UNAVAILABLE lets clients repeat a read or resume a watch, and leaves a write's outcome open. */
 bool rpc_reserve(struct rpc_call *call, size_t size)
 {
-    if (budget_has_room(&call->rpc->share, size))
+    const struct rpc *rpc = call->rpc;
+    if (budget_has_room(&rpc->share, size) ||
+        (rpc->is_trusted && rpc->share.used + size <= TRUSTED_SHARE_MIN))
         return true;
     rpc_finish(call, GRPC_UNAVAILABLE, "etcdserver: too much memory is used for responses");
     return false;
