@@ -69,7 +69,8 @@ fuzz:
 clean-local:
 	rm -rf asan ubsan tsan lint cover cover-raft mutants mutate fuzz variant-source
 
-dist_doc_DATA = contrib/doc/architecture.md contrib/doc/deploy.md contrib/doc/etcd.md contrib/doc/monitoring.md \
+dist_doc_DATA = contrib/doc/architecture.md contrib/doc/deploy.md contrib/doc/etcd.md contrib/doc/import.md \
+	contrib/doc/monitoring.md \
 	contrib/doc/performance.md contrib/doc/recovery.md contrib/doc/security.md contrib/doc/tour.md
 
 completiondir = $(datarootdir)/bash-completion/completions
