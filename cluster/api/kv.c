@@ -57,6 +57,8 @@ static void result_send(struct unary *unary, const struct kv_op_result *result)
         rpc_finish(unary->call, GRPC_RESOURCE_EXHAUSTED, "etcdserver: the answer is too large");
         return;
     }
+    if (!rpc_reserve(unary->call, size))
+        return;
     if (size > WHOLE_SIZE_MAX) {
         send_long(unary, result, &header, size);
         return;

@@ -62,6 +62,8 @@ struct member {
     struct socket *socket;
     char *socket_path;
     struct clients *clients; /* NULL: neither a port nor a socket is open for them */
+    struct budgets budgets;  /* of the clients and the socket */
+    uv_timer_t budget_timer;
     struct trace *trace;
     void (*log)(void *context, enum log_level level, const char *line);
     void *log_context;

@@ -2,6 +2,7 @@
 
 #include <sched.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "cluster/net/net_tls.h"
@@ -18,6 +19,8 @@
 #define SPIN_PAUSE_NS (60 * NS_PER_S)
 #define SPIN_MISSES_MAX 12
 #define SPIN_RETRY 64
+
+#define OPEN_FILES_WANTED 65536         /* enough for all clients and the reserves */
 
 /* ---- small things ---- */
 
@@ -188,6 +191,21 @@ static bool turn(struct member *member)
     return more;
 }
 
+static void on_budget_timer(uv_timer_t *timer)
+{
+    loop_want_flush(container_of(timer, struct member, budget_timer));
+}
+
+static void run_budgets(struct member *member)
+{
+    int64_t now_ms = (int64_t)uv_now(&member->loop);
+    int64_t clients_ms = budget_run(member->budgets.clients, now_ms);
+    int64_t reserve_ms = budget_run(member->budgets.reserve, now_ms);
+    int64_t due_ms = clients_ms < reserve_ms ? clients_ms : reserve_ms;
+    if (due_ms != INT64_MAX)
+        uv_timer_start(&member->budget_timer, on_budget_timer, (uint64_t)(due_ms - now_ms), 0);
+}
+
 /* After the turn, so that all it has answered leaves at once. */
 static void flush_clients(struct member *member)
 {
@@ -196,6 +214,7 @@ static void flush_clients(struct member *member)
     member->flush_wanted = false;
     if (member->clients)
         clients_flush(member->clients);
+    run_budgets(member);
 }
 
 static void on_check(uv_check_t *check)
@@ -227,6 +246,16 @@ static void on_check(uv_check_t *check)
 
 /* ---- opening ---- */
 
+/* The usual soft limit of 1,024 exists for programs that use select(2). */
+static void raise_open_files_limit(void)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= OPEN_FILES_WANTED)
+        return;
+    limit.rlim_cur = limit.rlim_max < OPEN_FILES_WANTED ? limit.rlim_max : OPEN_FILES_WANTED;
+    (void)setrlimit(RLIMIT_NOFILE, &limit);
+}
+
 static struct member *member_new(const struct member_options *options)
 {
     struct member *member = mem_xzalloc(sizeof *member);
@@ -243,6 +272,9 @@ static struct member *member_new(const struct member_options *options)
     uv_check_init(&member->loop, &member->check);
     uv_idle_init(&member->loop, &member->idle);
     uv_timer_init(&member->loop, &member->timer);
+    uv_timer_init(&member->loop, &member->budget_timer);
+    member->budgets.clients = budget_new(BUDGET_CLIENTS, loop_want_flush, member);
+    member->budgets.reserve = budget_new(BUDGET_RESERVE, loop_want_flush, member);
     uv_check_start(&member->check, on_check);
     member->spin.possible = sysconf(_SC_NPROCESSORS_ONLN) > 1;
     member->workers = worker_threads_new(worker_wake, member);
@@ -286,6 +318,8 @@ static void member_free(struct member *member)
     uv_walk(&member->loop, close_handle, NULL);
     uv_run(&member->loop, UV_RUN_DEFAULT);
     CHECK(uv_loop_close(&member->loop) == 0);
+    budget_free(member->budgets.clients);
+    budget_free(member->budgets.reserve);
     access_free(member->access);
     home_leveldb_free(member->home);
     datadir_close(&member->folder);
@@ -297,6 +331,7 @@ static void member_free(struct member *member)
 enum err_code member_open(struct member **ret, const struct member_options *options,
                           struct err *err)
 {
+    raise_open_files_limit();
     struct member *member = member_new(options);
     enum err_code code = open_member(member, options, err);
     if (code != ERR_OK) {

@@ -144,6 +144,7 @@ static enum err_code open_socket(struct member *member, struct err *err)
         .member = socket_member,
         .member_cancel = socket_member_cancel,
         .http = socket_http,
+        .budgets = member->budgets,
     };
     return socket_open(&member->socket, &member->loop, &options, err);
 }
@@ -185,6 +186,7 @@ static enum err_code open_clients(struct member *member, struct err *err)
         .node = member->node,
         .access = member->access,
         .worker = worker_threads_door(member->workers),
+        .budgets = member->budgets,
         .want_flush = loop_want_flush,
         .say = say_warning,
         .is_told = client_is_told,
@@ -193,7 +195,7 @@ static enum err_code open_clients(struct member *member, struct err *err)
     };
     enum err_code code = clients_open(&member->clients, &options, err);
     if (code != ERR_OK)
-        return err_wrap(err, code, "--listen-client");
+        return code;
     char line[START_LIST_SIZE + 128];
     snprintf(line, sizeof line, "serving health and metrics on %s", start->listen_metrics);
     if (start->listen_metrics[0])

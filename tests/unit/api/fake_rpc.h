@@ -89,6 +89,12 @@ void rpc_send(struct rpc_call *call, struct bytes head, struct blob *body)
     buf_append(message, blob_bytes(body));
     call->unsent += message->size;
 }
+bool rpc_reserve(struct rpc_call *call, size_t size)
+{
+    (void)call, (void)size;
+    return true;
+}
+
 void rpc_send_long(struct rpc_call *call, size_t size)
 {
     assert_int_equal(call->long_left, 0);
