@@ -15,6 +15,7 @@ libcluster_a_SOURCES += \
 	cluster/host/net_address.c cluster/host/net_address.h \
 	cluster/host/settler.h \
 	cluster/host/settler_uv.c \
+	cluster/host/socket_owner.c cluster/host/socket_owner.h \
 	cluster/host/textfile.c cluster/host/textfile.h \
 	cluster/host/worker.h \
 	cluster/host/worker_threads.c

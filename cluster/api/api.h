@@ -35,7 +35,6 @@ struct api {
     struct node *node;          /* members and leadership; NULL in tests of what needs neither */
     struct access *access;      /* passwords and tokens; NULL: there are none */
     struct worker *worker;      /* hashes passwords; where there is access */
-    const char *client_address; /* where this member's clients reach it: "http://HOST:PORT" */
     int64_t progress_ms;        /* between the progress notifications of a watch; 0: the default */
     /* something was sent outside of a method: rpc_server_flush soon */
     void (*flush)(void *context);

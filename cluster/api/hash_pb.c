@@ -85,11 +85,9 @@ static void begin(struct rpc_call *call, struct bytes message, bool is_of_revisi
     struct unary *unary = unary_new(call, message, KV_RANGE, page_answer);
     struct hashing *hashing = ARENA_NEW(&unary->arena, struct hashing);
     const Api__HashKVRequest *request =
-        reply_unpack(call, &api__hash_kvrequest__descriptor, message, &unary->arena);
-    if (!request) {
-        unary_drop(unary);
+        unary_unpack(unary, &api__hash_kvrequest__descriptor, message);
+    if (!request)
         return;
-    }
     hashing->revision = request->revision;
     hashing->is_of_revision = is_of_revision;
     hashing->next_size = 1; /* "\0" is the first key */

@@ -97,6 +97,8 @@ static int health_answer(struct api *api, struct bytes query, struct buf *ret)
     kv_status_get(api->kv, &status);
     if (status.no_space && !query_has(query, "exclude", "NOSPACE"))
         reason = "ALARM NOSPACE";
+    else if (kv_alarms_have(&status.alarms, KV_ALARM_CORRUPT) && !query_has(query, "exclude", "CORRUPT"))
+        reason = "ALARM CORRUPT";
     else if (!status.has_quorum && !query_has(query, "serializable", "true"))
         reason = "RAFT NO LEADER";
     buf_append_format(ret, "{\"health\":\"%s\",\"reason\":\"%s\"}", reason[0] ? "false" : "true",

@@ -54,19 +54,10 @@ static void leases_answer(struct unary *unary)
     reply_message(unary->call, unary->request.revision, &response.base);
 }
 
-/* Returns the request of the call. NULL: it is malformed, and unary is gone. */
-static void *unpack(struct unary *unary, const ProtobufCMessageDescriptor *type)
-{
-    void *request = reply_unpack(unary->call, type, unary->message, &unary->arena);
-    if (!request)
-        unary_drop(unary);
-    return request;
-}
-
 static void grant(struct rpc_call *call, struct bytes message)
 {
     struct unary *unary = unary_new(call, message, KV_LEASE_GRANT, granted_answer);
-    const Kv__LeaseGrantRequest *request = unpack(unary, &kv__lease_grant_request__descriptor);
+    const Kv__LeaseGrantRequest *request = unary_unpack(unary, &kv__lease_grant_request__descriptor, message);
     if (!request)
         return;
     unary->request.lease = (struct kv_lease){.id = request->id, .ttl_s = request->ttl};
@@ -76,7 +67,7 @@ static void grant(struct rpc_call *call, struct bytes message)
 static void revoke(struct rpc_call *call, struct bytes message)
 {
     struct unary *unary = unary_new(call, message, KV_LEASE_REVOKE, revoked_answer);
-    const Kv__LeaseRevokeRequest *request = unpack(unary, &kv__lease_revoke_request__descriptor);
+    const Kv__LeaseRevokeRequest *request = unary_unpack(unary, &kv__lease_revoke_request__descriptor, message);
     if (!request)
         return;
     unary->request.lease.id = request->id;
@@ -87,7 +78,7 @@ static void time_to_live(struct rpc_call *call, struct bytes message)
 {
     struct unary *unary = unary_new(call, message, KV_LEASE_TIME_TO_LIVE, time_answer);
     const Kv__LeaseTimeToLiveRequest *request =
-        unpack(unary, &kv__lease_time_to_live_request__descriptor);
+        unary_unpack(unary, &kv__lease_time_to_live_request__descriptor, message);
     if (!request)
         return;
     unary->accepted = ERR_NOT_FOUND;

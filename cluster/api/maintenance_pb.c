@@ -90,11 +90,9 @@ static void alarm(struct rpc_call *call, struct bytes message)
 {
     struct unary *unary = unary_new(call, message, KV_CURRENT, alarm_decide);
     const Api__AlarmRequest *request = unary->user =
-        reply_unpack(call, &api__alarm_request__descriptor, message, &unary->arena);
-    if (!request) {
-        unary_drop(unary);
+        unary_unpack(unary, &api__alarm_request__descriptor, message);
+    if (!request)
         return;
-    }
     enum auth_refusal refusal = AUTH_FINE;
     if (request->action != ALARM_LIST)
         refusal = guard_authenticate(call, &unary->arena, &unary->guard);

@@ -4,7 +4,9 @@
 
 #include "cluster/api/auth/access.h"
 #include "cluster/api/request_info.h"
+#include "cluster/member/node.h"
 #include "proto/base/mem.h"
+#include "proto/level.h"
 
 static void unary_free(struct unary *unary)
 {
@@ -115,11 +117,18 @@ static bool is_valid(const struct kv_request *request)
                                       : kv_validate_txn(&request->txn, NULL)) == ERR_OK;
 }
 
+/* Only the store knows which branch of a txn is taken. It checks that one from LEVEL_MOUNTS on. */
+static bool is_left_to_store(const struct unary *unary)
+{
+    const struct node *node = unary->api->node;
+    return unary->request.kind == KV_TXN && node && node_membership(node)->level >= LEVEL_MOUNTS;
+}
+
 /* Returns whether a client has compacted what is read. The filesystem's snapshots, and root of this
  * host, still have it. What is wrong with a request itself is said first. */
 static bool is_compacted(const struct unary *unary, kv_rev oldest)
 {
-    return oldest != INT64_MAX && !rpc_is_trusted(unary->call) &&
+    return oldest != INT64_MAX && !rpc_is_trusted(unary->call) && !is_left_to_store(unary) &&
            oldest < reply_floor(unary->api) && is_valid(&unary->request);
 }
 

@@ -141,10 +141,22 @@ static enum peer_refusal on_former(void *context, uint64_t cluster_id, struct by
     return recovery_notifier_hello(transport->recovery_notifier, cluster_id, ret_report);
 }
 
+/* A member can read and change everything, which other users of this host may not. */
+static void refuse_other_user(struct transport *transport, const struct join_request *request)
+{
+    static const char reason[] =
+        "another user of this host needs an invitation: run \"concordfs member invite\" as the "
+        "member's user, and give its output to --join here";
+    trust_say_refused(transport->asks->trust, request->origin, reason);
+    peers_join_answer(transport->common->peers, request->member.id, NULL, PEER_REFUSED_JOIN, reason);
+}
+
 static void on_join(void *context, const struct join_request *request)
 {
     struct transport *transport = context;
-    if (forming_is_on(transport->forming))
+    if (request->is_of_other_user)
+        refuse_other_user(transport, request);
+    else if (forming_is_on(transport->forming))
         peers_join_answer(transport->common->peers, request->member.id, NULL,
                           PEER_REFUSED_JOIN_LATER,
                           "the cluster forms: its first members have not all met yet");

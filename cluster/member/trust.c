@@ -315,7 +315,7 @@ bool trust_delays_invitation(const struct trust *trust)
     return true;
 }
 
-/* The member that was asked has checked which user connected (asks_join). */
+/* The member that was asked has checked which user connected (transport.c). */
 static bool is_on_this_host(const struct ask_frame *ask)
 {
     return net_address_is_loopback(ask->origin) && net_address_is_loopback(ask->member.address);

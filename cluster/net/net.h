@@ -84,6 +84,7 @@ struct net_calls {
     size_t (*unsent)(const struct net *net, const struct net_stream *stream);
     void (*close)(struct net *net, struct net_stream *stream);
     const char *(*address)(const struct net *net, const struct net_stream *stream);
+    bool (*is_of_own_user)(const struct net *net, const struct net_stream *stream);    /* NULL: there are no users */
     void (*pause)(struct net *net, struct net_stream *stream, bool is_paused);  /* may be NULL */
 };
 
@@ -171,6 +172,12 @@ static inline void net_pause(struct net *net, struct net_stream *stream, bool is
 static inline const char *net_address(const struct net *net, const struct net_stream *stream)
 {
     return net->calls->address(net, stream);
+}
+
+/* Returns true if root or this process's user has the other end, on this host. It reads a table of all sockets. */
+static inline bool net_is_of_own_user(const struct net *net, const struct net_stream *stream)
+{
+    return !net->calls->is_of_own_user || net->calls->is_of_own_user(net, stream);
 }
 
 #endif

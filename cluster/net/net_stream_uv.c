@@ -21,6 +21,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cluster/host/socket_owner.h"
 #include "cluster/net/net_internal_uv.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
@@ -416,6 +417,15 @@ const char *net_stream_address(const struct net *net, const struct net_stream *s
 {
     CHECK(stream->net == net_uv_of(net));
     return stream->address;
+}
+
+bool net_stream_is_of_own_user(const struct net *net, const struct net_stream *stream)
+{
+    uv_os_fd_t fd;
+    uid_t owner;
+    CHECK(stream->net == net_uv_of(net));
+    return stream->has_tcp && uv_fileno((const uv_handle_t *)&stream->tcp, &fd) == 0 && socket_owner_find(fd, &owner) &&
+           (owner == 0 || owner == geteuid());
 }
 
 /* ---- sockets ---- */

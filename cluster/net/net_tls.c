@@ -639,6 +639,13 @@ static void tls_pause(struct net *net, struct net_stream *door, bool is_paused)
     net_pause(tls_of(net)->below, stream_of(door)->below, is_paused);
 }
 
+static bool tls_is_of_own_user(const struct net *net, const struct net_stream *door)
+{
+    const struct tls_stream *stream = stream_of(door);
+    (void)net;
+    return net_is_of_own_user(stream->tls->below, stream->below);
+}
+
 static const struct net_calls calls = {
     .listen = tls_listen,
     .listener_close = tls_listener_close,
@@ -647,6 +654,7 @@ static const struct net_calls calls = {
     .unsent = tls_unsent,
     .close = tls_close,
     .address = tls_address,
+    .is_of_own_user = tls_is_of_own_user,
     .pause = tls_pause,
 };
 

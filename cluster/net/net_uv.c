@@ -16,6 +16,7 @@ static const struct net_calls calls = {
     .unsent = net_stream_unsent,
     .close = net_stream_close,
     .address = net_stream_address,
+    .is_of_own_user = net_stream_is_of_own_user,
     .pause = net_stream_pause,
 };
 

@@ -20,6 +20,7 @@ struct join_request {
     bool is_invited;
     uint8_t secret[JOIN_SECRET_SIZE];       /* of its invitation */
     const char *origin;                     /* the address that it connects from; not sent. NULL: not known */
+    bool is_of_other_user;                  /* uninvited, over loopback, and neither root nor this member's user; not sent */
 };
 
 struct join_answer {

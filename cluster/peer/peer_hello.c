@@ -369,6 +369,8 @@ void join_read(struct connection *connection, struct bytes body)
     (void)net_peer_key(peers->options.net, connection->stream, &proved);
     request.member.key = proved;
     request.origin = net_address(peers->options.net, connection->stream);
+    request.is_of_other_user = !request.is_invited && net_address_is_loopback(request.origin) &&
+                               !net_is_of_own_user(peers->options.net, connection->stream);
     connection_move(connection, CONNECTION_JOINING);
     connection->deadline_ns = peers_now(peers) + PEER_JOIN_MAX_MS * NS_PER_MS;
     TRACE(peers->options.trace, "peer join id=" ID " name=%s address=%s", request.member.id,

@@ -30,7 +30,6 @@ struct port {
 struct clients {
     struct clients_options options;
     struct api api;
-    char *address; /* that api tells clients; NULL: no port is open */
     struct settler *settler;
     uv_timer_t seconds;
     struct port main, metrics;
@@ -213,13 +212,11 @@ enum err_code clients_open(struct clients **ret, const struct clients_options *o
     struct clients *clients = mem_xzalloc(sizeof(*clients));
     clients->options = *options;
     clients->options.start = NULL;
-    clients->address = start_client_url(options->start);
     clients->api = (struct api){
         .kv = node_kv(options->node),
         .node = options->node,
         .access = options->access,
         .worker = options->worker,
-        .client_address = clients->address ? clients->address : "",
         .progress_ms = options->start->progress_ms,
         .settle = settle,
         .settle_context = clients,
@@ -289,7 +286,6 @@ static void on_seconds_closed(uv_handle_t *handle)
     net_tls_free(clients->encrypted);
     range_cache_free(clients->api.range_cache);
     gateway_free(clients->gateway);
-    free(clients->address);
     free(clients);
     closed(context);
 }

@@ -76,6 +76,13 @@ static void put_error(enum grpc_status status, struct bytes text, struct buf *to
     buf_append_u8(to, '}');
 }
 
+static void put_stream_error(enum grpc_status status, struct bytes text, struct buf *to)
+{
+    buf_append(to, BYTES_LITERAL("{\"error\":"));
+    put_error(status, text, to);
+    buf_append_u8(to, '}');
+}
+
 static void refuse(struct rpc *rpc, uint64_t token, enum grpc_status status, struct bytes text)
 {
     struct buf body = {0};
@@ -110,15 +117,17 @@ static void put_message(struct gateway_call *call, struct bytes message)
 static void put_end(struct gateway_call *call, enum grpc_status status, struct bytes text)
 {
     struct buf line = {0};
-    if (status != GRPC_OK && !call->has_begun) {
+    if (status != GRPC_OK && !call->has_begun && call->method->is_stream) {
+        put_stream_error(status, text, &line);
+        rpc_http_answer(call->rpc, call->token, http_status(status), TYPE, buf_bytes(&line));
+        buf_release(&line);
+    } else if (status != GRPC_OK && !call->has_begun) {
         refuse(call->rpc, call->token, status, text);
     } else if (!call->method->is_stream) {
         rpc_http_answer(call->rpc, call->token, 200, TYPE, buf_bytes(&call->text));
     } else {
         if (status != GRPC_OK) {
-            buf_append(&line, BYTES_LITERAL("{\"error\":"));
-            put_error(status, text, &line);
-            buf_append_u8(&line, '}');
+            put_stream_error(status, text, &line);
             put_line(call, &line);
         } else if (!call->has_begun) {
             rpc_http_begin(call->rpc, call->token, TYPE);

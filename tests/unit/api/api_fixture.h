@@ -55,7 +55,6 @@ static inline int fixture_setup(void **state)
     struct fixture *fixture = mem_xzalloc(sizeof *fixture);
     kv_direct_init(&fixture->direct);
     fixture->api = (struct api){.kv = &fixture->direct.kv,
-                                .client_address = "http://127.0.0.1:2379",
                                 .flush = fixture_flush,
                                 .flush_context = fixture};
     *state = fixture;
