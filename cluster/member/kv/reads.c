@@ -5,6 +5,7 @@
 #include "proto/base/mem.h"
 
 #define READ_ROUND_PATIENCE_NS (500 * NS_PER_MS) /* then it is asked again, with a new id */
+#define PENDING_BYTES_MAX ((size_t)32 * MIB) /* above it, reads of clients run one at a time */
 
 static struct kv_request *request_of(struct list *link)
 {
@@ -79,6 +80,20 @@ static enum err_code read_now(struct store *store, struct kv_request *request, k
     }
 }
 
+/* Reads within steps, and counts the result in ret_size. Returns BUSY for a read that must wait
+ * among the long ones, so that a burst of reads cannot fill the memory with results. */
+static enum err_code read_short(struct reads *reads, struct kv_request *request, kv_time now,
+                                size_t steps, size_t *ret_size)
+{
+    *ret_size = 0;
+    if (request->is_guest && request->kind == KV_RANGE && reads->pending_bytes > PENDING_BYTES_MAX)
+        return ERR_BUSY;
+    enum err_code code = read_now(reads->common->store, request, now, steps);
+    *ret_size = request->arena.taken;
+    reads->pending_bytes += *ret_size;
+    return code;
+}
+
 struct read_job {
     struct worker_job job;
     struct reads *reads;
@@ -86,12 +101,14 @@ struct read_job {
     kv_time now;
     size_t steps; /* 0: it is the long one */
     enum err_code code;
+    size_t size; /* in pending_bytes */
 };
 
 static void read_run(struct worker_job *base)
 {
     struct read_job *job = container_of(base, struct read_job, job);
-    job->code = read_now(job->reads->common->store, job->request, job->now, job->steps);
+    job->code = job->steps ? read_short(job->reads, job->request, job->now, job->steps, &job->size)
+                           : read_now(job->reads->common->store, job->request, job->now, 0);
 }
 
 /* Ends a read, on the loop: the lessor belongs to it. Observers hear of a change before any answer
@@ -126,6 +143,7 @@ static void read_done(struct worker_job *base)
     struct read_job *job = container_of(base, struct read_job, job);
     struct reads *reads = job->reads;
     reads->jobs--;
+    reads->ended_bytes += job->size;
     if (!job->steps)
         reads->has_lengthy = false;
     if (job->code == ERR_BUSY)
@@ -139,8 +157,8 @@ static void read_done(struct worker_job *base)
 static void read_submit(struct reads *reads, struct kv_request *request, kv_time now, size_t steps)
 {
     struct read_job *job = mem_xzalloc(sizeof *job);
-    *job =
-        (struct read_job){{.run = read_run, .done = read_done}, reads, request, now, steps, ERR_OK};
+    *job = (struct read_job){
+        {.run = read_run, .done = read_done}, reads, request, now, steps, ERR_OK, 0};
     request->stage = STAGE_READ_JOB;
     reads->jobs++;
     worker_submit(reads->common->worker, WORKER_READ, &job->job);
@@ -181,7 +199,9 @@ static void serve(struct reads *reads, struct kv_request *request)
         read_submit(reads, request, wall, READ_SHORT_STEPS);
         return;
     }
-    enum err_code code = read_now(common->store, request, wall, READ_LOOP_STEPS);
+    size_t size;
+    enum err_code code = read_short(reads, request, wall, READ_LOOP_STEPS, &size);
+    reads->ended_bytes += size;
     if (now) {
         int64_t end = common_now(common);
         if (end - now > READ_SLOW_NS)
@@ -249,6 +269,8 @@ static bool answer(void *part)
     struct reads *reads = part;
     struct common *common = reads->common;
     bool served = false;
+    reads->pending_bytes -= reads->ended_bytes;
+    reads->ended_bytes = 0;
     if (!reads->applier->is_writing)
         list_splice_back(&reads->confirmed, &reads->early);
     if (is_current(reads)) {

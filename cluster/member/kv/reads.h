@@ -47,6 +47,9 @@ struct reads {
     struct list lengthy; /* wait until no other long read runs, and for applied >= lengthy_index */
     raft_index lengthy_index;
     bool has_lengthy; /* one of jobs */
+    /* Bytes of the results of short reads that their callers have not received yet; any thread. */
+    atomic_size_t pending_bytes;
+    size_t ended_bytes; /* the part that has reached the loop since the last turn */
 };
 
 extern const struct part_ops reads_part;
