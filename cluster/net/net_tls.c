@@ -14,7 +14,7 @@
 #define RECORD_SIZE (16 * KIB) /* of TLS, at most */
 #define RECORDS_MAX (1u << 24) /* with one key: AES-GCM's bound is 2^24.5 (RFC 8446, 5.5) */
 #define FIRST_SIZE 3           /* bytes that tell TLS from plain text */
-#define STARTS_PER_TURN 8 /* each costs a signature, up to several milliseconds */
+#define STARTS_PER_TURN 8      /* each costs a signature, up to several milliseconds */
 
 struct tls {
     struct net net;
@@ -48,11 +48,11 @@ struct tls_stream {
     struct net_handler owner;      /* events NULL: nobody yet */
     struct tls_listener *listener; /* while it greets */
     struct list link;              /* in silent, queued or greeting */
-    int64_t since_ms; /* in that list */
-    bool is_waiting;  /* it is in silent or queued */
+    int64_t since_ms;              /* in that list */
+    bool is_waiting;               /* it is in silent or queued */
     uint8_t first_byte;
-    struct buf early;              /* written before the handshake was done */
-    struct err why;                /* why it ends, where the net below cannot know */
+    struct buf early; /* written before the handshake was done */
+    struct err why;   /* why it ends, where the net below cannot know */
     time_t expires;
     uint32_t record_count;    /* sent with the present key */
     bool is_plain, is_sorted; /* is_sorted: it is known which */

@@ -33,8 +33,8 @@ struct tls_member {
 };
 
 /* Errors: INVALID a file that is no certificate or key, an encrypted key, a key of another
- * certificate, or a server's file that cannot work (tls_check.h); IO a file that cannot be read. The
- * text names the file. */
+ * certificate, or a server's file that cannot work (tls_check.h); IO a file that cannot be read.
+ * The text names the file. */
 enum err_code tls_context_new(struct tls_context **ret, const struct tls_files *files,
                               bool is_server, void (*say)(void *context, const char *line),
                               void *say_context, struct err *err) MUST_USE;

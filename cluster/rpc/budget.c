@@ -214,15 +214,15 @@ static bool is_slow(const struct budget_share *share)
 /* Closes the largest connections until less than target is used. */
 static void evict_down_to(struct budget *budget, size_t target, bool only_slow)
 {
-    struct budget_share **victims =
-        (struct budget_share **)mem_xalloc((budget->share_count + 1) * sizeof(*victims));
+    struct budget_share **victims = (struct budget_share **)mem_xalloc(
+        (budget->share_count + 1) * sizeof(struct budget_share *));
     size_t victim_count = 0;
     LIST_FOR_EACH(link, &budget->shares) {
         struct budget_share *share = container_of(link, struct budget_share, link);
         if (share->used >= EVICTED_SIZE_MIN && (!only_slow || is_slow(share)))
             victims[victim_count++] = share;
     }
-    qsort((void *)victims, victim_count, sizeof(*victims), larger_first);
+    qsort((void *)victims, victim_count, sizeof(struct budget_share *), larger_first);
     for (size_t i = 0; i < victim_count && budget->used >= target; i++)
         victims[i]->evict(victims[i]);
     free((void *)victims);

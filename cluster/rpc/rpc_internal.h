@@ -119,7 +119,7 @@ struct rpc {
     size_t inflated;       /* since inflated_ms, beyond the usual ratio */
     int64_t inflated_ms;
     int64_t opened_ms;
-    bool has_sent; /* HTTP/1: since the last tick, at which the idle time then restarts */
+    bool has_sent;    /* HTTP/1: since the last tick, at which the idle time then restarts */
     bool has_greeted; /* HTTP/2: the preface and a frame have arrived */
     enum rpc_protocol protocol;
     int64_t now_ms, heard_ms, pinged_ms; /* pinged_ms: 0: no answer is awaited */

@@ -131,7 +131,8 @@ static void begin(struct rpc_call *call)
         http2_refuse(call, "415");
     } else if (!call->method) {
         refuse_unknown(call);
-    } else if (encoding.size && !call->is_gzip && !bytes_equal(encoding, BYTES_LITERAL("identity"))) {
+    } else if (encoding.size && !call->is_gzip &&
+               !bytes_equal(encoding, BYTES_LITERAL("identity"))) {
         refuse_encoding(call, encoding);
     } else {
         rpc_call_start(call);

@@ -6,7 +6,7 @@
 #include "proto/base/mem.h"
 
 #define TIGHT_WRITE_SIZE ((size_t)16 * KIB) /* of one write while the budget is full */
-#define WRITES_MAX 8 /* for one client before others have their turn */
+#define WRITES_MAX 8                        /* for one client before others have their turn */
 /* between two looks at all clients, each of which may have calls that end soon */
 #define TICK_MIN_MS 20
 
@@ -81,10 +81,10 @@ static void on_evict(void *owner)
 {
     struct client *client = owner;
     const struct rpc_server_options *options = &client->server->options;
-    char *line = mem_xformat("closing the connection of %s: it holds %zu KiB of requests and unread "
-                             "responses, and the memory for clients is used up",
-                             net_address(client->net, client->stream),
-                             rpc_share(client->rpc)->used / KIB);
+    char *line =
+        mem_xformat("closing the connection of %s: it holds %zu KiB of requests and unread "
+                    "responses, and the memory for clients is used up",
+                    net_address(client->net, client->stream), rpc_share(client->rpc)->used / KIB);
     if (options->warn)
         options->warn(options->context, line);
     free(line);

@@ -20,7 +20,7 @@
 #define CLIENTS_GRACE_MS 500
 /* never given to clients: for the store's files, the log, the peers, the mount and the socket */
 #define CLIENTS_DESCRIPTORS_RESERVED 1536
-#define CLIENTS_MONITORS_MAX 64 /* connections to the metrics port */
+#define CLIENTS_MONITORS_MAX 64  /* connections to the metrics port */
 #define CLIENTS_LOG_LINES_MAX 10 /* about clients in each period; the rest is counted */
 #define CLIENTS_LOG_PERIOD_MS 10000
 
@@ -34,7 +34,7 @@ struct clients_options {
     struct uv_loop_s *loop;
     const struct start *start; /* where it listens; borrowed for the call */
     struct node *node;
-    struct budgets budgets; /* outlive the clients */
+    struct budgets budgets;            /* outlive the clients */
     struct access *access;             /* these two outlive the clients, */
     struct worker *worker;             /* and its jobs are done before access ends */
     void (*want_flush)(void *context); /* has clients_flush called at the end of this turn */

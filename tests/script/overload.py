@@ -11,6 +11,7 @@ import ssl
 import subprocess
 import sys
 import time
+from typing import Union
 
 
 def field(number: int, value: bytes) -> bytes:
@@ -42,7 +43,7 @@ def unread(address: tuple[str, int], path: str, command: list[str]) -> int:
     watch = field(1, everything + b"\x18\x01")
     own = field(1, everything)
     json = b'"key":"L2JpZy8=","range_end":"L2JpZzA="'
-    kinds = [
+    kinds: list[tuple[int, Union[tuple[str, int], str], bytes]] = [
         (20, address, grpc(b"KV/Range", everything, 100)),
         (4, address, grpc(b"KV/Range", one, 500)),
         (20, address, grpc(b"Watch/Watch", watch, 100)),

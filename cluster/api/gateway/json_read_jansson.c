@@ -114,7 +114,8 @@ static enum err_code bytes_read(const struct schema_field *field, const json_t *
     struct buf inner = {0};
     bool is_good = json_is_string(value);
     if (is_good && field->type == SCHEMA_BYTES)
-        is_good = base64_decode(bytes_of(json_string_value(value), json_string_length(value)), &inner);
+        is_good =
+            base64_decode(bytes_of(json_string_value(value), json_string_length(value)), &inner);
     else if (is_good)
         buf_append(&inner, bytes_of(json_string_value(value), json_string_length(value)));
     if (is_good && (inner.size || field->is_repeated))

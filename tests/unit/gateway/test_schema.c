@@ -13,7 +13,8 @@ static bool has_type(const struct schema_field *field, ProtobufCType type)
         [SCHEMA_UINT64] = PROTOBUF_C_TYPE_UINT64, [SCHEMA_UINT32] = PROTOBUF_C_TYPE_UINT32,
         [SCHEMA_ENUM] = PROTOBUF_C_TYPE_ENUM,     [SCHEMA_BYTES] = PROTOBUF_C_TYPE_BYTES,
         [SCHEMA_TEXT] = PROTOBUF_C_TYPE_STRING,   [SCHEMA_MESSAGE] = PROTOBUF_C_TYPE_MESSAGE};
-    /* api.proto declares names as bytes, because they may contain NUL, and some enums as numbers. */
+    /* api.proto declares names as bytes, because they may contain NUL, and some enums as numbers.
+     */
     return type == types[field->type] ||
            (field->type == SCHEMA_ENUM && type == PROTOBUF_C_TYPE_UINT32) ||
            (field->type == SCHEMA_TEXT && type == PROTOBUF_C_TYPE_BYTES);
@@ -96,12 +97,15 @@ static void test_other_services(void **state)
     compare(&schema_authenticate_response, &api__authenticate_response__descriptor, true, 0);
     compare(&schema_user_add_request, &api__auth_user_add_request__descriptor, true, 0);
     compare(&schema_name_request, &api__auth_name_request__descriptor, true, 0);
-    compare(&schema_user_password_request, &api__auth_user_change_password_request__descriptor, true, 0);
+    compare(&schema_user_password_request, &api__auth_user_change_password_request__descriptor,
+            true, 0);
     compare(&schema_user_grant_request, &api__auth_user_grant_role_request__descriptor, true, 0);
     compare(&schema_roles_response, &api__auth_user_get_response__descriptor, true, 0);
     compare(&schema_role_get_response, &api__auth_role_get_response__descriptor, true, 0);
-    compare(&schema_role_grant_request, &api__auth_role_grant_permission_request__descriptor, true, 0);
-    compare(&schema_role_revoke_request, &api__auth_role_revoke_permission_request__descriptor, true, 0);
+    compare(&schema_role_grant_request, &api__auth_role_grant_permission_request__descriptor, true,
+            0);
+    compare(&schema_role_revoke_request, &api__auth_role_revoke_permission_request__descriptor,
+            true, 0);
     compare(&schema_lock_request, &api__lock_request__descriptor, true, 0);
     compare(&schema_key_response, &api__lock_response__descriptor, true, 0);
     compare(&schema_key_request, &api__unlock_request__descriptor, true, 0);

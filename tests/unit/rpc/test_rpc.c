@@ -274,9 +274,8 @@ int main(void)
         cmocka_unit_test(test_held),           cmocka_unit_test(test_unary),
         cmocka_unit_test(test_error),          cmocka_unit_test(test_stream),
         cmocka_unit_test(test_unknown_method), cmocka_unit_test(test_compression),
-        cmocka_unit_test(test_gzip),
-        cmocka_unit_test(test_message_count),  cmocka_unit_test(test_no_grpc),
-        cmocka_unit_test(test_many_headers),
+        cmocka_unit_test(test_gzip),           cmocka_unit_test(test_message_count),
+        cmocka_unit_test(test_no_grpc),        cmocka_unit_test(test_many_headers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

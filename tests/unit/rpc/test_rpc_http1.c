@@ -220,10 +220,14 @@ static void test_idle(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_requests),  cmocka_unit_test(test_head_and_close),
-        cmocka_unit_test(test_last_body), cmocka_unit_test(test_late_answer),
-        cmocka_unit_test(test_expect),    cmocka_unit_test(test_refused),
-        cmocka_unit_test(test_idle),      cmocka_unit_test(test_forms),
+        cmocka_unit_test(test_requests),
+        cmocka_unit_test(test_head_and_close),
+        cmocka_unit_test(test_last_body),
+        cmocka_unit_test(test_late_answer),
+        cmocka_unit_test(test_expect),
+        cmocka_unit_test(test_refused),
+        cmocka_unit_test(test_idle),
+        cmocka_unit_test(test_forms),
         cmocka_unit_test(test_unread_response_stops_input),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
