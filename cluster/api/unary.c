@@ -75,11 +75,21 @@ static bool refresh_credentials(struct unary *unary)
     return is_new;
 }
 
+/* Returns the code that the client gets. A missing permission takes precedence over a revision
+ * that cannot be read, as in etcd. */
+static enum err_code authorize_result(struct unary *unary, enum err_code code)
+{
+    if (code != ERR_OK && code != ERR_FUTURE && code != ERR_COMPACTED)
+        return code;
+    enum err_code denial = guard_check_read(unary->api, &unary->request);
+    return denial ? denial : code;
+}
+
 static void on_done(struct kv_request *request, enum err_code code)
 {
     struct unary *unary = container_of(request, struct unary, request);
-    if (unary->call && code == ERR_OK)
-        code = guard_check_read(unary->api, request);
+    if (unary->call)
+        code = authorize_result(unary, code);
     unary->code = code;
     if (!unary->call)
         unary_free(unary);
@@ -143,7 +153,7 @@ static bool try_reject(struct unary *unary, const struct request_info *info)
     else if (!unary->request.privileged && info->is_inside)
         reply_fail(unary->call, ERR_DENIED, NULL);
     else if (is_compacted(unary, info->oldest))
-        reply_fail(unary->call, ERR_COMPACTED, NULL);
+        reply_fail(unary->call, authorize_result(unary, ERR_COMPACTED), &unary->request.err);
     else if (!reply_require_leader(unary->call))
         return false;
     return true;
