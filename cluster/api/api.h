@@ -59,7 +59,7 @@ const struct rpc_method *api_find(void *context, struct bytes path);
 int64_t api_call_begun(void *context, const struct rpc_method *method);
 void api_call_ended(void *context, const struct rpc_method *method, enum grpc_status status,
                     int64_t begun_ns);
-/* Call about once a second, with a monotonic clock: notes the leader, tells watches of their
+/* Call once a second or every progress_ms, with a monotonic clock: notes the leader, tells watches of their
  * progress where they want it, and ends streams that want a leader while there is none. */
 void api_tick(struct api *api, int64_t now_ms);
 /* /version, /health, /livez, /readyz and /metrics: answered before it returns. */

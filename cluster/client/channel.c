@@ -311,8 +311,9 @@ static enum err_code greet(struct channel *channel, int64_t until_ms, struct err
         if (SSL_get_error(channel->ssl, result) != SSL_ERROR_WANT_READ) {
             tls_explain(channel->ssl, why, sizeof(why));
             (void)send_some(channel, NULL);
-            return err_set(err, ERR_DENIED, "no encrypted connection with \"%s\": %s",
-                           channel->endpoint, why);
+            return err_set(err, ERR_DENIED, "no encrypted connection with \"%s\": %s%s",
+                           channel->endpoint, why,
+                           strstr(why, "wrong version number") ? "; it may not be encrypted" : "");
         }
         if (!deadline_left_ms(until_ms))
             return err_set(err, ERR_NO_LEADER, "\"%s\" does not answer; it may not be encrypted",

@@ -101,8 +101,10 @@ static void on_second(uv_timer_t *timer)
 /* Nobody wakes a member each second that no client has asked for anything. */
 static void start_seconds(struct clients *clients)
 {
+    uint64_t progress_ms = (uint64_t)clients->api.progress_ms;
+    uint64_t period_ms = progress_ms && progress_ms < 1000 ? progress_ms : 1000;
     if (!uv_is_active((uv_handle_t *)&clients->seconds))
-        CHECK(uv_timer_start(&clients->seconds, on_second, 1000, 1000) == 0);
+        CHECK(uv_timer_start(&clients->seconds, on_second, period_ms, period_ms) == 0);
 }
 
 static bool settle(void *context, struct settle_wait *wait)

@@ -451,7 +451,8 @@ void proposer_answer(struct proposer *proposer, struct store_result *result)
         result->arena = (struct arena){0};
         TRACE(proposer->trace, "answer number=%" PRIu64 " code=%s revision=%" PRId64,
               result->number, err_name(result->code), result->revision);
-        proposer_done(proposer, request, result->code);
+        proposer_done(proposer, request,
+                      result->is_response_lost ? err_set(&request->err, ERR_SESSION_LOST, KV_VALUE_LOST) : result->code);
     }
     close_number(proposer, result->number);
 }

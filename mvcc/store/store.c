@@ -389,7 +389,7 @@ void store_begin(struct store *store)
 {
     CHECK(!store->is_open);
     store->is_open = true;
-    store->entries = 0;
+    store->entries = store->response_bytes = 0;
     changes_clear(store);
     written_begin(&store->written, store->state.revision);
 }
@@ -498,6 +498,12 @@ static enum err_code apply_txn(struct store *store, const struct entry_request *
     if (!code)
         code = txn_apply(&txn, &request->txn, want, arena, &ret->result.txn, &ret->err);
     ret->fits_compacted = code == ERR_NO_SPACE && txn.fits_compacted;
+    ret->is_response_lost = txn.is_response_lost;
+    if (txn.is_response_lost) {
+        ret->result.txn = (struct kv_txn_result){.succeeded = ret->result.txn.succeeded};
+        arena_release(&ret->arena);
+    }
+    store->response_bytes += ret->arena.taken;
     return answer(ret, txn_end(store, &txn, code, &ret->err), err);
 }
 

@@ -173,6 +173,7 @@ struct store_result {
     struct arena arena;                 /* the caller's: released by it */
     uint64_t hash;                      /* of the position after the entry */
     bool repeated;                      /* answered from the session, nothing was done again */
+    bool is_response_lost;              /* a client's txn was applied, but the responses of this batch are too large */
     bool fits_compacted;                /* NO_SPACE, and it may fit once history was compacted; this one's
                                          * own view, which other members need not share */
     struct err err;                     /* set when code is not OK */

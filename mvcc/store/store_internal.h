@@ -76,6 +76,7 @@ struct store {
     bool is_open;                       /* a batch is */
     enum err_code death;                /* what a write failed with: OK, it lives */
     size_t entries;                     /* of this batch */
+    size_t response_bytes;              /* of its txns */
     bool has_links;                     /* column n may have rows */
     bool is_alarmed;                    /* what needs room is refused */
     struct kv_alarms alarms;            /* of clients; likewise */

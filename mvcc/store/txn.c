@@ -22,6 +22,9 @@
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 
+#define RESPONSE_BYTES_MAX ((size_t)64 * MIB)
+#define RESPONSE_BYTES_SMALL ((size_t)64 * KIB)
+
 /* ---- primitives ---- */
 
 /* Which record a key in the system range is, and of which key. */
@@ -525,6 +528,15 @@ static enum err_code do_range(struct txn *txn, const struct kv_range *range, boo
     return range_read(&txn->view, range, at, arena, &ret->range, err);
 }
 
+/* Responses are built before the memory budget of the clients sees them, so a batch has its own limit. Small ones are
+ * always given. before: the size of this one before its last operation. */
+static bool is_response_lost(struct txn *txn, const struct arena *arena, size_t before)
+{
+    txn->is_response_lost |= txn->is_of_client && arena->taken > RESPONSE_BYTES_SMALL &&
+                             txn->store->response_bytes + before > RESPONSE_BYTES_MAX;
+    return txn->is_response_lost;
+}
+
 static enum err_code do_path(struct txn *txn, const struct path *path, bool want,
                              struct arena *arena, struct kv_txn_result *ret, struct err *err)
 {
@@ -534,6 +546,7 @@ static enum err_code do_path(struct txn *txn, const struct path *path, bool want
     for (size_t i = 0; i < path->op_count && !code; i++) {
         const struct kv_op *op = &path->ops[i];
         struct kv_op_result *result = &ret->results[i];
+        size_t before = arena->taken;
         result->kind = op->kind;
         switch (op->kind) {
         case KV_OP_RANGE:
@@ -557,6 +570,7 @@ static enum err_code do_path(struct txn *txn, const struct path *path, bool want
             code = do_path(txn, &path->nested[i], want, arena, &result->txn, err);
             break;
         }
+        want = want && !is_response_lost(txn, arena, before);
     }
     return code;
 }

@@ -30,6 +30,7 @@ struct txn {
     kv_time time;                       /* of the changes: see entry_request.time */
     bool privileged;
     bool is_of_client;                  /* over the network, from LEVEL_MOUNTS on: see clients.c */
+    bool is_response_lost;              /* store_result.is_response_lost */
     bool fits_compacted;                /* store_result.fits_compacted */
     int64_t live_change;                /* of the live bytes so far */
     struct orphan *orphans;             /* pieces.c */
