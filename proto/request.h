@@ -1,8 +1,8 @@
 /* Decodes requests from etcd's wire format and enforces limits on them. Keys and values point into
  * the input; everything else is allocated in the decoder's arena. The caller must zero the output
  * struct first. The only error is CORRUPT: malformed input, an exceeded limit, or an unknown field.
- * In client requests (is_of_client), unknown fields and our own are skipped instead, and an operation
- * that is left empty is INVALID. */
+ * In client requests (is_of_client), unknown fields and our own are skipped instead, and an
+ * operation that is left empty is INVALID. */
 #ifndef PROTO_REQUEST_H
 #define PROTO_REQUEST_H
 

@@ -32,10 +32,10 @@ struct api_counts {
 
 struct api {
     struct kv *kv;
-    struct node *node;          /* members and leadership; NULL in tests of what needs neither */
-    struct access *access;      /* passwords and tokens; NULL: there are none */
-    struct worker *worker;      /* hashes passwords; where there is access */
-    int64_t progress_ms;        /* between the progress notifications of a watch; 0: the default */
+    struct node *node;     /* members and leadership; NULL in tests of what needs neither */
+    struct access *access; /* passwords and tokens; NULL: there are none */
+    struct worker *worker; /* hashes passwords; where there is access */
+    int64_t progress_ms;   /* between the progress notifications of a watch; 0: the default */
     /* something was sent outside of a method: rpc_server_flush soon */
     void (*flush)(void *context);
     void *flush_context;
@@ -59,8 +59,8 @@ const struct rpc_method *api_find(void *context, struct bytes path);
 int64_t api_call_begun(void *context, const struct rpc_method *method);
 void api_call_ended(void *context, const struct rpc_method *method, enum grpc_status status,
                     int64_t begun_ns);
-/* Call once a second or every progress_ms, with a monotonic clock: notes the leader, tells watches of their
- * progress where they want it, and ends streams that want a leader while there is none. */
+/* Call once a second or every progress_ms, with a monotonic clock: notes the leader, tells watches
+ * of their progress where they want it, and ends streams that want a leader while there is none. */
 void api_tick(struct api *api, int64_t now_ms);
 /* /version, /health, /livez, /readyz and /metrics: answered before it returns. */
 void api_http(void *context, struct rpc *rpc, uint64_t token, const struct rpc_http *request);

@@ -1,7 +1,7 @@
 /* etcdserverpb.Cluster.
  *
- * A new member is a reserved place, as after "concordfs member add". etcd's clients send no name, so
- * the folder that joins with that address takes it, under any name. It starts as a learner, and
+ * A new member is a reserved place, as after "concordfs member add". etcd's clients send no name,
+ * so the folder that joins with that address takes it, under any name. It starts as a learner, and
  * votes when it has caught up, unless it was added as a learner. */
 #include <stdio.h>
 
@@ -11,6 +11,7 @@
 #include "cluster/membership/first_members.h"
 #include "cluster/membership/place.h"
 #include "proto/base/rand.h"
+#include "proto/level.h"
 #include "proto/message_pb.h"
 #include "proto/schema/api.pb-c.h"
 
@@ -111,7 +112,11 @@ static void add_member(struct rpc_call *call, const Api__MemberAddRequest *reque
     if (!take_address(call, request->peerurls, request->n_peerurls, ask.member.address))
         return;
     place_choose_name(membership_of(call), &ask.member);
-    if (member_name_check(ask.member.name, &err) != ERR_OK)
+    if (ask.stays_learner && membership_of(call)->level < LEVEL_MOUNTS)
+        rpc_finish(call, GRPC_FAILED_PRECONDITION,
+                   "etcdserver: adding a learner needs a newer version of concordfs on every "
+                   "member; or add a voter, and start it with --learner");
+    else if (member_name_check(ask.member.name, &err) != ERR_OK)
         reply_fail(call, ERR_INVALID, &err);
     else
         membership_call_begin(call, &ask, added_answer);

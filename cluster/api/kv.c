@@ -98,6 +98,8 @@ static void range_submit(struct unary *unary)
     struct kv_range *range = &unary->request.range;
     struct range_cache *cache = unary->api->range_cache;
     enum err_code code = range_decode(&decoder, unary->message, range);
+    if (range->revision < 0) /* as in etcd */
+        range->revision = 0;
     if (code == ERR_OK && cache && range->range_end.size && !range->revision) {
         const struct range_cache_entry *kept = range_cache_find(cache, unary->message);
         range->known_revision = kept ? kept->revision : 0;

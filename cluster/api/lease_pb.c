@@ -57,7 +57,8 @@ static void leases_answer(struct unary *unary)
 static void grant(struct rpc_call *call, struct bytes message)
 {
     struct unary *unary = unary_new(call, message, KV_LEASE_GRANT, granted_answer);
-    const Kv__LeaseGrantRequest *request = unary_unpack(unary, &kv__lease_grant_request__descriptor, message);
+    const Kv__LeaseGrantRequest *request =
+        unary_unpack(unary, &kv__lease_grant_request__descriptor, message);
     if (!request)
         return;
     unary->request.lease = (struct kv_lease){.id = request->id, .ttl_s = request->ttl};
@@ -67,7 +68,8 @@ static void grant(struct rpc_call *call, struct bytes message)
 static void revoke(struct rpc_call *call, struct bytes message)
 {
     struct unary *unary = unary_new(call, message, KV_LEASE_REVOKE, revoked_answer);
-    const Kv__LeaseRevokeRequest *request = unary_unpack(unary, &kv__lease_revoke_request__descriptor, message);
+    const Kv__LeaseRevokeRequest *request =
+        unary_unpack(unary, &kv__lease_revoke_request__descriptor, message);
     if (!request)
         return;
     unary->request.lease.id = request->id;

@@ -33,6 +33,7 @@ struct contest {
     struct remote *remote;
     struct remote_stream turn; /* answers when it is ours */
     struct arena arena;        /* of responses */
+    int64_t printed_revision;  /* of the last leader */
     int number;                /* the signal that ended it */
 };
 
@@ -300,6 +301,9 @@ static enum err_code observe(struct contest *contest, struct err *err)
                 remote_unpack(&api__leader_response__descriptor, message, &contest->arena, err);
             if (!leader)
                 return ERR_CORRUPT;
+            if (!leader->kv || leader->kv->mod_revision == contest->printed_revision)
+                continue; /* a new stream begins with the present leader */
+            contest->printed_revision = leader->kv->mod_revision;
             print_pair(leader->kv);
         }
     }

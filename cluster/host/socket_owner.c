@@ -21,8 +21,8 @@ static bool format_endpoint(const union net_sockaddr *address, bool is_v6, char 
     if (has_v6)
         memcpy(words, &address->v6.sin6_addr, sizeof words);
     if (is_v6)
-        snprintf(ret, ENDPOINT_SIZE, "%08X%08X%08X%08X:%04X", words[0], words[1], words[2], words[3],
-                 port);
+        snprintf(ret, ENDPOINT_SIZE, "%08X%08X%08X%08X:%04X", words[0], words[1], words[2],
+                 words[3], port);
     else
         snprintf(ret, ENDPOINT_SIZE, "%08X:%04X", words[3], port);
     return is_v6 || !has_v6 || IN6_IS_ADDR_V4MAPPED(&address->v6.sin6_addr);
@@ -59,7 +59,8 @@ bool socket_owner_find(int fd, uid_t *ret)
 {
     union net_sockaddr ours = {0}, theirs = {0};
     socklen_t our_size = sizeof ours, their_size = sizeof theirs;
-    if (getsockname(fd, &ours.any, &our_size) != 0 || getpeername(fd, &theirs.any, &their_size) != 0)
+    if (getsockname(fd, &ours.any, &our_size) != 0 ||
+        getpeername(fd, &theirs.any, &their_size) != 0)
         return false;
     return search(false, &theirs, &ours, ret) || search(true, &theirs, &ours, ret);
 }

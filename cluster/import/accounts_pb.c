@@ -5,6 +5,7 @@
 
 #define AUTH "/etcdserverpb.Auth/"
 #define LOCKED_HASH BYTES_LITERAL("*") /* as in shadow(5) */
+#define REVISION_GAP 1000000000        /* beyond the source's, which etcd 3.4 does not report */
 
 struct copy {
     struct source *source;
@@ -36,11 +37,13 @@ enum err_code accounts_check_root(struct source *source, struct err *err)
 
 /* etcd 3.4 has no AuthStatus, but refuses a login with a text of its own while authentication is
  * disabled. Any other result counts as enabled, or as an error. */
-static enum err_code find_enabled(struct copy *copy, bool *ret, struct err *err)
+static enum err_code find_enabled(struct copy *copy, bool *ret, uint64_t *ret_revision,
+                                  struct err *err)
 {
     const Api__AuthStatusResponse *status =
         ask(copy, AUTH "AuthStatus", BYTES_EMPTY, &api__auth_status_response__descriptor, err);
     *ret = !status || status->enabled;
+    *ret_revision = status ? status->authrevision : 0;
     if (status || err->code != ERR_NOT_CAPABLE)
         return status ? ERR_OK : err->code;
     if (ask(copy, AUTH "Authenticate", BYTES_EMPTY, &api__authenticate_response__descriptor, err))
@@ -124,7 +127,11 @@ static enum err_code copy_all(struct copy *copy, const char *list_path,
         copy->source, list_path, NULL, &api__auth_user_get_response__descriptor, &arena, err);
     enum err_code code = names ? ERR_OK : err->code;
     for (size_t i = 0; names && !code && i < names->n_roles; i++) {
-        code = copy_one(copy, message_bytes(names->roles[i]), err);
+        struct bytes name = message_bytes(names->roles[i]);
+        code = copy_one(copy, name, err);
+        if (code)
+            err_wrap(err, code, "\"%.*s\"", (int)(name.size < 64 ? name.size : 64),
+                     (const char *)name.data);
         arena_clear(&copy->arena);
         *ret_count = i + 1;
     }
@@ -137,11 +144,16 @@ enum err_code accounts_copy(struct source *source, struct load *load, struct acc
 {
     struct copy copy = {.source = source, .load = load};
     *ret = (struct accounts_summary){0};
-    enum err_code code = copy_all(&copy, AUTH "RoleList", copy_role, &ret->roles, err);
+    uint64_t revision;
+    enum err_code code = find_enabled(&copy, &ret->is_enabled, &revision, err);
+    if (!code) /* no token that the source has signed is valid for the copy */
+        code = load_skip_auth(load, revision + REVISION_GAP, err);
+    if (!code)
+        code = copy_all(&copy, AUTH "RoleList", copy_role, &ret->roles, err);
     if (!code)
         code = copy_all(&copy, AUTH "UserList", copy_user, &ret->users, err);
     if (!code)
-        code = find_enabled(&copy, &ret->is_enabled, err);
+        code = find_enabled(&copy, &ret->is_enabled, &revision, err);
     if (!code && ret->is_enabled)
         code = load_auth(load, &(struct auth_change){.action = AUTH_ENABLE}, err);
     arena_release(&copy.arena);

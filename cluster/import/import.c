@@ -8,6 +8,7 @@
 #include "cluster/import/pager.h"
 #include "cluster/member/storage/space.h"
 #include "cluster/serve/restoring.h"
+#include "mvcc/index/large.h"
 #include "mvcc/index/system.h"
 
 #define ATTEMPTS 5
@@ -68,6 +69,14 @@ static enum err_code fail_at(struct bytes key, enum err_code code, const char *p
 
 /* ---- keys ---- */
 
+/* A source that is a concordfs member sends this in the place of a large file. */
+static bool is_placeholder(struct bytes value)
+{
+    struct bytes start = BYTES_LITERAL(LARGE_TEXT_START), end = BYTES_LITERAL(LARGE_TEXT_END);
+    return bytes_starts_with(value, start) && value.size > start.size + end.size &&
+           bytes_equal(bytes_skip(value, value.size - end.size), end);
+}
+
 /* Returns why the store cannot hold item, or NULL. */
 static const char *find_obstacle(const struct kv_item *item)
 {
@@ -76,7 +85,8 @@ static const char *find_obstacle(const struct kv_item *item)
         return "begins with " KV_SYSTEM_PREFIX ", which is reserved";
     if (item->key.size > KEY_SIZE_MAX)
         return "is longer than 16 KiB";
-    return item->value.size > (size_t)REQUEST_SIZE_MAX ? "has a value over 1.5 MiB" : NULL;
+    bool is_large = item->value.size > (size_t)REQUEST_SIZE_MAX || is_placeholder(item->value);
+    return is_large ? "has a value over 1.5 MiB" : NULL;
 }
 
 static enum err_code on_change(void *context, const struct kv_item *item, bool is_deleted,

@@ -148,7 +148,8 @@ static void refuse_other_user(struct transport *transport, const struct join_req
         "another user of this host needs an invitation: run \"concordfs member invite\" as the "
         "member's user, and give its output to --join here";
     trust_say_refused(transport->asks->trust, request->origin, reason);
-    peers_join_answer(transport->common->peers, request->member.id, NULL, PEER_REFUSED_JOIN, reason);
+    peers_join_answer(transport->common->peers, request->member.id, NULL, PEER_REFUSED_JOIN,
+                      reason);
 }
 
 static void on_join(void *context, const struct join_request *request)

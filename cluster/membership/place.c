@@ -6,7 +6,8 @@ static void derive_name(const char *address, bool with_port, char ret[MEMBER_NAM
 {
     const char *host = address + (address[0] == '[');
     const char *port = with_port ? NULL : strrchr(host, ':');
-    snprintf(ret, MEMBER_NAME_SIZE, "%.*s", (int)(port ? (size_t)(port - host) : strlen(host)), host);
+    snprintf(ret, MEMBER_NAME_SIZE, "%.*s", (int)(port ? (size_t)(port - host) : strlen(host)),
+             host);
     for (char *next = ret; *next; next++)
         if (strchr(":[]%", *next))
             *next = '-';

@@ -23,7 +23,7 @@
 
 #define TLS_HANDSHAKES_MAX 256
 #define TLS_QUEUED_ACTIVE_MAX 512
-#define TLS_BUSY_HANDSHAKE_MAX_MS 10000 /* while other handshakes wait */
+#define TLS_BUSY_HANDSHAKE_MAX_MS 30000 /* while other handshakes wait */
 #define TLS_HANDSHAKE_MAX_MS 60000      /* otherwise, and until the first byte */
 
 struct net_tls_options {

@@ -19,7 +19,7 @@
 #define RPC_CONNECTION_WINDOW (16 * MIB)
 #define RPC_LET_IN_MAX (16 * MIB)
 #define RPC_ANSWERS_MAX (64 * MIB) /* unsent of one connection; then it is refused unary calls */
-#define RPC_HELLO_MAX_MS 10000     /* until a client has said what it is */
+#define RPC_HELLO_MAX_MS 30000     /* until a client has said what it is */
 #define RPC_PING_AFTER_MS (2 * 3600 * 1000) /* etcd's interval and patience */
 #define RPC_PONG_MAX_MS 20000
 #define RPC_IDLE_FRAMES_MAX                                                                        \

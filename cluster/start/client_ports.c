@@ -67,7 +67,8 @@ static enum err_code add_address(struct address_list *list, const char *word, si
     size_t used = strlen(list->text);
     enum err_code code = start_check_listen(list->option, address, err);
     if (code == ERR_OK && is_https(word) && list->no_https)
-        code = err_set(err, ERR_INVALID, "%s: https://%s: %s", list->option, address, list->no_https);
+        code =
+            err_set(err, ERR_INVALID, "%s: https://%s: %s", list->option, address, list->no_https);
     if (code == ERR_OK && has_address(list->text, address))
         code = err_set(err, ERR_INVALID, "%s names \"%s\" twice", list->option, address);
     if (code == ERR_OK && list->count++ == START_ADDRESSES_MAX)
@@ -111,7 +112,8 @@ static enum err_code take_url(struct start *start, const char *typed, struct err
     if (!start->listen_client[0])
         return err_set(err, ERR_INVALID, "--advertise-client needs --listen-client");
     char *address = address_of(bytes_of_text(typed));
-    bool is_encrypted = strstr(typed, "://") ? strcasestr(typed, HTTPS) != NULL : start->certificate[0];
+    bool is_encrypted =
+        strstr(typed, "://") ? strcasestr(typed, HTTPS) != NULL : start->certificate[0];
     enum err_code code = member_address_check(address, err);
     size_t size = (size_t)snprintf(start->advertise_client, sizeof start->advertise_client,
                                    "http%s://%s", is_encrypted ? "s" : "", address);

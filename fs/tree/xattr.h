@@ -4,7 +4,6 @@
 
 #include "proto/meta.h"
 
-
 /* Returns true for a name that is anybody's; for one that the kernel guards: ACLs, security.* and
  * trusted.*. */
 bool xattr_is_user(struct bytes name);

@@ -219,6 +219,13 @@ static enum auth_refusal enable(struct auth *auth, struct batch *batch)
     return AUTH_FINE;
 }
 
+void auth_skip(struct auth *auth, struct batch *batch, uint64_t count)
+{
+    struct edit edit = edit_begin(auth, batch);
+    edit.table->revision += count;
+    state_write(&edit);
+}
+
 static enum auth_refusal disable(struct auth *auth, struct batch *batch)
 {
     if (!auth->current->is_enabled)

@@ -36,6 +36,9 @@ const struct auth_table *auth_current(const struct auth *auth);
 /* Applies a change. client NULL: the host of a member asks. What is refused has changed nothing. */
 enum auth_refusal auth_apply(struct auth *auth, struct batch *batch,
                              const struct auth_client *client, const struct auth_change *change);
+/* Advances the revision by count, so that later changes invalidate the tokens of the cluster that
+ * this one replaces. */
+void auth_skip(struct auth *auth, struct batch *batch, uint64_t count);
 /* Goes on from hash with the rows that were written since the last call; without any, it stays. */
 uint64_t auth_fold(struct auth *auth, uint64_t hash);
 /* The batch was written. */

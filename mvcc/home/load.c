@@ -175,6 +175,12 @@ enum err_code load_next_missing_lease(struct load *load, int64_t *id, struct err
     return code;
 }
 
+enum err_code load_skip_auth(struct load *load, uint64_t count, struct err *err)
+{
+    auth_skip(load->store->auth, load->store->batch, count);
+    return end_change(load, err);
+}
+
 enum err_code load_auth(struct load *load, const struct auth_change *change, struct err *err)
 {
     enum auth_refusal refusal = auth_apply(load->store->auth, load->store->batch, NULL, change);

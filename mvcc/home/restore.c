@@ -34,6 +34,8 @@ static enum err_code rewrite(struct store *store, const struct store_options *op
                              struct err *err)
 {
     history_skip(store, MUTANT(RECOVERY_WITHOUT_GAP) ? 1 : RESTORE_REVISION_GAP);
+    if (auth_current(store->auth)->users.count)
+        auth_skip(store->auth, store->batch, RESTORE_REVISION_GAP);
     store_identity_put(store, options);
     store_state_put(store);
     enum err_code code = clients_compact(store, store->state.revision, err);

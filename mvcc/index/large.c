@@ -50,8 +50,7 @@ enum err_code large_read_or_mark(const struct view *view, const struct head *hea
     char mark[96];
     if (head->size <= REQUEST_SIZE_MAX)
         return large_read(view, head, head->size, arena, ret, err);
-    snprintf(mark, sizeof mark,
-             "concordfs: large value of %" PRIu64 " bytes; get this key by its name", head->size);
+    snprintf(mark, sizeof mark, LARGE_TEXT_START "%" PRIu64 LARGE_TEXT_END, head->size);
     *ret = arena_copy(arena, bytes_of_text(mark));
     return ERR_OK;
 }

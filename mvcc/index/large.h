@@ -4,6 +4,10 @@
 
 #include "mvcc/index/index.h"
 
+/* The placeholder has the size between these. */
+#define LARGE_TEXT_START "concordfs: large value of "
+#define LARGE_TEXT_END " bytes; get this key by its name"
+
 /* Reads the first size bytes of the value of head, or all if it has fewer. */
 enum err_code large_read(const struct view *view, const struct head *head, uint64_t size,
                          struct arena *arena, struct bytes *ret, struct err *err) MUST_USE;

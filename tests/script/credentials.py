@@ -138,7 +138,7 @@ def check_watches(root: str) -> None:
     change("auth/user/changepw", {"name": "keeps", "password": "new"}, root)
     change("auth/user/revoke", {"name": "loses", "role": "reader"}, root)
     expect("a watch without its role", watches[1].readline().decode(), DENIED)
-    future = {**KEY, "revision": 1000000, "serializable": True}
+    future: dict[str, object] = {**KEY, "revision": 1000000, "serializable": True}
     expect("a future revision without the role", call("kv/range", future, login("loses")), DENIED)
     change("kv/put", KEY, root)
     expect("a watch after a new password", watches[0].readline().decode(), '"events"')

@@ -5,7 +5,7 @@
 #include "proto/base/mem.h"
 
 #define READ_ROUND_PATIENCE_NS (500 * NS_PER_MS) /* then it is asked again, with a new id */
-#define PENDING_BYTES_MAX ((size_t)32 * MIB) /* above it, reads of clients run one at a time */
+#define PENDING_BYTES_MAX ((size_t)32 * MIB)     /* above it, reads of clients run one at a time */
 
 static struct kv_request *request_of(struct list *link)
 {

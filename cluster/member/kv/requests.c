@@ -58,8 +58,7 @@ static enum err_code check_level(const struct requests *requests, unsigned level
         const struct membership_member *member = &membership->members[i];
         struct peer_status peer;
         if (member->id == common->identity.member_id ||
-            (common->peers && peers_find(common->peers, member->id, &peer) &&
-             peer.level >= level))
+            (common->peers && peers_find(common->peers, member->id, &peer) && peer.level >= level))
             continue;
         buf_append_format(&names, "%s%s", names.size ? ", " : ": ", member->name);
     }

@@ -54,9 +54,8 @@ static inline int fixture_setup(void **state)
 {
     struct fixture *fixture = mem_xzalloc(sizeof *fixture);
     kv_direct_init(&fixture->direct);
-    fixture->api = (struct api){.kv = &fixture->direct.kv,
-                                .flush = fixture_flush,
-                                .flush_context = fixture};
+    fixture->api =
+        (struct api){.kv = &fixture->direct.kv, .flush = fixture_flush, .flush_context = fixture};
     *state = fixture;
     return 0;
 }

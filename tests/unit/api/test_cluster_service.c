@@ -8,8 +8,7 @@
 
 static struct api api_of(struct fixture *fixture)
 {
-    return (struct api){
-        .kv = node_kv(fixture->node), .node = fixture->node};
+    return (struct api){.kv = node_kv(fixture->node), .node = fixture->node};
 }
 
 static struct rpc_call *ask(struct fixture *fixture, struct api *api, const char *path,

@@ -91,7 +91,10 @@ static void read_all(size_t size)
         assert_int_equal(count_below(range.key), next);
         size_t total = end - next,
                count = total < (size_t)range.limit ? total : (size_t)range.limit;
-        struct source_page page = {.range = {&items[next], count, (int64_t)total, count < total},
+        struct source_page page = {.range = {.items = &items[next],
+                                             .count = count,
+                                             .total = (int64_t)total,
+                                             .more = count < total},
                                    .size = count * size};
         assert_true(page.size <= (size_t)8 * MIB);
         pager_advance(&pager, &page);

@@ -70,8 +70,8 @@ static void members_survive_both_ways(void **state)
     static const char *const lines[] = {
         "0000000000000001 a voter          h:1                      voter leader self\n",
         "ff00000000000002 -                -                        learner not-joined match=0\n",
-        "0000000000000003 c                h:3                      voter match=7 heard=5ms "
-        "encrypted\n"};
+        ("0000000000000003 c                h:3                      voter match=7 heard=5ms "
+         "encrypted\n")};
     struct arena arena = {0};
     (void)state;
     for (size_t i = 0; i < sizeof(lines) / sizeof(*lines); i++) {
