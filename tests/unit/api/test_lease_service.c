@@ -1,4 +1,4 @@
-/* cluster/api/lease.c: etcd's Lease service. */
+/* cluster/api/lease_pb.c: etcd's Lease service. */
 #include "tests/unit/api/api_fixture.h"
 
 #define SERVICE "/etcdserverpb.Lease/"
