@@ -4,6 +4,8 @@
 
 static void encode(const char *digits, struct bytes from, struct buf *ret)
 {
+    if (!from.size)
+        return;
     uint8_t *to = buf_extend(ret, (from.size * 4 + 2) / 3);
     uint32_t bits = 0;
     unsigned count = 0;
