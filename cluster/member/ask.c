@@ -238,9 +238,13 @@ static void watch_transfers(struct asks *asks, int64_t now)
 
 /* ---- turns ---- */
 
+/* The members of a new cluster all publish at once, so all but one are overtaken. */
+#define PUBLISH_RETRY_MS 25
+
 static int64_t retry_ns(const struct node_ask *ask)
 {
-    return ask->tried_ns == INT64_MIN ? INT64_MIN : ask->tried_ns + ASK_RETRY_MS * NS_PER_MS;
+    int64_t delay_ms = ask->kind == NODE_ASK_PUBLISH ? PUBLISH_RETRY_MS : ASK_RETRY_MS;
+    return ask->tried_ns == INT64_MIN ? INT64_MIN : ask->tried_ns + delay_ms * NS_PER_MS;
 }
 
 static void try(struct asks *asks, struct node_ask *ask, int64_t now)
