@@ -202,7 +202,8 @@ static void asked(struct asks *asks, raft_id from, const struct ask_frame *ask)
     struct ask_verdict verdict;
     struct err err = {0};
     bool is_about_trust = ask->kind >= NODE_ASK_INVITE;
-    if (!is_sure(asks) || is_at_work(asks, from, ask->number) || is_early(asks, ask->kind) ||
+    bool would_be_overtaken = ask->kind == NODE_ASK_PUBLISH && asks->work_count > 0;
+    if (!is_sure(asks) || is_at_work(asks, from, ask->number) || is_early(asks, ask->kind) || would_be_overtaken ||
         (is_about_trust && trust_is_beginning(asks->trust)))
         return;
     bool is_led_already =
@@ -238,7 +239,7 @@ static void watch_transfers(struct asks *asks, int64_t now)
 
 /* ---- turns ---- */
 
-/* The members of a new cluster all publish at once, so all but one are overtaken. */
+/* The members of a new cluster all publish at once, and the leader takes one at a time. */
 #define PUBLISH_RETRY_MS 25
 
 static int64_t retry_ns(const struct node_ask *ask)
