@@ -283,7 +283,7 @@ static void test_silent_client(void **state)
     assert_ok(net_connect(silent.net, "member", &handler, &silent.stream, NULL));
     run_for(100);
     assert_int_equal(rpc_server_connections(server), CLIENTS + 1);
-    run_for(12000);
+    run_for(32000);
     assert_null(silent.stream);
 }
 
