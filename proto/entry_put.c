@@ -48,6 +48,7 @@ struct blob *entry_put_encode(const struct entry_request *request)
                   wire_some_u64_size(ENTRY_PRIVILEGED, request->privileged) +
                   wire_some_fixed64_size(ENTRY_TIME, (uint64_t)request->time) +
                   (request->has_client ? wire_bytes_size(ENTRY_CLIENT, client_size(&request->client)) : 0) +
+                  wire_some_bytes_size(ENTRY_AUTHOR, request->author.size) +
                   wire_bytes_size(ENTRY_PUT, inner);
     struct blob *payload = blob_new(ENTRY_STAMP_SIZE + size);
     put_le64(payload->data, 0);
@@ -59,6 +60,7 @@ struct blob *entry_put_encode(const struct entry_request *request)
     to = wire_write_some_fixed64(to, ENTRY_TIME, (uint64_t)request->time);
     if (request->has_client)
         to = client_write(to, &request->client);
+    to = wire_write_some_bytes(to, ENTRY_AUTHOR, request->author);
     to = wire_write_head(to, ENTRY_PUT, inner);
     to = wire_write_some_bytes(to, PUT_KEY, put->key);
     to = wire_write_some_bytes(to, PUT_VALUE, put->value);

@@ -41,6 +41,7 @@ static bool request_is_wide(const struct entry_request *request)
                ops_are_wide(txn->failure, txn->failure_count);
     case ENTRY_LEASE_REVOKE:
     case ENTRY_LEASE_EXPIRE:
+    case ENTRY_HISTORY:
         return true;
     default:
         return false;

@@ -2,6 +2,7 @@
 #include "proto/kv.h"
 
 #include "proto/base/limits.h"
+#include "proto/history.h"
 #include "proto/pieces.h"
 
 #define OPS_TOTAL_MAX (4 * TXN_OPS_MAX)     /* over all levels; what an entry may hold */
@@ -436,6 +437,8 @@ bool kv_is_serializable(const struct kv_request *request)
         return request->lookup.serializable;
     case KV_LIST:
         return request->list.serializable;
+    case KV_HISTORY_QUERY:
+        return request->query->serializable;
     default:
         return false;
     }

@@ -44,7 +44,12 @@ enum kv_capability {
 #define KV_CONFIG_PREFIX ".concordfs/config/"   /* + name: a cluster setting, decimal text */
 #define KV_PIECE_PREFIX ".concordfs/piece/"     /* + id: bytes of large values (pieces.h) */
 #define KV_LOCK_PREFIX ".concordfs/lock/"       /* + file id, '/', lease: the locks of one mount on one file */
-#define KV_PIN_PREFIX ".concordfs/pin/"         /* + name: a revision that compaction keeps readable */
+#define KV_PIN_PREFIX ".concordfs/pin/"         /* names and copies of pinned folders (history.h) */
+#define KV_NOTE_KEY ".concordfs/note"           /* its version of a revision describes that revision (author.h) */
+
+/* The revision that reads a pin is this plus the revision that created the pin (history.h). */
+#define KV_PIN_BASE ((kv_rev)1 << 62)
+static inline bool kv_is_pin(kv_rev revision) { return revision >> 61 == KV_PIN_BASE >> 61; }
 
 /* ---- operations; the numbers are etcd's ---- */
 
@@ -179,6 +184,8 @@ struct kv_compact {
     bool for_clients; /* etcd's clients do not read older revisions any more
                          (store_client_floor); nothing is deleted. From LEVEL_ACCESS
                          on */
+    bool scrub;                                 /* every member also erases the deleted data from its files. From
+                                                   LEVEL_MOUNTS on */
 };
 
 /* An alarm that a client has raised, with etcd's numbers. While there is one, what needs space is refused. From
@@ -307,6 +314,8 @@ enum kv_kind {
     KV_LEASE_LIST,              /* -> leased.ids */
     KV_AUTH,                    /* changes users, roles or permissions, or gives a token */
     KV_ALARM,                   /* raises or ends a client's alarm */
+    KV_HISTORY_QUERY,           /* query -> history (history.h) */
+    KV_HISTORY_CHANGE,          /* change -> result.txn.succeeded: it has made a revision */
 };
 
 /* A lease lives ttl_s after it was granted or kept alive last, by the leader's monotonic clock; then the
@@ -332,6 +341,11 @@ struct kv_lease {
     uint64_t owner;                             /* 0: a client asks. LIST: the leases of this owner */
 };
 
+struct author;
+struct history_change;
+struct history_query;
+struct history_result;
+
 struct kv_request {
     /* filled in by the caller */
     enum kv_kind kind;
@@ -344,7 +358,10 @@ struct kv_request {
         struct kv_lease lease;
         struct auth_change auth;
         struct kv_alarm alarm;
+        const struct history_change *change;
     };
+    const struct history_query *query;          /* of KV_HISTORY_QUERY; else NULL */
+    const struct author *author;                /* of a write (author.h); NULL: unknown */
     int64_t timeout_ms;                         /* 0 = the default (timeo) */
     bool privileged;                            /* may write inside the system range */
     bool is_guest;                              /* asked for beside the observer's owner (the local
@@ -362,6 +379,7 @@ struct kv_request {
         struct kv_name name;
         struct kv_list_result listing;
         struct kv_lease_result leased;
+        const struct history_result *history;
         uint64_t freed_bytes;                   /* COMPACT, physical */
     };
     struct arena arena;                         /* what the answer borrows from */
@@ -373,6 +391,7 @@ struct kv_request {
     int64_t deadline_ns, submitted_ns;
     void *state;
     unsigned stage;
+    bool has_stamp;                             /* cluster/member/kv/final_time.h */
 };
 
 /* Errors a request can end with, beside those of its kind above:

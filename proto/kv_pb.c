@@ -163,7 +163,15 @@ Kv__CompactionRequest *compact_build(struct arena *arena, const struct kv_compac
     message->revision = compact->revision;
     message->physical = compact->physical;
     message->for_clients = compact->for_clients;
+    message->scrub = compact->scrub;
     return message;
+}
+
+ProtobufCBinaryData change_build(struct arena *arena, const struct history_change *change)
+{
+    struct buf encoded = {0};
+    history_change_encode(change, &encoded);
+    return binary_take(arena, &encoded);
 }
 
 /* A txn that is one delete travels as that alone; so does one that is a put (entry_put.h). */
@@ -317,6 +325,10 @@ static void entry_build(struct arena *arena, const struct entry_request *request
     case ENTRY_AUTH:
         auth_build(arena, &request->auth, ret);
         break;
+    case ENTRY_HISTORY:
+        ret->request_case = KV__ENTRY_REQUEST__REQUEST_HISTORY_CHANGE;
+        ret->history_change = change_build(arena, &request->change);
+        break;
     }
     CHECK(ret->request_case != KV__ENTRY_REQUEST__REQUEST__NOT_SET);
 }
@@ -334,6 +346,7 @@ struct blob *entry_request_encode(const struct entry_request *request)
     message.privileged = request->privileged;
     message.time = request->time;
     message.lease_owner = request->lease_owner;
+    message.author = binary(request->author);
     if (request->has_client)
         client_build(arena, &request->client, &message);
     entry_build(arena, request, &message);
@@ -416,6 +429,8 @@ enum err_code range_decode(struct decoder *decoder, struct bytes from, struct kv
             pass_over(decoder, c);
         }
     }
+    if (decoder->is_of_client && kv_is_pin(ret->revision))
+        ret->revision = INT64_MAX;      /* for clients it is a future revision like any other */
     return cursor.failed ? broken(decoder, "range") : ERR_OK;
 }
 
@@ -628,6 +643,7 @@ enum err_code compact_decode(struct decoder *decoder, struct bytes from,
         case 100:
             ret->for_clients = own_flag(decoder, c, f);
             break;
+        case 101: ret->scrub = own_flag(decoder, c, f); break;
         default:
             pass_over(decoder, c);
         }
@@ -803,6 +819,9 @@ static enum err_code entry_kind_decode(struct decoder *decoder, uint32_t number,
     case 24:
         ret->kind = ENTRY_CLIENT_ALARM;
         return client_alarm_decode(decoder, from, &ret->alarm);
+    case 25:
+        ret->kind = ENTRY_HISTORY;
+        return history_change_decode(from, &ret->change) ? ERR_OK : broken(decoder, "history change");
     }
     return err_set(decoder->err, ERR_CORRUPT, "request %u is of an unknown kind", number);
 }
@@ -819,6 +838,10 @@ static enum err_code entry_decode(struct decoder *decoder, struct bytes from,
         case 3: ret->lowest_open = wire_u64(c, f); break;
         case 4: ret->privileged = wire_bool(c, f); break;
         case 7: ret->lease_owner = wire_u64(c, f); break;
+        case ENTRY_AUTHOR:
+            ret->author = wire_bytes(c, f);
+            c->failed |= ret->author.size > AUTHOR_ENCODED_MAX;
+            break;
         case ENTRY_TIME: ret->time = (kv_time)wire_fixed64(c, f); break;
         case ENTRY_CLIENT: {
             enum err_code code = client_decode(decoder, wire_bytes(c, f), &ret->client);

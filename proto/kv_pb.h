@@ -14,6 +14,7 @@
 #define PROTO_KV_PB_H
 
 #include "proto/auth.h"
+#include "proto/history.h"
 #include "proto/kv.h"
 
 #define ENTRY_STAMP_SIZE 8
@@ -32,6 +33,7 @@ enum entry_request_kind {
     ENTRY_AUTH,                 /* auth: users, roles, permissions, tokens */
     ENTRY_QUOTA,                /* default_quota: counts while no setting names one. From LEVEL_FILES on */
     ENTRY_CLIENT_ALARM,         /* alarm. From LEVEL_MOUNTS on */
+    ENTRY_HISTORY,              /* change: a restore, or a pin. From LEVEL_MOUNTS on */
 };
 
 #define ENTRY_TIME_OPEN 1
@@ -51,7 +53,9 @@ struct entry_request {
         struct kv_lease lease;
         struct auth_change auth;
         struct kv_alarm alarm;
+        struct history_change change;
     };
+    struct bytes author;        /* the start of the revision's note (author.h); empty: it gets none. From LEVEL_MOUNTS on */
     uint64_t compacted_bytes;
     bool alarm_raised;
     uint64_t default_quota;
@@ -75,7 +79,9 @@ void entry_time_set(struct blob *payload, kv_time time);
 
 /* The local socket: SocketRequest and SocketResponse. */
 enum socket_kind { SOCKET_RANGE = 1, SOCKET_TXN, SOCKET_COMPACT, SOCKET_STATUS, SOCKET_STOP,
-                   SOCKET_MEMBER };
+                   SOCKET_MEMBER,
+                   /* Versions 0.1 and 0.2 reject these as INVALID, and close the connection. */
+                   SOCKET_HISTORY_QUERY = 8, SOCKET_HISTORY_CHANGE };
 
 enum socket_member_action {
     SOCKET_MEMBER_LIST = 1,
@@ -105,6 +111,8 @@ struct socket_request {
         struct kv_txn txn;
         struct kv_compact compact;
         struct socket_member member;
+        struct history_query query;
+        struct history_change change;
     };
 };
 
@@ -115,7 +123,8 @@ struct socket_response {
     uint64_t cluster_id, member_id, raft_term;
     kv_rev revision;
     bool can_scan;                      /* the member knows any_total and one_of_name */
-    struct kv_op_result result;         /* RANGE and TXN */
+    struct kv_op_result result;         /* RANGE and TXN; HISTORY_CHANGE as in kv.h */
+    struct history_result history;      /* HISTORY_QUERY */
     struct bytes status;                /* STATUS: one screen of text; MEMBER: the list, or an id;
                                          * COMPACT, physical: "freed: BYTES" */
     struct status_report *report;       /* STATUS and the list as data (status_report.h); NULL from versions 0.1 and 0.2 */

@@ -30,8 +30,10 @@ noinst_LIBRARIES += libproto.a
 
 libproto_a_SOURCES = \
 	proto/auth.c proto/auth.h \
+	proto/author.c proto/author.h \
 	proto/entry_put.c proto/entry_put.h \
 	proto/entry_width.c \
+	proto/history.c proto/history.h proto/history_pb.c \
 	proto/kv.c proto/kv.h \
 	proto/kv_pb.c proto/kv_pb.h \
 	proto/level.h \
@@ -41,14 +43,15 @@ libproto_a_SOURCES = \
 	proto/request.h proto/request_pb.h \
 	proto/socket_pb.c \
 	proto/status.c proto/status.h \
-	proto/status_report.c proto/status_report.h
+	proto/status_report.c proto/status_report.h \
+	proto/when.c proto/when.h
 nodist_libproto_a_SOURCES = $(SCHEMA_C) $(SCHEMA_H)
 libproto_a_CPPFLAGS = $(AM_CPPFLAGS) $(PROTOBUF_C_CFLAGS)
 
 # What protoc-c makes of the schema: built, never committed. One run writes the .c and the .h.
-SCHEMA = proto/schema/api.proto proto/schema/kv.proto proto/schema/raft.proto proto/schema/record.proto
-SCHEMA_C = proto/schema/api.pb-c.c proto/schema/kv.pb-c.c proto/schema/raft.pb-c.c proto/schema/record.pb-c.c
-SCHEMA_H = proto/schema/api.pb-c.h proto/schema/kv.pb-c.h proto/schema/raft.pb-c.h proto/schema/record.pb-c.h
+SCHEMA = proto/schema/api.proto proto/schema/history.proto proto/schema/kv.proto proto/schema/raft.proto proto/schema/record.proto
+SCHEMA_C = proto/schema/api.pb-c.c proto/schema/history.pb-c.c proto/schema/kv.pb-c.c proto/schema/raft.pb-c.c proto/schema/record.pb-c.c
+SCHEMA_H = proto/schema/api.pb-c.h proto/schema/history.pb-c.h proto/schema/kv.pb-c.h proto/schema/raft.pb-c.h proto/schema/record.pb-c.h
 EXTRA_DIST += $(SCHEMA)
 BUILT_SOURCES += $(SCHEMA_C) $(SCHEMA_H)
 CLEANFILES += $(SCHEMA_C) $(SCHEMA_H)
@@ -57,6 +60,8 @@ SCHEMA_MAKE = $(AM_V_GEN)$(MKDIR_P) proto/schema && \
 	$(PROTOC_C) --proto_path=$(srcdir)/proto/schema --c_out=proto/schema
 proto/schema/api.pb-c.c: $(srcdir)/proto/schema/api.proto
 	$(SCHEMA_MAKE) $(srcdir)/proto/schema/api.proto
+proto/schema/history.pb-c.c: $(srcdir)/proto/schema/history.proto
+	$(SCHEMA_MAKE) $(srcdir)/proto/schema/history.proto
 proto/schema/kv.pb-c.c: $(srcdir)/proto/schema/kv.proto
 	$(SCHEMA_MAKE) $(srcdir)/proto/schema/kv.proto
 proto/schema/raft.pb-c.c: $(srcdir)/proto/schema/raft.proto
@@ -64,10 +69,11 @@ proto/schema/raft.pb-c.c: $(srcdir)/proto/schema/raft.proto
 proto/schema/record.pb-c.c: $(srcdir)/proto/schema/record.proto
 	$(SCHEMA_MAKE) $(srcdir)/proto/schema/record.proto
 proto/schema/api.pb-c.h: proto/schema/api.pb-c.c
+proto/schema/history.pb-c.h: proto/schema/history.pb-c.c
 proto/schema/kv.pb-c.h: proto/schema/kv.pb-c.c
 proto/schema/raft.pb-c.h: proto/schema/raft.pb-c.c
 proto/schema/record.pb-c.h: proto/schema/record.pb-c.c
 # For those who make one target without "make all" before.
-proto/libproto_a-kv_pb.$(OBJEXT) proto/libproto_a-socket_pb.$(OBJEXT): $(SCHEMA_H)
+proto/libproto_a-history_pb.$(OBJEXT) proto/libproto_a-kv_pb.$(OBJEXT) proto/libproto_a-socket_pb.$(OBJEXT): $(SCHEMA_H)
 
 EXTRA_DIST += proto/README.md proto/base/README.md

@@ -34,5 +34,14 @@ static inline ProtobufCBinaryData binary(struct bytes from)
 Kv__RangeRequest *range_build(struct arena *arena, const struct kv_range *range);
 Kv__TxnRequest *txn_build(struct arena *arena, const struct kv_txn *txn);
 Kv__CompactionRequest *compact_build(struct arena *arena, const struct kv_compact *compact);
+ProtobufCBinaryData change_build(struct arena *arena, const struct history_change *change);
+
+/* Moves the content of encoded into arena. */
+static inline ProtobufCBinaryData binary_take(struct arena *arena, struct buf *encoded)
+{
+    ProtobufCBinaryData copy = binary(arena_copy(arena, buf_bytes(encoded)));
+    buf_release(encoded);
+    return copy;
+}
 
 #endif

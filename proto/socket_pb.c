@@ -12,6 +12,7 @@ static_assert(ERR_NOT_FOUND == 1 && ERR_NOT_CAPABLE == 13,
 
 #define SCAN_FIELD 7                    /* of SocketRequest: another form of SOCKET_RANGE */
 #define REPORT_FIELD 9                  /* of SocketResponse */
+#define HISTORY_FIELD 10                /* likewise */
 
 /* ---- the local socket: requests ---- */
 
@@ -83,6 +84,17 @@ void socket_request_encode(const struct socket_request *request, struct buf *ret
         message.request_case = KV__SOCKET_REQUEST__REQUEST_MEMBER;
         message.member = member_build(arena, &request->member);
         break;
+    case SOCKET_HISTORY_QUERY: {
+        struct buf encoded = {0};
+        history_query_encode(&request->query, &encoded);
+        message.request_case = KV__SOCKET_REQUEST__REQUEST_HISTORY_QUERY;
+        message.history_query = binary_take(arena, &encoded);
+        break;
+    }
+    case SOCKET_HISTORY_CHANGE:
+        message.request_case = KV__SOCKET_REQUEST__REQUEST_HISTORY_CHANGE;
+        message.history_change = change_build(arena, &request->change);
+        break;
     }
     frame_append(&message.base, ret);
     arena_release(arena);
@@ -146,6 +158,10 @@ static enum err_code socket_kind_decode(struct decoder *decoder, uint32_t number
     case SOCKET_STATUS:
     case SOCKET_STOP: return ERR_OK;
     case SOCKET_MEMBER: return member_decode(decoder, from, &ret->member);
+    case SOCKET_HISTORY_QUERY:
+        return history_query_decode(from, decoder->arena, &ret->query) ? ERR_OK : broken(decoder, "history query");
+    case SOCKET_HISTORY_CHANGE:
+        return history_change_decode(from, &ret->change) ? ERR_OK : broken(decoder, "history change");
     }
     return err_set(decoder->err, ERR_CORRUPT, "request %u is of an unknown kind", number);
 }
@@ -310,10 +326,13 @@ static Kv__SocketReport *report_build(struct arena *arena, const struct status_r
     return message;
 }
 
+static bool has_txn_result(enum socket_kind kind) { return kind == SOCKET_TXN || kind == SOCKET_HISTORY_CHANGE; }
+
 void socket_response_encode(const struct socket_response *response, struct buf *ret)
 {
     struct scratch scratch;
     struct arena *arena = scratch_init(&scratch);
+    struct buf history = {0};
     Kv__ResponseHeader header = KV__RESPONSE_HEADER__INIT;
     Kv__SocketResponse message = KV__SOCKET_RESPONSE__INIT;
     header.cluster_id = response->cluster_id;
@@ -327,13 +346,17 @@ void socket_response_encode(const struct socket_response *response, struct buf *
         message.text = binary(bytes_of_text(response->err.text));
     else if (response->kind == SOCKET_RANGE)
         message.range = range_result_build(arena, &response->result.range);
-    else if (response->kind == SOCKET_TXN)
+    else if (has_txn_result(response->kind))
         message.txn = txn_result_build(arena, &response->result.txn);
+    else if (response->kind == SOCKET_HISTORY_QUERY)
+        history_result_encode(&response->history, &history);
+    message.history = binary(buf_bytes(&history));
     message.status = binary(response->status);
     if (response->report)
         message.report = report_build(arena, response->report);
     message.can_scan = response->can_scan;
     frame_append(&message.base, ret);
+    buf_release(&history);
     arena_release(arena);
 }
 
@@ -556,7 +579,7 @@ static enum err_code response_decode(struct decoder *decoder, struct bytes from,
     while (!code && wire_next(c, f)) {
         struct bytes inner = f->bytes;
         switch (f->number) {
-        case 1: ret->kind = wire_below(c, f, SOCKET_MEMBER); break;
+        case 1: ret->kind = wire_below(c, f, SOCKET_HISTORY_CHANGE); break;
         case 2: ret->code = wire_below(c, f, ERR_CODE_COUNT - 1); break;
         case 3: *ret_text = wire_bytes(c, f); break;
         case 4: header_decode(c, wire_bytes(c, f), ret); break;
@@ -571,9 +594,10 @@ static enum err_code response_decode(struct decoder *decoder, struct bytes from,
         case 7: ret->status = wire_bytes(c, f); break;
         case 8: ret->can_scan = wire_bool(c, f); break;
         case REPORT_FIELD: code = report_decode(decoder, wire_bytes(c, f), &ret->report); break;
+        case HISTORY_FIELD: c->failed |= !history_result_decode(wire_bytes(c, f), decoder->arena, &ret->history); break;
         }
     }
-    if (!code && (cursor.failed || !ret->kind))
+    if (!code && (cursor.failed || !ret->kind || ret->kind == SCAN_FIELD))
         code = broken(decoder, "answer");
     return code;
 }
@@ -588,7 +612,7 @@ enum err_code socket_response_decode(struct bytes from, struct arena *arena,
     enum err_code code = response_decode(&decoder, from, &response, &text, &has_result);
     if (code)
         return code;
-    bool wants_result = response.kind == SOCKET_RANGE || response.kind == SOCKET_TXN;
+    bool wants_result = response.kind == SOCKET_RANGE || has_txn_result(response.kind);
     enum kv_op_kind wanted = response.kind == SOCKET_RANGE ? KV_OP_RANGE : KV_OP_TXN;
     if (!response.code && wants_result && (!has_result || response.result.kind != wanted))
         return broken(&decoder, "answer");

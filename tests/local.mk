@@ -57,3 +57,7 @@ include tests/credentials.mk
 include tests/commands.mk
 include tests/import.mk
 include tests/monitoring.mk
+include tests/history_store.mk
+include tests/history_mount.mk
+include tests/history_commands.mk
+include tests/scrub.mk

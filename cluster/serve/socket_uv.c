@@ -61,6 +61,7 @@ struct connection {
     struct budget_share share;
     size_t charged;
     bool is_privileged;
+    struct ucred peer;              /* pid 0: unknown */
     bool is_framed;                 /* the first bytes were no HTTP */
     bool is_reading;
     bool is_ending;                 /* no more requests; closes when all answers are sent */
@@ -75,6 +76,7 @@ struct call {
     struct socket_request request;
     struct socket_response response;
     struct kv_request kv;
+    struct author author;
     struct buf out;
     uv_write_t write;
     struct socket_member_call member;
@@ -234,12 +236,14 @@ static void call_encode(struct call *call)
     if (size > SOCKET_RESPONSE_SIZE_MAX)
         response->code = err_set(&response->err, ERR_TOO_BIG,
                                  "an answer of %zu bytes is too large; ask with a limit", size);
-    else if (!budget_has_room(&call->connection->share, size) && response->kind == SOCKET_RANGE)
+    else if (!budget_has_room(&call->connection->share, size) &&
+             (response->kind == SOCKET_RANGE || response->kind == SOCKET_HISTORY_QUERY))
         response->code = err_set(&response->err, ERR_BUSY,
                                  "too much memory is used for responses; try again");
     else
         return;
     response->result = (struct kv_op_result){0};
+    response->history = (struct history_result){0};
     response->status = BYTES_EMPTY;
     response->report = NULL;
     buf_release(&call->out);
@@ -282,7 +286,7 @@ static void call_on_settled(struct settle_wait *wait)
 
 static bool is_write(const struct call *call)
 {
-    return call->request.kind == SOCKET_TXN;
+    return call->request.kind == SOCKET_TXN || call->request.kind == SOCKET_HISTORY_CHANGE;
 }
 
 static struct bytes freed_text(struct arena *arena, uint64_t bytes)
@@ -305,6 +309,8 @@ static void call_on_done(struct kv_request *request, enum err_code code)
     call->response.revision = request->revision;
     if (call->request.kind == SOCKET_RANGE || is_write(call))
         call->response.result = request->result;
+    if (call->request.kind == SOCKET_HISTORY_QUERY)
+        call->response.history = *request->history;
     if (call->request.kind == SOCKET_COMPACT && call->request.compact.physical)
         call->response.status = freed_text(&call->arena, request->freed_bytes);
     if (is_write(call) && settler && !call->connection->is_closing) {
@@ -317,6 +323,11 @@ static void call_on_done(struct kv_request *request, enum err_code code)
 
 static void call_submit(struct call *call, enum kv_kind kind)
 {
+    const struct ucred *peer = &call->connection->peer;
+    if (is_write(call) && peer->pid) {
+        call->author = author_of_process(peer->pid, peer->uid);
+        call->kv.author = &call->author;
+    }
     call->kv.kind = kind;
     call->kv.privileged = call->connection->is_privileged;
     call->kv.is_guest = true;
@@ -397,6 +408,17 @@ static void call_member(struct call *call)
     options->member(options->context, &call->member);
 }
 
+static void call_query(struct call *call)
+{
+    struct err err = {0};
+    if (!call->connection->is_privileged) {
+        call_fail(call, err_set(&err, ERR_DENIED, "only root and the member's user may search the history"), &err);
+        return;
+    }
+    call->kv.query = &call->request.query;
+    call_submit(call, KV_HISTORY_QUERY);
+}
+
 static void call_start(struct call *call)
 {
     struct err err = {0};
@@ -421,6 +443,11 @@ static void call_start(struct call *call)
         call->kv.compact = call->request.compact;
         call_submit(call, KV_COMPACT);
         return;
+    case SOCKET_HISTORY_CHANGE:
+        call->kv.change = &call->request.change;
+        call_submit(call, KV_HISTORY_CHANGE);
+        return;
+    case SOCKET_HISTORY_QUERY: call_query(call); return;
     case SOCKET_STATUS: call_status(call); return;
     case SOCKET_STOP: call_stop(call); return;
     case SOCKET_MEMBER: call_member(call); return;
@@ -570,15 +597,14 @@ static void connection_flow(struct connection *connection)
 
 /* ---- connections ---- */
 
-static bool peer_is_privileged(const uv_pipe_t *pipe)
+static void connection_identify(struct connection *connection)
 {
-    struct ucred peer;
-    socklen_t size = sizeof(peer);
+    struct ucred *peer = &connection->peer;
+    socklen_t size = sizeof(*peer);
     int fd;
-    if (uv_fileno((const uv_handle_t *)pipe, &fd) < 0 ||
-        getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) < 0)
-        return false;
-    return peer.uid == 0 || peer.uid == geteuid();
+    connection->is_privileged = uv_fileno((const uv_handle_t *)&connection->pipe, &fd) == 0 &&
+                                getsockopt(fd, SOL_SOCKET, SO_PEERCRED, peer, &size) == 0 &&
+                                (peer->uid == 0 || peer->uid == geteuid());
 }
 
 static void connection_on_evicted(struct budget_share *share)
@@ -601,7 +627,7 @@ static void on_connection(uv_stream_t *stream, int status)
         connection_drop(connection);
         return;
     }
-    connection->is_privileged = peer_is_privileged(&connection->pipe);
+    connection_identify(connection);
     const struct budgets *budgets = &server->options.budgets;
     connection->share.evict = connection_on_evicted;
     budget_join(connection->is_privileged ? budgets->reserve : budgets->clients, &connection->share);

@@ -664,6 +664,8 @@ static enum err_code apply_kind(struct store *store, const struct entry *entry,
     case ENTRY_ALARM:
         alarm_apply(store, request->alarm_raised);
         return ERR_OK;
+    case ENTRY_HISTORY:
+        break;
     }
     ret->code = err_set(&ret->err, ERR_INVALID, "unknown kind of entry");
     return ERR_OK;

@@ -1,0 +1,140 @@
+#include "proto/author.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "proto/base/units.h"
+#include "proto/base/wire.h"
+
+/* ---- processes ---- */
+
+/* Reads a file of /proc into text. Returns its content; empty if it cannot be read. */
+static struct bytes read_process_file(pid_t pid, const char *name, char *text, size_t size)
+{
+    char path[48];
+    snprintf(path, sizeof path, "/proc/%ld/%s", (long)pid, name);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return BYTES_EMPTY;
+    ssize_t count = read(fd, text, size);
+    close(fd);
+    return bytes_of(text, count > 0 ? (size_t)count : 0);
+}
+
+struct author author_of_process(pid_t pid, uid_t uid)
+{
+    struct author author = {.has_uid = true, .uid = uid};
+    char number[16];
+    uint64_t login_uid;
+    if (pid <= 0)
+        return author;
+    struct bytes line = read_process_file(pid, "comm", author.program, sizeof author.program);
+    if (line.size)
+        author.program[line.size - 1] = '\0';
+    line = read_process_file(pid, "loginuid", number, sizeof number);
+    if (units_count(line, &login_uid) && login_uid < UINT32_MAX) {
+        author.has_login_uid = true;
+        author.login_uid = (uint32_t)login_uid;
+    }
+    return author;
+}
+
+/* ---- notes ---- */
+
+enum { HOST = 1, UID, LOGIN_UID, PROGRAM, API_USER, RENAME, ACTION, SOURCE, PIN };
+enum { RENAME_FROM = 1, RENAME_TO, RENAME_IS_EXCHANGE, RENAME_IS_LINK };
+
+static void rename_encode(const struct note_rename *rename, struct buf *ret)
+{
+    wire_put_head(ret, RENAME,
+                  wire_some_bytes_size(RENAME_FROM, rename->from.size) +
+                      wire_some_bytes_size(RENAME_TO, rename->to.size) +
+                      wire_some_u64_size(RENAME_IS_EXCHANGE, rename->is_exchange) +
+                      wire_some_u64_size(RENAME_IS_LINK, rename->is_link));
+    wire_put_some_bytes(ret, RENAME_FROM, rename->from);
+    wire_put_some_bytes(ret, RENAME_TO, rename->to);
+    wire_put_some_u64(ret, RENAME_IS_EXCHANGE, rename->is_exchange);
+    wire_put_some_u64(ret, RENAME_IS_LINK, rename->is_link);
+}
+
+void note_encode(const struct note *note, struct buf *ret)
+{
+    const struct author *author = &note->author;
+    wire_put_some_bytes(ret, HOST, note->host);
+    if (author->has_uid)
+        wire_put_u64(ret, UID, author->uid);
+    if (author->has_login_uid)
+        wire_put_u64(ret, LOGIN_UID, author->login_uid);
+    wire_put_some_bytes(ret, PROGRAM, bytes_of_text(author->program));
+    wire_put_some_bytes(ret, API_USER, note->api_user);
+    for (size_t i = 0; i < note->rename_count; i++)
+        rename_encode(&note->renames[i], ret);
+    wire_put_some_u64(ret, ACTION, note->action);
+    wire_put_some_u64(ret, SOURCE, (uint64_t)note->source);
+    wire_put_some_bytes(ret, PIN, note->pin);
+}
+
+static struct note_rename rename_decode(struct bytes from)
+{
+    return (struct note_rename){.from = wire_find_bytes(from, RENAME_FROM),
+                                .to = wire_find_bytes(from, RENAME_TO),
+                                .is_exchange = wire_find_u64(from, RENAME_IS_EXCHANGE) != 0,
+                                .is_link = wire_find_u64(from, RENAME_IS_LINK) != 0};
+}
+
+static void field_decode(struct cursor *cursor, const struct wire_field *field, struct note *ret)
+{
+    struct author *author = &ret->author;
+    switch (field->number) {
+    case HOST:
+        ret->host = wire_bytes(cursor, field);
+        break;
+    case UID:
+        author->has_uid = true;
+        author->uid = wire_below(cursor, field, UINT32_MAX);
+        break;
+    case LOGIN_UID:
+        author->has_login_uid = true;
+        author->login_uid = wire_below(cursor, field, UINT32_MAX);
+        break;
+    case PROGRAM: {
+        struct bytes name = wire_bytes(cursor, field);
+        memset(author->program, 0, sizeof author->program);
+        if (name.size >= sizeof author->program)
+            cursor->failed = true;
+        else if (name.size)
+            memcpy(author->program, name.data, name.size);
+        break;
+    }
+    case API_USER:
+        ret->api_user = wire_bytes(cursor, field);
+        break;
+    case RENAME:
+        if (wire_is(cursor, field, WIRE_BYTES))
+            ret->renames[ret->rename_count++] = rename_decode(field->bytes);
+        break;
+    case ACTION:
+        ret->action = wire_below(cursor, field, UINT32_MAX);
+        break;
+    case SOURCE:
+        ret->source = wire_i64(cursor, field);
+        break;
+    case PIN:
+        ret->pin = wire_bytes(cursor, field);
+        break;
+    default:
+        break;
+    }
+}
+
+bool note_decode(struct bytes from, struct arena *arena, struct note *ret)
+{
+    struct cursor cursor = cursor_of(from);
+    struct wire_field field;
+    *ret = (struct note){.renames =
+                             ARENA_NEW_ARRAY(arena, struct note_rename, wire_count(from, RENAME))};
+    while (wire_next(&cursor, &field))
+        field_decode(&cursor, &field, ret);
+    return !cursor.failed;
+}

@@ -1,0 +1,59 @@
+/* Who made a revision, and what it renamed.
+ *
+ *     a mount or the socket     sets struct author in its kv request: user and program
+ *     the member                adds its own name, and puts both into the log entry
+ *     apply                     adds the API user and the renames, and stores all of it as the
+ *                               version of KV_NOTE_KEY in the same revision: the note
+ *
+ * A request cannot set or omit the member's name. Only revisions that change users' keys, their
+ * attributes, settings or pins get a note, from LEVEL_MOUNTS on. Requests of anonymous etcd clients
+ * get none. The encoding is described in mvcc/FORMAT.
+ *
+ * Any thread.
+ */
+#ifndef PROTO_AUTHOR_H
+#define PROTO_AUTHOR_H
+
+#include <sys/types.h>
+
+#include "proto/kv.h"
+
+#define AUTHOR_PROGRAM_SIZE 16  /* of a Linux task name, with its NUL */
+#define AUTHOR_ENCODED_MAX 2048 /* in a log entry */
+
+/* What the writing host claims. Zeroed memory claims nothing. */
+struct author {
+    bool has_uid, has_login_uid;
+    uint32_t uid;
+    uint32_t login_uid; /* the user who logged in, which su and sudo do not change */
+    char program[AUTHOR_PROGRAM_SIZE];
+};
+
+struct note_rename {
+    struct bytes from, to;
+    bool is_exchange;
+    bool is_link; /* from remains */
+};
+
+struct note {
+    struct bytes host;
+    struct author author;
+    struct bytes api_user;
+    struct note_rename *renames;
+    size_t rename_count;
+    unsigned action;  /* enum history_action; 0: an ordinary change */
+    kv_rev source;    /* of a restore or pin: the revision that was copied */
+    struct bytes pin; /* the pin that was created, released or restored from */
+};
+
+/* Describes a process of this host, from /proc. pid may be a thread id. Whatever cannot be read is
+ * left out. It takes no lock that a process can hold while it waits for a mount. */
+struct author author_of_process(pid_t pid, uid_t uid);
+
+/* Appends the fields that note has. The concatenation of two encodings is an encoding. */
+void note_encode(const struct note *note, struct buf *ret);
+/* Returns false if from is malformed. Unknown fields are skipped. ret borrows from from, and its
+ * renames live in arena. */
+bool note_decode(struct bytes from, struct arena *arena, struct note *ret) MUST_USE;
+
+#endif

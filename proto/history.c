@@ -1,0 +1,77 @@
+#include "proto/history.h"
+
+#include "proto/base/limits.h"
+
+struct history_scope history_scope_of_directory(struct bytes directory)
+{
+    if (directory.size == 0)
+        return (struct history_scope){.kind = HISTORY_EVERYTHING};
+    return (struct history_scope){HISTORY_TREE, bytes_of(directory.data, directory.size - 1)};
+}
+
+static bool is_system_key(struct bytes key)
+{
+    return bytes_starts_with(key, BYTES_LITERAL(KV_SYSTEM_PREFIX));
+}
+
+bool history_scope_contains(const struct history_scope *scope, struct bytes key)
+{
+    if (scope->kind == HISTORY_EVERYTHING)
+        return !is_system_key(key);
+    if (!bytes_starts_with(key, scope->key))
+        return false;
+    return key.size == scope->key.size ||
+           (scope->kind == HISTORY_TREE && key.data[scope->key.size] == '/');
+}
+
+bool history_scope_equal(const struct history_scope *left, const struct history_scope *right)
+{
+    return left->kind == right->kind && bytes_equal(left->key, right->key);
+}
+
+static enum err_code scope_validate(const struct history_scope *scope, struct err *err)
+{
+    struct bytes system_folder = bytes_of(KV_SYSTEM_PREFIX, sizeof KV_SYSTEM_PREFIX - 2);
+    if (scope->key.size > KEY_SIZE_MAX)
+        return err_set(err, ERR_TOO_BIG, "the key has more than %d bytes", KEY_SIZE_MAX);
+    if (scope->kind > HISTORY_EVERYTHING || (scope->kind == HISTORY_EVERYTHING && scope->key.size))
+        return err_set(err, ERR_INVALID, "the request has an invalid scope");
+    if (is_system_key(scope->key) || bytes_equal(scope->key, system_folder))
+        return err_set(err, ERR_INVALID, "\"%s\" contains no files", KV_SYSTEM_PREFIX);
+    return ERR_OK;
+}
+
+enum err_code history_query_validate(const struct history_query *query, struct err *err)
+{
+    bool needs_revision = query->kind == HISTORY_DIFF || query->kind == HISTORY_PLAN;
+    if (query->kind < HISTORY_TIMES || query->kind > HISTORY_PINS)
+        return err_set(err, ERR_INVALID, "unknown kind of query %u", (unsigned)query->kind);
+    if (query->time_count > HISTORY_TIMES_MAX || query->limit > HISTORY_PAGE_MAX ||
+        query->name.size > NAME_SIZE_MAX || query->after.size > KEY_SIZE_MAX)
+        return err_set(err, ERR_TOO_BIG, "the query is too large");
+    if (query->revision < (needs_revision ? 1 : 0) || query->other < 0)
+        return err_set(err, ERR_INVALID, "the query has no valid revision");
+    if (query->must_be_final && (query->kind != HISTORY_TIMES || query->time_count != 1))
+        return err_set(err, ERR_INVALID, "only a query for one time can be final");
+    return scope_validate(&query->scope, err);
+}
+
+static bool is_file_name(struct bytes name)
+{
+    return name.size > 0 && name.size <= NAME_SIZE_MAX && !memchr(name.data, '/', name.size) &&
+           !memchr(name.data, 0, name.size);
+}
+
+enum err_code history_change_validate(const struct history_change *change, struct err *err)
+{
+    bool is_restore = change->action == HISTORY_RESTORE;
+    if (change->action < HISTORY_RESTORE || change->action > HISTORY_UNPIN)
+        return err_set(err, ERR_INVALID, "unknown action %u", (unsigned)change->action);
+    if (change->revision < (is_restore ? 1 : 0))
+        return err_set(err, ERR_INVALID, "the request has no valid revision");
+    if (!is_restore && change->scope.kind == HISTORY_FILE)
+        return err_set(err, ERR_INVALID, "only folders can be pinned");
+    if (!is_restore && !is_file_name(change->name))
+        return err_set(err, ERR_INVALID, "the name of a pin must be a valid file name");
+    return scope_validate(&change->scope, err);
+}

@@ -1,0 +1,197 @@
+/* Requests about the history of files: queries that read it, and changes that restore or pin a
+ * part of it. They are submitted as KV_HISTORY_QUERY and KV_HISTORY_CHANGE (kv.h), or over the
+ * member's socket. Keys are the users' keys; a folder is named by its key without the final '/'.
+ *
+ * Queries work at every feature level, and on revisions that earlier releases wrote. They check no
+ * permissions: the caller does. Changes need LEVEL_MOUNTS and a privileged request.
+ *
+ * A pin is a copy of one folder that compaction does not delete. Its revision (kv_is_pin) is
+ * accepted wherever a range, lookup or list takes one: it shows that folder, the records of the
+ * folders above it, and nothing else. All its keys have that revision as their create and mod
+ * revision. After the pin is released, such reads fail with COMPACTED.
+ *
+ * Pure.
+ */
+#ifndef PROTO_HISTORY_H
+#define PROTO_HISTORY_H
+
+#include "proto/author.h"
+#include "proto/meta.h"
+
+#define HISTORY_TIMES_MAX 64  /* in one query */
+#define HISTORY_PAGE_MAX 1024 /* revisions or differences in one result */
+#define HISTORY_PINS_MAX 4096 /* in a cluster */
+
+enum history_scope_kind {
+    HISTORY_TREE,       /* the file or folder at key, and everything below it */
+    HISTORY_FILE,       /* only the file at key */
+    HISTORY_EVERYTHING, /* all users' keys: the root of a mount with an empty prefix */
+};
+
+struct history_scope {
+    enum history_scope_kind kind;
+    struct bytes key; /* empty for the folder "/", and for HISTORY_EVERYTHING */
+};
+
+/* ---- changes ---- */
+
+/* Each change is one log entry, and makes at most one revision. Errors:
+ *   COMPACTED, FUTURE  the revision
+ *   NOT_FOUND          the pin does not exist; the source has nothing at the key
+ *   EXISTS             PIN: the folder has a pin of this name. RESTORE: a folder above the key is
+ *                      now a file
+ *   INVALID            a name that when_is_pin_name rejects; a key outside the source pin
+ *   TOO_WIDE           more keys or bytes than the settings rename_keys and rename_bytes allow;
+ *                      more than HISTORY_PINS_MAX pins
+ *   NO_SPACE, DENIED, NOT_CAPABLE, and the errors of any write (kv.h) */
+enum history_action {
+    /* Makes the scope equal to its state at revision, which may be that of a pin.
+     *   - Only what differs is written. Values above 1 KiB are referenced, not copied.
+     *   - A file that exists in both states keeps its inode number, unless its type or its hard
+     *     links differ. Hard links within the scope are restored. The content of names outside
+     *     the scope never changes.
+     *   - Missing folders above the key are created with their old attributes.
+     *   - Files get their old modification times; existing folders do not.
+     *   - A key is attached to its old lease only if that lease still exists. */
+    HISTORY_RESTORE = 1,
+    /* Copies the folder at revision (0: the newest) into a new pin. */
+    HISTORY_PIN,
+    HISTORY_UNPIN,
+};
+
+struct history_change {
+    enum history_action action;
+    struct history_scope scope;
+    kv_rev revision;
+    struct bytes name; /* PIN, UNPIN */
+    bool may_be_empty; /* RESTORE: if the source has nothing at the key, delete the scope */
+};
+
+/* ---- queries ---- */
+
+enum history_query_kind {
+    /* Finds the last revision at or before each of times: one point for each. Where a leader's
+     * clock was set back, several revisions fit, and any of them is returned. */
+    HISTORY_TIMES = 1,
+    /* Finds the revisions above the floor that changed the scope, newest first, beginning at
+     * revision (0: the newest). The search is bounded: a result may have fewer than limit points,
+     * or none, although older ones exist. Continue at result.next. It is complete if the scope has
+     * had few keys (always for HISTORY_FILE), or if the changes are recent. */
+    HISTORY_LOG,
+    /* Compares the scope at revision with the scope at other (0: the newest), in the order of
+     * keys. Both may be pins. */
+    HISTORY_DIFF,
+    /* Returns all differences that HISTORY_RESTORE of the scope and revision would remove, from the
+     * current state (before) to the source (after), or the error that it would have. */
+    HISTORY_PLAN,
+    /* Without a name: lists the pins of the scope's folder and of all folders below it. With a
+     * name: finds that pin in this folder, or else in the nearest folder above it that has one. No
+     * match is an empty result. */
+    HISTORY_PINS,
+};
+
+struct history_query {
+    enum history_query_kind kind;
+    struct history_scope scope;
+    bool serializable; /* as in struct kv_range */
+    kv_rev revision, other;
+    uint32_t limit;     /* LOG, DIFF: 1 to HISTORY_PAGE_MAX; 0: the maximum */
+    struct bytes after; /* DIFF with has_after: the key of the previous result's last difference */
+    bool has_after;
+    bool may_be_empty; /* PLAN */
+    bool want_notes;   /* LOG */
+    struct bytes name; /* PINS */
+    const kv_time *times;
+    size_t time_count;
+    /* TIMES, of one time: the result never changes afterwards, because all entries up to that time
+     * are applied first. That may cost an empty log entry. Fails with FUTURE if the leader's clock
+     * has not reached the time. No read barrier is needed, so set serializable too. */
+    bool must_be_final;
+};
+
+struct history_point {
+    kv_rev revision; /* TIMES: 0 if history does not reach back to that time */
+    kv_time time;    /* at which the revision was made */
+    bool is_final;   /* TIMES: see must_be_final */
+    /* LOG with want_notes: for note_decode (author.h). Empty: the author is unknown, because an
+     * earlier release or an anonymous etcd client made the change, or a lease expired. */
+    struct bytes note;
+};
+
+/* A file or folder on one side of a comparison. */
+struct history_state {
+    bool exists;
+    /* Its attributes. has_mtime is always set for files. Without has_mode or has_owner, the
+     * defaults of a mount apply. */
+    struct meta meta;
+    uint64_t size;
+};
+
+enum history_aspect {
+    HISTORY_EXISTENCE = 1 << 0, /* then no other bit is set */
+    HISTORY_TYPE = 1 << 1,      /* or the device number */
+    HISTORY_CONTENT = 1 << 2,   /* also for equal large files that were written separately */
+    HISTORY_MODE = 1 << 3,
+    HISTORY_OWNER = 1 << 4,
+    HISTORY_XATTRS = 1 << 5, /* including ACLs */
+    HISTORY_MTIME = 1 << 6,  /* only of files */
+    HISTORY_LINKS = 1 << 7,
+};
+
+/* A key that is both a file and a folder has two differences, in the same result. A folder that
+ * exists only because etcd clients put keys below it has none. */
+struct history_difference {
+    struct bytes key;
+    bool is_directory;
+    unsigned aspects; /* enum history_aspect */
+    struct history_state before, after;
+};
+
+struct history_pin {
+    struct history_scope scope;
+    struct bytes name;
+    kv_rev revision; /* reads the pin */
+    kv_rev source;   /* the revision that was copied */
+    kv_time time;    /* of source; 0: unknown */
+    kv_time created;
+};
+
+/* Lives in the request's arena. Errors of queries: COMPACTED, FUTURE, INVALID, and those of any
+ * read (kv.h). */
+struct history_result {
+    kv_rev floor, newest; /* the readable revisions; floor is 0 if nothing was ever compacted */
+    kv_time floor_time;   /* 0: unknown */
+    size_t count;         /* of the array that belongs to the query */
+    struct history_point *points;
+    struct history_difference *differences;
+    struct history_pin *pins;
+    kv_rev next; /* LOG: the revision of the next query; 0: no older change exists */
+    bool more;   /* DIFF */
+};
+
+/* Returns the scope of a folder whose names begin with directory, which is empty or ends in '/'.
+ * It borrows from directory. */
+struct history_scope history_scope_of_directory(struct bytes directory);
+bool history_scope_contains(const struct history_scope *scope, struct bytes key);
+bool history_scope_equal(const struct history_scope *left, const struct history_scope *right);
+
+/* Both return INVALID or TOO_BIG. The second is a rule of apply, so it does not check whether the
+ * name reads as a time. */
+enum err_code history_query_validate(const struct history_query *query, struct err *err) MUST_USE;
+enum err_code history_change_validate(const struct history_change *change,
+                                      struct err *err) MUST_USE;
+
+/* ---- encoding (schema/history.proto). Decoders return false for malformed input. ---- */
+
+/* A change is part of a log entry, so unknown fields are malformed. ret borrows from from. */
+void history_change_encode(const struct history_change *change, struct buf *ret);
+bool history_change_decode(struct bytes from, struct history_change *ret) MUST_USE;
+/* Decoded queries and results live in arena. */
+void history_query_encode(const struct history_query *query, struct buf *ret);
+bool history_query_decode(struct bytes from, struct arena *arena,
+                          struct history_query *ret) MUST_USE;
+void history_result_encode(const struct history_result *result, struct buf *ret);
+bool history_result_decode(struct bytes from, struct arena *arena,
+                           struct history_result *ret) MUST_USE;
+
+#endif

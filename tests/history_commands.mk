@@ -1,0 +1,1 @@
+# Tests of the commands log, diff, restore, revision and pin.

@@ -1,0 +1,1 @@
+# Tests of times, versions, pins and authors in a mount.
