@@ -15,7 +15,7 @@ libmvcc_a_SOURCES += \
 	mvcc/index/changes.c mvcc/index/changes.h mvcc/index/config.c mvcc/index/config.h \
 	mvcc/index/index.c mvcc/index/index.h mvcc/index/names.c mvcc/index/names.h \
 	mvcc/index/names_internal.h mvcc/index/names_life.c mvcc/index/names_past.c mvcc/index/names_validate.c \
-	mvcc/index/quota.c mvcc/index/quota.h mvcc/index/range.c mvcc/index/range.h \
+	mvcc/index/pinned.c mvcc/index/pinned.h mvcc/index/quota.c mvcc/index/quota.h mvcc/index/range.c mvcc/index/range.h \
 	mvcc/index/unchanged.c mvcc/index/unchanged.h mvcc/index/large.c mvcc/index/large.h \
 	mvcc/index/revision.h mvcc/index/session.c mvcc/index/session.h mvcc/index/settings.h \
 	mvcc/index/system.c mvcc/index/system.h mvcc/index/written.c mvcc/index/written.h
@@ -24,6 +24,12 @@ libmvcc_a_SOURCES += \
 libmvcc_a_SOURCES += \
 	mvcc/auth/auth.c mvcc/auth/auth.h mvcc/auth/rows.c mvcc/auth/rows.h \
 	mvcc/auth/table.c mvcc/auth/table.h
+
+# history: queries about the history of files
+libmvcc_a_SOURCES += \
+	mvcc/history/log.c mvcc/history/pins.c mvcc/history/pins.h mvcc/history/plan.c mvcc/history/plan.h \
+	mvcc/history/query.c mvcc/history/query.h mvcc/history/source.c mvcc/history/source.h \
+	mvcc/history/times.c mvcc/history/compare.c mvcc/history/compare.h
 
 # store: applying entries, reading, compaction
 libmvcc_a_SOURCES += \
@@ -34,6 +40,7 @@ libmvcc_a_SOURCES += \
 	mvcc/store/level.c mvcc/store/links.c mvcc/store/links.h mvcc/store/pieces.c mvcc/store/pieces.h \
 	mvcc/store/noted.c mvcc/store/permit.c mvcc/store/position.c mvcc/store/reading.c \
 	mvcc/store/rename.c mvcc/store/rename.h mvcc/store/replace.c \
+	mvcc/store/pin.c mvcc/store/restore.c mvcc/store/restore.h \
 	mvcc/store/store.c mvcc/store/store.h mvcc/store/store_internal.h \
 	mvcc/store/txn.c mvcc/store/txn.h
 
@@ -53,4 +60,4 @@ libmvcc_a_SOURCES += \
 	mvcc/watch/watch_tell.c mvcc/watch/watch_tell.h
 
 EXTRA_DIST += mvcc/FORMAT mvcc/README.md mvcc/auth/README.md mvcc/backend/README.md mvcc/index/README.md \
-	mvcc/store/README.md mvcc/home/README.md mvcc/watch/README.md
+	mvcc/history/README.md mvcc/store/README.md mvcc/home/README.md mvcc/watch/README.md

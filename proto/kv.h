@@ -391,7 +391,7 @@ struct kv_request {
     int64_t deadline_ns, submitted_ns;
     void *state;
     unsigned stage;
-    bool has_stamp;                             /* cluster/member/kv/final_time.h */
+    bool has_stamp;                             /* a query for a final time has had its log entry */
 };
 
 /* Errors a request can end with, beside those of its kind above:

@@ -150,6 +150,23 @@ uint64_t meta_file_id(uint64_t cluster_id, struct bytes key, kv_rev create_revis
     return id > 1 ? id : id + 2;
 }
 
+void meta_keep_identity(struct meta *meta, uint64_t cluster_id, struct bytes key, kv_rev create_revision,
+                        kv_time create_time)
+{
+    meta->file_id = meta_file_id(cluster_id, key, create_revision, meta);
+    if (!meta->has_birth)
+        meta->birth = create_time;
+    meta->has_birth = true;
+}
+
+void meta_keep_times(struct meta *meta, bool counted, kv_time mod_time)
+{
+    meta->has_atime = meta->has_atime && counted;
+    if (!meta->has_mtime || !counted)
+        meta->mtime = mod_time;
+    meta->has_mtime = true;
+}
+
 void meta_key(struct buf *ret, struct bytes key)
 {
     buf_append(ret, BYTES_LITERAL(KV_META_PREFIX));

@@ -69,6 +69,12 @@ static inline void meta_forget_value(struct meta *meta)
 uint64_t meta_file_id(uint64_t cluster_id, struct bytes key, kv_rev create_revision,
                       const struct meta *meta);
 
+/* Both write into meta what a key otherwise has by its revisions, for a record that gets another key or revision: file id
+ * and birth; the modification time, unless the times in meta counted. */
+void meta_keep_identity(struct meta *meta, uint64_t cluster_id, struct bytes key, kv_rev create_revision,
+                        kv_time create_time);
+void meta_keep_times(struct meta *meta, bool counted, kv_time mod_time);
+
 /* The key of the record of key: prefix + key. Appends. */
 void meta_key(struct buf *ret, struct bytes key);
 void meta_directory_key(struct buf *ret, struct bytes key);

@@ -20,6 +20,7 @@
 #include "proto/kv.h"
 
 #define PIECE_KEY_SIZE (sizeof KV_PIECE_PREFIX - 1 + 16)
+#define PIECE_EXTENT_SIZE_MIN 3 /* encoded */
 
 struct piece_extent {
     uint64_t id; /* 0: zeros */

@@ -60,7 +60,7 @@ void proposer_done(struct proposer *proposer, struct kv_request *request, enum e
 bool proposer_takes(const struct kv_request *request)
 {
     return request->kind == KV_TXN || request->kind == KV_COMPACT || request->kind == KV_AUTH ||
-           request->kind == KV_ALARM || is_of_lease(request);
+           request->kind == KV_ALARM || request->kind == KV_HISTORY_CHANGE || is_of_lease(request);
 }
 
 void proposer_submit(struct proposer *proposer, struct kv_request *request)
@@ -129,6 +129,13 @@ static struct blob *encode_entry(const struct proposer *proposer, const struct e
     return entry_request_encode(&with);
 }
 
+static bool gets_note(const struct proposer *proposer, const struct kv_request *request)
+{
+    bool changes_keys = request->kind == KV_TXN || request->kind == KV_HISTORY_CHANGE || request->kind == KV_LEASE_REVOKE;
+    bool is_anonymous = request->client && request->client->user.size == 0;
+    return changes_keys && !is_anonymous && proposer->host && proposer->level >= LEVEL_MOUNTS;
+}
+
 static struct blob *encode(const struct proposer *proposer, const struct kv_request *request)
 {
     struct arena arena = {0};
@@ -143,7 +150,16 @@ static struct blob *encode(const struct proposer *proposer, const struct kv_requ
         entry.client = *request->client;
     if (is_of_lease(request) && proposer->level >= LEVEL_MOUNTS)
         entry.lease_owner = request->lease.owner;
+    struct buf author = {0};
+    if (gets_note(proposer, request))
+        note_encode(&(struct note){.host = bytes_of_text(proposer->host),
+                                   .author = request->author ? *request->author : (struct author){0}}, &author);
+    entry.author = buf_bytes(&author);
     switch (request->kind) {
+    case KV_HISTORY_CHANGE:
+        entry.kind = ENTRY_HISTORY;
+        entry.change = *request->change;
+        break;
     case KV_TXN:
         entry.kind = ENTRY_TXN;
         entry.txn = setting_units_convert_txn(&request->txn, &arena);
@@ -170,6 +186,7 @@ static struct blob *encode(const struct proposer *proposer, const struct kv_requ
         entry.lease.id = request->lease.id;
     }
     struct blob *payload = encode_entry(proposer, &entry);
+    buf_release(&author);
     arena_release(&arena);
     return payload;
 }

@@ -97,13 +97,20 @@ static bool on_row(const struct change_cursor *cursor)
            view_iterator_key(cursor->iterator).data[0] == COLUMN_REVISION;
 }
 
-/* The last row that begins at or before from; without one, the first behind it. */
-static enum err_code seek_row(struct change_cursor *cursor, struct err *err)
+static void seek_at_or_before(struct change_cursor *cursor)
 {
     uint8_t row[ROW_KEY_SIZE + 1] = {0};
     row_key(row, cursor->from);
     cursor->iterator = view_iterator_new(cursor->view);
     view_iterator_seek_before(cursor->iterator, bytes_of(row, sizeof(row)));
+}
+
+/* The last row that begins at or before from; without one, the first behind it. */
+static enum err_code seek_row(struct change_cursor *cursor, struct err *err)
+{
+    uint8_t row[ROW_KEY_SIZE];
+    row_key(row, cursor->from);
+    seek_at_or_before(cursor);
     if (on_row(cursor))
         return ERR_OK;
     enum err_code code = view_iterator_status(cursor->iterator, err);
@@ -176,6 +183,20 @@ enum err_code change_cursor_next(struct change_cursor *cursor, struct arena *are
     row.key = arena_copy(arena, row.key);
     *ret = row;
     return ERR_OK;
+}
+
+enum err_code change_cursor_previous_row(struct change_cursor *cursor, struct err *err)
+{
+    if (cursor->iterator)
+        view_iterator_previous(cursor->iterator);
+    else
+        seek_at_or_before(cursor);
+    return take_row(cursor, err);
+}
+
+enum err_code change_cursor_next_in_row(struct change_cursor *cursor, struct change_row *ret, struct err *err)
+{
+    return cursor->rest.rest.size ? take_change(cursor, ret, err) : ERR_NOT_FOUND;
 }
 
 enum err_code changes_at(const struct view *view, struct revision from, struct arena *arena,

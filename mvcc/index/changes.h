@@ -47,6 +47,11 @@ void change_cursor_init(struct change_cursor *cursor, const struct view *view, s
 /* The next change. NOT_FOUND (no text): none is left. */
 enum err_code change_cursor_next(struct change_cursor *cursor, struct arena *arena,
                                  struct change_row *ret, struct err *err) MUST_USE;
+/* Walking backwards instead: the first call opens the last row that begins at or before the revision, and each further one
+ * the row before. cursor->main is then its first revision. NOT_FOUND (no text): none is left. */
+enum err_code change_cursor_previous_row(struct change_cursor *cursor, struct err *err) MUST_USE;
+/* The next change of that row, also one after the revision; its key is borrowed. NOT_FOUND (no text): the row has ended. */
+enum err_code change_cursor_next_in_row(struct change_cursor *cursor, struct change_row *ret, struct err *err) MUST_USE;
 void change_cursor_release(struct change_cursor *cursor);
 
 /* Deletes the rows whose changes all are below a revision, beginning with the row that from stands in.

@@ -14,7 +14,9 @@
 #include "mvcc/index/changes.h"
 #include "mvcc/index/large.h"
 #include "mvcc/index/names.h"
+#include "mvcc/index/pinned.h"
 #include "proto/base/check.h"
+#include "proto/pieces.h"
 #include "proto/base/limits.h"
 #include "proto/base/varint.h"
 
@@ -288,12 +290,37 @@ static enum err_code value_read(const struct view *view, const struct head *head
 
 /* ---- any version ---- */
 
+/* All copies of a pin were created in one revision. */
+static void head_show_pinned(struct head *head)
+{
+    if (head->is_inline)
+        head->place.main += KV_PIN_BASE;
+    head->mod.main += KV_PIN_BASE;
+    head->create_revision = head->mod.main;
+}
+
+static enum err_code pinned_row(const struct view *view, struct bytes key, struct revision mod, struct arena *arena,
+                                struct head *ret, struct bytes *ret_inline, struct err *err)
+{
+    struct buf copy = {0};
+    mod.main -= KV_PIN_BASE;
+    pin_space_append(&copy, mod.main);
+    buf_append(&copy, key);
+    enum err_code code = index_get_row(view, buf_bytes(&copy), mod, arena, ret, ret_inline, err);
+    if (!code)
+        head_show_pinned(ret);
+    buf_release(&copy);
+    return code;
+}
+
 enum err_code index_get_row(const struct view *view, struct bytes key, struct revision mod,
                             struct arena *arena, struct head *ret, struct bytes *ret_inline,
                             struct err *err)
 {
     struct buf row = {0};
     struct bytes found;
+    if (kv_is_pin(mod.main))
+        return pinned_row(view, key, mod, arena, ret, ret_inline, err);
     index_key_append(&row, key, mod);
     enum err_code code = view_get(view, buf_bytes(&row), arena, &found, err);
     if (!code)
@@ -388,18 +415,39 @@ static void past_key(struct buf *prefix)
     prefix->data[prefix->size - 1] = 1;
 }
 
+/* The space of a pin has no bytes that are escaped. */
+static void cursor_prefix_append(const struct index_cursor *cursor, struct buf *ret, struct bytes key)
+{
+    buf_append_u8(ret, COLUMN_KEY);
+    if (cursor->space.size)
+        buf_append(ret, buf_bytes(&cursor->space));
+    escape_append(ret, key);
+}
+
+/* A pin has no copies of chunks: it keeps them alive. */
+static void cursor_enter_pin(struct index_cursor *cursor, struct bytes key, struct bytes range_end)
+{
+    cursor->at -= KV_PIN_BASE;
+    if (range_end.size || !piece_is_key(key))
+        pin_space_append(&cursor->space, cursor->at);
+}
+
 void index_cursor_init(struct index_cursor *cursor, const struct view *view, struct bytes key,
                        struct bytes range_end, kv_rev at)
 {
     *cursor = (struct index_cursor){.view = view, .at = at, .must_seek = true};
-    prefix_append(&cursor->prefix, key);
+    if (kv_is_pin(at))
+        cursor_enter_pin(cursor, key, range_end);
+    cursor_prefix_append(cursor, &cursor->prefix, key);
     if (range_end.size == 0) {
-        prefix_append(&cursor->end, key);
+        cursor_prefix_append(cursor, &cursor->end, key);
         past_key(&cursor->end);
     } else if (range_end.size == 1 && range_end.data[0] == 0) {
-        buf_append_u8(&cursor->end, COLUMN_KEY + 1);
+        buf_append_u8(&cursor->end, COLUMN_KEY);
+        buf_append(&cursor->end, buf_bytes(&cursor->space));
+        cursor->end.data[cursor->end.size - 1]++;
     } else {
-        prefix_append(&cursor->end, range_end);
+        cursor_prefix_append(cursor, &cursor->end, range_end);
     }
 }
 
@@ -409,13 +457,14 @@ void index_cursor_release(struct index_cursor *cursor)
     buf_release(&cursor->key);
     buf_release(&cursor->prefix);
     buf_release(&cursor->end);
+    buf_release(&cursor->space);
     *cursor = (struct index_cursor){0};
 }
 
 void index_cursor_skip_to(struct index_cursor *cursor, struct bytes key)
 {
     buf_clear(&cursor->prefix);
-    prefix_append(&cursor->prefix, key);
+    cursor_prefix_append(cursor, &cursor->prefix, key);
     cursor->must_seek = true;
 }
 
@@ -464,8 +513,9 @@ static enum err_code take_row(struct index_cursor *cursor, bool *ret_live, struc
     *ret_live = false;
     if (!is_same || cursor->key.size == 0) {
         buf_clear(&cursor->key);
-        size_t size = escape_decode(bytes_skip(row, 1), &cursor->key);
-        if (size == 0 || row.size != 1 + size + REVISION_SIZE)
+        size_t start = 1 + cursor->space.size;
+        size_t size = escape_decode(bytes_skip(row, start), &cursor->key);
+        if (size == 0 || row.size != start + size + REVISION_SIZE)
             return row_corrupt(COLUMN_KEY, err);
         buf_assign(&cursor->prefix, bytes_of(row.data, row.size - REVISION_SIZE));
     }
@@ -476,6 +526,8 @@ static enum err_code take_row(struct index_cursor *cursor, bool *ret_live, struc
     enum err_code code = body_of_row(row, view_iterator_value(cursor->iterator), &cursor->head,
                                      &cursor->inline_value, err);
     *ret_live = !code && !cursor->head.is_tombstone;
+    if (*ret_live && cursor->space.size)
+        head_show_pinned(&cursor->head);
     if (!code && !*ret_live)
         leave_key(cursor);
     return code;
@@ -513,13 +565,9 @@ static void owners_row(uint8_t row[VALUE_ROW_SIZE + 1], struct revision place)
     row[VALUE_ROW_SIZE] = 'o';
 }
 
-static enum err_code owners_get(struct batch *batch, struct revision place, uint64_t *ret,
-                                struct err *err)
+/* code: of the look for the row. */
+static enum err_code owners_decode(enum err_code code, struct bytes found, uint64_t *ret, struct err *err)
 {
-    uint8_t row[VALUE_ROW_SIZE + 1];
-    struct bytes found;
-    owners_row(row, place);
-    enum err_code code = batch_get(batch, bytes_of(row, sizeof(row)), &found, err);
     if (code && code != ERR_NOT_FOUND)
         return code;
     *ret = 1;
@@ -531,6 +579,27 @@ static enum err_code owners_get(struct batch *batch, struct revision place, uint
         return row_corrupt(COLUMN_VALUE, err);
     *ret = count;
     return ERR_OK;
+}
+
+enum err_code index_owners(struct batch *batch, struct revision place, uint64_t *ret, struct err *err)
+{
+    uint8_t row[VALUE_ROW_SIZE + 1];
+    struct bytes found = BYTES_EMPTY;
+    owners_row(row, place);
+    enum err_code code = batch_get(batch, bytes_of(row, sizeof(row)), &found, err);
+    return owners_decode(code, found, ret, err);
+}
+
+enum err_code index_owners_in(const struct view *view, struct revision place, uint64_t *ret, struct err *err)
+{
+    uint8_t row[VALUE_ROW_SIZE + 1];
+    struct arena arena = {0};
+    struct bytes found = BYTES_EMPTY;
+    owners_row(row, place);
+    enum err_code code = view_get(view, bytes_of(row, sizeof(row)), &arena, &found, err);
+    code = owners_decode(code, found, ret, err);
+    arena_release(&arena);
+    return code;
 }
 
 static void owners_set(struct batch *batch, struct revision place, uint64_t count)
@@ -569,7 +638,7 @@ enum err_code index_put_compacted(struct batch *batch, struct bytes key, const s
     CHECK(!owns || stored_size(head) == value.size);
     CHECK(owns || !head->is_inline);
     if (!owns) {
-        enum err_code code = owners_get(batch, head->place, &owners, err);
+        enum err_code code = index_owners(batch, head->place, &owners, err);
         if (code)
             return code;
         owners_set(batch, head->place, owners + 1);
@@ -603,7 +672,7 @@ static enum err_code value_disown(struct batch *batch, struct revision place, bo
 {
     uint8_t row[VALUE_ROW_SIZE];
     uint64_t owners;
-    enum err_code code = owners_get(batch, place, &owners, err);
+    enum err_code code = index_owners(batch, place, &owners, err);
     if (code)
         return code;
     *ret_gone = owners == 1;

@@ -59,7 +59,7 @@ enum err_code index_key_decode(struct bytes row_key, struct bytes row_value, str
 enum err_code index_head(struct batch *batch, struct bytes key, struct head *ret,
                          struct err *err) MUST_USE;
 
-/* ---- any version ---- */
+/* ---- any version. The revision of a pin (kv_is_pin) reads its copies, whose heads then have that revision ---- */
 
 /* The version of key that was the newest at revision at (inclusive, all its subs). NOT_FOUND (no text):
  * none, or a tombstone. ret_value may be NULL; else the value, in arena. */
@@ -95,6 +95,7 @@ struct index_cursor {
     struct view_iterator *iterator;
     struct buf prefix;                  /* column and escaped key: the rows of the current key */
     struct buf end;                     /* exclusive row key */
+    struct buf space;                   /* of a pin: before each key; at is then its id */
     bool must_seek;                     /* prefix is where to go */
 };
 
@@ -135,11 +136,9 @@ void index_put_tombstone(struct batch *batch, struct bytes key, struct revision 
 enum err_code index_forget(struct batch *batch, struct bytes key, const struct head *head,
                            uint64_t *ret_bytes, struct err *err) MUST_USE;
 
-/* What a live version counts among the live bytes; links.h in mvcc/store takes off what is shared. */
-static inline uint64_t live_bytes(struct bytes key, const struct head *head)
-{
-    return key.size + stored_size(head);
-}
+/* Both find the number of versions that refer to a value row which exists. */
+enum err_code index_owners(struct batch *batch, struct revision place, uint64_t *ret, struct err *err) MUST_USE;
+enum err_code index_owners_in(const struct view *view, struct revision place, uint64_t *ret, struct err *err) MUST_USE;
 
 /* What a new version adds to the quota: its key, and its value unless the value was there already. */
 static inline uint64_t version_bytes(struct bytes key, const struct head *head)

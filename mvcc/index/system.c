@@ -1,6 +1,7 @@
 #include "mvcc/index/system.h"
 
 #include "mvcc/index/config.h"
+#include "mvcc/index/pinned.h"
 #include "proto/level.h"
 #include "proto/pieces.h"
 
@@ -25,6 +26,12 @@ static enum err_code check_record(struct bytes of, bool needs_key, struct err *e
     return ERR_OK;
 }
 
+bool system_is_protected(unsigned level, struct bytes key)
+{
+    return level >= LEVEL_MOUNTS && (pin_is_copy(key) || bytes_starts_with(key, BYTES_LITERAL(PIN_NAME_PREFIX)) ||
+                                     bytes_equal(key, BYTES_LITERAL(KV_NOTE_KEY)));
+}
+
 enum err_code system_check_write(unsigned level, bool privileged, struct bytes key, const struct bytes *value,
                                  struct err *err)
 {
@@ -34,6 +41,8 @@ enum err_code system_check_write(unsigned level, bool privileged, struct bytes k
         return ERR_OK;
     if (!privileged)
         return err_set(err, ERR_DENIED, "permission denied");
+    if (system_is_protected(level, key))
+        return err_set(err, ERR_INVALID, "only the cluster writes the keys of pins and notes");
     if (bytes_starts_with(key, config_prefix()))
         return value ? config_validate(level, bytes_skip(key, config_prefix().size), *value, err) : ERR_OK;
     if (bytes_starts_with(key, metas))

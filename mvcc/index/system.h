@@ -16,5 +16,7 @@ enum err_code system_check_write(unsigned level, bool privileged, struct bytes k
 /* Tells config that a key was put (value) or deleted (NULL), if it is a setting's. */
 struct config;
 void system_key_changed(struct config *config, struct bytes key, const struct bytes *value);
+/* Returns true for the keys of pins and notes, which no request puts or deletes. */
+bool system_is_protected(unsigned level, struct bytes key);
 
 #endif

@@ -315,6 +315,10 @@ static enum err_code forget(struct store *store, struct walk *walk, struct bytes
     uint64_t bytes = 0;
     enum err_code code = index_forget(store->batch, key, head, &bytes, err);
     walk->bytes += bytes;
+    int64_t pinned = 0;
+    if (!code && !head->is_tombstone && bytes == key.size && !head->is_inline)      /* the value row has other owners */
+        code = pinned_add_exclusive(store->batch, head, 1, &pinned, err);
+    quota_count_live(store->quota, pinned);
     return code;
 }
 
@@ -454,6 +458,7 @@ enum err_code store_compact_step(struct store *store, bool *ret_done, kv_rev *re
     enum err_code code = walk_load(store, &walk, err);
     if (!code)
         code = walk_step(store, &walk, &more, err);
+    quota_flush(store->quota, store->batch);    /* values that only pins keep have become live */
     size_t bytes = batch_bytes(store->batch);
     if (!code)
         code = batch_write(store->batch, err);
@@ -462,6 +467,8 @@ enum err_code store_compact_step(struct store *store, bool *ret_done, kv_rev *re
     if (code)
         return store_die(store, code == ERR_NOT_FOUND ? ERR_CORRUPT : code);
     checkpoint_note(store, bytes);
+    quota_publish(store->quota);
+    alarm_publish(store);
     publish_owed(store);
     store->walking_published = store->walking;
     store->walks_published = store->walks;

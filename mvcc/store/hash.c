@@ -154,7 +154,7 @@ static enum err_code column_hash(struct walker *walker, enum column column, uint
 enum err_code store_hash(struct store *store, uint64_t *ret, struct err *err)
 {
     static const enum column columns[] = {COLUMN_NAMES, COLUMN_HEAD, COLUMN_LEASE, COLUMN_META,
-                                          COLUMN_LINK, COLUMN_PIECE, COLUMN_SESSION};
+                                          COLUMN_LINK, COLUMN_PINNED, COLUMN_PIECE, COLUMN_SESSION};
     struct walker walker;
     uint64_t hash = 0;
     if (store->death)
@@ -306,7 +306,8 @@ static enum err_code totals_check(struct store *store, const struct totals *tota
     if (!code)
         code = equal("keys with a lease and their rows", totals->leased, totals->hanging, err);
     if (!code)
-        code = equal("live bytes and their count", totals->live_bytes, quota_live(store->quota), err);
+        code = equal("live bytes and their count", totals->live_bytes < used ? totals->live_bytes : used,
+                     quota_live(store->quota), err);
     return code ? code : equal("live keys and their count", totals->live_user_keys, keys, err);
 }
 
@@ -330,7 +331,10 @@ enum err_code store_validate(struct store *store, struct err *err)
     uint64_t shared = 0;
     if (!code)
         code = links_shared_bytes(&walker.view, &shared, err);
-    totals.live_bytes -= shared;
+    uint64_t pinned = 0;
+    if (!code)
+        code = pinned_exclusive_total(&walker.view, &pinned, err);
+    totals.live_bytes += pinned - shared;
     if (!code)
         code = totals_check(store, &totals, err);
     walker_release(&walker);

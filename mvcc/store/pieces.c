@@ -3,8 +3,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define EXTENT_SIZE_MIN 3 /* encoded */
-
 /* ---- the pieces of a list ---- */
 
 struct use {
@@ -24,7 +22,7 @@ static int by_id(const void *left, const void *right)
 
 static struct uses uses_of_list(struct bytes list, struct arena *arena)
 {
-    struct uses uses = {ARENA_NEW_ARRAY(arena, struct use, list.size / EXTENT_SIZE_MIN + 1), 0};
+    struct uses uses = {ARENA_NEW_ARRAY(arena, struct use, list.size / PIECE_EXTENT_SIZE_MIN + 1), 0};
     struct piece_cursor cursor = {.list = cursor_of(list)};
     struct piece_extent extent;
     size_t count = 0;
@@ -175,6 +173,32 @@ enum err_code pieces_key_changed(struct txn *txn, const struct head *old, const 
     for (size_t i = 0; i < before.count && !code; i++)
         if (!uses_find(&after, &before.items[i]))
             code = disown(txn, before.items[i].id, err);
+    arena_release(&arena);
+    return code;
+}
+
+/* By P3 the piece was live at revision, so compaction keeps that version as long as the list. */
+static enum err_code revive(struct txn *txn, uint64_t id, kv_rev revision, struct err *err)
+{
+    struct bytes key = piece_key(id, &txn->arena);
+    struct head head;
+    enum err_code code = txn_head(txn, key, &head, err);
+    if (code != ERR_NOT_FOUND)
+        return code;
+    code = index_get(&txn->view, key, revision, NULL, &head, NULL, err);
+    if (code == ERR_NOT_FOUND)
+        return err_set(err, ERR_CORRUPT, "the store lacks piece %016" PRIx64, id);
+    head.lease = 0;
+    return code ? code : txn_put_moved(txn, key, NULL, key, &head, err);
+}
+
+enum err_code pieces_revive(struct txn *txn, const struct head *old, struct err *err)
+{
+    struct arena arena = {0};
+    struct uses uses;
+    enum err_code code = uses_of(txn, old, &arena, &uses, err);
+    for (size_t i = 0; i < uses.count && !code; i++)
+        code = revive(txn, uses.items[i].id, old->mod.main, err);
     arena_release(&arena);
     return code;
 }

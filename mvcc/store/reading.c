@@ -1,6 +1,8 @@
 /* What readers see: each call reads one snapshot, of one revision. Beside it what the store says of itself. */
 #include "mvcc/store/store.h"
 
+#include "mvcc/history/pins.h"
+#include "mvcc/history/query.h"
 #include "mvcc/index/changes.h"
 #include "mvcc/index/names.h"
 #include "mvcc/index/range.h"
@@ -9,11 +11,12 @@
 #include "mvcc/store/links.h"
 #include "mvcc/store/store_internal.h"
 #include "proto/base/limits.h"
+#include "proto/pieces.h"
 
 /* The revision of the state that a snapshot holds. The writer may be between its batch and publish: then
  * whoever sees the batch first publishes its revision, so that no later reader sees less. */
 static enum err_code snapshot_revision(struct store *store, const struct view *view,
-                                       struct arena *arena, kv_rev *ret, struct err *err)
+                                       struct arena *arena, struct store_state *ret, struct err *err)
 {
     struct bytes row = {0};
     struct store_state state;
@@ -25,7 +28,7 @@ static enum err_code snapshot_revision(struct store *store, const struct view *v
     while (seen < state.revision &&
            !atomic_compare_exchange_weak(&store->revision, &seen, state.revision)) {
     }
-    *ret = state.revision;
+    *ret = state;
     return ERR_OK;
 }
 
@@ -33,6 +36,7 @@ static enum err_code snapshot_revision(struct store *store, const struct view *v
 struct reading {
     struct view view;
     kv_rev at, newest, floor;
+    struct store_state state;           /* of the snapshot */
 };
 
 /* Who reads, and where the answer goes. */
@@ -49,15 +53,17 @@ static enum err_code read_begin(struct store *store, kv_rev revision, bool passi
                                 struct arena *arena, struct reading *ret, struct err *err)
 {
     for (;;) {
-        kv_rev newest = 0;
+        struct store_state state = {0};
         struct view view = passing ? view_open_passing(store->backend) : view_open(store->backend);
         kv_rev floor = store->floor;
-        enum err_code code = snapshot_revision(store, &view, arena, &newest, err);
+        enum err_code code = snapshot_revision(store, &view, arena, &state, err);
+        kv_rev newest = state.revision;
         if (!code)
-            code = range_check_revision(revision, floor, newest, err);
+            code = kv_is_pin(revision) ? pins_check_exists(&view, revision, newest, err)
+                                       : range_check_revision(revision, floor, newest, err);
         if (!code && (revision || newest >= floor)) {
             kv_rev at = MUTANT(OLD_READ_SEES_NEXT) ? revision + 1 : revision;
-            *ret = (struct reading){view, revision ? at : newest, newest, floor};
+            *ret = (struct reading){view, revision ? at : newest, newest, floor, state};
             return ERR_OK;
         }
         view_release(&view);
@@ -82,6 +88,8 @@ static enum err_code read_deleted(const struct reader *reader, const struct read
                                   struct kv_range_result *ret)
 {
     struct head tombstone;
+    if (kv_is_pin(reading->at) && !piece_is_key(range->key))
+        return ERR_OK;
     enum err_code code = index_newest(&reading->view, range->key, reading->at, &tombstone, reader->err);
     if (code)
         return code == ERR_NOT_FOUND ? ERR_OK : code;
@@ -112,7 +120,7 @@ static enum err_code read_range(const struct reader *reader, const struct kv_ran
         return code;
     if (range->even_compacted) {
         reading.at = range->revision;
-        code = range_check_revision(range->revision, 0, reading.newest, reader->err);
+        code = range_check_revision(range->revision - (kv_is_pin(range->revision) ? KV_PIN_BASE : 0), 0, reading.newest, reader->err);
     }
     bool is_unchanged = false;
     if (range->known_revision && !range->revision)
@@ -137,6 +145,8 @@ static enum err_code read_lookup(const struct reader *reader, const struct kv_lo
     struct reading reading;
     struct arena *arena = reader->arena;
     struct err *err = reader->err;
+    if (kv_is_pin(lookup->revision) && lookup->life != KV_LIFE_ANY)
+        return err_set(err, ERR_INVALID, "a pin has no history");
     enum err_code code = reader_begin(reader, lookup->revision, false, &reading);
     if (code)
         return code;
@@ -194,8 +204,33 @@ enum err_code store_list(struct store *store, const struct kv_list *list, struct
     return read_list(&reader, list, ret, ret_revision);
 }
 
+static enum err_code read_history(const struct reader *reader, struct kv_request *request)
+{
+    struct reading reading;
+    enum err_code code = reader_begin(reader, 0, false, &reading);
+    if (code)
+        return code;
+    struct history_source source = {.view = &reading.view,
+                                    .floor = reading.state.floor,
+                                    .newest = reading.newest,
+                                    .floor_time = reading.state.floor_time,
+                                    .clock = reading.state.clock,
+                                    .origin = reader->store->origin,
+                                    .arena = reader->arena,
+                                    .err = reader->err};
+    struct history_result *result = ARENA_NEW(reader->arena, struct history_result);
+    config_get(reader->store->config, &source.settings);
+    code = history_query_run(&source, request->query, result);
+    view_release(&reading.view);
+    request->history = result;
+    request->revision = reading.newest;
+    return code;
+}
+
 static enum err_code read_any(const struct reader *reader, struct kv_request *request)
 {
+    if (request->kind == KV_HISTORY_QUERY)
+        return read_history(reader, request);
     CHECK(request->kind == KV_RANGE || request->kind == KV_LOOKUP || request->kind == KV_LIST);
     if (request->kind == KV_LOOKUP)
         return read_lookup(reader, &request->lookup, &request->name, &request->revision);

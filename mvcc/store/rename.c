@@ -355,18 +355,12 @@ static enum err_code record_read(struct txn *txn, struct bytes record_key, const
 static void keep_identity(struct txn *txn, struct meta *meta, struct bytes key,
                           kv_rev create_revision, kv_time create_time)
 {
-    meta->file_id = meta_file_id(txn->store->origin, key, create_revision, meta);
-    if (!meta->has_birth)
-        meta->birth = create_time;
-    meta->has_birth = true;
+    meta_keep_identity(meta, txn->store->origin, key, create_revision, create_time);
 }
 
 static void keep_times(struct txn *txn, struct meta *meta, bool counted, kv_time mod_time)
 {
-    meta->has_atime = meta->has_atime && counted;
-    if (!meta->has_mtime || !counted)
-        meta->mtime = mod_time;
-    meta->has_mtime = true;
+    meta_keep_times(meta, counted, mod_time);
     meta->mtime_for = txn->main;
 }
 

@@ -12,6 +12,7 @@ bool store_key_holds_saves(struct bytes key)
     return !bytes_starts_with(key, BYTES_LITERAL(KV_SYSTEM_PREFIX)) ||
            bytes_starts_with(key, BYTES_LITERAL(KV_META_PREFIX)) ||
            bytes_starts_with(key, BYTES_LITERAL(KV_DIR_PREFIX)) ||
+           bytes_starts_with(key, BYTES_LITERAL(KV_PIN_PREFIX)) ||
            bytes_starts_with(key, BYTES_LITERAL(KV_CONFIG_PREFIX));
 }
 

@@ -11,6 +11,7 @@
 
 #include "mvcc/store/lease_rows.h"
 #include "mvcc/store/links.h"
+#include "mvcc/store/restore.h"
 #include "mvcc/store/store_internal.h"
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
@@ -310,6 +311,7 @@ void store_close(struct store *store)
     backend_close(store->backend);
     checkpoint_release(store);
     buf_release(&store->gaps);
+    buf_release(&store->note);
     buf_release(&store->configuration);
     buf_release(&store->new_configuration);
     arena_release(&store->arena);
@@ -458,6 +460,11 @@ static struct txn txn_start(struct store *store, const struct entry_request *req
                       .is_of_client = request->has_client && store->level >= LEVEL_MOUNTS,
                       .arena = store->scratch};
     store->scratch = (struct arena){0};
+    if (request->author.size) {
+        txn.note = &store->note;
+        buf_assign(txn.note, request->author);
+        txn_note(&txn, &(struct note){.api_user = request->client.user});
+    }
     return txn;
 }
 
@@ -507,6 +514,15 @@ static enum err_code apply_txn(struct store *store, const struct entry_request *
     return answer(ret, txn_end(store, &txn, code, &ret->err), err);
 }
 
+static enum err_code apply_history(struct store *store, const struct entry_request *request, struct store_result *ret,
+                                   struct err *err)
+{
+    struct txn txn = txn_start(store, request);
+    enum err_code code = history_change_apply(&txn, &request->change, &ret->err);
+    ret->result = (struct kv_op_result){.kind = KV_OP_TXN, .txn = {.succeeded = txn.sub > 0}};
+    return answer(ret, txn_end(store, &txn, code, &ret->err), err);
+}
+
 static enum err_code apply_lease(struct store *store, const struct entry *entry,
                                  const struct entry_request *request, struct store_result *ret,
                                  struct err *err)
@@ -553,6 +569,8 @@ static enum err_code apply_request(struct store *store, const struct entry *entr
         return answer(ret, alarm_apply_client(store, &request->alarm, &ret->err), err);
     if (request->kind == ENTRY_TXN)
         return apply_txn(store, request, want, ret, err);
+    if (request->kind == ENTRY_HISTORY)
+        return apply_history(store, request, ret, err);
     if (request->kind != ENTRY_COMPACT)
         return apply_lease(store, entry, request, ret, err);
     if (request->compact.for_clients)
@@ -599,6 +617,8 @@ static enum err_code apply_repeated(struct store *store, const struct entry_requ
         (void)auth_refuse((enum auth_refusal)(status >> STATUS_REFUSAL_SHIFT), &ret->err);
     else if (ret->code)
         status_text(request->kind, ret->code, &ret->err);
+    else if (request->kind == ENTRY_HISTORY)
+        ret->result = (struct kv_op_result){.kind = KV_OP_TXN, .txn = {.succeeded = status & STATUS_SUCCEEDED}};
     else if (want && request->kind == ENTRY_TXN)
         return repeat_txn(store, request, status, revision, ret, err);
     else if (want && (request->kind == ENTRY_LEASE_GRANT || request->kind == ENTRY_LEASE_RENEW))
@@ -645,6 +665,7 @@ static enum err_code apply_kind(struct store *store, const struct entry *entry,
     case ENTRY_LEASE_REVOKE:
     case ENTRY_AUTH:
     case ENTRY_CLIENT_ALARM:
+    case ENTRY_HISTORY:
         return request->session ? apply_in_session(store, entry, request, want, ret, err)
                                 : apply_request(store, entry, request, want, ret, err);
     case ENTRY_LEASE_EXPIRE:
@@ -664,11 +685,15 @@ static enum err_code apply_kind(struct store *store, const struct entry *entry,
     case ENTRY_ALARM:
         alarm_apply(store, request->alarm_raised);
         return ERR_OK;
-    case ENTRY_HISTORY:
-        break;
     }
     ret->code = err_set(&ret->err, ERR_INVALID, "unknown kind of entry");
     return ERR_OK;
+}
+
+static bool needs_level_mounts(const struct entry_request *request)
+{
+    return request->lease_owner || request->author.size || request->kind == ENTRY_CLIENT_ALARM ||
+           request->kind == ENTRY_HISTORY || (request->kind == ENTRY_COMPACT && request->compact.scrub);
 }
 
 static enum err_code apply_payload(struct store *store, const struct entry *entry, bool want,
@@ -685,7 +710,7 @@ static enum err_code apply_payload(struct store *store, const struct entry *entr
     code = entry_request_decode(payload, &store->scratch, &request, &ret->err);
     bool is_early = !code && ((request.time && store->level < LEVEL_TIMES) ||
                               (request.kind == ENTRY_QUOTA && store->level < LEVEL_FILES) ||
-                              ((request.lease_owner || request.kind == ENTRY_CLIENT_ALARM) && store->level < LEVEL_MOUNTS) ||
+                              (store->level < LEVEL_MOUNTS && needs_level_mounts(&request)) ||
                               ((request.has_client || request.kind == ENTRY_AUTH) && store->level < LEVEL_ACCESS));
     if (code || is_early) {
         /* Every member refuses it alike. */

@@ -223,7 +223,7 @@ enum err_code store_list(struct store *store, const struct kv_list *list, struct
  * most VALUE_INLINE_MAX, two above. NOT_FOUND: no such version; COMPACTED. */
 enum err_code store_get_version(struct store *store, struct bytes key, kv_rev mod_revision,
                                 struct arena *arena, struct kv_item *ret, struct err *err) MUST_USE;
-/* Answers a RANGE, LOOKUP or LIST as the above do, unless that takes more than so many steps (batch.h): then
+/* Answers a RANGE, LOOKUP, LIST or HISTORY_QUERY, unless that takes more than so many steps (batch.h): then
  * BUSY, and its arena is cleared. 0: no bound. */
 enum err_code store_read(struct store *store, struct kv_request *request, size_t steps) MUST_USE;
 /* Stamp of a revision. NOT_FOUND: compacted away or in the future. */

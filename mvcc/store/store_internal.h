@@ -8,6 +8,7 @@
 #include "mvcc/auth/auth.h"
 #include "mvcc/index/config.h"
 #include "mvcc/index/names.h"
+#include "mvcc/index/pinned.h"
 #include "mvcc/index/quota.h"
 #include "mvcc/index/session.h"
 #include "mvcc/index/written.h"
@@ -88,6 +89,7 @@ struct store {
     struct store_change *changes;
     size_t change_count, change_capacity;
     struct written written;             /* versions of this batch, for watches */
+    struct buf note;                    /* of one entry */
     struct arena scratch;               /* of one entry, or of one compaction step */
     uint64_t walks, figures;            /* rows META_WALK and META_FREED */
     kv_rev walking;                     /* the lowest of the former; 0: none */

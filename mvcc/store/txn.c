@@ -12,6 +12,7 @@
 
 #include "mvcc/index/names.h"
 #include "mvcc/index/large.h"
+#include "mvcc/index/pinned.h"
 #include "mvcc/index/range.h"
 #include "mvcc/index/system.h"
 #include "mvcc/store/lease_rows.h"
@@ -50,6 +51,8 @@ static enum err_code system_changed(struct txn *txn, struct bytes key, const str
     system_key_changed(txn->config, key, value);
     if (bytes_starts_with(key, BYTES_LITERAL(KV_LOCK_PREFIX)))
         store_note_change(txn->store, key, &(struct names_change){.changes = KV_CHANGED_LOCK}, txn->main);
+    if (pin_is_copy(key))
+        return pieces_key_changed(txn, old, now, err);
     if (!is_record(key, &which, &of))
         return ERR_OK;
     change.top = of.size;
@@ -75,6 +78,31 @@ static enum err_code user_changed(struct txn *txn, struct bytes key, const struc
     return code ? code : pieces_key_changed(txn, old, now, err);
 }
 
+/* Puts a version that refers to the value row of another one. */
+static enum err_code reference_put(struct txn *txn, struct bytes key, const struct head *head, struct err *err)
+{
+    enum err_code code = pinned_add_exclusive(txn->batch, head, -1, &txn->live_change, err);
+    if (!code)
+        code = index_put(txn->batch, key, head, BYTES_EMPTY, err);
+    if (code || !pin_is_copy(key))
+        return code;
+    code = pinned_count(txn->batch, head, 1, err);
+    return code ? code : pinned_add_exclusive(txn->batch, head, 1, &txn->live_change, err);
+}
+
+/* Follows the deletion of a pin's copy, which remains an owner of the value row until it is compacted. */
+static enum err_code copy_deleted(struct txn *txn, const struct head *old, struct err *err)
+{
+    enum err_code code = pinned_add_exclusive(txn->batch, old, -1, &txn->live_change, err);
+    return code ? code : pinned_count(txn->batch, old, -1, err);
+}
+
+static void count_change(struct txn *txn, struct bytes key)
+{
+    if (txn->note && !txn->has_saves)
+        txn->has_saves = store_key_holds_saves(key);
+}
+
 /* head is filled in but for what follows from old. value: the bytes, also where they are not written
  * again, for whoever listens in the system range. */
 static enum err_code version_put(struct txn *txn, struct bytes key, const struct head *old,
@@ -85,9 +113,10 @@ static enum err_code version_put(struct txn *txn, struct bytes key, const struct
     head->version = old ? old->version + 1 : 1;
     head->mod_time = txn->time;
     bool owns = revision_compare(head->place, head->mod) == 0;
-    enum err_code code = index_put(txn->batch, key, head, owns ? value : BYTES_EMPTY, err);
+    enum err_code code = owns ? index_put(txn->batch, key, head, value, err) : reference_put(txn, key, head, err);
     if (code)
         return code;
+    count_change(txn, key);
     written_note(&txn->store->written, key, head, old, value);
     quota_charge(txn->quota, (int64_t)version_bytes(key, head));
     txn->live_change += (int64_t)live_bytes(key, head) - (old ? (int64_t)live_bytes(key, old) : 0);
@@ -128,7 +157,7 @@ enum err_code txn_put_moved(struct txn *txn, struct bytes key, const struct head
 {
     struct bytes value = BYTES_EMPTY;
     CHECK(!from->is_tombstone);
-    if (from->is_inline || (system_is_inside(key) && !piece_is_key(key))) {
+    if (from->is_inline || (system_is_inside(key) && !piece_is_key(key) && !pin_is_copy(key))) {
         enum err_code code = index_value(&txn->view, from_key, from, &txn->arena, &value, err);
         if (code)
             return code;
@@ -169,10 +198,29 @@ enum err_code txn_delete_key(struct txn *txn, struct bytes key, const struct hea
     quota_charge(txn->quota, (int64_t)key.size);
     txn->live_change -= (int64_t)live_bytes(key, old);
     lease_rows_moved(txn->batch, key, old->lease, 0);
-    if (system_is_inside(key))
-        return system_changed(txn, key, old, NULL, NULL, err);
-    enum err_code code = user_changed(txn, key, old, NULL, err);
+    count_change(txn, key);
+    enum err_code code = pin_shares_value(key, old) ? copy_deleted(txn, old, err) : ERR_OK;
+    if (code || system_is_inside(key))
+        return code ? code : system_changed(txn, key, old, NULL, NULL, err);
+    code = user_changed(txn, key, old, NULL, err);
     return code || !with_meta ? code : delete_meta_of(txn, key, err);
+}
+
+void txn_note(struct txn *txn, const struct note *note)
+{
+    if (txn->note)
+        note_encode(note, txn->note);
+}
+
+/* The note is charged to the quota, but never refused. */
+static enum err_code note_put(struct txn *txn, struct err *err)
+{
+    struct bytes key = BYTES_LITERAL(KV_NOTE_KEY);
+    struct head old;
+    enum err_code code = txn_head(txn, key, &old, err);
+    if (code && code != ERR_NOT_FOUND)
+        return code;
+    return txn_put_key(txn, key, buf_bytes(txn->note), 0, code ? NULL : &old, err);
 }
 
 enum err_code txn_settle(struct txn *txn, struct err *err)
@@ -180,6 +228,8 @@ enum err_code txn_settle(struct txn *txn, struct err *err)
     enum err_code code = links_settle(txn, err);
     if (!code)
         code = pieces_settle(txn, err);
+    if (!code && txn->has_saves)
+        code = note_put(txn, err);
     quota_count_live(txn->quota, txn->live_change);
     return code;
 }
@@ -457,6 +507,12 @@ struct doomed {
     struct head head;
 };
 
+static bool is_spared(const struct txn *txn, struct bytes key, const struct head *head)
+{
+    return system_is_inside(key) &&
+           (pieces_is_published(key, head) || (!txn->deletes_protected && system_is_protected(txn->store->level, key)));
+}
+
 /* What a delete hits, gathered before anything is written. */
 static enum err_code doomed_gather(struct txn *txn, const struct kv_delete *del,
                                    struct doomed **ret, int64_t *ret_count, struct err *err)
@@ -466,7 +522,7 @@ static enum err_code doomed_gather(struct txn *txn, const struct kv_delete *del,
     *ret_count = 0;
     index_cursor_init(&cursor, &txn->view, del->key, del->range_end, txn->main);
     while (!(code = range_next(&cursor, del->key, err)) && cursor.found) {
-        if (pieces_is_published(index_cursor_key(&cursor), &cursor.head))
+        if (is_spared(txn, index_cursor_key(&cursor), &cursor.head))
             continue;
         struct doomed *one = ARENA_NEW(&txn->arena, struct doomed);
         one->key = arena_copy(&txn->arena, index_cursor_key(&cursor));
@@ -485,7 +541,7 @@ static enum err_code doomed_one(struct txn *txn, struct bytes key, struct doomed
     struct head head;
     enum err_code code = txn_head(txn, key, &head, err);
     *ret_count = 0;
-    if (code || pieces_is_published(key, &head))
+    if (code || is_spared(txn, key, &head))
         return code == ERR_NOT_FOUND ? ERR_OK : code;
     *ret = ARENA_NEW(&txn->arena, struct doomed);
     (*ret)->key = key;
@@ -518,6 +574,15 @@ static enum err_code do_delete(struct txn *txn, const struct kv_delete *del, boo
     return code;
 }
 
+enum err_code txn_delete_protected(struct txn *txn, const struct kv_delete *del, struct err *err)
+{
+    struct kv_op_result result;
+    txn->deletes_protected = true;
+    enum err_code code = do_delete(txn, del, false, NULL, &result, err);
+    txn->deletes_protected = false;
+    return code;
+}
+
 /* Ranges are read for whoever waits alone: the others' answer is thrown away. */
 static enum err_code do_range(struct txn *txn, const struct kv_range *range, bool want,
                               struct arena *arena, struct kv_op_result *ret, struct err *err)
@@ -535,6 +600,13 @@ static bool is_response_lost(struct txn *txn, const struct arena *arena, size_t 
     txn->is_response_lost |= txn->is_of_client && arena->taken > RESPONSE_BYTES_SMALL &&
                              txn->store->response_bytes + before > RESPONSE_BYTES_MAX;
     return txn->is_response_lost;
+}
+
+static enum err_code do_rename(struct txn *txn, const struct kv_rename *rename, int64_t *ret_moved, struct err *err)
+{
+    struct note_rename noted = {rename->from, rename->to, rename->exchange, rename->is_link};
+    txn_note(txn, &(struct note){.renames = &noted, .rename_count = 1});
+    return rename->is_link ? links_apply(txn, rename, err) : rename_apply(txn, rename, ret_moved, err);
 }
 
 static enum err_code do_path(struct txn *txn, const struct path *path, bool want,
@@ -563,8 +635,7 @@ static enum err_code do_path(struct txn *txn, const struct path *path, bool want
             code = do_delete(txn, &op->del, want, arena, result, err);
             break;
         case KV_OP_RENAME:
-            code = op->rename.is_link ? links_apply(txn, &op->rename, err)
-                                      : rename_apply(txn, &op->rename, &result->rename.moved, err);
+            code = do_rename(txn, &op->rename, &result->rename.moved, err);
             break;
         case KV_OP_TXN:
             code = do_path(txn, &path->nested[i], want, arena, &result->txn, err);

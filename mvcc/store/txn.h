@@ -11,6 +11,7 @@
 #define MVCC_TXN_H
 
 #include "mvcc/index/index.h"
+#include "proto/author.h"
 #include "proto/base/hash_table.h"
 
 struct store;
@@ -30,8 +31,11 @@ struct txn {
     kv_time time;                       /* of the changes: see entry_request.time */
     bool privileged;
     bool is_of_client;                  /* over the network, from LEVEL_MOUNTS on: see clients.c */
+    bool deletes_protected;
     bool is_response_lost;              /* store_result.is_response_lost */
     bool fits_compacted;                /* store_result.fits_compacted */
+    struct buf *note;                   /* of its revision so far (proto/author.h); NULL: it gets none */
+    bool has_saves;                     /* with a note: it has changed a key of store_key_holds_saves */
     int64_t live_change;                /* of the live bytes so far */
     struct orphan *orphans;             /* pieces.c */
     struct touched *touched;            /* links.c */
@@ -62,6 +66,11 @@ enum err_code txn_put_moved(struct txn *txn, struct bytes key, const struct head
 enum err_code txn_delete_key(struct txn *txn, struct bytes key, const struct head *old,
                              bool with_meta, struct err *err) MUST_USE;
 
+/* Deletes keys that no request may delete (system_is_protected). */
+enum err_code txn_delete_protected(struct txn *txn, const struct kv_delete *del, struct err *err) MUST_USE;
+/* Adds the fields of note to the note of the revision. */
+void txn_note(struct txn *txn, const struct note *note);
+
 /* Admits an entry that serves file locks and adds at most bytes, whatever quota and alarm say. NO_SPACE: the
  * overdraft is used up (mvcc/index/quota.h). */
 enum err_code txn_overdraw(struct txn *txn, uint64_t bytes, struct err *err) MUST_USE;
@@ -73,7 +82,7 @@ enum err_code txn_overdraw(struct txn *txn, uint64_t bytes, struct err *err) MUS
 enum err_code txn_apply(struct txn *txn, const struct kv_txn *request, bool want, struct arena *arena,
                         struct kv_txn_result *ret, struct err *err) MUST_USE;
 
-/* Writes what follows from the changes so far, for links, pieces and live bytes. Once, after the last one. IO, CORRUPT. */
+/* Writes what follows from the changes so far, for links, pieces, the note and live bytes. Once, after the last one. IO, CORRUPT. */
 enum err_code txn_settle(struct txn *txn, struct err *err) MUST_USE;
 
 /* Builds the answer of a txn that was applied before, from what the store remembers: the revisions right

@@ -69,6 +69,7 @@ static enum err_code read_now(struct store *store, struct kv_request *request, k
     case KV_RANGE:
     case KV_LOOKUP:
     case KV_LIST:
+    case KV_HISTORY_QUERY:
         return store_read(store, request, steps);
     case KV_LEASE_TIME_TO_LIVE:
         return read_lease(store, request, now);
@@ -180,6 +181,8 @@ static bool is_long(struct store *store, const struct kv_request *request)
     if (request->kind == KV_RANGE && request->range.known_revision &&
         store_revision(store) - request->range.known_revision < RANGE_CHUNK_ROWS)
         return false;
+    if (request->kind == KV_HISTORY_QUERY)
+        return request->query->kind != HISTORY_PINS && request->query->time_count != 1;
     if (request->kind == KV_LEASE_LIST || request->kind == KV_LEASE_TIME_TO_LIVE)
         return request->kind == KV_LEASE_LIST || request->lease.want_keys;
     if (request->kind != KV_RANGE || request->range.range_end.size == 0)

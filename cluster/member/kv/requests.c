@@ -2,6 +2,7 @@
 
 #include "cluster/member/kv/large_values.h"
 #include "proto/level.h"
+#include "proto/when.h"
 
 #define PROPOSAL_REPEAT_NS (50 * NS_PER_MS) /* between two looks for such */
 /* after the level has risen: by then every lease of a mount was renewed, or has expired */
@@ -11,12 +12,15 @@ void requests_init(struct requests *requests)
 {
     requests->next_expire_ns = INT64_MAX;
     requests->delete_keys_max = DELETE_KEYS_MAX;
+    requests->proposer->host = requests->common->identity.name;
 }
 
 /* ---- submit ---- */
 
 static bool needs_room(const struct kv_request *request)
 {
+    if (request->kind == KV_HISTORY_CHANGE)
+        return request->change->action != HISTORY_UNPIN;
     return request->kind == KV_TXN ? kv_txn_needs_room(&request->txn)
                                    : request->kind == KV_LEASE_GRANT;
 }
@@ -25,7 +29,7 @@ static bool passes_alarm(const struct requests *requests, const struct kv_reques
 {
     return requests->proposer->level >= LEVEL_MOUNTS &&
            (request->kind == KV_TXN ? kv_txn_is_of_locks(&request->txn)
-                                    : request->lease.owner != 0);
+                                    : request->kind == KV_LEASE_GRANT && request->lease.owner != 0);
 }
 
 /* Refuses what needs room while the alarm is raised or this member's disk is full: the log must not
@@ -124,6 +128,18 @@ static enum err_code check_corrupt(struct requests *requests, struct kv_request 
     return writes ? err_set(&request->err, ERR_CORRUPT, "corrupt cluster") : ERR_OK;
 }
 
+static enum err_code check_history_change(const struct requests *requests,
+                                          struct kv_request *request)
+{
+    const struct history_change *change = request->change;
+    enum err_code code = history_change_validate(change, &request->err);
+    if (!code && change->action == HISTORY_PIN && !when_is_pin_name(change->name))
+        code = err_set(&request->err, ERR_INVALID,
+                       "the name of a pin must not read as a revision or a time, or begin with "
+                       "'-', '@' or '.'");
+    return code ? code : check_level(requests, LEVEL_MOUNTS, &request->err);
+}
+
 static enum err_code refuse(struct requests *requests, struct kv_request *request)
 {
     enum err_code code = ERR_OK;
@@ -133,11 +149,13 @@ static enum err_code refuse(struct requests *requests, struct kv_request *reques
         code = kv_validate_range(&request->range, &request->err);
     else if (request->kind == KV_TXN)
         code = kv_validate_txn(&request->txn, &request->err);
+    else if (request->kind == KV_HISTORY_CHANGE)
+        code = check_history_change(requests, request);
+    else if (request->kind == KV_ALARM || (request->kind == KV_COMPACT && request->compact.scrub))
+        code = check_level(requests, LEVEL_MOUNTS, &request->err);
     else if (request->kind == KV_AUTH ||
              (request->kind == KV_COMPACT && request->compact.for_clients))
         code = check_level(requests, LEVEL_ACCESS, &request->err);
-    else if (request->kind == KV_ALARM)
-        code = check_level(requests, LEVEL_MOUNTS, &request->err);
     if (!code)
         code = check_corrupt(requests, request);
     if (!code)
@@ -169,6 +187,7 @@ void requests_submit(struct requests *requests, struct kv *kv, struct kv_request
     request->owner = kv;
     request->err.code = ERR_OK;
     request->err.text[0] = 0;
+    request->has_stamp = false;
     request->submitted_ns = common_now(common);
     request->deadline_ns = request->submitted_ns + timeout_ns;
     arena_clear(&request->arena);
@@ -196,6 +215,51 @@ void requests_cancel(struct requests *requests, struct kv_request *request)
     if (!compaction_cancel(requests->compaction, request))
         proposer_cancel(requests->proposer, request);
     common_wake(requests->common);
+}
+
+/* ---- final times ---- */
+
+/* A time after the last applied stamp may still get revisions, from entries that are in flight. So
+ * the query becomes an empty txn, and is read again once that is applied: later entries have later
+ * stamps. Returns true if request continues, and its result is not to be delivered. */
+static bool continue_final_time(struct requests *requests, struct kv_request *request)
+{
+    const struct history_query *query = request->query;
+    if (!query || !query->must_be_final)
+        return false;
+    bool was_stamping = request->kind == KV_TXN;
+    request->kind = KV_HISTORY_QUERY;
+    if (request->err.code != ERR_OK)
+        return false;
+    if (!was_stamping) {
+        const struct history_result *result = request->history;
+        kv_time latest = clock_wall_ns(requests->common->clock) + CLOCK_TOLERANCE_MS * NS_PER_MS;
+        bool is_ahead = query->times[0] > latest;
+        /* Stamps stay ahead of the clocks after one was wrong. */
+        if (result->points[0].is_final &&
+            (!is_ahead || result->points[0].revision < result->newest))
+            return false;
+        if (is_ahead || request->has_stamp) {
+            err_set(&request->err, ERR_FUTURE, "that time is in the future");
+            return false;
+        }
+    }
+    if (requests->is_over) {
+        err_set(&request->err, ERR_CLOSING, "%s", err_text(ERR_CLOSING));
+        return false;
+    }
+    arena_clear(&request->arena);
+    if (was_stamping) {
+        reads_submit(requests->reads, request);
+    } else {
+        request->kind = KV_TXN;
+        request->txn = (struct kv_txn){0};
+        request->has_stamp = true;
+        proposer_submit(requests->proposer, request);
+    }
+    requests_note_deadline(requests, request);
+    common_wake(requests->common);
+    return true;
 }
 
 /* ---- turns ---- */
@@ -272,7 +336,8 @@ bool requests_deliver(struct requests *requests)
     struct list *link;
     while ((link = list_pop_front(&answered))) {
         struct kv_request *request = container_of(link, struct kv_request, link);
-        if (compaction_takes(requests->compaction, request) || large_values_take(requests, request))
+        if (continue_final_time(requests, request) ||
+            compaction_takes(requests->compaction, request) || large_values_take(requests, request))
             continue;
         request->owner = NULL;
         request->done(request, request->err.code);

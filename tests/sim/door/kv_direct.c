@@ -70,16 +70,36 @@ static void apply(struct kv_direct *direct, const struct entry_request *request,
 
 /* ---- requests ---- */
 
+/* Of a txn or a change of history. The host's name is "direct". */
+static struct blob *encode_write(struct kv_direct *direct, const struct kv_request *request)
+{
+    struct entry_request entry = {.kind = ENTRY_TXN, .privileged = request->privileged};
+    struct buf author = {0};
+    if (request->kind == KV_TXN) {
+        entry.txn = request->txn;
+    } else {
+        entry.kind = ENTRY_HISTORY;
+        entry.change = *request->change;
+    }
+    if (direct->status.level >= LEVEL_MOUNTS)
+        note_encode(&(struct note){.host = BYTES_LITERAL("direct"),
+                                   .author = request->author ? *request->author : (struct author){0}}, &author);
+    entry.author = buf_bytes(&author);
+    struct blob *payload = encode(direct, &entry);
+    buf_release(&author);
+    return payload;
+}
+
 static enum err_code run_txn(struct kv_direct *direct, struct kv_request *request)
 {
-    struct entry_request entry = {.kind = ENTRY_TXN, .privileged = request->privileged,
-                                  .txn = request->txn};
     struct store_result result = {0};
-    enum err_code code = kv_validate_txn(&request->txn, &request->err);
+    enum err_code code = request->kind == KV_TXN ? kv_validate_txn(&request->txn, &request->err) : ERR_OK;
+    if (request->kind != KV_TXN && direct->status.level < LEVEL_MOUNTS)
+        code = err_set(&request->err, ERR_NOT_CAPABLE, "the level is too low");
     if (code != ERR_OK)
         return code;
     direct->writes++;
-    apply(direct, &entry, true, &result);
+    apply_payload(direct, encode_write(direct, request), true, &result);
     arena_release(&request->arena);
     request->arena = result.arena;
     request->result = result.result;
@@ -95,11 +115,9 @@ static enum err_code run_txn(struct kv_direct *direct, struct kv_request *reques
 
 static enum err_code delay_txn(struct kv_direct *direct, struct kv_request *request)
 {
-    struct entry_request entry = {.kind = ENTRY_TXN, .privileged = request->privileged,
-                                  .txn = request->txn};
     CHECK(!direct->delayed);
     direct->delay_write = false;
-    direct->delayed = encode(direct, &entry);
+    direct->delayed = encode_write(direct, request);
     return err_set(&request->err, ERR_TIMEOUT, "delayed");
 }
 
@@ -160,6 +178,10 @@ static enum err_code run_read(struct kv_direct *direct, struct kv_request *reque
     case KV_LIST:
         return store_list(store, &request->list, &request->arena, &request->listing,
                           &request->revision, &request->err);
+    case KV_HISTORY_QUERY:
+        if (request->query->must_be_final && request->query->times[0] > direct->clock)
+            return err_set(&request->err, ERR_FUTURE, "that time is in the future");
+        return store_read(store, request, 0);
     case KV_CURRENT:
         request->revision = store_revision(store);
         return ERR_OK;
@@ -180,7 +202,8 @@ static bool is_lease_write(const struct kv_request *request)
 
 static bool is_write(const struct kv_request *request)
 {
-    return request->kind == KV_TXN || request->kind == KV_COMPACT || is_lease_write(request);
+    return request->kind == KV_TXN || request->kind == KV_COMPACT || request->kind == KV_HISTORY_CHANGE ||
+           is_lease_write(request);
 }
 
 static bool is_held(const struct kv_direct *direct, const struct kv_request *request)
@@ -201,7 +224,7 @@ static enum err_code run(struct kv_direct *direct, struct kv_request *request)
         return err_set(&request->err, refused, "refused");
     if (request->kind == KV_TXN && direct->delay_write)
         return delay_txn(direct, request);
-    if (request->kind == KV_TXN)
+    if (request->kind == KV_TXN || request->kind == KV_HISTORY_CHANGE)
         return run_txn(direct, request);
     if (request->kind == KV_COMPACT)
         return run_compact(direct, request);

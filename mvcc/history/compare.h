@@ -1,0 +1,60 @@
+/* Compares the files and folders of a scope at two revisions. This is the one definition of what
+ * differs, for diffs, restores and pins.
+ *
+ * The result depends only on the replicated state, so apply may use it.
+ */
+#ifndef MVCC_HISTORY_COMPARE_H
+#define MVCC_HISTORY_COMPARE_H
+
+#include "mvcc/history/source.h"
+
+/* A file or folder at one revision. */
+struct tree_side {
+    /* Its meta says everything explicitly that a key otherwise has by its revisions: file id,
+     * birth, times, origin. for_create is 0. So is mtime_for of a file. That of a folder is the
+     * change of its names for which its times count. */
+    struct history_state state;
+    bool has_value, has_record; /* a record may exist although it does not count */
+    struct head value, record;
+};
+
+struct tree_pair {
+    struct bytes key;
+    bool is_directory;
+    unsigned aspects; /* enum history_aspect */
+    struct tree_side before, after;
+};
+
+struct tree_comparison {
+    struct history_scope scope;
+    kv_rev before, after;            /* readable; before may be 0: an empty tree */
+    const struct bytes *start_after; /* NULL: from the first key */
+    bool wants_links;                /* also visit equal files with hard links */
+};
+
+struct tree_visitor {
+    /* Returns false to end the comparison. pair is valid during the call. */
+    bool (*visit)(struct tree_visitor *visitor, const struct tree_pair *pair);
+};
+
+/* Visits the pairs that differ, in the order of keys. It also visits, without aspects, a folder
+ * that has a record on only one side but is equal otherwise. */
+enum err_code compare_trees(const struct history_source *source,
+                            const struct tree_comparison *comparison,
+                            struct tree_visitor *visitor) MUST_USE;
+/* Compares the folder at key, without its content. ret lives in the source's arena. */
+enum err_code compare_folder(const struct history_source *source,
+                             const struct tree_comparison *comparison, struct bytes key,
+                             struct tree_pair *ret) MUST_USE;
+/* Finds out what has the name key at revision. All flags of ret are false if nothing has. */
+enum err_code tree_name_at(const struct history_source *source, struct bytes key, kv_rev revision,
+                           struct kv_name *ret) MUST_USE;
+
+struct tree_pair tree_pair_copy(const struct tree_pair *pair, struct arena *arena);
+
+static inline bool tree_side_has_links(const struct tree_side *side)
+{
+    return side->state.exists && side->state.meta.links > 1;
+}
+
+#endif

@@ -1,0 +1,284 @@
+#include "mvcc/history/plan.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "mvcc/history/pins.h"
+#include "proto/pieces.h"
+
+#define RECORD_SIZE_GUESS 96 /* without extended attributes */
+#define KEY_PREFIX_GUESS 56  /* of a record in a pin */
+
+/* ---- gathering steps ---- */
+
+struct gatherer {
+    struct tree_visitor visitor;
+    const struct history_source *source;
+    struct buf steps;   /* of struct plan_step * */
+    uint64_t differing; /* of them, those that are written for certain */
+    bool has_links;
+};
+
+static bool gather(struct tree_visitor *visitor, const struct tree_pair *pair)
+{
+    struct gatherer *gatherer = container_of(visitor, struct gatherer, visitor);
+    struct arena *arena = gatherer->source->arena;
+    struct plan_step *step = ARENA_NEW(arena, struct plan_step);
+    step->pair = tree_pair_copy(pair, arena);
+    step->current_names = 1;
+    buf_append(&gatherer->steps, bytes_of(&step, sizeof(struct plan_step *)));
+    gatherer->has_links |= tree_side_has_links(&pair->before) || tree_side_has_links(&pair->after);
+    gatherer->differing += (pair->aspects & ~(unsigned)HISTORY_LINKS) != 0;
+    return gatherer->differing <= gatherer->source->settings.rename_keys_max;
+}
+
+/* Adds the folders above the scope that do not exist in the state before. */
+static enum err_code gather_parents(struct gatherer *gatherer,
+                                    const struct tree_comparison *comparison)
+{
+    const struct history_source *source = gatherer->source;
+    struct history_scope folder = comparison->scope;
+    while ((folder = history_scope_of_directory(kv_lookup_of(folder.key).directory)).kind !=
+           HISTORY_EVERYTHING) {
+        struct kv_name now, then;
+        struct tree_pair pair;
+        enum err_code code = tree_name_at(source, folder.key, comparison->before, &now);
+        if (code || now.is_directory)
+            return code;
+        code = tree_name_at(source, folder.key, comparison->after, &then);
+        if (!code && (now.has_node || now.has_value) && !then.has_node && !then.has_value)
+            code = err_set(source->err, ERR_EXISTS,
+                           "a folder above this path is now a file: restore that folder instead");
+        if (!code)
+            code = compare_folder(source, comparison, folder.key, &pair);
+        if (code)
+            return code;
+        if (pair.after.has_record)
+            gather(&gatherer->visitor, &pair);
+    }
+    return ERR_OK;
+}
+
+static enum err_code too_many_keys(const struct history_source *source)
+{
+    return err_set(source->err, ERR_TOO_WIDE,
+                   "this would write more than %" PRIu64
+                   " files and folders, the limit of the setting rename_keys",
+                   source->settings.rename_keys_max);
+}
+
+/* Hard links are decided by all names of a file, so a restore that meets one looks again. */
+static enum err_code gather_all(const struct history_source *source,
+                                struct tree_comparison comparison, bool has_parents,
+                                struct plan *ret)
+{
+    struct gatherer gatherer = {.visitor = {gather}, .source = source};
+    enum err_code code = compare_trees(source, &comparison, &gatherer.visitor);
+    bool fits = gatherer.differing <= source->settings.rename_keys_max;
+    if (!code && fits && gatherer.has_links && comparison.before) {
+        buf_clear(&gatherer.steps);
+        gatherer.differing = 0;
+        comparison.wants_links = true;
+        code = compare_trees(source, &comparison, &gatherer.visitor);
+    }
+    if (!code)
+        code = !fits         ? too_many_keys(source)
+               : has_parents ? gather_parents(&gatherer, &comparison)
+                             : ERR_OK;
+    ret->count = gatherer.steps.size / sizeof(struct plan_step *);
+    ret->steps = ARENA_NEW_ARRAY(source->arena, struct plan_step *, ret->count);
+    if (ret->count)
+        memcpy((void *)ret->steps, gatherer.steps.data, gatherer.steps.size);
+    buf_release(&gatherer.steps);
+    return code;
+}
+
+/* ---- hard links ---- */
+
+static const struct tree_pair *pair_at(const void *element)
+{
+    return &(*(struct plan_step *const *)element)->pair;
+}
+
+static int by_key(const void *left, const void *right)
+{
+    int order = bytes_compare(pair_at(left)->key, pair_at(right)->key);
+    return order ? order : pair_at(left)->is_directory - pair_at(right)->is_directory;
+}
+
+/* Both return the file id that the names of one file share, or 0. */
+static uint64_t current_group(const struct tree_pair *pair)
+{
+    return tree_side_has_links(&pair->before) && pair->after.state.exists
+               ? pair->before.state.meta.file_id
+               : 0;
+}
+
+static uint64_t source_group(const struct tree_pair *pair)
+{
+    return tree_side_has_links(&pair->after) ? pair->after.state.meta.file_id : 0;
+}
+
+static int by_current_group(const void *left, const void *right)
+{
+    uint64_t a = current_group(pair_at(left)), b = current_group(pair_at(right));
+    return a < b ? -1 : a > b;
+}
+
+static int by_source_group(const void *left, const void *right)
+{
+    uint64_t a = source_group(pair_at(left)), b = source_group(pair_at(right));
+    return a == b ? by_key(left, right) : a < b ? -1 : 1;
+}
+
+/* Returns the number of steps from first on that are in one group. */
+static uint32_t group_size(const struct plan *plan, size_t first,
+                           uint64_t (*group_of)(const struct tree_pair *))
+{
+    uint64_t group = group_of(&plan->steps[first]->pair);
+    size_t end = first + 1;
+    while (group && end < plan->count && group_of(&plan->steps[end]->pair) == group)
+        end++;
+    return (uint32_t)(end - first);
+}
+
+static void count_current_names(struct plan *plan)
+{
+    qsort((void *)plan->steps, plan->count, sizeof(struct plan_step *), by_current_group);
+    for (size_t first = 0; first < plan->count;) {
+        uint32_t size = group_size(plan, first, current_group);
+        for (uint32_t i = 0; i < size; i++)
+            plan->steps[first++]->current_names = size;
+    }
+}
+
+/* Decides about the names that one file has in the source. Names outside the scope, and those that
+ * are deleted, do not keep a file from being equal. */
+static void decide_group(struct plan_step **steps, uint32_t size)
+{
+    const struct tree_side *current = &steps[0]->pair.before;
+    bool is_same_file = true;
+    unsigned aspects = 0;
+    for (uint32_t i = 0; i < size; i++) {
+        aspects |= steps[i]->pair.aspects & ~(unsigned)HISTORY_LINKS;
+        is_same_file &= steps[i]->current_names == size &&
+                        current_group(&steps[i]->pair) == current_group(&steps[0]->pair);
+    }
+    bool has_other_names = current->state.meta.links > size;
+    bool is_in_place = is_same_file && !(aspects & (HISTORY_EXISTENCE | HISTORY_TYPE)) &&
+                       (!aspects || !has_other_names);
+    for (uint32_t i = 0; i < size; i++) {
+        struct tree_pair *pair = &steps[i]->pair;
+        steps[i]->is_in_place = is_in_place;
+        steps[i]->link_count = size;
+        steps[i]->first_link = steps[0]->pair.key;
+        if (is_in_place)
+            pair->aspects &= ~(unsigned)HISTORY_LINKS;
+        else if (!pair->aspects)
+            pair->aspects = HISTORY_LINKS;
+    }
+}
+
+static void decide_groups(struct plan *plan)
+{
+    count_current_names(plan);
+    qsort((void *)plan->steps, plan->count, sizeof(struct plan_step *), by_source_group);
+    for (size_t first = 0; first < plan->count;) {
+        uint32_t size = group_size(plan, first, source_group);
+        decide_group(&plan->steps[first], size);
+        first += size;
+    }
+}
+
+/* ---- the whole plan ---- */
+
+/* A folder that is equal but lacks its record gets it only along with other changes, which may
+ * delete the last key that keeps it. */
+static void drop_equal(struct plan *plan)
+{
+    size_t kept = 0, differing = 0;
+    for (size_t i = 0; i < plan->count; i++) {
+        const struct tree_pair *pair = &plan->steps[i]->pair;
+        differing += pair->aspects != 0;
+        if (pair->aspects || (pair->is_directory && pair->after.has_record))
+            plan->steps[kept++] = plan->steps[i];
+    }
+    plan->count = differing ? kept : 0;
+}
+
+/* Values above VALUE_INLINE_MAX are referenced, and cost nothing. The chunks of a large file may
+ * need their keys again. */
+static uint64_t step_bytes(const struct plan_step *step)
+{
+    const struct tree_side *after = &step->pair.after;
+    uint64_t bytes = 2 * (step->pair.key.size + KEY_PREFIX_GUESS);
+    if (!after->state.exists)
+        return bytes;
+    bytes += RECORD_SIZE_GUESS + (after->has_record ? after->record.size : 0);
+    if (after->has_value && after->value.is_inline)
+        bytes += after->value.size;
+    return bytes + after->value.list_size / PIECE_EXTENT_SIZE_MIN * PIECE_KEY_SIZE;
+}
+
+static enum err_code finish(const struct history_source *source, struct plan *plan)
+{
+    qsort((void *)plan->steps, plan->count, sizeof(struct plan_step *), by_key);
+    for (size_t i = 0; i < plan->count; i++) {
+        plan->bytes += step_bytes(plan->steps[i]);
+        plan->creates |= plan->steps[i]->pair.after.state.exists;
+    }
+    if (plan->count > source->settings.rename_keys_max)
+        return too_many_keys(source);
+    if (plan->bytes > source->settings.rename_bytes_max)
+        return err_set(source->err, ERR_TOO_WIDE,
+                       "this would write %" PRIu64 " bytes, more than the %" PRIu64
+                       " of the setting rename_bytes",
+                       plan->bytes, source->settings.rename_bytes_max);
+    return ERR_OK;
+}
+
+/* Checks the source, and finds what it has at the key. The root of all keys always exists. */
+static enum err_code begin(const struct history_source *source, const struct history_change *change,
+                           struct kv_name *ret_name, struct plan *ret)
+{
+    *ret = (struct plan){0};
+    *ret_name = (struct kv_name){.is_directory = true};
+    enum err_code code = pins_check_source(source, &change->scope, change->revision, &ret->source);
+    if (code || change->scope.kind == HISTORY_EVERYTHING)
+        return code;
+    return tree_name_at(source, change->scope.key, change->revision, ret_name);
+}
+
+enum err_code plan_restore(const struct history_source *source, const struct history_change *change,
+                           struct plan *ret)
+{
+    struct tree_comparison comparison = {
+        .scope = change->scope, .before = source->newest, .after = change->revision};
+    struct kv_name name;
+    enum err_code code = begin(source, change, &name, ret);
+    if (code)
+        return code;
+    bool exists = name.has_value || name.has_node ||
+                  (name.is_directory && change->scope.kind != HISTORY_FILE);
+    if (!exists && !change->may_be_empty)
+        return err_set(source->err, ERR_NOT_FOUND, "the path did not exist at that point");
+    code = gather_all(source, comparison, exists, ret);
+    if (code)
+        return code;
+    decide_groups(ret);
+    drop_equal(ret);
+    return finish(source, ret);
+}
+
+enum err_code plan_pin(const struct history_source *source, const struct history_change *change,
+                       struct plan *ret)
+{
+    struct tree_comparison comparison = {.scope = change->scope, .after = change->revision};
+    struct kv_name name;
+    enum err_code code = begin(source, change, &name, ret);
+    if (!code && !name.is_directory && change->scope.key.size)
+        code = err_set(source->err, ERR_NOT_FOUND, "no such folder existed at that point");
+    if (!code)
+        code = gather_all(source, comparison, true, ret);
+    return code ? code : finish(source, ret);
+}

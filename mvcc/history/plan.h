@@ -1,0 +1,31 @@
+/* Decides what a restore or a pin writes, and refuses it before anything is written. Plans live in
+ * the source's arena. The errors are those of enum history_action. */
+#ifndef MVCC_HISTORY_PLAN_H
+#define MVCC_HISTORY_PLAN_H
+
+#include "mvcc/history/compare.h"
+
+struct plan_step {
+    struct tree_pair pair; /* from the current state to the source; for a pin, from nothing */
+    bool is_in_place;      /* the existing file or folder is changed, not replaced */
+    /* Of a file that is created: its number of names, and the first of them. */
+    uint32_t link_count;
+    struct bytes first_link;
+    uint32_t current_names; /* of the existing file: those that the source has too */
+};
+
+struct plan {
+    struct history_pin source; /* see pins_check_source */
+    struct plan_step **steps;  /* in the order of keys */
+    size_t count;
+    uint64_t bytes; /* added to the quota, approximately */
+    bool creates;   /* false: it only deletes */
+};
+
+enum err_code plan_restore(const struct history_source *source, const struct history_change *change,
+                           struct plan *ret) MUST_USE;
+/* change->revision is not 0. */
+enum err_code plan_pin(const struct history_source *source, const struct history_change *change,
+                       struct plan *ret) MUST_USE;
+
+#endif

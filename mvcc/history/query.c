@@ -1,0 +1,141 @@
+#include "mvcc/history/query.h"
+
+#include "mvcc/history/pins.h"
+#include "mvcc/history/plan.h"
+#include "mvcc/index/range.h"
+#include "proto/base/limits.h"
+
+#define PAGE_BYTES_MAX ((size_t)4 * MIB)
+
+static size_t limit_of(const struct history_query *query)
+{
+    return query->limit ? query->limit : HISTORY_PAGE_MAX;
+}
+
+static enum err_code run_times(const struct history_source *source,
+                               const struct history_query *query, struct history_result *ret)
+{
+    enum err_code code = ERR_OK;
+    ret->points = ARENA_NEW_ARRAY(source->arena, struct history_point, query->time_count);
+    for (; ret->count < query->time_count && !code; ret->count++)
+        code = history_find_time(source, query->times[ret->count], &ret->points[ret->count]);
+    return code;
+}
+
+static enum err_code read_note(const struct history_source *source, struct history_point *point)
+{
+    struct head head;
+    struct bytes note;
+    enum err_code code = index_get(source->view, BYTES_LITERAL(KV_NOTE_KEY), point->revision,
+                                   source->arena, &head, &note, source->err);
+    if (!code && head.mod.main == point->revision)
+        point->note = note;
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
+static enum err_code run_log(const struct history_source *source, const struct history_query *query,
+                             struct history_result *ret)
+{
+    kv_rev start = query->revision ? query->revision : source->newest;
+    enum err_code code = range_check_revision(start, source->floor, source->newest, source->err);
+    if (!code)
+        code = history_find_changes(source, &query->scope, start, limit_of(query), ret);
+    for (size_t i = 0; i < ret->count && query->want_notes && !code; i++) {
+        if (i > 0 && source->arena->taken > PAGE_BYTES_MAX) {
+            ret->next = ret->points[i].revision;
+            ret->count = i;
+        } else {
+            code = read_note(source, &ret->points[i]);
+        }
+    }
+    return code;
+}
+
+/* ---- differences ---- */
+
+static struct history_difference difference_of(const struct tree_pair *pair)
+{
+    return (struct history_difference){pair->key, pair->is_directory, pair->aspects,
+                                       pair->before.state, pair->after.state};
+}
+
+struct page {
+    struct tree_visitor visitor;
+    struct arena *arena;
+    size_t limit;
+    struct history_result *result;
+};
+
+static bool page_add(struct tree_visitor *visitor, const struct tree_pair *pair)
+{
+    struct page *page = container_of(visitor, struct page, visitor);
+    struct history_result *result = page->result;
+    if (!pair->aspects)
+        return true;
+    bool is_full =
+        result->count >= page->limit || (result->count && page->arena->taken > PAGE_BYTES_MAX);
+    result->more = is_full && !bytes_equal(result->differences[result->count - 1].key, pair->key);
+    if (!result->more) {
+        struct tree_pair copy = tree_pair_copy(pair, page->arena);
+        result->differences[result->count++] = difference_of(&copy);
+    }
+    return !result->more;
+}
+
+static enum err_code run_diff(const struct history_source *source,
+                              const struct history_query *query, struct history_result *ret)
+{
+    struct tree_comparison comparison = {.scope = query->scope,
+                                         .before = query->revision,
+                                         .after = query->other ? query->other : source->newest,
+                                         .start_after = query->has_after ? &query->after : NULL};
+    struct page page = {{page_add}, source->arena, limit_of(query), ret};
+    struct history_pin pin;
+    enum err_code code = pins_check_source(source, &query->scope, comparison.before, &pin);
+    if (!code)
+        code = pins_check_source(source, &query->scope, comparison.after, &pin);
+    ret->differences = ARENA_NEW_ARRAY(source->arena, struct history_difference, page.limit + 1);
+    return code ? code : compare_trees(source, &comparison, &page.visitor);
+}
+
+static enum err_code run_plan(const struct history_source *source,
+                              const struct history_query *query, struct history_result *ret)
+{
+    struct history_change change = {.action = HISTORY_RESTORE,
+                                    .scope = query->scope,
+                                    .revision = query->revision,
+                                    .may_be_empty = query->may_be_empty};
+    struct plan plan;
+    enum err_code code = plan_restore(source, &change, &plan);
+    if (code)
+        return code;
+    ret->differences = ARENA_NEW_ARRAY(source->arena, struct history_difference, plan.count);
+    for (size_t i = 0; i < plan.count; i++)
+        if (plan.steps[i]->pair.aspects)
+            ret->differences[ret->count++] = difference_of(&plan.steps[i]->pair);
+    return ERR_OK;
+}
+
+enum err_code history_query_run(const struct history_source *source,
+                                const struct history_query *query, struct history_result *ret)
+{
+    enum err_code code = history_query_validate(query, source->err);
+    if (code)
+        return code;
+    *ret = (struct history_result){
+        .floor = source->floor, .newest = source->newest, .floor_time = source->floor_time};
+    switch (query->kind) {
+    case HISTORY_TIMES:
+        return run_times(source, query, ret);
+    case HISTORY_LOG:
+        return run_log(source, query, ret);
+    case HISTORY_DIFF:
+        return run_diff(source, query, ret);
+    case HISTORY_PLAN:
+        return run_plan(source, query, ret);
+    case HISTORY_PINS:
+        break;
+    }
+    return query->name.size ? pins_find_nearest(source, &query->scope, query->name, ret)
+                            : pins_list(source, &query->scope, ret);
+}

@@ -1,0 +1,22 @@
+/* Runs the queries of proto/history.h. Each function fills in its part of the result. */
+#ifndef MVCC_HISTORY_QUERY_H
+#define MVCC_HISTORY_QUERY_H
+
+#include "mvcc/history/source.h"
+
+enum err_code history_query_run(const struct history_source *source,
+                                const struct history_query *query,
+                                struct history_result *ret) MUST_USE;
+
+/* Finds the last revision at or before time. */
+enum err_code history_find_time(const struct history_source *source, kv_time time,
+                                struct history_point *ret) MUST_USE;
+/* Finds the time of a readable revision; 0: unknown. */
+enum err_code history_time_of(const struct history_source *source, kv_rev revision,
+                              kv_time *ret) MUST_USE;
+/* HISTORY_LOG without notes, from the readable revision start. */
+enum err_code history_find_changes(const struct history_source *source,
+                                   const struct history_scope *scope, kv_rev start, size_t limit,
+                                   struct history_result *ret) MUST_USE;
+
+#endif

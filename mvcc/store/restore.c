@@ -1,0 +1,145 @@
+#include "mvcc/store/restore.h"
+
+#include "mvcc/store/lease_rows.h"
+#include "mvcc/store/pieces.h"
+#include "mvcc/store/rename.h"
+#include "mvcc/store/store_internal.h"
+
+enum err_code plan_admit(struct txn *txn, const struct plan *plan, struct err *err)
+{
+    enum err_code code = alarm_check(txn->store, plan->creates, err);
+    if (code || !plan->creates)
+        return code;
+    return quota_check(txn->quota, config_current(txn->config)->quota_limit, plan->bytes, false,
+                       err);
+}
+
+enum err_code plan_put_value(struct txn *txn, const struct plan_step *step, struct bytes key,
+                             int64_t lease, struct err *err)
+{
+    struct head value = step->pair.after.value;
+    value.lease = lease;
+    enum err_code code = pieces_revive(txn, &value, err);
+    const struct head *old = step->is_in_place ? &step->pair.before.value : NULL;
+    return code ? code : txn_put_moved(txn, key, old, step->pair.key, &value, err);
+}
+
+static struct bytes record_key_of(struct txn *txn, const struct tree_pair *pair)
+{
+    return part_key(pair->is_directory ? PART_DIRECTORY : PART_RECORD, pair->key, &txn->arena);
+}
+
+static enum err_code delete_current(struct txn *txn, const struct tree_pair *pair, struct err *err)
+{
+    const struct tree_side *current = &pair->before;
+    enum err_code code = ERR_OK;
+    if (current->has_value)
+        code = txn_delete_key(txn, pair->key, &current->value, false, err);
+    if (!code && current->has_record)
+        code = txn_delete_key(txn, record_key_of(txn, pair), &current->record, false, err);
+    return code;
+}
+
+static enum err_code put_content(struct txn *txn, const struct plan_step *step, struct err *err)
+{
+    int64_t lease = step->pair.after.value.lease;
+    struct lease_row row = {0};
+    enum err_code code = lease ? lease_row_get(txn->batch, lease, &row, err) : ERR_OK;
+    if (code && code != ERR_NOT_FOUND)
+        return code;
+    return plan_put_value(txn, step, step->pair.key, code || row.owner ? 0 : lease, err);
+}
+
+static void keep_current_identity(const struct tree_pair *pair, struct meta *meta)
+{
+    const struct meta *current = &pair->before.state.meta;
+    meta->file_id = current->file_id;
+    meta->links = current->links;
+    meta->has_birth = current->has_birth;
+    meta->birth = current->birth;
+}
+
+/* A file that is created gets a new id: its old one may belong to a file that was moved. */
+static enum err_code put_file(struct txn *txn, const struct plan_step *step, struct err *err)
+{
+    const struct tree_pair *pair = &step->pair;
+    struct meta meta = pair->after.state.meta;
+    bool keeps_value = step->is_in_place && !(pair->aspects & HISTORY_CONTENT);
+    meta.origin = keeps_value ? pair->before.state.meta.origin : 0;
+    if (step->is_in_place) {
+        keep_current_identity(pair, &meta);
+        meta.for_create = pair->before.value.create_revision;
+        meta.mtime_for = keeps_value ? pair->before.value.mod.main : 0;
+    } else {
+        meta.file_id = meta_file_id(txn->store->origin, step->first_link, txn->main, NULL);
+        meta.links = step->link_count > 1 ? step->link_count : 0;
+    }
+    enum err_code code =
+        pair->after.has_value && !keeps_value ? put_content(txn, step, err) : ERR_OK;
+    return code ? code : rename_record_put(txn, record_key_of(txn, pair), &meta, err);
+}
+
+static enum err_code put_folder(struct txn *txn, const struct plan_step *step, struct err *err)
+{
+    const struct tree_pair *pair = &step->pair;
+    const struct meta *current = &pair->before.state.meta;
+    struct meta meta = pair->after.state.meta;
+    if (!step->is_in_place && !pair->after.has_record)
+        return ERR_OK;
+    meta.file_id = 0;
+    if (step->is_in_place)
+        keep_current_identity(pair, &meta);
+    meta.has_mtime = current->has_mtime;
+    meta.has_atime = current->has_atime;
+    meta.mtime = current->mtime;
+    meta.atime = current->atime;
+    meta.mtime_for = current->mtime_for;
+    return rename_record_put(txn, record_key_of(txn, pair), &meta, err);
+}
+
+static enum err_code restore(struct txn *txn, const struct history_source *source,
+                             const struct history_change *change)
+{
+    struct err *err = source->err;
+    struct plan plan;
+    enum err_code code = plan_restore(source, change, &plan);
+    if (!code)
+        code = plan_admit(txn, &plan, err);
+    if (code)
+        return code;
+    txn_note(txn, &(struct note){.action = HISTORY_RESTORE,
+                                 .source = plan.source.source,
+                                 .pin = plan.source.name});
+    for (size_t i = plan.count; i-- > 0 && !code;)
+        if (!plan.steps[i]->is_in_place)
+            code = delete_current(txn, &plan.steps[i]->pair, err);
+    for (size_t i = 0; i < plan.count && !code; i++) {
+        const struct plan_step *step = plan.steps[i];
+        if (step->pair.after.state.exists)
+            code = step->pair.is_directory ? put_folder(txn, step, err) : put_file(txn, step, err);
+    }
+    return code;
+}
+
+enum err_code history_change_apply(struct txn *txn, const struct history_change *change,
+                                   struct err *err)
+{
+    const struct store *store = txn->store;
+    struct history_source source = {.view = &txn->view,
+                                    .floor = txn->floor,
+                                    .newest = txn->main - 1,
+                                    .floor_time = store->state.floor_time,
+                                    .origin = store->origin,
+                                    .settings = *config_current(txn->config),
+                                    .arena = &txn->arena,
+                                    .err = err};
+    if (!txn->privileged)
+        return err_set(err, ERR_DENIED, "only root and the member's user may restore and pin");
+    enum err_code code = history_change_validate(change, err);
+    if (code)
+        return code;
+    if (change->action == HISTORY_RESTORE)
+        return restore(txn, &source, change);
+    return change->action == HISTORY_PIN ? pin_create(txn, &source, change)
+                                         : pin_release(txn, &source, change);
+}

@@ -1,0 +1,246 @@
+/* Restores and pins, case by case. test_random.c combines them. */
+#include "tests/unit/history/fixture.h"
+
+static struct kv_name name_of(struct tree *tree, const char *directory, const char *name)
+{
+    struct kv_name found;
+    assert_ok(tree_lookup(tree, directory, name, &found));
+    return found;
+}
+
+static struct meta meta_of(struct tree *tree, struct bytes record)
+{
+    struct meta meta;
+    assert_ok(meta_decode(record, &tree->arena, &meta));
+    return meta;
+}
+
+static struct store_history usage(struct tree *tree)
+{
+    struct store_history history;
+    store_history_get(tree->store, &history);
+    return history;
+}
+
+static void only_what_differs_is_written(void **state)
+{
+    struct tree *tree = *state;
+    tree_put(tree, "/d/same", "1");
+    tree_put(tree, "/d/changed", "old");
+    tree_put(tree, "/d/mode", "1");
+    tree_put(tree, "/d.txt", "outside");
+    kv_rev then = newest(tree);
+    tree_put(tree, "/d/changed", "new");
+    tree_meta(tree, "/d/mode", &(struct meta){.for_create = then - 1, .has_mode = true});
+    tree_put(tree, "/d/added", "1");
+    tree_put(tree, "/d.txt", "kept");
+    kv_rev before = newest(tree);
+    assert_ok(restore(tree, "/d", then));
+    assert_int_equal(newest(tree), before + 1);
+    assert_string_equal(tree_names(tree, "/d/"), "changed mode same");
+    assert_string_equal(tree_value(tree, "/d/changed"), "old");
+    assert_string_equal(tree_value(tree, "/d.txt"), "kept");
+    assert_true(name_of(tree, "/d/", "same").mod_revision <= then);
+    assert_true(name_of(tree, "/d/", "mode").mod_revision <= then);
+    assert_true(name_of(tree, "/d/", "changed").create_revision <= then);
+    assert_false(meta_of(tree, name_of(tree, "/d/", "mode").meta).has_mode);
+
+    assert_ok(restore(tree, "/d", then));
+    assert_int_equal(newest(tree), before + 1);
+}
+
+static void a_file_that_comes_back_is_not_the_one_that_moved(void **state)
+{
+    struct tree *tree = *state;
+    tree_put(tree, "/a", "1");
+    kv_rev then = newest(tree);
+    assert_ok(move(tree, "/a", "/b", false));
+    assert_ok(restore(tree, "/a", then));
+    assert_int_not_equal(meta_of(tree, name_of(tree, "/", "a").meta).file_id,
+                         meta_of(tree, name_of(tree, "/", "b").meta).file_id);
+}
+
+static void missing_folders_above_get_their_old_mode(void **state)
+{
+    struct tree *tree = *state;
+    tree_mkdir(tree, "/private");
+    tree_put(tree, "/private/key", "secret");
+    kv_rev then = newest(tree);
+    assert_ok(move(tree, "/private", "/moved", false));
+    tree_put(tree, "/private", "now a file");
+    assert_err(restore(tree, "/private/key", then), EXISTS);
+    tree_delete(tree, "/private");
+    assert_ok(restore(tree, "/private/key", then));
+    assert_int_equal(meta_of(tree, name_of(tree, "/", "private").directory_record).mode, 0700);
+}
+
+static void a_path_that_did_not_exist_is_deleted_only_on_request(void **state)
+{
+    struct tree *tree = *state;
+    tree_put(tree, "/d/a", "1");
+    assert_err(restore(tree, "/d", 1), NOT_FOUND);
+    assert_ok(change(tree, (struct history_change){.action = HISTORY_RESTORE,
+                                                   .scope = scope_of("/d"),
+                                                   .revision = 1,
+                                                   .may_be_empty = true}));
+    assert_null(value_at(tree, B("/d/a"), 0).data);
+}
+
+static void only_differing_keys_count_towards_the_limit(void **state)
+{
+    struct tree *tree = *state;
+    const char *const keys[] = {"/d/1", "/d/2", "/d/3", "/d/4", "/d/5"};
+    for (size_t i = 0; i < 5; i++)
+        assert_ok(put_file(tree, keys[i], filled('a', 100000)));
+    kv_rev then = newest(tree);
+    tree_put(tree, KV_CONFIG_PREFIX "rename_keys", "2");
+    tree_put(tree, KV_CONFIG_PREFIX "rename_bytes", "4096");
+    for (size_t i = 0; i < 3; i++)
+        tree_delete(tree, keys[i]);
+    kv_rev before = newest(tree);
+    uint64_t used = usage(tree).used;
+    assert_err(restore(tree, "/d", then), TOO_WIDE);
+    assert_non_null(strstr(tree->err.text, "rename_keys"));
+    assert_int_equal(newest(tree), before);
+    assert_ok(restore(tree, "/d/1", then));
+    assert_ok(restore(tree, "/d", then));
+    assert_bytes_equal(value_at(tree, B("/d/3"), 0), filled('a', 100000));
+    assert_true(usage(tree).used < used + 1000);
+}
+
+static void a_lease_is_kept_only_while_it_exists(void **state)
+{
+    struct tree *tree = *state;
+    assert_ok(apply_op(
+        tree, (struct kv_op){.kind = KV_OP_PUT, .put = {.key = B("/a"), .lease = PIECE_LEASE}}));
+    kv_rev then = newest(tree);
+    tree_delete(tree, "/a");
+    assert_ok(restore(tree, "/a", then));
+    assert_int_equal(name_of(tree, "/", "a").lease, PIECE_LEASE);
+    assert_ok(apply(
+        tree, (struct entry_request){.kind = ENTRY_LEASE_REVOKE, .lease = {.id = PIECE_LEASE}},
+        NULL));
+    assert_ok(restore(tree, "/a", then));
+    assert_int_equal(name_of(tree, "/", "a").lease, 0);
+}
+
+static void a_compacted_source_is_refused_before_the_walk(void **state)
+{
+    struct tree *tree = *state;
+    tree_put(tree, "/a", "1");
+    tree_put(tree, "/a", "2");
+    assert_ok(announce(tree, newest(tree)));
+    assert_err(restore(tree, "/a", newest(tree) - 1), COMPACTED);
+    assert_err(restore(tree, "/a", newest(tree) + 1), FUTURE);
+}
+
+static void a_repeated_restore_takes_effect_once(void **state)
+{
+    struct tree *tree = *state;
+    struct kv_op_result result;
+    tree_put(tree, "/a", "1");
+    struct entry_request request = {
+        .kind = ENTRY_HISTORY,
+        .change = {.action = HISTORY_RESTORE, .scope = scope_of("/a"), .revision = newest(tree)}};
+    assert_err(tree_apply(tree, &request, NULL), DENIED);
+    assert_ok(tree_apply(tree, &(struct entry_request){.kind = ENTRY_SESSION_OPEN}, NULL));
+    uint64_t session = tree->index;
+    tree->number = tree->lowest_open = 1;
+    for (int i = 0; i < 2; i++) {
+        tree->session = 0;
+        tree_put(tree, "/a", "2");
+        tree->session = session;
+        assert_ok(apply(tree, request, &result));
+        assert_true(result.txn.succeeded);
+        assert_string_equal(tree_value(tree, "/a"), i ? "2" : "1");
+    }
+}
+
+static void pinned_content_counts_once(void **state)
+{
+    struct tree *tree = *state;
+    assert_ok(put_file(tree, "/d/a", filled('a', 100000)));
+    assert_ok(put_large(tree, "/d/b", filled('b', 100000)));
+    kv_rev first = pin(tree, "/d", "first");
+    pin(tree, "/d", "second");
+    assert_in_range(usage(tree).used, 200000, 203000);
+    assert_in_range(usage(tree).live, 200000, 203000);
+    tree_delete(tree, "/d/a");
+    tree_delete(tree, "/d/b");
+    compact_all(tree);
+    assert_in_range(usage(tree).live, 200000, 203000);
+    assert_bytes_equal(value_at(tree, B("/d/a"), first), filled('a', 100000));
+    assert_bytes_equal(value_at(tree, B("/d/b"), first), filled('b', 100000));
+
+    assert_ok(pin_action(tree, HISTORY_UNPIN, "/d", "first"));
+    assert_ok(pin_action(tree, HISTORY_UNPIN, "/d", "second"));
+    compact_all(tree);
+    assert_true(usage(tree).used < 1000);
+    struct kv_name name;
+    assert_err(tree_lookup_at(tree, "/d/", "a", first, &name), COMPACTED);
+}
+
+static void pins_belong_to_their_folder(void **state)
+{
+    struct tree *tree = *state;
+    tree_put(tree, "/d/sub/a", "1");
+    tree_put(tree, "/d2/a", "1");
+    kv_rev source = newest(tree);
+    kv_time time = tree->clock;
+    kv_rev outer = pin(tree, "/d", "x");
+    assert_err(pin_action(tree, HISTORY_PIN, "/d", "x"), EXISTS);
+    assert_err(pin_action(tree, HISTORY_PIN, "/d2/a", "x"), NOT_FOUND);
+    assert_err(pin_action(tree, HISTORY_PIN, "/d", "a/b"), INVALID);
+    assert_err(pin_action(tree, HISTORY_UNPIN, "/d/sub", "x"), NOT_FOUND);
+    assert_err(restore(tree, "/d2", outer), INVALID);
+    assert_null(value_at(tree, B("/d2/a"), outer).data);
+
+    struct history_query find = {.kind = HISTORY_PINS, .scope = scope_of("/d/sub"), .name = B("x")};
+    struct history_pin found = query(tree, find).pins[0];
+    assert_int_equal(found.revision, outer);
+    assert_int_equal(found.source, source);
+    assert_int_equal(found.time, time);
+    kv_rev inner = pin(tree, "/d/sub", "x");
+    pin(tree, "/d2", "x");
+    assert_int_equal(query(tree, find).pins[0].revision, inner);
+    assert_int_equal(
+        query(tree, (struct history_query){.kind = HISTORY_PINS, .scope = scope_of("/d")}).count,
+        2);
+}
+
+static void a_pin_of_everything_has_no_system_keys(void **state)
+{
+    struct tree *tree = *state;
+    struct history_change all = {
+        .action = HISTORY_PIN, .scope = {.kind = HISTORY_EVERYTHING}, .name = B("all")};
+    tree_put(tree, "plain", "1");
+    tree_put(tree, KV_CONFIG_PREFIX "rename_keys", "50");
+    assert_ok(change(tree, all));
+    all = (struct history_change){
+        .action = HISTORY_RESTORE, .scope = all.scope, .revision = KV_PIN_BASE + newest(tree)};
+    assert_string_equal(tree_names_at(tree, "", all.revision), "plain");
+    tree_put(tree, "plain", "2");
+    tree_put(tree, "/added", "2");
+    assert_ok(change(tree, all));
+    assert_string_equal(tree_names(tree, ""), "plain");
+    assert_string_equal(tree_value(tree, "plain"), "1");
+    assert_string_equal(tree_value(tree, KV_CONFIG_PREFIX "rename_keys"), "50");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(only_what_differs_is_written),
+        TEST(a_file_that_comes_back_is_not_the_one_that_moved),
+        TEST(missing_folders_above_get_their_old_mode),
+        TEST(a_path_that_did_not_exist_is_deleted_only_on_request),
+        TEST(only_differing_keys_count_towards_the_limit),
+        TEST(a_lease_is_kept_only_while_it_exists),
+        TEST(a_compacted_source_is_refused_before_the_walk),
+        TEST(a_repeated_restore_takes_effect_once),
+        TEST(pinned_content_counts_once),
+        TEST(pins_belong_to_their_folder),
+        TEST(a_pin_of_everything_has_no_system_keys),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
