@@ -265,6 +265,10 @@ static enum err_code call(struct client *client, const struct socket_request *re
         fill_sizes(&ret->result.range);
     client->has_answered = true;
     client->can_scan = ret->can_scan;
+    bool is_history = request->kind == SOCKET_HISTORY_QUERY || request->kind == SOCKET_HISTORY_CHANGE;
+    if (is_history && ret->code == ERR_INVALID && ret->kind != request->kind)
+        return err_set(err, ERR_NOT_CAPABLE, "times, pins and the history of files need a member of version 0.3 or later; "
+                       "restart this member with the new program");
     if (ret->code != ERR_OK) {
         if (err)
             *err = ret->err;
@@ -297,6 +301,17 @@ enum err_code client_call(struct client *client, const struct socket_request *re
     known.range.any_total = client->can_scan && request->range.any_total;
     known.range.one_of_name = client->can_scan && request->range.one_of_name;
     return call(client, &known, ret, err);
+}
+
+enum err_code client_query_history(struct client *client, const struct history_query *query,
+                                   struct history_result *ret, struct err *err)
+{
+    struct socket_request request = {.kind = SOCKET_HISTORY_QUERY, .query = *query};
+    struct socket_response response;
+    enum err_code code = call(client, &request, &response, err);
+    if (code == ERR_OK)
+        *ret = response.history;
+    return code;
 }
 
 /* ---- ranges ---- */

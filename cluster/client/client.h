@@ -67,6 +67,11 @@ void client_close(struct client *client);
 enum err_code client_call(struct client *client, const struct socket_request *request,
                           struct socket_response *ret, struct err *err) MUST_USE;
 
+/* Sends a query as client_call does; ret lives as long. Like SOCKET_HISTORY_CHANGE, it fails with NOT_CAPABLE if the
+ * server is remote, or a member of version 0.1 or 0.2. */
+enum err_code client_query_history(struct client *client, const struct history_query *query,
+                                   struct history_result *ret, struct err *err) MUST_USE;
+
 /* One range, whatever its size, in answers of bounded size at one revision. each is called for every
  * item in key order; a code it returns other than OK ends the walk and is returned. range.limit counts
  * over all. ret_header gets ids, term and revision of the first answer; its total and more hold for the

@@ -7,10 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "cluster/client/mount_table.h"
 #include "cluster/host/configured.h"
 #include "cluster/host/datadir.h"
 #include "cluster/host/path.h"
@@ -18,88 +18,6 @@
 #include "proto/status.h"
 
 #define STATUS_TEXT_MAX 65536
-
-/* One concordfs mount of this host. Bind mounts of a folder inside one are passed over: .fs resolves at
- * the root alone. */
-struct mount {
-    dev_t device;
-    char *place;
-};
-
-struct mounts {
-    struct mount *items;
-    size_t count;
-};
-
-static void mounts_release(struct mounts *mounts)
-{
-    for (size_t i = 0; i < mounts->count; i++)
-        free(mounts->items[i].place);
-    free(mounts->items);
-    *mounts = (struct mounts){0};
-}
-
-/* mountinfo writes blank, tab, newline and backslash as three octal digits. In place. */
-static void unescape(char *text)
-{
-    char *to = text;
-    for (char *from = text; *from; to++) {
-        if (from[0] == '\\' && from[1] >= '0' && from[1] <= '3' && from[2] >= '0' &&
-            from[2] <= '7' && from[3] >= '0' && from[3] <= '7') {
-            *to = (char)((from[1] - '0') << 6 | (from[2] - '0') << 3 | (from[3] - '0'));
-            from += 4;
-        } else {
-            *to = *from++;
-        }
-    }
-    *to = 0;
-}
-
-static bool is_ours(const char *type, const char *source)
-{
-    return !strcmp(type, "fuse.concordfs") ||
-           (!strcmp(type, "fuse") && !strncmp(source, "concordfs:", strlen("concordfs:")));
-}
-
-/* "36 35 0:40 / /mnt/cfg rw,noatime shared:1 - fuse.concordfs concordfs:/ rw,user_id=0" */
-static bool parse_line(char *line, struct mount *ret)
-{
-    char *rest = NULL, *fields[6];
-    unsigned major_number, minor_number;
-    for (size_t i = 0; i < ARRAY_COUNT(fields); i++) {
-        fields[i] = strtok_r(i ? NULL : line, " \n", &rest);
-        if (!fields[i])
-            return false;
-    }
-    for (char *field = strtok_r(NULL, " \n", &rest); field && strcmp(field, "-");)
-        field = strtok_r(NULL, " \n", &rest);
-    const char *type = strtok_r(NULL, " \n", &rest), *source = strtok_r(NULL, " \n", &rest);
-    if (!type || !source || !is_ours(type, source) || strcmp(fields[3], "/") ||
-        sscanf(fields[2], "%u:%u", &major_number, &minor_number) != 2)
-        return false;
-    unescape(fields[4]);
-    *ret = (struct mount){makedev(major_number, minor_number), mem_xstrdup(fields[4])};
-    return true;
-}
-
-static void mounts_read(struct mounts *ret)
-{
-    *ret = (struct mounts){0};
-    FILE *file = fopen("/proc/self/mountinfo", "re");
-    char *line = NULL;
-    size_t capacity = 0;
-    if (!file)
-        return;
-    while (getline(&line, &capacity, file) > 0) {
-        struct mount mount;
-        if (!parse_line(line, &mount))
-            continue;
-        ret->items = mem_xrealloc(ret->items, (ret->count + 1) * sizeof(*ret->items));
-        ret->items[ret->count++] = mount;
-    }
-    free(line);
-    fclose(file);
-}
 
 static enum err_code read_file(const char *path, struct buf *ret, struct err *err)
 {
@@ -251,15 +169,7 @@ static enum err_code folder_of_mount(const char *place, char **ret_folder, struc
     return code == ERR_IO && is_dead(place) ? folder_of_dead_mount(place, ret_folder, err) : code;
 }
 
-static const struct mount *mount_of(const struct mounts *mounts, dev_t device)
-{
-    for (size_t i = 0; i < mounts->count; i++)
-        if (mounts->items[i].device == device)
-            return &mounts->items[i];
-    return NULL;
-}
-
-static enum err_code find_named(const struct mounts *mounts, const char *place, char **ret_folder,
+static enum err_code find_named(const struct mount_table *mounts, const char *place, char **ret_folder,
                                 struct err *err)
 {
     struct stat stat_result;
@@ -267,9 +177,9 @@ static enum err_code find_named(const struct mounts *mounts, const char *place, 
         err_set(err, ERR_INVALID, "cannot use \"%s\": %s", place, strerror(errno));
         return is_dead(place) ? folder_of_dead_mount(place, ret_folder, err) : ERR_INVALID;
     }
-    const struct mount *mount = mount_of(mounts, stat_result.st_dev);
+    const struct mount_entry *mount = mount_table_find_root(mounts, stat_result.st_dev);
     if (mount)
-        return folder_of_mount(mount->place, ret_folder, err);
+        return folder_of_mount(mount->mountpoint, ret_folder, err);
     if (!S_ISDIR(stat_result.st_mode))
         return err_set(err, ERR_INVALID, "not a folder: \"%s\"", place);
     enum err_code code = has_member(place) ? ERR_NOT_FOUND : find_configured(place, ret_folder, err);
@@ -279,41 +189,48 @@ static enum err_code find_named(const struct mounts *mounts, const char *place, 
     return ERR_OK;
 }
 
-static bool are_one(const struct mounts *mounts)
+/* Returns the first concordfs mount, or NULL. ret_has_others: another filesystem of ours is mounted too. */
+static const struct mount_entry *first_mount(const struct mount_table *mounts, bool *ret_has_others)
 {
-    for (size_t i = 1; i < mounts->count; i++)
-        if (mounts->items[i].device != mounts->items[0].device)
-            return false;
-    return mounts->count > 0;
+    const struct mount_entry *first = NULL;
+    *ret_has_others = false;
+    for (size_t i = 0; i < mounts->count; i++) {
+        if (!mount_entry_is_our_root(&mounts->entries[i]))
+            continue;
+        first = first ? first : &mounts->entries[i];
+        *ret_has_others |= mounts->entries[i].device != first->device;
+    }
+    return first;
 }
 
-static enum err_code find_unnamed(const struct mounts *mounts, char **ret_folder, struct err *err)
+static enum err_code find_unnamed(const struct mount_table *mounts, char **ret_folder, struct err *err)
 {
     struct stat stat_result;
-    const struct mount *here = stat(".", &stat_result) == 0 ? mount_of(mounts, stat_result.st_dev)
-                                                            : NULL;
+    const struct mount_entry *here = stat(".", &stat_result) == 0 ? mount_table_find_root(mounts, stat_result.st_dev) : NULL;
     if (here)
-        return folder_of_mount(here->place, ret_folder, err);
+        return folder_of_mount(here->mountpoint, ret_folder, err);
     char *folder = datadir_default();
     if (folder && has_file(folder, "sock")) {
         *ret_folder = folder;
         return ERR_OK;
     }
     free(folder);
-    if (are_one(mounts))
-        return folder_of_mount(mounts->items[0].place, ret_folder, err);
-    if (mounts->count)
+    bool has_others;
+    const struct mount_entry *first = first_mount(mounts, &has_others);
+    if (first && !has_others)
+        return folder_of_mount(first->mountpoint, ret_folder, err);
+    if (first)
         return err_set(err, ERR_INVALID, "several mounts; name one with --data");
     return find_running(ret_folder, err);
 }
 
 enum err_code client_find_unbounded(const char *place, char **ret_folder, struct err *err)
 {
-    struct mounts mounts;
-    mounts_read(&mounts);
+    struct mount_table mounts;
+    mount_table_read(&mounts);
     enum err_code code = place ? find_named(&mounts, place, ret_folder, err)
                                : find_unnamed(&mounts, ret_folder, err);
-    mounts_release(&mounts);
+    mount_table_release(&mounts);
     return code;
 }
 

@@ -114,6 +114,7 @@ int cmd_run(const struct command *table, int argc, char **argv)
 
 static const char *const group_titles[CMD_GROUP_COUNT] = {
     [CMD_GROUP_FILESYSTEM] = "Filesystem",
+    [CMD_GROUP_HISTORY] = "History",
     [CMD_GROUP_MEMBERS] = "Members",
     [CMD_GROUP_KEYS] = "Keys",
     [CMD_GROUP_COORDINATION] = "Coordination",

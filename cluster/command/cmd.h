@@ -25,6 +25,7 @@ enum cmd_exit {
 /* The sections of "concordfs --help", in the order in which they are printed. */
 enum cmd_group {
     CMD_GROUP_FILESYSTEM,
+    CMD_GROUP_HISTORY,
     CMD_GROUP_MEMBERS,
     CMD_GROUP_KEYS,
     CMD_GROUP_COORDINATION,

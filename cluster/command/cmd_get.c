@@ -3,6 +3,7 @@
 
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
+#include "cluster/command/revision_argument.h"
 
 static const char help[] =
     "usage: concordfs get [OPTION..] KEY [END]\n"
@@ -20,6 +21,8 @@ static const char help[] =
     "  -w, --write-out F   plain (default), fields, or json with keys and values in base64\n"
     FLAGS_HELP
     "\n"
+    REVISION_ARGUMENT_HELP
+    "\n"
     "Examples:\n"
     "  concordfs get /app/port\n"
     "  concordfs get --prefix /app/ --keys-only\n"
@@ -32,7 +35,8 @@ struct get {
     struct cmd_keys keys;
     bool keys_only, count_only, values_only;
     enum cmd_format format;
-    long long revision, limit;
+    const char *revision;
+    long long limit;
     struct bytes key;
     struct buf end;
 
@@ -68,7 +72,9 @@ static int get_option(struct get *get, int option, char **argv)
     switch (option) {
     case OPTION_PREFIX: get->keys.is_prefix = true; break;
     case OPTION_FROM_KEY: get->keys.is_from_key = true; break;
-    case OPTION_REV: return get_number("--rev", &get->revision);
+    case OPTION_REV:
+        get->revision = optarg;
+        return revision_argument_check("get", "--rev", optarg, 0);
     case OPTION_LIMIT: return get_number("--limit", &get->limit);
     case OPTION_KEYS: get->keys_only = true; break;
     case OPTION_COUNT: get->count_only = true; break;
@@ -142,15 +148,23 @@ static int get_run(struct get *get)
     struct client client = {0};
     struct err err = {0};
     struct client_range walk = {
-        .range = {.key = get->key, .range_end = buf_bytes(&get->end), .revision = get->revision,
+        .range = {.key = get->key, .range_end = buf_bytes(&get->end),
                   .limit = get->limit, .keys_only = get->keys_only,
                   .count_only = get->count_only,
                   .any_total = get->format == CMD_PLAIN && !get->count_only},
         .context = get, .each = get_each};
     enum err_code code = client_open_at(&client, &get->flags.remote, &err);
-    if (code == ERR_OK)
+    struct history_scope scope = revision_argument_scope(get->key);
+    struct revision_argument when = {0};
+    int status = CMD_OK;
+    if (code == ERR_OK && get->revision)
+        status = revision_argument_resolve(&client, "get", get->revision, &scope, REVISION_TO_READ, &when);
+    walk.range.revision = when.revision;
+    if (code == ERR_OK && status == CMD_OK)
         code = client_range(&client, &walk, &get->header, &err);
     client_close(&client);
+    if (status != CMD_OK)
+        return status;
     if (code != ERR_OK)
         return cmd_fail_reading("get", code, &err);
     get_print_end(get);

@@ -12,6 +12,7 @@
 
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
+#include "cluster/command/revision_argument.h"
 #include "proto/base/mem.h"
 #include "proto/status.h"
 
@@ -24,6 +25,8 @@ static const char help[] =
     "  -l                  revision of the last change, size, time and name of each\n"
     "  --rev N             as of revision N\n"
     FLAGS_HELP
+    "\n"
+    REVISION_ARGUMENT_HELP
     "\n"
     "Examples:\n"
     "  concordfs ls\n"
@@ -46,7 +49,8 @@ struct name {
 struct ls {
     struct flags flags;
     bool is_long;
-    long long revision;
+    const char *revision_text;
+    kv_rev revision;
     struct bytes key;
 
     struct client client;
@@ -280,9 +284,17 @@ static int ls_run(struct ls *ls)
 {
     struct err err = {0};
     enum err_code code = client_open_at(&ls->client, &ls->flags.remote, &err);
-    if (code == ERR_OK)
+    struct history_scope scope = revision_argument_scope(ls->key);
+    struct revision_argument when = {0};
+    int status = CMD_OK;
+    if (code == ERR_OK && ls->revision_text)
+        status = revision_argument_resolve(&ls->client, "ls", ls->revision_text, &scope, REVISION_TO_READ, &when);
+    ls->revision = when.revision;
+    if (code == ERR_OK && status == CMD_OK)
         code = ls_gather(ls, &err);
     client_close(&ls->client);
+    if (status != CMD_OK)
+        return status;
     if (code == ERR_OK) {
         ls_merge(ls);
         ls_print(ls);
@@ -297,9 +309,8 @@ static int ls_option(struct ls *ls, int option, char **argv)
     switch (option) {
     case 'l': ls->is_long = true; return CMD_OK;
     case OPTION_REV:
-        if (cmd_parse_number(optarg, 0, INT64_MAX, &ls->revision) != ERR_OK)
-            return cmd_usage("ls", "--rev is not a number: \"%s\"", optarg);
-        return CMD_OK;
+        ls->revision_text = optarg;
+        return revision_argument_check("ls", "--rev", optarg, 0);
     default: return flags_take(&ls->flags, option, argv);
     }
 }

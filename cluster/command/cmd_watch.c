@@ -16,6 +16,7 @@
 #include "cluster/command/child.h"
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
+#include "cluster/command/revision_argument.h"
 #include "cluster/command/signals.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
@@ -39,7 +40,8 @@ static const char help[] =
     "  --batch             run COMMAND once for all changes that have come, with one JSON object "
     "for each on its\n"
     "                      standard input\n"
-    "  -w, --write-out F   simple (default), json or fields\n" FLAGS_HELP "\n"
+    "  -w, --write-out F   simple (default), json or fields\n" FLAGS_HELP
+    "\n" REVISION_ARGUMENT_HELP "\n"
     "COMMAND has the variables ETCD_WATCH_REVISION, and as quoted strings ETCD_WATCH_EVENT_TYPE, "
     "ETCD_WATCH_KEY\n"
     "and ETCD_WATCH_VALUE. CONCORDFS_WATCH_KEY and CONCORDFS_WATCH_VALUE are the same without "
@@ -69,6 +71,7 @@ struct watch {
     enum cmd_format format;
     struct cmd_keys keys;
     bool wants_previous, wants_progress, is_batch;
+    const char *first_revision;
     long long next_revision; /* 0: the next change */
     struct bytes key;
     struct buf end;
@@ -96,9 +99,8 @@ static int take_option(struct watch *watch, int option, char **argv)
         watch->is_batch = true;
         break;
     case OPTION_REV:
-        if (cmd_parse_number(optarg, 0, INT64_MAX, &watch->next_revision) != ERR_OK)
-            return cmd_usage("watch", "--rev is not a number: \"%s\"", optarg);
-        break;
+        watch->first_revision = optarg;
+        return revision_argument_check("watch", "--rev", optarg, 0);
     case 'w':
         if (cmd_parse_format(optarg, &watch->format) != ERR_OK)
             return cmd_usage("watch", "unknown format: \"%s\"", optarg);
@@ -383,6 +385,24 @@ static int follow(struct watch *watch)
     return status;
 }
 
+static int resolve_first_revision(struct watch *watch)
+{
+    struct client client = {0};
+    struct err err = {0};
+    struct revision_argument when = {0};
+    struct history_scope scope = revision_argument_scope(watch->key);
+    int status = CMD_OK;
+    if (!revision_argument_is_number(watch->first_revision, &when.revision)) {
+        enum err_code code = client_open_at(&client, &watch->flags.remote, &err);
+        status = code != ERR_OK ? cmd_fail_reading("watch", code, &err)
+                                : revision_argument_resolve(&client, "watch", watch->first_revision,
+                                                            &scope, REVISION_NUMBER, &when);
+        client_close(&client);
+    }
+    watch->next_revision = when.revision;
+    return status;
+}
+
 static int run(struct watch *watch)
 {
     struct err err = {0};
@@ -430,6 +450,8 @@ int cmd_watch(int argc, char **argv)
                                 &watch.key, &watch.end);
     if (status == CMD_OK)
         status = flags_complete(&watch.flags);
+    if (status == CMD_OK && watch.first_revision)
+        status = resolve_first_revision(&watch);
     if (status == CMD_OK)
         status = run(&watch);
     buf_release(&watch.end);

@@ -35,6 +35,7 @@ libcluster_a_SOURCES += \
 	cluster/command/report.h \
 	cluster/command/report_jansson.c \
 	cluster/command/report_text.c \
+	cluster/command/revision_argument.c cluster/command/revision_argument.h \
 	cluster/command/session_pb.c cluster/command/session.h \
 	cluster/command/signals.c cluster/command/signals.h \
 	cluster/command/supervisor.c cluster/command/supervisor.h \

@@ -210,6 +210,8 @@ static inline enum err_code fake_do(struct fake_member *member, struct kv_reques
         fake_range(member, &request->range, &request->arena, &request->result.range);
     } else if (request->kind == KV_TXN) {
         fake_txn(member, request);
+    } else if (request->kind == KV_HISTORY_QUERY) {
+        return err_set(&request->err, ERR_NOT_CAPABLE, "this member has no history");
     } else if (request->compact.revision > member->revision) {
         return err_set(&request->err, ERR_FUTURE, "%s", err_text(ERR_FUTURE));
     }

@@ -437,7 +437,7 @@ static void test_wrong_words_are_usage_and_nothing_is_asked(void **state)
     SAYS(cmd_get, CMD_USAGE, "", W("get"), W("a"), W("b"), W("c"));
     SAYS(cmd_get, CMD_USAGE, "", W("get"), W("--nope"), W("a"));
     SAYS(cmd_get, CMD_USAGE, "", W("get"), W("a"), W("--rev"));
-    SAYS(cmd_get, CMD_USAGE, "", W("get"), W("a"), W("--rev=x"));
+    SAYS(cmd_get, CMD_USAGE, "", W("get"), W("a"), W("--rev=-1"));
     SAYS(cmd_get, CMD_USAGE, "", W("get"), W("a"), W("--limit=-1"));
     SAYS(cmd_get, CMD_USAGE, "", W("get"), W("a"), W("-w"), W("xml"));
     SAYS(cmd_get, CMD_USAGE, "", W("get"), W("--prefix"), W("a"), W("b"));
@@ -449,7 +449,7 @@ static void test_wrong_words_are_usage_and_nothing_is_asked(void **state)
     SAYS(cmd_del, CMD_USAGE, "", W("del"));
     SAYS(cmd_del, CMD_USAGE, "", W("del"), W("--rev"), W("1"), W("a"));
     SAYS(cmd_ls, CMD_USAGE, "", W("ls"), W("a"), W("b"));
-    SAYS(cmd_ls, CMD_USAGE, "", W("ls"), W("--rev=z"));
+    SAYS(cmd_ls, CMD_USAGE, "", W("ls"), W("--rev=2026-02-30"));
     SAYS(cmd_status, CMD_USAGE, "", W("status"), W("a"));
     SAYS(cmd_stop, CMD_USAGE, "", W("stop"), W("a"), W("b"));
     assert_says(NULL, cmd_wal, CMD_USAGE, "", WORDS(W("wal")));

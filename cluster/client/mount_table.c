@@ -1,0 +1,137 @@
+#include "cluster/client/mount_table.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/sysmacros.h>
+
+#include "proto/base/mem.h"
+
+#define SOURCE_PREFIX "concordfs:"
+
+/* mountinfo writes blank, tab, newline and backslash as three octal digits. */
+static char *unescape(const char *from)
+{
+    char *text = mem_xstrdup(from), *to = text;
+    for (; *from; to++) {
+        if (from[0] == '\\' && strspn(from + 1, "01234567") >= 3) {
+            *to = (char)((from[1] - '0') << 6 | (from[2] - '0') << 3 | (from[3] - '0'));
+            from += 4;
+        } else {
+            *to = *from++;
+        }
+    }
+    *to = '\0';
+    return text;
+}
+
+static char *prefix_of(const char *type, const char *source)
+{
+    bool has_prefix = strncmp(source, SOURCE_PREFIX, strlen(SOURCE_PREFIX)) == 0;
+    if (strcmp(type, "fuse.concordfs") != 0 && !(strcmp(type, "fuse") == 0 && has_prefix))
+        return NULL;
+    return unescape(has_prefix ? source + strlen(SOURCE_PREFIX) : "/");
+}
+
+/* "36 35 0:40 / /mnt/cfg rw,noatime shared:1 - fuse.concordfs concordfs:/ rw,user_id=0" */
+static bool parse_line(char *line, struct mount_entry *ret)
+{
+    char *fields[5], *minor;
+    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+        fields[i] = strsep(&line, " ");
+    char *rest = line ? strstr(line, " - ") : NULL;
+    if (!rest)
+        return false;
+    rest += strlen(" - ");
+    const char *type = strsep(&rest, " "), *source = strsep(&rest, " ");
+    unsigned long major = strtoul(fields[2], &minor, 10);
+    if (!source || *minor != ':')
+        return false;
+    *ret = (struct mount_entry){
+        .id = (unsigned)strtoul(fields[0], NULL, 10),
+        .parent_id = (unsigned)strtoul(fields[1], NULL, 10),
+        .device = makedev((unsigned)major, (unsigned)strtoul(minor + 1, NULL, 10)),
+        .root = unescape(fields[3]),
+        .mountpoint = unescape(fields[4]),
+        .prefix = prefix_of(type, source)};
+    return true;
+}
+
+void mount_table_read(struct mount_table *ret)
+{
+    *ret = (struct mount_table){0};
+    FILE *file = fopen("/proc/self/mountinfo", "re");
+    char *line = NULL;
+    size_t line_capacity = 0, capacity = 0;
+    if (!file)
+        return;
+    while (getline(&line, &line_capacity, file) > 0) {
+        if (ret->count == capacity) {
+            capacity = capacity * 2 + 64;
+            ret->entries = mem_xrealloc(ret->entries, capacity * sizeof(*ret->entries));
+        }
+        ret->count += parse_line(line, &ret->entries[ret->count]);
+    }
+    free(line);
+    fclose(file);
+}
+
+void mount_table_release(struct mount_table *table)
+{
+    for (size_t i = 0; i < table->count; i++) {
+        free(table->entries[i].mountpoint);
+        free(table->entries[i].root);
+        free(table->entries[i].prefix);
+    }
+    free(table->entries);
+    *table = (struct mount_table){0};
+}
+
+const char *path_below(const char *path, const char *folder)
+{
+    size_t size = strcmp(folder, "/") == 0 ? 0 : strlen(folder);
+    if (strncmp(path, folder, size) != 0 || (path[size] != '\0' && path[size] != '/'))
+        return NULL;
+    return strcmp(path, "/") == 0 ? "" : path + size;
+}
+
+/* Returns the first mount that path enters after parent, which is NULL at the start. */
+static const struct mount_entry *find_child(const struct mount_table *table,
+                                            const struct mount_entry *parent, const char *path)
+{
+    const struct mount_entry *found = NULL;
+    for (size_t i = 0; i < table->count; i++) {
+        const struct mount_entry *entry = &table->entries[i];
+        if (entry == parent || (parent && entry->parent_id != parent->id) ||
+            !path_below(path, entry->mountpoint))
+            continue;
+        if (!found || strlen(entry->mountpoint) < strlen(found->mountpoint))
+            found = entry;
+    }
+    return found;
+}
+
+const struct mount_entry *mount_table_find(const struct mount_table *table, const char *path)
+{
+    const struct mount_entry *found = NULL;
+    for (size_t depth = 0; depth < table->count; depth++) {
+        const struct mount_entry *child = find_child(table, found, path);
+        if (!child)
+            break;
+        found = child;
+    }
+    return found;
+}
+
+bool mount_entry_is_our_root(const struct mount_entry *entry)
+{
+    return entry->prefix && strcmp(entry->root, "/") == 0;
+}
+
+const struct mount_entry *mount_table_find_root(const struct mount_table *table, dev_t device)
+{
+    for (size_t i = 0; i < table->count; i++)
+        if (table->entries[i].device == device && mount_entry_is_our_root(&table->entries[i]))
+            return &table->entries[i];
+    return NULL;
+}

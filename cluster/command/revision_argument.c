@@ -1,0 +1,215 @@
+#include "cluster/command/revision_argument.h"
+
+#include <inttypes.h>
+#include <time.h>
+
+#include "cluster/command/cmd.h"
+#include "cluster/command/terminal.h"
+#include "proto/base/limits.h"
+#include "proto/when.h"
+
+#define FORMS                                                                                      \
+    "use a revision (812), a time (15m, \"yesterday 09:00\", 2026-12-24T09:00), or a pin that "    \
+    "\"concordfs pin --list\" prints"
+
+struct resolution {
+    struct client *client;
+    const char *command, *text;
+    enum revision_use use;
+    struct revision_argument result;
+};
+
+const char *local_time_format(kv_time time, char ret[LOCAL_TIME_SIZE])
+{
+    struct tm civil;
+    time_t seconds = time / NS_PER_S;
+    tzset();
+    if (!localtime_r(&seconds, &civil) || !strftime(ret, LOCAL_TIME_SIZE, "%F %T %z", &civil))
+        snprintf(ret, LOCAL_TIME_SIZE, "@%lld", (long long)seconds);
+    return ret;
+}
+
+struct history_scope revision_argument_scope(struct bytes key)
+{
+    if (key.size == 0 || key.data[key.size - 1] == '/')
+        return history_scope_of_directory(key);
+    return (struct history_scope){HISTORY_TREE, key};
+}
+
+static struct when parse(const char *text)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    return when_parse_argument(bytes_of_text(text), (kv_time)now.tv_sec * NS_PER_S + now.tv_nsec);
+}
+
+bool revision_argument_is_number(const char *text, kv_rev *ret)
+{
+    long long number;
+    if (cmd_parse_number(text, 0, INT64_MAX, &number) != ERR_OK)
+        return false;
+    *ret = number;
+    return true;
+}
+
+int revision_argument_check(const char *command, const char *name, const char *text, int minimum)
+{
+    kv_rev number;
+    if (revision_argument_is_number(text, &number) ? number >= minimum
+                                                   : parse(text).kind != WHEN_INVALID)
+        return CMD_OK;
+    const char *digits = text + (text[0] == '-');
+    if (digits[strspn(digits, "0123456789")] == '\0')
+        return cmd_usage(command, "%s is not a number%s: \"%s\"", name, minimum ? " above 0" : "",
+                         text);
+    return cmd_usage(command, "%s is not valid: \"%s\"; " FORMS, name, text);
+}
+
+static void report(const struct resolution *resolution, const char *meaning)
+{
+    char made[LOCAL_TIME_SIZE];
+    const struct revision_argument *result = &resolution->result;
+    terminal_print_line(stderr, "concordfs %s: \"%s\"%s%s%s is revision %" PRId64 "%s%s",
+                        resolution->command, resolution->text, *meaning ? " (" : "", meaning,
+                        *meaning ? ")" : "", result->source, result->time ? " of " : "",
+                        result->time ? local_time_format(result->time, made) : "");
+}
+
+/* ---- times ---- */
+
+static int resolve_now(struct resolution *resolution)
+{
+    struct err err = {0};
+    struct socket_response response;
+    struct socket_request request = {.kind = SOCKET_RANGE,
+                                     .range = {.key = BYTES_LITERAL("/"), .keys_only = true}};
+    enum err_code code = client_call(resolution->client, &request, &response, &err);
+    if (code != ERR_OK)
+        return cmd_fail_reading(resolution->command, code, &err);
+    resolution->result.revision = resolution->result.source = response.revision;
+    report(resolution, "");
+    return CMD_OK;
+}
+
+static enum err_code explain_too_early(const char *text, const char *local,
+                                       const struct history_result *history, struct err *err)
+{
+    char begin[LOCAL_TIME_SIZE];
+    return err_set(err, ERR_COMPACTED,
+                   "\"%s\" (%s) is before the history, which begins with revision %" PRId64 "%s%s",
+                   text, local, history->floor ? history->floor : 1,
+                   history->floor_time ? " of " : "",
+                   history->floor_time ? local_time_format(history->floor_time, begin) : "");
+}
+
+static int resolve_time(struct resolution *resolution, kv_time time)
+{
+    char local[LOCAL_TIME_SIZE];
+    struct err err = {0};
+    struct history_result history;
+    struct history_query query = {.kind = HISTORY_TIMES,
+                                  .times = &time,
+                                  .time_count = 1,
+                                  .must_be_final = true,
+                                  .serializable = true};
+    local_time_format(time, local);
+    enum err_code code = client_query_history(resolution->client, &query, &history, &err);
+    if (code == ERR_FUTURE)
+        err_set(&err, code, "\"%s\" (%s) is in the future", resolution->text, local);
+    else if (code == ERR_OK && (history.count == 0 || history.points[0].revision == 0))
+        code = explain_too_early(resolution->text, local, &history, &err);
+    if (resolution->use == REVISION_BOUND && (code == ERR_FUTURE || code == ERR_COMPACTED)) {
+        resolution->result.revision = resolution->result.source =
+            code == ERR_FUTURE ? INT64_MAX : 0;
+        terminal_print_line(stderr, "concordfs %s: %s", resolution->command, err.text);
+        return CMD_OK;
+    }
+    if (code != ERR_OK)
+        return cmd_fail_reading(resolution->command, code, &err);
+    const struct history_point *point = &history.points[0];
+    resolution->result = (struct revision_argument){point->revision, point->revision, point->time};
+    report(resolution, local);
+    return CMD_OK;
+}
+
+/* ---- pins ---- */
+
+static int accept_pin(struct resolution *resolution, const struct history_pin *pin)
+{
+    kv_rev revision = resolution->use == REVISION_TO_READ ? pin->revision : pin->source;
+    resolution->result = (struct revision_argument){revision, pin->source, pin->time};
+    report(resolution, "a pin");
+    return CMD_OK;
+}
+
+/* Handles a name that no pin of the scope has. all: the pins of the cluster. */
+static int resolve_other_pin(struct resolution *resolution, const struct history_result *all)
+{
+    const char *command = resolution->command, *name = resolution->text;
+    const struct history_pin *found = NULL;
+    bool is_ambiguous = false;
+    for (size_t i = 0; i < all->count; i++) {
+        if (!bytes_equal(all->pins[i].name, bytes_of_text(name)))
+            continue;
+        is_ambiguous |= found && found->source != all->pins[i].source;
+        found = &all->pins[i];
+    }
+    if (!found)
+        return cmd_usage(command, "no pin is named \"%s\"; " FORMS, name);
+    if (resolution->use == REVISION_TO_READ)
+        return cmd_usage(command,
+                         "the pin \"%s\" contains only the folder with the key \"%.*s/\"; name "
+                         "that folder, or something in it",
+                         name, (int)found->scope.key.size, (const char *)found->scope.key.data);
+    if (is_ambiguous)
+        return cmd_usage(command,
+                         "several folders have a pin named \"%s\"; use the revision that "
+                         "\"concordfs pin --list\" prints",
+                         name);
+    return accept_pin(resolution, found);
+}
+
+static int resolve_pin(struct resolution *resolution, const struct history_scope *scope)
+{
+    struct err err = {0};
+    struct history_result history = {0};
+    enum err_code code = ERR_OK;
+    if (scope) {
+        struct history_query nearest = {
+            .kind = HISTORY_PINS, .scope = *scope, .name = bytes_of_text(resolution->text)};
+        code = client_query_history(resolution->client, &nearest, &history, &err);
+    }
+    if (code == ERR_OK && history.count)
+        return accept_pin(resolution, &history.pins[0]);
+    struct history_query all = {.kind = HISTORY_PINS, .scope = {.kind = HISTORY_EVERYTHING}};
+    if (code == ERR_OK)
+        code = client_query_history(resolution->client, &all, &history, &err);
+    if (code == ERR_NOT_CAPABLE)
+        return cmd_usage(resolution->command, "\"%s\" is not a number, and %s", resolution->text,
+                         err.text);
+    if (code != ERR_OK)
+        return cmd_fail_reading(resolution->command, code, &err);
+    return resolve_other_pin(resolution, &history);
+}
+
+int revision_argument_resolve(struct client *client, const char *command, const char *text,
+                              const struct history_scope *scope, enum revision_use use,
+                              struct revision_argument *ret)
+{
+    struct resolution resolution = {.client = client, .command = command, .text = text, .use = use};
+    struct when when = parse(text);
+    int status = CMD_OK;
+    if (revision_argument_is_number(text, &when.revision) || when.kind == WHEN_REVISION)
+        resolution.result.revision = resolution.result.source = when.revision;
+    else if (when.kind == WHEN_NOW)
+        status = resolve_now(&resolution);
+    else if (when.kind == WHEN_TIME)
+        status = resolve_time(&resolution, when.time);
+    else if (when.kind == WHEN_PIN)
+        status = resolve_pin(&resolution, scope);
+    else
+        status = revision_argument_check(command, "the revision", text, 0);
+    if (status == CMD_OK)
+        *ret = resolution.result;
+    return status;
+}

@@ -1,0 +1,53 @@
+/* Arguments of commands that name a point in history: a revision, a time or a pin (proto/when.h).
+ *
+ *     status = revision_argument_check("compact", "REVISION", text, 1);     before connecting
+ *     status = revision_argument_resolve(&client, "compact", text, NULL, REVISION_NUMBER, &found);
+ *
+ * Functions that return int print their errors and return an exit status (cmd.h).
+ */
+#ifndef CLUSTER_COMMAND_REVISION_ARGUMENT_H
+#define CLUSTER_COMMAND_REVISION_ARGUMENT_H
+
+#include "cluster/client/client.h"
+
+#define REVISION_ARGUMENT_HELP                                                                     \
+    "A revision can be a number, a time (15m, \"2 days ago\", \"yesterday 09:00\",\n"              \
+    "2026-12-24T09:00, @UNIX, now; local time unless it has a zone), or the name of a pin.\n"
+
+#define LOCAL_TIME_SIZE 40
+
+enum revision_use {
+    /* A pin must contain the scope, and resolves to the revision that reads it. */
+    REVISION_TO_READ,
+    /* A pin resolves to the revision that it copied. If no pin of that name contains the scope, the
+     * only pin of that name in the cluster is used. */
+    REVISION_NUMBER,
+    /* As REVISION_NUMBER, but a future time is INT64_MAX, and one before history begins is 0. */
+    REVISION_BOUND,
+};
+
+struct revision_argument {
+    kv_rev revision;
+    kv_rev source; /* differs from revision only if that reads a pin: the revision that it copied */
+    kv_time time;  /* at which source was made; 0 if it is unknown or the argument is a number */
+};
+
+/* Returns CMD_USAGE unless text is a time, a possible name of a pin, or a number of at least
+ * minimum, which is 0 or 1. name is what the help calls the argument. */
+int revision_argument_check(const char *command, const char *name, const char *text, int minimum);
+/* Returns true if text is a plain number, which needs no member to be resolved. */
+bool revision_argument_is_number(const char *text, kv_rev *ret);
+/* Resolves text. For a time or a pin it prints the result on standard error. A number is returned
+ * unchecked and without a request, so it works with every server. scope may be NULL, unless use is
+ * REVISION_TO_READ. Returns CMD_USAGE for an unknown pin, and CMD_FAILED for other errors. */
+int revision_argument_resolve(struct client *client, const char *command, const char *text,
+                              const struct history_scope *scope, enum revision_use use,
+                              struct revision_argument *ret);
+
+/* Returns the scope of a key that a user has typed, with or without a final '/'. It borrows. */
+struct history_scope revision_argument_scope(struct bytes key);
+
+/* Writes "2026-12-24 09:00:30 +0100", which is also a valid argument. Returns ret. */
+const char *local_time_format(kv_time time, char ret[LOCAL_TIME_SIZE]);
+
+#endif
