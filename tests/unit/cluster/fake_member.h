@@ -6,6 +6,7 @@
 
 #include <poll.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <uv.h>
 
@@ -355,6 +356,7 @@ static inline struct fake_member *fake_member_start(void)
     if (socket_open(&member->socket, &member->loop, &options, &err) != ERR_OK)
         fail_msg("%s", err.text);
     free(path);
+    signal(SIGPIPE, SIG_IGN);           /* as in the daemon: a client may leave before its response */
     assert_int_equal(pthread_create(&member->thread, NULL, fake_thread, member), 0);
     return member;
 }
