@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cluster/command/cmd.h"
+#include "fs/history/commands.h"
 #include "fs/program/cmd_mount.h"
 #include "proto/base/check.h"
 
@@ -14,6 +15,7 @@ static const struct command commands[] = {
     {CMD_GROUP_FILESYSTEM, "conflicts", "[list|restore|drop]",
      "list, restore or drop content that could not be saved", cmd_conflicts},
 #define ROW(group, name, function, arguments, help) {group, name, arguments, help, function},
+    HISTORY_COMMANDS(ROW)
     CLUSTER_COMMANDS(ROW)
 #undef ROW
     {0},

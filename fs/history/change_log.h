@@ -1,0 +1,41 @@
+/* The log of a file or folder as data: its revisions, newest first, with authors and changes.
+ *
+ * The log follows the scope to its earlier name when it, or a folder above it, was renamed. It
+ * recognises the two ways in which editors save by rename, and reports them as a modification:
+ *
+ *     write tmp; rename tmp f           The log of f stays with f.
+ *     rename f f~; write f; delete f~   The change is relative to f before the rename.
+ *
+ * Changes of the files tmp and f~ are left out of a folder's log if their names and short lives
+ * identify them as temporary. All of this needs notes (proto/author.h); without them, a rename is a
+ * deletion and a creation.
+ */
+#ifndef FS_HISTORY_CHANGE_LOG_H
+#define FS_HISTORY_CHANGE_LOG_H
+
+#include "fs/history/reader.h"
+
+struct change_log;
+
+struct log_entry {
+    kv_rev revision;
+    kv_time time;
+    bool has_note; /* otherwise the author is unknown */
+    struct note note;
+    const struct file_change *changes;
+    size_t change_count; /* at least 1 */
+};
+
+/* Reports the revisions above since, up to and including until. scope has the current name. */
+struct change_log *change_log_new(struct client *client, struct history_scope scope, kv_rev since,
+                                  kv_rev until);
+void change_log_free(struct change_log *log);
+
+/* Sets *ret to the next entry, which lives until the next call, or to NULL at the end. */
+enum err_code change_log_next(struct change_log *log, const struct log_entry **ret,
+                              struct err *err) MUST_USE;
+/* After the end: returns the oldest readable revision and its time (0: unknown) if compaction has
+ * deleted revisions above since, and otherwise 0. */
+kv_rev change_log_floor(const struct change_log *log, kv_time *ret_time);
+
+#endif

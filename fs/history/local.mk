@@ -1,0 +1,13 @@
+# history: the commands log, diff, restore, revision and pin
+concordfs_SOURCES += \
+	fs/history/change_log.c fs/history/change_log.h \
+	fs/history/describe.c fs/history/describe.h \
+	fs/history/hunks.c fs/history/hunks.h \
+	fs/history/location.c fs/history/location.h \
+	fs/history/output.c fs/history/output.h \
+	fs/history/patch.c fs/history/patch.h \
+	fs/history/reader.c fs/history/reader.h \
+	fs/history/invocation.c fs/history/invocation.h \
+	fs/history/commands.h fs/history/cmd_diff.c fs/history/cmd_log.c fs/history/cmd_pin.c \
+	fs/history/cmd_restore.c fs/history/cmd_revision.c
+EXTRA_DIST += fs/history/README.md

@@ -1,0 +1,53 @@
+# shellcheck shell=bash
+# What the tests of the history commands begin with: a member "a", mounted on $cfg, which is also
+# the working directory. It adds to lib.sh:
+#
+#   now                     prints the newest revision
+#   fails STATUS PART ARGUMENT..   the program exits with STATUS, and its output contains PART
+#   changes ARGUMENT..      prints the changes of a log on one line, without the headings
+#   json EXPRESSION         evaluates it in Python; "all" has the JSON lines of standard input
+#   finish                  says how many checks failed, and ends
+# shellcheck source-path=SCRIPTDIR
+. "$(dirname "$0")/lib.sh"
+if [ ! -c /dev/fuse ]; then
+    echo "skipped: there is no /dev/fuse"
+    exit 77
+fi
+export PATH=$BUILDDIR:$PATH TZ=UTC
+unset NO_COLOR "${!CONCORDFS_@}"
+umask 022
+
+unmount_all() {
+    local mount
+    cd / || return
+    for mount in $(awk -v below="$work/" 'index($5, below) == 1 { print $5 }' /proc/self/mountinfo |
+        tac); do
+        c umount -l "$mount" || umount -l "$mount"
+    done
+}
+trap 'unmount_all; clean_up' EXIT
+
+cfg=$work/cfg
+mkdir "$cfg"
+c mount --name a --data "$(data a)" "$cfg" 2>/dev/null || exit 1
+cd "$cfg" || exit 1
+
+now() { c revision --data "$(data a)" now 2>/dev/null; }
+fails() {
+    local wanted=$1 part=$2 out
+    shift 2
+    out=$(c "$@" 2>&1)
+    is "the exit status of $*" "$?" "$wanted"
+    holds "$*" "$out" "$part"
+}
+changes() { c log "$@" 2>/dev/null | sed -n 's/^    //p' | tr -s ' ' | paste -sd ';'; }
+json() {
+    python3 -c 'import json, sys
+all = [json.loads(line) for line in sys.stdin.buffer]
+print(eval(sys.argv[1]))' "$1"
+}
+finish() {
+    echo "$checks checks, $failures failed"
+    [ "$failures" = 0 ]
+    exit
+}
