@@ -16,3 +16,20 @@ tests_unit_history_test_restore_LDADD = $(TREE_TEST_LIBS)
 UNIT += tests/unit/history/test_random
 tests_unit_history_test_random_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_history_test_random_LDADD = $(TREE_TEST_LIBS)
+
+FUZZ += tests/fuzz/fuzz_history
+tests_fuzz_fuzz_history_SOURCES = tests/fuzz/fuzz_history.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_history_LDADD = libproto.a libbase.a $(PROTOBUF_C_LIBS)
+tests_fuzz_fuzz_history_LDFLAGS = $(FUZZ_LINK_FLAGS)
+
+# See tests/history/README.md.
+EXTRA_DIST += tests/history/README.md tests/history/run tests/history/check.sh \
+	tests/history/__init__.py tests/history/bench.py tests/history/changes.py tests/history/day.py
+TESTS += tests/history/check.sh
+
+.PHONY: history-day bench-history
+history-day: concordfs
+	@$(srcdir)/tests/history/run day concordfs $${CHANGES:+--changes $$CHANGES} \
+	  $${POINTS:+--points $$POINTS} $${SEED:+--seed $$SEED}
+bench-history: concordfs
+	@$(srcdir)/tests/history/run bench concordfs $${BASELINE:+--baseline "$$BASELINE"}

@@ -1,0 +1,56 @@
+/* Names of times, notes, and the messages of proto/history.h. Each decoder gets the whole input. */
+#include "proto/base/check.h"
+#include "proto/base/limits.h"
+#include "proto/history.h"
+#include "proto/when.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void check_when(struct bytes text)
+{
+    char name[WHEN_NAME_SIZE];
+    struct when when = when_parse_argument(text, 1798070400 * NS_PER_S);
+    CHECK((when.kind == WHEN_PIN) == when_is_pin_name(text));
+    CHECK((when.kind == WHEN_PIN) == (when_parse_name(text).kind == WHEN_PIN));
+    if (when.kind != WHEN_TIME || when.time < 0)
+        return;
+    when_format_name(when.time, 7, name);
+    CHECK(when_parse_name(bytes_of_text(name)).revision == 7);
+}
+
+/* What was decoded can be encoded, and decoded again. */
+static void check_messages(struct bytes from, struct arena *arena, struct buf encoded[4])
+{
+    struct note note;
+    struct history_change change;
+    struct history_query query;
+    struct history_result result;
+    if (note_decode(from, arena, &note)) {
+        note_encode(&note, &encoded[0]);
+        CHECK(note_decode(buf_bytes(&encoded[0]), arena, &note));
+    }
+    if (history_change_decode(from, &change) && !history_change_validate(&change, NULL)) {
+        history_change_encode(&change, &encoded[1]);
+        CHECK(history_change_decode(buf_bytes(&encoded[1]), &change));
+    }
+    if (history_query_decode(from, arena, &query) && !history_query_validate(&query, NULL)) {
+        history_query_encode(&query, &encoded[2]);
+        CHECK(history_query_decode(buf_bytes(&encoded[2]), arena, &query));
+    }
+    if (history_result_decode(from, arena, &result)) {
+        history_result_encode(&result, &encoded[3]);
+        CHECK(history_result_decode(buf_bytes(&encoded[3]), arena, &result));
+    }
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct arena arena = {0};
+    struct buf encoded[4] = {0};
+    check_when(bytes_of(data, size));
+    check_messages(bytes_of(data, size), &arena, encoded);
+    for (size_t i = 0; i < ARRAY_COUNT(encoded); i++)
+        buf_release(&encoded[i]);
+    arena_release(&arena);
+    return 0;
+}

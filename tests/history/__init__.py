@@ -1,0 +1,1 @@
+"""A scripted day on three hosts, and benchmarks of history."""

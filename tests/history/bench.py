@@ -1,0 +1,126 @@
+"""Measures how the cost of using history grows with the number of revisions."""
+
+import argparse
+import contextlib
+import os
+import random
+import socket
+import statistics
+import struct
+import subprocess
+import tempfile
+import time
+from collections.abc import Callable
+
+from differ.mounts import Mounts
+
+CONNECTIONS = 16
+IN_FLIGHT = 16  # on each: what the socket accepts
+KEYS = 1000
+VERSIONS = 50  # of the file whose log is read
+ROUNDS = 15
+
+
+def field(number: int, content: bytes) -> bytes:
+    """Encode a protobuf field of less than 128 bytes."""
+    return bytes([number << 3 | 2, len(content)]) + content
+
+
+def put_request(key: bytes, value: bytes) -> bytes:
+    message = field(2, field(2, field(2, field(1, key) + field(2, value))))
+    return struct.pack("<I", len(message)) + message
+
+
+def save(path: str, text: str) -> None:
+    with open(path, "w") as file:
+        file.write(text)
+
+
+class Member:
+    def __init__(self, program: str, stack: contextlib.ExitStack) -> None:
+        self.program = program
+        mounts = Mounts(program, "", stack.enter_context(tempfile.TemporaryDirectory()))
+        stack.callback(mounts.close)
+        mounts.start(["one"], 60)
+        self.top = mounts.path("one")
+        self.socket_path = mounts.path("one.data/sock")
+        self.times = (0, 0)
+
+    def put_many(self, count: int) -> None:
+        """Make about count revisions, each with a note."""
+        with contextlib.ExitStack() as stack:
+            streams = []
+            for _ in range(CONNECTIONS):
+                connection = stack.enter_context(socket.socket(socket.AF_UNIX))
+                connection.connect(self.socket_path)
+                streams.append(stack.enter_context(connection.makefile("rwb")))
+            for _ in range(-(-count // (CONNECTIONS * IN_FLIGHT))):
+                for stream in streams:
+                    for _ in range(IN_FLIGHT):
+                        key = b"/busy/%d" % random.randrange(KEYS)
+                        stream.write(put_request(key, random.randbytes(64)))
+                    stream.flush()
+                for stream in streams:
+                    for _ in range(IN_FLIGHT):
+                        stream.read(struct.unpack("<I", stream.read(4))[0])
+
+    def fill(self, revisions: int) -> None:
+        """quiet/ changes only at first, busy/ all the time, and app.conf now and then."""
+        os.mkdir(self.top + "/quiet")
+        for number in range(30):
+            save(f"{self.top}/quiet/{number}", "quiet\n")
+        begin = time.time_ns()
+        for version in range(VERSIONS):
+            self.put_many(revisions // VERSIONS)
+            save(self.top + "/app.conf", f"{version}\n")
+        self.times = (begin, time.time_ns())
+
+    def resolve_time(self) -> None:
+        seconds, nanoseconds = divmod(random.randint(*self.times), 10**9)
+        os.stat(f"{self.top}/.snapshot/@{seconds}.{nanoseconds:09}")
+
+    def log(self) -> None:
+        subprocess.run([self.program, "log", "-n", "20", "app.conf"], cwd=self.top,
+                       stdout=subprocess.DEVNULL, check=True)
+
+
+def compare(name: str, work: Callable[[Member], object], count: int, members: list[Member]) -> None:
+    """Print the median cost on two members, which take turns."""
+    costs: list[list[float]] = [[], []]
+    for _ in range(ROUNDS):
+        for member, own in zip(members, costs):
+            begin = time.perf_counter()
+            for _ in range(count):
+                work(member)
+            own.append((time.perf_counter() - begin) / count * 1e6)
+    first, second = (statistics.median(own) for own in costs)
+    ratio = statistics.median(b / a for a, b in zip(*costs))
+    print(f"{name:28} {first:9.0f} us {second:9.0f} us {ratio:6.2f} times", flush=True)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("concordfs")
+    parser.add_argument("--revisions", type=int, default=1000000)
+    parser.add_argument("--baseline", help="another program, whose saves are compared")
+    options = parser.parse_args()
+    program = os.path.abspath(options.concordfs)
+    with contextlib.ExitStack() as stack:
+        if options.baseline:
+            print("the baseline, then this program")
+            pair = [Member(options.baseline, stack), Member(program, stack)]
+            compare("save", lambda member: save(member.top + "/f", "8080\n"), 1000, pair)
+        members = [Member(program, stack), Member(program, stack)]
+        members[0].fill(10000)
+        members[1].fill(options.revisions)
+        print(f"10000 revisions, then {options.revisions}")
+        compare("resolve a time", Member.resolve_time, 100, members)
+        for folder in ("", "/busy", "/quiet"):
+            def list_snapshots(member: Member, folder: str = folder) -> None:
+                os.listdir(f"{member.top}{folder}/.snapshot")
+            compare(f"ls {folder}/.snapshot", list_snapshots, 20, members)
+        compare("log -n 20 FILE", Member.log, 5, members)
+
+
+if __name__ == "__main__":
+    main()

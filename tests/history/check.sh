@@ -1,0 +1,7 @@
+#!/bin/sh
+# A short scripted day.
+. "$(dirname "$0")/../mount/lib.sh"
+need_command patch setpriv
+
+"$SRCDIR/tests/history/run" day "$program" --seed 1 --changes 400 --points 20 || wrong "the day"
+finish
