@@ -3,6 +3,7 @@
 #include "proto/level.h"
 
 #define RAISE_AGAIN_NS (500 * NS_PER_MS)
+#define AWAIT_MAX_NS NS_PER_S
 
 /* ---- the leader ---- */
 
@@ -81,6 +82,18 @@ static void keep_level(struct upgrade *upgrade)
     worker_submit(upgrade->common->worker, WORKER_APPLY, &upgrade->job);
 }
 
+static void begin(void *part)
+{
+    struct upgrade *upgrade = part;
+    const struct common *common = upgrade->common;
+    bool is_rising = upgrade->proposer->level == LEVEL_FIRST &&
+                     store_revision(common->store) == 1 &&
+                     (common->membership.level > LEVEL_FIRST || told_by_all(common) > LEVEL_FIRST);
+    if (is_rising && !upgrade->await_end_ns)
+        upgrade->await_end_ns = common_now(common) + AWAIT_MAX_NS;
+    upgrade->proposer->awaits_level = is_rising && common_now(common) < upgrade->await_end_ns;
+}
+
 static bool end(void *part)
 {
     struct upgrade *upgrade = part;
@@ -95,7 +108,9 @@ static bool end(void *part)
 static int64_t next_wake_ns(const void *part)
 {
     const struct upgrade *upgrade = part;
-    return is_to_raise(upgrade->common) ? upgrade->again_ns : INT64_MAX;
+    int64_t next = is_to_raise(upgrade->common) ? upgrade->again_ns : INT64_MAX;
+    return upgrade->proposer->awaits_level && upgrade->await_end_ns < next ? upgrade->await_end_ns
+                                                                           : next;
 }
 
 static bool is_idle(const void *part)
@@ -110,6 +125,7 @@ static bool uses_store(const void *part)
 }
 
 const struct part_ops upgrade_part = {
+    .begin = begin,
     .end = end,
     .next_wake_ns = next_wake_ns,
     .is_idle = is_idle,

@@ -9,6 +9,9 @@
  * This member makes the level durable in its tables before it uses the new rules in its own
  * entries. The first release reads the tables at startup and rejects them, whereas it would skip
  * the log entry.
+ *
+ * A new cluster begins at the first level too. Its linearizable reads wait, for at most a second,
+ * until the level has risen, so that a mount has all features from its first request on.
  */
 #ifndef CLUSTER_UPGRADE_H
 #define CLUSTER_UPGRADE_H
@@ -24,6 +27,7 @@ struct upgrade {
     struct proposer *proposer; /* gets the level when it is durable */
 
     int64_t again_ns;      /* the change is proposed again then: it may be lost, or refused */
+    int64_t await_end_ns;  /* 0: reads have not waited for the first level */
     struct worker_job job; /* a checkpoint */
     bool in_flight;
     unsigned level;     /* that it makes durable */

@@ -282,7 +282,8 @@ static bool answer(void *part)
         reads->index = 0;
     }
     bool is_applied = store_applied(common->store) >= reads->index || MUTANT(READ_BEFORE_APPLIED);
-    if (!list_is_empty(&reads->confirmed) && is_applied && !common_store_is_held(common)) {
+    if (!list_is_empty(&reads->confirmed) && is_applied && !common_store_is_held(common) &&
+        !reads->proposer->awaits_level) {
         serve_list(reads, &reads->confirmed);
         served = true;
     }
@@ -345,7 +346,8 @@ void reads_submit(struct reads *reads, struct kv_request *request)
     if (kv_is_serializable(request) && is_held) {
         list = &reads->confirmed;
     } else if (kv_is_serializable(request) ||
-               (!is_held && is_current(reads) && list_is_empty(&reads->confirmed))) {
+               (!is_held && is_current(reads) && list_is_empty(&reads->confirmed) &&
+                !reads->proposer->awaits_level)) {
         serve(reads, request);
         return;
     }
