@@ -93,7 +93,8 @@ int cmd_role(int argc, char **argv);
       "run several operations atomically, if conditions hold")                                     \
     X(CMD_GROUP_KEYS, "watch", cmd_watch, "KEY [END] [-- COMMAND..]",                              \
       "print changes, or run a command for each")                                                  \
-    X(CMD_GROUP_KEYS, "compact", cmd_compact, "REVISION", "delete history before a revision")      \
+    X(CMD_GROUP_KEYS, "compact", cmd_compact, "[--scrub] REVISION",                                \
+      "delete older history, or erase it from the disks")                                          \
     X(CMD_GROUP_COORDINATION, "lock", cmd_lock, "NAME [-- COMMAND..]",                             \
       "run a command under a cluster-wide lock")                                                   \
     X(CMD_GROUP_COORDINATION, "elect", cmd_elect, "NAME VALUE",                                    \
