@@ -53,7 +53,9 @@ libfs_a_SOURCES += \
 libfs_a_SOURCES += \
 	fs/special/control.c fs/special/control.h fs/special/partial.c fs/special/partial.h \
 	fs/special/past_access.c fs/special/past_access.h fs/special/snapshot.c fs/special/snapshot.h fs/special/stream.c fs/special/stream.h \
-	fs/special/stream_lines.c
+	fs/special/stream_lines.c \
+	fs/special/past_list.c fs/special/past_list.h fs/special/snapshot_pin.c fs/special/snapshot_pin.h \
+	fs/special/versions.c fs/special/versions.h
 
 # request: one family of requests a file
 libfs_a_SOURCES += \

@@ -11,7 +11,7 @@ tests_unit_fs_staging_test_staging_LDADD = libfs.a libproto.a libbase.a $(CMOCKA
 
 UNIT += tests/unit/fs/test_follow
 tests_unit_fs_test_follow_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_fs_test_follow_LDADD = libfs.a libbase.a $(CMOCKA_LIBS) -lpthread
+tests_unit_fs_test_follow_LDADD = libfs.a libproto.a libbase.a $(CMOCKA_LIBS) -lpthread
 
 UNIT += tests/unit/fs/test_beneath
 tests_unit_fs_test_beneath_CFLAGS = $(UNIT_CFLAGS)
@@ -27,7 +27,7 @@ tests_unit_fs_test_intent_LDADD = libfs.a libbase.a $(CMOCKA_LIBS)
 
 UNIT += tests/unit/fs/test_process
 tests_unit_fs_test_process_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_fs_test_process_LDADD = libfs.a libbase.a $(CMOCKA_LIBS) -lpthread
+tests_unit_fs_test_process_LDADD = libfs.a libproto.a libbase.a $(CMOCKA_LIBS) -lpthread
 
 # names, nodes, options
 UNIT += tests/unit/fs/test_layout

@@ -63,7 +63,8 @@ MOUNT_TESTS = \
 	tests/mount/15-rename-folder.sh \
 	tests/mount/16-walk.sh \
 	tests/mount/17-being-made.sh \
-	tests/mount/20-snapshot.sh \
+	tests/mount/20-snapshot.sh tests/mount/21-times.sh tests/mount/22-versions.sh tests/mount/23-pins.sh \
+	tests/mount/24-authors.sh \
 	tests/mount/30-torn.sh \
 	tests/mount/31-inherited.sh \
 	tests/mount/32-threads.sh \

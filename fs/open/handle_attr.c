@@ -172,9 +172,10 @@ static void stage_attributes(struct image *image, const struct kernel_request *r
 }
 
 /* made_here survives: tar sets owner, mode and times one after the other. */
-static void staged(struct image *image)
+static void staged(const struct fs_op *op, struct image *image)
 {
     bool made_here = image->made_here;
+    image_note_author(image, caller_of(op), IMAGE_ACT_PREPARE);
     image_on_staged(image);
     image->made_here = made_here;
 }
@@ -222,6 +223,7 @@ static void resize_start(struct fs_op *op)
     if (code == ERR_OK && size > staging_view(&image->staging)->size && !image_has_room(image, size, 0))
         code = ERR_NO_SPACE;
     if (code == ERR_OK) {
+        image_note_author(image, caller_of(op), IMAGE_ACT_PREPARE);
         order_on_change(image, handle_of(op));
         code = only_extends(op, image, size) ? staging_extend(&image->staging, size)
                                              : staging_truncate(&image->staging, size);
@@ -371,7 +373,7 @@ bool handle_setattr(struct fs_op *op)
         return true;
     }
     stage_attributes(image, &op->request);
-    staged(image);
+    staged(op, image);
     image_attr(image, &attr);
     op_answer_attr(op, node, &attr);
     return true;
@@ -418,7 +420,7 @@ bool handle_setxattr(struct fs_op *op)
     if (!error) {
         staged_attributes_xattr(&image->staging.live.attributes, op->request.name,
                                 op->request.data, !is_kept);
-        staged(image);
+        staged(op, image);
     }
     op_answer_errno(op, error);
     return true;

@@ -360,6 +360,14 @@ static int64_t append_delay_ms(const struct image *image)
     return image->saved_ms == 0 || since >= APPEND_MS ? APPEND_FIRST_MS : APPEND_MS - since;
 }
 
+void image_note_author(struct image *image, struct caller caller, enum image_act act)
+{
+    if (image->act >= act && image_is_dirty(image))
+        return;
+    image->act = act;
+    image->author = image->handles->fs->author_of(caller.thread, caller.uid);
+}
+
 void image_on_staged(struct image *image)
 {
     struct fs *fs = image->handles->fs;

@@ -36,6 +36,10 @@
 struct handles;
 struct content;
 
+/* What the author of an image has done since the last save began. The first process that does more
+ * replaces it: in `cat >file`, the shell truncates and cat writes. */
+enum image_act { IMAGE_ACT_NONE, IMAGE_ACT_PREPARE, IMAGE_ACT_WRITE };
+
 struct image {
     struct handles *handles;
     struct node *node;
@@ -81,6 +85,8 @@ struct image {
     uint64_t run_start, run_end; /* what was written last without a seek, and is not on its way */
     int64_t saved_ms;            /* when a save last ended; 0: never */
     struct fs_timer timer;
+    struct author author; /* of the next save, which may run after that process has ended */
+    enum image_act act;
 
     /* saving */
     struct save save;
@@ -141,6 +147,8 @@ bool image_prepare(struct fs_op *op, struct image *image, uint64_t offset, op_st
 void image_on_written(struct image *image, uint64_t offset, uint64_t size);
 /* Lets the staging of a new image begin empty. */
 void image_begin_empty(struct image *image);
+/* Notes who is about to stage a change. */
+void image_note_author(struct image *image, struct caller caller, enum image_act act);
 /* Sets timers after a change was staged. */
 void image_on_staged(struct image *image);
 /* Forgets what is staged. */

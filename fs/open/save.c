@@ -97,12 +97,22 @@ static bool is_behind(const struct image *image)
            node->open->own_last > image->file.mod_revision;
 }
 
+/* Takes what is staged, and its author, into the save. */
+static void save_freeze(struct image *image)
+{
+    staging_freeze(&image->staging);
+    image->save.task.author = image->author;
+    image->act = IMAGE_ACT_NONE;
+}
+
 void save_go(struct image *image)
 {
     struct save *save = &image->save;
     image->appended = image->unsent = 0;
     if (save->scope == SAVE_ALL && !image->attempt.is_open)
-        staging_freeze(&image->staging);
+        save_freeze(image);
+    else if (save->scope == SAVE_NAME)
+        save->task.author = image->author;
     arena_clear(&save->task.arena);
     save->task.tries = save->tries = 0;
     save->basis = image->node->pending ? SAVE_ON_NOTHING : SAVE_ON_VERSION;
@@ -243,7 +253,7 @@ static void save_on_saved(struct image *image)
         save_end(image, ERR_OK);
         return;
     }
-    staging_freeze(&image->staging);
+    save_freeze(image);
     save->basis = SAVE_ON_VERSION;
     save_rebase(image);
 }
@@ -377,7 +387,7 @@ void save_yield(struct image *image)
     attempt_close(&image->attempt);
     if (staging_is_live(&image->staging)) {     /* written to meanwhile: it is a rewrite now */
         staging_thaw(&image->staging);
-        staging_freeze(&image->staging);
+        save_freeze(image);
         save_look_now(image);
         return;
     }
@@ -493,7 +503,7 @@ static void save_on_never(struct image *image)
     attempt_close(&image->attempt);
     staging_thaw(&image->staging);
     if (image->save.scope == SAVE_ALL)
-        staging_freeze(&image->staging);
+        save_freeze(image);
 }
 
 static void save_on_settled(struct fs_task *task, enum err_code code)

@@ -103,6 +103,7 @@ void dir_free(struct fs *fs, struct fs_dir *dir)
     drop_starts(dir, 0);
     drop_pending(dir);
     free(dir->starts);
+    past_list_release(&dir->past);
     for (int i = 0; i < 2; i++) {
         kv_request_release(&dir->chunks[i].request);
         buf_release(&dir->chunks[i].after);

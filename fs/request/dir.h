@@ -17,6 +17,7 @@
 #ifndef FS_DIR_H
 #define FS_DIR_H
 
+#include "fs/special/past_list.h"
 #include "fs/tree/op.h"
 
 #define DIR_CHUNK_NAMES 256             /* names of one KV_LIST */
@@ -51,6 +52,8 @@ struct fs_dir {
     struct fs_file own;
     struct dir_pending *pending;        /* found when it was last read from the start */
     size_t pending_count;
+    bool lists_past;                    /* it lists revisions instead of chunks: a .snapshot, or a file's versions */
+    struct past_list past;
     struct list waiting;                /* parked ops that came meanwhile */
 };
 

@@ -12,6 +12,7 @@
 #include "fs/request/requests.h"
 #include "fs/special/control.h"
 #include "fs/special/stream.h"
+#include "fs/tree/process.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
@@ -45,6 +46,7 @@ enum err_code fs_open(struct fs **ret, const struct fs_options *options, struct 
     fs->loop = loop;
     fs->trace = trace;
     fs->dispatch = op_dispatch;
+    fs->author_of = process_author;
     list_init(&fs->ops);
     list_init(&fs->free_ops);
     list_init(&fs->timers);

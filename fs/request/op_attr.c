@@ -60,6 +60,7 @@ void op_getattr(struct fs_op *op)
     case NODE_CONTROL_DIRECTORY:
     case NODE_CONTROL_FILE: answer_virtual(op); break;
     case NODE_SNAPSHOTS: op_look(op, op->node->parent, true, getattr_on_parent); break;
+    case NODE_VERSIONS: op_answer_attr(op, op->node, &op->node->told.attr); break;
     case NODE_LIVE:
         handle_on_getattr(op);
         if (node_has_links(op->node) && node_is_open(op->node))

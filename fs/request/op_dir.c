@@ -13,6 +13,8 @@
 #include "fs/special/control.h"
 #include "fs/special/partial.h"
 #include "fs/special/snapshot.h"
+#include "fs/special/snapshot_pin.h"
+#include "fs/special/versions.h"
 #include "fs/tree/cache.h"
 #include "fs/tree/tree.h"
 #include "proto/base/check.h"
@@ -35,6 +37,7 @@ static void opendir_answer(struct fs_op *op)
     struct fs *fs = op->task.fs;
     struct fs_dir *dir = dir_new(op, op->node);
     dir->is_current = op->task.kv.kind == KV_LOOKUP || op->task.kv.kind == KV_CURRENT;
+    dir->lists_past = op->keep.dir.lists_past;
     if (op->keep.dir.has_own_value) {
         dir->has_own = true;
         dir->own = op->task.file;
@@ -52,12 +55,27 @@ static void opendir_on_control(struct fs_op *op, enum err_code code)
     opendir_answer(op);
 }
 
+/* In @history, a folder lists its names, and a file its versions. */
+static void opendir_on_past(struct fs_op *op, enum err_code code)
+{
+    if (code != ERR_OK) {
+        op_answer_code(op, code, true);
+        return;
+    }
+    op->keep.dir.lists_past = op->node->kind == NODE_SNAPSHOTS || versions_found_file(op);
+    opendir_answer(op);
+}
+
 void op_opendir(struct fs_op *op)
 {
     struct node *node = op->node;
     if (node->kind == NODE_CONTROL_DIRECTORY)
         control_opendir(op, opendir_on_control);
-    else if (node->kind == NODE_SNAPSHOTS || node->step == STEP_PARTIAL)
+    else if (node->kind == NODE_SNAPSHOTS)
+        snapshot_opendir(op, opendir_on_past);
+    else if (node->kind == NODE_VERSIONS)
+        versions_opendir(op, opendir_on_past);
+    else if (node->step == STEP_PARTIAL)
         opendir_answer(op);
     else if (node->removed)
         op_answer_errno(op, ENOENT);
@@ -266,6 +284,9 @@ static bool emit_name(struct filling *filling, const struct dir_chunk *chunk, si
         return true;
     if (!spell_name(dir, found->name, name_before(chunk, place), name, &partial))
         return true;
+    if (dir->node->kind == NODE_VERSIONS)
+        return partial || !(found->has_value || found->is_directory) ||
+               emit_simple(filling, (const char *)name, versions_ino(dir->node, found->name), S_IFDIR, next);
     if (partial)
         return emit_partial(filling, (const char *)name, next);
     if (!layout_file(&op->task.fs->layout, dir->directory, found, false, dir->node->revision, &op->task.arena,
@@ -307,10 +328,9 @@ static bool fill_pending(struct filling *filling, off_t offset)
     return true;
 }
 
-/* The control directories list what they hold; .snapshot nothing. */
-static void fill_ours(struct filling *filling, off_t offset)
+static void fill_control(struct filling *filling, off_t offset)
 {
-    if (!fill_first(filling, offset) || filling->dir->node->kind != NODE_CONTROL_DIRECTORY)
+    if (!fill_first(filling, offset))
         return;
     size_t place = offset > DIR_OFFSET_OWN ? (size_t)offset - DIR_OFFSET_OWN : 0;
     struct control_entry entry;
@@ -419,8 +439,8 @@ static void readdir_first(struct fs_op *op)
     struct fs_dir *dir = dir_of(op);
     struct filling filling;
     filling_init(&filling, op);
-    if (dir->node->kind == NODE_SNAPSHOTS || dir->node->kind == NODE_CONTROL_DIRECTORY) {
-        fill_ours(&filling, op->request.offset);
+    if (dir->node->kind == NODE_CONTROL_DIRECTORY) {
+        fill_control(&filling, op->request.offset);
         filling_answer(&filling);
         return;
     }
@@ -436,6 +456,23 @@ static void readdir_first(struct fs_op *op)
         filling_answer(&filling);
 }
 
+static void readdir_on_past(struct fs_op *op, enum err_code code)
+{
+    if (code != ERR_OK) {
+        op_answer_code(op, code, false);
+        return;
+    }
+    struct filling filling;
+    filling_init(&filling, op);
+    const struct past_list *list = &filling.dir->past;
+    bool has_room = fill_first(&filling, op->request.offset);
+    for (size_t i = past_list_place(list, op->request.offset); has_room && i < list->count; i++) {
+        const struct past_name *name = &list->names[i];
+        has_room = emit_simple(&filling, name->text, name->ino, name->type, past_list_offset(name));
+    }
+    filling_answer(&filling);
+}
+
 static void readdir_cancel(struct fs_op *op)
 {
     op_unpark(op);
@@ -445,6 +482,10 @@ static void readdir_cancel(struct fs_op *op)
 void op_readdir(struct fs_op *op)
 {
     struct fs_dir *dir = dir_of(op);
+    if (dir->lists_past) {
+        past_list_load(op, &dir->past, readdir_on_past);
+        return;
+    }
     if (dir->busy) {
         op_park(op, &dir->waiting, readdir_cancel);
         return;
@@ -475,7 +516,10 @@ void op_fsyncdir(struct fs_op *op) { op_answer_errno(op, 0); }
 
 void op_mkdir(struct fs_op *op)
 {
-    make_start(op, META_DIRECTORY, op->request.mode, 0, BYTES_EMPTY);
+    if (op->node->kind == NODE_SNAPSHOTS)
+        snapshot_pin_create(op);
+    else
+        make_start(op, META_DIRECTORY, op->request.mode, 0, BYTES_EMPTY);
 }
 
 /* ---- RMDIR ---- */
@@ -486,6 +530,10 @@ static void rmdir_on_committed(struct fs_op *op, enum err_code code);
 
 void op_rmdir(struct fs_op *op)
 {
+    if (op->node->kind == NODE_SNAPSHOTS) {
+        snapshot_pin_release(op);
+        return;
+    }
     if (!op_may_change(op, op->node) || !op_take_name(op, false))
         return;
     if (op->how == STEP_PARTIAL)

@@ -8,6 +8,7 @@
 #include "fs/lock/op_lock.h"
 #include "fs/open/inode.h"
 #include "fs/open/order.h"
+#include "fs/open/permits.h"
 #include "fs/open/refusal.h"
 #include "fs/request/requests.h"
 #include "fs/staging/fetch.h"
@@ -181,6 +182,15 @@ static uint64_t write_offset(const struct kernel_request *request, const struct 
     return request->flags & O_APPEND ? staging_view(&image->staging)->size : (uint64_t)request->offset;
 }
 
+/* The kernel writes mapped pages in its own name, so their author is the process that opened the file. */
+static void note_writer(const struct fs_op *op, const struct handle *handle)
+{
+    struct caller writer = op->request.is_page ? handle->caller : caller_of(op);
+    if (op->request.is_page)
+        writer.thread = handle->opener.group;
+    image_note_author(handle->image, writer, IMAGE_ACT_WRITE);
+}
+
 static enum err_code write_stage(struct fs_op *op, struct handle *handle)
 {
     const struct kernel_request *request = &op->request;
@@ -194,6 +204,7 @@ static enum err_code write_stage(struct fs_op *op, struct handle *handle)
         return ERR_TOO_BIG;
     if (!image_has_room(image, offset + request->data.size, request->data.size))
         return ERR_NO_SPACE;                    /* few programs look at what close says */
+    note_writer(op, handle);
     order_on_change(image, handle);
     enum err_code code = request->is_page ? inode_stage_pages(op, image)
                          : appends        ? staging_append(staging, request->data)
@@ -396,6 +407,7 @@ static enum err_code fallocate_stage(struct fs_op *op, struct image *image)
         return ERR_TOO_BIG;
     if (!(mode & FALLOC_FL_KEEP_SIZE) && !image_has_room(image, end, length))
         return ERR_NO_SPACE;
+    note_writer(op, op->keep.file.handle);
     order_on_change(image, op->keep.file.handle);
     if (mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE))
         staging_zero(staging, offset, length);

@@ -11,6 +11,7 @@
 #include "fs/special/control.h"
 #include "fs/special/partial.h"
 #include "fs/special/snapshot.h"
+#include "fs/special/versions.h"
 #include "fs/tree/cache.h"
 
 static void lookup_start(struct fs_op *op, enum err_code code);
@@ -20,8 +21,12 @@ void op_lookup(struct fs_op *op)
 {
     struct node *parent = op->node;
     struct bytes name = op->request.name;
-    if (parent->kind == NODE_SNAPSHOTS)
+    if (parent->kind == NODE_SNAPSHOTS && bytes_equal(name, BYTES_LITERAL(VERSIONS_NAME)))
+        versions_lookup_self(op);
+    else if (parent->kind == NODE_SNAPSHOTS)
         snapshot_lookup(op);
+    else if (parent->kind == NODE_VERSIONS)
+        versions_lookup(op);
     else if (parent->kind == NODE_CONTROL_DIRECTORY)
         control_lookup(op);
     else if (fs_is_control_name(parent, name))

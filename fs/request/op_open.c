@@ -322,8 +322,9 @@ static void pending_file(struct fs_op *op, struct bytes key)
 }
 
 /* Lets the staging of a new image begin empty; truncates: that is to be saved. */
-static void create_empty(struct image *image, bool truncates)
+static void create_empty(const struct fs_op *op, struct image *image, bool truncates)
 {
+    image_note_author(image, caller_of(op), IMAGE_ACT_PREPARE);
     image_begin_empty(image);
     if (truncates)
         CHECK(staging_truncate(&image->staging, 0) == ERR_OK);
@@ -350,7 +351,7 @@ static void create_pending(struct fs_op *op)
     struct handle *handle = handle_new(node, image, op->request.flags, &image->maker);
     if (handle) {
         handle->is_creator = true;
-        create_empty(image, op->request.flags & O_TRUNC);
+        create_empty(op, image, op->request.flags & O_TRUNC);
         image->yields = op->request.flags & O_TRUNC; /* there was nothing to truncate */
     } else {
         node->pending = false;
@@ -422,7 +423,7 @@ static void create_found(struct fs_op *op, struct bytes key)
     node_unref(&fs->nodes, node);
     if (handle && op->request.flags & O_TRUNC) {
         handle_rewrite(handle);
-        create_empty(handle->image, true);
+        create_empty(op, handle->image, true);
     }
     create_answer(op, handle);
 }

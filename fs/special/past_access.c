@@ -1,6 +1,5 @@
 #include "fs/special/past_access.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -25,9 +24,9 @@ static int wants_of(const struct fs_op *op)
     }
 }
 
-static bool is_exempt(const struct fs_op *op)
+bool past_access_allows_pins(const struct fs_op *op)
 {
-    return op->request.uid == 0 || op->task.is_replay;
+    return op->request.uid == 0 || op->request.uid == geteuid();
 }
 
 static bool needs_check(const struct fs_op *op)
@@ -40,7 +39,8 @@ static bool needs_check(const struct fs_op *op)
     case KERNEL_LISTXATTR:
         return true;
     case KERNEL_GETXATTR:
-        return !acl_is_name(op->request.name); /* else the kernel's own check */
+        /* else the kernel's own check */
+        return !acl_is_name(op->request.name) || kv_is_pin(op->node->revision);
     /* else it is refused anyway */
     case KERNEL_OPEN:
         return (op->request.flags & O_ACCMODE) == O_RDONLY;
@@ -68,13 +68,20 @@ static bool is_open_to_all(const struct fs_op *op, const struct node *node)
            (node_is_root(node) && op->task.fs->layout.prefix.size == 0);
 }
 
-/* Ends op unless the result of a lookup lets the check continue. Returns true if it has ended. */
+static void check_end(struct fs_op *op, enum err_code code)
+{
+    op_step step = op->keep.past.step;
+    memset(&op->keep, 0, sizeof(op->keep));
+    step(op, code);
+}
+
+/* Ends the check unless the result of a lookup lets it continue. Returns true if it has ended. */
 static bool try_reject(struct fs_op *op, enum err_code code)
 {
     if (code != ERR_OK && code != ERR_NOT_FOUND)
-        op_answer_code(op, code, op->request.kind == KERNEL_LOOKUP);
+        check_end(op, code);
     else if (code == ERR_OK && !is_granted(op))
-        op_answer_errno(op, EACCES);
+        check_end(op, ERR_DENIED);
     else
         return false;
     return true;
@@ -94,15 +101,10 @@ static void look_at_last_state(struct fs_op *op, kv_rev revision, op_step step)
 
 /* The key of a node follows the live folder in which .snapshot was entered. If that folder was
  * renamed during the check, the request would use keys that were not checked. */
-static void check_end(struct fs_op *op)
+static void check_not_moved(struct fs_op *op)
 {
-    void (*next)(struct fs_op * op) = op->keep.past.next;
     bool has_moved = !bytes_equal(task_key(&op->task, op->keep.past.node), op->keep.past.node_key);
-    memset(&op->keep, 0, sizeof(op->keep));
-    if (has_moved)
-        op_answer_errno(op, ESTALE);
-    else
-        next(op);
+    check_end(op, has_moved ? ERR_CONFLICT : ERR_OK);
 }
 
 static void check_on_old_state(struct fs_op *op, enum err_code code);
@@ -127,7 +129,7 @@ static void check_parent(struct fs_op *op)
     else if (base > 0 && base >= op->task.fs->layout.prefix.size)
         check_folder(op, task_folder_of(key), X_OK);
     else
-        check_end(op);
+        check_not_moved(op);
 }
 
 static void check_on_old_state(struct fs_op *op, enum err_code code)
@@ -159,36 +161,49 @@ static void check_on_last_state(struct fs_op *op, enum err_code code)
         check_parent(op);
 }
 
-/* Checks wants at the key of node, and then the folders above it. */
-static void check_start(struct fs_op *op, const struct node *node, kv_rev revision, int wants,
-                        void (*next)(struct fs_op *op))
+/* Checks what is wanted at the key of the node, and then the folders above it. */
+void past_access_test(struct fs_op *op, const struct past_question *question, op_step step)
 {
     memset(&op->keep, 0, sizeof(op->keep));
-    op->keep.past.next = next;
-    op->keep.past.node = node;
-    op->keep.past.node_key = op->keep.past.key = task_key(&op->task, node);
-    op->keep.past.revision = revision;
-    op->keep.past.wants = wants;
-    if (wants == 0 || is_open_to_all(op, node))
+    op->keep.past.step = step;
+    if (op->request.uid == 0 || op->task.is_replay) {
+        check_end(op, ERR_OK);
+        return;
+    }
+    if (kv_is_pin(question->revision)) {
+        check_end(op, past_access_allows_pins(op) ? ERR_OK : ERR_DENIED);
+        return;
+    }
+    op->keep.past.node = question->node;
+    op->keep.past.node_key = op->keep.past.key = task_key(&op->task, question->node);
+    op->keep.past.revision = question->revision;
+    op->keep.past.wants = question->wants;
+    op->keep.past.is_current = question->is_current;
+    if (question->wants == 0 || is_open_to_all(op, question->node))
         check_parent(op);
-    else if (S_ISDIR(node->told.attr.st_mode))
-        check_folder(op, op->keep.past.key, wants);
+    else if (question->is_directory)
+        check_folder(op, op->keep.past.key, question->wants);
     else
         look_at_last_state(op, 0, check_on_last_at_key);
 }
 
-void past_access(struct fs_op *op, void (*next)(struct fs_op *op))
+static void request_on_checked(struct fs_op *op, enum err_code code)
 {
-    if (is_exempt(op) || !needs_check(op))
-        next(op);
+    if (code == ERR_OK)
+        op->snapshot.next(op);
     else
-        check_start(op, op->node, op->node->revision, wants_of(op), next);
+        op_answer_code(op, code, op->request.kind == KERNEL_LOOKUP);
 }
 
-void past_access_enter(struct fs_op *op, kv_rev revision, void (*next)(struct fs_op *op))
+void past_access(struct fs_op *op, void (*next)(struct fs_op *op))
 {
-    if (is_exempt(op))
-        next(op);
+    const struct past_question question = {.node = op->node,
+                                           .revision = op->node->revision,
+                                           .is_directory = S_ISDIR(op->node->told.attr.st_mode),
+                                           .wants = wants_of(op)};
+    op->snapshot.next = next;
+    if (needs_check(op))
+        past_access_test(op, &question, request_on_checked);
     else
-        check_start(op, op->node->parent, revision, 0, next);
+        next(op);
 }

@@ -12,6 +12,9 @@
  * The superuser and callers with the corresponding capabilities bypass the check
  * (fs/tree/access.h). It costs two or three local lookups per path component.
  *
+ * A pin outlives the history that has the last permissions of removed files. So only root and the
+ * member's user may access it, and only its own modes apply, which the kernel checks.
+ *
  * The check reads state after the mount's read barrier, so a mount with strict reads needs a quorum
  * for it.
  */
@@ -24,8 +27,20 @@
  * Otherwise responds with EACCES, with ESTALE if the path was renamed meanwhile, or with the kv's
  * error. Reads and listings through a handle are not checked: their open was. Clears op->keep. */
 void past_access(struct fs_op *op, void (*next)(struct fs_op *op));
-/* Does the same for the LOOKUP of revision in a .snapshot, which reveals the attributes of the
- * folder. */
-void past_access_enter(struct fs_op *op, kv_rev revision, void (*next)(struct fs_op *op));
+
+struct past_question {
+    const struct node *node; /* gives the key; the caller keeps it referenced */
+    kv_rev revision;         /* 0: the newest */
+    bool is_directory;
+    int wants;       /* R_OK or X_OK; 0: only the folders above it are checked */
+    bool is_current; /* op has passed the read barrier */
+};
+
+/* Makes the same check without responding. step gets OK, DENIED, CONFLICT if the path was renamed,
+ * or the kv's error, and may run before this returns. Overwrites op->keep and op->task.file. */
+void past_access_test(struct fs_op *op, const struct past_question *question, op_step step);
+
+/* Returns true if the caller may create, release, list and enter pins. */
+bool past_access_allows_pins(const struct fs_op *op);
 
 #endif

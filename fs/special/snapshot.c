@@ -1,26 +1,16 @@
 #include "fs/special/snapshot.h"
 
 #include <errno.h>
+#include <unistd.h>
 
+#include "fs/open/permits.h"
 #include "fs/special/past_access.h"
+#include "fs/special/snapshot_pin.h"
+#include "fs/tree/acl.h"
 #include "fs/tree/cache.h"
+#include "fs/tree/xattr.h"
 #include "proto/base/hash.h"
-
-#define REVISION_DIGITS_MAX 18
-
-enum snapshot_form snapshot_resolve(struct bytes name, kv_rev *ret_revision)
-{
-    if (name.size == 0 || name.size > REVISION_DIGITS_MAX || name.data[0] == '0')
-        return SNAPSHOT_UNKNOWN;
-    kv_rev revision = 0;
-    for (size_t i = 0; i < name.size; i++) {
-        if (name.data[i] < '0' || name.data[i] > '9')
-            return SNAPSHOT_UNKNOWN;
-        revision = revision * 10 + (name.data[i] - '0');
-    }
-    *ret_revision = revision;
-    return SNAPSHOT_REVISION;
-}
+#include "proto/when.h"
 
 void snapshot_attr(const struct fs *fs, const struct node *node, struct stat *ret)
 {
@@ -29,6 +19,34 @@ void snapshot_attr(const struct fs *fs, const struct node *node, struct stat *re
     layout_virtual(&fs->layout, ino, S_IFDIR | 0555, 0, layout_time(live->st_mtim), ret);
     ret->st_uid = live->st_uid;
     ret->st_gid = live->st_gid;
+    ret->st_nlink = 1; /* 2 would tell find(1) that it contains no folders */
+    if (geteuid() != 0) { /* the kernel must let the member's user create pins */
+        ret->st_uid = geteuid();
+        ret->st_mode |= S_IWUSR;
+    }
+}
+
+struct node *snapshot_take_node(struct fs_op *op, enum node_kind kind, struct bytes name, kv_rev revision)
+{
+    struct nodes *nodes = &op->task.fs->nodes;
+    struct node *node = node_find(nodes, op->node, kind, STEP_COMPONENT, name, revision);
+    node = node ? node_ref(node) : node_new(nodes, op->node, kind, STEP_COMPONENT, name, revision);
+    node_unref(nodes, op->snapshot.node);
+    return op->snapshot.node = node;
+}
+
+struct history_scope snapshot_scope(struct fs_op *op)
+{
+    return history_scope_of_directory(task_directory(&op->task, op->node));
+}
+
+void snapshot_query(struct fs_op *op, const struct history_query *query, op_step step)
+{
+    struct history_query *copy = ARENA_NEW(&op->task.arena, struct history_query);
+    *copy = *query;
+    copy->serializable |= op->task.fs->options.reads == FS_READS_LOCAL;
+    task_prepare(&op->task, KV_HISTORY_QUERY)->query = copy;
+    op_submit(op, step);
 }
 
 /* ---- .snapshot ---- */
@@ -43,72 +61,108 @@ static void self_on_stat(struct fs_op *op, enum err_code code)
         op_answer_code(op, code, true);
         return;
     }
-    struct nodes *nodes = &op->task.fs->nodes;
-    struct bytes name = op->request.name;
     if (!op->node->told.known)
         cache_told(op->node, &op->task.file);
-    struct node *node = node_find(nodes, op->node, NODE_SNAPSHOTS, STEP_COMPONENT, name, 0);
-    node = node ? node_ref(node)
-                : node_new(nodes, op->node, NODE_SNAPSHOTS, STEP_COMPONENT, name, 0);
+    struct node *node = snapshot_take_node(op, NODE_SNAPSHOTS, op->request.name, 0);
     struct fs_file file = {0};
     snapshot_attr(op->task.fs, node, &file.attr);
     op_answer_entry(op, node, &file);
-    node_unref(nodes, node);
 }
 
-/* ---- .snapshot/REV ---- */
+static void opendir_on_stat(struct fs_op *op, enum err_code code)
+{
+    const struct caller caller = caller_of(op);
+    const struct fs_file *folder = &op->task.file;
+    if (code == ERR_OK && !access_permits(&caller, &folder->attr, xattr_get(&folder->meta, ACL_ACCESS), R_OK))
+        code = ERR_DENIED;
+    op->snapshot.step(op, code);
+}
 
-static void revision_on_range(struct fs_op *op, enum err_code code);
-static void revision_on_permitted(struct fs_op *op);
-static void revision_on_stat(struct fs_op *op, enum err_code code);
+void snapshot_opendir(struct fs_op *op, op_step step)
+{
+    op->snapshot.step = step;
+    op_look(op, op->node->parent, true, opendir_on_stat);
+}
+
+/* ---- a name of a revision ---- */
+
+static void find_on_permitted(struct fs_op *op, enum err_code code)
+{
+    if (code == ERR_OK)
+        op_look(op, op->snapshot.node, false, op->snapshot.step);
+    else
+        op->snapshot.step(op, code);
+}
+
+static void find_on_applied(struct fs_op *op, enum err_code code)
+{
+    const struct node *node = op->snapshot.node;
+    if (code == ERR_OK)
+        past_access_test(op, &(struct past_question){.node = node, .revision = node->revision}, find_on_permitted);
+    else
+        op->snapshot.step(op, code);
+}
 
 /* A count at the revision, of a key that cannot be: it costs one point read and answers COMPACTED or
  * FUTURE where the revision is not kept or not yet. */
-void snapshot_lookup(struct fs_op *op)
+void snapshot_find(struct fs_op *op, kv_rev revision, op_step step)
 {
-    kv_rev revision;
-    if (snapshot_resolve(op->request.name, &revision) != SNAPSHOT_REVISION) {
-        op_answer_errno(op, ENOENT);
-        return;
-    }
-    op->keep.snapshot.revision = revision;
+    snapshot_take_node(op, NODE_PAST, op->request.name, revision);
+    op->snapshot.step = step;
     struct kv_request *request = task_prepare(&op->task, KV_RANGE);
     request->range = (struct kv_range){.key = BYTES_LITERAL("\0"), .revision = revision,
                                        .count_only = true,
                                        .serializable = op->task.fs->options.reads == FS_READS_LOCAL};
-    op_submit(op, revision_on_range);
+    op_submit(op, find_on_applied);
 }
 
-static void revision_on_range(struct fs_op *op, enum err_code code)
-{
-    if (code != ERR_OK)
-        op_answer_code(op, code, true);
-    else
-        past_access_enter(op, op->keep.snapshot.revision, revision_on_permitted);
-}
+/* ---- .snapshot/REV ---- */
 
-static void revision_on_permitted(struct fs_op *op)
+static void revision_on_found(struct fs_op *op, enum err_code code)
 {
-    struct nodes *nodes = &op->task.fs->nodes;
-    kv_rev revision = 0;
-    (void)snapshot_resolve(op->request.name, &revision);
-    struct node *node =
-        node_find(nodes, op->node, NODE_PAST, STEP_COMPONENT, op->request.name, revision);
-    node = node ? node_ref(node)
-                : node_new(nodes, op->node, NODE_PAST, STEP_COMPONENT, op->request.name, revision);
-    op->keep.snapshot.node = node;
-    op_look(op, node, false, revision_on_stat);
-}
-
-static void revision_on_stat(struct fs_op *op, enum err_code code)
-{
-    struct node *node = op->keep.snapshot.node;
-    struct fs *fs = op->task.fs;
     if (code == ERR_OK && !S_ISDIR(op->task.file.attr.st_mode))
         code = ERR_NOT_FOUND;
     if (code == ERR_OK)
-        op_answer_entry(op, node, &op->task.file);
+        op_answer_entry(op, op->snapshot.node, &op->task.file);
     else
         op_answer_code(op, code, true);
-    node_unref(&fs->nodes, node);
+}
+
+void snapshot_answer(struct fs_op *op, kv_rev revision)
+{
+    snapshot_take_node(op, NODE_PAST, op->request.name, revision);
+    op->snapshot.step = revision_on_found;
+    find_on_applied(op, ERR_OK);
+}
+
+static void time_on_resolved(struct fs_op *op, enum err_code code)
+{
+    if (code == ERR_OK && op->task.kv.history->points[0].revision == 0)
+        code = ERR_COMPACTED;
+    if (code == ERR_OK)
+        snapshot_answer(op, op->task.kv.history->points[0].revision);
+    else
+        op_answer_code(op, code, true);
+}
+
+static void lookup_time(struct fs_op *op, kv_time time)
+{
+    kv_time *times = ARENA_NEW(&op->task.arena, kv_time);
+    *times = time;
+    snapshot_query(op, &(struct history_query){.kind = HISTORY_TIMES, .times = times, .time_count = 1,
+                                               .must_be_final = true, .serializable = true},
+                   time_on_resolved);
+}
+
+void snapshot_lookup(struct fs_op *op)
+{
+    struct when when = when_parse_name(op->request.name);
+    if (when.kind == WHEN_REVISION)
+        snapshot_find(op, when.revision, revision_on_found);
+    else if (when.kind == WHEN_TIME)
+        lookup_time(op, when.time);
+    else if (when.kind == WHEN_PIN)
+        snapshot_pin_lookup(op);
+    else
+        op_answer_errno(op, ENOENT);
 }

@@ -1,6 +1,11 @@
-/* The past: .snapshot/REV in every directory of the live tree. Resolved by name, never listed,
- * read-only. Nodes: .snapshot is NODE_SNAPSHOTS below its directory; REV is NODE_PAST below that, and
- * stands for the directory at that revision.
+/* The past: .snapshot/REV in every directory of the live tree. .snapshot is resolved by name, never listed.
+ * Nodes: .snapshot is NODE_SNAPSHOTS below its directory; REV is NODE_PAST below that, and
+ * stands for the directory at that revision, read-only.
+ *
+ * REV is a revision, a time or a pin (proto/when.h, snapshot_pin.h). Each spelling has its own node, which keeps its revision. A
+ * time is resolved only once no later entry can change the result, so the kernel may cache it as it does a number. It
+ * caches no absent name, so a future time appears when it has come. After a compaction, requests on a cached node get
+ * ESTALE, and the LOOKUP that follows gets ENOENT.
  *
  * Attributes are those of the past, modes and owners included, so that a copy restores them. What is closed today
  * is closed in the past as well: past_access.h decides that for each LOOKUP, GETATTR, OPEN, OPENDIR and READLINK.
@@ -13,20 +18,29 @@
 #define FS_SNAPSHOT_H
 
 #include "fs/tree/op.h"
-
-/* What a name directly in .snapshot stands for. */
-enum snapshot_form {
-    SNAPSHOT_REVISION,              /* all digits, canonical */
-    SNAPSHOT_UNKNOWN,
-};
-
-/* The one resolver of those names. */
-enum snapshot_form snapshot_resolve(struct bytes name, kv_rev *ret_revision);
+#include "proto/history.h"
 
 /* LOOKUP of .snapshot in op->node (a live directory), and of a name in op->node (a .snapshot). */
 void snapshot_lookup_self(struct fs_op *op);
 void snapshot_lookup(struct fs_op *op);
 /* What stat shows of a .snapshot. */
 void snapshot_attr(const struct fs *fs, const struct node *node, struct stat *ret);
+/* Checks an OPENDIR of a .snapshot, which needs the permission to list its folder. step gets OK, DENIED or the error
+ * of a lookup. */
+void snapshot_opendir(struct fs_op *op, op_step step);
+
+/* ---- for the other files of this folder ---- */
+
+/* Makes op->snapshot.node the node with this name below op->node. */
+struct node *snapshot_take_node(struct fs_op *op, enum node_kind kind, struct bytes name, kv_rev revision);
+/* Looks up request.name below op->node as the name of revision, if the caller may search the folders above it. After
+ * OK, op->snapshot.node and op->task.file are the entry. Else step gets the error of past_access_test or of a lookup. */
+void snapshot_find(struct fs_op *op, kv_rev revision, op_step step);
+/* Responds with the entry request.name for the folder of op->node at revision, which this member has applied. */
+void snapshot_answer(struct fs_op *op, kv_rev revision);
+/* Returns the scope of the folder that op->node, a .snapshot, is in. It lives in the task's arena. */
+struct history_scope snapshot_scope(struct fs_op *op);
+/* Submits a copy of query. What it points to must live until step runs. */
+void snapshot_query(struct fs_op *op, const struct history_query *query, op_step step);
 
 #endif

@@ -39,7 +39,10 @@ int64_t cache_entry_timeout(struct fs *fs, const struct node *node, kv_rev read)
 {
     switch (node->kind) {
     case NODE_PAST:
-        return S_ISDIR(node->told.attr.st_mode) ? PAST_TIMEOUT_NS : 0; /* snapshot.h */
+        /* snapshot.h, snapshot_pin.h */
+        return S_ISDIR(node->told.attr.st_mode) && !kv_is_pin(node->revision) ? PAST_TIMEOUT_NS : 0;
+    case NODE_VERSIONS:
+        return 0; /* not every user may learn that the name has existed */
     case NODE_CONTROL_DIRECTORY:
         return NS_PER_S;
     case NODE_CONTROL_FILE:

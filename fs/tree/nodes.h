@@ -33,6 +33,7 @@ enum node_kind {
     NODE_LIVE,              /* a name of the live tree, or the root */
     NODE_PAST,              /* a name at a revision */
     NODE_SNAPSHOTS,         /* a .snapshot */
+    NODE_VERSIONS,          /* .snapshot/@history, and each folder in it */
     NODE_CONTROL_DIRECTORY, /* .fs */
     NODE_CONTROL_FILE,      /* .fs/status and its like: control says which */
 };
@@ -85,7 +86,7 @@ struct node {
     struct node *parent;            /* referenced; NULL for the root */
     uint8_t *name;                  /* raw component, or the control file's or snapshot's name; owned */
     uint32_t name_size;
-    kv_rev revision;                /* PAST: which; else 0 */
+    kv_rev revision;                /* PAST: which, or that of a pin; else 0 */
     bool current, removed;
     int64_t moved_ms;               /* when another host last renamed its file; 0: never */
     bool has_ended;                 /* another host removed its file, and the watches on it were told (invalidate.c) */
@@ -187,16 +188,22 @@ static inline bool node_is_open(const struct node *node)
     return !list_is_empty(&node->open->images);
 }
 
-/* Whether node is a .snapshot/REV: the top of a subtree in the past. */
-static inline bool node_is_revision(const struct node *node)
+/* Whether node is directly in a .snapshot, and so stands for the folder of that. */
+static inline bool node_is_view(const struct node *node)
 {
-    return node->kind == NODE_PAST && node->parent->kind == NODE_SNAPSHOTS;
+    return node->parent && node->parent->kind == NODE_SNAPSHOTS;
+}
+
+/* Whether node is a file in .snapshot/@history/FILE, and so has the key of its parent. */
+static inline bool node_is_version(const struct node *node)
+{
+    return node->kind == NODE_PAST && node->parent->kind == NODE_VERSIONS;
 }
 
 /* Whether node is the mount's root, now or in the past: it always exists. */
 static inline bool node_is_root(const struct node *node)
 {
-    return !node->parent || (node_is_revision(node) && !node->parent->parent->parent);
+    return !node->parent || (node_is_view(node) && !node->parent->parent->parent);
 }
 
 #endif

@@ -47,6 +47,7 @@ static void op_clear(struct fs_op *op)
     op->pages = NULL;
     op->cancel = NULL;
     op->raw = op->new_raw = BYTES_EMPTY;
+    memset(&op->snapshot, 0, sizeof(op->snapshot));
     memset(&op->keep, 0, sizeof(op->keep));
     task_clear(&op->task);
 }
@@ -99,6 +100,7 @@ static void op_end(struct fs_op *op)
     count_duration(op);
     node_unref(&fs->nodes, op->node);
     node_unref(&fs->nodes, op->new_parent);
+    node_unref(&fs->nodes, op->snapshot.node);
     fs_timer_cancel(&op->signals);
     list_remove(&op->link);
     fs->op_count--;
@@ -247,9 +249,17 @@ void op_parent_again(struct fs_op *op, struct node *parent, op_step step)
     tree_parent_again(&op->task, parent, op_on_task);
 }
 
+const struct author *op_author(struct fs_op *op)
+{
+    if (!op->task.author.has_uid)
+        op->task.author = op->task.fs->author_of(op->request.pid, op->request.uid);
+    return &op->task.author;
+}
+
 void op_submit_tree(struct fs_op *op, struct tree *tree, op_step step)
 {
     CHECK(tree->task == &op->task);
+    op_author(op);
     op->step = step;
     tree_submit(tree, op_on_task);
     op_wait(op);
@@ -414,7 +424,7 @@ static bool is_change(const struct fs_op *op)
 
 void op_answer_code(struct fs_op *op, enum err_code code, bool by_name)
 {
-    bool writes = op->task.kv.kind == KV_TXN;
+    bool writes = op->task.kv.kind == KV_TXN || op->task.kv.kind == KV_HISTORY_CHANGE;
     if (!writes && code == ERR_TIMEOUT && is_change(op))
         code = ERR_NO_LEADER;           /* what it was to be based on could not be read: nothing happened */
     op_answer_errno(op, op_errno(op, code, writes || is_change(op), by_name));

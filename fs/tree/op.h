@@ -49,6 +49,13 @@ struct fs_op {
     struct coherence *coherence;        /* these three: fs/open; NULL until they are needed */
     struct order *order;
     struct page_write *pages;
+    struct {                            /* fs/special; not in keep, which a permission check uses */
+        struct node *node;              /* that is being examined; referenced until the op ends */
+        op_step step;                   /* snapshot.c */
+        void (*next)(struct fs_op *op); /* past_access.c */
+        struct versions_search *search;
+        struct past_load *load;
+    } snapshot;
     union {                             /* what a family keeps between steps */
         struct make *make;              /* make.c */
         struct rename *rename;          /* op_rename.c */
@@ -61,6 +68,7 @@ struct fs_op {
         } attr;
         struct {                        /* op_dir.c */
             bool has_own_value;         /* OPENDIR: "%@" is listed */
+            bool lists_past;            /* OPENDIR: see fs_dir */
             struct dir_chunk *chunk;    /* READDIR: which is being loaded, and what goes on then */
             void (*next)(struct fs_op *op, struct dir_chunk *chunk);
             bool was_known;             /* the section that is looked for, before it was */
@@ -77,7 +85,7 @@ struct fs_op {
             bool saves;
         } resize;
         struct {                        /* past_access.c */
-            void (*next)(struct fs_op *op);
+            op_step step;
             const struct node *node;    /* where the check began */
             struct bytes node_key;      /* its key at that time */
             kv_rev revision;
@@ -86,10 +94,6 @@ struct fs_op {
             int wants;                  /* there: R_OK or X_OK */
             bool is_current;            /* the read barrier has been passed */
         } past;
-        struct {                        /* snapshot.c */
-            kv_rev revision;
-            struct node *node;          /* referenced */
-        } snapshot;
     } keep;
     char name_space[2][NAME_SIZE_MAX + 1];
 };
@@ -117,6 +121,9 @@ void op_look_history(struct fs_op *op, struct bytes key, enum kv_life life, kv_r
 void op_parent_again(struct fs_op *op, struct node *parent, op_step step);
 struct tree;
 void op_submit_tree(struct fs_op *op, struct tree *tree, op_step step);
+
+/* Makes the caller the author of the op's changes, and returns it. op_submit_tree calls this. */
+const struct author *op_author(struct fs_op *op);
 
 /* Answers the kernel's interrupt: ends what op waits for, when a signal that means "stop" is pending. */
 void op_interrupt(struct fs_op *op);

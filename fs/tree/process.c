@@ -21,9 +21,25 @@
 #include <unistd.h>
 
 #include "fs/tree/intent.h"
+#include "proto/author.h"
 
 #define KNOWN_THREADS 64        /* each has one place, by its number */
 #define KNOWN_STARTS 16         /* each costs a descriptor */
+
+#define KNOWN_AUTHORS 8         /* each costs two descriptors */
+#define AUTHOR_READS_MIN 3      /* then its files stay open: most programs save once */
+
+/* The files of /proc that describe an author. Reading one again costs a fraction of opening it, and fails once its
+ * process has ended. */
+static const char *const author_files[] = {"comm", "loginuid"};
+
+struct known_author {
+    pid_t group;
+    unsigned reads;             /* up to AUTHOR_READS_MIN, at which fds are open */
+    int fds[ARRAY_COUNT(author_files)];
+    char texts[ARRAY_COUNT(author_files)][AUTHOR_PROGRAM_SIZE];     /* read before author */
+    struct author author;
+};
 
 struct known_start {
     int fd;                     /* of the process */
@@ -36,14 +52,20 @@ static struct {
         pid_t thread, group;
     } threads[KNOWN_THREADS];
     struct known_start starts[KNOWN_STARTS];
+    struct known_author authors[KNOWN_AUTHORS];
 } known;
+
+static int open_proc(pid_t id, const char *name)
+{
+    char path[64];
+    snprintf(path, sizeof(path), "/proc/%d/%s", (int)id, name);
+    return open(path, O_RDONLY | O_CLOEXEC);
+}
 
 /* A file of /proc, NUL-terminated. False: there is none, or it is empty. */
 static bool read_proc(pid_t id, const char *name, char *to, size_t room)
 {
-    char path[64];
-    snprintf(path, sizeof(path), "/proc/%d/%s", (int)id, name);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int fd = open_proc(id, name);
     if (fd < 0)
         return false;
     ssize_t size = read(fd, to, room - 1);
@@ -129,6 +151,47 @@ void process_command(pid_t group, char ret[PROCESS_COMMAND_SIZE])
     for (size_t i = 0; i < size; i++)
         if (iscntrl((unsigned char)ret[i]))
             ret[i] = '?';
+}
+
+/* Reads the open files again. Returns true if the process still runs, and they have not changed. */
+static bool reread_author(struct known_author *place)
+{
+    char texts[ARRAY_COUNT(author_files)][AUTHOR_PROGRAM_SIZE] = {0};
+    for (size_t i = 0; i < ARRAY_COUNT(author_files); i++)
+        if (place->fds[i] >= 0 && pread(place->fds[i], texts[i], sizeof(texts[i]), 0) < 0)
+            return false;
+    bool is_same = place->fds[0] >= 0 && memcmp(texts, place->texts, sizeof(texts)) == 0;
+    memcpy(place->texts, texts, sizeof(texts));
+    return is_same;
+}
+
+static void forget_author(struct known_author *place)
+{
+    for (size_t i = 0; place->reads == AUTHOR_READS_MIN && i < ARRAY_COUNT(author_files); i++)
+        if (place->fds[i] >= 0)
+            close(place->fds[i]);
+    place->reads = 0;
+}
+
+struct author process_author(pid_t thread, uid_t uid)
+{
+    pid_t group = process_of(process_system(), thread, false).group;
+    if (group <= 0)
+        return author_of_process(0, uid);
+    struct known_author *place = &known.authors[(size_t)group % KNOWN_AUTHORS];
+    if (place->group != group || (place->reads == AUTHOR_READS_MIN && !reread_author(place)))
+        forget_author(place);
+    if (place->reads < AUTHOR_READS_MIN) {
+        if (++place->reads == AUTHOR_READS_MIN) {
+            for (size_t i = 0; i < ARRAY_COUNT(author_files); i++)
+                place->fds[i] = open_proc(group, author_files[i]);
+            (void)reread_author(place);
+        }
+        place->group = group;
+        place->author = author_of_process(group, uid);
+    }
+    place->author.uid = uid;
+    return place->author;
 }
 
 #define FORKED_WITHOUT_EXEC 0x40        /* PF_FORKNOEXEC */

@@ -19,6 +19,8 @@
 
 #include "proto/base/bytes.h"
 
+struct author;
+
 struct process {
     pid_t group;                /* 0: unknown */
     uint64_t start;             /* in clock ticks since boot; 0: not asked for, or unknown */
@@ -65,6 +67,9 @@ bool process_may_be_fork_of(pid_t group, pid_t ancestor);
 #define PROCESS_COMMAND_SIZE 17
 /* The name of its command, with "?" for control characters; "?" when it is gone. */
 void process_command(pid_t group, char ret[PROCESS_COMMAND_SIZE]);
+
+/* Describes the process of thread as it is now. Of one that is gone or not visible, only uid is known. */
+struct author process_author(pid_t thread, uid_t uid);
 
 /* The core a thread runs on, or ran on last; negative: unknown. Costs 10 us. */
 int process_core_of(pid_t thread);

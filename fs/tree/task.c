@@ -17,6 +17,7 @@ void task_clear(struct fs_task *task)
     task->step = NULL;
     task->interrupted = task->is_replay = false;
     task->tries = 0;
+    task->author.has_uid = false;
     task->kv.revision = task->wait_ms = 0;
     task->directory = task->base = BYTES_EMPTY;
     arena_clear(&task->arena);
@@ -82,10 +83,10 @@ void node_directory(const struct fs *fs, const struct node *node, struct buf *re
         return;
     }
     node_directory(fs, node->parent, ret);
-    if (node->kind != NODE_LIVE && node->kind != NODE_PAST)
-        return; /* .snapshot and REV stand for their parent */
-    if (node_is_revision(node))
-        return;
+    bool has_name =
+        node->kind == NODE_LIVE || node->kind == NODE_PAST || node->kind == NODE_VERSIONS;
+    if (!has_name || node_is_view(node) || node_is_version(node))
+        return; /* it stands for its parent */
     buf_append(ret, node_name(node));
     if (node->step == STEP_COMPONENT)
         buf_append_u8(ret, '/');

@@ -17,6 +17,7 @@
 #define FS_TASK_H
 
 #include "fs/tree/fs.h"
+#include "proto/author.h"
 
 #define TASK_TRIES_MAX 32 /* lost races after which a caller gets ESTALE */
 
@@ -33,6 +34,7 @@ struct fs_task {
      * nobody */
     bool is_replay;
     uint32_t tries;
+    struct author author;         /* of its changes; without has_uid, they have none */
     int64_t wait_ms;              /* how long its requests wait for a quorum; 0: fs_wait_ms */
     struct fs_file file;          /* of the last task_look */
     struct bytes directory, base; /* key of the last task_look: directory + base */

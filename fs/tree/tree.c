@@ -263,6 +263,7 @@ void tree_submit(struct tree *tree, task_step step)
 {
     struct kv_request *request = task_prepare(tree->task, KV_TXN);
     request->privileged = true;
+    request->author = tree->task->author.has_uid ? &tree->task->author : NULL;
     request->txn = (struct kv_txn){
         .compares = tree->compares, .compare_count = tree->compare_count,
         .success = tree->ops, .success_count = tree->op_count};

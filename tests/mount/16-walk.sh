@@ -33,6 +33,21 @@ find "$mnt" >"$work/all"
 ! grep -qE '/\.(fs|snapshot)(/|$)' "$work/all" || wrong "a hidden folder is listed"
 is "copy" "$(ls -A "$mnt")" "names in the root"
 [ -d "$mnt/.snapshot" ] && [ -d "$mnt/copy/.snapshot" ] && [ -d "$mnt/.fs" ] || wrong "hidden folders"
+# That holds with a pin and with older revisions, too.
+mkdir -p "$mnt/pinned/sub"
+head -c 200000 /dev/zero >"$mnt/pinned/sub/old"
+mkdir "$mnt/pinned/.snapshot/kept"
+ls "$mnt/pinned/.snapshot" "$mnt/pinned/.snapshot/@history/sub/old" >/dev/null
+rm "$mnt/pinned/sub/old"
+is "$mnt/pinned $mnt/pinned/sub" "$(find "$mnt/pinned" | xargs)" "find beside a pin"
+is "0 0" "$(du -ak "$mnt/pinned" | cut -f1 | xargs)" "du beside a pin"
+if optional rsync; then
+    rsync -a "$mnt/pinned/" "$work/synced"
+    is sub "$(cd "$work/synced" && find . -mindepth 1 -printf '%P')" "rsync beside a pin"
+fi
+silent "rm -r beside a pin" rm -r "$mnt/pinned"
+mkdir "$mnt/pinned"
+is 200000 "$(wc -c <"$mnt/pinned/.snapshot/kept/sub/old")" "the pin after rm -r of its folder"
 # du counts what is there, and df shows a size, a use and the names.
 [ "$(du -s "$mnt/copy" | cut -f1)" -gt 100 ] || wrong "du: $(du -s "$mnt/copy")"
 df -P "$mnt" | awk -v at="$mnt" 'NR == 2 { exit !($2 > 0 && $4 > 0 && $6 == at) }' || wrong "df: $(df -P "$mnt")"

@@ -5,11 +5,13 @@
 #include <pthread.h>
 #include <signal.h>
 #include <time.h>
+#include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "fs/tree/process.h"
+#include "proto/author.h"
 
 static void *thread_id(void *argument)
 {
@@ -152,6 +154,42 @@ static void test_many_processes(void **state)
     }
 }
 
+static void *author_of_thread(void *argument)
+{
+    prctl(PR_SET_NAME, "worker");
+    *(struct author *)argument = process_author((pid_t)syscall(SYS_gettid), 7);
+    return NULL;
+}
+
+/* Also once the files of a process are kept open, a new name is noticed, and so is its end. */
+static void test_authors(void **state)
+{
+    (void)state;
+    for (uid_t i = 0; i < 20; i++) {
+        const char *name = i / 5 % 2 ? "after-exec" : "shell";
+        assert_int_equal(prctl(PR_SET_NAME, name), 0);
+        struct author author = process_author(getpid(), i);
+        assert_string_equal(author.program, name);
+        assert_int_equal(author.uid, i);
+        assert_int_equal(author.login_uid, author_of_process(getpid(), i).login_uid);
+    }
+    pthread_t thread;
+    struct author author;
+    assert_int_equal(pthread_create(&thread, NULL, author_of_thread, &author), 0);
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    assert_string_equal(author.program, "after-exec");
+
+    pid_t child = fork();
+    while (child == 0)
+        pause();
+    for (int i = 0; i < 5; i++)
+        assert_string_equal(process_author(child, 7).program, "after-exec");
+    end_child(child);
+    author = process_author(child, 7);
+    assert_string_equal(author.program, "");
+    assert_true(author.has_uid);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -160,6 +198,7 @@ int main(void)
         cmocka_unit_test(test_what_is_not_known),
         cmocka_unit_test(test_a_number_is_used_again),
         cmocka_unit_test(test_many_processes),
+        cmocka_unit_test(test_authors),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,295 @@
+#include "fs/special/past_list.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "fs/open/image.h"
+#include "fs/special/past_access.h"
+#include "fs/special/snapshot.h"
+#include "fs/special/versions.h"
+#include "proto/base/mem.h"
+#include "proto/when.h"
+
+#define DOT_OFFSETS 2
+#define NEWEST INT64_MAX
+#define HOUR_NS (3600 * NS_PER_S)
+#define DAY_NS (24 * HOUR_NS)
+#define TIME_COUNT (PAST_LIST_HOURS + PAST_LIST_DAYS)
+static_assert(TIME_COUNT <= HISTORY_TIMES_MAX, "the times are one query");
+
+/* A page that is being loaded. Its names are candidates until each has been examined. */
+struct past_load {
+    struct past_list page;
+    struct past_list *ret;
+    op_step step;
+    size_t examined, kept;
+    kv_time times[TIME_COUNT];
+};
+
+/* ---- positions ---- */
+
+off_t past_list_offset(const struct past_name *name)
+{
+    return name->revision + DOT_OFFSETS;
+}
+
+/* Returns the highest revision that follows offset. */
+static kv_rev revision_after(off_t offset)
+{
+    return offset <= DOT_OFFSETS ? NEWEST : offset - DOT_OFFSETS - 1;
+}
+
+size_t past_list_place(const struct past_list *list, off_t offset)
+{
+    size_t place = 0;
+    while (place < list->count && list->names[place].revision > revision_after(offset))
+        place++;
+    return place;
+}
+
+/* ---- a page ---- */
+
+void past_list_release(struct past_list *list)
+{
+    arena_release(&list->arena);
+    free(list->names);
+    *list = (struct past_list){0};
+}
+
+static void load_versions(struct fs_op *op, kv_rev highest);
+
+static void finish(struct fs_op *op, enum err_code code)
+{
+    struct past_load *load = op->snapshot.load;
+    op_step step = load->step;
+    if (code == ERR_OK) {
+        past_list_release(load->ret);
+        *load->ret = load->page;
+    } else {
+        past_list_release(&load->page);
+    }
+    free(load);
+    step(op, code);
+}
+
+/* Returns the first of count new candidates. */
+static struct past_name *add_names(struct past_list *page, size_t count)
+{
+    page->names = mem_xrealloc(page->names, (page->count + count + 1) * sizeof(*page->names));
+    page->count += count;
+    return page->names + page->count - count;
+}
+
+static void add_points(struct past_list *page, const struct history_point *points, size_t count)
+{
+    struct past_name *names = add_names(page, count);
+    for (size_t i = 0; i < count; i++)
+        names[i] = (struct past_name){.revision = points[i].revision, .time = points[i].time};
+}
+
+static const char *copy_text(struct past_list *page, struct bytes text)
+{
+    char *copy = arena_zalloc(&page->arena, text.size + 1);
+    memcpy(copy, text.data, text.size);
+    return copy;
+}
+
+/* ---- examining the candidates ---- */
+
+static void examine_next(struct fs_op *op);
+
+static void examine_on_permitted(struct fs_op *op, enum err_code code)
+{
+    struct past_load *load = op->snapshot.load;
+    if (code != ERR_OK && code != ERR_NOT_FOUND && code != ERR_DENIED && code != ERR_COMPACTED) {
+        finish(op, code);
+        return;
+    }
+    if (code == ERR_OK)
+        load->page.names[load->kept++] = load->page.names[load->examined];
+    load->examined++;
+    examine_next(op);
+}
+
+static void describe(struct past_list *page, struct past_name *name, const struct stat *attr)
+{
+    char text[WHEN_NAME_SIZE];
+    name->ino = attr->st_ino;
+    name->type = attr->st_mode & S_IFMT;
+    if (name->text)
+        return;
+    when_format_name(name->time ? name->time : layout_time(attr->st_ctim), name->revision, text);
+    name->text = copy_text(page, bytes_of_text(text));
+}
+
+static void examine_on_found(struct fs_op *op, enum err_code code)
+{
+    struct past_load *load = op->snapshot.load;
+    const struct fs_file *file = &op->task.file;
+    const struct node *node = op->snapshot.node;
+    bool is_folder = node_is_view(node);
+    if (code == ERR_OK && !(is_folder ? S_ISDIR(file->attr.st_mode) : versions_include(file)))
+        code = ERR_NOT_FOUND;
+    if (code != ERR_OK) {
+        examine_on_permitted(op, code);
+        return;
+    }
+    describe(&load->page, &load->page.names[load->examined], &file->attr);
+    const struct past_question question = {.node = node,
+                                           .revision = node->revision,
+                                           .is_directory = is_folder,
+                                           .wants = is_folder ? R_OK : 0,
+                                           .is_current = true};
+    past_access_test(op, &question, examine_on_permitted);
+}
+
+static void examine_next(struct fs_op *op)
+{
+    struct past_load *load = op->snapshot.load;
+    struct past_list *page = &load->page;
+    arena_clear(&op->task.arena); /* any number of pages may have no name for this caller */
+    if (load->examined < page->count) {
+        kv_rev revision = page->names[load->examined].revision;
+        op_look(op, snapshot_take_node(op, NODE_PAST, BYTES_EMPTY, revision), false,
+                examine_on_found);
+        return;
+    }
+    page->count = load->kept;
+    if (page->count == 0 && page->next)
+        load_versions(op, page->next);
+    else
+        finish(op, ERR_OK);
+}
+
+static int compare_names(const void *left, const void *right)
+{
+    const struct past_name *first = left, *second = right;
+    return (first->revision < second->revision) - (first->revision > second->revision);
+}
+
+/* Sorts the candidates, and drops duplicates and times that history does not reach. */
+static void examine_all(struct fs_op *op)
+{
+    struct past_load *load = op->snapshot.load;
+    struct past_list *page = &load->page;
+    size_t count = 0;
+    qsort(page->names, page->count, sizeof(*page->names), compare_names);
+    for (size_t i = 0; i < page->count && page->names[i].revision; i++) {
+        if (count == 0 || page->names[count - 1].revision != page->names[i].revision)
+            page->names[count++] = page->names[i];
+    }
+    page->count = count;
+    load->examined = load->kept = 0;
+    examine_next(op);
+}
+
+/* ---- .snapshot ---- */
+
+static void snapshots_on_pins(struct fs_op *op, enum err_code code)
+{
+    if (code != ERR_OK) {
+        finish(op, code);
+        return;
+    }
+    struct past_list *page = &op->snapshot.load->page;
+    const struct history_result *result = op->task.kv.history;
+    for (size_t i = 0; i < result->count; i++) {
+        const struct history_pin *pin = &result->pins[i];
+        if (history_scope_equal(&pin->scope, &op->task.kv.query->scope))
+            *add_names(page, 1) =
+                (struct past_name){.text = copy_text(page, pin->name), .revision = pin->revision};
+    }
+    examine_all(op);
+}
+
+static void snapshots_on_times(struct fs_op *op, enum err_code code)
+{
+    if (code != ERR_OK) {
+        finish(op, code);
+        return;
+    }
+    const struct history_query query = {
+        .kind = HISTORY_PINS, .scope = snapshot_scope(op), .serializable = true};
+    add_points(&op->snapshot.load->page, op->task.kv.history->points, op->task.kv.history->count);
+    if (past_access_allows_pins(op))
+        snapshot_query(op, &query, snapshots_on_pins);
+    else
+        examine_all(op);
+}
+
+static void snapshots_on_changes(struct fs_op *op, enum err_code code)
+{
+    if (code != ERR_OK) {
+        finish(op, code);
+        return;
+    }
+    struct past_load *load = op->snapshot.load;
+    kv_time now = image_now();
+    add_points(&load->page, op->task.kv.history->points, op->task.kv.history->count);
+    for (int i = 0; i < PAST_LIST_HOURS; i++)
+        load->times[i] = (now / HOUR_NS - i) * HOUR_NS;
+    for (int i = 0; i < PAST_LIST_DAYS; i++)
+        load->times[PAST_LIST_HOURS + i] = (now / DAY_NS - i) * DAY_NS;
+    const struct history_query query = {.kind = HISTORY_TIMES,
+                                        .times = load->times,
+                                        .time_count = TIME_COUNT,
+                                        .serializable = true};
+    snapshot_query(op, &query, snapshots_on_times);
+}
+
+static void load_snapshots(struct fs_op *op)
+{
+    const struct history_query query = {
+        .kind = HISTORY_LOG, .scope = snapshot_scope(op), .limit = PAST_LIST_CHANGES};
+    op->snapshot.load->page.highest = NEWEST;
+    snapshot_query(op, &query, snapshots_on_changes);
+}
+
+/* ---- versions ---- */
+
+static void versions_on_changes(struct fs_op *op, enum err_code code)
+{
+    if (code != ERR_OK) {
+        finish(op, code == ERR_COMPACTED ? ERR_OK : code); /* the remaining versions are gone */
+        return;
+    }
+    struct past_list *page = &op->snapshot.load->page;
+    const struct history_result *result = op->task.kv.history;
+    add_points(page, result->points, result->count);
+    page->next = result->next;
+    /* The version that was current at the floor is named by the time of its own last change. */
+    if (page->next == 0 && result->floor <= page->highest)
+        add_points(page, &(struct history_point){.revision = result->floor}, 1);
+    examine_all(op);
+}
+
+static void load_versions(struct fs_op *op, kv_rev highest)
+{
+    struct past_list *page = &op->snapshot.load->page;
+    const struct history_query query = {.kind = HISTORY_LOG,
+                                        .scope = {HISTORY_FILE, task_key(&op->task, op->node)},
+                                        .revision = highest == NEWEST ? 0 : highest,
+                                        .serializable = highest != NEWEST,
+                                        .limit = PAST_LIST_PAGE};
+    past_list_release(page);
+    page->highest = highest;
+    snapshot_query(op, &query, versions_on_changes);
+}
+
+void past_list_load(struct fs_op *op, struct past_list *list, op_step step)
+{
+    kv_rev wanted = revision_after(op->request.offset);
+    bool is_covered = op->request.offset != 0 && wanted <= list->highest;
+    bool has_more = past_list_place(list, op->request.offset) < list->count;
+    if (wanted == 0 || (is_covered && (has_more || list->next == 0))) {
+        step(op, ERR_OK);
+        return;
+    }
+    op->snapshot.load = mem_xzalloc(sizeof(*op->snapshot.load));
+    op->snapshot.load->ret = list;
+    op->snapshot.load->step = step;
+    if (op->node->kind == NODE_SNAPSHOTS)
+        load_snapshots(op);
+    else
+        load_versions(op, is_covered && list->next < wanted ? list->next : wanted);
+}

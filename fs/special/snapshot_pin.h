@@ -1,0 +1,20 @@
+/* Pins in a mount: .snapshot/NAME is a copy of the folder that compaction does not delete.
+ *
+ * A pin is read as an old revision (proto/history.h), so its nodes are NODE_PAST. Only root and the
+ * member's user may use pins (past_access.h); for other users their names do not exist.
+ *
+ * The kernel caches no name of a pin or below it: any host may release a pin and create another one
+ * of that name, and each lookup must be authorized. The new pin has another revision, and so other
+ * nodes. Requests on the nodes of a released pin fail with ESTALE.
+ */
+#ifndef FS_SNAPSHOT_PIN_H
+#define FS_SNAPSHOT_PIN_H
+
+#include "fs/tree/op.h"
+
+/* LOOKUP, MKDIR and RMDIR of request.name in op->node, a .snapshot. Each responds to op. */
+void snapshot_pin_lookup(struct fs_op *op);
+void snapshot_pin_create(struct fs_op *op);
+void snapshot_pin_release(struct fs_op *op);
+
+#endif

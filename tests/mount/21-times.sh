@@ -1,0 +1,75 @@
+#!/bin/sh
+# .snapshot has a name for each time, and lists the latest changes of its folder.
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "$0")/lib.sh"
+need_command setpriv python3
+chmod 755 "$work"
+plain() { setpriv --reuid 1000 --regid 1000 --clear-groups "$@"; }
+names() { find "$1" -mindepth 1 -maxdepth 1 -printf '%f\n' | sort; }
+
+start_mount -o allow_other
+before=$(date +%s.%N)
+mkdir "$mnt/d"
+cd "$mnt/d"
+echo first >f
+between=$(date +%s.%N)
+is first "$(cat ".snapshot/@$between/f")" "a time after the newest revision"
+echo second >f
+second=$(revision)
+for name in "@$between" "$(date -u -d "@$between" +%FT%T.%N)" "$(date -u -d "@$between" +%FT%T.%NZ)" \
+    "$(TZ=EAST-5:30 date -d "@$between" +%FT%T.%N%:z)"; do
+    is first "$(plain cat ".snapshot/$name/f")" "the file at $name"
+done
+for name in "@$before" 2001-01-01 2200-01-01 2026-02-30 yesterday .git; do
+    refuses 'no such file' ls ".snapshot/$name"
+done
+is "$second" "$(revision)" "the revision after looking"
+
+# The kernel does not remember that a future time was absent.
+soon=$(date -d '+0.5 seconds' +%s.%N)
+[ ! -e ".snapshot/@$soon" ] || say "the time had passed already"
+sleep 0.6
+is second "$(cat ".snapshot/@$soon/f")" "a time that has come"
+
+for count in $(seq 25); do
+    echo "$count" >f
+    echo "$count" >../elsewhere
+done
+# A full hour during the test adds a name.
+names .snapshot >"$work/names"
+case $(wc -l <"$work/names") in 20 | 21) ;; *) wrong "listed: $(cat "$work/names")" ;; esac
+is "$(seq 7 25)" "$(while read -r name; do plain cat ".snapshot/$name/f"; done <"$work/names" |
+    uniq | tail -n 19)" "the listed changes, in order"
+ends 0 plain ls -l .snapshot
+is "$(wc -l <"$work/names")" "$(grep -c '^drwxr-xr-x' "$work/out")" "folders in ls -l"
+last=$(tail -n 1 "$work/names")
+is 25 "$(cd .snapshot && cd "${last%_r*}"*"${last#*_r}" && cat f)" "cd to a completed name"
+
+# A buffer of one entry, and a rewind.
+python3 - "$(wc -l <"$work/names")" <<'END' || wrong "getdents with a small buffer"
+import ctypes, os, sys
+folder = os.open(".snapshot", os.O_RDONLY)
+def count():
+    os.lseek(folder, 0, os.SEEK_SET)
+    buffer, names = ctypes.create_string_buffer(56), []
+    while ctypes.CDLL(None).getdents64(folder, buffer, ctypes.c_size_t(56)) > 0:
+        names.append(buffer.raw[19:].split(b"\0")[0])
+    return sorted(name for name in names if name[:1] != b".")
+first = count()
+assert len(first) >= int(sys.argv[1]) and len(set(first)) == len(first), first
+os.mkdir("new")
+assert count()[-1] > first[-1]
+END
+
+chmod 711 .
+refuses 'permission denied' plain ls .snapshot
+chmod 700 .
+cd "$mnt"
+refuses 'permission denied' plain cat ".snapshot/@$between/d/f"
+
+# The kernel has this name in its cache.
+is first "$(cat "d/.snapshot/@$between/f")" "before the compaction"
+concordfs compact "$second" >/dev/null
+refuses 'no such file' cat "d/.snapshot/@$between/f"
+is second "$(cat "d/.snapshot/@$soon/f")" "a time after the compaction"
+finish

@@ -1,0 +1,69 @@
+#!/bin/sh
+# .snapshot/@history/FILE has each version of a file, with the permissions of snapshots.
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "$0")/lib.sh"
+need_command setpriv
+chmod 755 "$work"
+plain() { setpriv --reuid 1000 --regid 1000 --clear-groups "$@"; }
+denied() { refuses 'permission denied' plain "$@"; }
+
+start_mount -o allow_other
+mkdir -p "$mnt/d/sub"
+cd "$mnt/d"
+history=$mnt/d/.snapshot/@history
+echo one >f
+echo two >f
+floor=$(revision)
+echo three >f.new
+mv f.new f
+rm f
+is "one two three" "$(cat "$history"/f/* | xargs)" "the versions of a deleted file"
+for version in "$history"/f/*; do
+    at=$(echo "${version##*_r}" | sed 's/^0*//')
+    is "$(stat -c '%F %a %u %s %y %i' ".snapshot/$at/f")" \
+        "$(plain stat -c '%F %a %u %s %y %i' "$version")" "the attributes of $version"
+done
+cp -a "$version" f
+is three "$(plain cat f)" "a version that was copied back"
+refuses read-only rm "$version"
+refuses read-only sh -c "echo x >>'$version'"
+refuses 'no such file' ls "$history/never"
+
+for count in $(seq 300); do echo "$count" >sub/many; done
+is "$(seq 300)" "$(plain sh -c "cat '$history'/sub/many/*")" "versions on several pages"
+is "f sub" "$(cd "$history" && echo *)" "the names in @history"
+is 300 "$(find "$history/sub" -type f | wc -l)" "find in @history"
+head -c 3000000 /dev/urandom >"$work/large"
+cat "$work/large" >large
+rm large
+set -- "$history"/large/*
+shift $(($# - 1))
+cmp "$work/large" "$1" || wrong "a version of a large file"
+
+# Root looks at each name first, so that the kernel knows it.
+echo secret >closed
+set -- "$history"/closed/*
+chmod 600 closed
+denied ls "$history/closed"
+denied cat "$1"
+rm closed
+denied cat "$1"
+(umask 077 && echo secret >opened)
+set -- "$history"/opened/*
+echo public >opened
+chmod 644 opened
+denied cat "$1"
+chmod 700 sub
+echo secret >sub/hidden
+set -- "$history"/sub/hidden/*
+rm sub/hidden
+denied ls "$history/sub"
+denied stat "$1"
+(cd "$history/sub/hidden" && ! plain ls 2>/dev/null) || wrong "a working directory in @history"
+chmod 755 sub
+is secret "$(cat "$1")" "a version in a closed folder, for root"
+refuses 'no such file' plain stat "$history/sub/hidden"
+
+concordfs compact "$((floor + 1))" >/dev/null
+is "two three three" "$(cat "$history"/f/* | grep . | xargs)" "the versions after a compaction"
+finish

@@ -1,0 +1,102 @@
+#!/bin/sh
+# mkdir .snapshot/NAME keeps a folder beyond the history, for root and the member's user.
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "$0")/lib.sh"
+need_command setpriv
+chmod 755 "$work"
+plain() { setpriv --reuid 1000 --regid 1000 --clear-groups "$@"; }
+files() { # Folders in the past have their own times.
+    (cd "$1" && find . -mindepth 1 \( -type d -printf '%P %m %U\n' \
+        -o -printf '%P %y %m %U %G %T@ %s %n %l\n' \) | sort)
+}
+assert_pin() {
+    is "$(files "$work/tree")" "$(files "$pin")" "the pin $1"
+    diff -r --no-dereference "$work/tree" "$pin" || wrong "the content of the pin $1"
+    is "$(stat -c %i "$pin/small")" "$(stat -c %i "$pin/sub/hard")" "hard links in the pin $1"
+}
+
+mkdir -p "$work/tree/sub/empty"
+echo small >"$work/tree/small"
+ln "$work/tree/small" "$work/tree/sub/hard"
+ln -s small "$work/tree/link"
+head -c 5000 /dev/urandom >"$work/tree/sub/medium"
+head -c 5000000 /dev/urandom >"$work/tree/large"
+chown 1000 "$work/tree" "$work/tree/sub/medium"
+start_mount -o allow_other
+cp -a "$work/tree" "$mnt/d"
+pin=$mnt/d/.snapshot/kept
+mkdir "$pin"
+refuses exists mkdir "$pin"
+exec 3<"$pin/large"
+rm -r "$mnt"/d/*
+concordfs compact "$(revision)" >/dev/null
+cmp "$work/tree/large" - <&3 || wrong "a pinned file that was open during a compaction"
+exec 3<&-
+assert_pin "after a compaction"
+kill_mount
+start_mount -o allow_other
+assert_pin "after a kill"
+is kept "$(cd "$mnt/d/.snapshot" && echo k*)" "the listed pin"
+
+# Not even for the owner of the folder.
+is 'k*' "$(cd "$mnt/d/.snapshot" && plain sh -c 'echo k*')" "the listing of another user"
+refuses 'no such file' plain cat "$pin/small"
+refuses 'permission denied' plain mkdir "$mnt/d/.snapshot/mine"
+refuses 'no such file' plain rmdir "$pin"
+cd "$pin"
+ls sub >/dev/null
+refuses 'permission denied' plain cat small
+refuses 'permission denied' plain ls
+refuses 'permission denied' plain stat --cached=always sub
+cd /
+
+for name in 999999 2200-01-01 15m .hidden; do
+    refuses invalid mkdir "$mnt/d/.snapshot/$name"
+done
+refuses read-only rmdir "$mnt/d/.snapshot/$(revision)"
+refuses read-only mv "$pin" "$pin.new"
+echo live >"$mnt/d/small"
+refuses read-only rm -rf "$pin"
+assert_pin "after rm -r"
+is live "$(cat "$mnt/d/small")" "the live file after rm -r of a pin"
+rmdir "$pin"
+refuses 'no such file' cat "$pin/small"
+
+concordfs put .concordfs/config/rename_keys 100 >/dev/null
+(cd "$mnt/d" && seq 110 | xargs touch)
+refuses 'too large' mkdir "$pin"
+grep -q 'pin "kept".*rename_keys' "$log" || wrong "the log does not name the setting"
+stop_mount
+start_mount -o ro
+refuses read-only mkdir "$pin"
+stop_mount
+
+# The member's user need not be root, or own the folder. The capabilities replace fusermount3.
+member="setpriv --reuid 1234 --regid 1234 --clear-groups"
+chown -R 1234 "$data"
+MOUNT_ENV="$member --inh-caps +sys_admin,+dac_override --ambient-caps +sys_admin,+dac_override"
+start_mount -o allow_other
+mkdir "$mnt/e"
+echo pinned >"$mnt/e/f"
+$member mkdir "$mnt/e/.snapshot/own"
+is pinned "$($member cat "$mnt/e/.snapshot/own/f")" "a pin of the member's user"
+refuses 'no such file' plain ls "$mnt/e/.snapshot/own"
+$member rmdir "$mnt/e/.snapshot/own"
+stop_mount
+
+# Another host replaces a pin that this kernel has read.
+# shellcheck source=tests/mount/three.sh
+. "$SRCDIR/tests/mount/three.sh"
+form
+mkdir "$(at a)/d"
+for content in first second; do
+    echo "$content" >"$(at a)/d/f"
+    mkdir "$(at a)/d/.snapshot/kept"
+    is "$content" "$(cat "$(at b)/d/.snapshot/kept/f")" "a pin of another host"
+    rmdir "$(at c)/d/.snapshot/kept"
+done
+refuses 'no such file' ls "$(at b)/d/.snapshot/kept"
+between=$(date +%s.%N)
+is second "$(cat "$(at b)/d/.snapshot/@$between/f" "$(at c)/d/.snapshot/@$between/f" | uniq)" \
+    "the present time on other members"
+finish
