@@ -86,6 +86,8 @@ libcluster_a_SOURCES += \
 	cluster/member/history/compaction.c cluster/member/history/compaction.h \
 	cluster/member/history/history_warning.c cluster/member/history/history_warning.h \
 	cluster/member/history/reclaimer.c cluster/member/history/reclaimer.h \
+	cluster/member/history/scrub_progress.c cluster/member/history/scrub_progress.h \
+	cluster/member/history/scrubber.c cluster/member/history/scrubber.h \
 	cluster/member/history/retainer.c cluster/member/history/retainer.h \
 	cluster/member/history/retention.c cluster/member/history/retention.h
 
@@ -200,3 +202,6 @@ libraft_a_SOURCES = \
 	cluster/raft/snapshot.c \
 	cluster/raft/status.c
 EXTRA_DIST += cluster/raft/README.md
+
+# command: compact --scrub
+libcluster_a_SOURCES += cluster/command/scrub.c cluster/command/scrub.h

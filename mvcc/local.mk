@@ -34,7 +34,7 @@ libmvcc_a_SOURCES += \
 # store: applying entries, reading, compaction
 libmvcc_a_SOURCES += \
 	mvcc/store/alarm.c mvcc/store/checkpoint.c mvcc/store/clients.c mvcc/store/compact.c mvcc/store/hash.c \
-	mvcc/store/saves.c \
+	mvcc/store/scrub.c mvcc/store/scrub.h mvcc/store/saves.c \
 	mvcc/store/history.c mvcc/store/reclaim.c \
 	mvcc/store/lease.c mvcc/store/lease.h mvcc/store/lease_rows.c mvcc/store/lease_rows.h \
 	mvcc/store/level.c mvcc/store/links.c mvcc/store/links.h mvcc/store/pieces.c mvcc/store/pieces.h \
@@ -49,6 +49,7 @@ libmvcc_a_SOURCES += \
 	mvcc/home/adopt.c mvcc/home/home.h mvcc/home/home_files.c mvcc/home/home_files.h \
 	mvcc/home/content.c mvcc/home/content.h \
 	mvcc/home/home_internal.h mvcc/home/home_leveldb.c mvcc/home/home_leveldb_copy.c \
+	mvcc/home/home_leveldb_rewrite.c \
 	mvcc/home/home_manifest.c mvcc/home/home_memory.c mvcc/home/manifest.c mvcc/home/manifest.h \
 	mvcc/home/load.c mvcc/home/load.h \
 	mvcc/home/preflight.c mvcc/home/preflight.h mvcc/home/restore.c mvcc/home/restore.h

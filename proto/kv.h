@@ -408,11 +408,25 @@ struct kv_request {
 
 #define KV_MEMBERS_MAX 64           /* as many as a cluster can have */
 
+/* How far a member is with the newest scrub (kv_compact.scrub). The numbers are sent to peers. */
+enum kv_scrub_phase {
+    KV_SCRUB_DONE,                              /* or none was requested */
+    KV_SCRUB_ABSENT,                            /* it is not reachable, and has not reported that it is done */
+    KV_SCRUB_BEHIND,                            /* it has not applied the request, or receives a store */
+    KV_SCRUB_COMPACTING,
+    KV_SCRUB_STORE,
+    KV_SCRUB_LOG,
+    KV_SCRUB_NO_SPACE,
+    KV_SCRUB_PHASE_COUNT
+};
+
 struct kv_member_status {
     uint64_t id;
     char name[64];
     bool is_voter, is_leader, is_self;
     bool is_low;                                /* its disk is nearly full */
+    enum kv_scrub_phase scrub;
+    unsigned scrub_percent;                     /* of KV_SCRUB_STORE */
     uint64_t match_index;
     const char *mismatch;                       /* why no connection to it comes about; like notices */
     int64_t last_contact_ns;                    /* how long ago; 0: itself, or never */

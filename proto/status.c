@@ -156,6 +156,24 @@ static void format_notices(const struct status_writer *to, const struct kv_statu
     }
 }
 
+/* "scrub: b: rewriting the store, 40 %" */
+static void format_scrub(const struct status_writer *to, const struct kv_member_status *member)
+{
+    static const char *const phases[KV_SCRUB_PHASE_COUNT] = {
+        [KV_SCRUB_ABSENT] = STATUS_SCRUB_ABSENT,    [KV_SCRUB_BEHIND] = "catching up",
+        [KV_SCRUB_COMPACTING] = "deleting history", [KV_SCRUB_STORE] = "rewriting the store",
+        [KV_SCRUB_LOG] = "replacing the log",       [KV_SCRUB_NO_SPACE] = STATUS_SCRUB_NO_SPACE,
+    };
+    struct buf value = {0};
+    if (member->scrub == KV_SCRUB_DONE)
+        return;
+    format_name(&value, member);
+    buf_append_format(&value, ": %s", phases[member->scrub]);
+    if (member->scrub == KV_SCRUB_STORE)
+        buf_append_format(&value, ", %u %%", member->scrub_percent);
+    write_pieces(to, "scrub", &value);
+}
+
 /* "history: since 2026-11-20T09:00:00.000Z, shortened: quota nearly full" */
 static void format_history(const struct status_writer *to, const struct kv_status *status)
 {
@@ -246,6 +264,8 @@ void status_write(const struct status_writer *to, const struct kv_status *status
     format_alarm(to, status);
     format_other_alarms(to, status);
     format_notices(to, status);
+    for (size_t i = 0; i < status->member_count; i++)
+        format_scrub(to, &status->members[i]);
     format_advice(to, status);
     if (status->is_exposed)
         status_write_text(to, "warning", STATUS_EXPOSED);

@@ -12,6 +12,10 @@
     "clients need a certificate, but every local user can read their keys on a mount: "            \
     "run \"concordfs put .concordfs/config/client_keys private\""
 
+/* A line "scrub: NAME: PHASE" stands for each member that has not finished a scrub. In these phases it makes no progress. */
+#define STATUS_SCRUB_ABSENT "not reachable"
+#define STATUS_SCRUB_NO_SPACE "waiting for disk space"
+
 /* A member that was not heard for so long is named as missing, by one that should have heard it: many
  * heartbeats, and longer than an election. */
 #define STATUS_MISSING_NS INT64_C(2000000000)

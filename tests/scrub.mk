@@ -1,1 +1,9 @@
 # Tests of compact --scrub.
+
+UNIT += tests/unit/wal/test_erase
+tests_unit_wal_test_erase_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_wal_test_erase_LDADD = $(WAL_TEST_LIBS)
+
+UNIT += tests/unit/mvcc/test_scrub
+tests_unit_mvcc_test_scrub_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_mvcc_test_scrub_LDADD = $(MVCC_LIBS)

@@ -185,3 +185,22 @@ enum err_code folder_make_spare(struct disk *disk, const char *folder, uint64_t 
     (void)!disk_remove(disk, temporary, &ignored);
     return code;
 }
+
+enum err_code folder_zero_spare(struct disk *disk, const char *folder, uint64_t number,
+                                uint64_t size, const atomic_bool *stop, struct err *err)
+{
+    char used[FOLDER_NAME_SIZE], name[FOLDER_NAME_SIZE];
+    struct disk_file *file = NULL;
+    folder_name(used, folder, FOLDER_USED, number);
+    folder_name(name, folder, FOLDER_ZERO, number);
+    enum err_code code = disk_open(disk, used, DISK_WRITE, 0, &file, NULL, err);
+    if (code)
+        return code;
+    code = write_zeros(disk, file, size, stop, err);
+    disk_close(disk, file);
+    if (!code)
+        code = disk_rename(disk, used, name, err);
+    if (code)
+        return code;
+    return disk_sync_folder(disk, folder, err) ? ERR_IO : ERR_OK;   /* a full disk, too: the name is not known */
+}

@@ -58,6 +58,11 @@ void folder_release(struct folder *folder);
 MUST_USE enum err_code folder_make_spare(struct disk *disk, const char *folder, uint64_t number,
                                          uint64_t size, const atomic_bool *stop, struct err *err);
 
+/* Overwrites a used spare segment with zeros, likewise, and renames it. After NO_SPACE and CANCELED it is still a used
+ * one. Errors: those, IO. */
+MUST_USE enum err_code folder_zero_spare(struct disk *disk, const char *folder, uint64_t number,
+                                         uint64_t size, const atomic_bool *stop, struct err *err);
+
 /* Renames and syncs the folder. Errors: IO, NO_SPACE. */
 MUST_USE enum err_code folder_move(struct disk *disk, const char *folder, const char *from,
                                    const char *to, struct err *err);

@@ -4,6 +4,7 @@ noinst_LIBRARIES += libwal.a
 libwal_a_SOURCES = \
 	wal/disk.h wal/disk_posix.c \
 	wal/dump.c wal/dump.h \
+	wal/erase.c \
 	wal/flush.c \
 	wal/folder.c wal/folder.h \
 	wal/open.c \

@@ -22,6 +22,8 @@ struct wal_prepare_job {
     size_t leaving_count, left_count;   /* left_count: done */
     uint64_t zero;                      /* the spare one to write; 0 for none */
     bool zero_done;
+    uint64_t used;                      /* the used spare one to overwrite with zeros; 0 for none */
+    bool used_done;
     atomic_bool stop;
     enum err_code code;
     struct err err;
@@ -53,7 +55,7 @@ static void plan_leaving(struct wal *wal, struct wal_prepare_job *job)
     job->leaving_count = wal->released_count;
     job->leaving = mem_xzalloc((job->leaving_count + 1) * sizeof *job->leaving);
     for (size_t i = 0; i < job->leaving_count; i++) {
-        bool reuse = wanted > 0 && wal->segments[i].size == wal->segment_size;
+        bool reuse = wanted > 0 && !wal->erasure.is_active && wal->segments[i].size == wal->segment_size;
         job->leaving[i] = (struct leaving){wal->segments[i].number,
                                            reuse ? wal->spare_next++ : 0};
         wanted -= reuse;
@@ -67,15 +69,40 @@ static void plan_leaving(struct wal *wal, struct wal_prepare_job *job)
             wal->segment_count * sizeof *wal->segments);
 }
 
+size_t wal_find_spare_to_erase(const struct wal *wal)
+{
+    size_t place = wal->erasure.is_active && !MUTANT(SCRUB_KEEPS_SPARES) ? 0 : wal->spare_count;
+    while (place < wal->spare_count && wal->spares[place].fresh)
+        place++;
+    return place;
+}
+
+/* One at a time: the others stay ready. */
+static void plan_erasing(struct wal *wal, struct wal_prepare_job *job)
+{
+    size_t place = wal_find_spare_to_erase(wal);
+    if (place == wal->spare_count)
+        return;
+    job->used = wal->spares[place].number;
+    wal->spares[place] = wal->spares[--wal->spare_count];
+}
+
+bool wal_prepare_is_due(const struct wal *wal)
+{
+    return !wal->dead && !wal->prepare &&
+           (wal->released_count || missing_spares(wal) || wal_find_spare_to_erase(wal) < wal->spare_count);
+}
+
 struct wal_prepare_job *wal_prepare_begin(struct wal *wal)
 {
-    if (wal->dead || wal->prepare || (wal->released_count == 0 && missing_spares(wal) == 0))
+    if (!wal_prepare_is_due(wal))
         return NULL;
     struct wal_prepare_job *job = mem_xzalloc(sizeof *job);
     job->disk = wal->disk;
     job->folder = wal->folder;
     job->segment_size = wal->segment_size;
     plan_leaving(wal, job);
+    plan_erasing(wal, job);
     wal->prepare = job;
     return job;
 }
@@ -97,6 +124,10 @@ void wal_prepare_run(struct wal_prepare_job *job)
             job->code = ERR_IO;         /* a full disk, too: which names stand is not known */
         else
             job->left_count++;
+    }
+    if (!job->code && job->used) {
+        job->code = folder_zero_spare(job->disk, job->folder, job->used, job->segment_size, &job->stop, &job->err);
+        job->used_done = job->code == ERR_OK;
     }
     if (job->code || job->zero == 0)
         return;
@@ -120,6 +151,8 @@ enum err_code wal_prepare_end(struct wal *wal, struct wal_prepare_job *job, stru
     for (size_t i = 0; i < job->left_count; i++)
         if (job->leaving[i].spare > 0)
             wal_push_spare(wal, (struct spare){job->leaving[i].spare, false});
+    if (job->used)
+        wal_push_spare(wal, (struct spare){job->used, job->used_done});
     if (job->zero_done)
         wal_push_spare(wal, (struct spare){job->zero, true});
     enum err_code code = job->code == ERR_CANCELED ? ERR_OK : job->code;

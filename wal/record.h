@@ -45,6 +45,8 @@ enum record_type {
 
 /* The kind of an OPEN that holds a note (wal_note). The first release passes over every OPEN, and refuses new types. */
 #define RECORD_OPEN_NOTE 1
+/* The kind of an OPEN of zeros that only fills its segment (erase.c). */
+#define RECORD_OPEN_PADDING 2
 
 enum record_mark_kind {
     RECORD_MARK_REPLACE = 1,        /* bits: no entry from before stands */

@@ -203,17 +203,27 @@ static void cut(struct wal *wal)
     TRACE(wal->trace, "wal cut segment=%" PRIu64 " fresh=%d", wal->place.segment, spare.fresh);
 }
 
-void wal_frame(struct wal *wal, enum record_type type, uint8_t kind, struct bytes first,
-               struct bytes second)
+static void begin_batch(struct wal *wal)
 {
-    struct batch *batch = active_batch(wal);
-    size_t size = record_size_of(first.size + second.size);
-    if (batch->piece_count == 0) {
+    if (active_batch(wal)->piece_count == 0) {
         push_piece(wal, (struct piece){.segment = wal->place.segment,
                                        .offset = wal->place.offset});
         if (fits(wal->place.offset, RECORD_HEADER_SIZE, wal->limit))
             emit(wal, RECORD_FLUSH, 0, BYTES_EMPTY, BYTES_EMPTY);
     }
+}
+
+void wal_cut(struct wal *wal)
+{
+    begin_batch(wal);
+    cut(wal);
+}
+
+void wal_frame(struct wal *wal, enum record_type type, uint8_t kind, struct bytes first,
+               struct bytes second)
+{
+    size_t size = record_size_of(first.size + second.size);
+    begin_batch(wal);
     if (!fits(wal->place.offset, size, wal->limit))
         cut(wal);
     emit(wal, type, kind, first, second);

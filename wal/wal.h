@@ -155,6 +155,8 @@ void wal_release(struct wal *wal, raft_index index);
  * is in flight, or the log is dead. Ask after each wal_release and each wal_flush_end. */
 struct wal_prepare_job *wal_prepare_begin(struct wal *wal);
 void wal_prepare_run(struct wal_prepare_job *job);
+/* Returns true if wal_prepare_begin would return a job. */
+bool wal_prepare_is_due(const struct wal *wal);
 /* Makes a run in progress end soon; any thread. */
 void wal_prepare_stop(struct wal_prepare_job *job);
 /* Ends the job and frees it. NO_SPACE: there is no room for a spare segment, the log lives on what
@@ -168,6 +170,26 @@ MUST_USE enum err_code wal_prepare_end(struct wal *wal, struct wal_prepare_job *
  * released later than the one that followed it was prepared: so the log goes round in the files it
  * has, and no more zeros are written. */
 #define WAL_SPARE_KEPT 4
+
+/* --- erasing: afterwards no file has a byte of what was appended before wal_erase_begin, except for the last state, mark
+ * and note. Memory only: flushes and wal_prepare_run do the work. Nothing of it survives a restart. ---
+ *
+ *     1. Spare segments that were used are overwritten with zeros. Released ones are removed from now on.
+ *     2. The active segment is filled with padding, and ends.
+ *     3. The owner appends a mark that covers its entries.
+ *     4. It is removed, with all before it. */
+
+enum wal_erase_state {
+    WAL_ERASE_WORKING,      /* flush what is pending, and run wal_prepare_begin's jobs */
+    WAL_ERASE_NEEDS_MARK,   /* likewise; and append a mark of at least *ret_index */
+    WAL_ERASE_DONE,
+};
+
+/* Begins, or begins again. */
+void wal_erase_begin(struct wal *wal);
+/* Does what can be done now. Call it after each flush and each job. Without space for WAL_SPARE_COUNT spare segments it
+ * stays WORKING. */
+enum wal_erase_state wal_erase_step(struct wal *wal, raft_index *ret_index);
 
 /* --- looking --- */
 

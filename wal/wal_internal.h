@@ -30,6 +30,14 @@ struct term_run {
     raft_term term;
 };
 
+/* See wal_erase_begin. */
+struct erasure {
+    bool is_active;
+    uint64_t last_segment;          /* that may have old bytes; 0: not known while a spare one has some */
+    bool is_cut;                    /* that one has ended, */
+    raft_index index;               /* and has no entry above this one that still counts */
+};
+
 struct wal {
     struct disk *disk;
     char *folder;
@@ -62,6 +70,7 @@ struct wal {
     struct spare *spares;           /* ready, and promised to no piece */
     size_t spare_count, spare_capacity;
     uint64_t spare_next;
+    struct erasure erasure;
 
     struct wal_flush_job *flush;    /* in flight */
     struct wal_prepare_job *prepare;
@@ -73,6 +82,8 @@ struct wal {
  * be there (wal_reserve). */
 void wal_frame(struct wal *wal, enum record_type type, uint8_t kind, struct bytes first,
                struct bytes second);
+/* Ends the segment and begins the next one; a spare one must be there. */
+void wal_cut(struct wal *wal);
 /* Sees to it that records of these sizes, in this order, can be framed; held_back spare segments stay
  * untouched. Errors: TOO_BIG, NO_SPACE, IO (then the log is dead). */
 MUST_USE enum err_code wal_reserve(struct wal *wal, const size_t *sizes, size_t count,
@@ -84,6 +95,9 @@ enum err_code wal_say_dead(struct err *err);
 /* Free a job in flight that nobody runs any more; wal->flush and wal->prepare are NULL then. */
 void flush_job_free(struct wal *wal);
 void prepare_job_free(struct wal *wal);
+
+/* Returns the place of a used spare segment while the log is being erased; spare_count: there is none. */
+size_t wal_find_spare_to_erase(const struct wal *wal);
 
 void wal_push_segment(struct wal *wal, struct segment segment);
 void wal_push_spare(struct wal *wal, struct spare spare);

@@ -27,6 +27,7 @@
 #include "cluster/member/history/reclaimer.h"
 #include "cluster/member/storage/reopen.h"
 #include "cluster/member/history/retainer.h"
+#include "cluster/member/history/scrub_progress.h"
 #include "cluster/member/storage/snapshotter.h"
 #include "cluster/member/storage/space.h"
 #include "cluster/member/storage/transfer.h"
@@ -69,6 +70,8 @@ struct node {
     struct upgrade upgrade;
     struct retainer retainer;
     struct reclaimer reclaimer;
+    struct scrubber scrubber;
+    struct scrub_progress scrub_progress;
     struct comparer comparer;
     struct prober prober;
     struct mismatches mismatches;

@@ -41,6 +41,7 @@ static void member_status(const struct node *node, const struct membership_membe
         .is_low = space_is_low(&node->space, member->id),
         .mismatch = mismatches_get(&node->mismatches, member->id),
     };
+    scrub_progress_get(&node->scrub_progress, ret);
     memcpy(ret->name, member->name, sizeof ret->name);
     if (ret->is_self)
         ret->match_index = raftlog_last(&common->raftlog);

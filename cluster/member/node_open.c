@@ -256,6 +256,14 @@ static void wire_lower_parts(struct node *node, const struct node_options *optio
     node->retainer = (struct retainer){
         .common = common, .proposer = &node->proposer, .space = &node->space, .next_ns = INT64_MAX};
     node->reclaimer.common = node->comparer.common = node->backups.common = common;
+    node->scrubber = (struct scrubber){.common = common,
+                                       .applier = &node->applier,
+                                       .writer = &node->writer,
+                                       .reopen = &node->reopen,
+                                       .snapshotter = &node->snapshotter,
+                                       .transfer = &node->transfer};
+    node->scrub_progress = (struct scrub_progress){
+        .common = common, .scrubber = &node->scrubber, .transfer = &node->transfer};
     node->space_quota = (struct space_quota){.common = common,
                                              .snapshotter = &node->snapshotter,
                                              .proposer = &node->proposer,

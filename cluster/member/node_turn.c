@@ -36,6 +36,8 @@ static const struct {
     PART(upgrade),   /* of the cluster's level */
     PART(retainer),  /* of history */
     PART(reclaimer), /* of disk space */
+    PART(scrubber),  /* after compaction, which ends each reservation of the apply token */
+    PART(scrub_progress),
     PART(comparer),  /* of stores */
     PART(space),     /* on the disks */
     PART(space_quota),

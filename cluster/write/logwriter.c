@@ -301,6 +301,13 @@ static void prepare_turn(struct logwriter *writer)
     worker_submit(writer->worker, WORKER_WORK, &writer->prepare_job);
 }
 
+bool logwriter_resume(struct logwriter *writer)
+{
+    writer->must_flush |= wal_pending_bytes(writer->wal) > 0;
+    return (writer->must_flush && !writer->token.held) ||
+           (!writer->prepare_not_before_ns && wal_prepare_is_due(writer->wal));
+}
+
 void logwriter_stop(struct logwriter *writer)
 {
     if (writer->prepare)

@@ -95,6 +95,8 @@ static inline bool logwriter_is_idle(const struct logwriter *writer)
 }
 /* Asks for a flush, although nothing may wait for one. */
 static inline void logwriter_want_flush(struct logwriter *writer) { writer->must_flush = true; }
+/* Takes up work that was given to the log directly (wal_erase_step). Returns true if the next turn begins some. */
+bool logwriter_resume(struct logwriter *writer);
 /* Returns true while a flush waits for room. */
 static inline bool logwriter_is_stuck(const struct logwriter *writer) { return writer->flush_again_ns != 0; }
 /* Returns when a turn is due although nothing happens; INT64_MAX: never. */

@@ -188,3 +188,9 @@ void raftlog_compact(struct raftlog *log, raft_index index)
     while (log->count && raftlog_first(log) < first_kept)
         drop_front(log);
 }
+
+void raftlog_forget(struct raftlog *log, raft_index index)
+{
+    while (log->count && raftlog_first(log) <= index)
+        drop_front(log);
+}

@@ -55,6 +55,8 @@ static inline void raftlog_set_alone(struct raftlog *log, bool is_alone)
 /* Drops entries from the front so that no more than the bounds stay at or below index. Nothing happens
  * when index is below the first. */
 void raftlog_compact(struct raftlog *log, raft_index index);
+/* Drops all entries up to index, which a durable mark covers, even if another member needs them. */
+void raftlog_forget(struct raftlog *log, raft_index index);
 
 raft_index raftlog_first(const struct raftlog *log);
 raft_index raftlog_last(const struct raftlog *log);

@@ -125,6 +125,10 @@ uint64_t backend_memory_durable(struct backend_memory *memory);
 /* The disk is full, or has room again. Full, each write and flush is refused with NO_SPACE, and once one was, so
  * is each further one of this opening; the next one has what is durable alone. */
 void backend_memory_fill(struct backend_memory *memory, bool is_full);
+/* Frees the old values that no snapshot sees and no crash can bring back. */
+void backend_memory_trim(struct backend_memory *memory);
+/* Returns true if text is part of any value that is still kept, also of a deleted or replaced row. */
+bool backend_memory_contains(struct backend_memory *memory, struct bytes text);
 /* Loses every batch after the first keep; keep is at or above durable (CHECKed). No backend is open. */
 void backend_memory_crash(struct backend_memory *memory, uint64_t keep);
 

@@ -212,6 +212,26 @@ void backend_memory_crash(struct backend_memory *memory, uint64_t keep)
     memory->was_refused = false;
 }
 
+void backend_memory_trim(struct backend_memory *memory)
+{
+    pthread_rwlock_wrlock(&memory->lock);
+    uint64_t horizon = horizon_of(memory);
+    for (struct node *node = memory->head->next[0]; node; node = node->next[0])
+        node_trim(node, horizon);
+    pthread_rwlock_unlock(&memory->lock);
+}
+
+bool backend_memory_contains(struct backend_memory *memory, struct bytes text)
+{
+    bool is_found = false;
+    pthread_rwlock_rdlock(&memory->lock);
+    for (const struct node *node = memory->head->next[0]; node && !is_found; node = node->next[0])
+        for (const struct version *version = node->newest; version && !is_found; version = version->older)
+            is_found = memmem(version->data, version->size, text.data, text.size) != NULL;
+    pthread_rwlock_unlock(&memory->lock);
+    return is_found;
+}
+
 void backend_memory_fill(struct backend_memory *memory, bool is_full)
 {
     pthread_rwlock_wrlock(&memory->lock);

@@ -85,6 +85,14 @@ struct home_copy {
     struct store_mark mark;             /* what the copy's own rows say; at or above the checkpoint */
 };
 
+/* The progress of rewriting the current store's tables. Zeroed memory begins it. */
+struct home_rewrite {
+    bool is_done;
+    unsigned percent;
+    struct buf from, to;                /* the implementation's: the range of keys that is next */
+    uint64_t newest_old_table;
+};
+
 struct home_ops {
     enum err_code (*open)(struct home *home, bool create, struct backend **ret, struct err *err);
     enum err_code (*copy_open)(struct home *home, struct backend *backend, struct home_copy **ret,
@@ -107,6 +115,11 @@ struct home_ops {
                           struct err *err);
     enum err_code (*reserve)(struct home *home, struct err *err);
     enum err_code (*give_back)(struct home *home, struct err *err);
+    enum err_code (*rewrite_select)(struct home *home, struct backend *backend, struct home_rewrite *rewrite,
+                                    struct err *err);
+    enum err_code (*rewrite_merge)(struct home *home, struct backend *backend, struct home_rewrite *rewrite,
+                                   struct err *err);
+    enum err_code (*sweep)(struct home *home, struct backend *backend, struct err *err);
 };
 
 struct home {
@@ -211,6 +224,42 @@ static inline MUST_USE enum err_code home_judge(struct home *home, enum home_ver
 static inline enum home_verdict home_verdict(const struct home *home)
 {
     return home->ops->verdict(home);
+}
+
+/* ---- erasing deleted rows from the files of the current store, whose open backend is given ----
+ *
+ *     checkpoint, close, open; select and merge until is_done; checkpoint, close, open; sweep
+ *
+ * Afterwards no file has the value of a row that was deleted or replaced before the first checkpoint, except for copies that
+ * are still open. A merge that the disk refuses shows as an error of the next write: begin again then. */
+
+/* Prepares the next range of keys. The store's writer; no row changes. BUSY: too little space is free, and nothing was
+ * written. Other errors: those of a write. */
+static inline MUST_USE enum err_code home_rewrite_select(struct home *home, struct backend *backend,
+                                                         struct home_rewrite *rewrite, struct err *err)
+{
+    return home->ops->rewrite_select(home, backend, rewrite, err);
+}
+
+/* Rewrites that range, in about a second. Any thread, beside the writer. The next select may choose it again. */
+static inline MUST_USE enum err_code home_rewrite_merge(struct home *home, struct backend *backend,
+                                                        struct home_rewrite *rewrite, struct err *err)
+{
+    return home->ops->rewrite_merge(home, backend, rewrite, err);
+}
+
+static inline void home_rewrite_release(struct home_rewrite *rewrite)
+{
+    buf_release(&rewrite->from);
+    buf_release(&rewrite->to);
+    *rewrite = (struct home_rewrite){0};
+}
+
+/* Deletes what earlier openings, earlier stores and closed copies have left behind, durably. Any thread, beside everything
+ * but home_flip. */
+static inline MUST_USE enum err_code home_sweep(struct home *home, struct backend *backend, struct err *err)
+{
+    return home->ops->sweep(home, backend, err);
 }
 
 /* ---- room on the disk; any thread, one of these at a time, beside everything else; they block ---- */

@@ -39,4 +39,15 @@ enum err_code leveldb_copy_check(const struct home_manifest *manifest, struct er
 enum err_code leveldb_copy_fits(const char *folder, const struct home_manifest *manifest,
                                 struct err *err) MUST_USE;
 
+struct manifest;
+/* Lists the tables that an open store has now. CORRUPT, TOO_BIG, IO. */
+enum err_code leveldb_tables_read(const char *store, struct manifest *ret, struct err *err) MUST_USE;
+
+/* home_leveldb_rewrite.c: as the calls of home.h, for the open store in a folder. */
+
+enum err_code leveldb_rewrite_select(const char *store, struct backend *backend, uint64_t free_bytes,
+                                     struct home_rewrite *rewrite, struct err *err) MUST_USE;
+enum err_code leveldb_rewrite_merge(const char *store, struct backend *backend, struct home_rewrite *rewrite,
+                                    struct err *err) MUST_USE;
+
 #endif

@@ -674,6 +674,58 @@ static enum err_code reserve_load(struct leveldb_home *self, struct err *err)
     return code;
 }
 
+/* ---- erasing ---- */
+
+static enum err_code door_rewrite_select(struct home *home, struct backend *backend, struct home_rewrite *rewrite,
+                                         struct err *err)
+{
+    uint64_t total, room = 0;
+    char *store = store_path(self_of(home), self_of(home)->current);
+    enum err_code code = door_room(home, &total, &room, err);
+    if (!code)
+        code = leveldb_rewrite_select(store, backend, room, rewrite, err);
+    free(store);
+    return code;
+}
+
+static enum err_code door_rewrite_merge(struct home *home, struct backend *backend, struct home_rewrite *rewrite,
+                                        struct err *err)
+{
+    char *store = store_path(self_of(home), self_of(home)->current);
+    enum err_code code = leveldb_rewrite_merge(store, backend, rewrite, err);
+    free(store);
+    return code;
+}
+
+/* What copy_free and old_remove could not remove. */
+static enum err_code leftovers_remove(struct leveldb_home *self, struct err *err)
+{
+    pthread_mutex_lock(&self->lock);
+    enum err_code code = self->copies_open ? ERR_OK : remove_in(self, COPIES, err);
+    pthread_mutex_unlock(&self->lock);
+    for (uint64_t number = 0; !code && number < self->current; number++)
+        code = store_remove(self, number, err);
+    return code ? code : files_sync_folder(self->path, err);
+}
+
+/* LOG.old is LevelDB's text log of the opening before: it names the keys at which merges began and ended. */
+static enum err_code door_sweep(struct home *home, struct backend *backend, struct err *err)
+{
+    char *store = store_path(self_of(home), self_of(home)->current);
+    char *text_log = mem_xformat("%s/LOG.old", store), *aside = mem_xformat("%s/aside", store);
+    enum err_code code = backend->ops->forget_logs(backend, err);
+    if (!code)
+        code = files_sync_folder(aside, err);
+    if (!code)
+        code = files_remove(text_log, err);
+    if (!code)
+        code = files_sync_folder(store, err);
+    free(aside);
+    free(text_log);
+    free(store);
+    return code ? code : leftovers_remove(self_of(home), err);
+}
+
 static const struct home_ops leveldb_home_ops = {
     .open = door_open,
     .copy_open = door_copy_open,
@@ -690,6 +742,9 @@ static const struct home_ops leveldb_home_ops = {
     .room = door_room,
     .reserve = door_reserve,
     .give_back = door_give_back,
+    .rewrite_select = door_rewrite_select,
+    .rewrite_merge = door_rewrite_merge,
+    .sweep = door_sweep,
 };
 
 /* ---- a start ---- */

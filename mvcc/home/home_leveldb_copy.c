@@ -128,6 +128,21 @@ static enum err_code version_read(const char *store, struct version *ret, struct
     return code;
 }
 
+enum err_code leveldb_tables_read(const char *store, struct manifest *ret, struct err *err)
+{
+    enum err_code code = ERR_CORRUPT;   /* see link_tables */
+    for (int i = 0; code == ERR_CORRUPT && i < TRIES_MAX; i++) {
+        struct version version;
+        code = version_read(store, &version, err);
+        if (!code) {
+            *ret = version.tables;
+            version.tables = (struct manifest){0};
+        }
+        version_release(&version);
+    }
+    return code == ERR_NOT_FOUND ? err_set_path(err, ERR_IO, "the store in '%s' has no MANIFEST", store) : code;
+}
+
 /* ---- links ---- */
 
 static void table_name(uint64_t number, const char *suffix, char *ret)

@@ -350,6 +350,28 @@ static enum err_code door_give_back(struct home *home, struct err *err)
 
 void home_memory_set_free(struct home_memory *self, uint64_t free_bytes) { self->free = free_bytes; }
 
+static enum err_code door_rewrite_select(struct home *home, struct backend *backend, struct home_rewrite *rewrite,
+                                         struct err *err)
+{
+    (void)backend, (void)rewrite;
+    return self_of(home)->is_full ? err_set(err, ERR_BUSY, "the disk is full") : ERR_OK;
+}
+
+static enum err_code door_rewrite_merge(struct home *home, struct backend *backend, struct home_rewrite *rewrite,
+                                        struct err *err)
+{
+    (void)backend, (void)err;
+    backend_memory_trim(self_of(home)->current);
+    rewrite->is_done = true;
+    return ERR_OK;
+}
+
+static enum err_code door_sweep(struct home *home, struct backend *backend, struct err *err)
+{
+    (void)home;
+    return backend->ops->forget_logs(backend, err);
+}
+
 static const struct home_ops memory_home_ops = {
     .open = door_open,
     .copy_open = door_copy_open,
@@ -366,6 +388,9 @@ static const struct home_ops memory_home_ops = {
     .room = door_room,
     .reserve = door_reserve,
     .give_back = door_give_back,
+    .rewrite_select = door_rewrite_select,
+    .rewrite_merge = door_rewrite_merge,
+    .sweep = door_sweep,
 };
 
 /* ---- what survives ---- */

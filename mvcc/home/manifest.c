@@ -21,6 +21,7 @@
 
 #define BLOCK_SIZE 32768
 #define FRAGMENT_HEAD 7
+#define KEY_TRAILER 8                   /* LevelDB appends a sequence number and a kind to each key */
 #define CRC_MASK_DELTA 0xa282ead8u
 
 enum fragment_kind { FRAGMENT_WHOLE = 1, FRAGMENT_FIRST, FRAGMENT_MIDDLE, FRAGMENT_LAST };
@@ -36,18 +37,14 @@ enum field {
     FIELD_PREVIOUS_LOG = 9,
 };
 
-/* A table at a level; in order of number, then level. */
-struct placed {
-    uint64_t number, level, size;
-};
-
 struct reader {
     struct bytes from;
     size_t at;                          /* the next fragment */
     size_t edits, end;                  /* whole ones, and where the last of them ends */
     struct buf record;                  /* fragments of one that is not whole yet */
     bool in_record;
-    struct placed *tables;
+    struct manifest_table *tables;      /* in order of number, then level */
+    struct arena arena;
     size_t count, capacity, tables_max;
 };
 
@@ -65,7 +62,7 @@ static size_t place_of(const struct reader *reader, uint64_t number, uint64_t le
     size_t low = 0, high = reader->count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
-        const struct placed *table = &reader->tables[middle];
+        const struct manifest_table *table = &reader->tables[middle];
         if (table->number < number || (table->number == number && table->level < level))
             low = middle + 1;
         else
@@ -76,7 +73,7 @@ static size_t place_of(const struct reader *reader, uint64_t number, uint64_t le
     return low;
 }
 
-static enum err_code table_comes(struct reader *reader, struct placed table, struct err *err)
+static enum err_code table_comes(struct reader *reader, struct manifest_table table, struct err *err)
 {
     bool found;
     size_t place = place_of(reader, table.number, table.level, &found);
@@ -111,17 +108,23 @@ static enum err_code table_goes(struct reader *reader, uint64_t number, uint64_t
 
 /* ---- edits ---- */
 
-static void skip_sized(struct cursor *cursor)
+static struct bytes skip_sized(struct cursor *cursor)
 {
     uint64_t size = cursor_varint(cursor);
     /* More than there is makes the cursor fail. */
-    cursor_take(cursor, size < SIZE_MAX ? (size_t)size : SIZE_MAX);
+    return cursor_take(cursor, size < SIZE_MAX ? (size_t)size : SIZE_MAX);
+}
+
+static struct bytes key_read(struct reader *reader, struct cursor *cursor)
+{
+    struct bytes key = skip_sized(cursor);
+    return key.size > KEY_TRAILER ? arena_copy(&reader->arena, bytes_of(key.data, key.size - KEY_TRAILER)) : BYTES_EMPTY;
 }
 
 static enum err_code field_read(struct reader *reader, uint64_t field, struct cursor *cursor,
                                 struct err *err)
 {
-    struct placed table;
+    struct manifest_table table;
     switch (field) {
     case FIELD_COMPARATOR:
         skip_sized(cursor);
@@ -144,8 +147,8 @@ static enum err_code field_read(struct reader *reader, uint64_t field, struct cu
         table.level = cursor_varint(cursor);
         table.number = cursor_varint(cursor);
         table.size = cursor_varint(cursor);
-        skip_sized(cursor);
-        skip_sized(cursor);
+        table.first_key = key_read(reader, cursor);
+        table.last_key = key_read(reader, cursor);
         return cursor->failed ? ERR_OK : table_comes(reader, table, err);
     }
     return damaged(reader, "an unknown field", err);
@@ -219,11 +222,10 @@ static enum err_code tables_give(const struct reader *reader, struct manifest *r
     for (size_t i = 1; i < reader->count; i++)
         if (reader->tables[i - 1].number == reader->tables[i].number)
             return damaged(reader, "a table stands at two levels", err);
-    *ret = (struct manifest){.count = reader->count, .size = reader->end};
+    *ret = (struct manifest){.count = reader->count, .size = reader->end, .arena = reader->arena};
     ret->tables = mem_xalloc((reader->count + 1) * sizeof(*ret->tables));
     for (size_t i = 0; i < reader->count; i++)
-        ret->tables[i] =
-            (struct manifest_table){reader->tables[i].number, reader->tables[i].size};
+        ret->tables[i] = reader->tables[i];
     return ERR_OK;
 }
 
@@ -239,6 +241,8 @@ enum err_code manifest_decode(struct bytes from, size_t tables_max, struct manif
         code = damaged(&reader, "it holds no whole edit", err);
     if (!code)
         code = tables_give(&reader, ret, err);
+    if (code)
+        arena_release(&reader.arena);
     buf_release(&reader.record);
     free(reader.tables);
     return code;
@@ -247,5 +251,6 @@ enum err_code manifest_decode(struct bytes from, size_t tables_max, struct manif
 void manifest_release(struct manifest *manifest)
 {
     free(manifest->tables);
+    arena_release(&manifest->arena);
     *manifest = (struct manifest){0};
 }

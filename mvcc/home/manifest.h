@@ -6,18 +6,21 @@
 #ifndef MVCC_MANIFEST_H
 #define MVCC_MANIFEST_H
 
+#include "proto/base/arena.h"
 #include "proto/base/bytes.h"
 #include "proto/base/err.h"
 
 struct manifest_table {
     uint64_t number;                    /* of the file */
-    uint64_t size;
+    uint64_t size, level;
+    struct bytes first_key, last_key;   /* of its rows, deletions included; in the arena */
 };
 
 struct manifest {
     struct manifest_table *tables;      /* by number, each once */
     size_t count;
     size_t size;                        /* bytes that were read: the end of the last whole record */
+    struct arena arena;
 };
 
 /* from may end anywhere, as a file does that is being written: an unfinished record at its end is left

@@ -197,6 +197,8 @@ enum err_code store_load(struct store *store, struct err *err)
     if (!code)
         code = compact_load(store, err);
     if (!code)
+        code = scrub_load(store, err);
+    if (!code)
         code = history_load(store, err);
     if (code)
         return code;
@@ -268,6 +270,7 @@ void store_publish(struct store *store)
     store->revision = state->revision;
     store->floor = state->floor;
     store->applied = state->applied;
+    scrub_publish(store);
 }
 
 struct store *store_new(struct backend *backend)
@@ -573,6 +576,8 @@ static enum err_code apply_request(struct store *store, const struct entry *entr
         return apply_history(store, request, ret, err);
     if (request->kind != ENTRY_COMPACT)
         return apply_lease(store, entry, request, ret, err);
+    if (request->compact.scrub)
+        return answer(ret, scrub_apply(store, entry->index, request, &ret->err), err);
     if (request->compact.for_clients)
         return answer(ret, clients_compact(store, request->compact.revision, &ret->err), err);
     enum err_code code = compact_announce(store, request->compact.revision, &ret->err);

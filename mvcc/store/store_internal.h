@@ -12,6 +12,7 @@
 #include "mvcc/index/quota.h"
 #include "mvcc/index/session.h"
 #include "mvcc/index/written.h"
+#include "mvcc/store/scrub.h"
 #include "mvcc/store/store.h"
 #include "mvcc/store/txn.h"
 #include "proto/base/mutant.h"
@@ -31,6 +32,8 @@
     "mclients" /* floor of etcd's clients: 8 bytes; no row: they have none of their own */
 #define META_GAPS "mgaps"               /* revisions that restores skipped */
 #define META_ORIGIN "morigin"           /* 8 bytes; no row: the cluster id */
+#define META_SCRUB "mscrub"             /* struct scrub_request */
+#define META_SCRUBBED "m_scrubbed"      /* struct scrub_completion */
 #define META_IDENTITY "m_identity"
 #define META_DUE "mdue"                 /* + C: compaction C is not credited to the quota yet */
 #define META_WALK "m_walk"              /* + C: its walk on this member is not done: its place */
@@ -94,6 +97,7 @@ struct store {
     uint64_t walks, figures;            /* rows META_WALK and META_FREED */
     kv_rev walking;                     /* the lowest of the former; 0: none */
     struct store_figure owed;           /* of the lowest of the latter */
+    struct store_scrub scrub;
     unsigned reason;                    /* enum kv_history_reason */
     uint64_t refused_bytes;             /* store_history.refused_bytes */
 
@@ -101,7 +105,7 @@ struct store {
 
     /* any thread */
     _Atomic uint64_t deleted_bytes;     /* by compactions since the last pass began */
-    _Atomic raft_index applied;
+    _Atomic raft_index applied, scrub_index;
     _Atomic raft_term term;
     _Atomic kv_rev revision, floor, walking_published;
     _Atomic kv_time floor_time, clock;
@@ -117,6 +121,7 @@ struct store {
     struct buf gaps;                    /* the row META_GAPS */
     struct store_figure owed_published;
     struct kv_alarms alarms_published;
+    struct store_scrub scrub_published;
     struct checkpoint_note notes[CHECKPOINT_NOTES];
     size_t note_count;
     raft_index durable;
@@ -232,6 +237,17 @@ void history_skip(struct store *store, kv_rev count);
 void history_cut(struct store *store, uint64_t reason);
 /* Returns true if a compaction can free something, or has and is not credited yet. */
 bool history_hinders(const struct store *store);
+
+/* scrub.c */
+
+/* IO, CORRUPT. */
+enum err_code scrub_load(struct store *store, struct err *err) MUST_USE;
+/* Applies ENTRY_COMPACT with scrub, the entry at index. A revision that is compacted already is no error. DENIED, FUTURE;
+ * IO, CORRUPT. */
+enum err_code scrub_apply(struct store *store, raft_index index, const struct entry_request *request,
+                          struct err *err) MUST_USE;
+/* After the walks: whoever sees a request also sees its walk. */
+void scrub_publish(struct store *store);
 
 /* checkpoint.c */
 

@@ -104,6 +104,11 @@
     X(DELETE_MISSES_LAST, "a delete of a range leaves the last key")                               \
     X(NEWEST_IS_FUTURE, "a read at the newest revision is refused as one of the future")           \
     X(OLD_READ_SEES_NEXT, "a read of the past sees the revision after it")                         \
+    /* history */                                                                                  \
+    X(SCRUB_KEEPS_SPARES, "a scrub leaves recycled log segments as they are")                      \
+    X(SCRUB_BEFORE_WALK, "a scrub rewrites the store before compaction has deleted the rows")      \
+    X(SCRUB_OF_SENDER, "a received store's finished scrub counts for the receiver's log")          \
+    X(RESTORE_KEEPS_NEWER, "a restore keeps the keys that its source does not have")               \
     /* compaction, leases, watches */                                                              \
     X(COMPACTION_GOES_BEYOND, "compaction looks at one revision too many")                         \
     X(COMPACTION_DROPS_TOMBSTONE, "the tombstones of the floor itself go")                         \

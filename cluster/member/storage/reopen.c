@@ -54,6 +54,9 @@ static void run(struct worker_job *job)
     struct common *common = reopen->common;
     struct store_options options = common_store_options(common);
     struct store_replay replay = {reopen->entries, reopen->configurations, reopen->count};
+    reopen->code = reopen->is_requested ? store_checkpoint(common->store, &reopen->err) : ERR_OK;
+    if (reopen->code != ERR_OK)
+        return;
     if (store_backend(common->store))
         store_detach(common->store);
     reopen->code = home_open(common->home, false, &options.backend, &reopen->err);
@@ -67,18 +70,24 @@ static void done(struct worker_job *job)
     struct common *common = reopen->common;
     token_give(&reopen->applier->token);
     release(reopen);
-    reopen->is_detached = reopen->code != ERR_OK;
+    bool was_requested = reopen->is_requested;
+    reopen->is_requested = false;
+    reopen->is_detached = reopen->code != ERR_OK && !store_backend(common->store);
     TRACE(common->trace, "reopen applied=%" PRIu64 " code=%s", store_applied(common->store),
           err_name(reopen->code));
     wait_for_room(reopen, common_now(common) + REOPEN_PERIOD_NS);
     if (reopen->code == ERR_OK) {
         reopen->state = REOPEN_FINE;
         reopen->times++;
+    }
+    if (reopen->code == ERR_NO_SPACE) {
+        applier_refused(reopen->applier);
+    } else if (reopen->code == ERR_OK && !was_requested) {
         applier_resume(reopen->applier);
         common_say(common, LOG_LEVEL_NOTICE,
                    "there is room on the disk again: the store goes on behind entry %" PRIu64,
                    store_applied(common->store));
-    } else if (reopen->code != ERR_NO_SPACE) {
+    } else if (reopen->code != ERR_OK) {
         common_fail(common, reopen->code, &reopen->err);
     }
     common_wake(common);
@@ -119,6 +128,8 @@ static bool work(void *part)
     struct reopen *reopen = part;
     struct common *common = reopen->common;
     int64_t now = common_now(common);
+    if (reopen->state == REOPEN_WANTED && reopen->is_requested && (reopen->applier->no_space || common->stopping))
+        reopen_end(reopen);
     if (reopen->state == REOPEN_FINE && reopen->applier->no_space)
         was_refused(reopen);
     if (reopen->state == REOPEN_WAITING && now >= reopen->due_ns && !common->stopping) {
@@ -145,8 +156,17 @@ bool reopen_holds_store(const struct reopen *reopen)
     return reopen->is_detached || reopen->state == REOPEN_WANTED || reopen->state == REOPEN_RUNNING;
 }
 
+void reopen_request(struct reopen *reopen)
+{
+    if (reopen->state != REOPEN_FINE)
+        return;
+    reopen->state = REOPEN_WANTED;
+    reopen->is_requested = true;
+}
+
 void reopen_end(struct reopen *reopen)
 {
+    reopen->is_requested = false;
     reopen->state = REOPEN_FINE;
     reopen->is_detached = false;
 }

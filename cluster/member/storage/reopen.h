@@ -14,6 +14,8 @@
  *       |--> WAITING, with nothing to read: there was no room after all
  *     FINE        the batch that was refused is done again
  *
+ * A scrub enters WANTED from FINE (reopen_request). The job then begins with a checkpoint.
+ *
  * A store that arrives from another member meanwhile takes its place, and it is FINE.
  *
  * Any other error than NO_SPACE is a fault. A stop does not wait for room: the log has the entries.
@@ -45,6 +47,7 @@ struct reopen {
     enum reopen_state state;
     int64_t due_ns;                     /* in WAITING */
     bool is_detached;                   /* nothing can be read */
+    bool is_requested;                  /* by reopen_request; the job reads it */
     uint64_t times;                     /* it was opened again */
     struct worker_job job;
     struct entry *entries;              /* with a reference on each payload; these three are the job's */
@@ -58,6 +61,8 @@ extern const struct part_ops reopen_part;
 
 /* Returns true if no part may begin to read the store or to write it. */
 bool reopen_holds_store(const struct reopen *reopen);
+/* Closes and opens the store soon, unless that is due already. times then grows. */
+void reopen_request(struct reopen *reopen);
 /* Ends all this: another store has taken the place of this one. */
 void reopen_end(struct reopen *reopen);
 

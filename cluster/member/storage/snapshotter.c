@@ -234,6 +234,12 @@ void snapshotter_look_soon(struct snapshotter *snapshotter)
     snapshotter->due_ns = 0;
 }
 
+void snapshotter_mark_soon(struct snapshotter *snapshotter)
+{
+    snapshotter->checked_applied = 0;
+    snapshotter_look_soon(snapshotter);
+}
+
 void snapshotter_was_refused(struct snapshotter *snapshotter)
 {
     snapshotter->disk_free = 0;

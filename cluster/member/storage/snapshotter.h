@@ -67,6 +67,8 @@ struct bytes snapshotter_membership_at(const struct snapshotter *snapshotter, ra
 void snapshotter_release_log(struct snapshotter *snapshotter);
 /* Makes the next look due. */
 void snapshotter_look_soon(struct snapshotter *snapshotter);
+/* The same after a checkpoint, even if nothing was applied since the last look. */
+void snapshotter_mark_soon(struct snapshotter *snapshotter);
 /* The store was refused room: forgets the free room measured before, and makes the next look
  * due. */
 void snapshotter_was_refused(struct snapshotter *snapshotter);

@@ -155,6 +155,8 @@ enum err_code transfer_snapshot(struct transfer *transfer, struct raft_snapshot 
 void transfer_send(struct transfer *transfer, const struct raft_message *message);
 /* A MsgSnap was lost on its way. */
 void transfer_lost(struct transfer *transfer, raft_id to);
+/* Closes the copy that is ready or being sent, if any; out.ending is set until it is gone. Its receiver gets a new one. */
+void transfer_drop_copy(struct transfer *transfer);
 /* A MsgSnap came from a peer. FAULT kinds alone. */
 enum err_code transfer_offered(struct transfer *transfer, const struct raft_message *message) MUST_USE;
 /* The core wants this snapshot kept. */

@@ -61,6 +61,14 @@ static void out_report(struct transfer *transfer, bool failed)
         common_failed(common, raft_report_snapshot(common->raft, to, failed));
 }
 
+void transfer_drop_copy(struct transfer *transfer)
+{
+    if (transfer->out.state == OUT_SENDING)
+        out_report(transfer, true);
+    else if (transfer->out.state == OUT_READY)
+        out_end(transfer);
+}
+
 /* ---- making a copy ---- */
 
 static void copy_run(struct worker_job *job)

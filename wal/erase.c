@@ -1,0 +1,75 @@
+/* Erases old bytes from the log's files. wal.h has the steps.
+ *
+ * The END record of a segment covers all its remaining bytes, which may be 64 MiB: framing it would
+ * stall the owner's thread, and writing it would delay the next flush. So the segment is first
+ * filled with small padding records, at most one in each flush.
+ */
+#include <stdlib.h>
+
+#include "proto/base/mem.h"
+#include "wal/wal_internal.h"
+
+#define PADDING_SIZE (256 * KIB)
+
+void wal_erase_begin(struct wal *wal)
+{
+    wal->erasure = (struct erasure){.is_active = true};
+}
+
+static void append_padding(struct wal *wal)
+{
+    void *zeros = mem_xzalloc(PADDING_SIZE);
+    wal_frame(wal, RECORD_OPEN, RECORD_OPEN_PADDING, bytes_of(zeros, PADDING_SIZE), BYTES_EMPTY);
+    free(zeros);
+}
+
+/* A job in flight may still add a used spare. The last spare is left for votes and marks. */
+static void end_segment(struct wal *wal)
+{
+    if (wal->prepare || wal_find_spare_to_erase(wal) < wal->spare_count ||
+        wal->spare_count < WAL_SPARE_COUNT || wal_pending_bytes(wal) >= PADDING_SIZE)
+        return;
+    if (!wal->erasure.last_segment)
+        wal->erasure.last_segment = wal->place.segment;
+    if (wal->place.segment == wal->erasure.last_segment) {
+        if (wal->limit - wal->place.offset > 2 * PADDING_SIZE) {
+            append_padding(wal);
+            return;
+        }
+        wal_cut(wal);
+    }
+    wal->erasure.is_cut = true;
+    wal->erasure.index = wal->last_index;
+}
+
+/* Ignores the last_index of the segments: it also counts entries that were replaced, and an idle
+ * log would never reach it. */
+static void release_segments(struct wal *wal)
+{
+    while (wal->segments[wal->released_count].number <= wal->erasure.last_segment)
+        wal->released_count++;
+}
+
+enum wal_erase_state wal_erase_step(struct wal *wal, raft_index *ret_index)
+{
+    struct erasure *erasure = &wal->erasure;
+    if (!erasure->is_active)
+        return WAL_ERASE_DONE;
+    if (!erasure->is_cut && !wal->dead)
+        end_segment(wal);
+    if (!erasure->is_cut)
+        return WAL_ERASE_WORKING;
+    if (erasure->index > wal->last_index)
+        erasure->index = wal->last_index;
+    if (wal->durable_mark < erasure->index) {
+        *ret_index = erasure->index;
+        return WAL_ERASE_NEEDS_MARK;
+    }
+    if (wal->durable_segment <= erasure->last_segment)
+        return WAL_ERASE_WORKING;
+    release_segments(wal);
+    if (wal->prepare || wal->segments[0].number <= erasure->last_segment)
+        return WAL_ERASE_WORKING;
+    erasure->is_active = false;
+    return WAL_ERASE_DONE;
+}
