@@ -66,7 +66,10 @@ def describe(top: str) -> Description:
 
 
 def read_texts(top: str) -> dict[str, bytes]:
-    return {name: read(f"{top}/{name}") for name in list_tree(top) if name.endswith(".txt")}
+    """Return what patch can change: the content of text files and the targets of links."""
+    return {name: read(f"{top}/{name}") if name.endswith(".txt")
+            else os.fsencode(os.readlink(f"{top}/{name}"))
+            for name in list_tree(top) if name.endswith((".txt", ".link"))}
 
 
 class Day:
@@ -144,6 +147,9 @@ class Day:
         os.mkdir(self.scratch)
         for name, content in start.texts.items():
             os.makedirs(os.path.dirname(f"{self.scratch}/{name}"), exist_ok=True)
+            if name.endswith(".link"):
+                os.symlink(content, f"{self.scratch}/{name}")
+                continue
             with open(f"{self.scratch}/{name}", "wb") as file:
                 file.write(content)
         what = f"diff {start.revision} {point.revision}"

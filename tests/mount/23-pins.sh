@@ -36,6 +36,12 @@ assert_pin "after a compaction"
 kill_mount
 start_mount -o allow_other
 assert_pin "after a kill"
+concordfs snapshot save "$work/backup" >/dev/null
+stop_mount
+data=$work/restored
+ends 0 "$program" snapshot restore --data "$data" "$work/backup"
+start_mount -o allow_other
+assert_pin "in a restored backup"
 is kept "$(cd "$mnt/d/.snapshot" && echo k*)" "the listed pin"
 
 # Not even for the owner of the folder.
@@ -50,7 +56,7 @@ refuses 'permission denied' plain ls
 refuses 'permission denied' plain stat --cached=always sub
 cd /
 
-for name in 999999 2200-01-01 15m .hidden; do
+for name in 99999999999999 2200-01-01 15m .hidden; do
     refuses invalid mkdir "$mnt/d/.snapshot/$name"
 done
 refuses read-only rmdir "$mnt/d/.snapshot/$(revision)"
@@ -99,4 +105,16 @@ refuses 'no such file' ls "$(at b)/d/.snapshot/kept"
 between=$(date +%s.%N)
 is second "$(cat "$(at b)/d/.snapshot/@$between/f" "$(at c)/d/.snapshot/@$between/f" | uniq)" \
     "the present time on other members"
+
+# A member that returns after a scrub receives a whole store.
+kill_hosts c
+cp -a "$work/tree" "$(at a)/t"
+mkdir "$(at a)/t/.snapshot/kept"
+rm -r "$(at a)"/t/*
+ends 1 "$program" compact --data "$(at a)" --scrub --yes
+start c
+until_serves c "$(now_ms)"
+[ -f "$(data_of c)/current" ] || wrong "c has received no store"
+pin=$(at c)/t/.snapshot/kept
+assert_pin "after a state transfer"
 finish

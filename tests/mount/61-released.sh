@@ -21,6 +21,18 @@ list_more() {
     concordfs get -w fields outside/leased | grep Lease
 }
 
+# The old history has times, but no authors.
+check_history() { # REVISION
+    (cd "$mnt" && "$program" log --json) >"$work/log.json"
+    time=$(python3 -c 'import json, sys
+print([entry["time"] for entry in map(json.loads, sys.stdin)
+       if entry["revision"] <= int(sys.argv[1])][0])' "$1" <"$work/log.json")
+    (list "$mnt/.snapshot/$time") >"$work/then"
+    silent "$release, $state: files at $time that differ" diff "$work/then" "$work/$release/then.txt"
+    ends 0 "$program" log -n 1 "$mnt"
+    grep -q unknown "$work/out" || wrong "$release, $state: the log names an author"
+}
+
 for archive in "$SRCDIR"/tests/released/*.tar.xz; do
     release=$(basename "$archive" .tar.xz)
     mkdir "$work/$release"
@@ -37,6 +49,7 @@ for archive in "$SRCDIR"/tests/released/*.tar.xz; do
         silent "$release, $state: files that differ" diff "$work/now" "$work/$release/now.txt"
         (list "$mnt/.snapshot/$(cat "$work/$release/rev")") >"$work/then"
         silent "$release, $state: files of the past that differ" diff "$work/then" "$work/$release/then.txt"
+        check_history "$(cat "$work/$release/rev")"
         if [ -f "$work/$release/more.txt" ]; then
             (list_more) >"$work/more"
             silent "$release, $state: other state that differs" diff "$work/more" "$work/$release/more.txt"
