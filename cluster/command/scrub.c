@@ -53,7 +53,8 @@ static enum err_code warn(struct client *client, kv_rev revision, kv_rev *ret_re
     *ret_revision = revision ? revision : 1;
     fprintf(
         stderr,
-        "ALL history before revision %lld will be erased, for all files and keys, on every member.\n"
+        "ALL history before revision %lld will be erased, for all files and keys, on every "
+        "member.\n"
         "Change the secret first: others may have read it. It is erased only if it was deleted or\n"
         "overwritten by that revision, under each of its names.\n",
         (long long)*ret_revision);
@@ -113,9 +114,11 @@ static enum err_code wait_for_members(struct client *client, struct buf *ret_pen
     struct buf shown = {0};
     enum err_code code;
     while (!(code = client_call(client, &request, &response, err))) {
-        if (!response.report)
+        if (!response.report) {
             code = err_set(err, ERR_CORRUPT, "the member does not report the progress");
-        if (code || !list_pending(response.report, ret_pending))
+            break;
+        }
+        if (!list_pending(response.report, ret_pending))
             break;
         if (!bytes_equal(buf_bytes(&shown), buf_bytes(ret_pending)))
             terminal_print_line(stderr, "scrubbing: %.*s", (int)ret_pending->size,

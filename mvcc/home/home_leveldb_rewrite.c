@@ -65,8 +65,9 @@ static enum err_code write_again(struct backend *backend, struct bytes key, stru
     return code;
 }
 
-enum err_code leveldb_rewrite_select(const char *store, struct backend *backend, uint64_t free_bytes,
-                                     struct home_rewrite *rewrite, struct err *err)
+enum err_code leveldb_rewrite_select(const char *store, struct backend *backend,
+                                     uint64_t free_bytes, struct home_rewrite *rewrite,
+                                     struct err *err)
 {
     struct manifest manifest;
     enum err_code code = leveldb_tables_read(store, &manifest, err);
