@@ -1,4 +1,6 @@
 # Tests of compact --scrub.
+dist_check_SCRIPTS += tests/script/scrub tests/script/find_secret.py
+TESTS += tests/script/scrub
 
 UNIT += tests/unit/wal/test_erase
 tests_unit_wal_test_erase_CFLAGS = $(UNIT_CFLAGS)
