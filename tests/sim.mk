@@ -3,6 +3,7 @@
 SIM_SOURCES = \
 	tests/sim/check/check_asks.c tests/sim/check/check_change.c tests/sim/check/check_emptied.c tests/sim/check/check_join.c tests/sim/check/check_count.c tests/sim/check/check_history.c tests/sim/check/check_leader.c \
 	tests/sim/check/check_lease.c tests/sim/check/check_log.c tests/sim/check/check_state.c tests/sim/check/check_stop.c \
+	tests/sim/check/check_past.c tests/sim/check/check_scrub.c tests/sim/world/clients_past.c \
 	tests/sim/check/check_vote.c tests/sim/check/check_watch.c \
 	tests/sim/check/checks.c tests/sim/check/checks.h tests/sim/check/checks_internal.h \
 	tests/sim/world/clients.c tests/sim/world/clients.h tests/sim/world/clients_internal.h tests/sim/world/watchers.c \

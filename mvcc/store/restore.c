@@ -111,7 +111,8 @@ static enum err_code restore(struct txn *txn, const struct history_source *sourc
                                  .source = plan.source.source,
                                  .pin = plan.source.name});
     for (size_t i = plan.count; i-- > 0 && !code;)
-        if (!plan.steps[i]->is_in_place)
+        if (!plan.steps[i]->is_in_place &&
+            !(MUTANT(RESTORE_KEEPS_NEWER) && !plan.steps[i]->pair.after.state.exists))
             code = delete_current(txn, &plan.steps[i]->pair, err);
     for (size_t i = 0; i < plan.count && !code; i++) {
         const struct plan_step *step = plan.steps[i];

@@ -86,8 +86,12 @@ static void replay(struct world *world, struct effects *ret)
         const struct committed *entry = &checks->committed[index - 1];
         sim_model_apply(checks->model, index, entry->type, blob_bytes(entry->payload), &effect);
         note_floor(checks, index);
-        if (!effect.repeated)
+        if (!effect.repeated) {
             check_lease_entry(world, index, &effect);
+            world->totals.faults[WORLD_restores] += effect.action == HISTORY_RESTORE;
+            world->totals.faults[WORLD_pins] += effect.action == HISTORY_PIN;
+            world->totals.faults[WORLD_released_pins] += effect.action == HISTORY_UNPIN;
+        }
         world->totals.faults[WORLD_alarms] += effect.raises_alarm;
         world->totals.faults[WORLD_shortened_histories] += effect.is_shortened;
         world->totals.faults[WORLD_crowded_writes] += effect.fits_live;
@@ -103,12 +107,12 @@ static void replay(struct world *world, struct effects *ret)
 
 static bool is_write(const struct operation *operation)
 {
-    return operation->request.kind != KV_RANGE;
+    return operation->request.kind != KV_RANGE && !operation->request.query;
 }
 
 static bool has_tag(const struct operation *operation)
 {
-    return operation->request.kind == KV_TXN && operation->kind != OP_QUOTA;
+    return operation->request.kind == KV_TXN && operation->kind != OP_QUOTA && !operation->request.query;
 }
 
 static bool item_matches(const struct kv_item *item, const struct sim_version *version)
@@ -160,6 +164,12 @@ static void check_read(struct world *world, const struct operation *operation)
     const struct sim_model *model = checks_of(world)->model;
     const struct kv_request *request = &operation->request;
     kv_rev at = request->range.revision ? request->range.revision : request->revision;
+    if (request->query || operation->kind == OP_GET_PIN) {
+        const char *what = check_past_differs(world, operation);
+        if (what)
+            fail(world, operation, what);
+        return;
+    }
     if (is_rightly_refused(world, operation))
         return;
     if (operation->code != ERR_OK) {
@@ -210,7 +220,9 @@ static void check_txn(struct world *world, const struct operation *operation,
 static bool was_refused_unproposed(const struct world *world, const struct operation *operation)
 {
     const struct kv_request *request = &operation->request;
-    bool needs_room = request->kind == KV_TXN || request->kind == KV_LEASE_GRANT;
+    bool needs_room = request->kind == KV_TXN || request->kind == KV_LEASE_GRANT || request->kind == KV_HISTORY_CHANGE;
+    if (operation->code == ERR_NOT_CAPABLE)     /* a restore, pin or scrub */
+        return operation->level < LEVEL_MOUNTS && request->number == 0;
     return operation->code == ERR_NO_SPACE && needs_room && request->number == 0 &&
            request->revision == 0 && world->was_full;
 }
@@ -256,8 +268,14 @@ static void check_write(struct world *world, const struct operation *operation,
     else if (is_of_lease(operation) && operation->code == ERR_OK &&
              (request->leased.id != effect->lease || request->leased.ttl_s != effect->lease_ttl_s))
         fail(world, operation, "it was told of another lease, or of another time");
+    else if (request->kind == KV_HISTORY_CHANGE && operation->code == ERR_OK &&
+             request->result.txn.succeeded != effect->changed)
+        fail(world, operation, "it made a revision, or none, in the log");
     else if (request->kind == KV_TXN && operation->code == ERR_OK)
         check_txn(world, operation, effect);
+    const char *what = effect ? check_note_differs(world, operation, effect) : NULL;
+    if (what)
+        fail(world, operation, what);
 }
 
 /* How often its value was written. */
@@ -309,7 +327,7 @@ static bool tells(const struct operation *operation)
 /* Reads of what a member has, or of the past, promise nothing about now. */
 static bool is_strict(const struct operation *operation)
 {
-    return operation->kind != OP_GET_LOCAL && operation->kind != OP_GET_OLD;
+    return operation->kind != OP_GET_LOCAL && operation->kind != OP_GET_OLD && operation->kind != OP_TIME;
 }
 
 static void check_order(struct world *world)

@@ -22,6 +22,8 @@ static void check_hosts(struct world *world)
 /* What a member may say by itself. */
 static bool needs_majority(const struct operation *operation)
 {
+    if (operation->request.query)
+        return !operation->query.serializable;
     return operation->request.kind != KV_RANGE || !operation->request.range.serializable;
 }
 

@@ -46,6 +46,15 @@ static const char *differs(struct world *world, const struct watcher *watcher,
     return NULL;
 }
 
+/* Returns the told event that must equal event: the one at place, or one of the same revision. */
+static const struct watched *told_for(const struct sim_event *event, const struct watched *all, size_t count, size_t place)
+{
+    for (size_t i = 0; event->is_unordered && i < count; i++)
+        if (all[i].revision == all[place].revision && bytes_equal(all[i].key, event->key->key))
+            return &all[i];
+    return &all[place];
+}
+
 static void check_segment(struct world *world, const struct watcher *watcher, kv_rev from, kv_rev to,
                           size_t first, size_t count)
 {
@@ -61,7 +70,7 @@ static void check_segment(struct world *world, const struct watcher *watcher, kv
         if (told == count)
             what = "an event was not told";
         else
-            what = differs(world, watcher, &watcher->events[first + told++], event);
+            what = differs(world, watcher, told_for(event, &watcher->events[first], count, told++), event);
     }
     if (!what && told != count)
         what = "more was told than happened";

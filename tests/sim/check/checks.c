@@ -27,6 +27,7 @@ void checks_free(struct checks *checks)
     free(checks->changes);
     free(checks->floors);
     free(checks->leases);
+    buf_release(&checks->secrets_found);
     free(checks);
 }
 
@@ -67,6 +68,7 @@ void checks_after(struct world *world, struct sim_host *host)
     check_count(world, host);
     check_change(world, host);
     check_state(world, host, false);
+    check_scrub(world, host);
     check_count_note(world, host);
 }
 
@@ -81,6 +83,7 @@ static void check_told(struct world *world)
 {
     check_history(world);
     check_watch(world);
+    check_scrubs_end(world);
     world->totals.entries = checks_committed(world);
 }
 
@@ -91,6 +94,7 @@ void checks_end(struct world *world)
     check_asks(world);
     check_joins_end(world);
     check_told(world);
+    check_pins(world);
     check_left_alone(world);
     check_leases_end(world, true);
 }

@@ -3,6 +3,7 @@
 #define TESTS_SIM_CHECKS_INTERNAL_H
 
 #include "cluster/member/node_internal.h"
+#include "proto/level.h"
 #include "tests/sim/check/checks.h"
 #include "tests/sim/world/sim_model.h"
 
@@ -33,6 +34,7 @@ struct seen_host {              /* by number - 1 */
     raft_index configured;      /* the configuration that this entry made is noted */
     raft_index changed;         /* its membership was looked at as this entry made it */
     raft_index state_checked;   /* applied index whose state was compared last */
+    raft_index scrubbed;        /* the scrub that it had finished a step ago */
     uint64_t reopenings;        /* of its store, since it was started */
 };
 
@@ -92,6 +94,7 @@ struct checks {
     size_t floor_count, floor_capacity;
     struct seen_lease *leases;          /* of the replay: those that have not ended */
     size_t lease_count, lease_capacity;
+    struct buf secrets_found;           /* see check_scrub.c */
     struct rand rand;                   /* which states are looked at: no part of the run */
 };
 
@@ -134,6 +137,14 @@ void check_join_start(struct world *world, const struct sim_host *host);
 void check_join_members(struct world *world, const struct sim_host *host);
 void check_joins_end(struct world *world);
 void check_stop(struct world *world, int64_t settled_ns, raft_index committed);
+void check_scrub(struct world *world, struct sim_host *host);
+/* These four after the replay. The last two return what is wrong, or NULL: with the note of a write that succeeded, and with
+ * the answer to OP_GET_PIN, OP_LOG or OP_TIME. */
+struct operation;
+void check_scrubs_end(struct world *world);
+void check_pins(struct world *world);
+const char *check_note_differs(struct world *world, const struct operation *operation, const struct sim_effect *effect);
+const char *check_past_differs(struct world *world, const struct operation *operation);
 void check_watch(struct world *world);
 
 #endif

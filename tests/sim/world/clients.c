@@ -95,6 +95,10 @@ static struct bytes value_of(struct operation *operation, size_t more)
     uint8_t *value = arena_alloc(&operation->arena, tag.size + more);
     memcpy(value, tag.data, tag.size);
     memset(value + tag.size, 'a' + (int)(operation->tag % 26), more);
+    char text[SECRET_SIZE];
+    struct bytes secret = past_secret(operation->tag, text);
+    if (operation->kind == OP_SECRET && more >= secret.size)
+        memcpy(value + tag.size, secret.data, secret.size);
     return bytes_of(value, tag.size + more);
 }
 
@@ -242,6 +246,10 @@ static enum operation_kind draw_kind(struct world *world, struct client *client)
         return OP_PUT;
     if ((int64_t)rand_below(&client->rand, 1000) < PARAM(world->params, compactions))
         return OP_COMPACT;
+    if ((int64_t)rand_below(&client->rand, 1000) < PARAM(world->params, scrubs))
+        return OP_SCRUB;
+    if ((int64_t)rand_below(&client->rand, 1000) < PARAM(world->params, past))
+        return past_draw_kind(world, client);
     if ((int64_t)rand_below(&client->rand, 1000) < PARAM(world->params, leases)) {
         uint64_t drawn = rand_below(&client->rand, 24);
         if (!client->lease || drawn == 0)
@@ -255,6 +263,14 @@ static void fill_in(struct world *world, struct client *client, struct operation
                     struct sim_host *host)
 {
     switch (operation->kind) {
+    case OP_SCRUB:
+    case OP_RESTORE:
+    case OP_PIN:
+    case OP_UNPIN:
+    case OP_GET_PIN:
+    case OP_LOG:
+    case OP_TIME: past_fill_in(client, operation, host); break;
+    case OP_SECRET:
     case OP_PUT: ask_put(world, client, operation); break;
     case OP_COMPARE_AND_PUT: ask_compare(world, client, operation); break;
     case OP_DELETE:
@@ -299,6 +315,9 @@ static void remember(struct client *client, const struct operation *operation)
         client->lease = request->leased.id;
     } else if (operation->kind == OP_LEASE_REVOKE) {
         client->lease = 0;
+    } else if (operation->kind == OP_PIN) {
+        struct clients *clients = operation->world->clients;
+        clients->pins[clients->pin_count++ % PINS_KNOWN] = KV_PIN_BASE + request->revision;
     }
 }
 
@@ -307,6 +326,7 @@ static bool has_written(const struct operation *operation)
 {
     switch (operation->kind) {
     case OP_PUT:
+    case OP_SECRET:
     case OP_DELETE:
     case OP_DELETE_RANGE:
     case OP_LEASE_PUT: return true;
@@ -343,7 +363,7 @@ static void answered(struct kv_request *request, enum err_code code)
                                operation->asked_ns >= world->clients->healed_ns &&
                                has_written(operation);
         remember(client, operation);
-    } else if (code == ERR_NOT_FOUND) {
+    } else if (code == ERR_NOT_FOUND && request->kind != KV_HISTORY_CHANGE) {
         client->lease = 0;
     }
     world->clients->unknown +=
@@ -376,6 +396,12 @@ static void ask(struct world *world, struct client *client, struct sim_host *hos
     operation->newest = store_revision(node_store(host->node));
     operation->reopenings = host->node->reopen.times;
     operation->store_changed = is_reopening(host);
+    operation->level = host->node->proposer.level;
+    if (operation->tag % 5) {
+        operation->author = (struct author){.has_uid = true, .uid = (uint32_t)operation->tag};
+        snprintf(operation->author.program, sizeof operation->author.program, "client-%u", (unsigned)(uint8_t)client->number);
+        operation->request.author = &operation->author;
+    }
     fill_in(world, client, operation, host);
     client->open = operation;
     client->next_ns = INT64_MAX;

@@ -2,6 +2,7 @@
 #ifndef TESTS_SIM_CLIENTS_INTERNAL_H
 #define TESTS_SIM_CLIENTS_INTERNAL_H
 
+#include "proto/history.h"
 #include "tests/sim/world/clients.h"
 
 enum operation_kind {
@@ -15,6 +16,10 @@ enum operation_kind {
     OP_COMPACT,
     OP_LEASE_GRANT, OP_LEASE_KEEP_ALIVE, OP_LEASE_REVOKE, OP_LEASE_PUT,
     OP_QUOTA,               /* sets the quota of the cluster */
+    OP_SECRET,              /* a put of a value that check_scrub.c looks for */
+    OP_SCRUB, OP_RESTORE, OP_PIN, OP_UNPIN,
+    OP_GET_PIN,             /* all keys of a pin */
+    OP_LOG, OP_TIME,        /* queries of history */
     OP_KIND_COUNT
 };
 
@@ -32,6 +37,11 @@ struct operation {
     struct arena arena;                 /* what the request borrows */
     struct kv_compare compare;
     struct kv_op ops[3];
+    unsigned level;                     /* of its host when that was asked */
+    struct author author;
+    struct history_change change;
+    struct history_query query;
+    kv_time time;                       /* of the query */
     int64_t lease;
     struct world *world;
 };
@@ -79,6 +89,8 @@ struct watcher {
     int64_t next_ns;                    /* INT64_MAX: nothing to do */
 };
 
+#define PINS_KNOWN 6
+
 struct clients {
     struct client *clients;
     size_t client_count;
@@ -90,7 +102,18 @@ struct clients {
     int64_t healed_ns;          /* 0: not yet */
     uint64_t tags;
     bool has_quota;             /* it was set */
+    kv_rev pins[PINS_KNOWN];    /* the revisions that read the last ones that were made */
+    size_t pin_count;           /* ever */
 };
+
+/* clients_past.c */
+#define SECRET_PREFIX "<secret-"
+#define SECRET_SIZE 32
+enum operation_kind past_draw_kind(const struct world *world, struct client *client);
+/* Of the kinds from OP_SCRUB on. */
+void past_fill_in(struct client *client, struct operation *operation, struct sim_host *host);
+/* Returns the text that only the value of this tag has. It is written to ret. */
+struct bytes past_secret(uint64_t tag, char ret[SECRET_SIZE]);
 
 /* watchers.c */
 void watchers_init(struct world *world, struct clients *clients, struct rand *rand);

@@ -40,6 +40,11 @@ struct sim_model {
     size_t lease_count, lease_capacity;
     struct sim_tag *tags;               /* by tag */
     size_t tag_capacity;
+    struct sim_pin *pins;
+    size_t pin_count, pin_capacity;
+    kv_time *times;                     /* of the revisions from 2 on */
+    size_t time_count, time_capacity;
+    bool was_set_back;
     kv_rev revision, floor;
     uint64_t overdraft;                 /* of used: what mounts took while space was short */
     kv_time clock;
@@ -85,6 +90,8 @@ void sim_model_free(struct sim_model *model)
     free(model->sessions);
     free(model->leases);
     free(model->tags);
+    free(model->pins);
+    free(model->times);
     free(model->due);
     free(model);
 }
@@ -157,7 +164,7 @@ static void note_event(struct sim_model *model, const struct sim_key *key, kv_re
     size_t place = model->first_event;
     while (place < model->event_count && bytes_compare(model->events[place].key->key, key->key) < 0)
         place++;
-    struct sim_event event = {revision, key, key->count - 1};
+    struct sim_event event = {revision, key, key->count - 1, false};
     if (place < model->event_count && model->events[place].key == key) {
         model->events[place] = event;
         return;
@@ -199,7 +206,6 @@ static void put(struct sim_model *model, struct bytes key, struct bytes value, i
     struct sim_key *one = key_get(model, key);
     const struct sim_version *before = live(one);
     kv_rev revision = model->revision + 1;
-    note_tag(model, value, revision);
     model->used += key.size + value.size;
     if (bytes_equal(key, BYTES_LITERAL(KV_CONFIG_PREFIX "quota")))
         model->quota = QUOTA_SMALL;
@@ -261,7 +267,7 @@ static int64_t raised(int64_t ttl_s)
 
 static void credit(struct sim_model *model, uint64_t bytes)
 {
-    model->used -= bytes;
+    model->used -= bytes < model->used ? bytes : model->used;
     model->overdraft -= bytes < model->overdraft ? bytes : model->overdraft;
 }
 
@@ -394,7 +400,10 @@ static enum err_code apply_txn(struct sim_model *model, const struct kv_txn *txn
         code = check_quota(model, ops, count, ret);
     for (size_t i = 0; code == ERR_OK && i < count; i++)
         switch (ops[i].kind) {
-        case KV_OP_PUT: put(model, ops[i].put.key, ops[i].put.value, ops[i].put.lease); break;
+        case KV_OP_PUT:
+            note_tag(model, ops[i].put.value, model->revision + 1);
+            put(model, ops[i].put.key, ops[i].put.value, ops[i].put.lease);
+            break;
         case KV_OP_DELETE: delete_range(model, &ops[i].del); break;
         case KV_OP_RANGE: break;
         default: CHECK(!"clients ask for nothing else");
@@ -424,6 +433,144 @@ static enum err_code apply_compacted(struct sim_model *model, const struct entry
         break;
     }
     return ERR_OK;
+}
+
+/* ---- restores and pins ---- */
+
+bool sim_model_in_scope(const struct history_scope *scope, struct bytes key)
+{
+    if (scope->kind == HISTORY_FILE)
+        return bytes_equal(key, scope->key);
+    return bytes_starts_with(key, scope->key) && (key.size == scope->key.size || key.data[scope->key.size] == '/');
+}
+
+const struct sim_pin *sim_model_find_pin(const struct sim_model *model, kv_rev revision)
+{
+    for (size_t i = 0; i < model->pin_count; i++)
+        if (KV_PIN_BASE + model->pins[i].created == revision)
+            return &model->pins[i];
+    return NULL;
+}
+
+static struct sim_pin *pin_named(struct sim_model *model, const struct history_change *change)
+{
+    for (size_t i = 0; i < model->pin_count; i++) {
+        struct sim_pin *pin = &model->pins[i];
+        if (!pin->released && bytes_equal(pin->scope.key, change->scope.key) && bytes_equal(pin->name, change->name))
+            return pin;
+    }
+    return NULL;
+}
+
+/* Finds the revision whose state a change copies. */
+static enum err_code find_source(const struct sim_model *model, const struct history_change *change, kv_rev *ret)
+{
+    *ret = change->revision ? change->revision : model->revision;
+    if (!kv_is_pin(*ret))
+        return *ret < model->floor ? ERR_COMPACTED : *ret > model->revision ? ERR_FUTURE : ERR_OK;
+    const struct sim_pin *pin = sim_model_find_pin(model, *ret);
+    if (!pin || pin->released)
+        return ERR_COMPACTED;
+    *ret = pin->source;
+    return sim_model_in_scope(&pin->scope, change->scope.key) ? ERR_OK : ERR_INVALID;
+}
+
+static bool scope_exists(const struct sim_model *model, const struct history_scope *scope, kv_rev revision)
+{
+    for (size_t i = 0; i < model->key_count; i++)
+        if (sim_model_in_scope(scope, model->keys[i]->key) && sim_model_at(model, model->keys[i]->key, revision))
+            return true;
+    return false;
+}
+
+static bool needs_put(const struct sim_key *key, const struct sim_version *old)
+{
+    return old && !(live(key) && bytes_equal(live(key)->value, old->value));
+}
+
+static enum err_code restore(struct sim_model *model, const struct history_change *change, kv_rev source)
+{
+    for (size_t i = 0; i < model->key_count && model->is_alarmed; i++)
+        if (sim_model_in_scope(&change->scope, model->keys[i]->key) &&
+            needs_put(model->keys[i], sim_model_at(model, model->keys[i]->key, source)))
+            return ERR_NO_SPACE;
+    for (size_t i = 0; i < model->key_count; i++) {
+        struct sim_key *key = model->keys[i];
+        const struct sim_version *old = sim_model_at(model, key->key, source);
+        if (!sim_model_in_scope(&change->scope, key->key))
+            continue;
+        if (!old && live(key))
+            delete_one(model, key);
+        if (!needs_put(key, old))
+            continue;
+        const struct sim_lease *lease = kv_is_pin(change->revision) ? NULL : lease_find(model, old->lease);
+        put(model, key->key, old->value, lease && !lease->owner ? lease->id : 0);
+    }
+    for (size_t i = model->first_event; i < model->event_count; i++)
+        model->events[i].is_unordered = true;
+    return ERR_OK;
+}
+
+static enum err_code pin(struct sim_model *model, const struct history_change *change, kv_rev source)
+{
+    if (model->is_alarmed)
+        return ERR_NO_SPACE;
+    GROW(model->pins, model->pin_count, model->pin_capacity);
+    model->pins[model->pin_count++] = (struct sim_pin){
+        .scope = {change->scope.kind, arena_copy(&model->values, change->scope.key)},
+        .name = arena_copy(&model->values, change->name),
+        .source = source,
+        .created = model->revision + 1};
+    return ERR_OK;
+}
+
+/* ret: what the change adds to the note of its revision. */
+static enum err_code apply_history(struct sim_model *model, const struct history_change *change, struct note *ret)
+{
+    struct sim_pin *named = change->action == HISTORY_RESTORE ? NULL : pin_named(model, change);
+    *ret = (struct note){.action = change->action, .pin = change->name};
+    if (change->action == HISTORY_UNPIN && named)
+        named->released = model->revision + 1;
+    if (change->action == HISTORY_UNPIN)
+        return named ? ERR_OK : ERR_NOT_FOUND;
+    enum err_code code = named ? ERR_EXISTS : find_source(model, change, &ret->source);
+    if (code)
+        return code;
+    if (!change->may_be_empty && !scope_exists(model, &change->scope, ret->source))
+        return ERR_NOT_FOUND;
+    if (change->action == HISTORY_PIN)
+        return pin(model, change, ret->source);
+    if (kv_is_pin(change->revision))
+        ret->pin = sim_model_find_pin(model, change->revision)->name;
+    return restore(model, change, ret->source);
+}
+
+static bool is_pinned(const struct sim_model *model, const struct sim_key *key, size_t version, kv_rev floor)
+{
+    for (size_t i = 0; i < model->pin_count; i++) {
+        const struct sim_pin *one = &model->pins[i];
+        if ((!one->released || one->released > floor) && sim_model_in_scope(&one->scope, key->key) &&
+            sim_model_at(model, key->key, one->source) == &key->versions[version])
+            return true;
+    }
+    return false;
+}
+
+bool sim_model_is_erased(const struct sim_model *model, struct bytes text, kv_rev floor)
+{
+    bool was_written = false;
+    for (size_t i = 0; i < model->key_count; i++) {
+        const struct sim_key *key = model->keys[i];
+        for (size_t k = 0; k < key->count; k++) {
+            struct bytes value = key->versions[k].value;
+            if (!value.size || !memmem(value.data, value.size, text.data, text.size))
+                continue;
+            if (k + 1 == key->count || key->versions[k + 1].revision > floor || is_pinned(model, key, k, floor))
+                return false;
+            was_written = true;
+        }
+    }
+    return was_written;
 }
 
 /* ---- sessions ---- */
@@ -552,10 +699,30 @@ static enum err_code apply_request(struct sim_model *model, const struct entry_r
     case ENTRY_TXN: return apply_txn(model, &request->txn, ret);
     case ENTRY_COMPACT:
         ret->is_shortened = !request->session && request->number == KV_HISTORY_QUOTA;
+        if (request->compact.scrub && request->compact.revision <= model->floor)
+            return ERR_OK;
         return apply_compact(model, request->compact.revision);
     case ENTRY_COMPACTED: return apply_compacted(model, request);
     default: return apply_lease(model, request, index, ret);
     }
+}
+
+static void put_note(struct sim_model *model, struct bytes author, const struct note *rest)
+{
+    struct buf note = {0};
+    buf_append(&note, author);
+    note_encode(rest, &note);
+    put(model, BYTES_LITERAL(KV_NOTE_KEY), buf_bytes(&note), 0);
+    buf_release(&note);
+}
+
+static void end_revision(struct sim_model *model, const struct entry_request *request)
+{
+    kv_time time = request->time ? request->time : model->clock;
+    model->was_set_back |= time != model->clock;
+    GROW(model->times, model->time_count, model->time_capacity);
+    model->times[model->time_count++] = time;
+    model->revision++;
 }
 
 static void do_request(struct sim_model *model, const struct entry_request *request, raft_index index,
@@ -564,11 +731,16 @@ static void do_request(struct sim_model *model, const struct entry_request *requ
     size_t before = model->event_count;
     model->first_event = before;
     model->deleted = 0;
-    ret->code = apply_request(model, request, index, ret);
-    ret->changed = model->event_count > before;
+    struct note note = {0};
+    ret->code = request->kind == ENTRY_HISTORY ? apply_history(model, &request->change, &note)
+                                               : apply_request(model, request, index, ret);
+    ret->changed = model->event_count > before || (!ret->code && note.action && note.action != HISTORY_RESTORE);
+    if (ret->changed && request->author.size)
+        put_note(model, request->author, &note);
+    ret->action = ret->changed ? (enum history_action)note.action : 0;
     ret->deleted = model->deleted;
     if (ret->changed)
-        model->revision++;
+        end_revision(model, request);
     ret->revision = model->revision;
 }
 
@@ -621,6 +793,15 @@ void sim_model_apply(struct sim_model *model, raft_index index, enum entry_type 
 
 kv_rev sim_model_revision(const struct sim_model *model) { return model->revision; }
 kv_rev sim_model_floor(const struct sim_model *model) { return model->floor; }
+
+kv_time sim_model_time(const struct sim_model *model, kv_rev revision) { return model->times[revision - 2]; }
+bool sim_model_was_set_back(const struct sim_model *model) { return model->was_set_back; }
+
+const struct sim_pin *sim_model_pins(const struct sim_model *model, size_t *ret_count)
+{
+    *ret_count = model->pin_count;
+    return model->pins;
+}
 
 const struct sim_lease *sim_model_leases(const struct sim_model *model, size_t *ret_count)
 {

@@ -2,13 +2,14 @@
  * replayed in it one by one; it says what each must have answered, and what stood where at any revision.
  *
  * It knows what clients of the simulator ask for: txns of puts, deletes, ranges and compares without nesting,
- * compactions, leases, sessions, the quota; not renames, records, names.
+ * compactions, leases, sessions, the quota, notes, restores and pins; not renames, records, names. Restores and pins write
+ * records, so its quota is not exact after them.
  */
 #ifndef TESTS_SIM_SIM_MODEL_H
 #define TESTS_SIM_SIM_MODEL_H
 
 #include "proto/base/entry.h"
-#include "proto/kv.h"
+#include "proto/history.h"
 
 struct sim_version {
     kv_rev revision, create_revision;
@@ -34,6 +35,7 @@ struct sim_effect {
         SIM_LEASE_NONE, SIM_LEASE_GRANTED, SIM_LEASE_RENEWED, SIM_LEASE_REVOKED, SIM_LEASE_EXPIRED
     } lease_event;                  /* that took effect */
     int64_t lease, lease_ttl_s;
+    enum history_action action;     /* that made a revision; 0: none */
     bool raises_alarm;
     bool is_shortened;              /* a leader compacted the history for the quota */
     bool fits_live;                 /* refused by the quota, and the live data leaves room for it */
@@ -51,6 +53,14 @@ struct sim_event {
     kv_rev revision;
     const struct sim_key *key;
     size_t version;                 /* its place among the key's */
+    bool is_unordered;              /* within its revision: a restore promises no order */
+};
+
+struct sim_pin {
+    struct history_scope scope;
+    struct bytes name;
+    kv_rev source;                  /* what it shows; never a pin */
+    kv_rev created, released;       /* 0: not yet */
 };
 
 struct sim_model;
@@ -77,6 +87,17 @@ const struct sim_event *sim_model_events(const struct sim_model *model, size_t *
 
 /* Those that have not ended, ascending as etcd lists them: by id, unsigned. */
 const struct sim_lease *sim_model_leases(const struct sim_model *model, size_t *ret_count);
+
+/* Returns the time of a revision above 1. */
+kv_time sim_model_time(const struct sim_model *model, kv_rev revision);
+/* Returns true if a revision got an earlier time than an entry before it had. */
+bool sim_model_was_set_back(const struct sim_model *model);
+bool sim_model_in_scope(const struct history_scope *scope, struct bytes key);
+/* All that ever were, oldest first; and the one that a revision reads, or NULL. */
+const struct sim_pin *sim_model_pins(const struct sim_model *model, size_t *ret_count);
+const struct sim_pin *sim_model_find_pin(const struct sim_model *model, kv_rev revision);
+/* Returns true if text was part of a value, and no revision from floor on has it, not even in a pin. */
+bool sim_model_is_erased(const struct sim_model *model, struct bytes text, kv_rev floor);
 
 /* Counts how often a value that begins with this text was written: "TAG:". */
 size_t sim_model_count_tag(const struct sim_model *model, uint64_t tag, kv_rev *ret_revision);

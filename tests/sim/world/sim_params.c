@@ -35,6 +35,9 @@ void sim_params_draw(struct sim_params *params, uint64_t seed)
     /* Three and five are what people run. */
     if (rand_below(&rand, 2) == 0)
         params->value[SIM_members] = 3 + 2 * (int64_t)rand_below(&rand, 2);
+    /* Restores and pins need the default quota (past_draw_kind). */
+    if (params->value[SIM_past] && rand_below(&rand, 3) == 0)
+        params->value[SIM_large_bytes] = 0;
 }
 
 bool sim_params_set(struct sim_params *params, const char *text)

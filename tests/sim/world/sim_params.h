@@ -82,7 +82,9 @@
     X(large_bytes, 0, 24000, "at most, of values where the quota is 1 MiB; 0: the default quota") \
     X(move, 0, 30, "a host starts at a new address")                                               \
     X(store_error, 0, 100, "of the disk under a store")                                            \
-    X(disaster, 0, 3000, "chance, of 1000, of a rollback, clone or recovery in the end")
+    X(disaster, 0, 3000, "chance, of 1000, of a rollback, clone or recovery in the end")         \
+    X(past, 0, 400, "of 1000 operations: restores, pins, secrets, queries of history")             \
+    X(scrubs, 0, 30, "of 1000 operations")
 
 /* With a small quota one key has values of this size: some written at once need more than is free. */
 #define SIM_HUGE_BYTES 100000

@@ -144,6 +144,19 @@ static int64_t progress_bound_ns(struct world *world)
            (damage_is_forming(world) ? FORMING_NS : 0) + (world->moved ? MOVED_NS : 0) + PEER_HELLO_MAX_MS * NS_PER_MS;
 }
 
+/* Returns true if the status of host shows no pending scrub of a member of the core. */
+static bool has_scrubbed(const struct world *world, const struct sim_host *host)
+{
+    const struct membership *membership = node_membership(host->node);
+    for (size_t i = 0; i < membership->count; i++) {
+        struct kv_member_status member = {.id = membership->members[i].id};
+        scrub_progress_get(&host->node->scrub_progress, &member);
+        if (member.scrub != KV_SCRUB_DONE && member.scrub != KV_SCRUB_ABSENT && (world->core & bit(member.id)))
+            return false;
+    }
+    return true;
+}
+
 static bool is_settled(struct world *world)
 {
     const struct sim_host *leader = world_leader(world);
@@ -156,7 +169,7 @@ static bool is_settled(struct world *world)
             !membership_find(&leader->node->common.membership, host->number))
             continue;
         if (raft_applied(host->node->common.raft) != last || host->job_count ||
-            node_lacks_store(host->node))
+            node_lacks_store(host->node) || !has_scrubbed(world, host))
             return false;
     }
     return !joiners_missing(world);

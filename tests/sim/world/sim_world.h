@@ -31,7 +31,8 @@
     X(rebuilt_stores) X(elections) X(lease_renewals) X(lease_expiries)         \
     X(upgrades) X(shortened_histories) X(crowded_writes) X(moves) X(refused_flushes) X(bad_tables)   \
     X(failed_links) X(lost_writes) X(unreadable_arrivals) X(rollbacks) X(resumed_machines) X(clones)  \
-    X(moved_disks) X(recoveries) X(deaths_recovering) X(demotions) X(stopped_copies) X(stopped_majorities)
+    X(moved_disks) X(recoveries) X(deaths_recovering) X(demotions) X(stopped_copies) X(stopped_majorities) \
+    X(notes) X(restores) X(pins) X(released_pins) X(resolved_times) X(scrubs)
 
 enum world_fault {
 #define X(name) WORLD_##name,
