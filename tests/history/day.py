@@ -152,6 +152,11 @@ class Day:
                 continue
             with open(f"{self.scratch}/{name}", "wb") as file:
                 file.write(content)
+        for name in start.description:
+            if name.endswith(".bin"):  # patch changes their modes
+                os.makedirs(os.path.dirname(f"{self.scratch}/{name}"), exist_ok=True)
+                with open(f"{self.scratch}/{name}", "wb"):
+                    pass
         what = f"diff {start.revision} {point.revision}"
         patch = self.run("diff", self.any_name(start), self.any_name(point))
         result = subprocess.run(["patch", "-p1", "--batch", "--silent"], input=patch,
@@ -185,7 +190,7 @@ class Day:
         return right
 
 
-def run_day(day: Day, changes: int, points: int) -> None:
+def run_day(day: Day, changes: int, points: int, only: str) -> None:
     day.make_changes(changes, points)
     print(f"{changes} changes made {len(day.authors)} revisions", flush=True)
     right = day.check_log()
@@ -195,6 +200,8 @@ def run_day(day: Day, changes: int, points: int) -> None:
     day.rng.shuffle(day.points)
     for what, check in [("snapshots by time and by revision", day.check_snapshots),
                         ("diff | patch", day.check_patch), ("restore", day.check_restore)]:
+        if not what.startswith(only):
+            continue
         print(f"{what}: {sum(map(check, day.points))} of {points} points equal the mirror",
               flush=True)
 
@@ -205,6 +212,7 @@ def main() -> int:
     parser.add_argument("--changes", type=int, default=5000)
     parser.add_argument("--points", type=int, default=300)
     parser.add_argument("--seed", type=int, default=random.randrange(10**9))
+    parser.add_argument("--only", choices=["snapshots", "diff", "restore"], default="")
     options = parser.parse_args()
     program = os.path.abspath(options.concordfs)
     os.umask(0o022)
@@ -214,7 +222,7 @@ def main() -> int:
             os.chmod(mounts.folder, 0o755)
             mounts.start(["three"], 60)
             day = Day(program, mounts, options.seed)
-            run_day(day, options.changes, options.points)
+            run_day(day, options.changes, options.points, options.only)
         finally:
             mounts.close()
     print(f"history-day: seed {options.seed}, {day.failures} failures")
