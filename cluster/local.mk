@@ -204,4 +204,6 @@ libraft_a_SOURCES = \
 EXTRA_DIST += cluster/raft/README.md
 
 # command: compact --scrub
-libcluster_a_SOURCES += cluster/command/scrub.c cluster/command/scrub.h
+libcluster_a_SOURCES += cluster/command/scrub.c cluster/command/scrub.h \
+	cluster/command/repack.c cluster/command/repack.h \
+	cluster/command/file_locks.c cluster/command/file_locks.h

@@ -81,7 +81,9 @@ void entry_time_set(struct blob *payload, kv_time time);
 enum socket_kind { SOCKET_RANGE = 1, SOCKET_TXN, SOCKET_COMPACT, SOCKET_STATUS, SOCKET_STOP,
                    SOCKET_MEMBER,
                    /* Versions 0.1 and 0.2 reject these as INVALID, and close the connection. */
-                   SOCKET_HISTORY_QUERY = 8, SOCKET_HISTORY_CHANGE };
+                   SOCKET_HISTORY_QUERY = 8, SOCKET_HISTORY_CHANGE,
+                   /* Grants lease.id for unpublished pieces (pieces.h), or revokes it if lease.ttl_s is 0. */
+                   SOCKET_LEASE };
 
 enum socket_member_action {
     SOCKET_MEMBER_LIST = 1,
@@ -111,6 +113,7 @@ struct socket_request {
         struct kv_txn txn;
         struct kv_compact compact;
         struct socket_member member;
+        struct kv_lease lease;
         struct history_query query;
         struct history_change change;
     };

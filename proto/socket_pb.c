@@ -35,7 +35,7 @@ static Kv__SocketMember *member_build(struct arena *arena, const struct socket_m
     return message;
 }
 
-static bool is_scan(const struct kv_range *range) { return range->any_total || range->one_of_name; }
+static bool is_scan(const struct kv_range *range) { return range->any_total || range->one_of_name || range->want_lists; }
 
 static Kv__SocketScan *scan_build(struct arena *arena, const struct kv_range *range)
 {
@@ -44,6 +44,15 @@ static Kv__SocketScan *scan_build(struct arena *arena, const struct kv_range *ra
     message->any_total = range->any_total;
     message->one_of_name = range->one_of_name;
     message->name_place = range->name_place;
+    message->want_lists = range->want_lists;
+    return message;
+}
+
+static Kv__SocketLease *socket_lease_build(struct arena *arena, const struct kv_lease *lease)
+{
+    BUILD(arena, Kv__SocketLease, KV__SOCKET_LEASE__INIT);
+    message->id = lease->id;
+    message->ttl_s = lease->ttl_s;
     return message;
 }
 
@@ -95,6 +104,10 @@ void socket_request_encode(const struct socket_request *request, struct buf *ret
         message.request_case = KV__SOCKET_REQUEST__REQUEST_HISTORY_CHANGE;
         message.history_change = change_build(arena, &request->change);
         break;
+    case SOCKET_LEASE:
+        message.request_case = KV__SOCKET_REQUEST__REQUEST_LEASE;
+        message.lease = socket_lease_build(arena, &request->lease);
+        break;
     }
     frame_append(&message.base, ret);
     arena_release(arena);
@@ -140,10 +153,25 @@ static enum err_code scan_decode(struct decoder *decoder, struct bytes from, str
         case 2: ret->any_total = wire_bool(c, f); break;
         case 3: ret->one_of_name = wire_bool(c, f); break;
         case 4: ret->name_place = wire_below(c, f, KEY_SIZE_MAX); break;
+        case 5: ret->want_lists = wire_bool(c, f); break;
         default: c->failed = true;
         }
     }
     return cursor.failed ? broken(decoder, "range") : range_decode(decoder, range, ret);
+}
+
+static enum err_code socket_lease_decode(struct decoder *decoder, struct bytes from, struct kv_lease *ret)
+{
+    struct cursor cursor = cursor_of(from), *c = &cursor;
+    struct wire_field field, *f = &field;
+    while (wire_next(c, f)) {
+        switch (f->number) {
+        case 1: ret->id = wire_i64(c, f); break;
+        case 2: ret->ttl_s = wire_i64(c, f); break;
+        default: c->failed = true;
+        }
+    }
+    return cursor.failed || ret->id <= 0 || ret->ttl_s < 0 ? broken(decoder, "lease") : ERR_OK;
 }
 
 static enum err_code socket_kind_decode(struct decoder *decoder, uint32_t number,
@@ -153,10 +181,13 @@ static enum err_code socket_kind_decode(struct decoder *decoder, uint32_t number
     switch (number) {
     case SCAN_FIELD: return scan_decode(decoder, from, &ret->range);
     case SOCKET_RANGE: return range_decode(decoder, from, &ret->range);
-    case SOCKET_TXN: return txn_decode(decoder, from, 1, &ret->txn);
+    case SOCKET_TXN:
+        decoder->is_entry = true;       /* the server checks who uses the flags of mounts */
+        return txn_decode(decoder, from, 1, &ret->txn);
     case SOCKET_COMPACT: return compact_decode(decoder, from, &ret->compact);
     case SOCKET_STATUS:
     case SOCKET_STOP: return ERR_OK;
+    case SOCKET_LEASE: return socket_lease_decode(decoder, from, &ret->lease);
     case SOCKET_MEMBER: return member_decode(decoder, from, &ret->member);
     case SOCKET_HISTORY_QUERY:
         return history_query_decode(from, decoder->arena, &ret->query) ? ERR_OK : broken(decoder, "history query");
@@ -201,6 +232,7 @@ static Kv__KeyValue *item_build(struct arena *arena, const struct kv_item *item)
     message->size = item->size;
     message->create_time = item->create_time;
     message->mod_time = item->mod_time;
+    message->is_in_pieces = item->is_in_pieces;
     return message;
 }
 
@@ -375,6 +407,7 @@ static enum err_code item_decode(struct decoder *decoder, struct bytes from, str
         case 5: ret->value = wire_bytes(c, f); break;
         case 6: ret->lease = wire_i64(c, f); break;
         case 100: ret->size = wire_u64(c, f); break;
+        case 103: ret->is_in_pieces = wire_bool(c, f); break;
         case 101: ret->create_time = (kv_time)wire_fixed64(c, f); break;
         case 102: ret->mod_time = (kv_time)wire_fixed64(c, f); break;
         }
@@ -579,7 +612,7 @@ static enum err_code response_decode(struct decoder *decoder, struct bytes from,
     while (!code && wire_next(c, f)) {
         struct bytes inner = f->bytes;
         switch (f->number) {
-        case 1: ret->kind = wire_below(c, f, SOCKET_HISTORY_CHANGE); break;
+        case 1: ret->kind = wire_below(c, f, SOCKET_LEASE); break;
         case 2: ret->code = wire_below(c, f, ERR_CODE_COUNT - 1); break;
         case 3: *ret_text = wire_bytes(c, f); break;
         case 4: header_decode(c, wire_bytes(c, f), ret); break;

@@ -36,6 +36,7 @@ struct get {
     bool keys_only, count_only, values_only;
     enum cmd_format format;
     const char *revision;
+    kv_rev pin_source;                  /* the revision that the pin of --rev has copied; 0: no pin */
     long long limit;
     struct bytes key;
     struct buf end;
@@ -96,9 +97,12 @@ static void get_print_plain(const struct get *get, const struct kv_item *item)
         print_line(item->value);
 }
 
-static enum err_code get_each(void *context, const struct kv_item *item)
+static enum err_code get_each(void *context, const struct kv_item *stored)
 {
     struct get *get = context;
+    struct kv_item shown = *stored, *item = &shown;
+    if (get->pin_source)
+        shown.create_revision = shown.mod_revision = get->pin_source;
     if (get->format == CMD_PLAIN) {
         get_print_plain(get, item);
     } else if (get->format == CMD_FIELDS) {
@@ -160,6 +164,7 @@ static int get_run(struct get *get)
     if (code == ERR_OK && get->revision)
         status = revision_argument_resolve(&client, "get", get->revision, &scope, REVISION_TO_READ, &when);
     walk.range.revision = when.revision;
+    get->pin_source = kv_is_pin(when.revision) ? when.source : 0;
     if (code == ERR_OK && status == CMD_OK)
         code = client_range(&client, &walk, &get->header, &err);
     client_close(&client);

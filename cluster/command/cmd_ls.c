@@ -296,6 +296,8 @@ static int ls_run(struct ls *ls)
     if (status != CMD_OK)
         return status;
     if (code == ERR_OK) {
+        for (size_t i = 0; kv_is_pin(when.revision) && i < ls->count; i++)
+            ls->names[i].mod_revision = when.source;
         ls_merge(ls);
         ls_print(ls);
     }

@@ -29,6 +29,15 @@ const char *local_time_format(kv_time time, char ret[LOCAL_TIME_SIZE])
     return ret;
 }
 
+int cmd_fail_history(const char *command, enum err_code code, const struct err *err)
+{
+    struct err explained = *err;
+    if (code == ERR_TIMEOUT && (!err->text[0] || strcmp(err->text, err_text(code)) == 0))
+        err_set(&explained, code,
+                "timed out; the cluster may have no quorum, which \"concordfs status\" shows");
+    return cmd_fail_reading(command, code, &explained);
+}
+
 struct history_scope revision_argument_scope(struct bytes key)
 {
     if (key.size == 0 || key.data[key.size - 1] == '/')
@@ -85,7 +94,7 @@ static int resolve_now(struct resolution *resolution)
                                      .range = {.key = BYTES_LITERAL("/"), .keys_only = true}};
     enum err_code code = client_call(resolution->client, &request, &response, &err);
     if (code != ERR_OK)
-        return cmd_fail_reading(resolution->command, code, &err);
+        return cmd_fail_history(resolution->command, code, &err);
     resolution->result.revision = resolution->result.source = response.revision;
     report(resolution, "");
     return CMD_OK;
@@ -125,7 +134,7 @@ static int resolve_time(struct resolution *resolution, kv_time time)
         return CMD_OK;
     }
     if (code != ERR_OK)
-        return cmd_fail_reading(resolution->command, code, &err);
+        return cmd_fail_history(resolution->command, code, &err);
     const struct history_point *point = &history.points[0];
     resolution->result = (struct revision_argument){point->revision, point->revision, point->time};
     report(resolution, local);
@@ -188,7 +197,7 @@ static int resolve_pin(struct resolution *resolution, const struct history_scope
         return cmd_usage(resolution->command, "\"%s\" is not a number, and %s", resolution->text,
                          err.text);
     if (code != ERR_OK)
-        return cmd_fail_reading(resolution->command, code, &err);
+        return cmd_fail_history(resolution->command, code, &err);
     return resolve_other_pin(resolution, &history);
 }
 

@@ -44,6 +44,9 @@ int revision_argument_resolve(struct client *client, const char *command, const 
                               const struct history_scope *scope, enum revision_use use,
                               struct revision_argument *ret);
 
+/* As cmd_fail_reading. For a request that has timed out, it names the usual cause. */
+int cmd_fail_history(const char *command, enum err_code code, const struct err *err);
+
 /* Returns the scope of a key that a user has typed, with or without a final '/'. It borrows. */
 struct history_scope revision_argument_scope(struct bytes key);
 

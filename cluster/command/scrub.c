@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "cluster/command/flags.h"
+#include "cluster/command/repack.h"
 #include "cluster/command/revision_argument.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/limits.h"
@@ -34,9 +35,9 @@ static void print_pin(const struct history_pin *pin)
     fprintf(stderr, ", from revision %lld\n", (long long)pin->source);
 }
 
-/* Sets *ret_revision to the oldest revision that will be readable. */
+/* Sets *ret_revision to the oldest revision that will be readable, and *ret_newest. */
 static enum err_code warn(struct client *client, kv_rev revision, kv_rev *ret_revision,
-                          struct err *err)
+                          kv_rev *ret_newest, struct err *err)
 {
     struct socket_request request = {
         .kind = SOCKET_HISTORY_QUERY,
@@ -51,6 +52,7 @@ static enum err_code warn(struct client *client, kv_rev revision, kv_rev *ret_re
                        (long long)found->newest);
     revision = revision > found->floor ? revision : found->floor;
     *ret_revision = revision ? revision : 1;
+    *ret_newest = found->newest;
     fprintf(
         stderr,
         "ALL history before revision %lld will be erased, for all files and keys, on every "
@@ -130,7 +132,7 @@ static enum err_code wait_for_members(struct client *client, struct buf *ret_pen
     return code;
 }
 
-static int finish(struct client *client, kv_rev revision)
+static int finish(struct client *client, kv_rev revision, size_t unpacked_count)
 {
     struct buf pending = {0};
     struct err err = {0};
@@ -141,6 +143,10 @@ static int finish(struct client *client, kv_rev revision)
     else if (!is_done)
         terminal_print_line(stderr, "concordfs compact: not scrubbed yet: %.*s", (int)pending.size,
                             (const char *)pending.data);
+    if (unpacked_count)
+        fputs("concordfs compact: the overwritten bytes of the files named above were NOT erased. "
+              "Stop the programs that use them, and scrub again without REVISION.\n",
+              stderr);
     if (is_done)
         printf("scrubbed revision %lld on every member\n", (long long)revision);
     else
@@ -148,7 +154,7 @@ static int finish(struct client *client, kv_rev revision)
               "all have finished.\n",
               stderr);
     buf_release(&pending);
-    return is_done ? CMD_OK : CMD_FAILED;
+    return is_done && !unpacked_count ? CMD_OK : CMD_FAILED;
 }
 
 int scrub_run(struct client *client, const char *when, bool is_sure)
@@ -160,11 +166,16 @@ int scrub_run(struct client *client, const char *when, bool is_sure)
     int status = revision_argument_resolve(client, "compact", when, NULL, REVISION_BOUND, &found);
     if (status != CMD_OK)
         return status;
-    enum err_code code = warn(client, found.revision, &request.compact.revision, &err);
+    kv_rev *revision = &request.compact.revision, newest = 0;
+    size_t unpacked_count = 0;
+    enum err_code code = warn(client, found.revision, revision, &newest, &err);
+    bool is_now = strcasecmp(when, "now") == 0 || *revision == newest;
     if (!code && !is_sure)
         code = confirm(&err);
+    if (!code)
+        code = repack_files(client, is_now, revision, &unpacked_count, &err);
     if (code)
-        return cmd_fail_reading("compact", code, &err);
+        return cmd_fail_history("compact", code, &err);
     code = client_call(client, &request, &response, &err);
-    return code ? cmd_fail("compact", code, &err) : finish(client, request.compact.revision);
+    return code ? cmd_fail("compact", code, &err) : finish(client, *revision, unpacked_count);
 }

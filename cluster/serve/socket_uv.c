@@ -31,6 +31,7 @@
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
+#include "proto/level.h"
 #include "proto/kv_pb.h"
 #include "proto/status.h"
 
@@ -419,6 +420,47 @@ static void call_query(struct call *call)
     call_submit(call, KV_HISTORY_QUERY);
 }
 
+/* Returns true if the call may do what otherwise only mounts do; if not, it has failed. */
+static bool call_admit_as_mount(struct call *call)
+{
+    struct err err = {0};
+    struct kv_status status;
+    kv_status_get(call->connection->server->options.kv, &status);
+    if (!call->connection->is_privileged)
+        call_fail(call, err_set(&err, ERR_DENIED, "only root and the member's user may store pieces"), &err);
+    else if (status.level < LEVEL_MOUNTS)
+        call_fail(call, err_set(&err, ERR_NOT_CAPABLE, "this needs all members at version 0.3 or later"), &err);
+    return err.code == ERR_OK;
+}
+
+static bool has_mount_flags(const struct kv_txn *txn)
+{
+    for (size_t i = 0; i < txn->success_count + txn->failure_count; i++) {
+        const struct kv_op *op = i < txn->success_count ? &txn->success[i] : &txn->failure[i - txn->success_count];
+        if ((op->kind == KV_OP_PUT && (op->put.is_list || op->put.to_all_links)) ||
+            (op->kind == KV_OP_RENAME && op->rename.is_link) || (op->kind == KV_OP_TXN && has_mount_flags(&op->txn)))
+            return true;
+    }
+    return false;
+}
+
+static void call_txn(struct call *call)
+{
+    if (has_mount_flags(&call->request.txn) && !call_admit_as_mount(call))
+        return;
+    call->kv.txn = call->request.txn;
+    call_submit(call, KV_TXN);
+}
+
+static void call_lease(struct call *call)
+{
+    if (!call_admit_as_mount(call))
+        return;
+    call->kv.lease = call->request.lease;
+    call->kv.lease.owner = (uint64_t)call->kv.lease.id;     /* hides it from etcd's clients */
+    call_submit(call, call->kv.lease.ttl_s ? KV_LEASE_GRANT : KV_LEASE_REVOKE);
+}
+
 static void call_start(struct call *call)
 {
     struct err err = {0};
@@ -435,10 +477,7 @@ static void call_start(struct call *call)
         call->kv.range = call->request.range;
         call_submit(call, KV_RANGE);
         return;
-    case SOCKET_TXN:
-        call->kv.txn = call->request.txn;
-        call_submit(call, KV_TXN);
-        return;
+    case SOCKET_TXN: call_txn(call); return;
     case SOCKET_COMPACT:
         call->kv.compact = call->request.compact;
         call_submit(call, KV_COMPACT);
@@ -448,6 +487,7 @@ static void call_start(struct call *call)
         call_submit(call, KV_HISTORY_CHANGE);
         return;
     case SOCKET_HISTORY_QUERY: call_query(call); return;
+    case SOCKET_LEASE: call_lease(call); return;
     case SOCKET_STATUS: call_status(call); return;
     case SOCKET_STOP: call_stop(call); return;
     case SOCKET_MEMBER: call_member(call); return;

@@ -35,6 +35,7 @@ struct change_log {
     struct change_list changes; /* its arena also has the notes */
     struct buf earlier_key;     /* of the scope before entry, if was_renamed */
     bool was_renamed;
+    kv_rev newest_rename; /* that was followed */
 
     struct temporary temporaries[TEMPORARIES_MAX];
     size_t temporary_count; /* ever added; the oldest is overwritten */
@@ -66,6 +67,16 @@ kv_rev change_log_floor(const struct change_log *log, kv_time *ret_time)
 {
     *ret_time = log->floor_time;
     return log->floor > log->since && log->floor > 1 ? log->floor : 0;
+}
+
+struct bytes change_log_name(const struct change_log *log)
+{
+    return log->scope.key;
+}
+
+kv_rev change_log_renamed(const struct change_log *log)
+{
+    return log->newest_rename;
 }
 
 /* ---- names ---- */
@@ -332,10 +343,17 @@ static enum err_code note_rewrite(struct change_log *log, struct bytes key,
     enum err_code code = compare_file(log, key, step->revision - 1, &difference, err);
     if (code != ERR_OK || !difference.before.exists)
         return code;
+    struct bytes source = log->changes.items[0].from;
+    struct kv_item item = {0};
     log->changes.count = 0;
     change_list_add(&log->changes, &difference, step->revision - 1, log->entry.revision);
-    add_temporary(log, backup->to, step->revision);
-    return ERR_OK;
+    if (!history_scope_contains(&log->scope, backup->to))
+        add_temporary(log, backup->to, step->revision); /* otherwise note_cleanup decides */
+    if (source.size && has_temporary_name(source, key))
+        code = read_key(log, "", source, log->entry.revision - 1, &item, err);
+    if (item.create_revision && is_same_save(log, item.create_time))
+        add_temporary(log, source, item.create_revision);
+    return code;
 }
 
 /* Handles the deletion of key, which is part of a save if the file that it backs up exists again.
@@ -344,16 +362,21 @@ static enum err_code note_cleanup(struct change_log *log, struct bytes key,
                                   const struct log_entry *step, struct err *err)
 {
     const struct note_rename *backup = backup_of(step);
-    bool is_rewritten = false;
+    bool is_rewritten = false, has_overwritten = false;
     if (!backup || !bytes_equal(backup->to, key) ||
         !history_scope_contains(&log->scope, backup->from))
         return ERR_OK;
     enum err_code code =
         reader_exists(log->client, (struct history_scope){HISTORY_FILE, backup->from},
                       log->entry.revision, &is_rewritten, err);
-    if (is_rewritten)
-        log->changes.count = 0;
-    return code;
+    if (code == ERR_OK && is_rewritten)
+        code = reader_exists(log->client, (struct history_scope){HISTORY_FILE, key},
+                             step->revision - 1, &has_overwritten, err);
+    if (code != ERR_OK || !is_rewritten || has_overwritten)
+        return code;
+    log->changes.count = 0;
+    add_temporary(log, key, step->revision);
+    return ERR_OK;
 }
 
 static enum err_code note_save(struct change_log *log, struct err *err)
@@ -408,6 +431,8 @@ static enum err_code read_page(struct change_log *log, struct err *err)
 static void follow_rename(struct change_log *log, kv_rev revision)
 {
     log->entry.revision = revision;
+    if (!log->newest_rename)
+        log->newest_rename = revision;
     buf_assign(&log->key, buf_bytes(&log->earlier_key));
     log->scope.key = buf_bytes(&log->key);
     log->next = revision - 1;

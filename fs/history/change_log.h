@@ -7,7 +7,9 @@
  *     rename f f~; write f; delete f~   The change is relative to f before the rename.
  *
  * Changes of the files tmp and f~ are left out of a folder's log if their names and short lives
- * identify them as temporary. All of this needs notes (proto/author.h); without them, a rename is a
+ * identify them as temporary; a backup that stays, or that overwrites a file, is reported.
+ *
+ * All of this needs notes (proto/author.h); without them, a rename is a
  * deletion and a creation.
  */
 #ifndef FS_HISTORY_CHANGE_LOG_H
@@ -37,5 +39,9 @@ enum err_code change_log_next(struct change_log *log, const struct log_entry **r
 /* After the end: returns the oldest readable revision and its time (0: unknown) if compaction has
  * deleted revisions above since, and otherwise 0. */
 kv_rev change_log_floor(const struct change_log *log, kv_time *ret_time);
+/* Returns the name that the scope had before the entries so far. It lives until the next call. */
+struct bytes change_log_name(const struct change_log *log);
+/* Returns the revision that gave the scope its current name, if the log has passed it; or 0. */
+kv_rev change_log_renamed(const struct change_log *log);
 
 #endif

@@ -63,14 +63,23 @@ static void print_json(const struct invocation *invocation, const struct history
     buf_release(&path);
 }
 
+/* Escapes also in a pipe, where a tab or a newline would break the table. */
+static void print_column(struct bytes text)
+{
+    struct buf escaped = {0};
+    terminal_escape(text, TERMINAL_NAME, &escaped);
+    printf("%.*s", (int)escaped.size, escaped.size ? (const char *)escaped.data : "");
+    buf_release(&escaped);
+}
+
 static void print_row(const struct invocation *invocation, const struct history_pin *pin)
 {
     char time[LOCAL_TIME_SIZE];
     struct buf path = {0};
     location_append_path(&invocation->location, pin->scope.key, &path);
-    output_text(invocation, COLOR_NONE, pin->name);
+    print_column(pin->name);
     putchar('\t');
-    output_text(invocation, COLOR_NONE, buf_bytes(&path));
+    print_column(buf_bytes(&path));
     printf("\t%" PRId64 "\t%s\n", pin->source,
            pin->time ? local_time_format(pin->time, time) : "-");
     buf_release(&path);

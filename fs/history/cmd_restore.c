@@ -3,9 +3,11 @@
 #include <inttypes.h>
 
 #include "cluster/command/terminal.h"
+#include "fs/history/change_log.h"
 #include "fs/history/commands.h"
 #include "fs/history/describe.h"
 #include "fs/history/output.h"
+#include "fs/history/restore_risks.h"
 
 static const char help[] =
     "usage: concordfs restore [OPTION..] WHEN PATH\n"
@@ -16,7 +18,8 @@ static const char help[] =
     "the command that undoes it.\n"
     "\n"
     "  -n, --dry-run       only list what would change\n"
-    "  --force             delete PATH if it did not exist at WHEN\n" INVOCATION_COLOR_HELP
+    "  --force             delete PATH if it did not exist at WHEN; restore even if a file is\n"
+    "                      locked, a hard link would be split, or the quota has no space to undo\n" INVOCATION_COLOR_HELP
         INVOCATION_HELP "\n" REVISION_ARGUMENT_HELP "\n"
     "Examples:\n"
     "  concordfs restore 15m app.conf\n"
@@ -105,6 +108,20 @@ static enum err_code plan(struct restore_command *command, struct err *err)
     return code;
 }
 
+/* Plans the restore and prints its risks. A dry run goes on in spite of them. */
+static enum err_code check(struct restore_command *command, struct err *err)
+{
+    size_t count = 0;
+    enum err_code code = plan(command, err);
+    if (code == ERR_OK)
+        code = restore_risks_print(&command->invocation, &command->changes, &count, err);
+    if (code != ERR_OK || command->is_dry_run)
+        return code;
+    change_list_clear(&command->changes);
+    return count ? err_set(err, ERR_CONFLICT, "nothing was changed; --force restores anyway")
+                 : ERR_OK;
+}
+
 static enum err_code restore(struct restore_command *command, struct err *err)
 {
     struct socket_response response;
@@ -134,12 +151,49 @@ static enum err_code read_outcome(struct restore_command *command, struct err *e
     return code;
 }
 
+/* Appends the path that the scope had at the source revision, if it was renamed since. */
+static void find_former_path(struct restore_command *command, struct buf *ret)
+{
+    struct invocation *invocation = &command->invocation;
+    struct history_scope scope = invocation->location.scope;
+    struct change_log *log =
+        change_log_new(&invocation->client, scope, command->when.source, INT64_MAX);
+    const struct log_entry *entry = NULL;
+    struct err ignored;
+    bool existed = false;
+    enum err_code code;
+    do
+        code = change_log_next(log, &entry, &ignored);
+    while (code == ERR_OK && entry);
+    scope.key = change_log_name(log);
+    if (code == ERR_OK && change_log_renamed(log) &&
+        reader_exists(&invocation->client, scope, command->when.source, &existed, &ignored) ==
+            ERR_OK &&
+        existed)
+        location_append_path(&invocation->location, scope.key, ret);
+    change_log_free(log);
+}
+
 static int explain_failure(struct restore_command *command, enum err_code code, struct err *err)
 {
     struct invocation *invocation = &command->invocation;
-    if (code == ERR_NOT_FOUND && !command->is_forced)
+    struct buf former = {0};
+    if (code != ERR_NOT_FOUND || command->is_forced)
+        return invocation_fail(invocation, code, err);
+    find_former_path(command, &former);
+    if (former.size)
+        err_set(err, code,
+                "\"%s\" was named \"%.*s\" at revision %" PRId64
+                "; restore that path, and move it here",
+                invocation_path(invocation), (int)former.size, (const char *)former.data,
+                command->when.source);
+    else if (invocation->location.scope.key.size == 0)
+        err_set(err, code, "\"%s\" was empty at revision %" PRId64 "; --force deletes all files",
+                invocation_path(invocation), command->when.source);
+    else
         err_set(err, code, "\"%s\" did not exist at revision %" PRId64 "; --force deletes it",
                 invocation_path(invocation), command->when.source);
+    buf_release(&former);
     return invocation_fail(invocation, code, err);
 }
 
@@ -199,7 +253,9 @@ static int run(struct restore_command *command)
             invocation_resolve(invocation, invocation->words[0], REVISION_TO_READ, &command->when);
     if (status != CMD_OK)
         return status;
-    enum err_code code = command->is_dry_run ? plan(command, &err) : restore(command, &err);
+    enum err_code code = command->is_dry_run || !command->is_forced ? check(command, &err) : ERR_OK;
+    if (code == ERR_OK && !command->is_dry_run)
+        code = restore(command, &err);
     if (code != ERR_OK)
         return explain_failure(command, code, &err);
     if (command->revision && read_outcome(command, &err) != ERR_OK)

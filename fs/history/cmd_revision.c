@@ -21,6 +21,18 @@ static const char help[] =
 
 static const struct option options[] = {INVOCATION_OPTIONS, {0}};
 
+/* Fails unless the history has revision. */
+static int check_number(struct invocation *invocation, kv_rev revision)
+{
+    struct err err = {0};
+    struct socket_response response;
+    struct socket_request request = {
+        .kind = SOCKET_RANGE,
+        .range = {.key = BYTES_LITERAL("/"), .revision = revision, .keys_only = true}};
+    enum err_code code = client_call(&invocation->client, &request, &response, &err);
+    return code == ERR_OK ? CMD_OK : invocation_fail(invocation, code, &err);
+}
+
 static int run(struct invocation *invocation)
 {
     struct revision_argument when;
@@ -33,6 +45,8 @@ static int run(struct invocation *invocation)
                                              : invocation_open_anywhere(invocation);
     if (status == CMD_OK)
         status = invocation_resolve(invocation, invocation->words[0], REVISION_NUMBER, &when);
+    if (status == CMD_OK && revision_argument_is_number(invocation->words[0], &when.revision))
+        status = check_number(invocation, when.revision);
     if (status != CMD_OK)
         return status;
     if (!invocation->is_json) {

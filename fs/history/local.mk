@@ -6,6 +6,7 @@ concordfs_SOURCES += \
 	fs/history/location.c fs/history/location.h \
 	fs/history/output.c fs/history/output.h \
 	fs/history/patch.c fs/history/patch.h \
+	fs/history/restore_risks.c fs/history/restore_risks.h \
 	fs/history/reader.c fs/history/reader.h \
 	fs/history/invocation.c fs/history/invocation.h \
 	fs/history/commands.h fs/history/cmd_diff.c fs/history/cmd_log.c fs/history/cmd_pin.c \

@@ -1,5 +1,6 @@
 #include "fs/lock/fence.h"
 
+#include "fs/lock/companion.h"
 #include "fs/lock/shared.h"
 #include "fs/open/handles.h"
 #include "fs/tree/process.h"
@@ -9,34 +10,20 @@
     3 /* compares of one name: its own lock, a database's, and its shared memory's                 \
        */
 
-static const char *const suffixes[] = {"-journal", "-wal", "-shm"};
-
-/* Returns name without its suffix; empty if it has none. */
-static struct bytes stem_of(struct bytes name)
-{
-    for (size_t i = 0; i < ARRAY_COUNT(suffixes); i++) {
-        struct bytes suffix = bytes_of_text(suffixes[i]);
-        if (name.size > suffix.size &&
-            bytes_equal(bytes_skip(name, name.size - suffix.size), suffix))
-            return bytes_of(name.data, name.size - suffix.size);
-    }
-    return BYTES_EMPTY;
-}
-
 bool fence_is_companion(const struct locked *file, const struct node *folder, struct bytes name)
 {
     if (file->shared && shared_covers(file->shared, folder, name))
         return true;
-    return folder == file->node->parent && bytes_equal(stem_of(name), node_name(file->node));
+    return folder == file->node->parent && bytes_equal(companion_stem(name), node_name(file->node));
 }
 
 bool fence_has_companions(const struct locked *file)
 {
     struct buf name = {0};
     bool is_open = false;
-    for (size_t i = 0; i < ARRAY_COUNT(suffixes) && !is_open; i++) {
+    for (size_t i = 0; i < COMPANION_COUNT && !is_open; i++) {
         buf_assign(&name, node_name(file->node));
-        buf_append(&name, bytes_of_text(suffixes[i]));
+        buf_append(&name, companion_suffix(i));
         const struct node *node = node_find(&file->table->fs->nodes, file->node->parent, NODE_LIVE,
                                             STEP_COMPONENT, buf_bytes(&name), 0);
         is_open = node && node_is_open(node);
@@ -101,7 +88,7 @@ static bool fence(struct fs *fs, struct tree *tree, const struct node *node,
     bool is_all = fs->options.fence == FS_FENCE_MOUNT;
     if (node)
         add(&fencing, table_find(table, node));
-    if (is_all || stem_of(name).size) {
+    if (is_all || companion_stem(name).size) {
         LIST_FOR_EACH(link, &table->all) {
             const struct locked *file = container_of(link, struct locked, all);
             if (is_all || fence_is_companion(file, folder, name))
@@ -121,7 +108,7 @@ static bool fence(struct fs *fs, struct tree *tree, const struct node *node,
  * A process that has locked the file on this mount is protected by that lock. */
 static bool is_orphan(struct fs *fs, pid_t thread, const struct node *folder, struct bytes name)
 {
-    struct bytes stem = stem_of(name);
+    struct bytes stem = companion_stem(name);
     if (!stem.size || thread <= 0)
         return false;
     LIST_FOR_EACH(link, &fs->locks->all) {

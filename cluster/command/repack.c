@@ -1,0 +1,367 @@
+#include "cluster/command/repack.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cluster/command/file_locks.h"
+#include "cluster/command/terminal.h"
+#include "proto/base/rand.h"
+#include "proto/pieces.h"
+
+#define ROUNDS 3
+#define PAGE_KEYS 16             /* each may have a value of REQUEST_SIZE_MAX */
+#define LEASE_S 60               /* of new pieces, and for each extent of the file one more */
+#define PIN_COPIES KV_PIN_PREFIX "data/"
+
+struct use {
+    struct piece_extent extent;
+    bool is_partial; /* its piece has bytes that the file does not use */
+};
+
+/* One version of a file. All memory is in arena. */
+struct file {
+    struct client *client;
+    struct err *err;
+    struct arena arena;
+    struct kv_item item;
+    kv_rev revision;  /* at which it was read */
+    struct use *uses; /* in the order of the file */
+    size_t use_count;
+    bool has_partial;
+};
+
+/* *ret is zeroed if the key does not exist, and otherwise borrows from the client. */
+static enum err_code read_key(struct file *file, struct kv_range range, struct kv_item *ret)
+{
+    struct socket_response response;
+    struct socket_request request = {.kind = SOCKET_RANGE, .range = range};
+    request.range.revision = file->revision;
+    request.range.serializable = true;
+    enum err_code code = client_call(file->client, &request, &response, file->err);
+    *ret = !code && response.result.range.count ? response.result.range.items[0]
+                                                : (struct kv_item){0};
+    return code;
+}
+
+/* ---- finding unused bytes ---- */
+
+static int by_position(const void *left, const void *right)
+{
+    const struct piece_extent *a = &(*(struct use *const *)left)->extent;
+    const struct piece_extent *b = &(*(struct use *const *)right)->extent;
+    if (a->id != b->id)
+        return a->id < b->id ? -1 : 1;
+    return a->offset < b->offset ? -1 : a->offset > b->offset;
+}
+
+/* uses: all those of one piece, by offset. */
+static enum err_code check_piece(struct file *file, struct use **uses, size_t count)
+{
+    struct kv_item piece;
+    struct bytes key = piece_key(uses[0]->extent.id, &file->arena);
+    enum err_code code = read_key(file, (struct kv_range){.key = key, .sizes_only = true}, &piece);
+    uint64_t covered = 0;
+    for (size_t i = 0; i < count && uses[i]->extent.offset <= covered; i++)
+        if (covered < uses[i]->extent.offset + uses[i]->extent.size)
+            covered = uses[i]->extent.offset + uses[i]->extent.size;
+    for (size_t i = 0; i < count && covered < piece.size; i++)
+        file->has_partial = uses[i]->is_partial = true;
+    return code;
+}
+
+static enum err_code find_partial(struct file *file)
+{
+    size_t capacity = file->item.value.size / PIECE_EXTENT_SIZE_MIN + 1, count = 0;
+    struct use **sorted = ARENA_NEW_ARRAY(&file->arena, struct use *, capacity);
+    struct piece_cursor cursor = {.list = cursor_of(file->item.value)};
+    struct piece_extent extent;
+    file->uses = ARENA_NEW_ARRAY(&file->arena, struct use, capacity);
+    for (; piece_cursor_next(&cursor, &extent); file->use_count++) {
+        file->uses[file->use_count] = (struct use){.extent = extent};
+        if (extent.id)
+            sorted[count++] = &file->uses[file->use_count];
+    }
+    qsort(sorted, count, sizeof(struct use *), by_position);
+    enum err_code code = ERR_OK;
+    for (size_t first = 0, end = 0; first < count && !code; first = end) {
+        while (end < count && sorted[end]->extent.id == sorted[first]->extent.id)
+            end++;
+        code = check_piece(file, sorted + first, end - first);
+    }
+    return code;
+}
+
+/* ---- saving ---- */
+
+/* The new list. Adjacent extents that are copied share a piece. */
+struct packer {
+    int64_t lease;
+    struct buf list, pending, source; /* pending: the next piece. source: the last one read */
+    uint64_t last_id, next_id, source_id;
+};
+
+static enum err_code transact(struct file *file, struct kv_txn txn)
+{
+    struct socket_response response;
+    struct socket_request request = {.kind = SOCKET_TXN, .txn = txn};
+    enum err_code code = client_call(file->client, &request, &response, file->err);
+    if (!code && !response.result.txn.succeeded)
+        return err_set(file->err, ERR_CONFLICT, "it keeps changing");
+    return code;
+}
+
+static enum err_code flush_piece(struct file *file, struct packer *packer)
+{
+    if (packer->pending.size == 0)
+        return ERR_OK;
+    struct piece_extent extent = {.id = ++packer->next_id, .size = packer->pending.size};
+    struct kv_op put = {.kind = KV_OP_PUT,
+                        .put = {.key = piece_key(extent.id, &file->arena),
+                                .value = buf_bytes(&packer->pending),
+                                .lease = packer->lease}};
+    enum err_code code = transact(file, (struct kv_txn){.success = &put, .success_count = 1});
+    piece_list_append(&packer->list, &packer->last_id, &extent);
+    buf_clear(&packer->pending);
+    return code;
+}
+
+static enum err_code copy_extent(struct file *file, struct packer *packer,
+                                 const struct piece_extent *extent)
+{
+    if (packer->source_id != extent->id) {
+        struct kv_item piece;
+        struct kv_range range = {.key = piece_key(extent->id, &file->arena)};
+        enum err_code code = read_key(file, range, &piece);
+        if (code)
+            return code;
+        buf_assign(&packer->source, piece.value);
+        packer->source_id = extent->id;
+    }
+    if (packer->source.size < extent->offset + extent->size)
+        return err_set(file->err, ERR_CORRUPT, "a piece is shorter than its extent");
+    buf_append(&packer->pending, bytes_of(packer->source.data + extent->offset, extent->size));
+    return ERR_OK;
+}
+
+static enum err_code pack(struct file *file, struct packer *packer)
+{
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < file->use_count && !code; i++) {
+        const struct use *use = &file->uses[i];
+        if (!use->is_partial || packer->pending.size + use->extent.size > PIECE_SIZE)
+            code = flush_piece(file, packer);
+        if (!use->is_partial)
+            piece_list_append(&packer->list, &packer->last_id, &use->extent);
+        else if (!code)
+            code = copy_extent(file, packer, &use->extent);
+    }
+    return code ? code : flush_piece(file, packer);
+}
+
+/* Reads the file's record into *ret, and changes its value to the record of the next version. */
+static enum err_code prepare_record(struct file *file, struct kv_item *ret, uint64_t *ret_file_id)
+{
+    const struct kv_item *item = &file->item;
+    struct buf buf = {0};
+    struct meta meta;
+    meta_key(&buf, item->key);
+    struct bytes key = arena_copy(&file->arena, buf_bytes(&buf));
+    enum err_code code = read_key(file, (struct kv_range){.key = key}, ret);
+    if (meta_decode(ret->value, &file->arena, &meta) != ERR_OK ||
+        !meta_counts(&meta, ret->mod_revision, item->create_revision))
+        meta = (struct meta){0};
+    meta_keep_times(&meta, meta_times_count(&meta, ret->mod_revision, item->mod_revision),
+                    item->mod_time);
+    meta.for_create = item->create_revision;
+    meta.mtime_for = meta.origin = 0;
+    *ret_file_id = meta.file_id;
+    buf_clear(&buf);
+    meta_encode(&meta, &buf);
+    ret->key = key;
+    ret->value = arena_copy(&file->arena, buf_bytes(&buf));
+    buf_release(&buf);
+    return code;
+}
+
+static enum err_code publish(struct file *file, const struct kv_item *record, struct bytes list)
+{
+    const struct kv_item *item = &file->item;
+    const struct kv_compare compares[] = {
+        {.key = item->key, .target = KV_COMPARE_MOD, .number = item->mod_revision},
+        {.key = record->key, .target = KV_COMPARE_MOD, .number = record->mod_revision}};
+    const struct kv_op puts[] = {
+        {.kind = KV_OP_PUT,
+         .put = {item->key, list, item->lease, .is_list = true, .to_all_links = true}},
+        {.kind = KV_OP_PUT, .put = {.key = record->key, .value = record->value}}};
+    return transact(file, (struct kv_txn){.compares = compares,
+                                          .compare_count = ARRAY_COUNT(compares),
+                                          .success = puts,
+                                          .success_count = ARRAY_COUNT(puts)});
+}
+
+static enum err_code set_lease(struct client *client, int64_t id, int64_t ttl_s, struct err *err)
+{
+    struct socket_response response;
+    struct socket_request request = {.kind = SOCKET_LEASE, .lease = {.id = id, .ttl_s = ttl_s}};
+    return client_call(client, &request, &response, err);
+}
+
+static enum err_code save(struct file *file, uint64_t cluster_id)
+{
+    struct kv_item record;
+    uint64_t file_id;
+    bool is_locked = false;
+    enum err_code code = prepare_record(file, &record, &file_id);
+    if (!file_id)
+        file_id = meta_file_id(cluster_id, file->item.key, file->item.create_revision, NULL);
+    if (!code)
+        code = file_locks_exist(file->client, file_id, &is_locked, file->err);
+    if (code || is_locked)
+        return code ? code : err_set(file->err, ERR_BUSY, "it is locked");
+    struct packer packer = {.lease = (int64_t)(rand_system_seed() >> 1 | 1),
+                            .next_id = rand_system_seed() >> 1};
+    code = set_lease(file->client, packer.lease, LEASE_S + (int64_t)file->use_count, file->err);
+    if (code)
+        return code;
+    code = pack(file, &packer);
+    if (!code)
+        code = publish(file, &record, buf_bytes(&packer.list));
+    if (code != ERR_TIMEOUT && code != ERR_IO && code != ERR_CORRUPT)
+        (void)set_lease(file->client, packer.lease, 0, &(struct err){0}); /* or it expires */
+    buf_release(&packer.list);
+    buf_release(&packer.pending);
+    buf_release(&packer.source);
+    return code;
+}
+
+/* ---- all files ---- */
+
+struct scan {
+    struct client *client;
+    struct err *err;
+    kv_rev revision;
+    enum { SCAN_SAVE, SCAN_NAME, SCAN_COUNT } action;
+    size_t found_count, saved_count;
+    uint64_t cluster_id;
+};
+
+static void print_file(struct bytes key, const char *text, const char *reason)
+{
+    terminal_print_line(stderr, "concordfs compact: \"%.*s\" %s%s", (int)key.size,
+                        (const char *)key.data, text, reason);
+}
+
+static enum err_code visit(struct scan *scan, const struct kv_item *item)
+{
+    struct file file = {
+        .client = scan->client, .err = scan->err, .item = *item, .revision = scan->revision};
+    enum err_code code = find_partial(&file);
+    scan->found_count += file.has_partial;
+    if (!code && file.has_partial && scan->action == SCAN_NAME)
+        print_file(item->key, "keeps bytes that were overwritten or truncated", "");
+    if (!code && file.has_partial && scan->action == SCAN_SAVE) {
+        code = save(&file, scan->cluster_id);
+        scan->saved_count += !code || code == ERR_CONFLICT; /* as for the second of two links */
+        bool is_refused = code == ERR_BUSY || code == ERR_NO_SPACE || code == ERR_TOO_BIG;
+        if (is_refused)
+            print_file(item->key, "cannot be saved again: ", scan->err->text);
+        if (is_refused || code == ERR_CONFLICT)
+            code = ERR_OK;
+    }
+    arena_release(&file.arena);
+    return code;
+}
+
+/* Visits the large values of one page, and moves *next behind it; empty at the end. */
+static enum err_code scan_page(struct scan *scan, struct buf *next, struct bytes end)
+{
+    struct socket_response response;
+    struct socket_request request = {.kind = SOCKET_RANGE,
+                                     .range = {.key = buf_bytes(next),
+                                               .range_end = end,
+                                               .limit = PAGE_KEYS,
+                                               .revision = scan->revision,
+                                               .serializable = true,
+                                               .any_total = true,
+                                               .want_times = true,
+                                               .want_lists = true}};
+    enum err_code code = client_call(scan->client, &request, &response, scan->err);
+    if (code)
+        return code;
+    const struct kv_range_result *page = &response.result.range;
+    struct kv_item items[PAGE_KEYS];
+    struct arena arena = {0};
+    size_t count = 0;
+    for (size_t i = 0; i < page->count && i < PAGE_KEYS; i++) {
+        if (!page->items[i].is_in_pieces)
+            continue;
+        items[count] = page->items[i];
+        items[count].key = arena_copy(&arena, page->items[i].key);
+        items[count++].value = arena_copy(&arena, page->items[i].value);
+    }
+    scan->cluster_id = response.cluster_id;
+    buf_clear(next);
+    if (page->more && page->count) {
+        buf_append(next, page->items[page->count - 1].key);
+        buf_append_u8(next, 0);
+    }
+    for (size_t i = 0; i < count && !code; i++)
+        code = visit(scan, &items[i]);
+    arena_release(&arena);
+    return code;
+}
+
+/* An empty prefix means all users' keys. */
+static enum err_code scan_prefix(struct scan *scan, struct bytes prefix)
+{
+    struct buf next = {0}, end = {0};
+    enum err_code code = ERR_OK;
+    buf_append(&next, prefix.size ? prefix : BYTES_LITERAL("\0"));
+    kv_prefix_end(&end, prefix);
+    scan->found_count = scan->saved_count = 0;
+    while (!code && next.size)
+        code = scan_page(scan, &next, buf_bytes(&end));
+    buf_release(&next);
+    buf_release(&end);
+    return code;
+}
+
+static enum err_code advance(struct scan *scan)
+{
+    struct socket_response response;
+    struct socket_request request = {.kind = SOCKET_RANGE,
+                                     .range = {.key = BYTES_LITERAL("/"), .keys_only = true}};
+    enum err_code code = client_call(scan->client, &request, &response, scan->err);
+    if (!code)
+        scan->revision = response.revision;
+    return code;
+}
+
+enum err_code repack_files(struct client *client, bool may_save, kv_rev *revision,
+                           size_t *ret_count, struct err *err)
+{
+    struct scan scan = {.client = client, .err = err, .revision = *revision};
+    enum err_code code = ERR_OK;
+    for (int round = 0; may_save && round < ROUNDS && !code; round++) {
+        code = scan_prefix(&scan, BYTES_EMPTY);
+        may_save = scan.saved_count > 0;
+        if (!code && may_save)
+            code = advance(&scan);
+    }
+    bool is_clean = scan.cluster_id && scan.found_count == 0;
+    scan.action = SCAN_NAME;
+    if (!code && !is_clean)
+        code = scan_prefix(&scan, BYTES_EMPTY);
+    *ret_count = scan.found_count;
+    *revision = scan.revision;
+    scan.action = SCAN_COUNT;
+    if (!code)
+        code = scan_prefix(&scan, BYTES_LITERAL(PIN_COPIES));
+    if (!code && scan.found_count)
+        fprintf(stderr,
+                "concordfs compact: %zu large files in pins keep bytes that were overwritten or "
+                "truncated before the pin was made; to erase them, release the pins and scrub "
+                "again\n",
+                scan.found_count);
+    return code;
+}

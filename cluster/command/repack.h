@@ -1,0 +1,19 @@
+/* Repacks large files before a scrub.
+ *
+ * Bytes that were overwritten in place or truncated stay in their piece (proto/pieces.h) while the
+ * file uses another part of it, so compaction does not delete them. Repacking saves the file again
+ * with new pieces for the used parts. Content, attributes, times and hard links stay the same. No
+ * piece is changed, because open files may refer to it.
+ */
+#ifndef CLUSTER_COMMAND_REPACK_H
+#define CLUSTER_COMMAND_REPACK_H
+
+#include "cluster/client/client.h"
+
+/* Finds the files that keep unused bytes at *revision. With may_save it repacks them, and advances
+ * *revision past that. It names the files that remain on standard error, and counts them in
+ * *ret_count. Pins are only mentioned. Errors: those of client_call. */
+enum err_code repack_files(struct client *client, bool may_save, kv_rev *revision,
+                           size_t *ret_count, struct err *err) MUST_USE;
+
+#endif

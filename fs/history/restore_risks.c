@@ -1,0 +1,193 @@
+#include "fs/history/restore_risks.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "cluster/command/file_locks.h"
+#include "cluster/command/terminal.h"
+#include "cluster/member/history/retention.h"
+#include "fs/lock/companion.h"
+#include "proto/base/mem.h"
+#include "proto/status_report.h"
+
+struct risks {
+    struct invocation *invocation;
+    const struct change_list *plan;
+    struct err *err;
+    uint64_t cluster_id, quota_used, quota_limit;
+    bool has_published_locks;
+    size_t count;
+};
+
+static void report(struct risks *risks, struct bytes key, const char *text)
+{
+    struct buf path = {0};
+    location_append_path(&risks->invocation->location, key, &path);
+    terminal_print_line(stderr, "concordfs restore: \"%.*s\" %s", (int)path.size,
+                        (const char *)path.data, text);
+    buf_release(&path);
+    risks->count++;
+}
+
+/* ---- locks ---- */
+
+/* Asks the mount, which also knows the locks that it has not published. */
+static bool is_locked_in_mount(const struct risks *risks, struct bytes key)
+{
+    const struct location *location = &risks->invocation->location;
+    if (!location->mountpoint)
+        return false;
+    struct buf path = {0};
+    location_append_path(location, key, &path);
+    buf_append_u8(&path, '\0');
+    int fd = open((const char *)path.data, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    buf_release(&path);
+    if (fd < 0)
+        return false;
+    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    bool is_locked = (fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK) ||
+                     (flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK);
+    close(fd);
+    return is_locked;
+}
+
+/* Sets *ret to the id of the file at key, or to 0 if there is none. */
+static enum err_code find_file_id(struct risks *risks, struct bytes key, uint64_t *ret)
+{
+    struct client *client = &risks->invocation->client;
+    struct socket_response response;
+    struct socket_request request = {.kind = SOCKET_RANGE,
+                                     .range = {.key = key, .keys_only = true}};
+    const struct kv_range_result *found = &response.result.range;
+    enum err_code code = client_call(client, &request, &response, risks->err);
+    *ret = 0;
+    if (code != ERR_OK || found->count == 0)
+        return code;
+    kv_rev created = found->items[0].create_revision;
+    struct buf record = {0};
+    struct arena arena = {0};
+    struct meta meta;
+    meta_key(&record, key);
+    request.range = (struct kv_range){.key = buf_bytes(&record)};
+    code = client_call(client, &request, &response, risks->err);
+    bool counts = code == ERR_OK && found->count &&
+                  meta_decode(found->items[0].value, &arena, &meta) == ERR_OK &&
+                  meta_counts(&meta, found->items[0].mod_revision, created);
+    *ret = meta_file_id(risks->cluster_id, key, created, counts ? &meta : NULL);
+    arena_release(&arena);
+    buf_release(&record);
+    return code;
+}
+
+/* Checks the file itself, and the file whose companion it is. */
+static enum err_code check_locks(struct risks *risks, const struct history_difference *difference,
+                                 bool is_alone)
+{
+    const struct history_state *now = &difference->before;
+    struct client *client = &risks->invocation->client;
+    struct bytes stem = companion_stem(difference->key);
+    bool is_file = now->exists && now->meta.type == META_FILE, is_locked = false;
+    uint64_t stem_id = 0;
+    enum err_code code = stem.size ? find_file_id(risks, stem, &stem_id) : ERR_OK;
+    if (code == ERR_OK && risks->has_published_locks && is_file)
+        code = file_locks_exist(client, now->meta.file_id, &is_locked, risks->err);
+    if (code == ERR_OK && risks->has_published_locks && stem_id && !is_locked)
+        code = file_locks_exist(client, stem_id, &is_locked, risks->err);
+    if (is_alone && !is_locked)
+        is_locked = (is_file && is_locked_in_mount(risks, difference->key)) ||
+                    (stem_id && is_locked_in_mount(risks, stem));
+    if (is_locked)
+        report(risks, difference->key, "is protected by a lock; stop the program that uses it");
+    return code;
+}
+
+/* ---- hard links ---- */
+
+static int by_file_id(const void *left, const void *right)
+{
+    uint64_t a = (*(const struct history_difference *const *)left)->before.meta.file_id;
+    uint64_t b = (*(const struct history_difference *const *)right)->before.meta.file_id;
+    return a < b ? -1 : a > b;
+}
+
+/* A file is split if some of its names get another state, and the others stay. */
+static void check_links(struct risks *risks)
+{
+    size_t size = sizeof(struct history_difference *), count = 0;
+    const struct history_difference **linked = mem_xalloc((risks->plan->count + 1) * size);
+    for (size_t i = 0; i < risks->plan->count; i++) {
+        const struct history_difference *difference = &risks->plan->items[i].difference;
+        if (!difference->is_directory && difference->before.meta.links > 1)
+            linked[count++] = difference;
+    }
+    qsort(linked, count, size, by_file_id);
+    for (size_t first = 0, end = 0; first < count; first = end) {
+        while (end < count && by_file_id(&linked[first], &linked[end]) == 0)
+            end++;
+        for (size_t i = first; i < end && end - first < linked[i]->before.meta.links; i++)
+            if (linked[i]->after.exists && linked[i]->aspects != HISTORY_LINKS)
+                report(risks, linked[i]->key,
+                       "would be split from its other hard links, and an undo would not join "
+                       "them; restore a folder that has all of them, or copy from .snapshot");
+    }
+    free(linked);
+}
+
+/* ---- the quota ---- */
+
+/* What the restore replaces becomes history, which may have only its share of the free quota. */
+static void check_quota(struct risks *risks)
+{
+    uint64_t replaced = 0, used = risks->quota_used;
+    for (size_t i = 0; i < risks->plan->count; i++) {
+        const struct history_difference *difference = &risks->plan->items[i].difference;
+        if (difference->aspects & (HISTORY_EXISTENCE | HISTORY_CONTENT | HISTORY_TYPE))
+            replaced += difference->before.size;
+    }
+    replaced = replaced < used ? replaced : used; /* files may be sparse */
+    uint64_t room = (risks->quota_limit > used ? risks->quota_limit - used : 0) + replaced;
+    if (replaced > room / 4 * RETENTION_SHARE_NUMERATOR)
+        report(risks, risks->invocation->location.scope.key,
+               "may lose its current state within seconds after a restore, because the quota is "
+               "nearly full; to keep it, raise the quota or use \"concordfs pin\" first");
+}
+
+/* Sets *ret_is_alone if the cluster has one member, whose mount publishes no locks. */
+static enum err_code read_status(struct risks *risks, bool *ret_is_alone)
+{
+    struct socket_response response;
+    struct socket_request request = {.kind = SOCKET_STATUS};
+    enum err_code code = client_call(&risks->invocation->client, &request, &response, risks->err);
+    if (code != ERR_OK || !response.report)
+        return code;
+    risks->cluster_id = response.cluster_id;
+    *ret_is_alone = response.report->members == response.report->last_member;
+    for (const struct status_field *field = response.report->fields; field; field = field->next) {
+        if (bytes_equal(field->name, BYTES_LITERAL("quota_used")))
+            risks->quota_used = field->number;
+        if (bytes_equal(field->name, BYTES_LITERAL("quota_limit")))
+            risks->quota_limit = field->number;
+    }
+    return ERR_OK;
+}
+
+enum err_code restore_risks_print(struct invocation *invocation, const struct change_list *plan,
+                                  size_t *ret_count, struct err *err)
+{
+    struct risks risks = {.invocation = invocation, .plan = plan, .err = err};
+    bool is_alone = true;
+    enum err_code code = read_status(&risks, &is_alone);
+    if (code == ERR_OK) {
+        check_quota(&risks);
+        check_links(&risks);
+        code = file_locks_exist(&invocation->client, 0, &risks.has_published_locks, err);
+    }
+    for (size_t i = 0; i < plan->count && code == ERR_OK; i++)
+        if (!plan->items[i].difference.is_directory)
+            code = check_locks(&risks, &plan->items[i].difference, is_alone);
+    *ret_count = risks.count;
+    return code;
+}

@@ -1,0 +1,27 @@
+/* The names of the files that the lock of a database also protects (fence.h). Pure. */
+#ifndef FS_LOCK_COMPANION_H
+#define FS_LOCK_COMPANION_H
+
+#include "proto/base/bytes.h"
+
+#define COMPANION_COUNT 3
+
+static inline struct bytes companion_suffix(size_t index)
+{
+    static const char *const suffixes[COMPANION_COUNT] = {"-journal", "-wal", "-shm"};
+    return bytes_of_text(suffixes[index]);
+}
+
+/* Returns name without its suffix; empty if it has none. */
+static inline struct bytes companion_stem(struct bytes name)
+{
+    for (size_t i = 0; i < COMPANION_COUNT; i++) {
+        struct bytes suffix = companion_suffix(i);
+        if (name.size > suffix.size &&
+            bytes_equal(bytes_skip(name, name.size - suffix.size), suffix))
+            return bytes_of(name.data, name.size - suffix.size);
+    }
+    return BYTES_EMPTY;
+}
+
+#endif
