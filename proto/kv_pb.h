@@ -85,6 +85,9 @@ enum socket_kind { SOCKET_RANGE = 1, SOCKET_TXN, SOCKET_COMPACT, SOCKET_STATUS, 
                    /* Grants lease.id for unpublished pieces (pieces.h), or revokes it if lease.ttl_s is 0. */
                    SOCKET_LEASE };
 
+/* After a SOCKET_LEASE, a member does not report that it is alone for so long, so its mount publishes its locks. */
+#define SOCKET_LEASE_LOCKS_S 60
+
 enum socket_member_action {
     SOCKET_MEMBER_LIST = 1,
     SOCKET_MEMBER_ADD,          /* target is its name */

@@ -44,7 +44,7 @@ libproto_a_SOURCES = \
 	proto/socket_pb.c \
 	proto/status.c proto/status.h \
 	proto/status_report.c proto/status_report.h \
-	proto/when.c proto/when.h
+	proto/companion.h proto/when.c proto/when.h
 nodist_libproto_a_SOURCES = $(SCHEMA_C) $(SCHEMA_H)
 libproto_a_CPPFLAGS = $(AM_CPPFLAGS) $(PROTOBUF_C_CFLAGS)
 

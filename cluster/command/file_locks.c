@@ -2,6 +2,8 @@
 
 #include <inttypes.h>
 
+#include "proto/companion.h"
+
 enum err_code file_locks_exist(struct client *client, uint64_t file_id, bool *ret, struct err *err)
 {
     struct buf prefix = {0}, end = {0};
@@ -17,5 +19,49 @@ enum err_code file_locks_exist(struct client *client, uint64_t file_id, bool *re
     *ret = code == ERR_OK && response.result.range.total > 0;
     buf_release(&prefix);
     buf_release(&end);
+    return code;
+}
+
+/* Sets *ret to the id of the file at key, or to 0 if there is none. */
+static enum err_code find_file_id(struct client *client, struct bytes key, uint64_t *ret,
+                                  struct err *err)
+{
+    struct socket_response response;
+    struct socket_request request = {.kind = SOCKET_RANGE,
+                                     .range = {.key = key, .keys_only = true}};
+    const struct kv_range_result *found = &response.result.range;
+    enum err_code code = client_call(client, &request, &response, err);
+    *ret = 0;
+    if (code != ERR_OK || found->count == 0)
+        return code;
+    kv_rev created = found->items[0].create_revision;
+    uint64_t cluster_id = response.cluster_id;
+    struct buf record = {0};
+    struct arena arena = {0};
+    struct meta meta;
+    meta_key(&record, key);
+    request.range = (struct kv_range){.key = buf_bytes(&record)};
+    code = client_call(client, &request, &response, err);
+    bool counts = code == ERR_OK && found->count &&
+                  meta_decode(found->items[0].value, &arena, &meta) == ERR_OK &&
+                  meta_counts(&meta, found->items[0].mod_revision, created);
+    *ret = meta_file_id(cluster_id, key, created, counts ? &meta : NULL);
+    arena_release(&arena);
+    buf_release(&record);
+    return code;
+}
+
+enum err_code file_locks_protect(struct client *client, struct bytes key, bool *ret,
+                                 struct err *err)
+{
+    const struct bytes keys[] = {key, companion_stem(key)};
+    enum err_code code = ERR_OK;
+    *ret = false;
+    for (size_t i = 0; i < ARRAY_COUNT(keys) && keys[i].size && !code && !*ret; i++) {
+        uint64_t file_id;
+        code = find_file_id(client, keys[i], &file_id, err);
+        if (!code && file_id)
+            code = file_locks_exist(client, file_id, ret, err);
+    }
     return code;
 }

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "cluster/command/file_locks.h"
 #include "cluster/command/terminal.h"
@@ -159,7 +160,7 @@ static enum err_code pack(struct file *file, struct packer *packer)
 }
 
 /* Reads the file's record into *ret, and changes its value to the record of the next version. */
-static enum err_code prepare_record(struct file *file, struct kv_item *ret, uint64_t *ret_file_id)
+static enum err_code prepare_record(struct file *file, struct kv_item *ret)
 {
     const struct kv_item *item = &file->item;
     struct buf buf = {0};
@@ -174,7 +175,6 @@ static enum err_code prepare_record(struct file *file, struct kv_item *ret, uint
                     item->mod_time);
     meta.for_create = item->create_revision;
     meta.mtime_for = meta.origin = 0;
-    *ret_file_id = meta.file_id;
     buf_clear(&buf);
     meta_encode(&meta, &buf);
     ret->key = key;
@@ -206,24 +206,41 @@ static enum err_code set_lease(struct client *client, int64_t id, int64_t ttl_s,
     return client_call(client, &request, &response, err);
 }
 
-static enum err_code save(struct file *file, uint64_t cluster_id)
+/* Waits until the lease that was just granted has made a sole member publish its locks, unless the
+ * previous one, at *granted_s, is still in effect. */
+static void wait_for_locks(time_t *granted_s)
+{
+    struct timespec now, wait = {KV_ADMIT_MS / 1000, KV_ADMIT_MS % 1000 * NS_PER_MS};
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    if (!*granted_s || now.tv_sec - *granted_s > SOCKET_LEASE_LOCKS_S / 2)
+        nanosleep(&wait, NULL);
+    *granted_s = now.tv_sec;
+}
+
+static enum err_code check_unlocked(struct file *file)
+{
+    bool is_locked = false;
+    enum err_code code = file_locks_protect(file->client, file->item.key, &is_locked, file->err);
+    return is_locked ? err_set(file->err, ERR_BUSY, "it is locked") : code;
+}
+
+static enum err_code save(struct file *file, time_t *granted_s)
 {
     struct kv_item record;
-    uint64_t file_id;
-    bool is_locked = false;
-    enum err_code code = prepare_record(file, &record, &file_id);
-    if (!file_id)
-        file_id = meta_file_id(cluster_id, file->item.key, file->item.create_revision, NULL);
-    if (!code)
-        code = file_locks_exist(file->client, file_id, &is_locked, file->err);
-    if (code || is_locked)
-        return code ? code : err_set(file->err, ERR_BUSY, "it is locked");
     struct packer packer = {.lease = (int64_t)(rand_system_seed() >> 1 | 1),
                             .next_id = rand_system_seed() >> 1};
-    code = set_lease(file->client, packer.lease, LEASE_S + (int64_t)file->use_count, file->err);
+    enum err_code code =
+        set_lease(file->client, packer.lease, LEASE_S + (int64_t)file->use_count, file->err);
     if (code)
         return code;
-    code = pack(file, &packer);
+    wait_for_locks(granted_s);
+    code = check_unlocked(file);
+    if (!code)
+        code = prepare_record(file, &record);
+    if (!code)
+        code = pack(file, &packer);
+    if (!code)
+        code = check_unlocked(file);
     if (!code)
         code = publish(file, &record, buf_bytes(&packer.list));
     if (code != ERR_TIMEOUT && code != ERR_IO && code != ERR_CORRUPT)
@@ -242,7 +259,7 @@ struct scan {
     kv_rev revision;
     enum { SCAN_SAVE, SCAN_NAME, SCAN_COUNT } action;
     size_t found_count, saved_count;
-    uint64_t cluster_id;
+    time_t granted_s; /* of the last lease */
 };
 
 static void print_file(struct bytes key, const char *text, const char *reason)
@@ -260,7 +277,7 @@ static enum err_code visit(struct scan *scan, const struct kv_item *item)
     if (!code && file.has_partial && scan->action == SCAN_NAME)
         print_file(item->key, "keeps bytes that were overwritten or truncated", "");
     if (!code && file.has_partial && scan->action == SCAN_SAVE) {
-        code = save(&file, scan->cluster_id);
+        code = save(&file, &scan->granted_s);
         scan->saved_count += !code || code == ERR_CONFLICT; /* as for the second of two links */
         bool is_refused = code == ERR_BUSY || code == ERR_NO_SPACE || code == ERR_TOO_BIG;
         if (is_refused)
@@ -299,7 +316,6 @@ static enum err_code scan_page(struct scan *scan, struct buf *next, struct bytes
         items[count].key = arena_copy(&arena, page->items[i].key);
         items[count++].value = arena_copy(&arena, page->items[i].value);
     }
-    scan->cluster_id = response.cluster_id;
     buf_clear(next);
     if (page->more && page->count) {
         buf_append(next, page->items[page->count - 1].key);
@@ -342,13 +358,14 @@ enum err_code repack_files(struct client *client, bool may_save, kv_rev *revisio
 {
     struct scan scan = {.client = client, .err = err, .revision = *revision};
     enum err_code code = ERR_OK;
+    bool is_clean = false;
     for (int round = 0; may_save && round < ROUNDS && !code; round++) {
         code = scan_prefix(&scan, BYTES_EMPTY);
+        is_clean = scan.found_count == 0;
         may_save = scan.saved_count > 0;
         if (!code && may_save)
             code = advance(&scan);
     }
-    bool is_clean = scan.cluster_id && scan.found_count == 0;
     scan.action = SCAN_NAME;
     if (!code && !is_clean)
         code = scan_prefix(&scan, BYTES_EMPTY);

@@ -61,6 +61,7 @@ struct node {
     struct leases leases;
     struct asks asks;
     struct changes changes;
+    int64_t shared_until_ns;    /* see SOCKET_LEASE_LOCKS_S */
     struct flow flow;
     struct transfer transfer;
     struct reopen reopen;

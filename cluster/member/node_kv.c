@@ -10,7 +10,10 @@ static struct node *node_of(struct kv *kv)
 
 static void submit(struct kv *kv, struct kv_request *request)
 {
-    requests_submit(&node_of(kv)->requests, kv, request);
+    struct node *node = node_of(kv);
+    if (request->is_guest && request->kind == KV_LEASE_GRANT && request->lease.owner)
+        node->shared_until_ns = common_now(&node->common) + SOCKET_LEASE_LOCKS_S * (int64_t)NS_PER_S;
+    requests_submit(&node->requests, kv, request);
 }
 
 static void cancel(struct kv *kv, struct kv_request *request)
@@ -117,7 +120,8 @@ static void status(struct kv *kv, struct kv_status *ret)
         .is_quota_full = store_quota_is_full(common->store),
         .disk_total = node->snapshotter.disk_total,
         .disk_free = node->snapshotter.disk_free,
-        .alone = common->is_alone && node->changes.admits_ns == 0,
+        .alone = common->is_alone && node->changes.admits_ns == 0 &&
+                 (!node->shared_until_ns || common_now(common) >= node->shared_until_ns),
         .has_quorum = raft_leader(common->raft) != RAFT_NOBODY,
         .flushes = log.flush_count,
         .log_bytes = log.flushed_bytes,

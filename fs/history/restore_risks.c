@@ -4,20 +4,21 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cluster/command/file_locks.h"
 #include "cluster/command/terminal.h"
 #include "cluster/member/history/retention.h"
-#include "fs/lock/companion.h"
 #include "proto/base/mem.h"
+#include "proto/companion.h"
 #include "proto/status_report.h"
 
 struct risks {
     struct invocation *invocation;
     const struct change_list *plan;
     struct err *err;
-    uint64_t cluster_id, quota_used, quota_limit;
+    uint64_t quota_used, quota_limit;
     bool has_published_locks;
     size_t count;
 };
@@ -43,7 +44,10 @@ static bool is_locked_in_mount(const struct risks *risks, struct bytes key)
     struct buf path = {0};
     location_append_path(location, key, &path);
     buf_append_u8(&path, '\0');
-    int fd = open((const char *)path.data, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    const char *name = (const char *)path.data;
+    struct stat attributes;
+    bool is_file = lstat(name, &attributes) == 0 && S_ISREG(attributes.st_mode);
+    int fd = is_file ? open(name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC) : -1;
     buf_release(&path);
     if (fd < 0)
         return false;
@@ -54,53 +58,20 @@ static bool is_locked_in_mount(const struct risks *risks, struct bytes key)
     return is_locked;
 }
 
-/* Sets *ret to the id of the file at key, or to 0 if there is none. */
-static enum err_code find_file_id(struct risks *risks, struct bytes key, uint64_t *ret)
-{
-    struct client *client = &risks->invocation->client;
-    struct socket_response response;
-    struct socket_request request = {.kind = SOCKET_RANGE,
-                                     .range = {.key = key, .keys_only = true}};
-    const struct kv_range_result *found = &response.result.range;
-    enum err_code code = client_call(client, &request, &response, risks->err);
-    *ret = 0;
-    if (code != ERR_OK || found->count == 0)
-        return code;
-    kv_rev created = found->items[0].create_revision;
-    struct buf record = {0};
-    struct arena arena = {0};
-    struct meta meta;
-    meta_key(&record, key);
-    request.range = (struct kv_range){.key = buf_bytes(&record)};
-    code = client_call(client, &request, &response, risks->err);
-    bool counts = code == ERR_OK && found->count &&
-                  meta_decode(found->items[0].value, &arena, &meta) == ERR_OK &&
-                  meta_counts(&meta, found->items[0].mod_revision, created);
-    *ret = meta_file_id(risks->cluster_id, key, created, counts ? &meta : NULL);
-    arena_release(&arena);
-    buf_release(&record);
-    return code;
-}
-
-/* Checks the file itself, and the file whose companion it is. */
 static enum err_code check_locks(struct risks *risks, const struct history_difference *difference,
                                  bool is_alone)
 {
-    const struct history_state *now = &difference->before;
-    struct client *client = &risks->invocation->client;
-    struct bytes stem = companion_stem(difference->key);
-    bool is_file = now->exists && now->meta.type == META_FILE, is_locked = false;
-    uint64_t stem_id = 0;
-    enum err_code code = stem.size ? find_file_id(risks, stem, &stem_id) : ERR_OK;
-    if (code == ERR_OK && risks->has_published_locks && is_file)
-        code = file_locks_exist(client, now->meta.file_id, &is_locked, risks->err);
-    if (code == ERR_OK && risks->has_published_locks && stem_id && !is_locked)
-        code = file_locks_exist(client, stem_id, &is_locked, risks->err);
+    struct bytes key = difference->key, stem = companion_stem(key);
+    bool is_file = difference->before.exists && difference->before.meta.type == META_FILE;
+    bool is_locked = false;
+    enum err_code code = ERR_OK;
+    if (risks->has_published_locks)
+        code = file_locks_protect(&risks->invocation->client, key, &is_locked, risks->err);
     if (is_alone && !is_locked)
-        is_locked = (is_file && is_locked_in_mount(risks, difference->key)) ||
-                    (stem_id && is_locked_in_mount(risks, stem));
+        is_locked = (is_file && is_locked_in_mount(risks, key)) ||
+                    (stem.size && is_locked_in_mount(risks, stem));
     if (is_locked)
-        report(risks, difference->key, "is protected by a lock; stop the program that uses it");
+        report(risks, key, "is protected by a lock; stop the program that uses it");
     return code;
 }
 
@@ -163,7 +134,6 @@ static enum err_code read_status(struct risks *risks, bool *ret_is_alone)
     enum err_code code = client_call(&risks->invocation->client, &request, &response, risks->err);
     if (code != ERR_OK || !response.report)
         return code;
-    risks->cluster_id = response.cluster_id;
     *ret_is_alone = response.report->members == response.report->last_member;
     for (const struct status_field *field = response.report->fields; field; field = field->next) {
         if (bytes_equal(field->name, BYTES_LITERAL("quota_used")))

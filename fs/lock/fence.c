@@ -1,10 +1,10 @@
 #include "fs/lock/fence.h"
 
-#include "fs/lock/companion.h"
 #include "fs/lock/shared.h"
 #include "fs/open/handles.h"
 #include "fs/tree/process.h"
 #include "fs/tree/tree.h"
+#include "proto/companion.h"
 
 #define FENCES_MAX                                                                                 \
     3 /* compares of one name: its own lock, a database's, and its shared memory's                 \

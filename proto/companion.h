@@ -1,6 +1,6 @@
-/* The names of the files that the lock of a database also protects (fence.h). Pure. */
-#ifndef FS_LOCK_COMPANION_H
-#define FS_LOCK_COMPANION_H
+/* The names of the files that the lock of a database also protects (fs/lock/fence.h). Pure. */
+#ifndef PROTO_COMPANION_H
+#define PROTO_COMPANION_H
 
 #include "proto/base/bytes.h"
 
