@@ -10,8 +10,8 @@
 #include "proto/pieces.h"
 
 #define ROUNDS 3
-#define PAGE_KEYS 16             /* each may have a value of REQUEST_SIZE_MAX */
-#define LEASE_S 60               /* of new pieces, and for each extent of the file one more */
+#define PAGE_KEYS 16 /* each may have a value of REQUEST_SIZE_MAX */
+#define LEASE_S 60   /* of new pieces, and for each extent of the file one more */
 #define PIN_COPIES KV_PIN_PREFIX "data/"
 
 struct use {
@@ -39,8 +39,8 @@ static enum err_code read_key(struct file *file, struct kv_range range, struct k
     request.range.revision = file->revision;
     request.range.serializable = true;
     enum err_code code = client_call(file->client, &request, &response, file->err);
-    *ret = !code && response.result.range.count ? response.result.range.items[0]
-                                                : (struct kv_item){0};
+    *ret =
+        !code && response.result.range.count ? response.result.range.items[0] : (struct kv_item){0};
     return code;
 }
 
