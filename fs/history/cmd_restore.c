@@ -19,8 +19,8 @@ static const char help[] =
     "\n"
     "  -n, --dry-run       only list what would change\n"
     "  --force             delete PATH if it did not exist at WHEN; restore even if a file is\n"
-    "                      locked, a hard link would be split, or the quota has no space to undo\n" INVOCATION_COLOR_HELP
-        INVOCATION_HELP "\n" REVISION_ARGUMENT_HELP "\n"
+    "                      locked, a hard link would be split, or the quota has no space to "
+    "undo\n" INVOCATION_COLOR_HELP INVOCATION_HELP "\n" REVISION_ARGUMENT_HELP "\n"
     "Examples:\n"
     "  concordfs restore 15m app.conf\n"
     "  concordfs restore --dry-run \"yesterday 09:00\" .\n"
