@@ -112,6 +112,13 @@ static void note_configuration(struct flow *flow)
     snapshotter_note_configuration(flow->snapshotter, index);
 }
 
+/* The core takes the configuration of a snapshot at once. A configuration entry from before the
+ * snapshot must not be applied on top of that. */
+static bool may_apply(const struct flow *flow)
+{
+    return !common_store_is_held(flow->common) && !transfer_is_restoring(flow->transfer);
+}
+
 static bool work(void *part)
 {
     struct flow *flow = part;
@@ -124,7 +131,7 @@ static bool work(void *part)
         snapshotter_release_log(flow->snapshotter);
         hand_out(flow);
     }
-    if (!common_store_is_held(flow->common) && applier_turn(flow->applier, waiting)) {
+    if (may_apply(flow) && applier_turn(flow->applier, waiting)) {
         done = true;
         hand_out(flow);
     }
@@ -150,7 +157,7 @@ static int64_t next_wake_ns(const void *part)
 
 bool flow_is_done(const struct flow *flow)
 {
-    bool applies = !flow->applier->no_space && !common_store_is_held(flow->common);
+    bool applies = !flow->applier->no_space && may_apply(flow);
     bool flushes = !flow->writer->installing && !logwriter_is_stuck(flow->writer);
     return !proposer_is_waited_for(flow->proposer) && !(flow->writer->must_flush && flushes) &&
            (applier_is_idle(flow->applier) || !applies);

@@ -167,6 +167,8 @@ void transfer_install(struct transfer *transfer);
 /* Returns true while the store is missing or being replaced, or is about to be replaced: no part may begin to read
  * or write it. */
 bool transfer_holds_store(const struct transfer *transfer);
+/* Returns true if the core has restored a snapshot whose store waits to be installed. */
+bool transfer_is_restoring(const struct transfer *transfer);
 /* Another store has taken the place of the missing one. */
 static inline void transfer_has_store(struct transfer *transfer) { transfer->lacks_store = false; }
 /* Tells how much of a state that arrives as tables is written, in bytes, and its whole size. Returns false if none

@@ -75,6 +75,11 @@ bool transfer_holds_store(const struct transfer *transfer)
     return transfer->lacks_store || in->install_wanted || in->state == IN_INSTALLING;
 }
 
+bool transfer_is_restoring(const struct transfer *transfer)
+{
+    return transfer->in.state == IN_MARKED && !transfer->in.is_fetched;
+}
+
 static void install_run(struct worker_job *job)
 {
     struct transfer *transfer = transfer_of_in(job);
