@@ -169,6 +169,10 @@ libcluster_a_SOURCES += \
 
 include cluster/import/local.mk
 
+include cluster/fleet/local.mk
+
+include cluster/mirror/local.mk
+
 include cluster/command/local.mk
 
 # What a membership looks like on the wire; written and read by membership.c.

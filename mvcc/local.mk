@@ -13,6 +13,7 @@ libmvcc_a_SOURCES += \
 # index: keys, names, revisions
 libmvcc_a_SOURCES += \
 	mvcc/index/changes.c mvcc/index/changes.h mvcc/index/config.c mvcc/index/config.h \
+	mvcc/index/folders.c mvcc/index/folders.h \
 	mvcc/index/index.c mvcc/index/index.h mvcc/index/names.c mvcc/index/names.h \
 	mvcc/index/names_internal.h mvcc/index/names_life.c mvcc/index/names_past.c mvcc/index/names_validate.c \
 	mvcc/index/pinned.c mvcc/index/pinned.h mvcc/index/quota.c mvcc/index/quota.h mvcc/index/range.c mvcc/index/range.h \
@@ -27,9 +28,16 @@ libmvcc_a_SOURCES += \
 
 # history: queries about the history of files
 libmvcc_a_SOURCES += \
+	mvcc/history/feed.c mvcc/history/feed.h \
 	mvcc/history/log.c mvcc/history/pins.c mvcc/history/pins.h mvcc/history/plan.c mvcc/history/plan.h \
 	mvcc/history/query.c mvcc/history/query.h mvcc/history/source.c mvcc/history/source.h \
 	mvcc/history/times.c mvcc/history/compare.c mvcc/history/compare.h
+
+# mirror: the store of a client mount
+libmvcc_a_SOURCES += \
+	mvcc/mirror/copy.c mvcc/mirror/copy.h mvcc/mirror/differences.c mvcc/mirror/differences.h \
+	mvcc/mirror/slots.h mvcc/mirror/slots_leveldb.c
+EXTRA_DIST += mvcc/mirror/README.md
 
 # store: applying entries, reading, compaction
 libmvcc_a_SOURCES += \

@@ -22,6 +22,9 @@
 #define HISTORY_PAGE_MAX 1024 /* revisions or differences in one result */
 #define HISTORY_PINS_MAX 4096 /* in a cluster */
 
+struct feed_page;
+struct feed_query;
+
 enum history_scope_kind {
     HISTORY_TREE,       /* the file or folder at key, and everything below it */
     HISTORY_FILE,       /* only the file at key */
@@ -88,6 +91,8 @@ enum history_query_kind {
      * name: finds that pin in this folder, or else in the nearest folder above it that has one. No
      * match is an empty result. */
     HISTORY_PINS,
+    /* Reads one page of the feed (feed.h). Only within the member's process. */
+    HISTORY_FEED,
 };
 
 struct history_query {
@@ -107,6 +112,7 @@ struct history_query {
      * are applied first. That may cost an empty log entry. Fails with FUTURE if the leader's clock
      * has not reached the time. No read barrier is needed, so set serializable too. */
     bool must_be_final;
+    const struct feed_query *feed;
 };
 
 struct history_point {
@@ -165,6 +171,7 @@ struct history_result {
     struct history_point *points;
     struct history_difference *differences;
     struct history_pin *pins;
+    struct feed_page *feed;
     kv_rev next; /* LOG: the revision of the next query; 0: no older change exists */
     bool more;   /* DIFF */
 };

@@ -61,3 +61,9 @@ include tests/history_store.mk
 include tests/history_mount.mk
 include tests/history_commands.mk
 include tests/scrub.mk
+include tests/mirror.mk
+include tests/hosts.mk
+include tests/rollout.mk
+include tests/client_mount.mk
+include tests/hook.mk
+include tests/publish.mk

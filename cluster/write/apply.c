@@ -163,12 +163,7 @@ static void tell_observer(struct applier *applier)
     for (size_t i = 0; i < count; i++) {
         const struct store_change *change = &changes[i];
         bool own = change->entry < applier->batch && items[change->entry].own;
-        if (change->move && applier->observer->moved)
-            applier->observer->moved(applier->observer, change->move, change->revision, own);
-        if (change->move)
-            continue;
-        struct kv_changed changed = {change->key, change->changes, change->top, change->revision, own};
-        applier->observer->changed(applier->observer, &changed);
+        store_change_tell(change, applier->observer, own);
     }
 }
 

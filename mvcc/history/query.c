@@ -1,5 +1,6 @@
 #include "mvcc/history/query.h"
 
+#include "mvcc/history/feed.h"
 #include "mvcc/history/pins.h"
 #include "mvcc/history/plan.h"
 #include "mvcc/index/range.h"
@@ -22,7 +23,7 @@ static enum err_code run_times(const struct history_source *source,
     return code;
 }
 
-static enum err_code read_note(const struct history_source *source, struct history_point *point)
+enum err_code history_read_note(const struct history_source *source, struct history_point *point)
 {
     struct head head;
     struct bytes note;
@@ -45,7 +46,7 @@ static enum err_code run_log(const struct history_source *source, const struct h
             ret->next = ret->points[i].revision;
             ret->count = i;
         } else {
-            code = read_note(source, &ret->points[i]);
+            code = history_read_note(source, &ret->points[i]);
         }
     }
     return code;
@@ -133,6 +134,9 @@ enum err_code history_query_run(const struct history_source *source,
         return run_diff(source, query, ret);
     case HISTORY_PLAN:
         return run_plan(source, query, ret);
+    case HISTORY_FEED:
+        ret->feed = ARENA_NEW(source->arena, struct feed_page);
+        return feed_read(source, query->feed, ret->feed);
     case HISTORY_PINS:
         break;
     }

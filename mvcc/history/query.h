@@ -18,5 +18,8 @@ enum err_code history_time_of(const struct history_source *source, kv_rev revisi
 enum err_code history_find_changes(const struct history_source *source,
                                    const struct history_scope *scope, kv_rev start, size_t limit,
                                    struct history_result *ret) MUST_USE;
+/* Sets the note of point, if its revision has one. */
+enum err_code history_read_note(const struct history_source *source,
+                                struct history_point *point) MUST_USE;
 
 #endif

@@ -262,6 +262,13 @@ static void row_store(struct batch *batch, struct bytes key, bool is_top,
         batch_delete(batch, row_key(batch, key, is_top));
 }
 
+enum err_code name_row_load(struct batch *batch, struct bytes key, struct name_row *ret, struct err *err)
+{
+    return row_load(batch, key, false, ret, err);
+}
+
+void name_row_store(struct batch *batch, struct bytes key, const struct name_row *row) { row_store(batch, key, false, row); }
+
 enum err_code names_head(struct batch *batch, struct bytes key, struct head *ret, struct err *err)
 {
     struct bytes found;

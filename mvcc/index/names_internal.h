@@ -43,6 +43,9 @@ void name_row_set_record(struct name_row *row, const struct head *now, struct by
 void name_key_append(struct buf *ret, struct name_parts parts);
 void name_top_append(struct buf *ret);
 enum err_code name_row_decode(struct bytes from, struct name_row *ret, struct err *err) MUST_USE;
+/* The writer's row of a key. An absent row is an empty one. */
+enum err_code name_row_load(struct batch *batch, struct bytes key, struct name_row *ret, struct err *err) MUST_USE;
+void name_row_store(struct batch *batch, struct bytes key, const struct name_row *row);
 
 /* How many names an answer holds: at least one, so that whoever asks again gets on. */
 static inline size_t name_list_limit(const struct kv_list *list)

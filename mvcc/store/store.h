@@ -188,6 +188,14 @@ struct store_change {                   /* for observers, in order of the revisi
     size_t entry;                       /* which call of store_apply since store_begin, from 0 */
 };
 
+static inline void store_change_tell(const struct store_change *change, struct kv_observer *observer, bool own)
+{
+    if (!change->move)
+        observer->changed(observer, &(struct kv_changed){change->key, change->changes, change->top, change->revision, own});
+    else if (observer->moved)
+        observer->moved(observer, change->move, change->revision, own);
+}
+
 /* A batch: begin, apply any number of entries, commit. Effects of earlier entries are seen by later
  * ones. Nothing is visible to readers before commit. */
 void store_begin(struct store *store);

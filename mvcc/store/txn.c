@@ -103,17 +103,16 @@ static void count_change(struct txn *txn, struct bytes key)
         txn->has_saves = store_key_holds_saves(key);
 }
 
-/* head is filled in but for what follows from old. value: the bytes, also where they are not written
- * again, for whoever listens in the system range. */
-static enum err_code version_put(struct txn *txn, struct bytes key, const struct head *old,
-                                 struct head *head, struct bytes value, struct err *err)
+enum err_code txn_put_version(struct txn *txn, struct bytes key, const struct head *old, const struct head *head,
+                              struct bytes value, struct err *err)
 {
-    head->create_revision = old ? old->create_revision : txn->main;
-    head->create_time = old ? old->create_time : txn->time;
-    head->version = old ? old->version + 1 : 1;
-    head->mod_time = txn->time;
-    bool owns = revision_compare(head->place, head->mod) == 0;
-    enum err_code code = owns ? index_put(txn->batch, key, head, value, err) : reference_put(txn, key, head, err);
+    enum err_code code;
+    if (revision_compare(head->place, head->mod) != 0)
+        code = reference_put(txn, key, head, err);
+    else if (head->mod.main > txn->floor)
+        code = index_put(txn->batch, key, head, value, err);
+    else
+        code = index_put_compacted(txn->batch, key, head, value, err);
     if (code)
         return code;
     count_change(txn, key);
@@ -124,6 +123,17 @@ static enum err_code version_put(struct txn *txn, struct bytes key, const struct
     if (system_is_inside(key))
         return system_changed(txn, key, old, head, &value, err);
     return user_changed(txn, key, old, head, err);
+}
+
+/* head is filled in but for what follows from old. */
+static enum err_code version_put(struct txn *txn, struct bytes key, const struct head *old,
+                                 struct head *head, struct bytes value, struct err *err)
+{
+    head->create_revision = old ? old->create_revision : txn->main;
+    head->create_time = old ? old->create_time : txn->time;
+    head->version = old ? old->version + 1 : 1;
+    head->mod_time = txn->time;
+    return txn_put_version(txn, key, old, head, value, err);
 }
 
 static struct revision next_revision(struct txn *txn)

@@ -121,12 +121,25 @@
     X(WATCH_PREVIOUS_MISSING, "an event lacks the version before it, which is there")              \
     X(WATCH_PREVIOUS_OLDER, "an event has the version before the previous one")
 
+/* These are for tests/sim/mirror. */
+#define MIRROR_MUTANTS(X)                                                                          \
+    X(FEED_HAS_SIBLINGS, "the feed of /a/ has the keys of /a2/")                                   \
+    X(FEED_TELLS_OUTER_NAMES, "the feed has renames from outside its prefix")                      \
+    X(FEED_SKIPS_COMPACTED, "a feed continues at the floor instead of sending a seed")             \
+    X(FEED_PROGRESS_EARLY, "a feed reports progress beyond a change that it has not sent")         \
+    X(FEED_IGNORES_HISTORY, "a host continues although the cluster was rolled back")               \
+    X(MIRROR_SPLITS_REVISION, "a mirror publishes a long revision in parts")                       \
+    X(MIRROR_SWITCHES_EARLY, "a mirror erases its copy before the new one is durable")             \
+    X(MIRROR_REPORTS_EARLY, "a mirror reports a revision before its checkpoint")                   \
+    X(MIRROR_TAKES_ANY_CLUSTER, "a mirror accepts another cluster without adoption")
+
 enum mutant {
     MUTANT_NONE,
 #define X(name, text) MUTANT_##name,
     MUTANTS(X)
+        MUTANT_END,
+    MIRROR_MUTANTS(X)
 #undef X
-        MUTANT_END
 };
 
 #ifdef CONCORD_VERIFY

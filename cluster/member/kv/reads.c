@@ -182,7 +182,7 @@ static bool is_long(struct store *store, const struct kv_request *request)
         store_revision(store) - request->range.known_revision < RANGE_CHUNK_ROWS)
         return false;
     if (request->kind == KV_HISTORY_QUERY)
-        return request->query->kind != HISTORY_PINS && request->query->time_count != 1;
+        return request->query->kind < HISTORY_PINS && request->query->time_count != 1;
     if (request->kind == KV_LEASE_LIST || request->kind == KV_LEASE_TIME_TO_LIVE)
         return request->kind == KV_LEASE_LIST || request->lease.want_keys;
     if (request->kind != KV_RANGE || request->range.range_end.size == 0)

@@ -35,15 +35,8 @@ static void tell(struct kv_direct *direct, bool own)
     size_t count;
     struct err err = {0};
     const struct store_change *changes = store_changes(direct->store, &count);
-    struct kv_observer *observer = direct->observer;
-    for (size_t i = 0; i < count && observer; i++) {
-        const struct store_change *change = &changes[i];
-        struct kv_changed changed = {change->key, change->changes, change->top, change->revision, own};
-        if (!change->move)
-            observer->changed(observer, &changed);
-        else if (observer->moved)
-            observer->moved(observer, change->move, change->revision, own);
-    }
+    for (size_t i = 0; i < count && direct->observer; i++)
+        store_change_tell(&changes[i], direct->observer, own);
     if (watch_hub_committed(direct->hub, &err) != ERR_OK)
         fail(&err);
 }
@@ -298,7 +291,8 @@ static void direct_status(struct kv *kv, struct kv_status *ret)
 {
     struct kv_direct *direct = direct_of(kv);
     *ret = direct->status;
-    ret->cluster_id = ret->origin_id = CLUSTER_ID;
+    ret->origin_id = CLUSTER_ID;
+    ret->cluster_id = ret->cluster_id ? ret->cluster_id : CLUSTER_ID;
     ret->member_id = ret->leader_id = 1;
     ret->revision = store_revision(direct->store);
     ret->compact_revision = store_compact_revision(direct->store);

@@ -1,0 +1,698 @@
+/* Subscribers of one prefix form a group, and those at one cursor a cohort. A group's watches only
+ * tell when its prefix has changed; the messages always come from a read (HISTORY_FEED). A round is
+ * one read barrier for all subscribers, after which they are told their progress. */
+#include "cluster/fleet/feeds.h"
+
+#include <stdlib.h>
+
+#include "proto/base/mem.h"
+#include "proto/base/mutant.h"
+#include "proto/history.h"
+
+#define WATCH_COUNT 3 /* keys, their records, and the records of folders */
+
+struct feed_read {
+    struct kv_request request;
+    struct history_query query;
+    struct feed_query feed;
+    enum { READ_NONE, READ_RUNNING, READ_DONE } state;
+    enum err_code code;
+};
+
+struct group_watch {
+    struct kv_watch watch;
+    struct group *group;
+    struct buf key, end;
+    kv_rev told;
+};
+
+struct group {
+    struct list link, cohorts;
+    struct feeds *feeds;
+    struct buf prefix;
+    struct group_watch watches[WATCH_COUNT];
+    kv_rev last_change; /* up to what all watches have told, the prefix has no later one */
+};
+
+struct feed_cohort {
+    struct list link, queued, subscribers;
+    struct group *group;
+    struct feed_cursor cursor;
+    struct buf key; /* of the cursor */
+    struct feed_read read;
+    bool is_checked;
+    bool keeps_up; /* it has reached the newest revision, so its reads do not count as late */
+};
+
+struct feeds {
+    struct kv *kv;
+    void (*wake)(void *context);
+    void *context;
+    kv_time adopted;
+    struct list groups;
+    struct list due, late; /* cohorts that have work, and those that wait for a late read */
+    size_t late_reads;
+    bool is_stopping, has_empty_group;
+
+    struct feed_read round;
+    uint64_t rounds_begun, rounds_done;
+    uint64_t periodic_begun, periodic_done; /* the last rounds that all subscribers are told */
+    bool wants_round;
+    struct feed_point newest; /* of the last round */
+    int64_t next_period_ms;
+};
+
+static struct feed_subscriber *subscriber_of(struct list *link)
+{
+    return container_of(link, struct feed_subscriber, link);
+}
+
+static void read_submit(struct feeds *feeds, struct feed_read *read, struct feed_query feed,
+                        void (*done)(struct kv_request *request, enum err_code code))
+{
+    read->state = READ_RUNNING;
+    read->feed = feed;
+    read->query = (struct history_query){
+        .kind = HISTORY_FEED, .feed = &read->feed, .serializable = !feed.only_checks};
+    read->request = (struct kv_request){.kind = KV_HISTORY_QUERY,
+                                        .query = &read->query,
+                                        .timeout_ms = FEEDS_BARRIER_TIMEOUT_MS,
+                                        .done = done};
+    kv_submit(feeds->kv, &read->request);
+}
+
+static void read_finish(struct feed_read *read, enum err_code code)
+{
+    read->state = READ_DONE;
+    read->code = code == ERR_TIMEOUT ? ERR_NO_LEADER : code;
+    if (code == ERR_TIMEOUT)
+        err_set(&read->request.err, ERR_NO_LEADER, "the member has no quorum");
+    read->request.err.code = read->code;
+}
+
+static void read_release(struct feed_read *read)
+{
+    kv_request_release(&read->request);
+    read->state = READ_NONE;
+}
+
+/* ---- cohorts ---- */
+
+static void cohort_queue(struct feed_cohort *cohort)
+{
+    struct feeds *feeds = cohort->group->feeds;
+    if (!list_is_empty(&cohort->queued))
+        return;
+    list_push_back(&feeds->due, &cohort->queued);
+    feeds->wake(feeds->context);
+}
+
+static void cohort_move(struct feed_cohort *cohort, const struct feed_cursor *cursor)
+{
+    buf_assign(&cohort->key, cursor->key);
+    cohort->cursor = *cursor;
+    cohort->cursor.key = buf_bytes(&cohort->key);
+}
+
+static struct feed_cohort *cohort_new(struct group *group)
+{
+    struct feed_cohort *cohort = mem_xzalloc(sizeof *cohort);
+    cohort->group = group;
+    list_init(&cohort->queued);
+    list_init(&cohort->subscribers);
+    list_push_back(&group->cohorts, &cohort->link);
+    cohort_queue(cohort);
+    return cohort;
+}
+
+static void cohort_free(struct feed_cohort *cohort)
+{
+    list_remove(&cohort->link);
+    list_remove(&cohort->queued);
+    cohort->group->feeds->has_empty_group |= list_is_empty(&cohort->group->cohorts);
+    buf_release(&cohort->key);
+    free(cohort);
+}
+
+static void cohort_add(struct feed_cohort *cohort, struct feed_subscriber *subscriber)
+{
+    subscriber->cohort = cohort;
+    list_push_back(&cohort->subscribers, &subscriber->link);
+}
+
+static void cohort_end(struct feed_cohort *cohort, const struct err *why)
+{
+    for (struct list *link; (link = list_pop_front(&cohort->subscribers));) {
+        subscriber_of(link)->cohort = NULL;
+        subscriber_of(link)->ended(subscriber_of(link), why);
+    }
+    cohort_queue(cohort);
+}
+
+/* A seed that is being read may be older than the copy of a subscriber who comes now. */
+static void cohort_merge(struct feed_cohort *cohort)
+{
+    if (cohort->cursor.phase != FEED_CURRENT && cohort->cursor.phase != FEED_UNSEEDED)
+        return;
+    LIST_FOR_EACH(link, &cohort->group->cohorts) {
+        struct feed_cohort *other = container_of(link, struct feed_cohort, link);
+        bool may_join = other->read.state == READ_NONE || other->cursor.phase == FEED_CURRENT;
+        if (other == cohort || !other->is_checked || !may_join ||
+            list_is_empty(&other->subscribers) || (cohort->keeps_up && !other->keeps_up) ||
+            !feed_cursor_equal(&other->cursor, &cohort->cursor))
+            continue;
+        for (struct list *member; (member = list_pop_front(&cohort->subscribers));)
+            cohort_add(other, subscriber_of(member));
+        cohort_queue(other);
+        return;
+    }
+}
+
+/* ---- groups ---- */
+
+static void group_queue(struct group *group)
+{
+    LIST_FOR_EACH(link, &group->cohorts)
+        cohort_queue(container_of(link, struct feed_cohort, link));
+}
+
+static struct group_watch *watch_of(struct kv_watch *watch)
+{
+    return container_of(watch, struct group_watch, watch);
+}
+
+static void group_changed(struct group *group, kv_rev revision)
+{
+    if (revision > group->last_change)
+        group->last_change = revision;
+    group_queue(group);
+}
+
+static void on_watch_created(struct kv_watch *watch, kv_rev revision)
+{
+    watch_of(watch)->told = revision;
+    group_changed(watch_of(watch)->group, revision);
+}
+
+static void on_watch_events(struct kv_watch *watch, const struct kv_event *const *events,
+                            size_t count, kv_rev revision)
+{
+    watch_of(watch)->told = revision;
+    group_changed(watch_of(watch)->group, count ? events[count - 1]->item.mod_revision : 0);
+}
+
+static void on_watch_progress(struct kv_watch *watch, kv_rev revision)
+{
+    watch_of(watch)->told = revision;
+    group_queue(watch_of(watch)->group);
+}
+
+/* The next round watches again. */
+static void on_watch_ended(struct kv_watch *watch, enum err_code code, kv_rev compact_revision)
+{
+    struct group *group = watch_of(watch)->group;
+    (void)code, (void)compact_revision;
+    watch_of(watch)->told = 0;
+    group->feeds->has_empty_group |= list_is_empty(&group->cohorts);
+    group->feeds->wake(group->feeds->context);
+}
+
+static void watch_start(struct group_watch *own)
+{
+    own->watch = (struct kv_watch){.key = buf_bytes(&own->key),
+                                   .range_end = buf_bytes(&own->end),
+                                   .privileged = true,
+                                   .created = on_watch_created,
+                                   .events = on_watch_events,
+                                   .progress = on_watch_progress,
+                                   .ended = on_watch_ended};
+    kv_watch(own->group->feeds->kv, &own->watch);
+}
+
+static struct group *group_new(struct feeds *feeds, struct bytes prefix)
+{
+    static const char *const starts[WATCH_COUNT] = {"", KV_META_PREFIX, KV_DIR_PREFIX};
+    struct group *group = mem_xzalloc(sizeof *group);
+    group->feeds = feeds;
+    list_init(&group->cohorts);
+    list_push_back(&feeds->groups, &group->link);
+    buf_assign(&group->prefix, prefix);
+    for (size_t i = 0; i < WATCH_COUNT; i++) {
+        struct group_watch *own = &group->watches[i];
+        own->group = group;
+        buf_assign(&own->key, bytes_of_text(starts[i]));
+        buf_append(&own->key, prefix);
+        kv_prefix_end(&own->end, buf_bytes(&own->key));
+        if (i == WATCH_COUNT - 1 && prefix.size)
+            own->key.size--; /* includes the record of the root */
+        if (own->key.size == 0)
+            buf_append_u8(&own->key, 0);
+        watch_start(own);
+    }
+    return group;
+}
+
+static struct group *group_for(struct feeds *feeds, struct bytes prefix)
+{
+    LIST_FOR_EACH(link, &feeds->groups) {
+        struct group *group = container_of(link, struct group, link);
+        if (!list_is_empty(&group->cohorts) && bytes_equal(buf_bytes(&group->prefix), prefix))
+            return group;
+    }
+    return group_new(feeds, prefix);
+}
+
+/* Frees it once its watches have ended. */
+static void group_retire(struct group *group)
+{
+    bool is_watching = false;
+    for (size_t i = 0; i < WATCH_COUNT; i++) {
+        is_watching |= group->watches[i].watch.owner != NULL;
+        kv_unwatch(group->feeds->kv, &group->watches[i].watch);
+    }
+    if (is_watching)
+        return;
+    for (size_t i = 0; i < WATCH_COUNT; i++) {
+        buf_release(&group->watches[i].key);
+        buf_release(&group->watches[i].end);
+    }
+    list_remove(&group->link);
+    buf_release(&group->prefix);
+    free(group);
+}
+
+static bool group_is_told(const struct group *group, kv_rev revision)
+{
+    for (size_t i = 0; i < WATCH_COUNT; i++)
+        if (group->watches[i].told < revision)
+            return false;
+    return true;
+}
+
+static void group_follow_round(struct group *group, kv_rev newest)
+{
+    for (size_t i = 0; i < WATCH_COUNT; i++) {
+        struct group_watch *own = &group->watches[i];
+        if (!own->watch.owner) {
+            group_changed(group, newest);
+            watch_start(own);
+        } else if (own->told < newest) {
+            kv_watch_progress(group->feeds->kv, &own->watch);
+        }
+    }
+    group_queue(group);
+}
+
+/* ---- messages ---- */
+
+/* The status is at least as new as the items, so no key is sent as public after it became
+ * private. */
+static void append_source(const struct group *group, struct buf *ret)
+{
+    struct kv_status status;
+    kv_status_get(group->feeds->kv, &status);
+    struct feed_source source = {.cluster_id = status.cluster_id,
+                                 .origin_id = status.origin_id,
+                                 .prefix = buf_bytes(&group->prefix),
+                                 .is_guarded = status.is_guarded,
+                                 .adopted = group->feeds->adopted};
+    feed_item_encode(&(struct feed_item){.kind = FEED_SOURCE, .source = source}, ret);
+}
+
+static struct blob *message_new(const struct group *group, struct bytes items)
+{
+    struct buf message = {0};
+    append_source(group, &message);
+    buf_append(&message, items);
+    struct blob *blob = blob_copy(buf_bytes(&message));
+    buf_release(&message);
+    return blob;
+}
+
+/* Subscribers that are not ready stay behind, in a new cohort. */
+static void send_items(struct feed_cohort *cohort, struct bytes items)
+{
+    struct blob *message = message_new(cohort->group, items);
+    struct feed_cohort *behind = NULL;
+    LIST_HEAD(waiting);
+    list_splice_back(&waiting, &cohort->subscribers);
+    for (struct list *link; (link = list_pop_front(&waiting));) {
+        struct feed_subscriber *subscriber = subscriber_of(link);
+        if (subscriber->is_ready(subscriber)) {
+            cohort_add(cohort, subscriber);
+            subscriber->send(subscriber, message);
+            continue;
+        }
+        if (!behind) {
+            behind = cohort_new(cohort->group);
+            behind->is_checked = true;
+            cohort_move(behind, &cohort->cursor);
+        }
+        cohort_add(behind, subscriber);
+    }
+    blob_unref(message);
+}
+
+static struct blob *progress_new(const struct feed_cohort *cohort, uint64_t barrier)
+{
+    struct buf item = {0};
+    feed_item_encode(&(struct feed_item){.kind = FEED_PROGRESS,
+                                         .point = cohort->cursor.point,
+                                         .barrier = barrier},
+                     &item);
+    struct blob *message = message_new(cohort->group, buf_bytes(&item));
+    buf_release(&item);
+    return message;
+}
+
+static void send_progress(struct feed_cohort *cohort)
+{
+    const struct feeds *feeds = cohort->group->feeds;
+    struct blob *shared = NULL;
+    LIST_HEAD(waiting);
+    list_splice_back(&waiting, &cohort->subscribers);
+    for (struct list *link; (link = list_pop_front(&waiting));) {
+        struct feed_subscriber *subscriber = subscriber_of(link);
+        bool has_barrier = subscriber->barrier && subscriber->barrier_round <= feeds->rounds_done;
+        cohort_add(cohort, subscriber);
+        if ((!has_barrier && subscriber->progress_round >= feeds->periodic_done) ||
+            !subscriber->is_ready(subscriber))
+            continue;
+        if (!has_barrier && !shared)
+            shared = progress_new(cohort, 0);
+        struct blob *message =
+            has_barrier ? progress_new(cohort, subscriber->barrier) : blob_ref(shared);
+        subscriber->progress_round = feeds->rounds_done;
+        subscriber->barrier = has_barrier ? 0 : subscriber->barrier;
+        subscriber->send(subscriber, message);
+        blob_unref(message);
+    }
+    blob_unref(shared);
+}
+
+/* ---- the work of a cohort ---- */
+
+static void on_cohort_read(struct kv_request *request, enum err_code code)
+{
+    struct feed_cohort *cohort = container_of(request, struct feed_cohort, read.request);
+    read_finish(&cohort->read, code);
+    cohort_queue(cohort);
+}
+
+static uint64_t own_cluster_id(const struct feeds *feeds)
+{
+    struct kv_status status;
+    kv_status_get(feeds->kv, &status);
+    return status.cluster_id;
+}
+
+/* A cohort that is not checked has one subscriber. */
+static void finish_check(struct feed_cohort *cohort)
+{
+    const struct feeds *feeds = cohort->group->feeds;
+    const struct feed_position *position = &subscriber_of(cohort->subscribers.next)->position;
+    enum err_code code = cohort->read.code;
+    bool is_own = position->cluster_id == own_cluster_id(feeds);
+    bool is_foreign = position->cluster_id && (!is_own || code == ERR_CONFLICT);
+    struct err why = cohort->read.request.err;
+    if (MUTANT(FEED_IGNORES_HISTORY))
+        is_foreign = position->cluster_id && !is_own;
+    if (code && code != ERR_CONFLICT) {
+        cohort_end(cohort, &why);
+    } else if (is_foreign && feeds->adopted <= position->adopted &&
+               !MUTANT(MIRROR_TAKES_ANY_CLUSTER)) {
+        err_set(&why, ERR_CONFLICT,
+                "the cluster was restored, recovered or rolled back; the host keeps its copy until "
+                "\"concordfs host adopt\" is run on a member");
+        cohort_end(cohort, &why);
+    } else if (is_foreign || !is_own || position->wants_seed || position->point.revision < 1) {
+        cohort_move(cohort, &(struct feed_cursor){.phase = FEED_UNSEEDED});
+    }
+    cohort->is_checked = true;
+}
+
+static void finish_page(struct feed_cohort *cohort)
+{
+    const struct kv_request *request = &cohort->read.request;
+    if (cohort->read.code == ERR_COMPACTED) {
+        cohort->keeps_up = false;
+        cohort_move(cohort, &(struct feed_cursor){.phase = FEED_UNSEEDED});
+    } else if (cohort->read.code) {
+        cohort_end(cohort, &request->err);
+    } else {
+        const struct feed_page *page = request->history->feed;
+        if (page->items.size)
+            send_items(cohort, page->items);
+        cohort_move(cohort, &page->next);
+        cohort->keeps_up |=
+            page->next.phase == FEED_CURRENT && page->next.point.revision == page->newest.revision;
+    }
+}
+
+static void finish_read(struct feed_cohort *cohort)
+{
+    cohort->group->feeds->late_reads -= cohort->is_checked && !cohort->keeps_up;
+    if (cohort->is_checked)
+        finish_page(cohort);
+    else if (!list_is_empty(&cohort->subscribers))
+        finish_check(cohort);
+    read_release(&cohort->read);
+}
+
+static void start_read(struct feed_cohort *cohort)
+{
+    struct feeds *feeds = cohort->group->feeds;
+    feeds->late_reads += cohort->is_checked && !cohort->keeps_up;
+    read_submit(feeds, &cohort->read,
+                (struct feed_query){.prefix = buf_bytes(&cohort->group->prefix),
+                                    .cursor = cohort->cursor,
+                                    .only_checks = !cohort->is_checked},
+                on_cohort_read);
+}
+
+static bool has_ready_subscriber(struct feed_cohort *cohort)
+{
+    LIST_FOR_EACH(link, &cohort->subscribers)
+        if (subscriber_of(link)->is_ready(subscriber_of(link)))
+            return true;
+    return false;
+}
+
+static bool has_all_changes(const struct feed_cohort *cohort)
+{
+    return cohort->cursor.phase == FEED_CURRENT &&
+           cohort->cursor.point.revision >= cohort->group->last_change;
+}
+
+/* Passes the revisions that did not change the prefix, without reading them. */
+static void follow_round(struct feed_cohort *cohort)
+{
+    const struct feeds *feeds = cohort->group->feeds;
+    struct feed_cursor *cursor = &cohort->cursor;
+    bool is_quiet = has_all_changes(cohort) && group_is_told(cohort->group, feeds->newest.revision);
+    if (cursor->phase != FEED_CURRENT)
+        return;
+    if (cursor->point.revision < feeds->newest.revision &&
+        (is_quiet || MUTANT(FEED_PROGRESS_EARLY))) {
+        cursor->point = feeds->newest;
+        cohort->keeps_up = true;
+    }
+    if (cursor->point.revision >= feeds->newest.revision)
+        send_progress(cohort);
+}
+
+/* may_read_late: it has waited for its turn. */
+static void cohort_work(struct feed_cohort *cohort, bool may_read_late)
+{
+    struct feeds *feeds = cohort->group->feeds;
+    if (cohort->read.state == READ_RUNNING)
+        return;
+    if (cohort->read.state == READ_DONE)
+        finish_read(cohort);
+    if (cohort->is_checked) {
+        follow_round(cohort);
+        cohort_merge(cohort);
+    }
+    if (list_is_empty(&cohort->subscribers)) {
+        cohort_free(cohort);
+    } else if (cohort->is_checked && (has_all_changes(cohort) || !has_ready_subscriber(cohort))) {
+        cohort->keeps_up &= has_all_changes(cohort);
+    } else if (!cohort->is_checked || cohort->keeps_up || may_read_late) {
+        start_read(cohort);
+    } else {
+        list_remove(&cohort->queued);
+        list_push_back(&feeds->late, &cohort->queued);
+    }
+}
+
+/* ---- rounds ---- */
+
+static void on_round_read(struct kv_request *request, enum err_code code)
+{
+    struct feeds *feeds = container_of(request, struct feeds, round.request);
+    read_finish(&feeds->round, code);
+    feeds->wake(feeds->context);
+}
+
+static void end_all(struct feeds *feeds, const struct err *why)
+{
+    LIST_HEAD(ending);
+    LIST_FOR_EACH(group_link, &feeds->groups) {
+        LIST_FOR_EACH(link, &container_of(group_link, struct group, link)->cohorts) {
+            struct feed_cohort *cohort = container_of(link, struct feed_cohort, link);
+            list_splice_back(&ending, &cohort->subscribers);
+            list_remove(&cohort->queued);
+            cohort_queue(cohort);
+        }
+    }
+    for (struct list *link; (link = list_pop_front(&ending));) {
+        subscriber_of(link)->cohort = NULL;
+        subscriber_of(link)->ended(subscriber_of(link), why);
+    }
+}
+
+static void finish_round(struct feeds *feeds)
+{
+    if (feeds->round.code) {
+        feeds->periodic_done = 0;
+        end_all(feeds, &feeds->round.request.err);
+    } else {
+        feeds->rounds_done = feeds->rounds_begun;
+        feeds->periodic_done = feeds->periodic_begun;
+        feeds->newest = feeds->round.request.history->feed->newest;
+        LIST_FOR_EACH(link, &feeds->groups) {
+            struct group *group = container_of(link, struct group, link);
+            if (!list_is_empty(&group->cohorts))
+                group_follow_round(group, feeds->newest.revision);
+        }
+    }
+    read_release(&feeds->round);
+}
+
+static void start_round(struct feeds *feeds, int64_t now_ms)
+{
+    bool is_periodic = now_ms >= feeds->next_period_ms;
+    if (!is_periodic && !feeds->wants_round)
+        return;
+    feeds->wants_round = false;
+    feeds->rounds_begun++;
+    if (is_periodic) {
+        feeds->periodic_begun = feeds->rounds_begun;
+        feeds->next_period_ms = now_ms + FEED_PROGRESS_MS;
+    }
+    read_submit(feeds, &feeds->round, (struct feed_query){.only_checks = true}, on_round_read);
+}
+
+/* ---- the interface ---- */
+
+static void retire_groups(struct feeds *feeds)
+{
+    feeds->has_empty_group = false;
+    LIST_FOR_EACH_SAFE(link, &feeds->groups) {
+        struct group *group = container_of(link, struct group, link);
+        if (list_is_empty(&group->cohorts))
+            group_retire(group);
+    }
+}
+
+int64_t feeds_turn(struct feeds *feeds, int64_t now_ms)
+{
+    if (feeds->round.state == READ_DONE)
+        finish_round(feeds);
+    if (feeds->is_stopping) {
+        struct err why;
+        err_set(&why, ERR_CLOSING, "%s", err_text(ERR_CLOSING));
+        end_all(feeds, &why);
+    }
+    for (;;) {
+        struct list *link = list_pop_front(&feeds->due);
+        bool is_late = !link && feeds->late_reads < FEEDS_LATE_READS_MAX;
+        if (is_late)
+            link = list_pop_front(&feeds->late);
+        if (!link)
+            break;
+        cohort_work(container_of(link, struct feed_cohort, queued), is_late);
+    }
+    if (feeds->has_empty_group)
+        retire_groups(feeds);
+    if (list_is_empty(&feeds->groups) || feeds->is_stopping) {
+        feeds->periodic_done = 0;
+        feeds->next_period_ms = 0;
+        return INT64_MAX;
+    }
+    if (feeds->round.state == READ_NONE)
+        start_round(feeds, now_ms);
+    return feeds->round.state == READ_NONE ? feeds->next_period_ms : INT64_MAX;
+}
+
+struct feeds *feeds_new(struct kv *kv, void (*wake)(void *context), void *context)
+{
+    struct feeds *feeds = mem_xzalloc(sizeof *feeds);
+    *feeds = (struct feeds){.kv = kv, .wake = wake, .context = context};
+    list_init(&feeds->groups);
+    list_init(&feeds->due);
+    list_init(&feeds->late);
+    return feeds;
+}
+
+void feeds_stop(struct feeds *feeds)
+{
+    feeds->is_stopping = true;
+    kv_cancel(feeds->kv, &feeds->round.request);
+    LIST_FOR_EACH(group_link, &feeds->groups) {
+        LIST_FOR_EACH(link, &container_of(group_link, struct group, link)->cohorts)
+            kv_cancel(feeds->kv, &container_of(link, struct feed_cohort, link)->read.request);
+    }
+    feeds->wake(feeds->context);
+}
+
+bool feeds_is_idle(const struct feeds *feeds)
+{
+    return list_is_empty(&feeds->groups) && feeds->round.state == READ_NONE;
+}
+
+void feeds_free(struct feeds *feeds)
+{
+    CHECK(!feeds || feeds_is_idle(feeds));
+    free(feeds);
+}
+
+void feeds_set_adopted(struct feeds *feeds, kv_time adopted)
+{
+    feeds->adopted = adopted;
+}
+
+void feeds_subscribe(struct feeds *feeds, struct feed_subscriber *subscriber, struct bytes prefix,
+                     const struct feed_position *position)
+{
+    CHECK(feed_prefix_is_valid(prefix));
+    struct feed_cohort *cohort = cohort_new(group_for(feeds, prefix));
+    cohort->cursor.point = position->point;
+    subscriber->position = *position;
+    subscriber->barrier = subscriber->progress_round = 0;
+    cohort_add(cohort, subscriber);
+}
+
+void feeds_unsubscribe(struct feeds *feeds, struct feed_subscriber *subscriber)
+{
+    feeds_resume(feeds, subscriber);
+    if (subscriber->cohort)
+        list_remove(&subscriber->link);
+    subscriber->cohort = NULL;
+}
+
+void feeds_resume(struct feeds *feeds, struct feed_subscriber *subscriber)
+{
+    (void)feeds;
+    if (subscriber->cohort)
+        cohort_queue(subscriber->cohort);
+}
+
+void feeds_request_barrier(struct feeds *feeds, struct feed_subscriber *subscriber,
+                           uint64_t barrier)
+{
+    subscriber->barrier = barrier;
+    subscriber->barrier_round = feeds->rounds_begun + 1;
+    feeds->wants_round = true;
+    feeds->wake(feeds->context);
+}

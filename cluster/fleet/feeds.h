@@ -1,0 +1,67 @@
+/* Sends the feed (proto/feed.h) of a member's kv to its subscribers. It knows neither connections
+ * nor permissions: the caller decides which prefix a subscriber gets.
+ *
+ * Invariants
+ *   - A subscriber gets nothing before a read barrier has shown that this member is current and
+ *     that the subscriber's position is part of its history.
+ *   - Subscribers at the same place of the same prefix share each read and each message.
+ *   - Nothing is queued for a subscriber that is not ready, and nobody waits for it.
+ *   - A prefix that does not change costs no reads.
+ *
+ * Callbacks run in feeds_turn. They may call anything of this header except feeds_turn and
+ * feeds_free. Loop thread only.
+ */
+#ifndef CLUSTER_FLEET_FEEDS_H
+#define CLUSTER_FLEET_FEEDS_H
+
+#include "proto/feed.h"
+
+#define FEEDS_BARRIER_TIMEOUT_MS 3000 /* several elections */
+#define FEEDS_LATE_READS_MAX 4        /* at a time, for seeds and subscribers that are behind */
+
+struct feeds;
+struct feed_cohort;
+
+/* Embedded in its owner. */
+struct feed_subscriber {
+    /* Returns false while the connection has enough to send; call feeds_resume afterwards. */
+    bool (*is_ready)(struct feed_subscriber *subscriber);
+    /* One message. Take a reference to keep it. */
+    void (*send)(struct feed_subscriber *subscriber, struct blob *message);
+    /* The last call. Codes:
+     *   CONFLICT   its copy is of another cluster or history, and waits for adoption
+     *   NO_LEADER  this member has no quorum
+     *   CLOSING, and the other errors of a read */
+    void (*ended)(struct feed_subscriber *subscriber, const struct err *why);
+
+    /* private */
+    struct feed_cohort *cohort;
+    struct list link;
+    struct feed_position position;
+    uint64_t barrier, barrier_round; /* the last request, and the first round that covers it */
+    uint64_t progress_round;         /* the last one that it was told */
+};
+
+/* Borrows kv. wake requests a call of feeds_turn. */
+struct feeds *feeds_new(struct kv *kv, void (*wake)(void *context), void *context);
+/* Returns the time of the next turn that is due without a wake; INT64_MAX: none. Monotonic. */
+int64_t feeds_turn(struct feeds *feeds, int64_t now_ms);
+/* Ends all subscribers with CLOSING, in the next turn. kv must answer until feeds_is_idle. */
+void feeds_stop(struct feeds *feeds);
+bool feeds_is_idle(const struct feeds *feeds);
+void feeds_free(struct feeds *feeds); /* when idle; accepts NULL */
+
+/* Sets feed_source.adopted, for this cluster. */
+void feeds_set_adopted(struct feeds *feeds, kv_time adopted);
+
+/* prefix must be valid, and is copied. position may be anything that a host has sent. */
+void feeds_subscribe(struct feeds *feeds, struct feed_subscriber *subscriber, struct bytes prefix,
+                     const struct feed_position *position);
+/* Ends it at once, without a call of ended. Harmless after it has ended. */
+void feeds_unsubscribe(struct feeds *feeds, struct feed_subscriber *subscriber);
+void feeds_resume(struct feeds *feeds, struct feed_subscriber *subscriber);
+/* Requests a PROGRESS with this barrier. It replaces an earlier request. */
+void feeds_request_barrier(struct feeds *feeds, struct feed_subscriber *subscriber,
+                           uint64_t barrier);
+
+#endif

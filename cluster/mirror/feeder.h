@@ -1,0 +1,38 @@
+/* A feeder connects a mirror to its source, and keeps reconnecting. A client mount has one: for the
+ * members of a cluster (member_feeder.h), or for a plain etcd (etcd_feeder.h).
+ *
+ * Loop thread only.
+ */
+#ifndef CLUSTER_MIRROR_FEEDER_H
+#define CLUSTER_MIRROR_FEEDER_H
+
+#include "cluster/mirror/mirror.h"
+#include "proto/host_report.h"
+
+struct uv_loop_s;
+
+/* What the daemon lends to a feeder. */
+struct feeder_context {
+    struct uv_loop_s *loop;
+    struct mirror *mirror;
+    const char *data_path; /* the locked data folder, where the feeder may keep files */
+    void (*say)(void *context, enum log_level level, const char *line);
+    /* An attempt to reach the source has failed at all its addresses, or was refused. A daemon that
+     * has no copy ends with this error. */
+    void (*unreachable)(void *context, const struct err *why);
+    void *context;
+};
+
+struct feeder {
+    /* Passes the host's state to the cluster: when it differs from the last one, and after each
+     * reconnect. report is copied. May be NULL. */
+    void (*report)(struct feeder *feeder, const struct host_report *report);
+    /* Appends lines for "concordfs status", such as the name, group and current address. */
+    void (*describe)(struct feeder *feeder, struct buf *ret);
+    /* Connects again without a pause, as after mirror_adopt. */
+    void (*reconnect)(struct feeder *feeder);
+    /* closed runs once, later. The feeder is freed before. */
+    void (*close)(struct feeder *feeder, void (*closed)(void *context), void *context);
+};
+
+#endif

@@ -1,0 +1,300 @@
+/* The stream from the feeder: queues its messages, decides whether they may continue or replace the
+ * copy, and applies them. */
+#include <stdlib.h>
+
+#include "cluster/mirror/mirror_internal.h"
+#include "proto/base/mem.h"
+#include "proto/base/mutant.h"
+
+#define QUEUE_BYTES_MAX ((size_t)MIB)
+
+struct message {
+    struct list link;
+    size_t size;
+    uint8_t bytes[];
+};
+
+static struct message *first_message(const struct intake *intake)
+{
+    return container_of(intake->messages.next, struct message, link);
+}
+
+static void drop_message(struct intake *intake)
+{
+    struct message *message = container_of(list_pop_front(&intake->messages), struct message, link);
+    intake->bytes -= message->size;
+    intake->offset = 0;
+    free(message);
+}
+
+void intake_release(struct intake *intake)
+{
+    while (!list_is_empty(&intake->messages))
+        drop_message(intake);
+    buf_release(&intake->prefix);
+}
+
+static void end_stream(struct mirror *mirror)
+{
+    struct intake *intake = &mirror->intake;
+    if (intake->is_confirmed)
+        intake->ended_ns = mirror_now(mirror);
+    intake_release(intake);
+    intake->feeder = NULL;
+    intake->number++;
+    intake->has_source = intake->is_confirmed = intake->awaits_barrier = intake->was_full = false;
+    mirror_abandon(mirror);
+    mirror_wake(mirror);
+}
+
+void intake_fail(struct mirror *mirror, const struct err *why)
+{
+    struct mirror_feeder *feeder = mirror->intake.feeder;
+    end_stream(mirror);
+    mirror_set_problem(mirror, why);
+    if (feeder)
+        feeder->failed(feeder, why);
+}
+
+/* ---- the source ---- */
+
+static enum err_code take_source(struct intake *intake, const struct feed_source *source,
+                                 struct err *err)
+{
+    bool is_same = source->cluster_id == intake->source.cluster_id &&
+                   bytes_equal(source->prefix, buf_bytes(&intake->prefix));
+    if (!source->cluster_id || !feed_prefix_is_valid(source->prefix) ||
+        (intake->has_source && !is_same))
+        return err_set(err, ERR_INVALID, "the feed has an invalid source");
+    buf_assign(&intake->prefix, source->prefix);
+    intake->source = *source;
+    intake->source.prefix = buf_bytes(&intake->prefix);
+    intake->has_source = true;
+    return ERR_OK;
+}
+
+/* Returns the label of copy with what the stream says now. */
+static struct copy_label updated_label(const struct intake *intake, const struct copy *copy)
+{
+    struct copy_label label = *copy_label(copy);
+    label.source.is_guarded = intake->source.is_guarded;
+    if (label.source.adopted < intake->source.adopted)
+        label.source.adopted = intake->source.adopted;
+    return label;
+}
+
+/* Checks that the stream may continue the current copy, and stores what has changed in its source
+ * before any key that depends on it. */
+static enum err_code continue_copy(struct mirror *mirror, struct err *err)
+{
+    const struct intake *intake = &mirror->intake;
+    if (intake->needs_seed)
+        return err_set(err, ERR_INVALID, "the feed does not begin with a seed");
+    struct feed_source stored = copy_label(mirror->current)->source;
+    struct copy_label label = updated_label(intake, mirror->current);
+    if (stored.cluster_id != intake->source.cluster_id ||
+        !bytes_equal(stored.prefix, intake->source.prefix))
+        return err_set(err, ERR_CONFLICT, "the copy is of another cluster or prefix");
+    if (stored.is_guarded == label.source.is_guarded && stored.adopted == label.source.adopted)
+        return ERR_OK;
+    mirror->has_unsaved_change = true;
+    enum err_code code = copy_relabel(mirror->current, &label, err);
+    if (!code && stored.is_guarded != label.source.is_guarded)
+        serving_tell_reset(mirror);
+    return code;
+}
+
+/* ---- items ---- */
+
+static enum err_code take_seed(struct mirror *mirror, struct feed_point point, struct err *err)
+{
+    struct intake *intake = &mirror->intake;
+    struct copy_label label = {.generation = 1,
+                               .source = intake->source,
+                               .point = point,
+                               .confirmed = clock_wall_ns(mirror->options.clock)};
+    bool continues_history = false;
+    if (point.revision < 1)
+        return err_set(err, ERR_INVALID, "the feed has a seed without a revision");
+    if (mirror->current)
+        label.generation = copy_label(mirror->current)->generation + 1;
+    if (mirror->current && !mirror->adopts_next) {
+        const struct copy_label *old = copy_label(mirror->current);
+        bool is_adopted = intake->source.adopted > old->source.adopted;
+        label.source.adopted = updated_label(intake, mirror->current).source.adopted;
+        continues_history = !is_adopted && old->source.cluster_id == intake->source.cluster_id &&
+                            point.revision >= old->point.revision;
+        if (!bytes_equal(old->source.prefix, intake->source.prefix))
+            return err_set(err, ERR_CONFLICT, "the copy is of another prefix");
+        if (!is_adopted && !continues_history && !MUTANT(MIRROR_TAKES_ANY_CLUSTER))
+            return err_set(err, ERR_CONFLICT,
+                           "the source is another cluster, or is older than the copy; the copy "
+                           "stays until \"concordfs host adopt\"");
+    }
+    intake->needs_seed = true;
+    intake->seed_bytes = 0;
+    mirror_begin_seed(mirror, &label, continues_history);
+    return ERR_OK;
+}
+
+static enum err_code take_seed_item(struct mirror *mirror, const struct feed_item *item,
+                                    struct err *err)
+{
+    struct copy_label label = updated_label(&mirror->intake, mirror->seed);
+    bool is_end = item->kind == FEED_END;
+    mirror->intake.seed_bytes += item->value.size;
+    enum err_code code = is_end ? copy_relabel(mirror->seed, &label, err) : ERR_OK;
+    if (!code)
+        code = copy_apply(mirror->seed, item, err);
+    if (code)
+        return err_wrap(err, code, "cannot store a new copy");
+    if (is_end)
+        mirror_end_seed(mirror);
+    return ERR_OK;
+}
+
+static enum err_code take_progress(struct mirror *mirror, const struct feed_item *item,
+                                   struct err *err)
+{
+    struct intake *intake = &mirror->intake;
+    struct copy_label label = *copy_label(mirror->current);
+    if (copy_is_in_revision(mirror->current) || item->point.revision < label.point.revision ||
+        item->barrier > intake->barrier_sent)
+        return err_set(err, ERR_INVALID, "the feed has progress that is out of place");
+    if (item->point.revision > label.point.revision) {
+        label.point = item->point;
+        enum err_code code = copy_relabel(mirror->current, &label, err);
+        if (code)
+            return code;
+        serving_tell_changes(mirror);
+    }
+    if (!mirror->has_unsaved_change)
+        mirror->durable_through = label.point.revision;
+    if (item->barrier > intake->barrier_passed)
+        intake->barrier_passed = item->barrier;
+    intake->awaits_barrier &= item->barrier != intake->barrier_sent;
+    intake->is_confirmed = mirror->has_unsaved_progress = true;
+    mirror->confirmed = clock_wall_ns(mirror->options.clock);
+    mirror->problem = (struct err){0};
+    return ERR_OK;
+}
+
+static enum err_code take_change(struct mirror *mirror, const struct feed_item *item,
+                                 struct err *err)
+{
+    enum err_code code = copy_apply(mirror->current, item, err);
+    if (code || item->kind != FEED_END)
+        return code;
+    mirror->has_unsaved_change = true;
+    serving_tell_changes(mirror);
+    return ERR_OK;
+}
+
+static enum err_code take(struct mirror *mirror, const struct feed_item *item, struct err *err)
+{
+    if (item->kind == FEED_SOURCE)
+        return take_source(&mirror->intake, &item->source, err);
+    if (!mirror->intake.has_source)
+        return err_set(err, ERR_INVALID, "the feed does not begin with its source");
+    if (item->kind == FEED_SEED)
+        return take_seed(mirror, item->point, err);
+    if (mirror->seed)
+        return take_seed_item(mirror, item, err);
+    enum err_code code = continue_copy(mirror, err);
+    if (!code)
+        code = item->kind == FEED_PROGRESS ? take_progress(mirror, item, err)
+                                           : take_change(mirror, item, err);
+    if (code && code != ERR_INVALID && code != ERR_CONFLICT)
+        mirror_break(mirror, err);
+    return code;
+}
+
+void intake_turn(struct mirror *mirror)
+{
+    struct intake *intake = &mirror->intake;
+    uint64_t number = intake->number;
+    struct err err = {0};
+    struct feed_item item;
+    enum err_code code = ERR_OK;
+    if (list_is_empty(&intake->messages))
+        return;
+    const struct message *message = first_message(intake);
+    struct cursor items =
+        cursor_of(bytes_skip(bytes_of(message->bytes, message->size), intake->offset));
+    while (!code && number == intake->number && mirror->job_kind == JOB_NONE &&
+           feed_item_next(&items, &item))
+        code = take(mirror, &item, &err);
+    if (number != intake->number)
+        return;
+    if (!code && items.failed)
+        code = err_set(&err, ERR_INVALID, "the feed has a malformed message");
+    if (code) {
+        intake_fail(mirror, &err);
+        return;
+    }
+    intake->offset = message->size - items.rest.size;
+    if (items.rest.size == 0)
+        drop_message(intake);
+    if (!list_is_empty(&intake->messages))
+        mirror_wake(mirror);
+    if (intake->was_full && mirror_wants_input(mirror)) {
+        intake->was_full = false;
+        intake->feeder->drained(intake->feeder);
+    }
+}
+
+void intake_request_barrier(struct mirror *mirror)
+{
+    struct intake *intake = &mirror->intake;
+    if (!intake->feeder || intake->awaits_barrier)
+        return;
+    intake->awaits_barrier = true;
+    intake->feeder->request_barrier(intake->feeder, ++intake->barrier_sent);
+}
+
+/* ---- the feeder's calls ---- */
+
+struct feed_position mirror_connect(struct mirror *mirror, struct mirror_feeder *feeder)
+{
+    struct feed_position position = {0};
+    end_stream(mirror);
+    mirror->intake.feeder = mirror->is_stopping ? NULL : feeder;
+    if (mirror->current && !mirror->adopts_next) {
+        const struct copy_label *label = copy_label(mirror->current);
+        position = (struct feed_position){.cluster_id = label->source.cluster_id,
+                                          .point = label->point,
+                                          .adopted = label->source.adopted,
+                                          .wants_seed = mirror->is_broken};
+    }
+    mirror->intake.needs_seed = !position.cluster_id || position.wants_seed;
+    return position;
+}
+
+void mirror_receive(struct mirror *mirror, struct bytes message)
+{
+    struct intake *intake = &mirror->intake;
+    if (!intake->feeder || message.size == 0)
+        return;
+    struct message *copy = mem_xalloc(sizeof *copy + message.size);
+    copy->size = message.size;
+    memcpy(copy->bytes, message.data, message.size);
+    list_push_back(&intake->messages, &copy->link);
+    intake->bytes += message.size;
+    intake->was_full |= !mirror_wants_input(mirror);
+    mirror_wake(mirror);
+}
+
+bool mirror_wants_input(const struct mirror *mirror)
+{
+    return mirror->intake.bytes < QUEUE_BYTES_MAX;
+}
+
+void mirror_disconnect(struct mirror *mirror, const char *why)
+{
+    struct err problem;
+    end_stream(mirror);
+    if (!why)
+        return;
+    err_set(&problem, ERR_IO, "%s", why);
+    mirror_set_problem(mirror, &problem);
+}

@@ -1,0 +1,385 @@
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "cluster/mirror/mirror_internal.h"
+#include "proto/base/mem.h"
+#include "proto/base/mutant.h"
+
+#define RETENTION_PERIOD_NS (600 * NS_PER_S)
+#define RETENTION_STEP_REVISIONS 64 /* that are compacted at once to save space */
+#define RETENTION_AGE_REVISIONS 4096
+#define RESCUE_POLL_NS (10 * NS_PER_MS)
+
+static unsigned other_slot(const struct mirror *mirror)
+{
+    return MIRROR_SLOT_COUNT - 1 - mirror->slot;
+}
+
+static void say(const struct mirror *mirror, enum log_level level, const char *line)
+{
+    if (mirror->options.say)
+        mirror->options.say(mirror->options.context, level, line);
+}
+
+void mirror_set_problem(struct mirror *mirror, const struct err *why)
+{
+    if (strcmp(mirror->problem.text, why->text) != 0)
+        say(mirror, LOG_LEVEL_WARNING, why->text);
+    mirror->problem = *why;
+}
+
+void mirror_break(struct mirror *mirror, const struct err *why)
+{
+    struct err problem = *why;
+    if (mirror->is_broken)
+        return;
+    mirror->is_broken = true;
+    err_wrap(&problem, why->code, "the local copy cannot be updated, and will be fetched again");
+    intake_fail(mirror, &problem);
+}
+
+/* ---- jobs ---- */
+
+static enum err_code create_seed(struct mirror *mirror, struct err *err)
+{
+    struct mirror_slots *slots = mirror->options.slots;
+    struct backend *backend;
+    enum err_code code = slots->erase(slots, other_slot(mirror), err);
+    if (!code)
+        code = slots->open(slots, other_slot(mirror), true, &backend, err);
+    return code ? code : copy_create(&mirror->created, backend, &mirror->seed_label, err);
+}
+
+static void run_job(struct worker_job *job)
+{
+    struct mirror *mirror = container_of(job, struct mirror, job);
+    struct mirror_slots *slots = mirror->options.slots;
+    struct err *err = &mirror->job_err;
+    if (mirror->job_kind == JOB_BEGIN_SEED)
+        mirror->job_code = create_seed(mirror, err);
+    else if (mirror->job_kind == JOB_ERASE)
+        mirror->job_code = slots->erase(slots, other_slot(mirror), err);
+    else if (mirror->job_kind == JOB_CHECKPOINT)
+        mirror->job_code = store_checkpoint(copy_store(mirror->current), err);
+    else if (!MUTANT(MIRROR_SWITCHES_EARLY))
+        mirror->job_code = store_checkpoint(copy_store(mirror->seed), err);
+}
+
+static void on_job_done(struct worker_job *job)
+{
+    struct mirror *mirror = container_of(job, struct mirror, job);
+    mirror->job_is_done = true;
+    mirror_wake(mirror);
+}
+
+static void start_job(struct mirror *mirror, enum mirror_job kind)
+{
+    CHECK(mirror->job_kind == JOB_NONE);
+    mirror->job_kind = kind;
+    mirror->job_code = ERR_OK;
+    mirror->job = (struct worker_job){.run = run_job, .done = on_job_done};
+    worker_submit(mirror->options.worker, WORKER_APPLY, &mirror->job);
+}
+
+static void drop(struct copy **copy)
+{
+    copy_close(*copy);
+    *copy = NULL;
+}
+
+void mirror_abandon(struct mirror *mirror)
+{
+    if (mirror->current)
+        copy_abandon(mirror->current);
+    if (mirror->job_kind != JOB_END_SEED)
+        drop(&mirror->seed);
+}
+
+void mirror_begin_seed(struct mirror *mirror, const struct copy_label *label,
+                       bool continues_history)
+{
+    mirror_abandon(mirror);
+    drop(&mirror->previous);
+    buf_assign(&mirror->seed_prefix, label->source.prefix);
+    mirror->seed_label = *label;
+    mirror->seed_label.source.prefix = buf_bytes(&mirror->seed_prefix);
+    mirror->seed_stream = mirror->intake.number;
+    mirror->seed_continues_history = continues_history;
+    mirror->other_slot_is_used = true;
+    start_job(mirror, JOB_BEGIN_SEED);
+}
+
+void mirror_end_seed(struct mirror *mirror)
+{
+    start_job(mirror, JOB_END_SEED);
+}
+
+static void note_durable(struct mirror *mirror)
+{
+    mirror->durable = mirror->durable_through = copy_label(mirror->current)->point.revision;
+    mirror->has_unsaved_change = mirror->has_unsaved_progress = false;
+}
+
+static void switch_to_seed(struct mirror *mirror)
+{
+    struct copy *old = mirror->current;
+    mirror->current = mirror->seed;
+    mirror->seed = NULL;
+    mirror->slot = other_slot(mirror);
+    mirror->other_slot_is_used = old != NULL;
+    mirror->previous = mirror->seed_continues_history ? old : NULL;
+    mirror->is_broken = mirror->adopts_next = mirror->intake.needs_seed = false;
+    mirror->confirmed = copy_label(mirror->current)->confirmed;
+    note_durable(mirror);
+    serving_switch(mirror, old, mirror->seed_continues_history);
+    if (!mirror->previous)
+        copy_close(old);
+    char *line = mem_xformat("fetched a new copy at revision %" PRId64, mirror->durable);
+    say(mirror, LOG_LEVEL_INFO, line);
+    free(line);
+    if (mirror->seed_stream != mirror->intake.number && mirror->intake.feeder) {
+        struct err why;
+        err_set(&why, ERR_CANCELED, "the copy was replaced after the stream began");
+        intake_fail(mirror, &why);
+    }
+}
+
+static void finish_job(struct mirror *mirror)
+{
+    enum mirror_job kind = mirror->job_kind;
+    struct err *err = &mirror->job_err;
+    bool is_same_stream = mirror->seed_stream == mirror->intake.number;
+    mirror->job_kind = JOB_NONE;
+    mirror->job_is_done = false;
+    if (kind == JOB_ERASE) {
+        mirror->other_slot_is_used = false; /* after a failure, the next seed tries again */
+    } else if (kind == JOB_CHECKPOINT && mirror->job_code) {
+        mirror_break(mirror, err);
+    } else if (kind == JOB_CHECKPOINT) {
+        note_durable(mirror);
+    } else if (mirror->job_code) {
+        drop(&mirror->seed);
+        err_wrap(err, mirror->job_code, "cannot store a new copy");
+        intake_fail(mirror, err);
+    } else if (kind == JOB_END_SEED) {
+        switch_to_seed(mirror);
+    } else if (is_same_stream) {
+        mirror->seed = mirror->created;
+        mirror->created = NULL;
+    }
+    drop(&mirror->created);
+}
+
+/* ---- the current copy; these return when they are due next ---- */
+
+static int64_t checkpoint(struct mirror *mirror)
+{
+    struct err err = {0};
+    struct copy_label label = *copy_label(mirror->current);
+    if (!mirror->has_unsaved_change && !mirror->has_unsaved_progress)
+        return INT64_MAX;
+    int64_t pause_ms =
+        mirror->has_unsaved_change ? MIRROR_CHECKPOINT_MS : MIRROR_IDLE_CHECKPOINT_MS;
+    int64_t now_ns = mirror_now(mirror), due_ns = mirror->checkpoint_ns + pause_ms * NS_PER_MS;
+    if (now_ns < due_ns && !mirror->is_stopping)
+        return due_ns;
+    mirror->checkpoint_ns = now_ns;
+    label.confirmed = mirror->confirmed;
+    if (copy_relabel(mirror->current, &label, &err) != ERR_OK)
+        mirror_break(mirror, &err);
+    else
+        start_job(mirror, JOB_CHECKPOINT);
+    return INT64_MAX;
+}
+
+/* Finds the new floor; it may be the present one. */
+static enum err_code choose_floor(struct mirror *mirror, kv_rev *ret, struct err *err)
+{
+    struct store *store = copy_store(mirror->current);
+    struct store_history history;
+    store_history_get(store, &history);
+    *ret = history.floor;
+    uint64_t allowed = history.live > MIRROR_HISTORY_BYTES ? history.live : MIRROR_HISTORY_BYTES;
+    if (history.used - history.live > allowed)
+        return store_revision_at(store, INT64_MAX, RETENTION_STEP_REVISIONS, ret, err);
+    if (mirror_now(mirror) < mirror->retention_due_ns)
+        return ERR_OK;
+    kv_time oldest = clock_wall_ns(mirror->options.clock) - MIRROR_HISTORY_S * NS_PER_S;
+    enum err_code code = store_revision_at(store, oldest, RETENTION_AGE_REVISIONS, ret, err);
+    if (*ret == history.floor)
+        mirror->retention_due_ns = mirror_now(mirror) + RETENTION_PERIOD_NS;
+    return code;
+}
+
+static int64_t forget_history(struct mirror *mirror)
+{
+    struct store *store = copy_store(mirror->current);
+    struct err err = {0};
+    enum err_code code;
+    kv_rev floor;
+    if (store_compact_pending(store)) {
+        if (!serving_may_compact(mirror, store_compact_next(store)))
+            return mirror_now(mirror) + RESCUE_POLL_NS;
+        code = copy_compact_step(mirror->current, &err);
+    } else {
+        code = choose_floor(mirror, &floor, &err);
+        if (!code && floor <= store_compact_revision(store))
+            return mirror->retention_due_ns;
+        code = code ? code : copy_compact(mirror->current, floor, &err);
+    }
+    if (code)
+        mirror_break(mirror, &err);
+    return mirror_now(mirror);
+}
+
+static int64_t clear_other_slot(struct mirror *mirror)
+{
+    if (mirror->previous && !mirror->is_stopping &&
+        !serving_may_compact(mirror, store_compact_revision(copy_store(mirror->current))))
+        return mirror_now(mirror) + RESCUE_POLL_NS;
+    drop(&mirror->previous);
+    start_job(mirror, JOB_ERASE);
+    return INT64_MAX;
+}
+
+static int64_t earlier(int64_t left, int64_t right)
+{
+    return left < right ? left : right;
+}
+
+static bool may_write(const struct mirror *mirror)
+{
+    return mirror->job_kind == JOB_NONE && mirror->current && !mirror->is_broken;
+}
+
+int64_t mirror_turn(struct mirror *mirror)
+{
+    int64_t due_ns = INT64_MAX;
+    if (mirror->job_is_done)
+        finish_job(mirror);
+    if (mirror->job_kind == JOB_NONE)
+        intake_turn(mirror);
+    if (may_write(mirror))
+        due_ns = checkpoint(mirror);
+    if (may_write(mirror) && !mirror->is_stopping && !copy_is_in_revision(mirror->current))
+        due_ns = earlier(due_ns, forget_history(mirror));
+    if (mirror->job_kind == JOB_NONE && mirror->other_slot_is_used && !mirror->seed)
+        due_ns = earlier(due_ns, clear_other_slot(mirror));
+    return earlier(due_ns, serving_turn(mirror));
+}
+
+/* ---- life ---- */
+
+/* Leaves *ret NULL if the slot has no usable copy. */
+static enum err_code open_slot(struct mirror *mirror, unsigned slot, struct copy **ret,
+                               bool *ret_is_used, struct err *err)
+{
+    struct mirror_slots *slots = mirror->options.slots;
+    struct backend *backend;
+    struct err why = {0};
+    enum err_code code = slots->open(slots, slot, false, &backend, &why);
+    *ret_is_used = code != ERR_NOT_FOUND;
+    if (!code)
+        code = copy_open(ret, backend, &why);
+    if (!code && !copy_label(*ret)->is_complete)
+        drop(ret);
+    if (code == ERR_CORRUPT) {
+        err_wrap(&why, code, "a local copy is damaged or unfinished, and is not used");
+        say(mirror, LOG_LEVEL_WARNING, why.text);
+    }
+    if (!code || code == ERR_CORRUPT || code == ERR_NOT_FOUND)
+        return ERR_OK;
+    return err_set(err, code, "%s", why.text);
+}
+
+/* A slot that does not open is no obstacle if the other one has a copy: a seed may have filled the
+ * disk. But it could be the newer one, so it is erased only if that is not possible. */
+static enum err_code open_copies(struct mirror *mirror, struct err *err)
+{
+    struct copy *copies[MIRROR_SLOT_COUNT] = {0};
+    bool is_used[MIRROR_SLOT_COUNT];
+    enum err_code first = open_slot(mirror, 0, &copies[0], &is_used[0], err);
+    enum err_code second = open_slot(mirror, 1, &copies[1], &is_used[1], err);
+    enum err_code code = first ? first : second;
+    mirror->slot = !copies[0] || (copies[1] && copy_label(copies[1])->generation >
+                                                   copy_label(copies[0])->generation);
+    mirror->current = copies[mirror->slot];
+    mirror->other_slot_is_used = !code && mirror->current && is_used[other_slot(mirror)];
+    copy_close(copies[other_slot(mirror)]);
+    return mirror->current && code != ERR_OUTDATED ? ERR_OK : code;
+}
+
+enum err_code mirror_open(struct mirror **ret, const struct mirror_options *options,
+                          struct err *err)
+{
+    struct mirror *mirror = mem_xzalloc(sizeof *mirror);
+    mirror->options = *options;
+    mirror->intake.ended_ns = mirror->retention_due_ns = mirror_now(mirror);
+    mirror->checkpoint_ns = mirror_now(mirror) - MIRROR_CHECKPOINT_MS * NS_PER_MS;
+    list_init(&mirror->intake.messages);
+    serving_init(&mirror->serving);
+    enum err_code code = open_copies(mirror, err);
+    if (code) {
+        mirror_close(mirror);
+        return code;
+    }
+    if (mirror->current) {
+        mirror->confirmed = copy_label(mirror->current)->confirmed;
+        note_durable(mirror);
+        serving_switch(mirror, NULL, false);
+    }
+    *ret = mirror;
+    return ERR_OK;
+}
+
+void mirror_stop(struct mirror *mirror)
+{
+    mirror->is_stopping = true;
+    mirror_disconnect(mirror, NULL);
+    mirror_wake(mirror);
+}
+
+bool mirror_is_idle(const struct mirror *mirror)
+{
+    bool is_unsaved = mirror->has_unsaved_change || mirror->has_unsaved_progress;
+    return mirror->job_kind == JOB_NONE && !(is_unsaved && may_write(mirror)) &&
+           serving_is_idle(&mirror->serving);
+}
+
+void mirror_close(struct mirror *mirror)
+{
+    if (!mirror)
+        return;
+    mirror->is_stopping = true;
+    serving_release(mirror);
+    intake_release(&mirror->intake);
+    copy_close(mirror->current);
+    copy_close(mirror->seed);
+    copy_close(mirror->created);
+    copy_close(mirror->previous);
+    buf_release(&mirror->seed_prefix);
+    free(mirror);
+}
+
+void mirror_adopt(struct mirror *mirror)
+{
+    mirror->adopts_next = true;
+}
+
+void mirror_state_get(struct mirror *mirror, struct mirror_state *ret)
+{
+    *ret = (struct mirror_state){.has_copy = mirror->current != NULL,
+                                 .durable = mirror->durable,
+                                 .durable_through = mirror->durable_through,
+                                 .confirmed = mirror->confirmed,
+                                 .is_connected = mirror->intake.is_confirmed,
+                                 .is_seeding = mirror->seed || mirror->job_kind == JOB_BEGIN_SEED,
+                                 .seed_bytes = mirror->intake.seed_bytes,
+                                 .problem = mirror->problem.text[0] ? mirror->problem.text : NULL};
+    if (!mirror->current)
+        return;
+    ret->source = copy_label(mirror->current)->source;
+    ret->revision = copy_label(mirror->current)->point.revision;
+    if (MUTANT(MIRROR_REPORTS_EARLY))
+        ret->durable = ret->durable_through = ret->revision;
+}

@@ -1,0 +1,101 @@
+/* The mirror: a client mount's local copy of one prefix. It is a store without Raft or log, which
+ * a feeder fills with the feed (proto/feed.h), and which serves the reading part of struct kv.
+ *
+ * Invariants
+ *   M1  Readers see the prefix exactly as it was at one revision of the source, and observers hear
+ *       of each change before a reader sees it.
+ *   M2  The revision of an open mirror falls only by adoption.
+ *   M3  No error removes the copy. After a failed write it stays readable, and a seed builds a new
+ *       one beside it. The two are exchanged when the new one is complete and durable.
+ *   M4  After a crash the copy is at mirror_state.durable or later.
+ *
+ * The kv has names, times, watches and an observer. Writes and leases fail with READ_ONLY. History
+ * reaches back to the last seed, and at most MIRROR_HISTORY_S. After a seed, the observer is told
+ * the keys that differ, and watches end with COMPACTED or CLOSING. After an adoption the observer
+ * is also reset: equal revisions may then have other contents.
+ *
+ * Callbacks, also those of the kv, run in mirror_turn. Loop thread only.
+ */
+#ifndef CLUSTER_MIRROR_MIRROR_H
+#define CLUSTER_MIRROR_MIRROR_H
+
+#include "cluster/host/clock.h"
+#include "cluster/host/worker.h"
+#include "mvcc/mirror/slots.h"
+#include "proto/base/log.h"
+#include "proto/feed.h"
+
+#define MIRROR_HISTORY_S 86400
+#define MIRROR_HISTORY_BYTES (64ULL * MIB) /* or as much as the files have, if that is more */
+#define MIRROR_CHECKPOINT_MS 1000          /* at least, from one to the next */
+#define MIRROR_IDLE_CHECKPOINT_MS 600000   /* of progress without a change */
+
+struct mirror;
+
+struct mirror_options {
+    struct mirror_slots *slots; /* these three are borrowed */
+    struct worker *worker;      /* lane WORKER_APPLY */
+    struct clock *clock;
+    /* Reads that are not serializable wait for a barrier, and fail with TIMEOUT without a source.
+     * Otherwise all reads are local. */
+    bool is_strict;
+    int64_t timeo_ms;            /* of a request that has no timeout; 0: TIMEO_DEFAULT_MS */
+    void (*wake)(void *context); /* requests a call of mirror_turn */
+    void (*say)(void *context, enum log_level level, const char *line);
+    void *context;
+};
+
+/* Opens the newest complete copy, if there is one. A damaged copy counts as none. Errors: IO,
+ * NO_SPACE, OUTDATED; nothing was deleted then. */
+enum err_code mirror_open(struct mirror **ret, const struct mirror_options *options,
+                          struct err *err) MUST_USE;
+/* Without a copy, its reads fail with NO_LEADER, and it must not be watched. */
+struct kv *mirror_kv(struct mirror *mirror);
+/* Returns the time of the next turn that is due without a wake, in monotonic ns. */
+int64_t mirror_turn(struct mirror *mirror);
+/* Ends requests and watches with CLOSING, and makes the copy durable. Turn until it is idle. */
+void mirror_stop(struct mirror *mirror);
+bool mirror_is_idle(const struct mirror *mirror);
+/* No job may be in flight. Without mirror_stop it is like a crash. Accepts NULL. */
+void mirror_close(struct mirror *mirror);
+
+struct mirror_state {
+    bool has_copy;
+    struct feed_source source; /* of the copy; its prefix is valid until the next turn */
+    kv_rev revision;           /* that readers see */
+    kv_rev durable;            /* that survives a power loss */
+    kv_rev durable_through;    /* the prefix is unchanged from durable up to this revision */
+    kv_time confirmed;         /* when the source last confirmed the copy, by the local clock */
+    bool is_connected;         /* the current stream has confirmed it */
+    bool is_seeding;
+    uint64_t seed_bytes; /* received so far */
+    const char *problem; /* why the copy is not updated, or NULL; valid until the next call */
+};
+void mirror_state_get(struct mirror *mirror, struct mirror_state *ret);
+
+/* ---- the feeder's side ---- */
+
+struct mirror_feeder {
+    /* The stream is over, because it was invalid or could not be stored. Connect again, after a
+     * pause. CONFLICT: the source is another cluster, or is behind the copy; see mirror_adopt. */
+    void (*failed)(struct mirror_feeder *feeder, const struct err *why);
+    /* Requests a PROGRESS with this barrier. */
+    void (*request_barrier)(struct mirror_feeder *feeder, uint64_t barrier);
+    /* mirror_wants_input has become true. */
+    void (*drained)(struct mirror_feeder *feeder);
+};
+
+/* Begins a stream, in place of any other, and returns where it has to begin. Pass feeder to
+ * mirror_disconnect before it is freed. */
+struct feed_position mirror_connect(struct mirror *mirror, struct mirror_feeder *feeder);
+/* Copies one message of the stream. It is ignored if the stream has failed. */
+void mirror_receive(struct mirror *mirror, struct bytes message);
+/* Returns false while the feeder should stop reading. */
+bool mirror_wants_input(const struct mirror *mirror);
+/* Ends the stream, if there is one. why becomes mirror_state.problem; NULL keeps that. */
+void mirror_disconnect(struct mirror *mirror, const char *why);
+/* Lets the next seed replace the copy, whatever its cluster, revision and prefix. Connect again
+ * afterwards. */
+void mirror_adopt(struct mirror *mirror);
+
+#endif

@@ -1,0 +1,121 @@
+/* What the files of the mirror share: mirror.c (copies, their durability and history), intake.c
+ * (the stream) and serving.c (the kv). */
+#ifndef CLUSTER_MIRROR_MIRROR_INTERNAL_H
+#define CLUSTER_MIRROR_MIRROR_INTERNAL_H
+
+#include "cluster/mirror/mirror.h"
+#include "mvcc/mirror/copy.h"
+#include "mvcc/watch/watch.h"
+
+/* Work that waits for the disk. There is one job at a time, and no copy is written beside it. */
+enum mirror_job {
+    JOB_NONE,
+    JOB_CHECKPOINT, /* of the current copy */
+    JOB_BEGIN_SEED, /* creates the seed in the other slot */
+    JOB_END_SEED,   /* makes it durable */
+    JOB_ERASE,      /* the other slot */
+};
+
+struct intake {
+    struct mirror_feeder *feeder; /* NULL: there is no stream */
+    uint64_t number;              /* of the stream */
+    struct list messages;
+    size_t bytes, offset; /* of all messages; of the next item in the first */
+    bool was_full;
+    bool needs_seed; /* the stream does not continue the current copy */
+    bool has_source;
+    struct feed_source source;
+    struct buf prefix;
+    bool is_confirmed;
+    int64_t ended_ns;
+    uint64_t seed_bytes;
+    uint64_t barrier_sent, barrier_passed;
+    bool awaits_barrier;
+};
+
+struct serving {
+    struct kv kv;
+    struct kv_observer *observer;
+    struct watch_hub *hub;
+    struct list ready, waiting; /* requests; the latter for a barrier */
+};
+
+struct mirror {
+    struct mirror_options options;
+    struct copy *current;  /* in slot */
+    struct copy *seed;     /* in the other slot, as is */
+    struct copy *previous; /* which stays until open files have been rescued from it */
+    unsigned slot;
+    bool other_slot_is_used;
+    bool is_broken;   /* the current copy can only be read */
+    bool adopts_next; /* mirror_adopt */
+    bool is_stopping;
+    struct err problem;
+
+    enum mirror_job job_kind;
+    struct worker_job job;
+    bool job_is_done;
+    enum err_code job_code;
+    struct err job_err;
+    struct copy_label seed_label; /* owns seed_prefix */
+    struct buf seed_prefix;
+    struct copy *created;
+    uint64_t seed_stream;
+    bool seed_continues_history;
+
+    kv_rev durable, durable_through;
+    kv_time confirmed;
+    bool has_unsaved_change, has_unsaved_progress;
+    int64_t checkpoint_ns, retention_due_ns;
+
+    struct intake intake;
+    struct serving serving;
+};
+
+static inline int64_t mirror_now(const struct mirror *mirror)
+{
+    return clock_monotonic_ns(mirror->options.clock);
+}
+
+static inline void mirror_wake(const struct mirror *mirror)
+{
+    mirror->options.wake(mirror->options.context);
+}
+
+/* ---- mirror.c ---- */
+
+/* Starts JOB_BEGIN_SEED. continues_history: equal revisions of both copies are equal. */
+void mirror_begin_seed(struct mirror *mirror, const struct copy_label *label,
+                       bool continues_history);
+void mirror_end_seed(struct mirror *mirror);
+/* Drops an unfinished seed or revision. */
+void mirror_abandon(struct mirror *mirror);
+/* The current copy has failed, and is to be replaced by a seed. */
+void mirror_break(struct mirror *mirror, const struct err *why);
+/* Sets mirror_state.problem, and logs it if it is new. */
+void mirror_set_problem(struct mirror *mirror, const struct err *why);
+
+/* ---- intake.c ---- */
+
+/* Applies items up to the end of a message, or until a job has started. */
+void intake_turn(struct mirror *mirror);
+void intake_fail(struct mirror *mirror, const struct err *why);
+/* Requests the barrier barrier_sent + 1, unless one is awaited or there is no stream. */
+void intake_request_barrier(struct mirror *mirror);
+void intake_release(struct intake *intake);
+
+/* ---- serving.c ---- */
+
+void serving_init(struct serving *serving);
+/* Returns the next deadline of a request. */
+int64_t serving_turn(struct mirror *mirror);
+/* Tells the observer and the watches of the last batch. */
+void serving_tell_changes(struct mirror *mirror);
+void serving_tell_reset(struct mirror *mirror);
+/* Follows the exchange of old, which may be NULL, for the current copy. */
+void serving_switch(struct mirror *mirror, struct copy *old, bool continues_history);
+bool serving_may_compact(struct mirror *mirror, kv_rev revision);
+bool serving_is_idle(const struct serving *serving);
+void serving_release(struct mirror *mirror);
+
+#endif

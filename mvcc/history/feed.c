@@ -1,0 +1,447 @@
+#include "mvcc/history/feed.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "mvcc/history/query.h"
+#include "mvcc/index/changes.h"
+#include "mvcc/index/folders.h"
+#include "mvcc/index/names_internal.h"
+#include "mvcc/index/range.h"
+#include "mvcc/index/system.h"
+#include "proto/base/mutant.h"
+#include "proto/pieces.h"
+
+#define ROWS_MAX 4096 /* that one page looks at */
+
+/* The parts of a seed: those of enum key_part, and then these. */
+enum { PART_ROOT = PART_COUNT, PART_FOLDERS };
+
+struct reading {
+    const struct history_source *source;
+    const struct view *view;
+    struct err *err;
+    struct bytes prefix;
+    struct feed_cursor cursor;
+    struct buf items;
+    size_t rows;
+    struct arena scratch;        /* of one key */
+    struct note_rename *renames; /* of the cursor's revision, with both ends in the prefix */
+    size_t rename_count;
+};
+
+static bool is_full(const struct reading *reading)
+{
+    return reading->items.size >= FEED_MESSAGE_BYTES || reading->rows >= ROWS_MAX;
+}
+
+static void emit(struct reading *reading, const struct feed_item *item)
+{
+    feed_item_encode(item, &reading->items);
+}
+
+/* ---- one value ---- */
+
+static int extent_compare(const void *left, const void *right)
+{
+    const struct piece_extent *a = left, *b = right;
+    if (a->id != b->id)
+        return a->id < b->id ? -1 : 1;
+    if (a->offset != b->offset)
+        return a->offset < b->offset ? -1 : 1;
+    return a->size < b->size ? -1 : a->size > b->size;
+}
+
+struct extents {
+    struct piece_extent *items; /* sorted */
+    size_t count;
+};
+
+static enum err_code read_extents(struct reading *reading, const struct head *head,
+                                  struct extents *ret)
+{
+    struct bytes list = BYTES_EMPTY;
+    enum err_code code = ERR_OK;
+    if (head->list_size)
+        code = index_stored(reading->view, head, &reading->scratch, &list, reading->err);
+    struct piece_cursor cursor = {.list = cursor_of(list)};
+    size_t capacity = list.size / PIECE_EXTENT_SIZE_MIN + 1;
+    *ret = (struct extents){ARENA_NEW_ARRAY(&reading->scratch, struct piece_extent, capacity), 0};
+    while (piece_cursor_next(&cursor, &ret->items[ret->count]))
+        ret->count++;
+    qsort(ret->items, ret->count, sizeof *ret->items, extent_compare);
+    return code;
+}
+
+/* Sends only the extent: the rest of its piece may be old content from outside the prefix. */
+static enum err_code emit_piece(struct reading *reading, kv_rev revision,
+                                const struct piece_extent *extent)
+{
+    struct head head;
+    struct bytes piece;
+    enum err_code code = index_get(reading->view, piece_key(extent->id, &reading->scratch),
+                                   revision, &reading->scratch, &head, &piece, reading->err);
+    if (code == ERR_NOT_FOUND || (!code && piece.size < extent->offset + extent->size))
+        return err_set(reading->err, ERR_CORRUPT, "the store lacks piece %016" PRIx64, extent->id);
+    if (!code)
+        emit(reading, &(struct feed_item){.kind = FEED_PIECE,
+                                          .piece_id = extent->id,
+                                          .offset = extent->offset,
+                                          .value = {piece.data + extent->offset, extent->size}});
+    return code;
+}
+
+/* Sends the extents of list that old does not have. The cursor's offset is 0 when that is done. */
+static enum err_code emit_pieces(struct reading *reading, struct bytes list, const struct head *old)
+{
+    struct piece_cursor cursor = {.list = cursor_of(list)};
+    struct piece_extent extent;
+    struct extents known;
+    enum err_code code = read_extents(reading, old, &known);
+    while (!code && piece_cursor_next(&cursor, &extent)) {
+        if (!extent.id || cursor.end <= reading->cursor.offset ||
+            bsearch(&extent, known.items, known.count, sizeof extent, extent_compare))
+            continue;
+        code = emit_piece(reading, reading->cursor.point.revision, &extent);
+        reading->cursor.offset = cursor.end;
+        if (is_full(reading))
+            return code;
+    }
+    reading->cursor.offset = 0;
+    return code;
+}
+
+/* Finds the version that key had before the cursor's revision; ret is zeroed if there was none. */
+static enum err_code read_previous(struct reading *reading, struct bytes key, struct head *ret)
+{
+    enum err_code code = ERR_NOT_FOUND;
+    if (reading->cursor.phase == FEED_CHANGING)
+        code = index_get(reading->view, key, reading->cursor.point.revision - 1, NULL, ret, NULL,
+                         reading->err);
+    if (code)
+        *ret = (struct head){0};
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
+static bool is_within(struct bytes key, struct bytes folder)
+{
+    return history_scope_contains(&(struct history_scope){HISTORY_TREE, folder}, key);
+}
+
+/* Returns the key that key had before the renames of the cursor's revision. */
+static struct bytes former_key(struct reading *reading, struct bytes key)
+{
+    for (size_t i = 0; i < reading->rename_count; i++) {
+        const struct note_rename *rename = &reading->renames[i];
+        if (is_within(key, rename->to))
+            return name_joined(&reading->scratch, rename->from, bytes_skip(key, rename->to.size));
+        if (rename->is_exchange && is_within(key, rename->from))
+            return name_joined(&reading->scratch, rename->to, bytes_skip(key, rename->from.size));
+    }
+    return key;
+}
+
+/* Makes item refer to a value that the host has already, if a rename or link has brought it. */
+static enum err_code find_same(struct reading *reading, const struct head *head,
+                               struct feed_item *item)
+{
+    struct head before;
+    if (head->is_inline || system_is_inside(item->key) ||
+        revision_compare(head->place, head->mod) == 0)
+        return ERR_OK;
+    struct bytes former = former_key(reading, item->key);
+    enum err_code code = read_previous(reading, former, &before);
+    if (!code && before.version && revision_compare(before.place, head->place) == 0) {
+        item->value_kind = FEED_VALUE_SAME;
+        item->value = former;
+    }
+    return code;
+}
+
+/* The cursor's offset is not 0 afterwards if the page became full before the end of the value. */
+static enum err_code emit_put(struct reading *reading, struct bytes key, const struct head *head)
+{
+    struct feed_item item = {.kind = FEED_PUT,
+                             .key = key,
+                             .version = head->version,
+                             .created = {head->create_revision, head->create_time}};
+    if (reading->cursor.phase == FEED_SEEDING)
+        item.point = (struct feed_point){head->mod.main, head->mod_time};
+    enum err_code code = find_same(reading, head, &item);
+    if (!code && item.value_kind != FEED_VALUE_SAME && head->list_size) {
+        struct head old;
+        item.value_kind = FEED_VALUE_LIST;
+        code = index_stored(reading->view, head, &reading->scratch, &item.value, reading->err);
+        if (!code)
+            code = read_previous(reading, key, &old);
+        if (!code)
+            code = emit_pieces(reading, item.value, &old);
+    } else if (!code && item.value_kind != FEED_VALUE_SAME) {
+        code = index_value(reading->view, key, head, &reading->scratch, &item.value, reading->err);
+    }
+    if (!code && !reading->cursor.offset)
+        emit(reading, &item);
+    return code;
+}
+
+/* ---- revisions ---- */
+
+static enum err_code read_renames(struct reading *reading)
+{
+    struct note note = {0};
+    struct history_point point = {.revision = reading->cursor.point.revision};
+    enum err_code code = history_read_note(reading->source, &point);
+    if (code || !note_decode(point.note, reading->source->arena, &note))
+        note.rename_count = 0;
+    reading->renames = note.renames;
+    reading->rename_count = 0;
+    for (size_t i = 0; i < note.rename_count; i++) {
+        const struct note_rename *rename = &note.renames[i];
+        if ((feed_covers(reading->prefix, rename->from) || MUTANT(FEED_TELLS_OUTER_NAMES)) &&
+            feed_covers(reading->prefix, rename->to))
+            reading->renames[reading->rename_count++] = *rename;
+    }
+    return code;
+}
+
+static enum err_code begin_revision(struct reading *reading, const struct change_row *row)
+{
+    struct feed_point point = {row->revision.main, row->time};
+    reading->cursor = (struct feed_cursor){.phase = FEED_CHANGING, .point = point};
+    emit(reading, &(struct feed_item){.kind = FEED_BEGIN, .point = point});
+    enum err_code code = read_renames(reading);
+    for (size_t i = 0; i < reading->rename_count; i++) {
+        const struct note_rename *rename = &reading->renames[i];
+        if (!rename->is_link)
+            emit(reading, &(struct feed_item){.kind = FEED_RENAME,
+                                              .key = rename->from,
+                                              .to = rename->to,
+                                              .is_exchange = rename->is_exchange});
+    }
+    return code;
+}
+
+static void end_revision(struct reading *reading)
+{
+    if (reading->cursor.phase != FEED_CURRENT)
+        emit(reading, &(struct feed_item){.kind = FEED_END});
+    reading->cursor = (struct feed_cursor){.point = reading->cursor.point};
+}
+
+/* A put is left out if the same revision changes its key again: its pieces may be gone. */
+static enum err_code emit_change(struct reading *reading, const struct change_row *row)
+{
+    struct head head;
+    enum err_code code = ERR_OK;
+    if (reading->cursor.phase == FEED_CURRENT)
+        code = begin_revision(reading, row);
+    reading->cursor.index = row->revision.sub;
+    if (!code && row->kind == CHANGE_DELETE) {
+        emit(reading, &(struct feed_item){.kind = FEED_DELETE, .key = row->key});
+        return ERR_OK;
+    }
+    if (!code)
+        code = index_newest(reading->view, row->key, row->revision.main, &head, reading->err);
+    if (code == ERR_NOT_FOUND)
+        return err_set(reading->err, ERR_CORRUPT, "the store lacks a version of revision %" PRId64,
+                       row->revision.main);
+    return code || head.mod.sub != row->revision.sub ? code : emit_put(reading, row->key, &head);
+}
+
+/* A page ends only within a revision that was begun, or between two revisions. */
+static enum err_code read_changes(struct reading *reading, struct feed_point newest)
+{
+    struct feed_cursor *cursor = &reading->cursor;
+    struct change_cursor changes;
+    struct change_row row;
+    bool is_changing = cursor->phase == FEED_CHANGING;
+    struct feed_point seen = cursor->point;
+    enum err_code code = is_changing ? read_renames(reading) : ERR_OK;
+    change_cursor_init(&changes, reading->view,
+                       (struct revision){cursor->point.revision + !is_changing, cursor->index});
+    while (!code && !(code = change_cursor_next(&changes, &reading->scratch, &row, reading->err))) {
+        if (row.revision.main != seen.revision) {
+            end_revision(reading);
+            cursor->point = seen;
+            seen = (struct feed_point){row.revision.main, row.time};
+            if (is_full(reading))
+                break;
+        }
+        if (feed_covers(reading->prefix, row.key))
+            code = emit_change(reading, &row);
+        arena_clear(&reading->scratch);
+        reading->rows++;
+        if (cursor->phase == FEED_CHANGING && is_full(reading)) {
+            cursor->index = row.revision.sub + !cursor->offset;
+            break;
+        }
+    }
+    change_cursor_release(&changes);
+    if (code != ERR_NOT_FOUND)
+        return code;
+    end_revision(reading);
+    cursor->point = newest;
+    return ERR_OK;
+}
+
+/* ---- seeds ---- */
+
+static void enter_part(struct reading *reading, int64_t part)
+{
+    reading->cursor.index = part;
+    reading->cursor.key = BYTES_EMPTY;
+}
+
+/* Sends the keys from first or the cursor's key on, up to end as in struct kv_range. */
+static enum err_code seed_range(struct reading *reading, struct bytes first, struct bytes end)
+{
+    struct feed_cursor *cursor = &reading->cursor;
+    struct index_cursor keys;
+    enum err_code code;
+    index_cursor_init(&keys, reading->view, cursor->key.size ? cursor->key : first, end,
+                      cursor->point.revision);
+    while (!(code = range_next(&keys, first, reading->err)) && keys.found) {
+        struct bytes key = index_cursor_key(&keys);
+        bool was_full = is_full(reading);
+        if (!was_full && feed_covers(reading->prefix, key))
+            code = emit_put(reading, key, &keys.head);
+        arena_clear(&reading->scratch);
+        reading->rows++;
+        if (code || was_full || cursor->offset) {
+            cursor->key = arena_copy(reading->source->arena, key);
+            break;
+        }
+    }
+    if (!code && !keys.found)
+        enter_part(reading, cursor->index + 1);
+    index_cursor_release(&keys);
+    return code;
+}
+
+static enum err_code seed_keys(struct reading *reading, enum key_part part)
+{
+    struct buf end = {0};
+    struct bytes first = part_key(part, reading->prefix, reading->source->arena);
+    kv_prefix_end(&end, first);
+    enum err_code code = seed_range(reading, first, buf_bytes(&end));
+    buf_release(&end);
+    return code;
+}
+
+/* Only the newest time of a folder is stored. If it is later than the seed, a revision that follows
+ * sets it again. */
+static void emit_folder(struct reading *reading, const struct folder_change *folder)
+{
+    struct feed_point point = {folder->revision, folder->time};
+    if (point.revision > reading->cursor.point.revision)
+        point = reading->cursor.point;
+    emit(reading, &(struct feed_item){.kind = FEED_FOLDER, .key = folder->key, .point = point});
+}
+
+static enum err_code seed_root(struct reading *reading)
+{
+    struct folder_change folder;
+    struct arena *arena = reading->source->arena;
+    if (reading->prefix.size == 0) {
+        enter_part(reading, PART_FOLDERS);
+        return ERR_OK;
+    }
+    struct bytes root = history_scope_of_directory(reading->prefix).key;
+    enum err_code code = seed_range(reading, part_key(PART_DIRECTORY, root, arena), BYTES_EMPTY);
+    if (!code)
+        code = folder_change_get(reading->view, root, arena, &folder, reading->err);
+    if (!code)
+        emit_folder(reading, &folder);
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
+/* A folder that was created after the seed's revision is sent too; the host ignores it. */
+static enum err_code seed_folders(struct reading *reading)
+{
+    struct folder_cursor folders;
+    struct folder_change folder;
+    enum err_code code;
+    folder_cursor_init(&folders, reading->view, reading->prefix, reading->cursor.key);
+    while (!(code = folder_cursor_next(&folders, &folder, reading->err))) {
+        if (is_full(reading)) {
+            reading->cursor.key = arena_copy(reading->source->arena, folder.key);
+            break;
+        }
+        if (folder.revision)
+            emit_folder(reading, &folder);
+        reading->rows++;
+    }
+    folder_cursor_release(&folders);
+    if (code == ERR_NOT_FOUND)
+        end_revision(reading);
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
+static enum err_code read_seed(struct reading *reading, struct feed_point newest)
+{
+    struct feed_cursor *cursor = &reading->cursor;
+    enum err_code code = ERR_OK;
+    if (cursor->phase == FEED_UNSEEDED) {
+        *cursor = (struct feed_cursor){.phase = FEED_SEEDING, .point = newest};
+        emit(reading, &(struct feed_item){.kind = FEED_SEED, .point = newest});
+    }
+    while (!code && cursor->phase == FEED_SEEDING && !is_full(reading)) {
+        if (cursor->index == PART_FOLDERS)
+            code = seed_folders(reading);
+        else if (cursor->index == PART_ROOT)
+            code = seed_root(reading);
+        else
+            code = seed_keys(reading, (enum key_part)cursor->index);
+    }
+    return code;
+}
+
+/* ---- a page ---- */
+
+static enum err_code check_point(const struct history_source *source, struct feed_point point)
+{
+    kv_time time = 0;
+    enum err_code code = ERR_OK;
+    if (point.time && point.revision >= source->floor && point.revision <= source->newest)
+        code = history_time_of(source, point.revision, &time);
+    if (code || (point.revision <= source->newest && (!time || time == point.time)))
+        return code;
+    return err_set(source->err, ERR_CONFLICT,
+                   "the copy has revision %" PRId64 " of another history", point.revision);
+}
+
+/* A revision is continued with the help of the versions before it. */
+static enum err_code check_floor(const struct history_source *source,
+                                 const struct feed_cursor *cursor)
+{
+    kv_rev needed = cursor->point.revision - (cursor->phase == FEED_CHANGING);
+    if (cursor->phase == FEED_UNSEEDED || needed >= source->floor)
+        return ERR_OK;
+    return err_set(source->err, ERR_COMPACTED, "revision %" PRId64 " is compacted", needed);
+}
+
+enum err_code feed_read(const struct history_source *source, const struct feed_query *query,
+                        struct feed_page *ret)
+{
+    struct reading reading = {.source = source,
+                              .view = source->view,
+                              .err = source->err,
+                              .prefix = query->prefix,
+                              .cursor = query->cursor};
+    *ret = (struct feed_page){.newest.revision = source->newest, .next = query->cursor};
+    enum err_code code = history_time_of(source, source->newest, &ret->newest.time);
+    if (query->only_checks)
+        return code ? code : check_point(source, query->cursor.point);
+    if (!code && !MUTANT(FEED_SKIPS_COMPACTED))
+        code = check_floor(source, &query->cursor);
+    if (!code && query->cursor.phase < FEED_UNSEEDED)
+        code = read_changes(&reading, ret->newest);
+    else if (!code)
+        code = read_seed(&reading, ret->newest);
+    ret->next = reading.cursor;
+    ret->next.key = arena_copy(source->arena, reading.cursor.key);
+    ret->items = arena_copy(source->arena, buf_bytes(&reading.items));
+    buf_release(&reading.items);
+    arena_release(&reading.scratch);
+    return code;
+}

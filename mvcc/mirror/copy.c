@@ -1,0 +1,529 @@
+#include "mvcc/mirror/copy.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "mvcc/index/folders.h"
+#include "mvcc/index/system.h"
+#include "mvcc/store/pieces.h"
+#include "mvcc/store/store_internal.h"
+#include "proto/base/hash.h"
+#include "proto/base/mem.h"
+#include "proto/base/wire.h"
+#include "proto/pieces.h"
+
+#define LABEL_ROW "m_mirror"
+#define LABEL_FORMAT 1
+#define FIRST_REVISION 1
+/* A piece that is written ahead has no change in column r. Its sub-revision is a counter. */
+#define FIRST_PIECE_SUB ((int64_t)1 << 40)
+/* Above this, the values of a revision are written ahead as pieces. */
+#define PENDING_BYTES_MAX ((size_t)4 * MIB)
+
+enum label_field {
+    FIELD_FORMAT = 1,
+    FIELD_GENERATION,
+    FIELD_COMPLETE,
+    FIELD_SOURCE, /* an item of the feed, with the point */
+    FIELD_CONFIRMED,
+    FIELD_NEXT_SUB,
+};
+
+struct copy {
+    struct store *store;
+    struct copy_label label;
+    struct buf prefix;
+    int64_t next_sub;
+    struct feed_point point; /* of the unfinished seed or revision; zeros: none */
+    struct buf pending;      /* its items, encoded, with this store's ids of pieces */
+};
+
+static enum err_code invalid(struct err *err, const char *what)
+{
+    return err_set(err, ERR_INVALID, "the feed has %s", what);
+}
+
+/* ---- the label ---- */
+
+static void label_set(struct copy *copy, const struct copy_label *label)
+{
+    if (!bytes_equal(buf_bytes(&copy->prefix), label->source.prefix))
+        buf_assign(&copy->prefix, label->source.prefix);
+    copy->label = *label;
+    copy->label.source.prefix = buf_bytes(&copy->prefix);
+}
+
+static void label_put(struct copy *copy, const struct copy_label *label)
+{
+    struct buf row = {0}, source = {0};
+    feed_item_encode(
+        &(struct feed_item){.kind = FEED_SOURCE, .source = label->source, .point = label->point},
+        &source);
+    wire_put_u64(&row, FIELD_FORMAT, LABEL_FORMAT);
+    wire_put_u64(&row, FIELD_GENERATION, label->generation);
+    wire_put_u64(&row, FIELD_COMPLETE, label->is_complete);
+    wire_put_bytes(&row, FIELD_SOURCE, buf_bytes(&source));
+    wire_put_u64(&row, FIELD_CONFIRMED, (uint64_t)label->confirmed);
+    wire_put_u64(&row, FIELD_NEXT_SUB, (uint64_t)copy->next_sub);
+    batch_put(copy->store->batch, BYTES_LITERAL(LABEL_ROW), buf_bytes(&row));
+    buf_release(&source);
+    buf_release(&row);
+}
+
+static enum err_code label_load(struct copy *copy, struct err *err)
+{
+    struct bytes row = BYTES_EMPTY;
+    struct feed_item item;
+    enum err_code code = batch_get(copy->store->batch, BYTES_LITERAL(LABEL_ROW), &row, err);
+    if (code && code != ERR_NOT_FOUND)
+        return code;
+    if (wire_find_u64(row, FIELD_FORMAT) > LABEL_FORMAT)
+        return err_set(err, ERR_OUTDATED, "a newer version of concordfs has written the copy");
+    struct cursor source = cursor_of(wire_find_bytes(row, FIELD_SOURCE));
+    if (!feed_item_next(&source, &item))
+        return err_set(err, ERR_CORRUPT, "the copy has no label");
+    label_set(copy,
+              &(struct copy_label){.generation = wire_find_u64(row, FIELD_GENERATION),
+                                   .is_complete = wire_find_u64(row, FIELD_COMPLETE),
+                                   .source = item.source,
+                                   .point = item.point,
+                                   .confirmed = (kv_time)wire_find_u64(row, FIELD_CONFIRMED)});
+    copy->next_sub = (int64_t)wire_find_u64(row, FIELD_NEXT_SUB);
+    batch_clear(copy->store->batch);
+    return ERR_OK;
+}
+
+/* ---- batches ---- */
+
+/* Ends the open batch, which went as code says, with label. A batch counts as a log entry. */
+static enum err_code commit(struct copy *copy, const struct copy_label *label, enum err_code code,
+                            struct err *err)
+{
+    struct store *store = copy->store;
+    if (!code && store->death)
+        code = store_dead(store, err);
+    if (code) {
+        store->is_open = false;
+        batch_clear(store->batch);
+        return store_die(store, code == ERR_NO_SPACE || code == ERR_IO ? code : ERR_CORRUPT);
+    }
+    label_put(copy, label);
+    store->state.revision = label->point.revision;
+    store->state.clock = label->confirmed;
+    store->state.applied++;
+    store->entries = 1;
+    code = store_commit(store, err);
+    if (!code)
+        label_set(copy, label);
+    return code;
+}
+
+static struct txn txn_of(struct copy *copy, struct feed_point point)
+{
+    struct store *store = copy->store;
+    return (struct txn){.batch = store->batch,
+                        .view = view_of_batch(store->batch, store->backend),
+                        .config = store->config,
+                        .quota = store->quota,
+                        .store = store,
+                        .main = point.revision,
+                        .floor = store->state.floor,
+                        .time = point.time};
+}
+
+/* Unlike txn_settle, this leaves hard links alone: some of their names are outside the prefix. */
+static enum err_code txn_finish(struct txn *txn, enum err_code code, struct err *err)
+{
+    if (!code)
+        code = pieces_settle(txn, err);
+    quota_count_live(txn->quota, txn->live_change);
+    hash_table_release(&txn->touched_by_id);
+    arena_release(&txn->arena);
+    return code;
+}
+
+/* ---- pieces ---- */
+
+/* Each extent of the source is a whole piece here. */
+static uint64_t id_of_extent(const struct piece_extent *extent)
+{
+    uint64_t id = hash_u64(hash_u64(hash_u64(extent->id) + extent->offset) + extent->size);
+    return id ? id : 1;
+}
+
+/* Writes a piece unless it exists. In a seed it has to be older than every key that may use it. */
+static enum err_code write_piece(struct copy *copy, const struct piece_extent *extent,
+                                 struct bytes value, struct err *err)
+{
+    struct store *store = copy->store;
+    struct arena arena = {0};
+    struct bytes key = piece_key(id_of_extent(extent), &arena);
+    struct head old;
+    struct revision mod = {copy->label.is_complete ? copy->point.revision : FIRST_REVISION,
+                           copy->next_sub++};
+    struct head head = {.mod = mod,
+                        .place = mod,
+                        .create_revision = mod.main,
+                        .version = 1,
+                        .size = value.size,
+                        .is_inline = value.size <= VALUE_INLINE_MAX};
+    store_begin(store);
+    enum err_code code = index_head(store->batch, key, &old, err);
+    if (code == ERR_NOT_FOUND) {
+        code = index_put_compacted(store->batch, key, &head, value, err);
+        index_head_set(store->batch, key, &head);
+        quota_charge(store->quota, (int64_t)version_bytes(key, &head));
+        quota_count_live(store->quota, (int64_t)live_bytes(key, &head));
+    }
+    arena_release(&arena);
+    return commit(copy, &copy->label, code, err);
+}
+
+static void list_append(struct buf *list, uint64_t *last_id, const struct piece_extent *extent)
+{
+    piece_list_append(
+        list, last_id,
+        &(struct piece_extent){.id = extent->id ? id_of_extent(extent) : 0, .size = extent->size});
+}
+
+static enum err_code translate_list(struct bytes list, struct buf *ret, struct err *err)
+{
+    struct piece_cursor cursor = {.list = cursor_of(list)};
+    struct piece_extent extent;
+    uint64_t last_id = 0;
+    while (piece_cursor_next(&cursor, &extent))
+        list_append(ret, &last_id, &extent);
+    return piece_list_size(list) ? ERR_OK : invalid(err, "a malformed list of pieces");
+}
+
+static enum err_code write_as_pieces(struct copy *copy, const struct feed_item *put,
+                                     struct buf *ret_list, struct err *err)
+{
+    struct piece_extent extent = {.id = hash_bytes((uint64_t)copy->point.revision, put->key) | 1};
+    uint64_t last_id = 0;
+    enum err_code code = ERR_OK;
+    for (; !code && extent.offset < put->value.size; extent.offset += extent.size) {
+        struct bytes rest = bytes_skip(put->value, extent.offset);
+        extent.size = rest.size < PIECE_SIZE ? rest.size : PIECE_SIZE;
+        code = write_piece(copy, &extent, bytes_of(rest.data, extent.size), err);
+        list_append(ret_list, &last_id, &extent);
+    }
+    return code;
+}
+
+/* ---- writing the items of a revision ---- */
+
+static enum err_code read_head(struct txn *txn, struct bytes key, struct head *room,
+                               const struct head **ret, struct err *err)
+{
+    enum err_code code = txn_head(txn, key, room, err);
+    *ret = code ? NULL : room;
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
+/* Sets the fields of head that describe the value. */
+static enum err_code describe_value(struct txn *txn, const struct feed_item *put, struct head *head,
+                                    struct err *err)
+{
+    struct head same;
+    head->place = head->mod;
+    if (put->value_kind == FEED_VALUE_BYTES) {
+        head->size = put->value.size;
+        head->is_inline = head->size <= VALUE_INLINE_MAX;
+        return ERR_OK;
+    }
+    if (put->value_kind == FEED_VALUE_LIST) {
+        head->size = piece_list_size(put->value);
+        head->list_size = put->value.size;
+        return ERR_OK;
+    }
+    enum err_code code = index_get(&txn->view, put->value, txn->main - 1, NULL, &same, NULL, err);
+    if (code == ERR_NOT_FOUND || (!code && same.is_inline))
+        return err_set(err, ERR_CORRUPT, "the copy lacks a value that the feed refers to");
+    head->place = same.place;
+    head->size = same.size;
+    head->list_size = same.list_size;
+    return code;
+}
+
+static enum err_code write_put(struct txn *txn, const struct feed_item *put, struct err *err)
+{
+    struct head room, head = {.create_revision = put->created.revision,
+                              .create_time = put->created.time,
+                              .version = put->version,
+                              .mod_time = txn->time};
+    const struct head *old;
+    enum err_code code = read_head(txn, put->key, &room, &old, err);
+    if (old && txn->main <= txn->floor)
+        return err_set(err, ERR_CORRUPT, "the seed has a key twice");
+    if (old && (head.version == 1 || old->create_revision != head.create_revision)) {
+        code = txn_delete_key(txn, put->key, old, false, err);
+        old = NULL;
+    }
+    head.mod = (struct revision){txn->main, txn->sub++};
+    if (!code)
+        code = describe_value(txn, put, &head, err);
+    struct bytes value = put->value_kind == FEED_VALUE_SAME ? BYTES_EMPTY : put->value;
+    return code ? code : txn_put_version(txn, put->key, old, &head, value, err);
+}
+
+static enum err_code write_item(struct txn *txn, const struct feed_item *item, struct err *err)
+{
+    struct head room;
+    const struct head *old;
+    if (item->kind == FEED_PUT)
+        return write_put(txn, item, err);
+    if (item->kind == FEED_FOLDER)
+        return folder_change_set(
+            txn->batch, &(struct folder_change){item->key, item->point.revision, item->point.time},
+            err);
+    if (item->kind == FEED_RENAME) {
+        struct kv_rename rename = {
+            .from = item->key, .to = item->to, .exchange = item->is_exchange};
+        store_note_move(txn->store, &rename, txn->main);
+        return ERR_OK;
+    }
+    enum err_code code = read_head(txn, item->key, &room, &old, err);
+    return old ? txn_delete_key(txn, item->key, old, false, err) : code;
+}
+
+/* Writes the pending items in one batch. is_last: they end the seed or revision. */
+static enum err_code write_pending(struct copy *copy, bool is_last, struct err *err)
+{
+    struct cursor items = cursor_of(buf_bytes(&copy->pending));
+    struct feed_item item;
+    struct copy_label label = copy->label;
+    struct txn txn = txn_of(copy, copy->point);
+    enum err_code code = ERR_OK;
+    store_begin(copy->store);
+    while (!code && feed_item_next(&items, &item)) {
+        if (!label.is_complete) {
+            txn.main = item.point.revision;
+            txn.time = item.point.time;
+            txn.sub = copy->next_sub++;
+        }
+        code = write_item(&txn, &item, err);
+    }
+    code = txn_finish(&txn, code, err);
+    buf_release(&copy->pending);
+    label.point = copy->point;
+    label.is_complete |= is_last;
+    if (is_last)
+        copy_abandon(copy);
+    return commit(copy, &label, code, err);
+}
+
+/* ---- taking items ---- */
+
+static enum err_code check_put(const struct copy *copy, const struct feed_item *put,
+                               struct err *err)
+{
+    bool is_seed = !copy->label.is_complete;
+    kv_rev revision = is_seed ? put->point.revision : copy->point.revision;
+    bool is_first = put->version == 1;
+    if (revision > copy->point.revision || put->version < 1 || put->created.revision < 1 ||
+        put->created.revision > revision || (is_first && put->created.revision != revision))
+        return invalid(err, "a key with impossible revisions");
+    if (put->value_kind != FEED_VALUE_BYTES && system_is_inside(put->key))
+        return invalid(err, "a record that is stored elsewhere");
+    if (put->value_kind == FEED_VALUE_SAME && (is_seed || system_is_inside(put->value)))
+        return invalid(err, "a reference to a value that it has not sent");
+    return ERR_OK;
+}
+
+static enum err_code take_put(struct copy *copy, struct feed_item put, struct err *err)
+{
+    struct buf list = {0};
+    bool is_excess = put.value_kind == FEED_VALUE_BYTES && !system_is_inside(put.key) &&
+                     put.value.size > VALUE_INLINE_MAX && copy->pending.size > PENDING_BYTES_MAX;
+    enum err_code code = check_put(copy, &put, err);
+    if (!code && put.value_kind == FEED_VALUE_LIST)
+        code = translate_list(put.value, &list, err);
+    else if (!code && is_excess)
+        code = write_as_pieces(copy, &put, &list, err);
+    if (list.size) {
+        put.value_kind = FEED_VALUE_LIST;
+        put.value = buf_bytes(&list);
+    }
+    if (!code)
+        feed_item_encode(&put, &copy->pending);
+    buf_release(&list);
+    return code;
+}
+
+static bool is_covered(const struct copy *copy, struct bytes key)
+{
+    return key.size && key.size <= KEY_SIZE_MAX + sizeof KV_META_PREFIX &&
+           feed_covers(copy->label.source.prefix, key);
+}
+
+static bool is_expected(const struct copy *copy, const struct feed_item *item)
+{
+    bool is_seed = !copy->label.is_complete;
+    if (item->kind == FEED_BEGIN)
+        return !copy->point.revision && item->point.revision > copy->label.point.revision;
+    if (!copy->point.revision)
+        return false;
+    switch (item->kind) {
+    case FEED_PIECE:
+        return item->value.size && item->value.size <= PIECE_SIZE_MAX;
+    case FEED_PUT:
+        return is_covered(copy, item->key);
+    case FEED_DELETE:
+        return !is_seed && is_covered(copy, item->key);
+    case FEED_RENAME:
+        return !is_seed && is_covered(copy, item->key) && is_covered(copy, item->to);
+    case FEED_FOLDER:
+        return is_seed && item->point.revision <= copy->point.revision;
+    default:
+        return item->kind == FEED_END;
+    }
+}
+
+static enum err_code take(struct copy *copy, const struct feed_item *item, struct err *err)
+{
+    if (!is_expected(copy, item))
+        return invalid(err, "an item that is out of place");
+    switch (item->kind) {
+    case FEED_BEGIN:
+        copy->point = item->point;
+        return ERR_OK;
+    case FEED_END:
+        return write_pending(copy, true, err);
+    case FEED_PUT:
+        return take_put(copy, *item, err);
+    case FEED_PIECE:
+        return write_piece(copy,
+                           &(struct piece_extent){item->piece_id, item->offset, item->value.size},
+                           item->value, err);
+    default:
+        feed_item_encode(item, &copy->pending);
+        return ERR_OK;
+    }
+}
+
+enum err_code copy_apply(struct copy *copy, const struct feed_item *item, struct err *err)
+{
+    enum err_code code = take(copy, item, err);
+    bool may_split = !copy->label.is_complete || MUTANT(MIRROR_SPLITS_REVISION);
+    if (!code && may_split && copy->pending.size >= FEED_MESSAGE_BYTES)
+        code = write_pending(copy, false, err);
+    if (code)
+        copy_abandon(copy);
+    return code;
+}
+
+void copy_abandon(struct copy *copy)
+{
+    buf_release(&copy->pending);
+    copy->point = (struct feed_point){0};
+}
+
+bool copy_is_in_revision(const struct copy *copy)
+{
+    return copy->point.revision != 0;
+}
+
+enum err_code copy_relabel(struct copy *copy, const struct copy_label *label, struct err *err)
+{
+    CHECK(label->point.revision >= copy->label.point.revision);
+    store_begin(copy->store);
+    return commit(copy, label, ERR_OK, err);
+}
+
+/* ---- compaction ---- */
+
+enum err_code copy_compact(struct copy *copy, kv_rev revision, struct err *err)
+{
+    store_begin(copy->store);
+    enum err_code code = compact_announce(copy->store, revision, err);
+    history_cut(copy->store, KV_HISTORY_AGE);
+    return commit(copy, &copy->label, code, err);
+}
+
+enum err_code copy_compact_step(struct copy *copy, struct err *err)
+{
+    bool is_done;
+    kv_rev revision;
+    uint64_t bytes;
+    enum err_code code = store_compact_step(copy->store, &is_done, &revision, &bytes, err);
+    while (!code && store_compact_owes(copy->store, &revision, &bytes)) {
+        store_begin(copy->store);
+        code = commit(copy, &copy->label, compact_credit(copy->store, revision, bytes, err), err);
+    }
+    return code;
+}
+
+/* ---- life ---- */
+
+static enum err_code open_store(struct copy **ret, struct backend *backend, bool create,
+                                struct err *err)
+{
+    struct store_options options = {.backend = backend, .level = LEVEL_KNOWN, .create = create};
+    *ret = mem_xzalloc(sizeof **ret);
+    (*ret)->next_sub = FIRST_PIECE_SUB;
+    enum err_code code = store_open(&(*ret)->store, &options, err);
+    return code ? code : store_forget_logs((*ret)->store, err);
+}
+
+static enum err_code finish_opening(struct copy *copy, enum err_code code, struct copy **ret)
+{
+    if (code) {
+        copy_close(copy);
+        return code;
+    }
+    copy->store->origin = copy->label.source.origin_id;
+    *ret = copy;
+    return ERR_OK;
+}
+
+enum err_code copy_open(struct copy **ret, struct backend *backend, struct err *err)
+{
+    struct copy *copy;
+    enum err_code code = open_store(&copy, backend, false, err);
+    return finish_opening(copy, code ? code : label_load(copy, err), ret);
+}
+
+static enum err_code begin_seed(struct copy *copy, const struct copy_label *label, struct err *err)
+{
+    struct store *store = copy->store;
+    struct buf membership = {0};
+    wire_put_u64(&membership, LEVEL_FIELD, LEVEL_FILES);
+    store_begin(store);
+    enum err_code code = store_apply_configuration(
+        store, &(struct entry){.index = store->state.applied + 1}, buf_bytes(&membership), err);
+    buf_release(&membership);
+    store->state.floor = label->point.revision;
+    store->state.floor_time = label->point.time;
+    copy->point = label->point;
+    return commit(copy, label, code, err);
+}
+
+enum err_code copy_create(struct copy **ret, struct backend *backend,
+                          const struct copy_label *label, struct err *err)
+{
+    struct copy *copy;
+    CHECK(!label->is_complete && label->point.revision >= FIRST_REVISION);
+    enum err_code code = open_store(&copy, backend, true, err);
+    return finish_opening(copy, code ? code : begin_seed(copy, label, err), ret);
+}
+
+void copy_close(struct copy *copy)
+{
+    if (!copy)
+        return;
+    store_close(copy->store);
+    buf_release(&copy->prefix);
+    buf_release(&copy->pending);
+    free(copy);
+}
+
+struct store *copy_store(struct copy *copy)
+{
+    return copy->store;
+}
+
+const struct copy_label *copy_label(const struct copy *copy)
+{
+    return &copy->label;
+}

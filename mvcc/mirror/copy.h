@@ -1,0 +1,56 @@
+/* One copy of a prefix: a store that is written by items of the feed instead of log entries. Its
+ * versions have the source's revisions and times, so its readers need no special rules.
+ *
+ * Invariants
+ *   C1  Each revision is one batch. Only pieces are written ahead of it, which no reader can reach.
+ *       A revision that is abandoned comes again with the same pieces, so none is left over.
+ *   C2  A seed is written in many batches. The copy is complete with the last one.
+ *   C3  Memory is bounded by the keys and small values of one revision.
+ *
+ * Threads: one writer; readers as in store.h.
+ */
+#ifndef MVCC_MIRROR_COPY_H
+#define MVCC_MIRROR_COPY_H
+
+#include "mvcc/store/store.h"
+#include "proto/feed.h"
+
+struct copy;
+
+/* Stored with each batch. */
+struct copy_label {
+    uint64_t generation; /* each seed has a higher one */
+    bool is_complete;
+    struct feed_source source;
+    struct feed_point point; /* the store's revision */
+    kv_time confirmed;       /* as in mirror_state */
+};
+
+/* Both take the backend, also on failure. Errors: those of store_open. */
+enum err_code copy_open(struct copy **ret, struct backend *backend, struct err *err) MUST_USE;
+/* Begins a seed in an empty backend. */
+enum err_code copy_create(struct copy **ret, struct backend *backend,
+                          const struct copy_label *label, struct err *err) MUST_USE;
+void copy_close(struct copy *copy); /* accepts NULL */
+
+struct store *copy_store(struct copy *copy);
+const struct copy_label *copy_label(const struct copy *copy);
+
+/* Takes an item of the seed, or of a revision from BEGIN to END. After the END of a revision,
+ * store_changes has its changes. Errors: INVALID (the item does not fit, and the revision is
+ * abandoned); IO, NO_SPACE and CORRUPT, after which the copy can only be read. */
+enum err_code copy_apply(struct copy *copy, const struct feed_item *item, struct err *err) MUST_USE;
+/* Forgets an unfinished revision. */
+void copy_abandon(struct copy *copy);
+bool copy_is_in_revision(const struct copy *copy);
+
+/* Stores a new label, whose point is not lower and whose prefix is the same. */
+enum err_code copy_relabel(struct copy *copy, const struct copy_label *label,
+                           struct err *err) MUST_USE;
+
+/* Makes the revisions below revision unreadable. copy_compact_step deletes them, while
+ * store_compact_pending. Not during a revision. */
+enum err_code copy_compact(struct copy *copy, kv_rev revision, struct err *err) MUST_USE;
+enum err_code copy_compact_step(struct copy *copy, struct err *err) MUST_USE;
+
+#endif

@@ -1,0 +1,116 @@
+#include "mvcc/mirror/differences.h"
+
+#include "mvcc/history/source.h"
+#include "mvcc/index/names.h"
+
+struct side {
+    struct view view;
+    struct index_cursor keys;
+};
+
+struct comparison {
+    struct side before, after;
+    bool is_one_history;
+    struct kv_observer *observer;
+    struct err *err;
+};
+
+static enum err_code has_name(struct comparison *comparison, const struct side *side,
+                              struct bytes key, bool *ret)
+{
+    struct arena arena = {0};
+    struct kv_name name;
+    struct kv_lookup lookup = kv_lookup_of(key);
+    enum err_code code = names_lookup(&side->view, &lookup, &arena, &name, comparison->err);
+    arena_release(&arena);
+    *ret = code == ERR_OK;
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
+/* Finds the highest name on the path to key that side lacks; *ret is 0 if side has them all. */
+static enum err_code find_top(struct comparison *comparison, const struct side *side,
+                              struct bytes key, size_t *ret)
+{
+    enum err_code code = ERR_OK;
+    *ret = 0;
+    for (size_t size = key.size; size > 0 && !code; size--) {
+        bool exists = false;
+        if (size < key.size && key.data[size] != '/')
+            continue;
+        code = has_name(comparison, side, bytes_of(key.data, size), &exists);
+        if (exists)
+            break;
+        *ret = size;
+    }
+    return code;
+}
+
+/* old and now: the versions of the stored key; either may be NULL. */
+static enum err_code tell(struct comparison *comparison, struct bytes stored,
+                          const struct head *old, const struct head *now)
+{
+    struct kv_changed changed = {.revision = comparison->after.keys.at};
+    enum err_code code = ERR_OK;
+    if (!scope_is_changed_by(&(struct history_scope){.kind = HISTORY_EVERYTHING}, stored,
+                             &changed.key))
+        return ERR_OK;
+    bool is_value = changed.key.size == stored.size;
+    changed.changes = is_value ? KV_CHANGED_VALUE : KV_CHANGED_META;
+    if (!old || !now)
+        code = find_top(comparison, old ? &comparison->after : &comparison->before, changed.key,
+                        &changed.top);
+    bool is_replaced = old && now && old->create_revision != now->create_revision;
+    bool is_record = bytes_starts_with(stored, part_prefix(PART_RECORD));
+    if (changed.top || (is_value && (!old || !now)) || (is_replaced && !is_record))
+        changed.changes |= KV_CHANGED_NAME;
+    changed.top = changed.top ? changed.top : changed.key.size;
+    if (!code)
+        comparison->observer->changed(comparison->observer, &changed);
+    return code;
+}
+
+static enum err_code step(struct comparison *comparison)
+{
+    struct index_cursor *before = &comparison->before.keys, *after = &comparison->after.keys;
+    int order = !after->found    ? -1
+                : !before->found ? 1
+                                 : bytes_compare(index_cursor_key(before), index_cursor_key(after));
+    enum err_code code = ERR_OK;
+    if (order || !comparison->is_one_history || before->head.mod.main != after->head.mod.main)
+        code = tell(comparison, index_cursor_key(order < 0 ? before : after),
+                    order <= 0 ? &before->head : NULL, order >= 0 ? &after->head : NULL);
+    if (!code && order <= 0)
+        code = index_cursor_next(before, comparison->err);
+    if (!code && order >= 0)
+        code = index_cursor_next(after, comparison->err);
+    return code;
+}
+
+static enum err_code side_open(struct side *side, struct copy *copy, struct err *err)
+{
+    side->view = view_open_passing(store_backend(copy_store(copy)));
+    index_cursor_init(&side->keys, &side->view, BYTES_EMPTY, BYTES_LITERAL("\0"),
+                      copy_label(copy)->point.revision);
+    return index_cursor_next(&side->keys, err);
+}
+
+static void side_close(struct side *side)
+{
+    index_cursor_release(&side->keys);
+    view_release(&side->view);
+}
+
+enum err_code differences_tell(struct copy *before, struct copy *after, bool is_one_history,
+                               struct kv_observer *observer, struct err *err)
+{
+    struct comparison comparison = {
+        .is_one_history = is_one_history, .observer = observer, .err = err};
+    enum err_code first = side_open(&comparison.before, before, err);
+    enum err_code code = side_open(&comparison.after, after, err);
+    code = first ? first : code;
+    while (!code && (comparison.before.keys.found || comparison.after.keys.found))
+        code = step(&comparison);
+    side_close(&comparison.before);
+    side_close(&comparison.after);
+    return code;
+}

@@ -1,0 +1,31 @@
+/* The two places of a mirror's stores: one has the current copy, and a seed builds the next one in
+ * the other.
+ *
+ * Threads: any, one call at a time. The calls block. Errors: IO, NO_SPACE.
+ */
+#ifndef MVCC_MIRROR_SLOTS_H
+#define MVCC_MIRROR_SLOTS_H
+
+#include "mvcc/backend/backend.h"
+
+#define MIRROR_SLOT_COUNT 2
+
+struct mirror_slots {
+    /* The caller closes the backend. NOT_FOUND: the slot is empty and create is not set. CORRUPT.
+     */
+    enum err_code (*open)(struct mirror_slots *slots, unsigned slot, bool create,
+                          struct backend **ret, struct err *err);
+    /* Empties a slot that is not open. After a crash it is empty or unchanged. */
+    enum err_code (*erase)(struct mirror_slots *slots, unsigned slot, struct err *err);
+};
+
+/* LevelDB, in a data folder that exists and that the caller has locked:
+ *
+ *     DATA/copy-0, DATA/copy-1   the slots
+ *     DATA/copy-old              a slot that is being erased
+ *     DATA/reserve               space that is released if a copy cannot be opened on a full disk
+ */
+struct mirror_slots *mirror_slots_leveldb_new(const char *data_folder);
+void mirror_slots_leveldb_free(struct mirror_slots *slots); /* accepts NULL */
+
+#endif

@@ -1,0 +1,94 @@
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "mvcc/home/home_files.h"
+#include "mvcc/mirror/slots.h"
+#include "proto/base/check.h"
+#include "proto/base/limits.h"
+#include "proto/base/mem.h"
+
+#define BUFFER_SIZE ((size_t)MIB)
+/* An opening writes a new manifest and a few small files. */
+#define RESERVE_SIZE ((off_t)256 * KIB)
+
+struct leveldb_slots {
+    struct mirror_slots slots;
+    char *folder, *old, *reserve;
+    char *paths[MIRROR_SLOT_COUNT];
+};
+
+static struct leveldb_slots *slots_of(struct mirror_slots *slots)
+{
+    return container_of(slots, struct leveldb_slots, slots);
+}
+
+/* A failure leaves the mirror without a reserve, but it works. */
+static void take_reserve(const struct leveldb_slots *self)
+{
+    int fd = open(self->reserve, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return;
+    (void)posix_fallocate(fd, 0, RESERVE_SIZE);
+    close(fd);
+}
+
+static enum err_code open_slot(struct mirror_slots *slots, unsigned slot, bool create,
+                               struct backend **ret, struct err *err)
+{
+    struct leveldb_slots *self = slots_of(slots);
+    struct backend_leveldb_options options = {
+        .folder = self->paths[slot], .create = create, .write_buffer_size = BUFFER_SIZE};
+    enum err_code code = backend_leveldb_open(ret, &options, err);
+    if (code == ERR_NO_SPACE && !create && unlink(self->reserve) == 0)
+        code = backend_leveldb_open(ret, &options, err);
+    if (!code)
+        take_reserve(self);
+    if (code || !create)
+        return code;
+    code = files_sync_folder(self->folder, err);
+    if (code)
+        backend_close(*ret);
+    return code;
+}
+
+static enum err_code erase_slot(struct mirror_slots *slots, unsigned slot, struct err *err)
+{
+    struct leveldb_slots *self = slots_of(slots);
+    enum err_code code = files_remove(self->old, err);
+    if (code || access(self->paths[slot], F_OK) != 0)
+        return code;
+    /* A full disk may refuse even the new name. A partly deleted store does not open either. */
+    if (rename(self->paths[slot], self->old) != 0)
+        return errno == ENOSPC ? files_remove(self->paths[slot], err)
+                               : files_failed(err, "rename", self->paths[slot]);
+    code = files_sync_folder(self->folder, err);
+    return code ? code : files_remove(self->old, err);
+}
+
+struct mirror_slots *mirror_slots_leveldb_new(const char *data_folder)
+{
+    struct leveldb_slots *self = mem_xzalloc(sizeof *self);
+    self->slots = (struct mirror_slots){.open = open_slot, .erase = erase_slot};
+    self->folder = mem_xstrdup(data_folder);
+    self->old = mem_xformat("%s/copy-old", data_folder);
+    self->reserve = mem_xformat("%s/reserve", data_folder);
+    for (unsigned slot = 0; slot < MIRROR_SLOT_COUNT; slot++)
+        self->paths[slot] = mem_xformat("%s/copy-%u", data_folder, slot);
+    return &self->slots;
+}
+
+void mirror_slots_leveldb_free(struct mirror_slots *slots)
+{
+    if (!slots)
+        return;
+    struct leveldb_slots *self = slots_of(slots);
+    for (unsigned slot = 0; slot < MIRROR_SLOT_COUNT; slot++)
+        free(self->paths[slot]);
+    free(self->folder);
+    free(self->old);
+    free(self->reserve);
+    free(self);
+}

@@ -1,0 +1,223 @@
+#include "proto/feed.h"
+
+#include "proto/base/mutant.h"
+#include "proto/base/wire.h"
+
+enum item_field {
+    ITEM_REVISION = 1,
+    ITEM_TIME,
+    ITEM_CREATE_REVISION,
+    ITEM_CREATE_TIME,
+    ITEM_KEY,
+    ITEM_TO,
+    ITEM_VALUE,
+    ITEM_VALUE_KIND,
+    ITEM_VERSION,
+    ITEM_PIECE_ID,
+    ITEM_OFFSET,
+    ITEM_BARRIER,
+    ITEM_EXCHANGE,
+    ITEM_CLUSTER_ID,
+    ITEM_ORIGIN_ID,
+    ITEM_PREFIX,
+    ITEM_GUARDED,
+    ITEM_ADOPTED,
+    ITEM_FIELD_END
+};
+
+enum position_field {
+    POSITION_CLUSTER_ID = 1,
+    POSITION_REVISION,
+    POSITION_TIME,
+    POSITION_ADOPTED,
+    POSITION_WANTS_SEED
+};
+
+#define REVISION_MAX (KV_PIN_BASE / 2)
+
+static bool is_users_key_below(struct bytes prefix, struct bytes key)
+{
+    return bytes_starts_with(key, prefix) &&
+           !bytes_starts_with(key, BYTES_LITERAL(KV_SYSTEM_PREFIX));
+}
+
+bool feed_prefix_is_valid(struct bytes prefix)
+{
+    return prefix.size <= FEED_PREFIX_SIZE_MAX && is_users_key_below(prefix, prefix) &&
+           (prefix.size == 0 || prefix.data[prefix.size - 1] == '/');
+}
+
+bool feed_covers(struct bytes prefix, struct bytes key)
+{
+    struct bytes records = BYTES_LITERAL(KV_META_PREFIX), folders = BYTES_LITERAL(KV_DIR_PREFIX);
+    struct bytes root = bytes_of(prefix.data, prefix.size - (prefix.size > 0));
+    if (bytes_starts_with(key, records))
+        return is_users_key_below(prefix, bytes_skip(key, records.size));
+    if (!bytes_starts_with(key, folders))
+        return is_users_key_below(MUTANT(FEED_HAS_SIBLINGS) ? root : prefix, key);
+    key = bytes_skip(key, folders.size);
+    return is_users_key_below(prefix, key) || bytes_equal(key, root);
+}
+
+bool feed_cursor_equal(const struct feed_cursor *left, const struct feed_cursor *right)
+{
+    return left->phase == right->phase && left->point.revision == right->point.revision &&
+           left->index == right->index && left->offset == right->offset &&
+           bytes_equal(left->key, right->key);
+}
+
+void feed_item_encode(const struct feed_item *item, struct buf *ret)
+{
+    const uint64_t numbers[ITEM_FIELD_END] = {[ITEM_REVISION] = (uint64_t)item->point.revision,
+                                              [ITEM_TIME] = (uint64_t)item->point.time,
+                                              [ITEM_CREATE_REVISION] =
+                                                  (uint64_t)item->created.revision,
+                                              [ITEM_CREATE_TIME] = (uint64_t)item->created.time,
+                                              [ITEM_VALUE_KIND] = item->value_kind,
+                                              [ITEM_VERSION] = (uint64_t)item->version,
+                                              [ITEM_PIECE_ID] = item->piece_id,
+                                              [ITEM_OFFSET] = item->offset,
+                                              [ITEM_BARRIER] = item->barrier,
+                                              [ITEM_EXCHANGE] = item->is_exchange,
+                                              [ITEM_CLUSTER_ID] = item->source.cluster_id,
+                                              [ITEM_ORIGIN_ID] = item->source.origin_id,
+                                              [ITEM_GUARDED] = item->source.is_guarded,
+                                              [ITEM_ADOPTED] = (uint64_t)item->source.adopted};
+    const struct bytes texts[ITEM_FIELD_END] = {[ITEM_KEY] = item->key,
+                                                [ITEM_TO] = item->to,
+                                                [ITEM_VALUE] = item->value,
+                                                [ITEM_PREFIX] = item->source.prefix};
+    size_t size = 0;
+    for (uint32_t field = 1; field < ITEM_FIELD_END; field++)
+        size += wire_some_u64_size(field, numbers[field]) +
+                wire_some_bytes_size(field, texts[field].size);
+    wire_put_head(ret, item->kind, size);
+    for (uint32_t field = 1; field < ITEM_FIELD_END; field++) {
+        wire_put_some_u64(ret, field, numbers[field]);
+        wire_put_some_bytes(ret, field, texts[field]);
+    }
+}
+
+/* Reads a revision, version or offset, whose sums must not overflow. */
+static int64_t read_count(struct cursor *cursor, const struct wire_field *field)
+{
+    uint64_t count = wire_u64(cursor, field);
+    cursor->failed |= count >= REVISION_MAX;
+    return (int64_t)count;
+}
+
+static void read_item_field(struct cursor *cursor, const struct wire_field *field,
+                            struct feed_item *ret)
+{
+    switch (field->number) {
+    case ITEM_REVISION:
+        ret->point.revision = read_count(cursor, field);
+        break;
+    case ITEM_TIME:
+        ret->point.time = wire_i64(cursor, field);
+        break;
+    case ITEM_CREATE_REVISION:
+        ret->created.revision = read_count(cursor, field);
+        break;
+    case ITEM_CREATE_TIME:
+        ret->created.time = wire_i64(cursor, field);
+        break;
+    case ITEM_KEY:
+        ret->key = wire_bytes(cursor, field);
+        break;
+    case ITEM_TO:
+        ret->to = wire_bytes(cursor, field);
+        break;
+    case ITEM_VALUE:
+        ret->value = wire_bytes(cursor, field);
+        break;
+    case ITEM_VALUE_KIND:
+        ret->value_kind = wire_below(cursor, field, FEED_VALUE_SAME);
+        break;
+    case ITEM_VERSION:
+        ret->version = read_count(cursor, field);
+        break;
+    case ITEM_PIECE_ID:
+        ret->piece_id = wire_u64(cursor, field);
+        break;
+    case ITEM_OFFSET:
+        ret->offset = (uint64_t)read_count(cursor, field);
+        break;
+    case ITEM_BARRIER:
+        ret->barrier = wire_u64(cursor, field);
+        break;
+    case ITEM_EXCHANGE:
+        ret->is_exchange = wire_bool(cursor, field);
+        break;
+    case ITEM_CLUSTER_ID:
+        ret->source.cluster_id = wire_u64(cursor, field);
+        break;
+    case ITEM_ORIGIN_ID:
+        ret->source.origin_id = wire_u64(cursor, field);
+        break;
+    case ITEM_PREFIX:
+        ret->source.prefix = wire_bytes(cursor, field);
+        break;
+    case ITEM_GUARDED:
+        ret->source.is_guarded = wire_bool(cursor, field);
+        break;
+    case ITEM_ADOPTED:
+        ret->source.adopted = wire_i64(cursor, field);
+        break;
+    default:
+        break;
+    }
+}
+
+bool feed_item_next(struct cursor *message, struct feed_item *ret)
+{
+    struct wire_field field;
+    do {
+        if (!wire_next(message, &field))
+            return false;
+    } while (field.number > FEED_PROGRESS);
+    *ret = (struct feed_item){.kind = field.number};
+    struct cursor fields = cursor_of(wire_bytes(message, &field));
+    while (wire_next(&fields, &field))
+        read_item_field(&fields, &field, ret);
+    message->failed |= fields.failed;
+    return !message->failed;
+}
+
+void feed_position_encode(const struct feed_position *position, struct buf *ret)
+{
+    wire_put_some_u64(ret, POSITION_CLUSTER_ID, position->cluster_id);
+    wire_put_some_u64(ret, POSITION_REVISION, (uint64_t)position->point.revision);
+    wire_put_some_u64(ret, POSITION_TIME, (uint64_t)position->point.time);
+    wire_put_some_u64(ret, POSITION_ADOPTED, (uint64_t)position->adopted);
+    wire_put_some_u64(ret, POSITION_WANTS_SEED, position->wants_seed);
+}
+
+bool feed_position_decode(struct bytes from, struct feed_position *ret)
+{
+    struct cursor cursor = cursor_of(from);
+    struct wire_field field;
+    *ret = (struct feed_position){0};
+    while (wire_next(&cursor, &field)) {
+        switch (field.number) {
+        case POSITION_CLUSTER_ID:
+            ret->cluster_id = wire_u64(&cursor, &field);
+            break;
+        case POSITION_REVISION:
+            ret->point.revision = read_count(&cursor, &field);
+            break;
+        case POSITION_TIME:
+            ret->point.time = wire_i64(&cursor, &field);
+            break;
+        case POSITION_ADOPTED:
+            ret->adopted = wire_i64(&cursor, &field);
+            break;
+        case POSITION_WANTS_SEED:
+            ret->wants_seed = wire_bool(&cursor, &field);
+            break;
+        default:
+            break;
+        }
+    }
+    return !cursor.failed;
+}

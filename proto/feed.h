@@ -1,0 +1,134 @@
+/* The feed: the versions of one prefix, with the cluster's revisions and times, from which a client
+ * mount builds its copy (cluster/mirror). A message is a sequence of items:
+ *
+ *     stream   = SOURCE { SOURCE | seed | revision | PROGRESS }
+ *     seed     = SEED { PIECE | PUT | FOLDER } END          the whole prefix at one revision
+ *     revision = BEGIN { RENAME } { PIECE | PUT | DELETE } END
+ *
+ * A seed or revision may span messages, and SOURCE may come between any two items. A SEED abandons
+ * an unfinished seed or revision. A revision has at most one PUT for each key.
+ *
+ * The feed has only keys that feed_covers accepts, and only those bytes of pieces that their values
+ * use. It has no leases, authors or pins, and no rename with an end outside the prefix.
+ *
+ * Encoding: protobuf, one field for each item, numbered by its kind. Unknown kinds and fields are
+ * skipped; a change that a host must understand needs a new FEED_VERSION.
+ *
+ * Pure.
+ */
+#ifndef PROTO_FEED_H
+#define PROTO_FEED_H
+
+#include "proto/base/limits.h"
+#include "proto/kv.h"
+
+#define FEED_VERSION 1
+#define FEED_PREFIX_SIZE_MAX (KEY_SIZE_MAX / 2)
+/* A message ends with the item that exceeds this size. */
+#define FEED_MESSAGE_BYTES ((size_t)64 * KIB)
+#define FEED_PROGRESS_MS 1000
+
+/* Returns true if prefix is empty or ends in '/', and lies outside the system range. */
+bool feed_prefix_is_valid(struct bytes prefix);
+/* Returns true if a stored key is a user's key below prefix, its record, or the record of a folder
+ * at or below prefix. */
+bool feed_covers(struct bytes prefix, struct bytes key);
+
+/* A revision of a cluster. Its time tells it from the same number in another history. */
+struct feed_point {
+    kv_rev revision;
+    kv_time time; /* 0: unknown */
+};
+
+struct feed_source {
+    uint64_t cluster_id, origin_id; /* as in kv_status */
+    struct bytes prefix;
+    bool is_guarded;
+    /* When an operator last told the hosts to accept this cluster's state; 0: never. A copy goes
+     * back, or to another cluster, only if this is later than the time that it has stored. */
+    kv_time adopted;
+};
+
+/* What a host has, when it subscribes. */
+struct feed_position {
+    uint64_t cluster_id; /* 0: it accepts any state */
+    struct feed_point point;
+    kv_time adopted;
+    bool wants_seed; /* its copy cannot be continued */
+};
+
+enum feed_value {
+    FEED_VALUE_BYTES,
+    FEED_VALUE_LIST, /* a list (pieces.h). An extent that is new to the key follows its PIECE */
+    FEED_VALUE_SAME, /* a key, whose value before this revision is the new one */
+};
+
+enum feed_kind {
+    FEED_SOURCE = 1, /* source */
+    FEED_SEED,       /* point */
+    FEED_BEGIN,      /* point */
+    FEED_RENAME,     /* key, to, is_exchange: for observers; the changes of the keys follow */
+    FEED_PIECE,      /* piece_id, offset, value: the bytes of one extent */
+    FEED_PUT,    /* key, value, value_kind, version, created; in a seed also point, its change */
+    FEED_DELETE, /* key, which may not exist */
+    FEED_FOLDER, /* key without its '/'; point: the last change of its names */
+    FEED_END,
+    /* Nothing else has changed up to point, which was the cluster's newest revision after the host
+     * requested barrier (0: it has requested none), and less than a second or two ago. */
+    FEED_PROGRESS,
+};
+
+struct feed_item {
+    enum feed_kind kind;
+    struct feed_source source;
+    struct feed_point point, created;
+    struct bytes key, to, value;
+    enum feed_value value_kind;
+    int64_t version;
+    uint64_t piece_id, offset, barrier;
+    bool is_exchange;
+};
+
+void feed_item_encode(const struct feed_item *item, struct buf *ret);
+/* Reads the next item, which borrows from the message. Returns false at the end, and for malformed
+ * input: then the cursor has failed. */
+bool feed_item_next(struct cursor *message, struct feed_item *ret) MUST_USE;
+
+void feed_position_encode(const struct feed_position *position, struct buf *ret);
+bool feed_position_decode(struct bytes from, struct feed_position *ret) MUST_USE;
+
+/* ---- reading the feed from a store: HISTORY_FEED (history.h) ---- */
+
+enum feed_phase {
+    FEED_CURRENT,  /* everything up to point was sent */
+    FEED_CHANGING, /* in the revision at point: the change with the sub-revision index is next */
+    FEED_UNSEEDED,
+    FEED_SEEDING, /* in the seed of point: key of the part index is next */
+};
+
+/* A place in the feed of a prefix. Equal cursors continue with equal items. */
+struct feed_cursor {
+    enum feed_phase phase;
+    struct feed_point point;
+    int64_t index;
+    struct bytes key;
+    uint64_t offset; /* in the next value, up to which its pieces were sent */
+};
+
+bool feed_cursor_equal(const struct feed_cursor *left, const struct feed_cursor *right);
+
+/* Errors: COMPACTED (continue with FEED_UNSEEDED); CONFLICT, if the cursor's point is not one of
+ * this store's history. */
+struct feed_query {
+    struct bytes prefix;
+    struct feed_cursor cursor;
+    bool only_checks; /* the point; the page has no items */
+};
+
+struct feed_page {
+    struct bytes items; /* may be empty although more follow */
+    struct feed_cursor next;
+    struct feed_point newest;
+};
+
+#endif

@@ -1,0 +1,1 @@
+# Tests of --on-change and of mounts of a plain etcd.

@@ -1,0 +1,1 @@
+# Tests of enrolment, trust and the connections of hosts.

@@ -1,0 +1,1 @@
+# Tests of wait and host list.

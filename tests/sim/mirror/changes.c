@@ -1,0 +1,234 @@
+/* Random changes inside, outside and across the borders of the mirrored prefixes. */
+#include <stdio.h>
+
+#include "proto/meta.h"
+#include "proto/pieces.h"
+#include "tests/sim/mirror/source.h"
+
+#define PIECE_LEASE 1
+#define SECRET_KEY "/p2/" OUTER_WORD ".key" /* has the only runs of OUTER_BYTE, and never moves */
+
+static const char *const folders[] = {
+    "/p", "/p/d", "/p/d/e", "/p/f", "/p2/" OUTER_WORD, "/p." OUTER_WORD};
+
+struct change {
+    struct source *source;
+    struct arena arena;
+};
+
+static size_t below(struct change *change, size_t bound)
+{
+    return (size_t)rand_below(change->source->rand, bound);
+}
+
+static struct bytes joined(struct change *change, const char *left, struct bytes right)
+{
+    uint8_t *key = arena_alloc(&change->arena, strlen(left) + right.size);
+    memcpy(mempcpy(key, left, strlen(left)), right.data, right.size);
+    return bytes_of(key, strlen(left) + right.size);
+}
+
+static struct bytes any_folder(struct change *change)
+{
+    return bytes_of_text(folders[below(change, ARRAY_COUNT(folders))]);
+}
+
+static struct bytes any_file(struct change *change)
+{
+    const char name[] = {'/', (char)('a' + below(change, 4))};
+    return joined(change, folders[below(change, ARRAY_COUNT(folders))],
+                  bytes_of(name, sizeof name));
+}
+
+static struct bytes filled(struct change *change, int byte, size_t size)
+{
+    return bytes_of(memset(arena_alloc(&change->arena, size), byte, size), size);
+}
+
+static struct bytes any_value(struct change *change)
+{
+    static const size_t sizes[] = {0, 1, 20, 20, VALUE_INLINE_MAX + 1, 3000, 40000};
+    return filled(change, 'A' + (int)below(change, 26), sizes[below(change, ARRAY_COUNT(sizes))]);
+}
+
+static void apply_ops(struct change *change, const struct kv_op *ops, size_t count)
+{
+    source_append(
+        change->source,
+        (struct entry_request){.kind = ENTRY_TXN, .txn = {.success = ops, .success_count = count}});
+}
+
+static void put(struct change *change, struct kv_put put)
+{
+    apply_ops(change, &(struct kv_op){.kind = KV_OP_PUT, .put = put}, 1);
+}
+
+static void move(struct change *change, struct kv_rename rename)
+{
+    apply_ops(change, &(struct kv_op){.kind = KV_OP_RENAME, .rename = rename}, 1);
+}
+
+static uint64_t put_piece(struct change *change, struct bytes value)
+{
+    uint64_t id = change->source->next_piece++;
+    put(change, (struct kv_put){
+                    .key = piece_key(id, &change->arena), .value = value, .lease = PIECE_LEASE});
+    return id;
+}
+
+static struct kv_item read_item(struct change *change, struct bytes key)
+{
+    struct kv_range_result found;
+    kv_rev revision;
+    CHECK(store_range(change->source->newest.store,
+                      &(struct kv_range){.key = key, .want_lists = true}, &change->arena, &found,
+                      &revision, NULL) == ERR_OK);
+    return found.count ? found.items[0] : (struct kv_item){0};
+}
+
+/* Keeps, cuts or drops the extents that the file has, and adds one. Its piece ends with a secret
+ * that no list uses. */
+static void put_large(struct change *change, struct bytes key)
+{
+    struct kv_item old = read_item(change, key);
+    struct piece_cursor cursor = {.list = cursor_of(old.is_in_pieces ? old.value : BYTES_EMPTY)};
+    struct piece_extent extent;
+    struct buf list = {0}, piece = {0};
+    uint64_t last_id = 0;
+    while (piece_cursor_next(&cursor, &extent)) {
+        size_t cut = below(change, 4) ? 0 : below(change, extent.size);
+        extent.offset += extent.id ? cut : 0;
+        extent.size -= cut;
+        if (below(change, 4))
+            piece_list_append(&list, &last_id, &extent);
+    }
+    buf_append(&piece, filled(change, 'A' + (int)below(change, 26), 1 + below(change, 70000)));
+    extent = (struct piece_extent){.size = piece.size};
+    buf_append(&piece, filled(change, OUTER_BYTE, 100));
+    extent.id = below(change, 8) ? put_piece(change, buf_bytes(&piece)) : 0;
+    piece_list_append(&list, &last_id, &extent);
+    put(change, (struct kv_put){
+                    .key = key, .value = buf_bytes(&list), .is_list = true, .to_all_links = true});
+    buf_release(&list);
+    buf_release(&piece);
+}
+
+static void put_record(struct change *change, bool is_folder)
+{
+    struct bytes key = is_folder ? any_folder(change) : any_file(change);
+    struct meta_xattr xattr = {BYTES_LITERAL("user.x"), filled(change, 'x', 2000)};
+    struct meta meta = {.type = is_folder ? META_DIRECTORY : META_FILE,
+                        .has_mode = true,
+                        .mode = (uint32_t)below(change, 0777),
+                        .for_create = is_folder ? 0 : read_item(change, key).create_revision,
+                        .xattrs = &xattr,
+                        .xattr_count = below(change, 4) == 0};
+    struct buf record = {0};
+    if (!is_folder && !meta.for_create)
+        return;
+    meta_encode(&meta, &record);
+    put(change,
+        (struct kv_put){.key = joined(change, is_folder ? KV_DIR_PREFIX : KV_META_PREFIX, key),
+                        .value = buf_bytes(&record)});
+    buf_release(&record);
+}
+
+/* One revision of several messages. */
+static void put_many(struct change *change)
+{
+    struct kv_op ops[8];
+    for (size_t i = 0; i < ARRAY_COUNT(ops); i++) {
+        const char name[] = {'/', (char)('a' + i % 4)};
+        ops[i] =
+            (struct kv_op){.kind = KV_OP_PUT,
+                           .put = {.key = joined(change, folders[i / 4], bytes_of(name, 2)),
+                                   .value = filled(change, 'A' + (int)below(change, 26), 30000),
+                                   .to_all_links = true}};
+    }
+    apply_ops(change, ops, ARRAY_COUNT(ops));
+}
+
+static void delete_range(struct change *change, struct bytes key, struct bytes end)
+{
+    apply_ops(change, &(struct kv_op){.kind = KV_OP_DELETE, .del = {.key = key, .range_end = end}},
+              1);
+}
+
+/* One revision that is more than a mirror keeps in memory. */
+static void move_huge(struct change *change)
+{
+    for (int i = 0; i < 6; i++) {
+        const char name = (char)('a' + i);
+        put(change, (struct kv_put){.key = joined(change, "0/", bytes_of(&name, 1)),
+                                    .value = filled(change, name, MIB)});
+    }
+    move(change, (struct kv_rename){.from = BYTES_LITERAL("0"), .to = BYTES_LITERAL("/p/huge")});
+    delete_range(change, BYTES_LITERAL("/p/huge/a"), BYTES_LITERAL("/p/huge/f"));
+}
+
+static kv_rev any_revision(struct change *change)
+{
+    const struct source *source = change->source;
+    size_t age = below(change, source->count < 40 ? source->count : 40);
+    return source->log[source->count - 1 - age].revision;
+}
+
+static void change_history(struct change *change, enum history_action action)
+{
+    struct bytes key = bytes_of_text(folders[below(change, 4)]);
+    struct history_change request = {
+        action, {HISTORY_TREE, key}, any_revision(change), BYTES_LITERAL(OUTER_WORD), true};
+    source_append(change->source, (struct entry_request){.kind = ENTRY_HISTORY, .change = request});
+}
+
+static void move_any(struct change *change)
+{
+    size_t kind = below(change, 6);
+    if (kind < 4)
+        move(change, (struct kv_rename){.from = any_file(change),
+                                        .to = any_file(change),
+                                        .value_only = true,
+                                        .replace = kind < 2,
+                                        .is_link = kind == 2,
+                                        .exchange = kind == 3});
+    else
+        move(change, (struct kv_rename){.from = bytes_of_text(folders[1 + below(change, 5)]),
+                                        .to = bytes_of_text(folders[1 + below(change, 5)]),
+                                        .exchange = kind == 4});
+}
+
+void source_change(struct source *source, bool may_be_huge)
+{
+    struct change change = {.source = source};
+    size_t kind = below(&change, 40);
+    if (kind < 10)
+        put(&change, (struct kv_put){.key = any_file(&change),
+                                     .value = any_value(&change),
+                                     .to_all_links = below(&change, 4)});
+    else if (kind < 12)
+        put(&change, (struct kv_put){.key = below(&change, 2) ? BYTES_LITERAL(SECRET_KEY)
+                                                              : BYTES_LITERAL("/p"),
+                                     .value = filled(&change, OUTER_BYTE, 100)});
+    else if (kind < 16)
+        put_large(&change, any_file(&change));
+    else if (kind < 20)
+        put_record(&change, kind < 18);
+    else if (kind < 24)
+        delete_range(&change, any_file(&change), BYTES_EMPTY);
+    else if (kind == 24)
+        delete_range(&change, joined(&change, KV_DIR_PREFIX, any_folder(&change)), BYTES_EMPTY);
+    else if (kind == 25)
+        delete_range(&change, BYTES_LITERAL("/p/d/"), BYTES_LITERAL("/p/z"));
+    else if (kind < 34)
+        move_any(&change);
+    else if (kind == 34)
+        put_many(&change);
+    else if (kind < 38)
+        change_history(&change, kind < 37 ? HISTORY_RESTORE : HISTORY_PIN + below(&change, 2));
+    else if (kind == 38)
+        source_append(source, (struct entry_request){.kind = ENTRY_COMPACT,
+                                                     .compact.revision = any_revision(&change)});
+    else if (may_be_huge)
+        move_huge(&change);
+    arena_release(&change.arena);
+}

@@ -1,0 +1,70 @@
+/* The source of simulated mirrors: a log of random changes, and members that apply it at their own
+ * pace and serve the feed. Raft is not simulated here; a member answers a read barrier once it has
+ * applied the whole log. */
+#ifndef TESTS_SIM_MIRROR_SOURCE_H
+#define TESTS_SIM_MIRROR_SOURCE_H
+
+#include "cluster/fleet/feeds.h"
+#include "proto/base/rand.h"
+#include "proto/kv_pb.h"
+#include "tests/sim/door/kv_direct.h"
+
+#define SOURCE_MEMBERS 2
+#define PREFIX_COUNT 3
+/* What only prefixes[PREFIX_COUNT - 1] may receive: this word in a name, and a run of this byte. */
+#define OUTER_WORD "outer"
+#define OUTER_BYTE 0xee
+
+extern const char *const prefixes[PREFIX_COUNT];
+
+struct source_entry {
+    struct blob *payload; /* NULL: a restore skips revisions */
+    kv_time stamp;
+    kv_rev revision;                /* after it */
+    uint64_t digests[PREFIX_COUNT]; /* after it */
+};
+
+struct source_member {
+    struct kv_direct direct;
+    size_t applied;
+    struct feeds *feeds;
+    bool has_quorum;
+};
+
+struct source {
+    struct rand *rand;
+    struct source_entry *log;
+    size_t count;
+    struct kv_direct newest; /* has applied the whole log */
+    struct source_member members[SOURCE_MEMBERS];
+    uint64_t cluster_id, next_piece;
+    unsigned history; /* counts the restores, recoveries and rollbacks */
+    kv_time clock, adopted;
+    bool is_guarded;
+};
+
+void source_init(struct source *source, struct rand *rand);
+void source_release(struct source *source);
+
+/* Appends an entry. It may be refused, like any. */
+void source_append(struct source *source, struct entry_request request);
+/* Applies up to count entries, and answers requests. */
+void source_run_member(struct source *source, struct source_member *member, size_t count,
+                       int64_t now_ms);
+/* Its subscribers end. */
+void source_restart_member(struct source_member *member);
+/* Drops the end of the log. A restore or recovery also makes it another cluster. */
+void source_go_back(struct source *source, bool is_new_cluster);
+void source_adopt(struct source *source);
+/* Returns the entry that made revision or, for a skipped one, the last before it. */
+const struct source_entry *source_entry_of(const struct source *source, kv_rev revision);
+
+/* Hashes all names, attributes and contents that kv shows below prefix. */
+uint64_t tree_digest(struct kv *kv, void (*run)(struct kv *kv), const char *prefix,
+                     bool with_folder_times);
+void run_direct(struct kv *kv);
+
+/* changes.c: makes one random change, of one or more entries. */
+void source_change(struct source *source, bool may_be_huge);
+
+#endif
