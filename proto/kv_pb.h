@@ -99,6 +99,7 @@ enum socket_member_action {
     SOCKET_MEMBER_KEY,          /* address: its key in hexadecimal */
     SOCKET_MEMBER_UPDATE,
     SOCKET_MEMBER_DEMOTE,
+    SOCKET_MEMBER_REPORTS,      /* of hosts (cluster/fleet/reports.h). target: epoch and sequence, in hexadecimal */
 };
 
 #define SOCKET_WORD_SIZE 320    /* a name, an id or an address, with its NUL */

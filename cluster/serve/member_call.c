@@ -224,6 +224,7 @@ static enum err_code make_ask(struct node *node, struct socket_member_call *call
             return err_set(&call->err, ERR_INVALID, "\"%.80s\" is no key: \"concordfs member key\" on that member prints it",
                            call->request.address);
         break;
+    case SOCKET_MEMBER_REPORTS: return err_set(&call->err, ERR_NOT_CAPABLE, "this member keeps no reports");
     case SOCKET_MEMBER_LIST: CHECK(false);
     }
     enum err_code code = find(node, call, ask);

@@ -1,0 +1,50 @@
+/* Keeps the reports of hosts (proto/host_report.h) in a member's memory, with when and where each
+ * host was last seen. Nothing is written to the log.
+ *
+ * Each member knows the hosts that have connected to it. While a command polls a member, that
+ * member fetches the changes of all other members' reports. Otherwise reports cause no traffic.
+ *
+ * A member has one (member_reports in cluster/serve/loop_uv.h). No function calls back.
+ *
+ * Loop thread only.
+ */
+#ifndef CLUSTER_FLEET_REPORTS_H
+#define CLUSTER_FLEET_REPORTS_H
+
+#include "proto/host_report.h"
+
+struct node;
+struct reports;
+struct report_entry;
+
+/* One stream of a host. Embedded in its owner; zeroed memory is disconnected. */
+struct reporter {
+    struct report_entry *entry; /* private */
+};
+
+/* Borrows node, which must not turn after reports_free. */
+struct reports *reports_new(struct node *node);
+void reports_free(struct reports *reports); /* accepts NULL; does not use the node */
+
+/* An authenticated host has subscribed. id identifies its record (records.h), and is copied like
+ * group. This replaces an older reporter of the host, whose later calls are ignored. */
+void reports_connect(struct reports *reports, struct reporter *reporter, struct bytes id,
+                     const char *group);
+/* report may be anything that the host has sent. */
+void reports_update(struct reports *reports, struct reporter *reporter,
+                    const struct host_report *report);
+/* Call it before reporter is freed. Harmless when repeated. */
+void reports_disconnect(struct reports *reports, struct reporter *reporter);
+
+/* Sets the report of this member's own mount, which has --on-change: at its start, and whenever the
+ * command's status changes. Only report->hook is needed; the member fills in the rest. hook.last
+ * must reach each revision that changes the prefix, and be at least the cluster's revision at the
+ * start of the mount. */
+void reports_update_mount(struct reports *reports, struct bytes prefix,
+                          const struct host_report *report);
+
+/* Appends a page (report_table.h) with all members and the reports that have changed since the
+ * cursor, and requests newer ones from the other members. It does not wait for them. */
+void reports_poll(struct reports *reports, uint64_t epoch, uint64_t sequence, struct buf *ret);
+
+#endif
