@@ -32,6 +32,7 @@ include wal/local.mk
 include mvcc/local.mk
 include cluster/local.mk
 include fs/local.mk
+include fs/hook/local.mk
 include fs/history/local.mk
 include tests/local.mk
 include contrib/local.mk

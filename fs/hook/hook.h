@@ -1,0 +1,55 @@
+/* --on-change: runs a command on this host after the files of a mount have changed.
+ *
+ * Invariants
+ *   H1  A run begins after the kernel and the watchers have been told of its revision.
+ *   H2  Two runs never overlap, even if the daemon was killed during the first.
+ *   H3  A changed path is passed to every run until one succeeds. This survives a crash, and does
+ *       not depend on the kv's history.
+ *   H4  Nothing blocks the loop, so the command may use the mount.
+ *
+ * Its files in the data folder have names that begin with "on-change". Loop thread only.
+ */
+#ifndef FS_HOOK_HOOK_H
+#define FS_HOOK_HOOK_H
+
+#include "proto/base/log.h"
+#include "proto/host_report.h"
+
+#define HOOK_TIMEOUT_DEFAULT_MS 60000
+
+struct hook;
+struct uv_loop_s;
+
+/* Texts are borrowed until the hook is closed. */
+struct hook_options {
+    const char *command;
+    int64_t timeout_ms; /* --on-change-timeout; 0: the default */
+    struct kv *kv;      /* a mirror must have its copy */
+    const char *prefix;
+    const char *mountpoint; /* absolute */
+    const char *data_path;  /* the locked data folder, or its route */
+    bool is_strict;         /* reads=strict: a run waits until the mount can be read */
+    struct uv_loop_s *loop;
+    /* Calls settled(argument) on the loop after notify_settle with watchers. It may do so at once,
+     * after hook_close, or never if the daemon stops. */
+    void (*settle)(void *context, void (*settled)(void *argument), void *argument);
+    /* hook_status_get has a new result. May be NULL. */
+    void (*changed)(void *context);
+    void (*say)(void *context, enum log_level level, const char *line);
+    void *context;
+};
+
+/* Call it when the mount serves. It cannot fail: a state that cannot be read or written is logged,
+ * and causes at most an additional run. It also serves "concordfs host retry" (retry.h). */
+struct hook *hook_open(const struct hook_options *options);
+
+/* hook may be NULL: HOOK_NONE. If the kv is ahead of ret->last and no file has changed, changed
+ * follows at once; without this call, within a second. */
+void hook_status_get(struct hook *hook, struct hook_status *ret);
+
+/* Kills a running command, which runs again after the next hook_open. Call it first at a stop,
+ * while the kv exists. Only the loop has to run until closed, which may be NULL and takes at most
+ * a few seconds. No other callback runs any more. hook may be NULL: closed runs at once. */
+void hook_close(struct hook *hook, void (*closed)(void *context), void *context);
+
+#endif

@@ -1,0 +1,2 @@
+# hook: --on-change
+libfs_a_SOURCES += fs/hook/hook.h
