@@ -23,7 +23,7 @@ struct etcd_feeder_options {
     /* --user NAME; NULL: no login. "NAME:PASSWORD" is refused, because ps would show it. */
     const char *user;
     /* --password-file, whose first line is read for each login. NULL: the password is that of the
-     * environment variable ETCDCTL_PASSWORD. */
+     * environment variable CONCORDFS_PASSWORD. */
     const char *password_file;
 };
 

@@ -40,12 +40,16 @@ struct hook_options {
 };
 
 /* Call it when the mount serves. It cannot fail: a state that cannot be read or written is logged,
- * and causes at most an additional run. It also serves "concordfs host retry" (retry.h). */
+ * and causes at most an additional run. */
 struct hook *hook_open(const struct hook_options *options);
 
 /* hook may be NULL: HOOK_NONE. If the kv is ahead of ret->last and no file has changed, changed
  * follows at once; without this call, within a second. */
 void hook_status_get(struct hook *hook, struct hook_status *ret);
+
+/* Has a failed run repeated, and does not wait for it. Errors: INVALID (hook is NULL, or its last
+ * run has not failed). */
+enum err_code hook_retry(struct hook *hook, struct err *err) MUST_USE;
 
 /* Kills a running command, which runs again after the next hook_open. Call it first at a stop,
  * while the kv exists. Only the loop has to run until closed, which may be NULL and takes at most
