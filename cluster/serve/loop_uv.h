@@ -1,15 +1,14 @@
-/* The thread that owns a member, and its mailbox. Opens the data folder, log, store and node, drives
- * the node's turns on a libuv loop, and lends that loop to the filesystem: a descriptor to poll, an
- * alarm, calls from other threads.
+/* A member on an event loop (event_loop.h). Opens the data folder, log, store and node, and drives the
+ * node's turns. The filesystem uses the same loop.
  *
- * All calls from the thread that opened the member, member_post and member_stop excepted. The thread
+ * All calls from the thread that opened the member, member_stop excepted. The thread
  * must not fork any more once a member is open (LevelDB's thread would stay behind).
  */
 #ifndef CLUSTER_LOOP_UV_H
 #define CLUSTER_LOOP_UV_H
 
 #include "cluster/host/settler.h"
-#include "cluster/host/worker.h"
+#include "cluster/serve/event_loop.h"
 #include "cluster/start/start.h"
 #include "proto/base/log.h"
 #include "proto/base/trace.h"
@@ -46,6 +45,7 @@ struct kv *member_kv(struct member *member);
 struct reports *member_reports(struct member *member);          /* of hosts: cluster/fleet/reports.h */
 const char *member_data_path(const struct member *member);      /* absolute */
 struct uv_loop_s *member_loop(struct member *member);
+struct event_loop *member_events(struct member *member);
 /* It has joined and has not caught up yet: what it is asked waits for a state that is on its way. */
 bool member_is_behind(const struct member *member);
 /* See arrival_warning. */
@@ -60,35 +60,6 @@ void member_stop(struct member *member);
 void member_stop_now(struct member *member);
 /* Stops cleanly: checkpoint, seal. Then everything is freed, also on error (IO: as after a kill). */
 enum err_code member_close(struct member *member, struct err *err) MUST_USE;
-
-/* Runs call(context) on the loop, soon, once. Any thread. */
-void member_post(struct member *member, void (*call)(void *context), void *context);
-
-/* Runs job->run on a worker, and job->done on the loop; on member_close, which waits for it, at the latest. */
-void member_work(struct member *member, struct worker_job *job);
-
-/* What wants to know that a descriptor can be read. Embedded in its owner; the owner stops it before
- * the descriptor closes, and keeps it until stopped was called. */
-struct member_poll {
-    int fd;
-    void (*readable)(struct member_poll *poll);
-    void *handle;               /* the loop's */
-};
-void member_poll_start(struct member *member, struct member_poll *poll);
-void member_poll_stop(struct member *member, struct member_poll *poll);
-
-/* One alarm; setting it again replaces. Embedded in its owner, who stops it before it ends. */
-struct member_alarm {
-    void (*fire)(struct member_alarm *alarm);
-    void *handle;               /* the loop's; NULL: never set */
-};
-/* Negative: never. */
-void member_alarm_set(struct member *member, struct member_alarm *alarm, int64_t delay_ms);
-void member_alarm_stop(struct member *member, struct member_alarm *alarm);
-
-/* A signal, delivered on the loop. The loop keeps it until the member is closed. */
-void member_on_signal(struct member *member, int number,
-                      void (*caught)(void *context, int number), void *context);
 
 /* How a change that is not the mount's waits until programs see it: set by the mount, called on the loop. */
 struct member_settle {

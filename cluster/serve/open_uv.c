@@ -34,7 +34,7 @@ static void opening_progress(void *context, const char *line)
 static void opening_asked(void *context)
 {
     struct member *member = context;
-    uv_stop(&member->loop);
+    event_loop_stop(member->events);
 }
 
 static enum err_code begin(struct member *member, const struct member_options *options,
@@ -61,7 +61,7 @@ static void ask(struct member *member)
     opening_ask(&member->opening, member->net);
     loop_want_turn(member);
     while (opening_is_asking(&member->opening))
-        uv_run(&member->loop, UV_RUN_DEFAULT);
+        event_loop_run(member->events);
 }
 
 static void on_given(void *context, const struct store_token *token)
@@ -75,7 +75,7 @@ static enum err_code finish(struct member *member, const struct member_options *
 {
     return opening_finish(&member->opening, &(struct node_options){
                                                 .clock = clock_system(),
-                                                .worker = worker_threads_door(member->workers),
+                                                .worker = event_loop_worker(member->events),
                                                 .home = member->home,
                                                 .given = on_given,
                                                 .given_context = member,
@@ -146,7 +146,7 @@ static enum err_code open_socket(struct member *member, struct err *err)
         .http = socket_http,
         .budgets = member->budgets,
     };
-    return socket_open(&member->socket, &member->loop, &options, err);
+    return socket_open(&member->socket, member_loop(member), &options, err);
 }
 
 /* ---- clients ---- */
@@ -181,11 +181,11 @@ static enum err_code open_clients(struct member *member, struct err *err)
 {
     const struct start *start = &member->opening.start;
     struct clients_options options = {
-        .loop = &member->loop,
+        .loop = member_loop(member),
         .start = start,
         .node = member->node,
         .access = member->access,
-        .worker = worker_threads_door(member->workers),
+        .worker = event_loop_worker(member->events),
         .budgets = member->budgets,
         .want_flush = loop_want_flush,
         .say = say_warning,
@@ -241,7 +241,7 @@ static enum err_code open_net(struct member *member, struct err *err)
     if (code != ERR_OK || !member->opening.start.listen[0])
         return code;
     struct net_uv_options options = {.say_waiting = start_waits_for_addresses(start) ? say_warning : NULL, .context = member};
-    member->net = member->tcp = net_uv_new(&member->loop, &options);
+    member->net = member->tcp = net_uv_new(member_loop(member), &options);
     if (!has_key && !is_certified)
         return ERR_OK;
     code = net_tls_new(&member->encrypted, &(struct net_tls_options){.below = member->tcp, .member = &own,

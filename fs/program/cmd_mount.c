@@ -47,8 +47,8 @@ struct mount {
     struct fs *fs;
     struct kernel *kernel;
     struct fs_loop loop;
-    struct member_poll poll;
-    struct member_alarm alarm, stop_alarm;
+    struct event_poll poll;
+    struct event_alarm alarm, stop_alarm;
     struct kv_request first;    /* tells that the mount serves */
     unsigned device;            /* minor number of the mount */
     bool polling, stopping, disconnected;
@@ -79,7 +79,7 @@ static void announce(void *context, const char *line)
 
 static void mount_stop(struct mount *mount, bool unmounts);
 
-static void on_alarm(struct member_alarm *alarm)
+static void on_alarm(struct event_alarm *alarm)
 {
     fs_on_alarm(container_of(alarm, struct mount, alarm)->fs);
 }
@@ -87,7 +87,7 @@ static void on_alarm(struct member_alarm *alarm)
 static void set_alarm(struct fs_loop *loop, int64_t delay_ms)
 {
     struct mount *mount = container_of(loop, struct mount, loop);
-    member_alarm_set(mount->member, &mount->alarm, delay_ms);
+    event_alarm_set(member_events(mount->member), &mount->alarm, delay_ms);
 }
 
 struct mount_job {
@@ -114,7 +114,7 @@ static void submit_job(struct fs_loop *loop, struct fs_job *of)
 {
     struct mount_job *job = mem_xalloc(sizeof(*job));
     *job = (struct mount_job){{.run = run_job, .done = on_job_done}, container_of(loop, struct mount, loop), of};
-    member_work(job->mount->member, &job->job);
+    worker_submit(event_loop_worker(member_events(job->mount->member)), WORKER_WORK, &job->job);
 }
 
 static void on_posted(void *context) { on_job_done(context); }
@@ -123,7 +123,7 @@ static void post_job(struct fs_loop *loop, struct fs_job *of)
 {
     struct mount_job *job = mem_xalloc(sizeof(*job));
     *job = (struct mount_job){.mount = container_of(loop, struct mount, loop), .of = of};
-    member_post(job->mount->member, on_posted, &job->job);
+    event_loop_post(member_events(job->mount->member), on_posted, &job->job);
 }
 
 static void say_of_fs(struct fs_loop *loop, enum log_level level, const char *line)
@@ -134,7 +134,7 @@ static void say_of_fs(struct fs_loop *loop, enum log_level level, const char *li
 static void stop_polling(struct mount *mount)
 {
     if (mount->polling)
-        member_poll_stop(mount->member, &mount->poll);
+        event_poll_stop(&mount->poll);
     mount->polling = false;
 }
 
@@ -144,7 +144,7 @@ static bool is_mounted(const struct mount *mount)
     return mountpoint_device(mount->mountpoint, &device) && device == mount->device;
 }
 
-static void on_readable(struct member_poll *poll)
+static void on_readable(struct event_poll *poll)
 {
     struct mount *mount = container_of(poll, struct mount, poll);
     if (!kernel_readable(mount->kernel))
@@ -167,7 +167,7 @@ struct settling {
 static void on_settled(void *context)
 {
     struct settling *settling = context;
-    member_post(settling->member, settling->settled, settling->argument);
+    event_loop_post(member_events(settling->member), settling->settled, settling->argument);
     free(settling);
 }
 
@@ -229,13 +229,13 @@ static void set_stop_by(struct mount *mount)
     mount->saves = handles_saves(mount->fs);
 }
 
-static void on_stop_alarm(struct member_alarm *alarm)
+static void on_stop_alarm(struct event_alarm *alarm)
 {
     struct mount *mount = container_of(alarm, struct mount, stop_alarm);
     if (handles_saves(mount->fs) < mount->saves)
         set_stop_by(mount);
     if (!fs_is_idle(mount->fs) && fs_now_ms() < mount->stop_by_ms) {
-        member_alarm_set(mount->member, alarm, STOP_LOOK_MS);
+        event_alarm_set(member_events(mount->member), alarm, STOP_LOOK_MS);
         return;
     }
     disconnect(mount);
@@ -251,7 +251,7 @@ static void mount_stop(struct mount *mount, bool unmounts)
     stop_polling(mount);
     fs_stop(mount->fs);
     set_stop_by(mount);
-    member_alarm_set(mount->member, &mount->stop_alarm, 0);
+    event_alarm_set(member_events(mount->member), &mount->stop_alarm, 0);
 }
 
 /* ---- starting ---- */
@@ -323,8 +323,8 @@ static void close_all(struct mount *mount, enum err_code ended)
     struct err err = {0};
     kv_request_release(&mount->first);
     if (mount->member && mount->fs) {
-        member_alarm_stop(mount->member, &mount->alarm);
-        member_alarm_stop(mount->member, &mount->stop_alarm);
+        event_alarm_stop(&mount->alarm);
+        event_alarm_stop(&mount->stop_alarm);
     }
     if (mount->fs)
         fs_detach(mount->fs);
@@ -338,11 +338,11 @@ static void close_all(struct mount *mount, enum err_code ended)
 
 static enum err_code serve(struct mount *mount, struct err *err)
 {
-    mount->poll = (struct member_poll){.fd = kernel_fd(mount->kernel), .readable = on_readable};
+    mount->poll = (struct event_poll){.fd = kernel_fd(mount->kernel), .readable = on_readable};
     mount->polling = true;
-    member_poll_start(mount->member, &mount->poll);
-    member_on_signal(mount->member, SIGTERM, on_signal, mount);
-    member_on_signal(mount->member, SIGINT, on_signal, mount);
+    event_poll_start(member_events(mount->member), &mount->poll);
+    event_loop_on_signal(member_events(mount->member), SIGTERM, on_signal, mount);
+    event_loop_on_signal(member_events(mount->member), SIGINT, on_signal, mount);
     member_set_settle(mount->member, &(struct member_settle){settle_all, settle_kernel, is_told, mount});
     member_set_asked_to_stop(mount->member, on_asked_to_stop, mount);
     mount->first = (struct kv_request){.kind = KV_CURRENT, .done = on_first_answer};

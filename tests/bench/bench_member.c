@@ -254,7 +254,7 @@ static int run(struct bench *bench, const char *folder)
     enum err_code code = member_open(&bench->member, &options, &err);
     if (code == ERR_OK) {
         bench->resident_kib = bench_resident_kib(0);
-        member_post(bench->member, begin, bench);
+        event_loop_post(member_events(bench->member), begin, bench);
         code = member_run(bench->member, &err);
         struct err *close_err = code == ERR_OK ? &err : NULL;
         enum err_code close_code = member_close(bench->member, close_err);

@@ -28,8 +28,8 @@ struct process {
     const struct rig_process *options;
     struct member *member;
     struct kv_request current;          /* tells that it serves */
-    struct member_poll commands;
-    struct member_alarm pause, applied;
+    struct event_poll commands;
+    struct event_alarm pause, applied;
     struct client clients[RIG_CLIENTS_MAX];
     struct rig_puts puts;               /* the order that runs; clients == 0: none does */
     long sent, answered;
@@ -107,11 +107,11 @@ static void end_puts(struct process *process)
 {
     struct rig_answer done = {.order = RIG_PUTS, .ns = bench_now_ns() - process->begin_ns};
     process->puts.clients = 0;
-    member_alarm_set(process->member, &process->pause, -1);
+    event_alarm_set(member_events(process->member), &process->pause, -1);
     answer(process, &done);
 }
 
-static void on_pause_over(struct member_alarm *alarm)
+static void on_pause_over(struct event_alarm *alarm)
 {
     struct process *process = container_of(alarm, struct process, pause);
     if (process->puts.clients && process->sent != process->puts.count)
@@ -140,7 +140,7 @@ static void on_answered(struct kv_request *request, enum err_code code)
         if (process->answered == process->sent)
             end_puts(process);
     } else if (process->puts.pause_ms) {
-        member_alarm_set(process->member, &process->pause, process->puts.pause_ms);
+        event_alarm_set(member_events(process->member), &process->pause, process->puts.pause_ms);
     } else {
         send_put(client);
     }
@@ -184,7 +184,7 @@ static void take_status(struct process *process, struct rig_status *ret)
                                .entries = status.entries};
 }
 
-static void on_look_at_applied(struct member_alarm *alarm)
+static void on_look_at_applied(struct event_alarm *alarm)
 {
     struct process *process = container_of(alarm, struct process, applied);
     struct rig_answer done = {.order = RIG_APPLIED, .ns = bench_now_ns()};
@@ -192,7 +192,7 @@ static void on_look_at_applied(struct member_alarm *alarm)
     if (done.status.applied >= process->wanted_index)
         answer(process, &done);
     else
-        member_alarm_set(process->member, alarm, APPLIED_POLL_MS);
+        event_alarm_set(member_events(process->member), alarm, APPLIED_POLL_MS);
 }
 
 static void obey(struct process *process, const struct rig_command *command)
@@ -214,7 +214,7 @@ static void obey(struct process *process, const struct rig_command *command)
     }
 }
 
-static void on_command(struct member_poll *poll)
+static void on_command(struct event_poll *poll)
 {
     struct process *process = container_of(poll, struct process, commands);
     struct rig_command command;
@@ -257,16 +257,16 @@ static enum err_code run(struct process *process, struct err *err)
     if (code != ERR_OK)
         return code;
     atomic_store(&options->shared->opened_ns, bench_now_ns());
-    process->commands = (struct member_poll){.fd = options->fd, .readable = on_command};
+    process->commands = (struct event_poll){.fd = options->fd, .readable = on_command};
     process->pause.fire = on_pause_over;
     process->applied.fire = on_look_at_applied;
     process->current = (struct kv_request){.kind = KV_CURRENT, .done = on_current};
-    member_poll_start(process->member, &process->commands);
+    event_poll_start(member_events(process->member), &process->commands);
     kv_submit(member_kv(process->member), &process->current);
     code = member_run(process->member, err);
-    member_poll_stop(process->member, &process->commands);
-    member_alarm_stop(process->member, &process->pause);
-    member_alarm_stop(process->member, &process->applied);
+    event_poll_stop(&process->commands);
+    event_alarm_stop(&process->pause);
+    event_alarm_stop(&process->applied);
     struct err close_err = {0};
     enum err_code close_code = member_close(process->member, &close_err);
     if (code != ERR_OK || close_code == ERR_OK)

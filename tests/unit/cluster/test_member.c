@@ -135,8 +135,8 @@ static void a_second_start_is_refused(void **state)
 
 struct lent {
     struct member *member;
-    struct member_poll poll;
-    struct member_alarm alarm;
+    struct event_poll poll;
+    struct event_alarm alarm;
     int pipe[2];
     bool posted, read, fired;
 };
@@ -154,21 +154,21 @@ static void on_posted(void *context)
     lent_end(lent);
 }
 
-static void on_readable(struct member_poll *poll)
+static void on_readable(struct event_poll *poll)
 {
     struct lent *lent = container_of(poll, struct lent, poll);
     char byte;
     assert_int_equal(read(poll->fd, &byte, 1), 1);
     lent->read = true;
-    member_poll_stop(lent->member, poll);
+    event_poll_stop(poll);
     lent_end(lent);
 }
 
-static void on_alarm(struct member_alarm *alarm)
+static void on_alarm(struct event_alarm *alarm)
 {
     struct lent *lent = container_of(alarm, struct lent, alarm);
     lent->fired = true;
-    member_alarm_stop(lent->member, alarm);
+    event_alarm_stop(alarm);
     lent_end(lent);
 }
 
@@ -177,12 +177,12 @@ static void the_loop_is_lent(void **state)
     struct err err;
     struct lent lent = {.member = open_member(*state)};
     assert_int_equal(pipe(lent.pipe), 0);
-    lent.poll = (struct member_poll){.fd = lent.pipe[0], .readable = on_readable};
+    lent.poll = (struct event_poll){.fd = lent.pipe[0], .readable = on_readable};
     lent.alarm.fire = on_alarm;
-    member_poll_start(lent.member, &lent.poll);
-    member_alarm_set(lent.member, &lent.alarm, 5000);
-    member_alarm_set(lent.member, &lent.alarm, 1);
-    member_post(lent.member, on_posted, &lent);
+    event_poll_start(member_events(lent.member), &lent.poll);
+    event_alarm_set(member_events(lent.member), &lent.alarm, 5000);
+    event_alarm_set(member_events(lent.member), &lent.alarm, 1);
+    event_loop_post(member_events(lent.member), on_posted, &lent);
     assert_int_equal(write(lent.pipe[1], "x", 1), 1);
     assert_ok(member_run(lent.member, &err));
     assert_true(lent.posted && lent.read && lent.fired);
