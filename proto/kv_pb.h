@@ -83,7 +83,10 @@ enum socket_kind { SOCKET_RANGE = 1, SOCKET_TXN, SOCKET_COMPACT, SOCKET_STATUS, 
                    /* Versions 0.1 and 0.2 reject these as INVALID, and close the connection. */
                    SOCKET_HISTORY_QUERY = 8, SOCKET_HISTORY_CHANGE,
                    /* Grants lease.id for unpublished pieces (pieces.h), or revokes it if lease.ttl_s is 0. */
-                   SOCKET_LEASE };
+                   SOCKET_LEASE,
+                   SOCKET_MOUNT = 16 };
+
+enum socket_mount_action { SOCKET_MOUNT_ADOPT = 1, SOCKET_MOUNT_RETRY };
 
 /* After a SOCKET_LEASE, a member does not report that it is alone for so long, so its mount publishes its locks. */
 #define SOCKET_LEASE_LOCKS_S 60
@@ -117,6 +120,7 @@ struct socket_request {
         struct kv_txn txn;
         struct kv_compact compact;
         struct socket_member member;
+        enum socket_mount_action mount;
         struct kv_lease lease;
         struct history_query query;
         struct history_change change;

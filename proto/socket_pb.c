@@ -56,6 +56,13 @@ static Kv__SocketLease *socket_lease_build(struct arena *arena, const struct kv_
     return message;
 }
 
+static Kv__SocketMount *mount_build(struct arena *arena, enum socket_mount_action action)
+{
+    BUILD(arena, Kv__SocketMount, KV__SOCKET_MOUNT__INIT);
+    message->action = action;
+    return message;
+}
+
 void socket_request_encode(const struct socket_request *request, struct buf *ret)
 {
     static Kv__SocketStatus status = KV__SOCKET_STATUS__INIT;
@@ -92,6 +99,10 @@ void socket_request_encode(const struct socket_request *request, struct buf *ret
     case SOCKET_MEMBER:
         message.request_case = KV__SOCKET_REQUEST__REQUEST_MEMBER;
         message.member = member_build(arena, &request->member);
+        break;
+    case SOCKET_MOUNT:
+        message.request_case = KV__SOCKET_REQUEST__REQUEST_MOUNT;
+        message.mount = mount_build(arena, request->mount);
         break;
     case SOCKET_HISTORY_QUERY: {
         struct buf encoded = {0};
@@ -142,6 +153,16 @@ static enum err_code member_decode(struct decoder *decoder, struct bytes from,
     return cursor.failed || !ret->action ? broken(decoder, "question about members") : ERR_OK;
 }
 
+static enum err_code mount_decode(struct decoder *decoder, struct bytes from, enum socket_mount_action *ret)
+{
+    struct cursor cursor = cursor_of(from);
+    struct wire_field field;
+    while (wire_next(&cursor, &field))
+        if (field.number == 1)
+            *ret = wire_below(&cursor, &field, SOCKET_MOUNT_RETRY);
+    return cursor.failed || !*ret ? broken(decoder, "action of a mount") : ERR_OK;
+}
+
 static enum err_code scan_decode(struct decoder *decoder, struct bytes from, struct kv_range *ret)
 {
     struct cursor cursor = cursor_of(from), *c = &cursor;
@@ -188,6 +209,7 @@ static enum err_code socket_kind_decode(struct decoder *decoder, uint32_t number
     case SOCKET_STATUS:
     case SOCKET_STOP: return ERR_OK;
     case SOCKET_LEASE: return socket_lease_decode(decoder, from, &ret->lease);
+    case SOCKET_MOUNT: return mount_decode(decoder, from, &ret->mount);
     case SOCKET_MEMBER: return member_decode(decoder, from, &ret->member);
     case SOCKET_HISTORY_QUERY:
         return history_query_decode(from, decoder->arena, &ret->query) ? ERR_OK : broken(decoder, "history query");
@@ -612,7 +634,7 @@ static enum err_code response_decode(struct decoder *decoder, struct bytes from,
     while (!code && wire_next(c, f)) {
         struct bytes inner = f->bytes;
         switch (f->number) {
-        case 1: ret->kind = wire_below(c, f, SOCKET_LEASE); break;
+        case 1: ret->kind = wire_below(c, f, SOCKET_MOUNT); break;
         case 2: ret->code = wire_below(c, f, ERR_CODE_COUNT - 1); break;
         case 3: *ret_text = wire_bytes(c, f); break;
         case 4: header_decode(c, wire_bytes(c, f), ret); break;

@@ -27,6 +27,7 @@ libcluster_a_SOURCES += \
 	cluster/command/cmd_wal.c \
 	cluster/command/cmd_watch.c \
 	cluster/command/daemon.c cluster/command/daemon.h \
+	cluster/command/host_local.c cluster/command/host_local.h \
 	cluster/command/download_pb.c cluster/command/download.h \
 	cluster/command/flags.c cluster/command/flags.h \
 	cluster/command/load.c cluster/command/load.h \

@@ -12,7 +12,7 @@
 #include "cluster/start/start.h"
 #include "proto/base/log.h"
 #include "proto/base/trace.h"
-#include "proto/kv.h"
+#include "proto/kv_pb.h"
 
 struct member;
 struct reports;
@@ -61,15 +61,17 @@ void member_stop_now(struct member *member);
 /* Stops cleanly: checkpoint, seal. Then everything is freed, also on error (IO: as after a kill). */
 enum err_code member_close(struct member *member, struct err *err) MUST_USE;
 
-/* How a change that is not the mount's waits until programs see it: set by the mount, called on the loop. */
-struct member_settle {
+/* The calls of a member to its mount, on the loop. With the first three, a change that is not the mount's waits until
+ * programs see it. */
+struct member_mount {
     settle_call all;                            /* kernel and watchers have been told of every change so far */
     settle_call kernel;                         /* the kernel has */
     bool (*is_told)(void *context);             /* it has already */
+    enum err_code (*act)(void *context, enum socket_mount_action action, struct buf *ret, struct err *err);
     void *context;
 };
 /* Copied. */
-void member_set_settle(struct member *member, const struct member_settle *settle);
+void member_set_mount(struct member *member, const struct member_mount *mount);
 
 /* Who is told, on the loop, when the socket asks the member to stop; calls member_stop in the end. Without
  * one the member stops at once. */

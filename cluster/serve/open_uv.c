@@ -95,8 +95,8 @@ static enum err_code finish(struct member *member, const struct member_options *
 static void socket_settle(void *context, void (*settled)(void *argument), void *argument)
 {
     struct member *member = context;
-    if (member->settle.all)
-        member->settle.all(member->settle.context, settled, argument);
+    if (member->mount.all)
+        member->mount.all(member->mount.context, settled, argument);
     else
         settled(argument);
 }
@@ -108,6 +108,14 @@ static void socket_stop(void *context)
         member->asked_to_stop(member->asked_context);
     else
         member_stop(member);
+}
+
+static enum err_code socket_mount(void *context, enum socket_mount_action action, struct buf *ret, struct err *err)
+{
+    const struct member *member = context;
+    if (!member->mount.act)
+        return err_set(err, ERR_NOT_CAPABLE, "this member has no mount");
+    return member->mount.act(member->mount.context, action, ret, err);
 }
 
 static void socket_member(void *context, struct socket_member_call *call)
@@ -140,6 +148,7 @@ static enum err_code open_socket(struct member *member, struct err *err)
         .kv = node_kv(member->node),
         .context = member,
         .stop = socket_stop,
+        .mount = socket_mount,
         .settle = socket_settle,
         .member = socket_member,
         .member_cancel = socket_member_cancel,
@@ -154,13 +163,13 @@ static enum err_code open_socket(struct member *member, struct err *err)
 static bool client_is_told(void *context)
 {
     const struct member *member = context;
-    return !member->settle.is_told || member->settle.is_told(member->settle.context);
+    return !member->mount.is_told || member->mount.is_told(member->mount.context);
 }
 
 static void client_settle(void *context, void (*settled)(void *argument), void *argument)
 {
     struct member *member = context;
-    member->settle.kernel(member->settle.context, settled, argument);
+    member->mount.kernel(member->mount.context, settled, argument);
 }
 
 static void say_warning(void *context, const char *line) { loop_say(context, LOG_LEVEL_WARNING, line); }

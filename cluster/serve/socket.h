@@ -32,6 +32,7 @@
 
 #include "cluster/rpc/budget.h"
 #include "proto/kv_pb.h"
+#include "proto/status_report.h"
 
 struct socket;
 struct uv_loop_s;
@@ -52,8 +53,12 @@ struct socket_options {
     struct budgets budgets;     /* borrowed until closed */
     struct kv *kv;              /* borrowed until closed */
     void *context;              /* of the calls below, each on the loop thread */
-    /* One screen of text for "concordfs status": appended. NULL: status_format of kv_status_get. */
-    void (*status)(void *context, struct buf *ret);
+    /* Not NULL: the error for all requests but reads, status, stop and those for the mount. */
+    const char *refusal;
+    /* Writes the screen for "concordfs status". NULL: status_write of kv_status_get. */
+    void (*status)(void *context, const struct status_writer *to);
+    /* Performs an action of the mount for a privileged peer, and appends the text for the user. NULL: refused. */
+    enum err_code (*mount)(void *context, enum socket_mount_action action, struct buf *ret, struct err *err);
     /* A privileged peer asked the member to stop; the answer is sent when it returns. It only begins
      * the stop: socket_close comes later. NULL: refused with NOT_CAPABLE. */
     void (*stop)(void *context);

@@ -348,12 +348,12 @@ static void call_status(struct call *call)
 {
     const struct socket_options *options = &call->connection->server->options;
     struct buf text = {0};
-    if (options->status) {
-        options->status(options->context, &text);
-    } else {
-        call->response.report = status_report_new(&call->arena);
-        format_own_status(options, &(struct status_writer){&text, call->response.report});
-    }
+    call->response.report = status_report_new(&call->arena);
+    const struct status_writer to = {&text, call->response.report};
+    if (options->status)
+        options->status(options->context, &to);
+    else
+        format_own_status(options, &to);
     call->response.status = arena_copy(&call->arena, buf_bytes(&text));
     buf_release(&text);
     call_answer(call);
@@ -374,6 +374,26 @@ static void call_stop(struct call *call)
     }
     options->stop(options->context);
     call_answer(call);
+}
+
+static void call_mount(struct call *call)
+{
+    const struct socket_options *options = &call->connection->server->options;
+    struct buf text = {0};
+    struct err err = {0};
+    enum err_code code;
+    if (!call->connection->is_privileged)
+        code = err_set(&err, ERR_DENIED, "only root and the mount's user may do this");
+    else if (!options->mount)
+        code = err_set(&err, ERR_NOT_CAPABLE, "this member has no mount");
+    else
+        code = options->mount(options->context, call->request.mount, &text, &err);
+    call->response.status = arena_copy(&call->arena, buf_bytes(&text));
+    buf_release(&text);
+    if (code == ERR_OK)
+        call_answer(call);
+    else
+        call_fail(call, code, &err);
 }
 
 static void call_on_member_done(struct socket_member_call *member, enum err_code code)
@@ -461,8 +481,15 @@ static void call_lease(struct call *call)
     call_submit(call, call->kv.lease.ttl_s ? KV_LEASE_GRANT : KV_LEASE_REVOKE);
 }
 
+static bool needs_member(enum socket_kind kind)
+{
+    return kind != SOCKET_RANGE && kind != SOCKET_HISTORY_QUERY && kind != SOCKET_STATUS && kind != SOCKET_STOP &&
+           kind != SOCKET_MOUNT;
+}
+
 static void call_start(struct call *call)
 {
+    const char *refusal = call->connection->server->options.refusal;
     struct err err = {0};
     if (socket_request_decode(buf_bytes(&call->frame), &call->arena, &call->request, &err) !=
         ERR_OK) {
@@ -472,7 +499,12 @@ static void call_start(struct call *call)
         call_fail(call, err_wrap(&err, ERR_INVALID, "bad request"), &err);
         return;
     }
+    if (refusal && needs_member(call->request.kind)) {
+        call_fail(call, err_set(&err, ERR_NOT_CAPABLE, "%s", refusal), &err);
+        return;
+    }
     switch (call->request.kind) {
+    case SOCKET_MOUNT: call_mount(call); return;
     case SOCKET_RANGE:
         call->kv.range = call->request.range;
         call_submit(call, KV_RANGE);

@@ -343,7 +343,7 @@ static enum err_code serve(struct mount *mount, struct err *err)
     event_poll_start(member_events(mount->member), &mount->poll);
     event_loop_on_signal(member_events(mount->member), SIGTERM, on_signal, mount);
     event_loop_on_signal(member_events(mount->member), SIGINT, on_signal, mount);
-    member_set_settle(mount->member, &(struct member_settle){settle_all, settle_kernel, is_told, mount});
+    member_set_mount(mount->member, &(struct member_mount){settle_all, settle_kernel, is_told, NULL, mount});
     member_set_asked_to_stop(mount->member, on_asked_to_stop, mount);
     mount->first = (struct kv_request){.kind = KV_CURRENT, .done = on_first_answer};
     kv_submit(member_kv(mount->member), &mount->first);
