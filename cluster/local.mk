@@ -123,6 +123,7 @@ libcluster_a_SOURCES += \
 	cluster/member/change.c cluster/member/change.h \
 	cluster/member/mismatch.c cluster/member/mismatch.h \
 	cluster/member/prober.c cluster/member/prober.h \
+	cluster/member/fleet_link.c cluster/member/fleet_link.h \
 	cluster/member/flow.c cluster/member/flow.h \
 	cluster/member/forming.c cluster/member/forming.h \
 	cluster/member/transport.c cluster/member/transport.h \

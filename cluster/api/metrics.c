@@ -7,6 +7,7 @@
 #include "cluster/api/metrics_peers.h"
 #include "cluster/api/metrics_process.h"
 #include "cluster/api/reply.h"
+#include "cluster/member/fleet_link.h"
 #include "cluster/member/node_metrics.h"
 #include "cluster/rpc/metrics_text.h"
 
@@ -143,9 +144,10 @@ static void mount_write(const struct mount_metrics *mount, struct buf *ret)
                          (double)mount->conflicts_evicted);
 }
 
-static void member_write(const struct node *node, const struct kv_status *status, struct buf *ret)
+static void member_write(struct node *node, const struct kv_status *status, struct buf *ret)
 {
     const struct mount_metrics *mount = node_mount_metrics(node);
+    struct fleet_handler *fleet = node_fleet_link(node)->handler;
     write_disk_times(ret, "etcd_disk_wal_fsync_duration_seconds", "Flushes of the log.",
                      node_flushes(node));
     write_disk_times(ret, "etcd_disk_backend_commit_duration_seconds",
@@ -154,6 +156,8 @@ static void member_write(const struct node *node, const struct kv_status *status
     metrics_peers_write(node_peers(node), status->member_id, ret);
     if (mount)
         mount_write(mount, ret);
+    if (fleet)
+        fleet->write_metrics(fleet, ret);
 }
 
 /* etcd's dashboard shows "no data" instead of 0 unless these methods have series. */

@@ -26,8 +26,8 @@ struct reporter {
 struct reports *reports_new(struct node *node);
 void reports_free(struct reports *reports); /* accepts NULL; does not use the node */
 
-/* An authenticated host has subscribed. id identifies its record (records.h), and is copied like
- * group. This replaces an older reporter of the host, whose later calls are ignored. */
+/* An authenticated host has subscribed. id has the bytes of fleet_host.id (records.h), and is
+ * copied like group. This replaces an older reporter of the host, whose later calls are ignored. */
 void reports_connect(struct reports *reports, struct reporter *reporter, struct bytes id,
                      const char *group);
 /* report may be anything that the host has sent. */

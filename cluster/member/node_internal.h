@@ -10,6 +10,7 @@
 #include "cluster/member/rollback/witness.h"
 #include "cluster/member/ask.h"
 #include "cluster/member/change.h"
+#include "cluster/member/fleet_link.h"
 #include "cluster/member/flow.h"
 #include "cluster/member/forming.h"
 #include "cluster/member/kv/leases.h"
@@ -82,6 +83,7 @@ struct node {
     struct space_quota space_quota;
     struct backups backups;
     struct watches watches;
+    struct fleet_link fleet_link;
 };
 
 extern const struct kv_ops node_kv_ops;

@@ -15,6 +15,11 @@ const struct mount_metrics *node_mount_metrics(const struct node *node)
     return observer && observer->metrics ? observer->metrics(observer) : NULL;
 }
 
+struct fleet_link *node_fleet_link(struct node *node)
+{
+    return &node->fleet_link;
+}
+
 bool node_history_age(const struct node *node, int64_t *ret_ns)
 {
     const struct common *common = &node->common;

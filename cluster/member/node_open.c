@@ -195,6 +195,7 @@ static void wire_upper_parts(struct node *node, const struct node_options *optio
         .common = common, .ticks = &node->ticks, .generations = options->generations};
     node->prober = (struct prober){.common = common};
     node->mismatches.common = common;
+    node->fleet_link.common = common;
     node->witness = (struct witness){
         .common = common, .writer = &node->writer, .generations = options->generations};
     node->recovery_notifier =

@@ -43,6 +43,7 @@ static const struct {
     PART(space_quota),
     PART(backups),
     PART(watches),
+    PART(fleet_link), /* reports of hosts */
 };
 
 #define PART_COUNT ARRAY_COUNT(parts)

@@ -24,6 +24,7 @@ struct member {
     struct own_key key;
     struct opening opening;
     struct node *node;              /* NULL: not open yet */
+    struct reports *reports;        /* of hosts; from then on */
     struct arrival arrival;
     struct socket *socket;
     char *socket_path;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 
+#include "cluster/fleet/reports.h"
 #include "cluster/net/net_tls.h"
 #include "cluster/net/net_uv.h"
 #include "proto/base/mem.h"
@@ -146,6 +147,7 @@ static void member_free(struct member *member)
     close_net(member);
     arrival_release(&member->arrival);
     event_loop_free(member->events);
+    reports_free(member->reports);
     access_free(member->access);
     home_leveldb_free(member->home);
     datadir_close(&member->folder);
@@ -174,6 +176,7 @@ enum err_code member_open(struct member **ret, const struct member_options *opti
 }
 
 struct kv *member_kv(struct member *member) { return node_kv(member->node); }
+struct reports *member_reports(struct member *member) { return member->reports; }
 const char *member_data_path(const struct member *member) { return member->folder.path; }
 struct uv_loop_s *member_loop(struct member *member) { return event_loop_uv(member->events); }
 struct event_loop *member_events(struct member *member) { return member->events; }

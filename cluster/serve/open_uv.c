@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "cluster/fleet/reports.h"
 #include "cluster/host/founding.h"
 #include "cluster/host/remains.h"
 #include "cluster/net/net_tls.h"
@@ -121,7 +122,14 @@ static enum err_code socket_mount(void *context, enum socket_mount_action action
 static void socket_member(void *context, struct socket_member_call *call)
 {
     struct member *member = context;
-    member_call_begin(member->node, call);
+    if (call->request.action != SOCKET_MEMBER_REPORTS) {
+        member_call_begin(member->node, call);
+        return;
+    }
+    char *rest;
+    uint64_t epoch = strtoull(call->request.target, &rest, 16);
+    reports_poll(member->reports, epoch, strtoull(rest, NULL, 16), &call->text);
+    call->done(call, ERR_OK);
 }
 
 static void socket_member_cancel(void *context, struct socket_member_call *call)
@@ -308,6 +316,7 @@ enum err_code open_member(struct member *member, const struct member_options *op
     announce_founding(member, options);
     if (code != ERR_OK)
         return code;
+    member->reports = reports_new(member->node);
     founding_remove_marks(&member->folder);
     opening_begin_arrival(&member->opening, member->node, &member->arrival);
     snprintf(line, sizeof line, "listening for other members on %s", start->listen);

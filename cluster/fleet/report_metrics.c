@@ -1,0 +1,70 @@
+#include "cluster/fleet/report_metrics.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+#include "cluster/rpc/metrics_text.h"
+
+enum { COUNT_CONNECTED, COUNT_FAILED, COUNT_LATE, COUNT_KINDS };
+
+struct groups {
+    size_t count;
+    struct group {
+        char name[REPORT_NAME_SIZE];
+        size_t counts[COUNT_KINDS];
+    } items[REPORT_METRICS_GROUPS_MAX + 1];
+};
+
+static struct group *group_for(struct groups *groups, const char *raw_name)
+{
+    char name[REPORT_NAME_SIZE] = {0};
+    for (size_t i = 0; raw_name[i]; i++)
+        name[i] = isgraph((uint8_t)raw_name[i]) && !strchr("\"\\", raw_name[i]) ? raw_name[i] : '_';
+    for (size_t i = 0; i < groups->count; i++)
+        if (i == REPORT_METRICS_GROUPS_MAX || strcmp(groups->items[i].name, name) == 0)
+            return &groups->items[i];
+    struct group *group = &groups->items[groups->count++];
+    (void)snprintf(group->name, sizeof group->name, "%s",
+                   groups->count > REPORT_METRICS_GROUPS_MAX ? "(other)" : name);
+    return group;
+}
+
+static void count_entry(struct group *group, const struct report_entry *entry, uint64_t cluster_id,
+                        kv_rev due)
+{
+    const struct host_report *report = &entry->report;
+    bool is_behind = report->cluster_id != cluster_id || report->through < due;
+    if (!entry->is_connected)
+        return;
+    group->counts[COUNT_CONNECTED]++;
+    group->counts[COUNT_FAILED] += report->hook.outcome == HOOK_FAILED;
+    group->counts[COUNT_LATE] += entry->id.size && (is_behind || report->problem[0]);
+}
+
+void report_metrics_write(struct report_metrics *metrics, const struct report_table *table,
+                          const struct kv_status *status, int64_t now_ms, struct buf *ret)
+{
+    static const struct {
+        const char *name, *help;
+    } kinds[COUNT_KINDS] = {
+        {"concordfs_hosts_connected", "Hosts that are connected to this member."},
+        {"concordfs_hosts_failed", "Connected hosts whose last --on-change command has failed."},
+        {"concordfs_hosts_late", "Connected hosts whose copy is not being updated."},
+    };
+    if (now_ms - metrics->sampled_ms >= REPORT_METRICS_LATE_MS || !metrics->sampled)
+        *metrics = (struct report_metrics){metrics->sampled, status->revision, now_ms};
+    struct groups groups = {.count = 1, .items[0].name = REPORT_MOUNT_GROUP};
+    REPORT_TABLE_FOR_EACH(link, table) {
+        const struct report_entry *entry = report_entry_of(link);
+        if (entry->member_id == status->member_id)
+            count_entry(group_for(&groups, entry->group), entry, status->cluster_id, metrics->due);
+    }
+    for (size_t kind = 0; kind < COUNT_KINDS; kind++) {
+        metrics_text_header(ret, kinds[kind].name, METRIC_GAUGE, kinds[kind].help);
+        for (size_t i = 0; i < groups.count; i++) {
+            char label[REPORT_NAME_SIZE + sizeof "group=\"\""];
+            (void)snprintf(label, sizeof label, "group=\"%s\"", groups.items[i].name);
+            metrics_text_sample(ret, kinds[kind].name, label, (double)groups.items[i].counts[kind]);
+        }
+    }
+}

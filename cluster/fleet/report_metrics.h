@@ -1,0 +1,21 @@
+/* The metrics of the hosts that are connected to one member, by group. Pure. */
+#ifndef CLUSTER_FLEET_REPORT_METRICS_H
+#define CLUSTER_FLEET_REPORT_METRICS_H
+
+#include "cluster/fleet/report_table.h"
+
+#define REPORT_METRICS_GROUPS_MAX 64 /* the others are added up as "(other)" */
+#define REPORT_METRICS_LATE_MS 30000
+
+/* Zeroed memory is the start. */
+struct report_metrics {
+    kv_rev due;     /* a host without this revision is late */
+    kv_rev sampled; /* the next one that is due */
+    int64_t sampled_ms;
+};
+
+/* Appends those of the member of status. The group of its own mount is always there. */
+void report_metrics_write(struct report_metrics *metrics, const struct report_table *table,
+                          const struct kv_status *status, int64_t now_ms, struct buf *ret);
+
+#endif

@@ -1,0 +1,39 @@
+#include "cluster/member/fleet_link.h"
+
+#include "proto/level.h"
+
+enum { KIND_FLEET = PEER_KIND_OWN + 112 };
+
+static bool find_peer(const struct fleet_link *link, raft_id id, struct peer_status *ret)
+{
+    return common_has_peers(link->common) && peers_find(link->common->peers, id, ret);
+}
+
+bool fleet_link_is_outdated(const struct fleet_link *link, raft_id id)
+{
+    struct peer_status peer;
+    return find_peer(link, id, &peer) && peer.generation && peer.level < LEVEL_MOUNTS;
+}
+
+void fleet_link_send(struct fleet_link *link, raft_id to, struct bytes bytes)
+{
+    struct peer_status peer;
+    if (!find_peer(link, to, &peer) || !peer.connected || peer.level < LEVEL_MOUNTS)
+        return;
+    (void)!peers_send_frame(link->common->peers, to, PEER_RAFT, KIND_FLEET, bytes);
+    common_wake(link->common);
+}
+
+static void on_frame(void *part, raft_id from, uint32_t kind, struct bytes bytes)
+{
+    struct fleet_link *link = part;
+    (void)kind;
+    if (link->handler && membership_find(&link->common->membership, from))
+        link->handler->on_frame(link->handler, from, bytes);
+}
+
+const struct part_ops fleet_link_part = {
+    .on_frame = on_frame,
+    .frame_first = KIND_FLEET,
+    .frame_last = KIND_FLEET,
+};
