@@ -1,0 +1,327 @@
+/* One run:  IDLE -> UPDATING -> SAVING_START -> SETTLING -> RUNNING -> SAVING_END -> IDLE
+ * An update that finds no difference returns to IDLE, and only advances the status. */
+#include "fs/hook/hook.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <uv.h>
+
+#include "fs/hook/runner.h"
+#include "fs/hook/state_file.h"
+#include "fs/hook/tracker.h"
+#include "proto/base/hash.h"
+
+#define QUIET_MS 50       /* without a change, which ends a burst */
+#define BURST_MAX_MS 1000 /* a longer one is not waited for */
+#define RETRY_MS 100      /* after a failed update */
+#define CONFIRM_MS 1000
+
+enum stage { IDLE, UPDATING, SAVING_START, SETTLING, RUNNING, SAVING_END };
+
+/* Outlives the hook if that is closed before the notifier responds. */
+struct settling {
+    struct hook *hook;
+};
+
+struct hook {
+    struct hook_options options;
+    struct ledger ledger;
+    struct tracker *tracker;
+    struct runner *runner;
+    struct hook_status status;
+    uv_timer_t timer;
+
+    enum stage stage;
+    kv_rev revision;                         /* of the run; 0: its history may be gone */
+    kv_rev run_revision;                     /* that the command is told */
+    int64_t first_change_ms, last_change_ms; /* since the last update began; 0: none */
+    struct settling *settling;
+
+    uv_work_t save;
+    struct buf frame;
+    bool replaces;
+    int save_error;
+
+    bool is_closing;
+    int open_count; /* of the timer, the runner and a save */
+    void (*closed)(void *context);
+    void *closed_context;
+};
+
+static void on_timer(uv_timer_t *timer);
+
+__attribute__((format(printf, 3, 4))) static void say(const struct hook *hook, enum log_level level,
+                                                      const char *format, ...)
+{
+    char line[ERR_TEXT_SIZE + HOST_REPORT_TEXT_SIZE];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(line, sizeof line, format, arguments);
+    va_end(arguments);
+    hook->options.say(hook->options.context, level, line);
+}
+
+static void announce(const struct hook *hook)
+{
+    if (hook->options.changed)
+        hook->options.changed(hook->options.context);
+}
+
+static void release(void *context)
+{
+    struct hook *hook = context;
+    void (*closed)(void *context) = hook->closed;
+    void *closed_context = hook->closed_context;
+    if (--hook->open_count)
+        return;
+    ledger_release(&hook->ledger);
+    free(hook);
+    if (closed)
+        closed(closed_context);
+}
+
+/* ---- when to update ---- */
+
+static int64_t now_ms(const struct hook *hook)
+{
+    return (int64_t)uv_now(hook->options.loop);
+}
+
+static bool has_work(const struct hook *hook)
+{
+    return hook->ledger.is_due || tracker_has_changes(hook->tracker);
+}
+
+static void schedule(struct hook *hook, int64_t least_ms)
+{
+    int64_t quiet_ms = hook->last_change_ms + QUIET_MS;
+    int64_t latest_ms = hook->first_change_ms + BURST_MAX_MS;
+    int64_t delay_ms = (quiet_ms < latest_ms ? quiet_ms : latest_ms) - now_ms(hook);
+    if (!has_work(hook))
+        delay_ms = CONFIRM_MS;
+    hook->stage = IDLE;
+    uv_timer_start(&hook->timer, on_timer, delay_ms > least_ms ? delay_ms : least_ms, 0);
+}
+
+static bool is_behind(const struct hook *hook)
+{
+    struct kv_status status;
+    kv_status_get(hook->options.kv, &status);
+    return status.revision > hook->status.last;
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct hook *hook = timer->data;
+    if (!has_work(hook) && !is_behind(hook)) {
+        schedule(hook, 0);
+        return;
+    }
+    hook->stage = UPDATING;
+    hook->first_change_ms = 0;
+    tracker_update(hook->tracker);
+}
+
+static void on_changed(void *context, bool is_lost)
+{
+    struct hook *hook = context;
+    hook->last_change_ms = now_ms(hook);
+    if (!hook->first_change_ms)
+        hook->first_change_ms = hook->last_change_ms;
+    if (hook->stage == IDLE)
+        schedule(hook, 0);
+    if (is_lost) {
+        hook->revision = hook->status.first = hook->status.last = 0;
+        announce(hook);
+    }
+}
+
+/* ---- a run ---- */
+
+/* The result of the last run holds at hook->revision. */
+static void confirm(struct hook *hook)
+{
+    if (hook->ledger.result.first > hook->revision && hook->revision)
+        hook->ledger.result.first = hook->revision;
+    hook->status = hook->ledger.result;
+    hook->status.first = hook->revision ? hook->ledger.result.first : 0;
+    hook->status.last = hook->revision;
+    schedule(hook, 0);
+    announce(hook);
+}
+
+static void on_settled(void *argument)
+{
+    struct hook *hook = ((struct settling *)argument)->hook;
+    struct buf paths = {0};
+    free(argument);
+    if (!hook)
+        return;
+    hook->settling = NULL;
+    hook->stage = RUNNING;
+    ledger_list_pending(&hook->ledger, &paths);
+    runner_start(hook->runner, hook->run_revision, &paths);
+}
+
+static void settle(struct hook *hook)
+{
+    hook->stage = SETTLING;
+    hook->settling = mem_xalloc(sizeof *hook->settling);
+    hook->settling->hook = hook;
+    hook->options.settle(hook->options.context, on_settled, hook->settling);
+}
+
+static void run_save(uv_work_t *work)
+{
+    struct hook *hook = work->data;
+    hook->save_error =
+        state_file_write(hook->options.data_path, buf_bytes(&hook->frame), hook->replaces);
+}
+
+static void on_saved(uv_work_t *work, int status)
+{
+    struct hook *hook = work->data;
+    (void)status;
+    buf_release(&hook->frame);
+    if (hook->is_closing) {
+        release(hook);
+        return;
+    }
+    hook->open_count--;
+    if (hook->save_error) {
+        ledger_save_failed(&hook->ledger);
+        say(hook, LOG_LEVEL_WARNING,
+            "on-change: cannot write \"" STATE_FILE_NAME "\" in the data folder: %s; "
+            "the command may run again at the next mount",
+            strerror(hook->save_error));
+    }
+    if (hook->stage == SAVING_START)
+        settle(hook);
+    else if (hook->ledger.is_due)
+        schedule(hook, 0);
+    else
+        confirm(hook);
+}
+
+static void save(struct hook *hook, enum stage stage)
+{
+    hook->stage = stage;
+    hook->replaces = ledger_encode(&hook->ledger, &hook->frame);
+    hook->open_count++;
+    CHECK(uv_queue_work(hook->options.loop, &hook->save, run_save, on_saved) == 0);
+}
+
+static void on_updated(void *context, kv_rev revision)
+{
+    struct hook *hook = context;
+    hook->revision = hook->run_revision = revision;
+    if (!revision) {
+        schedule(hook, RETRY_MS);
+    } else if (!hook->ledger.is_due) {
+        confirm(hook);
+    } else {
+        hook->status.is_running = true;
+        save(hook, SAVING_START);
+        announce(hook);
+    }
+}
+
+static void on_run_ended(void *context, const struct hook_status *result)
+{
+    struct hook *hook = context;
+    if (result->outcome == HOOK_SUCCEEDED)
+        say(hook, LOG_LEVEL_INFO, "on-change succeeded at revision %" PRId64, result->first);
+    else
+        say(hook, LOG_LEVEL_WARNING,
+            "on-change failed at revision %" PRId64 " with exit status %d; it runs again after the "
+            "next change, or \"concordfs host retry\"",
+            result->first, result->exit_status);
+    ledger_end_run(&hook->ledger, result);
+    save(hook, SAVING_END);
+}
+
+/* ---- the daemon's calls ---- */
+
+void hook_status_get(struct hook *hook, struct hook_status *ret)
+{
+    *ret = hook ? hook->status : (struct hook_status){.outcome = HOOK_NONE};
+    if (hook && hook->stage == IDLE && !has_work(hook) && is_behind(hook))
+        uv_timer_start(&hook->timer, on_timer, 0, 0);
+}
+
+enum err_code hook_retry(struct hook *hook, struct err *err)
+{
+    if (!hook)
+        return err_set(err, ERR_INVALID, "this mount has no --on-change command");
+    if (hook->ledger.result.outcome != HOOK_FAILED)
+        return err_set(err, ERR_INVALID, "the last run of the --on-change command has not failed");
+    hook->ledger.is_due = hook->status.is_running = true;
+    hook->status.first = hook->status.last = 0;
+    if (hook->stage == IDLE)
+        schedule(hook, 0);
+    announce(hook);
+    return ERR_OK;
+}
+
+static void load(struct hook *hook)
+{
+    const struct hook_options *options = &hook->options;
+    struct bytes prefix = bytes_of_text(options->prefix);
+    uint64_t setup = hash_bytes(hash_bytes(0, prefix), bytes_of_text(options->mountpoint));
+    struct buf file = {0};
+    int error = state_file_read(options->data_path, &file);
+    if (error)
+        say(hook, LOG_LEVEL_WARNING,
+            "on-change: cannot read \"" STATE_FILE_NAME "\" in the data folder: %s",
+            strerror(error));
+    ledger_init(&hook->ledger, prefix, hash_bytes(setup, bytes_of_text(options->command)),
+                buf_bytes(&file));
+    buf_release(&file);
+    hook->status = hook->ledger.result;
+    hook->status.first = 0;
+}
+
+struct hook *hook_open(const struct hook_options *options)
+{
+    struct hook *hook = mem_xzalloc(sizeof *hook);
+    hook->options = *options;
+    if (!options->timeout_ms)
+        hook->options.timeout_ms = HOOK_TIMEOUT_DEFAULT_MS;
+    load(hook);
+    hook->tracker = tracker_new(&(struct tracker_options){.kv = options->kv,
+                                                          .prefix = bytes_of_text(options->prefix),
+                                                          .ledger = &hook->ledger,
+                                                          .is_strict = options->is_strict,
+                                                          .changed = on_changed,
+                                                          .updated = on_updated,
+                                                          .context = hook});
+    hook->runner = runner_new(&hook->options, on_run_ended, hook);
+    hook->timer.data = hook->save.data = hook;
+    CHECK(uv_timer_init(options->loop, &hook->timer) == 0);
+    hook->open_count = 2;
+    schedule(hook, 0);
+    return hook;
+}
+
+static void on_timer_closed(uv_handle_t *handle)
+{
+    release(handle->data);
+}
+
+void hook_close(struct hook *hook, void (*closed)(void *context), void *context)
+{
+    if (!hook) {
+        if (closed)
+            closed(context);
+        return;
+    }
+    hook->is_closing = true;
+    hook->closed = closed;
+    hook->closed_context = context;
+    if (hook->settling)
+        hook->settling->hook = NULL;
+    tracker_free(hook->tracker);
+    runner_close(hook->runner, release);
+    uv_close((uv_handle_t *)&hook->timer, on_timer_closed);
+}

@@ -1,0 +1,36 @@
+/* Starts the shell of a run, and recognises its process later, also from the next daemon.
+ *
+ * The shell has its own session and process group, default signal handling, umask 022, "/" as its
+ * working directory, and only three descriptors. It waits until its process is recorded in a file,
+ * so a daemon that is killed leaves no command that its successor does not know.
+ *
+ * Blocking; any thread.
+ */
+#ifndef FS_HOOK_LAUNCH_H
+#define FS_HOOK_LAUNCH_H
+
+#include <sys/types.h>
+
+#include "proto/kv.h"
+
+struct launched {
+    pid_t pid;            /* also of its group; 0: none */
+    uint64_t start_ticks; /* tells it from a later process with that id */
+};
+
+struct launch {
+    const char *command, *mountpoint;
+    const char *record_path;
+    kv_rev revision;
+    struct bytes input;
+};
+
+/* *ret_output is the non-blocking end of a pipe with its standard output and error. Returns 0 or an
+ * errno. A record that cannot be written does not prevent the run. */
+int launch_command(const struct launch *launch, struct launched *ret, int *ret_output);
+/* Returns the recorded process, if it still runs. */
+struct launched launch_find_survivor(const char *record_path);
+bool launched_is_running(struct launched process);
+int64_t launched_age_ms(struct launched process);
+
+#endif

@@ -1,0 +1,357 @@
+#include "fs/hook/tracker.h"
+
+#include "proto/base/hash.h"
+#include "proto/feed.h"
+
+#define SCAN_PAGE_KEYS 32 /* with values of up to REQUEST_SIZE_MAX */
+
+/* The files, their records, and the records of folders. */
+enum { SPAN_FILES, SPAN_RECORDS, SPAN_FOLDERS, SPAN_COUNT };
+
+struct span {
+    struct tracker *tracker;
+    struct buf key, end;
+    struct kv_watch watch;
+    bool is_watched;
+    kv_rev progress; /* 0: it is awaited */
+};
+
+struct change {
+    struct hash_link by_key;
+    struct list link;
+    kv_rev revision; /* the newest */
+    size_t size;
+    uint8_t key[];
+};
+
+enum stage { STAGE_IDLE, STAGE_BARRIER, STAGE_PROGRESS, STAGE_SCAN, STAGE_READ };
+
+struct tracker {
+    struct tracker_options options;
+    struct span spans[SPAN_COUNT];
+    struct hash_table changes;
+    struct list unread, noted; /* the changes of this update, and those of the next */
+    bool needs_scan, is_freed;
+
+    enum stage stage;
+    bool only_confirms, is_lost;
+    kv_rev revision;
+    struct kv_request request;
+    bool is_requesting;
+    size_t span;    /* that is scanned */
+    struct buf key; /* of the request */
+};
+
+/* ---- changes ---- */
+
+static struct bytes key_of(const struct change *change)
+{
+    return bytes_of(change->key, change->size);
+}
+
+static void note_change(struct tracker *tracker, struct bytes key, kv_rev revision)
+{
+    uint64_t hash = hash_bytes(0, key);
+    HASH_TABLE_FOR_HASH(link, &tracker->changes, hash) {
+        struct change *change = container_of(link, struct change, by_key);
+        if (bytes_equal(key_of(change), key)) {
+            change->revision = revision;
+            return;
+        }
+    }
+    struct change *change = mem_xzalloc(sizeof *change + key.size);
+    change->revision = revision;
+    change->size = key.size;
+    memcpy(change->key, key.data, key.size);
+    hash_table_insert(&tracker->changes, &change->by_key, hash);
+    list_push_back(&tracker->noted, &change->link);
+}
+
+/* Forgets the unread change at link, unless its key has changed again after revision. */
+static void pass_change(struct tracker *tracker, struct list *link, kv_rev revision)
+{
+    struct change *change = container_of(link, struct change, link);
+    list_remove(link);
+    if (change->revision > revision) {
+        list_push_back(&tracker->noted, link);
+        return;
+    }
+    hash_table_remove(&tracker->changes, &change->by_key);
+    free(change);
+}
+
+static void pass_changes(struct tracker *tracker, kv_rev revision)
+{
+    list_splice_back(&tracker->unread, &tracker->noted);
+    LIST_FOR_EACH_SAFE(link, &tracker->unread)
+        pass_change(tracker, link, revision);
+}
+
+bool tracker_has_changes(const struct tracker *tracker)
+{
+    return tracker->needs_scan || tracker->changes.count;
+}
+
+/* ---- life ---- */
+
+static void free_if_idle(struct tracker *tracker)
+{
+    for (size_t i = 0; i < SPAN_COUNT; i++)
+        if (tracker->spans[i].is_watched)
+            return;
+    if (tracker->is_requesting)
+        return;
+    pass_changes(tracker, INT64_MAX);
+    hash_table_release(&tracker->changes);
+    for (size_t i = 0; i < SPAN_COUNT; i++) {
+        buf_release(&tracker->spans[i].key);
+        buf_release(&tracker->spans[i].end);
+    }
+    kv_request_release(&tracker->request);
+    buf_release(&tracker->key);
+    free(tracker);
+}
+
+void tracker_free(struct tracker *tracker)
+{
+    tracker->is_freed = true;
+    for (size_t i = 0; i < SPAN_COUNT; i++)
+        kv_unwatch(tracker->options.kv, &tracker->spans[i].watch);
+    kv_cancel(tracker->options.kv, &tracker->request);
+    free_if_idle(tracker);
+}
+
+static void span_init(struct tracker *tracker, size_t index, const char *head)
+{
+    struct span *span = &tracker->spans[index];
+    span->tracker = tracker;
+    buf_append(&span->key, bytes_of_text(head));
+    buf_append(&span->key, tracker->options.prefix);
+    kv_prefix_end(&span->end, buf_bytes(&span->key));
+    if (index == SPAN_FOLDERS && tracker->options.prefix.size)
+        span->key.size--; /* the root's record has no final '/' */
+    if (!span->key.size)
+        buf_append_u8(&span->key, 0);
+}
+
+struct tracker *tracker_new(const struct tracker_options *options)
+{
+    struct tracker *tracker = mem_xzalloc(sizeof *tracker);
+    tracker->options = *options;
+    tracker->needs_scan = true;
+    list_init(&tracker->unread);
+    list_init(&tracker->noted);
+    span_init(tracker, SPAN_FILES, "");
+    span_init(tracker, SPAN_RECORDS, KV_META_PREFIX);
+    span_init(tracker, SPAN_FOLDERS, KV_DIR_PREFIX);
+    return tracker;
+}
+
+/* ---- reading ---- */
+
+static void on_response(struct kv_request *request, enum err_code code);
+
+static void end_update(struct tracker *tracker, kv_rev revision)
+{
+    list_splice_back(&tracker->noted, &tracker->unread);
+    kv_request_release(&tracker->request);
+    tracker->stage = STAGE_IDLE;
+    tracker->options.updated(tracker->options.context, revision);
+}
+
+static void submit(struct tracker *tracker, enum kv_kind kind, struct bytes end)
+{
+    kv_request_release(&tracker->request);
+    tracker->request = (struct kv_request){.kind = kind, .privileged = true, .done = on_response};
+    tracker->request.range = (struct kv_range){.key = buf_bytes(&tracker->key),
+                                               .range_end = end,
+                                               .limit = SCAN_PAGE_KEYS,
+                                               .revision = tracker->revision,
+                                               .serializable = true,
+                                               .any_total = true,
+                                               .want_lists = true};
+    tracker->is_requesting = true;
+    kv_submit(tracker->options.kv, &tracker->request);
+}
+
+/* The value counts because revisions may repeat after an adoption. Times do not, because a new copy
+ * of a plain etcd has other ones. */
+static uint64_t fingerprint_of(const struct kv_item *item)
+{
+    return hash_bytes((uint64_t)item->mod_revision, item->value) | 1;
+}
+
+static void read_next(struct tracker *tracker)
+{
+    if (list_is_empty(&tracker->unread)) {
+        end_update(tracker, tracker->revision);
+        return;
+    }
+    buf_assign(&tracker->key, key_of(container_of(tracker->unread.next, struct change, link)));
+    submit(tracker, KV_RANGE, BYTES_EMPTY);
+}
+
+static void on_read(struct tracker *tracker, const struct kv_range_result *range)
+{
+    ledger_set(tracker->options.ledger, buf_bytes(&tracker->key),
+               range->count ? fingerprint_of(range->items) : 0);
+    pass_change(tracker, tracker->unread.next, tracker->revision);
+    read_next(tracker);
+}
+
+static void scan_span(struct tracker *tracker, size_t index)
+{
+    tracker->span = index;
+    if (index < SPAN_COUNT) {
+        buf_assign(&tracker->key, buf_bytes(&tracker->spans[index].key));
+        submit(tracker, KV_RANGE, buf_bytes(&tracker->spans[index].end));
+        return;
+    }
+    ledger_end_scan(tracker->options.ledger);
+    pass_changes(tracker, tracker->revision);
+    tracker->needs_scan = false;
+    end_update(tracker, tracker->revision);
+}
+
+static void on_scanned(struct tracker *tracker, const struct kv_range_result *range)
+{
+    for (size_t i = 0; i < range->count; i++)
+        if (feed_covers(tracker->options.prefix, range->items[i].key))
+            ledger_set(tracker->options.ledger, range->items[i].key,
+                       fingerprint_of(&range->items[i]));
+    if (!range->more || !range->count) {
+        scan_span(tracker, tracker->span + 1);
+        return;
+    }
+    buf_assign(&tracker->key, range->items[range->count - 1].key);
+    buf_append_u8(&tracker->key, 0);
+    submit(tracker, KV_RANGE, buf_bytes(&tracker->spans[tracker->span].end));
+}
+
+/* ---- watching ---- */
+
+static struct span *span_of(struct kv_watch *watch)
+{
+    return container_of(watch, struct span, watch);
+}
+
+static void on_created(struct kv_watch *watch, kv_rev revision)
+{
+    (void)watch, (void)revision;
+}
+
+static void on_events(struct kv_watch *watch, const struct kv_event *const *events, size_t count,
+                      kv_rev revision)
+{
+    struct tracker *tracker = span_of(watch)->tracker;
+    bool has_change = false;
+    (void)revision;
+    for (size_t i = 0; i < count; i++) {
+        if (!feed_covers(tracker->options.prefix, events[i]->item.key))
+            continue;
+        note_change(tracker, events[i]->item.key, events[i]->item.mod_revision);
+        has_change = true;
+    }
+    if (has_change)
+        tracker->options.changed(tracker->options.context, false);
+}
+
+/* Reads at the revision up to which all watches have reported. */
+static void on_progress(struct kv_watch *watch, kv_rev revision)
+{
+    struct tracker *tracker = span_of(watch)->tracker;
+    if (tracker->stage != STAGE_PROGRESS)
+        return;
+    span_of(watch)->progress = revision;
+    for (size_t i = 0; i < SPAN_COUNT; i++)
+        if (tracker->spans[i].progress < revision)
+            revision = tracker->spans[i].progress;
+    if (!revision)
+        return;
+    tracker->revision = revision;
+    if (tracker->only_confirms) {
+        end_update(tracker, tracker_has_changes(tracker) ? 0 : revision);
+    } else if (tracker->needs_scan) {
+        tracker->stage = STAGE_SCAN;
+        ledger_begin_scan(tracker->options.ledger);
+        scan_span(tracker, SPAN_FILES);
+    } else {
+        tracker->stage = STAGE_READ;
+        list_splice_back(&tracker->unread, &tracker->noted);
+        read_next(tracker);
+    }
+}
+
+/* The other watches end too, so that all three belong to one history. */
+static void on_ended(struct kv_watch *watch, enum err_code code, kv_rev compact_revision)
+{
+    struct tracker *tracker = span_of(watch)->tracker;
+    (void)code, (void)compact_revision;
+    span_of(watch)->is_watched = false;
+    if (tracker->is_freed) {
+        free_if_idle(tracker);
+        return;
+    }
+    for (size_t i = 0; i < SPAN_COUNT; i++)
+        kv_unwatch(tracker->options.kv, &tracker->spans[i].watch);
+    pass_changes(tracker, INT64_MAX);
+    tracker->needs_scan = tracker->is_lost = true;
+    tracker->options.changed(tracker->options.context, true);
+    if (tracker->stage == STAGE_PROGRESS)
+        end_update(tracker, 0);
+}
+
+static void request_progress(struct tracker *tracker)
+{
+    tracker->stage = STAGE_PROGRESS;
+    for (size_t i = 0; i < SPAN_COUNT; i++) {
+        struct span *span = &tracker->spans[i];
+        if (!span->is_watched) {
+            span->watch = (struct kv_watch){.key = buf_bytes(&span->key),
+                                            .range_end = buf_bytes(&span->end),
+                                            .privileged = true,
+                                            .created = on_created,
+                                            .events = on_events,
+                                            .progress = on_progress,
+                                            .ended = on_ended};
+            span->is_watched = true;
+            kv_watch(tracker->options.kv, &span->watch);
+        }
+        span->progress = 0;
+        kv_watch_progress(tracker->options.kv, &span->watch);
+    }
+}
+
+/* ---- updates ---- */
+
+static void on_response(struct kv_request *request, enum err_code code)
+{
+    struct tracker *tracker = container_of(request, struct tracker, request);
+    bool is_barrier = tracker->stage == STAGE_BARRIER;
+    tracker->is_requesting = false;
+    if (tracker->is_freed)
+        free_if_idle(tracker);
+    else if (tracker->is_lost || code == ERR_CLOSING ||
+             (code && (!is_barrier || tracker->options.is_strict)))
+        end_update(tracker, 0);
+    else if (is_barrier)
+        request_progress(tracker);
+    else if (tracker->stage == STAGE_SCAN)
+        on_scanned(tracker, &request->result.range);
+    else
+        on_read(tracker, &request->result.range);
+}
+
+/* A member that has restarted may be behind its ledger, so a scan always tries a barrier first. */
+void tracker_update(struct tracker *tracker)
+{
+    CHECK(tracker->stage == STAGE_IDLE);
+    tracker->only_confirms = !tracker_has_changes(tracker);
+    tracker->is_lost = false;
+    if (tracker->needs_scan || (tracker->options.is_strict && !tracker->only_confirms)) {
+        tracker->stage = STAGE_BARRIER;
+        submit(tracker, KV_CURRENT, BYTES_EMPTY);
+    } else {
+        request_progress(tracker);
+    }
+}

@@ -1,0 +1,29 @@
+/* The output of one run: logs its first and last lines, and keeps the last two for the report.
+ * Memory and log are bounded, whatever the command prints. No I/O. */
+#ifndef FS_HOOK_TRANSCRIPT_H
+#define FS_HOOK_TRANSCRIPT_H
+
+#include "proto/host_report.h"
+
+#define TRANSCRIPT_LINE_SIZE 512 /* longer lines are cut */
+#define TRANSCRIPT_HEAD_LINES 40
+#define TRANSCRIPT_TAIL_LINES 10
+
+/* Set log and context, and zero the rest. */
+struct transcript {
+    void (*log)(void *context, const char *line); /* line has no control characters */
+    void *context;
+
+    uint64_t count; /* of lines that are not blank */
+    size_t size;    /* of line */
+    uint8_t line[TRANSCRIPT_LINE_SIZE];
+    char tail[TRANSCRIPT_TAIL_LINES][TRANSCRIPT_LINE_SIZE];
+};
+
+void transcript_add(struct transcript *transcript, struct bytes output);
+/* Returns the last line, after the preceding one and "; " if both fit. last_line may be NULL; it
+ * counts as a further line of output. */
+void transcript_end(struct transcript *transcript, const char *last_line,
+                    char ret[HOST_REPORT_TEXT_SIZE]);
+
+#endif
