@@ -292,7 +292,6 @@ static void tls_begin(struct channel *channel, const char *host,
     SSL_set_bio(channel->ssl, channel->from_net, channel->to_net);
     BIO_set_mem_eof_return(channel->from_net, -1);
     SSL_set_connect_state(channel->ssl);
-    CHECK(SSL_set_alpn_protos(channel->ssl, (const unsigned char *)"\x02h2", 3) == 0);
     tls_expect_host(channel->ssl, host);
     if (options->skips_verification)
         SSL_set_verify(channel->ssl, SSL_VERIFY_NONE, NULL);

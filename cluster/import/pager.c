@@ -7,11 +7,17 @@
 #define BYTES_WANTED (4LL * MIB)
 #define COUNT_WANTED 4096
 
+void pager_init_below(struct pager *pager, struct bytes prefix)
+{
+    *pager = (struct pager){.root_size = prefix.size, .limit = KEYS_FIRST, .step = 1};
+    buf_assign(&pager->prefix, prefix);
+    buf_assign(&pager->from, prefix.size ? prefix : SOURCE_ALL);
+    kv_prefix_end(&pager->end, prefix);
+}
+
 void pager_init(struct pager *pager)
 {
-    *pager = (struct pager){.limit = KEYS_FIRST, .step = 1};
-    buf_assign(&pager->from, SOURCE_ALL);
-    buf_assign(&pager->end, SOURCE_ALL);
+    pager_init_below(pager, BYTES_EMPTY);
 }
 
 void pager_release(struct pager *pager)
@@ -48,12 +54,16 @@ static void narrow(struct pager *pager, struct bytes first, struct bytes last)
 /* Long prefixes lead through many empty ranges, so the step doubles with each. */
 static void widen(struct pager *pager)
 {
-    pager->is_done = bytes_equal(buf_bytes(&pager->end), SOURCE_ALL);
+    struct buf last = {0};
+    kv_prefix_end(&last, bytes_of(pager->prefix.data, pager->root_size));
+    pager->is_done = bytes_equal(buf_bytes(&pager->end), buf_bytes(&last));
+    buf_release(&last);
     if (pager->is_done)
         return;
     buf_assign(&pager->from, buf_bytes(&pager->end));
     do {
-        pager->prefix.size -= pager->step < pager->prefix.size ? pager->step : pager->prefix.size;
+        size_t removable = pager->prefix.size - pager->root_size;
+        pager->prefix.size -= pager->step < removable ? pager->step : removable;
         kv_prefix_end(&pager->end, buf_bytes(&pager->prefix));
     } while (bytes_equal(buf_bytes(&pager->end), buf_bytes(&pager->from)));
     pager->step *= 2;

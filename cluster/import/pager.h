@@ -15,11 +15,14 @@ struct pager {
     bool is_done;
     struct buf from, end; /* of the next page */
     struct buf prefix;    /* what end is the end of */
+    size_t root_size;     /* of the prefix that all keys have */
     size_t step;          /* bytes by which it is shortened next */
     int64_t limit;
 };
 
 void pager_init(struct pager *pager);
+/* Reads only the keys that begin with prefix. */
+void pager_init_below(struct pager *pager, struct bytes prefix);
 void pager_release(struct pager *pager);
 /* Returns the next range, which borrows from pager until pager_advance. */
 struct kv_range pager_range(const struct pager *pager);

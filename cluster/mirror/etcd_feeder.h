@@ -29,7 +29,6 @@ struct etcd_feeder_options {
 
 /* Begins to connect; context is copied. Errors: INVALID (an option), IO (a file cannot be read). */
 enum err_code etcd_feeder_open(struct feeder **ret, const struct feeder_context *context,
-                               const struct etcd_feeder_options *options,
-                               struct err *err) MUST_USE;
+                               const struct etcd_feeder_options *options, struct err *err) MUST_USE;
 
 #endif

@@ -2,5 +2,10 @@
 libcluster_a_SOURCES += \
 	cluster/mirror/feeder.h cluster/mirror/intake.c cluster/mirror/mirror.c cluster/mirror/mirror.h \
 	cluster/mirror/mirror_internal.h cluster/mirror/serving.c
-libcluster_a_SOURCES += cluster/mirror/etcd_feeder.h
+libcluster_a_SOURCES += \
+	cluster/mirror/etcd_feeder.c cluster/mirror/etcd_feeder.h \
+	cluster/mirror/etcd_items.c cluster/mirror/etcd_items.h \
+	cluster/mirror/etcd_link.h cluster/mirror/etcd_link_uv.c \
+	cluster/mirror/etcd_messages.h cluster/mirror/etcd_messages_pb.c \
+	cluster/mirror/etcd_rollback.c cluster/mirror/etcd_rollback.h
 EXTRA_DIST += cluster/mirror/README.md

@@ -217,6 +217,8 @@ static enum err_code make(const struct tls_context *context, SSL_CTX **ret, stru
         SSL_CTX_set_verify(openssl, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     if (context->is_server && !context->is_member)
         set_up_server(openssl);
+    else if (!context->is_member)
+        CHECK(SSL_CTX_set_alpn_protos(openssl, (const unsigned char *)"\x02h2", 3) == 0);
     /* Each certificate in the authority's file is trusted, even if it is not a root. */
     X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(openssl), X509_V_FLAG_PARTIAL_CHAIN);
     enum err_code code = load(context, openssl, err);

@@ -1,0 +1,603 @@
+/* A connection goes through these steps:
+ *
+ *     Status, Range     etcd's release, cluster id and newest revision
+ *     Range ..          compares the copy with etcd at the copy's revision; if that is compacted,
+ * or there is no copy, reads a seed Watch             the changes Range, repeated   the newest
+ * revision, which is reported as PROGRESS once the watch is there
+ *
+ * The comparison finds a restored etcd that has already passed the copy's revision again.
+ *
+ * Revisions outside the prefix have no events. A progress notification bridges them, but older
+ * releases of etcd may send it ahead of events. With those the feeder proves instead that the
+ * prefix is unchanged: no key is newer than the copy, and the number of keys is the same.
+ */
+#include "cluster/mirror/etcd_feeder.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "cluster/import/pager.h"
+#include "cluster/mirror/etcd_items.h"
+#include "cluster/mirror/etcd_link.h"
+#include "cluster/mirror/etcd_messages.h"
+#include "cluster/mirror/etcd_rollback.h"
+#include "proto/base/mem.h"
+
+#define QUIET_MS 20 /* after events, before the rest of the way to a target is bridged */
+#define BRIDGE_AGAIN_MS 500
+#define BRIDGE_ATTEMPTS_MAX 60 /* without a response of the watch */
+#define PROOF_PAUSE_MAX_MS                                                                         \
+    4000 /* a proof costs etcd a read of all values: 1 ms of pause for each */
+#define ADOPT_ADVICE "; the copy stays until \"concordfs host adopt DIR\" accepts etcd's state"
+
+struct etcd_feeder;
+typedef void page_handler(struct etcd_feeder *etcd, const struct etcd_page *page);
+
+/* A read of the copy. It may outlive the connection and the feeder: then etcd is NULL. */
+struct comparison {
+    struct kv_request request;
+    struct etcd_feeder *etcd;
+    struct buf key, end;
+    uint64_t digest;
+};
+
+/* The state of one connection. */
+struct session {
+    bool has_reliable_progress, is_watching, is_paused;
+    page_handler *on_page; /* of the range that is requested; NULL: none is */
+    size_t page_size;
+    struct feed_position position;
+    struct pager pager;
+    struct comparison *comparison;
+
+    kv_rev newest;    /* at the start */
+    kv_rev delivered; /* the mirror was given everything up to here */
+    kv_rev open;      /* the revision that has begun; 0: none */
+    kv_rev proved;    /* events up to here are skipped */
+
+    uint64_t barrier_wanted, barrier_checked;
+    kv_rev floor;  /* delivered, when the check was sent */
+    kv_rev target; /* its result; 0: it was reported */
+    int bridge_attempts;
+    kv_rev counted; /* at this revision the prefix has count keys */
+    int64_t count;
+};
+
+struct etcd_feeder {
+    struct feeder feeder;
+    struct mirror_feeder intake;
+    struct feeder_context daemon;
+    struct etcd_feeder_options options;
+    struct etcd_link *link;
+    struct etcd_items items;
+    struct buf key, end; /* of the prefix */
+    struct etcd_rollback rollback;
+    bool needs_seed; /* the copy has missed events */
+    struct session session;
+    void (*closed)(void *context);
+    void *closed_context;
+};
+
+static void fail(struct etcd_feeder *etcd, enum err_code code, const char *text)
+{
+    struct err why;
+    err_set(&why, code, "%s", text);
+    etcd_link_fail(etcd->link, &why);
+}
+
+static void fail_for_rollback(struct etcd_feeder *etcd)
+{
+    const struct feed_position *position = &etcd->session.position;
+    struct etcd_rollback rollback = {position->cluster_id, position->adopted};
+    struct err err;
+    if (memcmp(&rollback, &etcd->rollback, sizeof rollback) != 0 &&
+        etcd_rollback_write(etcd->daemon.data_path, rollback, &err) != ERR_OK)
+        etcd->daemon.say(etcd->daemon.context, LOG_LEVEL_WARNING, err.text);
+    etcd->rollback = rollback;
+    fail(etcd, ERR_CONFLICT, "it has lost revisions that this host has seen" ADOPT_ADVICE);
+}
+
+/* A call of the link may end the session, so it comes last in each step. */
+static void request_range(struct etcd_feeder *etcd, struct kv_range range, page_handler *on_page)
+{
+    struct buf request = {0};
+    etcd_encode_range(&range, &request);
+    etcd->session.on_page = on_page;
+    etcd_link_request(etcd->link, ETCD_RANGE_PATH, &request);
+}
+
+/* A linearizable read that any role for the prefix permits. */
+static void request_newest(struct etcd_feeder *etcd, page_handler *on_page)
+{
+    request_range(etcd, (struct kv_range){.key = buf_bytes(&etcd->key), .count_only = true},
+                  on_page);
+}
+
+static struct kv_range prefix_at(const struct etcd_feeder *etcd, kv_rev revision)
+{
+    return (struct kv_range){
+        .key = buf_bytes(&etcd->key), .range_end = buf_bytes(&etcd->end), .revision = revision};
+}
+
+/* ---- progress ---- */
+
+static void on_checked(struct etcd_feeder *etcd, const struct etcd_page *page);
+
+static void check(struct etcd_feeder *etcd)
+{
+    etcd->session.floor = etcd->session.delivered;
+    etcd->session.barrier_checked = etcd->session.barrier_wanted;
+    request_newest(etcd, on_checked);
+}
+
+/* Returns false if the watch has not reached the target. */
+static bool try_report(struct etcd_feeder *etcd)
+{
+    struct session *session = &etcd->session;
+    if (session->open || session->delivered < session->target)
+        return false;
+    etcd_items_add(&etcd->items,
+                   &(struct feed_item){.kind = FEED_PROGRESS,
+                                       .point = {session->delivered, clock_wall_ns(clock_system())},
+                                       .barrier = session->barrier_checked});
+    int64_t pause_ms = session->proved == session->target ? session->count : 0;
+    pause_ms = FEED_PROGRESS_MS + (pause_ms < PROOF_PAUSE_MAX_MS ? pause_ms : PROOF_PAUSE_MAX_MS);
+    session->target = 0;
+    session->bridge_attempts = 0;
+    etcd_link_works(etcd->link);
+    etcd_link_set_alarm(etcd->link,
+                        session->barrier_wanted != session->barrier_checked ? 0 : pause_ms);
+    return true;
+}
+
+static void on_proof(struct etcd_feeder *etcd, const struct etcd_page *page)
+{
+    struct session *session = &etcd->session;
+    if (!session->target || session->open || session->counted != session->delivered ||
+        page->range.count || page->range.total != session->count)
+        return;
+    session->delivered = session->proved = session->counted = session->target;
+    try_report(etcd);
+}
+
+static void request_proof(struct etcd_feeder *etcd)
+{
+    struct kv_range range = prefix_at(etcd, etcd->session.target);
+    range.min_mod_revision = etcd->session.counted + 1;
+    range.keys_only = true;
+    range.limit = 1;
+    request_range(etcd, range, on_proof);
+}
+
+static void on_counted(struct etcd_feeder *etcd, const struct etcd_page *page)
+{
+    etcd->session.count = page->range.total;
+    if (etcd->session.target)
+        request_proof(etcd);
+}
+
+/* Tries to reach the target without events. */
+static void bridge(struct etcd_feeder *etcd)
+{
+    struct session *session = &etcd->session;
+    struct kv_range range = prefix_at(etcd, session->delivered);
+    struct buf request = {0};
+    etcd_link_set_alarm(etcd->link, BRIDGE_AGAIN_MS);
+    if (++session->bridge_attempts > BRIDGE_ATTEMPTS_MAX) {
+        fail(etcd, ERR_NO_LEADER, "its watch delivers nothing");
+    } else if (session->has_reliable_progress) {
+        etcd_encode_progress_request(&request);
+        etcd_link_send_to_watch(etcd->link, &request);
+    } else if (session->counted == session->delivered) {
+        request_proof(etcd);
+    } else {
+        session->counted = session->delivered;
+        range.count_only = true;
+        request_range(etcd, range, on_counted);
+    }
+}
+
+static void on_checked(struct etcd_feeder *etcd, const struct etcd_page *page)
+{
+    etcd->session.target = page->newest;
+    if (page->newest < etcd->session.floor)
+        fail_for_rollback(etcd);
+    else if (!try_report(etcd))
+        bridge(etcd);
+}
+
+static void on_alarm(void *context)
+{
+    struct etcd_feeder *etcd = context;
+    struct session *session = &etcd->session;
+    if (session->on_page || session->is_paused)
+        etcd_link_set_alarm(etcd->link, QUIET_MS);
+    else if (!session->is_watching)
+        fail(etcd, ERR_NO_LEADER, "it does not create the watch");
+    else if (session->target)
+        bridge(etcd);
+    else
+        check(etcd);
+}
+
+/* ---- the watch ---- */
+
+static void start_watch(struct etcd_feeder *etcd)
+{
+    struct buf request = {0};
+    etcd_encode_watch(buf_bytes(&etcd->key), buf_bytes(&etcd->end), etcd->session.delivered + 1,
+                      &request);
+    etcd_link_set_alarm(etcd->link, (int64_t)BRIDGE_ATTEMPTS_MAX * BRIDGE_AGAIN_MS);
+    etcd_link_send_to_watch(etcd->link, &request);
+}
+
+static void end_revision(struct etcd_feeder *etcd)
+{
+    if (!etcd->session.open)
+        return;
+    etcd_items_add(&etcd->items, &(struct feed_item){.kind = FEED_END});
+    etcd->session.delivered = etcd->session.open;
+    etcd->session.open = 0;
+}
+
+/* Returns false if the event is out of order. */
+static bool take_event(struct etcd_feeder *etcd, const struct kv_event *event)
+{
+    struct session *session = &etcd->session;
+    kv_rev revision = event->item.mod_revision;
+    if (revision <= session->proved)
+        return true;
+    if (revision <= session->delivered || revision < session->open)
+        return false;
+    if (revision != session->open) {
+        end_revision(etcd);
+        etcd_items_begin(&etcd->items, FEED_BEGIN, revision);
+        session->open = revision;
+    }
+    etcd_items_add_change(&etcd->items, event->kind, &event->item);
+    return true;
+}
+
+static void take_events(struct etcd_feeder *etcd, const struct etcd_watch_response *response)
+{
+    struct session *session = &etcd->session;
+    for (size_t i = 0; i < response->count; i++) {
+        if (!take_event(etcd, &response->events[i])) {
+            etcd->needs_seed = true;
+            fail(etcd, ERR_NO_LEADER, "it has sent changes out of order");
+            return;
+        }
+    }
+    if (response->count && !response->is_fragment)
+        end_revision(etcd);
+    if (response->count)
+        session->bridge_attempts = 0;
+    else if (session->has_reliable_progress && !session->open &&
+             response->revision > session->delivered)
+        session->delivered = response->revision;
+    if (session->target && !try_report(etcd))
+        etcd_link_set_alarm(etcd->link, QUIET_MS);
+}
+
+/* Ends each event of the link that may have added items. */
+static void pass_items(struct etcd_feeder *etcd)
+{
+    etcd_items_flush(&etcd->items);
+    if (!etcd_link_endpoint(etcd->link) || mirror_wants_input(etcd->daemon.mirror))
+        return;
+    etcd->session.is_paused = true;
+    etcd_link_pause(etcd->link, true);
+}
+
+static void on_watch_response(void *context, struct bytes message)
+{
+    struct etcd_feeder *etcd = context;
+    struct arena arena = {0};
+    struct etcd_watch_response response;
+    struct err why;
+    if (!etcd_decode_watch_response(message, &arena, &response)) {
+        fail(etcd, ERR_CORRUPT, "a response of its watch is malformed");
+    } else if (response.is_compacted) {
+        fail(etcd, ERR_COMPACTED, "it has compacted changes before it sent them");
+    } else if (response.is_canceled) {
+        err_set(&why, ERR_DENIED, "it has canceled the watch: %s", response.reason);
+        etcd_link_fail(etcd->link, &why);
+    } else if (response.is_created) {
+        etcd->session.is_watching = true;
+        etcd_link_set_alarm(etcd->link, 0);
+    } else {
+        take_events(etcd, &response);
+    }
+    arena_release(&arena);
+    pass_items(etcd);
+}
+
+/* ---- reading the prefix in pages ---- */
+
+static void request_page(struct etcd_feeder *etcd, page_handler *on_page)
+{
+    struct kv_range range = pager_range(&etcd->session.pager);
+    range.revision = etcd->session.delivered;
+    request_range(etcd, range, on_page);
+}
+
+static void request_first_page(struct etcd_feeder *etcd, kv_rev revision, page_handler *on_page)
+{
+    etcd->session.delivered = revision;
+    pager_release(&etcd->session.pager);
+    pager_init_below(&etcd->session.pager, etcd->items.prefix);
+    request_page(etcd, on_page);
+}
+
+static void pass_page(struct session *session, const struct etcd_page *page)
+{
+    pager_advance(&session->pager,
+                  &(struct source_page){.range = page->range, .size = session->page_size});
+}
+
+static void on_seed_page(struct etcd_feeder *etcd, const struct etcd_page *page)
+{
+    for (size_t i = 0; i < page->range.count; i++)
+        etcd_items_add_change(&etcd->items, KV_EVENT_PUT, &page->range.items[i]);
+    pass_page(&etcd->session, page);
+    if (!etcd->session.pager.is_done) {
+        request_page(etcd, on_seed_page);
+        return;
+    }
+    etcd_items_add(&etcd->items, &(struct feed_item){.kind = FEED_END});
+    etcd->needs_seed = false;
+    start_watch(etcd);
+}
+
+static void start_seed(struct etcd_feeder *etcd)
+{
+    etcd_items_begin(&etcd->items, FEED_SEED, etcd->session.newest);
+    request_first_page(etcd, etcd->session.newest, on_seed_page);
+}
+
+static void on_page_to_compare(struct etcd_feeder *etcd, const struct etcd_page *page);
+
+static void compare(struct etcd_feeder *etcd, const struct comparison *comparison,
+                    enum err_code code)
+{
+    const struct kv_request *request = &comparison->request;
+    etcd->session.comparison = NULL;
+    if (code)
+        etcd_link_fail(etcd->link, &request->err);
+    else if (etcd_items_digest(etcd->items.prefix, &request->result.range) != comparison->digest)
+        fail_for_rollback(etcd);
+    else if (etcd->session.pager.is_done)
+        start_watch(etcd);
+    else
+        request_page(etcd, on_page_to_compare);
+}
+
+static void on_copy_read(struct kv_request *request, enum err_code code)
+{
+    struct comparison *comparison = container_of(request, struct comparison, request);
+    if (comparison->etcd)
+        compare(comparison->etcd, comparison, code);
+    kv_request_release(request);
+    buf_release(&comparison->key);
+    buf_release(&comparison->end);
+    free(comparison);
+}
+
+static void on_page_to_compare(struct etcd_feeder *etcd, const struct etcd_page *page)
+{
+    struct session *session = &etcd->session;
+    struct comparison *comparison = mem_xzalloc(sizeof *comparison);
+    struct kv_range range = pager_range(&session->pager);
+    buf_assign(&comparison->key, range.key);
+    buf_assign(&comparison->end, range.range_end);
+    pass_page(session, page);
+    if (page->range.more)
+        buf_assign(&comparison->end, pager_range(&session->pager).key);
+    comparison->etcd = etcd;
+    comparison->digest = etcd_items_digest(etcd->items.prefix, &page->range);
+    comparison->request = (struct kv_request){.kind = KV_RANGE,
+                                              .range = {.key = buf_bytes(&comparison->key),
+                                                        .range_end = buf_bytes(&comparison->end),
+                                                        .revision = session->delivered,
+                                                        .serializable = true},
+                                              .done = on_copy_read};
+    session->comparison = comparison;
+    kv_submit(mirror_kv(etcd->daemon.mirror), &comparison->request);
+}
+
+/* ---- the start of a connection ---- */
+
+static void start_feed(struct etcd_feeder *etcd, bool has_copy)
+{
+    const struct feed_position *position = &etcd->session.position;
+    struct feed_source source = {.cluster_id = position->cluster_id,
+                                 .origin_id = position->cluster_id,
+                                 .prefix = etcd->items.prefix,
+                                 .is_guarded = etcd->options.user || etcd->options.certificate,
+                                 .adopted = position->adopted};
+    etcd_items_add(&etcd->items, &(struct feed_item){.kind = FEED_SOURCE, .source = source});
+    if (has_copy && !position->wants_seed && !etcd->needs_seed)
+        request_first_page(etcd, position->point.revision, on_page_to_compare);
+    else
+        start_seed(etcd);
+}
+
+/* The position is taken before the newest revision is requested, so that it cannot be ahead. */
+static void on_newest(struct etcd_feeder *etcd, const struct etcd_page *page)
+{
+    struct feed_position *position = &etcd->session.position;
+    struct mirror_state state;
+    struct err why;
+    mirror_state_get(etcd->daemon.mirror, &state);
+    etcd->session.newest = page->newest;
+    if (!position->cluster_id) {
+        position->cluster_id = page->cluster_id;
+        position->adopted = clock_wall_ns(clock_system());
+        start_feed(etcd, false);
+    } else if (position->cluster_id != page->cluster_id) {
+        err_set(&why, ERR_CONFLICT, "its cluster id is %" PRIx64 ", not %" PRIx64 ADOPT_ADVICE,
+                page->cluster_id, position->cluster_id);
+        etcd_link_fail(etcd->link, &why);
+    } else if (!bytes_equal(state.source.prefix, etcd->items.prefix)) {
+        fail(etcd, ERR_CONFLICT, "the copy is of another prefix" ADOPT_ADVICE);
+    } else if (page->newest < position->point.revision ||
+               (etcd->rollback.cluster_id == position->cluster_id &&
+                etcd->rollback.adopted == position->adopted)) {
+        fail_for_rollback(etcd);
+    } else {
+        start_feed(etcd, true);
+    }
+}
+
+/* etcd may refuse Status to a user without the role root. */
+static void on_status(struct etcd_feeder *etcd, struct bytes message, const struct err *err)
+{
+    etcd->session.has_reliable_progress = !err && etcd_has_reliable_progress(message);
+    etcd->session.position = mirror_connect(etcd->daemon.mirror, &etcd->intake);
+    request_newest(etcd, on_newest);
+}
+
+static void on_connected(void *context)
+{
+    etcd_link_request(((struct etcd_feeder *)context)->link, ETCD_STATUS_PATH, &(struct buf){0});
+}
+
+static void on_response(void *context, struct bytes message, const struct err *err)
+{
+    struct etcd_feeder *etcd = context;
+    page_handler *on_page = etcd->session.on_page;
+    struct arena arena = {0};
+    struct etcd_page page;
+    etcd->session.on_page = NULL;
+    etcd->session.page_size = message.size;
+    if (!on_page)
+        on_status(etcd, message, err);
+    else if (err && err->code == ERR_COMPACTED && on_page == on_page_to_compare)
+        start_seed(etcd);
+    else if (err)
+        etcd_link_fail(etcd->link, err);
+    else if (!etcd_decode_page(message, &arena, &page))
+        fail(etcd, ERR_CORRUPT, "its response to a range is malformed");
+    else if (on_page != on_newest && page.cluster_id != etcd->session.position.cluster_id)
+        fail(etcd, ERR_CONFLICT, "its cluster id has changed" ADOPT_ADVICE);
+    else
+        on_page(etcd, &page);
+    arena_release(&arena);
+    pass_items(etcd);
+}
+
+static void end_session(struct etcd_feeder *etcd, const char *problem)
+{
+    mirror_disconnect(etcd->daemon.mirror, problem);
+    etcd_items_flush(&etcd->items);
+    if (etcd->session.comparison)
+        etcd->session.comparison->etcd = NULL;
+    pager_release(&etcd->session.pager);
+    etcd->session = (struct session){0};
+}
+
+static void on_lost(void *context, const struct err *why)
+{
+    struct etcd_feeder *etcd = context;
+    end_session(etcd, why ? why->text : NULL);
+    if (why)
+        etcd->daemon.unreachable(etcd->daemon.context, why);
+}
+
+/* ---- the mirror's calls ---- */
+
+static struct etcd_feeder *of_intake(struct mirror_feeder *intake)
+{
+    return container_of(intake, struct etcd_feeder, intake);
+}
+
+static void on_mirror_failed(struct mirror_feeder *intake, const struct err *why)
+{
+    etcd_link_fail(of_intake(intake)->link, why);
+}
+
+static void on_barrier_wanted(struct mirror_feeder *intake, uint64_t barrier)
+{
+    struct etcd_feeder *etcd = of_intake(intake);
+    etcd->session.barrier_wanted = barrier;
+    if (etcd->session.is_watching && !etcd->session.target)
+        etcd_link_set_alarm(etcd->link, 0);
+}
+
+static void on_drained(struct mirror_feeder *intake)
+{
+    of_intake(intake)->session.is_paused = false;
+    etcd_link_pause(of_intake(intake)->link, false);
+}
+
+/* ---- the daemon's calls ---- */
+
+static struct etcd_feeder *of_feeder(struct feeder *feeder)
+{
+    return container_of(feeder, struct etcd_feeder, feeder);
+}
+
+static void describe(struct feeder *feeder, struct buf *ret)
+{
+    const struct etcd_feeder *etcd = of_feeder(feeder);
+    const char *endpoint = etcd_link_endpoint(etcd->link);
+    buf_append_format(ret, "endpoints: %s\n", etcd->options.endpoints);
+    if (endpoint)
+        buf_append_format(ret, "endpoint: %s\n", endpoint);
+}
+
+static void reconnect(struct feeder *feeder)
+{
+    etcd_link_restart(of_feeder(feeder)->link);
+}
+
+static void on_link_closed(void *context)
+{
+    struct etcd_feeder *etcd = context;
+    void (*closed)(void *context) = etcd->closed;
+    void *closed_context = etcd->closed_context;
+    buf_release(&etcd->key);
+    buf_release(&etcd->end);
+    free(etcd);
+    closed(closed_context);
+}
+
+static void close_feeder(struct feeder *feeder, void (*closed)(void *context), void *context)
+{
+    struct etcd_feeder *etcd = of_feeder(feeder);
+    etcd->closed = closed;
+    etcd->closed_context = context;
+    end_session(etcd, NULL);
+    etcd_link_close(etcd->link, on_link_closed);
+}
+
+enum err_code etcd_feeder_open(struct feeder **ret, const struct feeder_context *context,
+                               const struct etcd_feeder_options *options, struct err *err)
+{
+    static const struct etcd_link_events events = {.connected = on_connected,
+                                                   .response = on_response,
+                                                   .watch_response = on_watch_response,
+                                                   .lost = on_lost,
+                                                   .alarm = on_alarm};
+    struct bytes prefix = bytes_of_text(options->prefix);
+    if (!feed_prefix_is_valid(prefix))
+        return err_set(err, ERR_INVALID, "the prefix \"%s\" cannot be mounted", options->prefix);
+    struct etcd_feeder *etcd = mem_xalloc(sizeof *etcd);
+    *etcd = (struct etcd_feeder){
+        .feeder = {.describe = describe, .reconnect = reconnect, .close = close_feeder},
+        .intake = {on_mirror_failed, on_barrier_wanted, on_drained},
+        .daemon = *context,
+        .options = *options,
+        .items = {.daemon = &etcd->daemon, .prefix = prefix},
+        .rollback = etcd_rollback_read(context->data_path)};
+    enum err_code code =
+        etcd_link_open(&etcd->link, &etcd->daemon, &etcd->options, &events, etcd, err);
+    if (code) {
+        free(etcd);
+        return code;
+    }
+    buf_assign(&etcd->key, prefix.size ? prefix : SOURCE_ALL);
+    kv_prefix_end(&etcd->end, prefix);
+    *ret = &etcd->feeder;
+    return ERR_OK;
+}
