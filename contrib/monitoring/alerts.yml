@@ -115,6 +115,22 @@ groups:
           summary: Requests "{{ $labels.operation }}" on {{ $labels.instance }} are slow.
           description: Check the disks, the network and the load of the members.
 
+      - alert: ConcordfsHostCommandFailed
+        expr: sum by (job, group) (concordfs_hosts_failed{job="concordfs"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The --on-change command has failed on hosts of the group {{ $labels.group }}.
+          description: Run "concordfs host list" for its message, and correct the files.
+
+      - alert: ConcordfsHostsLate
+        expr: sum by (job, group) (concordfs_hosts_late{job="concordfs"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Hosts of the group {{ $labels.group }} do not receive changes.
+          description: Run "concordfs host list" for the reason.
+
       - alert: ConcordfsFewDescriptors
         expr: process_open_fds{job="concordfs"} / process_max_fds > 0.8
         for: 10m

@@ -264,3 +264,35 @@ tests:
             exp_annotations:
               summary: Member a uses over 80% of its file descriptors.
               description: Find the clients with many connections, or raise the hard limit.
+
+  - interval: 1m
+    input_series:
+      - series: concordfs_hosts_failed{job="concordfs", instance="a", group="web"}
+        values: 0x51
+      - series: concordfs_hosts_failed{job="concordfs", instance="b", group="web"}
+        values: 0x20 2x30
+    alert_rule_test:
+      - {alertname: ConcordfsHostCommandFailed, eval_time: 20m}
+      - alertname: ConcordfsHostCommandFailed
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, group: web, severity: warning}
+            exp_annotations:
+              summary: The --on-change command has failed on hosts of the group web.
+              description: Run "concordfs host list" for its message, and correct the files.
+
+  - interval: 1m
+    input_series:
+      - series: concordfs_hosts_late{job="concordfs", instance="a", group="web"}
+        values: 0x51
+      - series: concordfs_hosts_late{job="concordfs", instance="b", group="web"}
+        values: 0x20 2x30
+    alert_rule_test:
+      - {alertname: ConcordfsHostsLate, eval_time: 20m}
+      - alertname: ConcordfsHostsLate
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, group: web, severity: warning}
+            exp_annotations:
+              summary: Hosts of the group web do not receive changes.
+              description: Run "concordfs host list" for the reason.
