@@ -5,6 +5,7 @@ libcluster_a_SOURCES =
 
 # host: clock, threads, data folder
 libcluster_a_SOURCES += \
+	cluster/host/client_folder.c cluster/host/client_folder.h \
 	cluster/host/clock.c cluster/host/clock.h \
 	cluster/host/configured.c cluster/host/configured.h \
 	cluster/host/datadir.c cluster/host/datadir.h \

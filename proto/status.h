@@ -39,4 +39,11 @@ void status_format_time(struct buf *ret, kv_time time);
 /* The value of a line, cut out of the text: borrowed from it, empty when there is no such line. */
 struct bytes status_find(struct bytes text, const char *name);
 
+/* The status of a client mount has other lines, and among them "role: client". */
+#define STATUS_ROLE_CLIENT "client"
+static inline bool status_is_of_client(struct bytes text)
+{
+    return bytes_equal(status_find(text, "role"), BYTES_LITERAL(STATUS_ROLE_CLIENT));
+}
+
 #endif

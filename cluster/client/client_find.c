@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "cluster/client/mount_table.h"
+#include "cluster/host/client_folder.h"
 #include "cluster/host/configured.h"
-#include "cluster/host/datadir.h"
 #include "cluster/host/path.h"
 #include "proto/base/mem.h"
 #include "proto/status.h"
@@ -52,6 +52,8 @@ static bool has_file(const char *folder, const char *name)
 
 static bool has_member(const char *folder) { return has_file(folder, "identity") || has_file(folder, "joining"); }
 
+static bool has_daemon_data(const char *folder) { return has_member(folder) || datadir_is_of_client(folder); }
+
 /* Finds the only configured member that has data, among those for mountpoint unless that is NULL. Errors: NOT_FOUND;
  * INVALID there are several. */
 static enum err_code find_configured(const char *mountpoint, char **ret_folder, struct err *err)
@@ -65,7 +67,7 @@ static enum err_code find_configured(const char *mountpoint, char **ret_folder, 
         const struct configured_member *member = &configured.members[i];
         if (mountpoint && !(member->mountpoint && path_is_same(member->mountpoint, mountpoint)))
             continue;
-        if (!has_member(member->data) || (first && path_is_same(first, member->data)))
+        if (!(mountpoint ? has_daemon_data : has_member)(member->data) || (first && path_is_same(first, member->data)))
             continue;
         buf_append_format(&folders, "%s\"%s\"", first ? ", " : "", member->data);
         code = first ? ERR_INVALID : ERR_OK;
@@ -78,6 +80,21 @@ static enum err_code find_configured(const char *mountpoint, char **ret_folder, 
     buf_release(&folders);
     configured_release(&configured);
     return code;
+}
+
+/* Finds the data of a mount point that no daemon serves. Errors as find_configured. */
+static enum err_code find_unserved(const char *mountpoint, char **ret_folder, struct err *err)
+{
+    enum err_code code = find_configured(mountpoint, ret_folder, err);
+    char *real = code == ERR_NOT_FOUND ? path_resolve(mountpoint) : NULL;
+    char *own = real ? client_folder_default(real) : NULL;
+    free(real);
+    if (!own || !datadir_is_of_client(own)) {
+        free(own);
+        return code;
+    }
+    *ret_folder = own;
+    return ERR_OK;
 }
 
 /* Finds the only configured member, if it runs. */
@@ -108,7 +125,7 @@ static bool is_dead(const char *path)
 /* Finds the member of a mount whose daemon has ended. */
 static enum err_code folder_of_dead_mount(const char *place, char **ret_folder, struct err *err)
 {
-    enum err_code code = find_configured(place, ret_folder, err);
+    enum err_code code = find_unserved(place, ret_folder, err);
     if (code != ERR_NOT_FOUND)
         return code;
     return err_set(err, ERR_IO, "the daemon of the mount at \"%s\" is gone; for the reason, see the file \"log\" in its data "
@@ -128,7 +145,7 @@ static bool is_foreign(char *folder, struct bytes status)
     struct datadir dir = {.path = folder, .lock_fd = -1};
     struct err ignored;
     if (!datadir_may_have_identity(folder))
-        return !has_member(folder);
+        return !has_member(folder) && !(status_is_of_client(status) && datadir_is_of_client(folder));
     bool is_known = disk_posix_new(folder, &dir.disk, &ignored) == ERR_OK && datadir_read_identity(&dir, &ignored) == ERR_OK;
     disk_posix_free(dir.disk);
     return is_known && !(has_id(status, "cluster", dir.identity.cluster_id) && has_id(status, "member", dir.identity.member_id));
@@ -182,7 +199,7 @@ static enum err_code find_named(const struct mount_table *mounts, const char *pl
         return folder_of_mount(mount->mountpoint, ret_folder, err);
     if (!S_ISDIR(stat_result.st_mode))
         return err_set(err, ERR_INVALID, "not a folder: \"%s\"", place);
-    enum err_code code = has_member(place) ? ERR_NOT_FOUND : find_configured(place, ret_folder, err);
+    enum err_code code = has_daemon_data(place) ? ERR_NOT_FOUND : find_unserved(place, ret_folder, err);
     if (code != ERR_NOT_FOUND)
         return code;
     *ret_folder = mem_xstrdup(place);

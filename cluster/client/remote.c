@@ -6,6 +6,7 @@
 #include "cluster/client/client.h"
 #include "cluster/client/login.h"
 #include "cluster/client/patience.h"
+#include "cluster/host/datadir.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
@@ -502,6 +503,8 @@ static enum err_code find_endpoints(struct remote *remote, struct err *err)
         return remote->count ? ERR_OK : err_set(err, ERR_INVALID, "no endpoint is given");
     }
     enum err_code code = client_find_within(options->data, remote->patience_ms, &folder, err);
+    if (code == ERR_OK && datadir_is_of_client(folder))
+        code = err_set(err, ERR_NOT_CAPABLE, DATADIR_CLIENT_REFUSAL);
     if (code == ERR_OK) {
         struct buf path = {0};
         buf_append_format(&path, "unix:%s/sock", folder);

@@ -10,20 +10,24 @@
 #include "cluster/client/client.h"
 #include "cluster/command/flags.h"
 #include "cluster/command/terminal.h"
+#include "proto/base/units.h"
 #include "proto/status.h"
 
 #define TIMEOUT_DEFAULT_MS 3000
+#define AGE_MAX_DEFAULT_MS 60000
 #define HEALTHY "healthy: "
 #define UNHEALTHY "unhealthy: "
 
 static const char help[] =
-    "usage: concordfs health [--timeout TIME] [DIR]\n"
+    "usage: concordfs health [--timeout TIME] [--max-age TIME] [DIR]\n"
     "\n"
     "Prints one line that begins with \"healthy\" or \"unhealthy\". A member is healthy if it "
     "answers a read\n"
     "that a quorum has confirmed, and has no alarm and no error. Missing members are named either "
     "way.\n"
+    "A client mount is healthy if its copy is recent, and it has no alarm.\n"
     "\n"
+    "  --max-age TIME      of a client mount's copy, since its source confirmed it; default: 60s\n"
     "  --timeout TIME      unhealthy after this time without an answer; default: 3s\n" FLAGS_HELP
     "\n"
     "Examples:\n"
@@ -31,10 +35,11 @@ static const char help[] =
     "\n"
     "Exit status: 0 healthy, 1 unhealthy, 2 usage.\n";
 
-enum { OPTION_TIMEOUT = 256 };
+enum { OPTION_TIMEOUT = 256, OPTION_MAX_AGE };
 
 static const struct option options[] = {
-    {"timeout", required_argument, NULL, OPTION_TIMEOUT}, FLAGS, {0}};
+    {"timeout", required_argument, NULL, OPTION_TIMEOUT},
+    {"max-age", required_argument, NULL, OPTION_MAX_AGE}, FLAGS, {0}};
 
 /* Appends the line of status with that name, if it says anything. Returns whether it does. */
 static bool add_fact(struct buf *facts, struct bytes status, const char *name)
@@ -56,8 +61,30 @@ static void explain_alarm(struct buf *facts, struct bytes error)
                           "client has raised the alarm, run \"concordfs alarm disarm\")");
 }
 
-static bool judge(struct bytes status, struct buf *ret_facts)
+/* A lost connection alone is tolerated until the copy is too old. */
+static bool judge_client(struct bytes status, int age_max_ms, struct buf *ret_facts)
 {
+    struct bytes age = status_find(status, "age");
+    uint64_t age_s;
+    if (age.size < strlen(" s") || !units_count(bytes_of(age.data, age.size - strlen(" s")), &age_s)) {
+        buf_append_format(ret_facts, "there is no copy yet");
+        return false;
+    }
+    bool is_recent = age_s <= (uint64_t)age_max_ms / 1000;
+    add_fact(ret_facts, status, "revision");
+    add_fact(ret_facts, status, "age");
+    if (!is_recent)
+        buf_append_format(ret_facts, ", more than %d s", age_max_ms / 1000);
+    if (add_fact(ret_facts, status, "alarm"))
+        return false;
+    add_fact(ret_facts, status, "last error");
+    return is_recent;
+}
+
+static bool judge(struct bytes status, int age_max_ms, struct buf *ret_facts)
+{
+    if (status_is_of_client(status))
+        return judge_client(status, age_max_ms, ret_facts);
     add_fact(ret_facts, status, "quorum");
     add_fact(ret_facts, status, "missing");
     bool has_alarm = add_fact(ret_facts, status, "alarm"),
@@ -68,7 +95,7 @@ static bool judge(struct bytes status, struct buf *ret_facts)
 }
 
 /* Asks the member, and writes the line to standard output in one piece. */
-static void probe(const struct remote_options *where)
+static void probe(const struct remote_options *where, int age_max_ms)
 {
     struct client client = {0};
     struct socket_response response;
@@ -80,7 +107,7 @@ static void probe(const struct remote_options *where)
     if (code == ERR_OK)
         code =
             client_call(&client, &(struct socket_request){.kind = SOCKET_STATUS}, &response, &err);
-    bool is_healthy = code == ERR_OK && judge(response.status, &facts);
+    bool is_healthy = code == ERR_OK && judge(response.status, age_max_ms, &facts);
     if (is_healthy)
         code = client_call(&client, &read, &response, &err);
     if (code == ERR_OK)
@@ -92,7 +119,7 @@ static void probe(const struct remote_options *where)
     client_close(&client);
 }
 
-static int check(const struct remote_options *where, int timeout_ms)
+static int check(const struct remote_options *where, int timeout_ms, int age_max_ms)
 {
     char line[1024] = "";
     int ends[2];
@@ -104,7 +131,7 @@ static int check(const struct remote_options *where, int timeout_ms)
     if (child == 0) { /* if it hangs, it must not keep the caller's pipes open */
         dup2(ends[1], STDOUT_FILENO);
         dup2(ends[1], STDERR_FILENO);
-        probe(where);
+        probe(where, age_max_ms);
         _exit(0);
     }
     close(ends[1]);
@@ -123,7 +150,7 @@ static int check(const struct remote_options *where, int timeout_ms)
 int cmd_health(int argc, char **argv)
 {
     struct flags flags;
-    int option, status = CMD_OK, timeout_ms = TIMEOUT_DEFAULT_MS;
+    int option, status = CMD_OK, timeout_ms = TIMEOUT_DEFAULT_MS, age_max_ms = AGE_MAX_DEFAULT_MS;
     flags_init(&flags, "health");
     optind = 0;
     while (status == CMD_OK && (option = getopt_long(argc, argv, ":h", options, NULL)) != -1) {
@@ -131,7 +158,9 @@ int cmd_health(int argc, char **argv)
             fputs(help, stdout);
             return cmd_finish("health", CMD_OK);
         }
-        if (option != OPTION_TIMEOUT)
+        if (option == OPTION_MAX_AGE)
+            status = flags_take_time(&flags, "--max-age", optarg, &age_max_ms);
+        else if (option != OPTION_TIMEOUT)
             status = flags_take(&flags, option, argv);
         else
             status = flags_take_time(&flags, "--timeout", optarg, &timeout_ms);
@@ -143,7 +172,7 @@ int cmd_health(int argc, char **argv)
     if (status == CMD_OK)
         status = optind < argc ? cmd_usage("health", "too many arguments") : flags_complete(&flags);
     if (status == CMD_OK)
-        status = check(&flags.remote, timeout_ms);
+        status = check(&flags.remote, timeout_ms, age_max_ms);
     flags_release(&flags);
     return status;
 }

@@ -22,6 +22,7 @@ static const char status_help[] =
     "\n"
     "Prints the state of a member, one value per line: data folder, leader, quorum, revision, keys,\n"
     "quota, lag, flushes, members, last error. In a mount, DIR/.fs/status has the same text.\n"
+    "For a client mount it prints the source, and the revision and age of the copy.\n"
     "\n"
     "  DIR, --data DIR     the member: its data folder, or a folder of its mount; the mount of the\n"
     "                      working directory, the default data folder or the only mount without it\n"
@@ -124,9 +125,12 @@ static int ask_status(const struct remote_options *where, bool is_json)
             add_conflicts(&status);
     }
     request = (struct socket_request){.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
-    if (code == ERR_OK && is_json)
+    bool has_members = !status_is_of_client(buf_bytes(&text));
+    if (code == ERR_OK && is_json && has_members)
         code = client_call(&client, &request, &response, &err);
-    if (code == ERR_OK && is_json)
+    if (code == ERR_OK && is_json && !has_members)
+        report_print_status(status.report, NULL);
+    else if (code == ERR_OK && is_json)
         report_print_status(status.report, response.report ? response.report : report_parse_members(response.status, &arena));
     else if (code == ERR_OK)
         print_bytes(buf_bytes(&text));

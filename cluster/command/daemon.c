@@ -14,6 +14,7 @@
 #include "cluster/command/terminal.h"
 #include "cluster/host/foreign.h"
 #include "cluster/host/founding.h"
+#include "cluster/host/path.h"
 #include "cluster/host/remains.h"
 #include "cluster/serve/join_source.h"
 #include "mvcc/backend/table_fault.h"
@@ -299,20 +300,12 @@ enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path, co
     return code;
 }
 
-static char *absolute_path(const char *path)
-{
-    char *here = path[0] == '/' ? NULL : realpath(".", NULL);
-    char *whole = here ? mem_xformat("%s/%s", here, path) : mem_xstrdup(path);
-    free(here);
-    return whole;
-}
-
 enum err_code daemon_choose_folder(const char *named, char **ret_path, struct err *err)
 {
     *ret_path = NULL;
     if (named && !*named)
         return err_set(err, ERR_INVALID, "the name of the data folder is empty");
-    *ret_path = named ? absolute_path(named) : datadir_default();
+    *ret_path = named ? path_absolute(named) : datadir_default();
     return *ret_path ? ERR_OK : err_set(err, ERR_INVALID, "no data folder is named, and there is no $HOME");
 }
 

@@ -4,7 +4,8 @@
 
 #include "proto/status_report.h"
 
-/* Prints an object with the fields of status, and the members of list as its field "members". */
+/* Prints an object with the fields of status, and the members of list as its field "members"
+ * unless list is NULL. */
 void report_print_status(const struct status_report *status, const struct status_report *list);
 /* Prints an array with an object for each member. */
 void report_print_members(const struct status_report *list);

@@ -83,7 +83,8 @@ void report_print_status(const struct status_report *status, const struct status
     json_t *object = json_object();
     for (const struct status_field *field = status->fields; field; field = field->next)
         set_field(object, field);
-    json_object_set_new(object, "members", members_of(list));
+    if (list)
+        json_object_set_new(object, "members", members_of(list));
     print(object);
 }
 

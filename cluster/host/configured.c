@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cluster/host/datadir.h"
+#include "cluster/host/client_folder.h"
 #include "proto/base/bytes.h"
 #include "proto/base/mem.h"
 
@@ -180,6 +180,16 @@ static void read_confs(struct configured *configured, const char *folder)
 
 /* ---- fstab ---- */
 
+/* Returns the data folder of a line that names none. */
+static char *default_folder(const struct mntent *line, const char *mountpoint)
+{
+    char *own = client_folder_beside(DATADIR_OF_ROOT, mountpoint);
+    if (hasmntopt(line, "endpoints") || datadir_is_of_client(own))
+        return own;
+    free(own);
+    return mem_xstrdup(DATADIR_OF_ROOT);
+}
+
 static void read_fstab(struct configured *configured, const char *path)
 {
     FILE *table = setmntent(path, "re");
@@ -193,7 +203,7 @@ static void read_fstab(struct configured *configured, const char *path)
         struct configured_member *member = add_member(configured, path);
         set_path(&member->name, line.mnt_dir, strlen(line.mnt_dir));
         member->mountpoint = mem_xstrdup(member->name);
-        member->data = mem_xstrdup(DATADIR_OF_ROOT);
+        member->data = default_folder(&line, member->mountpoint);
         line.mnt_opts[strcspn(line.mnt_opts, "\r")] = 0;
         take_mount_options(member, line.mnt_opts);
     }

@@ -3,8 +3,8 @@
  *   /etc/concordfs/NAME.conf   read by the units concordfs@NAME and concordfs-mount@NAME
  *   /etc/fstab                 lines of the type concordfs or fuse.concordfs
  *
- * Only these files are read: a data folder or mount point is never accessed, so a late disk or a
- * dead mount does not block the caller. Any thread.
+ * Client mounts are listed too. Only these files and root's default folders of client mounts are
+ * accessed, so a late disk or a dead mount does not block the caller. Any thread.
  */
 #ifndef CLUSTER_CONFIGURED_H
 #define CLUSTER_CONFIGURED_H

@@ -158,19 +158,48 @@ static enum err_code open_folder(struct datadir *dir, const char *path, struct e
     return ERR_OK;
 }
 
-enum err_code datadir_open(struct datadir *dir, const char *path, struct err *err)
+bool datadir_is_of_client(const char *path)
+{
+    char *mark = mem_xformat("%s/" DATADIR_CLIENT_MARK, path);
+    bool is_marked = access(mark, F_OK) == 0;
+    free(mark);
+    return is_marked && !datadir_may_have_identity(path);
+}
+
+enum err_code datadir_refuse_client(const char *path, struct err *err)
+{
+    if (!datadir_is_of_client(path))
+        return ERR_OK;
+    return err_set(err, ERR_INVALID, "\"%s\" is the data folder of a client mount, not of a member", path);
+}
+
+static enum err_code lock_folder(struct datadir *dir, const char *path, bool is_member, struct err *err)
 {
     *dir = (struct datadir){.lock_fd = -1};
-    enum err_code code = open_folder(dir, path, err);
+    enum err_code code = is_member ? datadir_refuse_client(path, err) : ERR_OK;
+    if (code == ERR_OK)
+        code = open_folder(dir, path, err);
     if (code == ERR_OK)
         code = take_lock(dir, err);
+    if (code == ERR_NO_SPACE && !is_member && dir->lock_fd >= 0)
+        code = ERR_OK;                  /* it is locked; only the process id is missing */
     if (code == ERR_OK)
         code = disk_posix_new(dir->anchor->route, &dir->disk, err);
-    if (code == ERR_OK)
+    if (code == ERR_OK && is_member)
         code = datadir_read_identity(dir, err);
     if (code != ERR_OK)
         datadir_close(dir);
     return code;
+}
+
+enum err_code datadir_open(struct datadir *dir, const char *path, struct err *err)
+{
+    return lock_folder(dir, path, true, err);
+}
+
+enum err_code datadir_lock(struct datadir *dir, const char *path, struct err *err)
+{
+    return lock_folder(dir, path, false, err);
 }
 
 void datadir_close(struct datadir *dir)

@@ -41,6 +41,8 @@
 
 #define DATADIR_FORMAT 1
 #define DATADIR_WAL "wal"
+#define DATADIR_CLIENT_MARK "client-mount"      /* this file makes it a client mount's folder (client_folder.h) */
+#define DATADIR_CLIENT_REFUSAL "this is a client mount, which has a read-only copy: run the command on a member"
 #define DATADIR_OF_ROOT "/var/lib/concordfs"    /* the default data folder of root */
 
 struct identity {
@@ -61,10 +63,16 @@ struct datadir {
 /* Creates the folder (0700) and its parents as needed, takes the lock, reads the identity. path may be the route of an
  * anchor. Errors:
  *   BUSY      another process holds the lock (text names its process id)
- *   INVALID   the path is no folder
+ *   INVALID   the path is no folder, or that of a client mount
  *   CORRUPT   the identity is damaged or of a format we do not know (text says what to do)
  *   IO, NO_SPACE, DENIED   a system call */
 enum err_code datadir_open(struct datadir *dir, const char *path, struct err *err) MUST_USE;
+/* Does the same for a client mount's folder, which has no identity. A full disk is no error. */
+enum err_code datadir_lock(struct datadir *dir, const char *path, struct err *err) MUST_USE;
+/* Returns true if path is the data folder of a client mount. */
+bool datadir_is_of_client(const char *path);
+/* Fails with INVALID if it is. */
+enum err_code datadir_refuse_client(const char *path, struct err *err) MUST_USE;
 /* Gives up the lock. Harmless on a zeroed or closed one. */
 void datadir_close(struct datadir *dir);
 /* Does the same, but gives the caller the anchor, so that the same folder can be opened again. NULL: it was not open. */

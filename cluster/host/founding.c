@@ -101,14 +101,19 @@ static enum err_code check_outside_mounts(const char *path, struct err *err)
     return code;
 }
 
+enum err_code founding_check_disk(const char *path, struct err *err)
+{
+    if (access(MOUNTS, R_OK) != 0)
+        return ERR_OK;
+    enum err_code code = check_outside_mounts(path, err);
+    return code == ERR_OK ? check_disk(path, err) : code;
+}
+
 enum err_code founding_check_place(const char *path, struct err *err)
 {
-    enum err_code code = ERR_OK;
-    if (!datadir_may_have_identity(path) && access(MOUNTS, R_OK) == 0) {
-        code = check_outside_mounts(path, err);
-        if (code == ERR_OK)
-            code = check_disk(path, err);
-    }
+    enum err_code code = datadir_refuse_client(path, err);
+    if (code == ERR_OK && !datadir_may_have_identity(path))
+        code = founding_check_disk(path, err);
     return code == ERR_OK ? foreign_check_files(path, err) : code;
 }
 
@@ -131,13 +136,17 @@ static const struct configured_member *find_other_owner(const struct configured 
     return owner;
 }
 
-enum err_code founding_check_mountpoint(const char *mountpoint, const char *data, struct err *err)
+static enum err_code check_mountpoint(const char *mountpoint, const char *data, bool is_client,
+                                      struct err *err)
 {
     struct configured configured;
     configured_read(&configured);
     const struct configured_member *owner = find_other_owner(&configured, mountpoint, data);
     enum err_code code = ERR_OK;
-    if (owner) {
+    /* A line of fstab is known to be a client's only after its first start. */
+    bool may_be_own =
+        is_client && owner && owner->has_peers && strcmp(owner->data, DATADIR_OF_ROOT) == 0;
+    if (owner && !may_be_own) {
         char *command = configured_start_command(owner);
         code = err_set(err, ERR_INVALID,
                        "\"%s\" belongs to the member in %s, whose data folder is \"%s\": start it "
@@ -147,6 +156,17 @@ enum err_code founding_check_mountpoint(const char *mountpoint, const char *data
     }
     configured_release(&configured);
     return code;
+}
+
+enum err_code founding_check_mountpoint(const char *mountpoint, const char *data, struct err *err)
+{
+    return check_mountpoint(mountpoint, data, false, err);
+}
+
+enum err_code founding_check_client_mountpoint(const char *mountpoint, const char *data,
+                                               struct err *err)
+{
+    return check_mountpoint(mountpoint, data, true, err);
 }
 
 static enum err_code check_configured_alone(const char *data, struct err *err)

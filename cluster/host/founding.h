@@ -20,9 +20,14 @@
  * Call this before datadir_open, which creates the folder. Errors: INVALID; IO for the disk,
  * because a later start may succeed. */
 enum err_code founding_check_place(const char *path, struct err *err) MUST_USE;
+/* Checks only that a new data folder is on a mounted disk, and not in a concordfs mount. */
+enum err_code founding_check_disk(const char *path, struct err *err) MUST_USE;
 /* Refuses a mount point that is configured with a data folder other than data. Errors: INVALID. */
 enum err_code founding_check_mountpoint(const char *mountpoint, const char *data,
                                         struct err *err) MUST_USE;
+/* Does the same for a client mount. */
+enum err_code founding_check_client_mountpoint(const char *mountpoint, const char *data,
+                                               struct err *err) MUST_USE;
 
 /* What the start that would found a cluster was told. */
 struct founding {

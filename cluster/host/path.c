@@ -43,3 +43,13 @@ bool path_is_same(const char *one, const char *other)
 {
     return path_is_within(one, other) && path_is_within(other, one);
 }
+
+char *path_absolute(const char *path)
+{
+    if (!path)
+        return NULL;
+    char *here = path[0] == '/' ? NULL : realpath(".", NULL);
+    char *whole = here ? mem_xformat("%s/%s", here, path) : mem_xstrdup(path);
+    free(here);
+    return whole;
+}

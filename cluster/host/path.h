@@ -7,6 +7,9 @@
 /* Works as realpath, but the last components may be missing, and the root is the empty string. The
  * caller frees the result; NULL: too long. */
 char *path_resolve(const char *path);
+/* Puts the working directory before a relative path. The caller frees the result, which is NULL if
+ * path is. */
+char *path_absolute(const char *path);
 /* Returns true if path is folder or lies below it, after symbolic links in both are resolved. */
 bool path_is_within(const char *path, const char *folder);
 /* Returns true if both paths name the same place. */

@@ -52,6 +52,8 @@ void intake_fail(struct mirror *mirror, const struct err *why)
     struct mirror_feeder *feeder = mirror->intake.feeder;
     end_stream(mirror);
     mirror_set_problem(mirror, why);
+    if (why->code != ERR_INVALID && why->code != ERR_CANCELED)
+        mirror->fault = *why;
     if (feeder)
         feeder->failed(feeder, why);
 }
@@ -175,7 +177,7 @@ static enum err_code take_progress(struct mirror *mirror, const struct feed_item
     intake->awaits_barrier &= item->barrier != intake->barrier_sent;
     intake->is_confirmed = mirror->has_unsaved_progress = true;
     mirror->confirmed = clock_wall_ns(mirror->options.clock);
-    mirror->problem = (struct err){0};
+    mirror->problem = mirror->fault = (struct err){0};
     return ERR_OK;
 }
 

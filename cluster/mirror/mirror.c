@@ -132,6 +132,8 @@ static void switch_to_seed(struct mirror *mirror)
     mirror->confirmed = copy_label(mirror->current)->confirmed;
     note_durable(mirror);
     serving_switch(mirror, old, mirror->seed_continues_history);
+    if (old && !mirror->seed_continues_history && mirror->options.adopted)
+        mirror->options.adopted(mirror->options.context);
     if (!mirror->previous)
         copy_close(old);
     char *line = mem_xformat("fetched a new copy at revision %" PRId64, mirror->durable);
@@ -375,6 +377,7 @@ void mirror_state_get(struct mirror *mirror, struct mirror_state *ret)
                                  .is_connected = mirror->intake.is_confirmed,
                                  .is_seeding = mirror->seed || mirror->job_kind == JOB_BEGIN_SEED,
                                  .seed_bytes = mirror->intake.seed_bytes,
+                                 .fault = mirror->fault.code ? &mirror->fault : NULL,
                                  .problem = mirror->problem.text[0] ? mirror->problem.text : NULL};
     if (!mirror->current)
         return;

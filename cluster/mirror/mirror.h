@@ -42,6 +42,8 @@ struct mirror_options {
     int64_t timeo_ms;            /* of a request that has no timeout; 0: TIMEO_DEFAULT_MS */
     void (*wake)(void *context); /* requests a call of mirror_turn */
     void (*say)(void *context, enum log_level level, const char *line);
+    /* An adoption has replaced the copy. Follows the observer's reset. May be NULL. */
+    void (*adopted)(void *context);
     void *context;
 };
 
@@ -70,6 +72,9 @@ struct mirror_state {
     bool is_seeding;
     uint64_t seed_bytes; /* received so far */
     const char *problem; /* why the copy is not updated, or NULL; valid until the next call */
+    /* A problem that no reconnect resolves: the source is another cluster or is behind, or the disk
+     * fails. It lasts until a stream confirms the copy. NULL: none. */
+    const struct err *fault;
 };
 void mirror_state_get(struct mirror *mirror, struct mirror_state *ret);
 

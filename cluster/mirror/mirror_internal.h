@@ -50,7 +50,7 @@ struct mirror {
     bool is_broken;   /* the current copy can only be read */
     bool adopts_next; /* mirror_adopt */
     bool is_stopping;
-    struct err problem;
+    struct err problem, fault;
 
     enum mirror_job job_kind;
     struct worker_job job;

@@ -13,7 +13,7 @@
 
 /* ---- the text ---- */
 
-static bool is_address(const char *typed)
+bool join_source_is_address(const char *typed)
 {
     struct net_address address;
     char room[MEMBER_ADDRESS_SIZE];
@@ -50,9 +50,14 @@ static void drop_nuls(struct buf *text)
     text->size = kept;
 }
 
-static enum err_code read_text(const char *name, struct buf *ret, struct err *err)
+enum err_code join_source_load(const char *name, struct buf *ret, struct err *err)
 {
+    static struct buf input;
     bool is_input = strcmp(name, "-") == 0;
+    if (is_input && input.size) {
+        buf_append(ret, buf_bytes(&input));
+        return ERR_OK;
+    }
     int fd = is_input ? STDIN_FILENO : open(name, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return err_set(err, ERR_INVALID,
@@ -62,7 +67,24 @@ static enum err_code read_text(const char *name, struct buf *ret, struct err *er
     if (!is_input)
         close(fd);
     drop_nuls(ret);
+    if (is_input)
+        buf_assign(&input, buf_bytes(ret));
     return code;
+}
+
+bool join_source_invites_member(struct bytes text)
+{
+    struct ticket ticket;
+    struct err ignored;
+    return ticket_parse(text, &ticket, &ignored) == ERR_OK;
+}
+
+enum err_code join_source_refuse_secret(struct err *err)
+{
+    return err_set(
+        err, ERR_INVALID,
+        "--join: an invitation is a secret, and all users of this host can read the command "
+        "line: save it in a file, or pipe it to \"--join -\"");
 }
 
 /* ---- where this host is reached ---- */
@@ -122,13 +144,10 @@ enum err_code join_source_read(struct start_options *options, struct err *err)
     struct ticket ticket;
     struct buf text = {0};
     if (ticket_is_meant(options->join))
-        return err_set(
-            err, ERR_INVALID,
-            "--join: an invitation is a secret, and all users of this host can read the command "
-            "line: save it in a file, or pipe it to \"--join -\"");
-    if (is_address(options->join))
+        return join_source_refuse_secret(err);
+    if (join_source_is_address(options->join))
         return ERR_OK;
-    enum err_code code = read_text(options->join, &text, err);
+    enum err_code code = join_source_load(options->join, &text, err);
     if (code == ERR_OK && ticket_parse(buf_bytes(&text), &ticket, err) != ERR_OK)
         code = err_wrap(err, ERR_INVALID, "--join: \"%s\"", options->join);
     buf_clear(&text);

@@ -13,4 +13,13 @@
  * live until the next call. INVALID: it is neither; the text says why. */
 enum err_code join_source_read(struct start_options *options, struct err *err) MUST_USE;
 
+/* The parts of it, for a caller that also accepts other invitations. */
+bool join_source_is_address(const char *join);
+/* Reads the file join, or standard input for "-", whose text is kept for the next call. INVALID. */
+enum err_code join_source_load(const char *join, struct buf *ret, struct err *err) MUST_USE;
+/* Returns true if text has a member's invitation. */
+bool join_source_invites_member(struct bytes text);
+/* Returns the error for an invitation on the command line. */
+enum err_code join_source_refuse_secret(struct err *err);
+
 #endif

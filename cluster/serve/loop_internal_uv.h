@@ -34,7 +34,7 @@ struct member {
     void (*log)(void *context, enum log_level level, const char *line);
     void *log_context;
     void (*progress)(void *context, const char *line);
-    struct member_mount mount;      /* zeros: nothing is mounted */
+    struct member_mount_calls mount;      /* zeros: nothing is mounted */
     void (*asked_to_stop)(void *context);
     void *asked_context;
     bool stopping, socket_closed, node_told_to_stop;

@@ -218,7 +218,7 @@ enum err_code member_close(struct member *member, struct err *err)
     return code;
 }
 
-void member_set_mount(struct member *member, const struct member_mount *mount) { member->mount = *mount; }
+void member_set_mount(struct member *member, const struct member_mount_calls *mount) { member->mount = *mount; }
 
 void member_set_asked_to_stop(struct member *member, void (*asked)(void *context), void *context)
 {

@@ -63,7 +63,7 @@ enum err_code member_close(struct member *member, struct err *err) MUST_USE;
 
 /* The calls of a member to its mount, on the loop. With the first three, a change that is not the mount's waits until
  * programs see it. */
-struct member_mount {
+struct member_mount_calls {
     settle_call all;                            /* kernel and watchers have been told of every change so far */
     settle_call kernel;                         /* the kernel has */
     bool (*is_told)(void *context);             /* it has already */
@@ -71,7 +71,7 @@ struct member_mount {
     void *context;
 };
 /* Copied. */
-void member_set_mount(struct member *member, const struct member_mount *mount);
+void member_set_mount(struct member *member, const struct member_mount_calls *mount);
 
 /* Who is told, on the loop, when the socket asks the member to stop; calls member_stop in the end. Without
  * one the member stops at once. */

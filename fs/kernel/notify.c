@@ -47,6 +47,10 @@ struct notify {
     size_t untold;                      /* notes that are queued or being made */
     bool stopping;
     struct replay *replay;              /* NULL: not wanted. The thread's, but for replay_take */
+    /* the loop's own: OPENs that wait */
+    struct fs_job round;                /* posted when the queue has passed the point at which it began */
+    bool has_round;
+    struct list in_round, for_next_round;
     /* the thread's own */
     struct list later;                  /* changes of which it is not known whether somebody watches */
     size_t later_count;
@@ -223,6 +227,8 @@ enum err_code notify_open(struct fs *fs, struct err *err)
     notify->kernel = fs->kernel;
     list_init(&notify->queue);
     list_init(&notify->later);
+    list_init(&notify->in_round);
+    list_init(&notify->for_next_round);
     pthread_mutex_init(&notify->mutex, NULL);
     wake_init(&notify->wake);
     if (fs->options.inotify && fs->options.mountpoint)
@@ -503,6 +509,54 @@ void notify_settle(struct fs *fs, bool watchers, void (*settled)(void *context),
     pthread_mutex_lock(&notify->mutex);
     push_locked(notify, item);
     pthread_mutex_unlock(&notify->mutex);
+}
+
+/* ---- OPENs that wait ---- */
+
+static void round_begin(struct notify *notify);
+
+static void await_end(struct fs_op *op, enum err_code code)
+{
+    op_unpark(op);
+    op->step(op, code);
+}
+
+static void await_cancel(struct fs_op *op) { await_end(op, ERR_CANCELED); }
+
+static void round_end(struct fs_job *job)
+{
+    struct notify *notify = container_of(job, struct notify, round);
+    while (!list_is_empty(&notify->in_round))
+        await_end(container_of(notify->in_round.next, struct fs_op, parked), ERR_OK);
+    notify->has_round = false;
+    round_begin(notify);
+}
+
+static void round_on_settled(void *context)
+{
+    struct notify *notify = context;
+    notify->fs->loop->post(notify->fs->loop, &notify->round);
+}
+
+static void round_begin(struct notify *notify)
+{
+    if (notify->has_round || list_is_empty(&notify->for_next_round))
+        return;
+    notify->has_round = true;
+    notify->round.done = round_end;
+    list_splice_back(&notify->in_round, &notify->for_next_round);
+    notify_settle(notify->fs, false, round_on_settled, notify);
+}
+
+bool notify_await(struct fs_op *op, op_step step)
+{
+    struct fs *fs = op->task.fs;
+    if (!fs_caches_local_names(fs) || op->task.is_replay || !fs->loop->post || fs->stopping || notify_is_told(fs))
+        return false;
+    op->step = step;
+    op_park(op, &fs->notify->for_next_round, await_cancel);
+    round_begin(fs->notify);
+    return true;
 }
 
 bool notify_name_of(const struct node *node, uint8_t room[NAME_SIZE_MAX], struct bytes *ret)

@@ -1,5 +1,5 @@
-/* The notifier: a thread that tells the kernel to forget, and replays inotify. No kernel request ever
- * waits for it; it may wait for them. Calls below are for the loop thread unless they say otherwise.
+/* The notifier: a thread that tells the kernel to forget, and replays inotify. No kernel request
+ * waits for it, except in notify_await; it may wait for them. Calls below are for the loop thread unless they say otherwise.
  *
  * What is told of a node or name while the same waits to be told is told once. A replay for which it is not
  * known whether somebody watches waits until looking is due (watchers.h), 1,024 of them at most. */
@@ -36,6 +36,9 @@ void notify_everything(struct fs *fs);
 void notify_settle(struct fs *fs, bool watchers, void (*settled)(void *context), void *context);
 /* Whether the kernel believes nothing any more that has changed. Watchers may not have heard of it. */
 bool notify_is_told(struct fs *fs);
+/* Has an OPEN wait until the kernel has forgotten all that has changed so far, if fs_caches_local_names. Its caller then
+ * finds no older state by another name. Returns false if it need not wait; otherwise step runs with OK or CANCELED. */
+bool notify_await(struct fs_op *op, op_step step);
 /* A request that the notifier itself makes (its replay, told by pid) is marked, and answered from memory
  * where the replay wants that: true. Every op passes here first. */
 bool notify_take(struct fs_op *op);

@@ -26,7 +26,7 @@ struct content *content_get(struct handles *handles, struct bytes key, kv_rev mo
     uint64_t hash = hash_u64((uint64_t)mod_revision);
     HASH_TABLE_FOR_HASH(link, &handles->contents, hash) {
         struct content *content = container_of(link, struct content, by_version);
-        if (content->mod_revision == mod_revision && bytes_equal(content->key, key)) {
+        if (!content->is_outdated && content->mod_revision == mod_revision && bytes_equal(content->key, key)) {
             if (content->references++ == 0)
                 content_leave_unused(handles, content);
             return content;
@@ -99,7 +99,7 @@ void content_unref(struct handles *handles, struct content *content)
 {
     if (!content || --content->references > 0)
         return;
-    if (!content->is_read || content->is_kept || content->rope.size > UNUSED_CONTENT_SIZE_MAX) {
+    if (!content->is_read || content->is_kept || content->is_outdated || content->rope.size > UNUSED_CONTENT_SIZE_MAX) {
         content_free(handles, content);
         return;
     }
@@ -116,6 +116,23 @@ void contents_release(struct handles *handles)
         fs_timer_cancel(&handles->discard_timer);
     rope_release(&handles->discarded);
     hash_table_release(&handles->contents);
+}
+
+void contents_outdate(struct handles *handles)
+{
+    LIST_FOR_EACH(link, &handles->images) {
+        struct image *image = container_of(link, struct image, all);
+        struct content *content = content_of(image);
+        if (rope_is_stored(&content->rope))     /* this also frees its pieces, whose ids may be used again */
+            content_drop(handles, content);
+        if (image->node->open->shared == image)
+            image->node->open->shared = NULL;
+    }
+    LIST_FOR_EACH(link, &handles->images)
+        container_of(link, struct image, all)->content->is_outdated = true;
+    while (!list_is_empty(&handles->unused_contents))
+        content_free_unused(handles);
+    handles->rescued_revision = 0;
 }
 
 void content_touch(struct handles *handles, struct content *content)
@@ -235,7 +252,8 @@ void content_prepare_read(const struct content *content, struct fs_task *task, k
 const struct kv_item *content_item(const struct content *content, const struct fs_task *task)
 {
     const struct kv_range_result *range = &task->kv.result.range;
-    return range->count == 1 && range->items[0].mod_revision == content->mod_revision ? range->items : NULL;
+    bool is_it = !content->is_outdated && range->count == 1 && range->items[0].mod_revision == content->mod_revision;
+    return is_it ? range->items : NULL;
 }
 
 bool content_load(struct fs_op *op, struct image *image, op_step step)

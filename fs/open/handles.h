@@ -40,6 +40,7 @@ struct content {
     kv_rev mod_revision;
     bool is_read; /* false: not yet, or dropped */
     bool is_kept; /* the store deletes it, so it is never dropped (rescue.h) */
+    bool is_outdated; /* its revision may have another value by now, so it is not found or read again */
     struct rope rope;
     uint64_t bytes; /* of memory */
     uint32_t references;
@@ -184,6 +185,8 @@ void estale_forget(struct handles *handles, pid_t thread);
 struct content *content_get(struct handles *handles, struct bytes key, kv_rev mod_revision);
 void content_unref(struct handles *handles, struct content *content);
 void contents_release(struct handles *handles); /* those without references; no other is there */
+/* Outdates all versions. An open one stays readable only if all its bytes are in memory. */
+void contents_outdate(struct handles *handles);
 void content_fill(struct handles *handles, struct content *content, const struct rope *rope);
 /* Keeps the version in item while it has references: a list in memory, a value in share. NO_SPACE,
  * IO. */

@@ -50,6 +50,12 @@ static const struct option options_table[] = {
     {"peer_cert", TEXT, AT(peer_certificate), 0, NULL},
     {"peer_key", TEXT, AT(peer_key), 0, NULL},
     {"peer_ca", TEXT, AT(peer_authority), 0, NULL},
+    {"on_change", TEXT, AT(on_change), 0, NULL},
+    {"on_change_timeout", DURATION, AT(on_change_timeout_ms), 0, NULL},
+    {"endpoints", TEXT, AT(endpoints), 0, NULL},
+    {"cacert", TEXT, AT(authority), 0, NULL},
+    {"login", TEXT, AT(login), 0, NULL},
+    {"password_file", TEXT, AT(password_file), 0, NULL},
     {"ro", FLAG, AT(fs.read_only), 1, NULL},
     {"rw", FLAG, AT(fs.read_only), 0, NULL},
     {"inotify", SWITCH, AT(fs.inotify), 0, NULL},
@@ -186,6 +192,24 @@ static const struct option *option_find(const char *name, size_t size)
     return NULL;
 }
 
+static enum err_code take_option(struct mount_options *options, const struct option *option, const char *value,
+                                 struct err *err)
+{
+    options->has_prefix |= strcmp(option->name, "prefix") == 0;
+    options->has_reads |= strcmp(option->name, "reads") == 0;
+    if (take_value(option, value, (char *)options + option->offset))
+        return ERR_OK;
+    return err_set(err, ERR_INVALID, "bad value of a mount option: \"%s%s%s\"%s", option->name, value ? "=" : "",
+                   value ? value : "", option->kind == DURATION && value ? units_time_hint(bytes_of_text(value)) : "");
+}
+
+enum err_code mount_options_set(struct mount_options *options, const char *name, const char *value, struct err *err)
+{
+    const struct option *option = option_find(name, strlen(name));
+    CHECK(option);
+    return take_option(options, option, value, err);
+}
+
 static enum err_code take_word(struct mount_options *options, char *word, struct err *err)
 {
     word += strspn(word, " \t");
@@ -198,10 +222,17 @@ static enum err_code take_word(struct mount_options *options, char *word, struct
         return ERR_OK;
     if (!option)
         return err_set(err, ERR_INVALID, "unknown mount option: \"%s\"", word);
-    if (!take_value(option, equals ? equals + 1 : NULL, (char *)options + option->offset))
-        return err_set(err, ERR_INVALID, "bad value of a mount option: \"%s\"%s", word,
-                       option->kind == DURATION && equals ? units_time_hint(bytes_of_text(equals + 1)) : "");
-    return ERR_OK;
+    return take_option(options, option, equals ? equals + 1 : NULL, err);
+}
+
+/* Returns the comma that ends word. A list of endpoints goes on while addresses follow: no option has a colon in its name. */
+static char *find_end(char *word)
+{
+    bool is_list = strncmp(word + strspn(word, " \t"), "endpoints=", strlen("endpoints=")) == 0;
+    char *comma = strchr(word, ',');
+    while (is_list && comma && strncmp(comma + 1, "x-", 2) != 0 && comma[1 + strcspn(comma + 1, ",=:")] == ':')
+        comma = strchr(comma + 1, ',');
+    return comma;
 }
 
 enum err_code mount_options_parse(struct mount_options *options, const char *text, struct err *err)
@@ -211,7 +242,7 @@ enum err_code mount_options_parse(struct mount_options *options, const char *tex
     options->texts = mem_xrealloc(options->texts, count * sizeof(*options->texts));
     options->texts[options->text_count++] = word;
     while (word) {
-        char *comma = strchr(word, ',');
+        char *comma = find_end(word);
         if (comma)
             *comma = 0;
         enum err_code code = take_word(options, word, err);

@@ -10,6 +10,11 @@ struct mount_options {
     bool is_sloppy;             /* unknown options are passed over */
     const char *data_path;      /* data=; NULL: the default */
     const char *member_name;    /* name= */
+    bool has_prefix, has_reads; /* they were given */
+    const char *on_change;      /* NULL: none */
+    int64_t on_change_timeout_ms;   /* 0: the default */
+    /* of a plain etcd; NULL: not said. certificate and key are its client's, too */
+    const char *endpoints, *authority, *login, *password_file;
     /* of the member; NULL: not said */
     const char *listen, *advertise, *join, *listen_client, *certificate, *key, *client_authority;
     const char *advertise_client, *listen_metrics, *progress;
@@ -24,6 +29,9 @@ void mount_options_init(struct mount_options *options, uid_t uid, gid_t gid, boo
 /* Reads one -o text over what is there. INVALID: names the option. */
 enum err_code mount_options_parse(struct mount_options *options, const char *text,
                                   struct err *err) MUST_USE;
+/* Sets one option. value may have commas, and is borrowed. INVALID. */
+enum err_code mount_options_set(struct mount_options *options, const char *name, const char *value,
+                                struct err *err) MUST_USE;
 void mount_options_release(struct mount_options *options);
 
 #endif

@@ -101,6 +101,19 @@ static char *resolve_dead(const char *path)
     return whole;
 }
 
+/* realpath asks only whether the last component is a link, unless a slash follows it. */
+char *mountpoint_resolve(const char *path)
+{
+    char *copy = mem_xstrdup(path);
+    for (size_t size = strlen(copy); size > 1 && copy[size - 1] == '/';)
+        copy[--size] = 0;
+    char *real = resolve_dead(copy);
+    if (!real)
+        return copy;
+    free(copy);
+    return real;
+}
+
 /* ---- taking away ---- */
 
 /* Without the privilege to unmount, the helper that mounted does it. */

@@ -11,6 +11,10 @@
  * INVALID no folder; EXISTS a live mount of ours is there. */
 enum err_code mountpoint_prepare(const char *path, char **ret_path, struct err *err) MUST_USE;
 
+/* Returns the path that mountpoint_prepare would give, without entering the folder, whose mount may be frozen. If path
+ * cannot be resolved, the result is a copy of it. The caller frees it. */
+char *mountpoint_resolve(const char *path);
+
 /* Whether a filesystem of ours is mounted on this absolute path (in /proc/self/mountinfo). */
 bool mountpoint_is_ours(const char *path);
 /* Likewise, and the minor number of its device. */

@@ -7,6 +7,7 @@
 #include "fs/kernel/pager.h"
 #include "fs/open/conflict.h"
 #include "fs/open/handle.h"
+#include "fs/open/handles.h"
 #include "fs/open/rescue.h"
 #include "fs/lock/op_lock.h"
 #include "fs/request/requests.h"
@@ -90,6 +91,25 @@ enum err_code fs_attach(struct fs *fs, struct kernel *kernel, struct err *err)
     fs->observer.may_compact = rescue_may_compact;
     fs->observer.metrics = get_metrics;
     return code;
+}
+
+/* The kernel keeps the names and pages of the past, and an open file keeps its node at its revision. Both get new nodes. */
+void fs_forget_versions(struct fs *fs)
+{
+    CHECK(fs->options.read_only);
+    contents_outdate(fs->handles);
+    for (uint32_t slot = 0; slot < fs->nodes.slot_count; slot++) {
+        struct node *node = fs->nodes.slots[slot];
+        uint8_t room[NAME_SIZE_MAX];
+        struct bytes name;
+        if (!node || node->removed || (node->kind != NODE_PAST && (node->kind != NODE_LIVE || !node_is_open(node))))
+            continue;
+        if (node->kind == NODE_PAST && node->parent->kind == NODE_SNAPSHOTS)
+            notify_entry(fs, node->parent->id, node_name(node));
+        else if (notify_name_of(node, room, &name))
+            notify_entry(fs, node->parent->id, name);
+        node_remove(&fs->nodes, node);
+    }
 }
 
 void fs_stop(struct fs *fs)

@@ -12,6 +12,9 @@ enum err_code fs_open(struct fs **ret, const struct fs_options *options, struct 
 /* Takes the mounted kernel: starts the notifier and observes the kv. NO_MEMORY, IO: the notifier's
  * thread. */
 enum err_code fs_attach(struct fs *fs, struct kernel *kernel, struct err *err) MUST_USE;
+/* Follows a reset of the observer after which a revision may have other contents than before. Open
+ * files keep what is in memory, and give ESTALE for the rest. For read-only mounts. */
+void fs_forget_versions(struct fs *fs);
 /* Saves staged changes and cancels waiting requests. No request comes any more: the kernel is
  * unmounted or aborted. fs_is_idle turns true when the last op has ended; then close. */
 void fs_stop(struct fs *fs);

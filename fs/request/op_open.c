@@ -1,6 +1,7 @@
 /* OPEN and CREATE. */
 #include <errno.h>
 
+#include "fs/kernel/notify.h"
 #include "fs/open/coherence.h"
 #include "fs/open/handles.h"
 #include "fs/open/inode.h"
@@ -72,11 +73,12 @@ static void open_fail(struct fs_op *op, enum err_code code)
     op_answer_errno(op, op_errno(op, code, wants_writing(op), false));
 }
 
-/* handle NULL: there are too many. */
-static void open_answer(struct fs_op *op, struct handle *handle)
+static void open_on_told(struct fs_op *op, enum err_code code)
 {
-    if (!handle) {
-        op_answer_errno(op, ENFILE);
+    struct handle *handle = op->keep.file.handle;
+    if (code != ERR_OK) {
+        give_up(handle);
+        open_fail(op, code);
         return;
     }
     estale_forget(op->task.fs->handles, op->request.pid);
@@ -85,6 +87,16 @@ static void open_answer(struct fs_op *op, struct handle *handle)
     struct kernel_open open = open_of(handle);
     if (!op_answer_open(op, &open))
         give_up(handle);
+}
+
+/* handle NULL: there are too many. */
+static void open_answer(struct fs_op *op, struct handle *handle)
+{
+    op->keep.file.handle = handle;
+    if (!handle)
+        op_answer_errno(op, ENFILE);
+    else if (!notify_await(op, open_on_told))
+        open_on_told(op, ERR_OK);
 }
 
 /* A file that was replaced between the walk to it and this OPEN, and again between the second walk

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "fs/kernel/notify.h"
 #include "fs/open/conflict.h"
 #include "fs/special/stream.h"
 #include "fs/tree/cache.h"
@@ -14,6 +15,7 @@
 #define CONTROL_INO 2           /* of .fs; its files follow. Files of users have hashes */
 #define CONFLICTS_INO 64        /* of .fs/conflicts; those in it follow, by number */
 #define CONFLICTS "conflicts"
+#define CONTROL_REVISION 1      /* in control_files */
 
 enum { DIRECTORY_CONTROL, DIRECTORY_CONFLICTS };       /* node->control of the two directories */
 
@@ -40,7 +42,10 @@ static void status_text(struct fs *fs, struct buf *ret)
 {
     struct kv_status status;
     kv_status_get(fs->kv, &status);
-    status_format(ret, &status, fs->options.data_path ? anchor_show(fs->options.data_path).text : NULL);
+    if (fs->loop->status)
+        fs->loop->status(fs->loop, ret);
+    else
+        status_format(ret, &status, fs->options.data_path ? anchor_show(fs->options.data_path).text : NULL);
     buf_append_format(ret, "mount: %s, reads %s, prefix \"%s\"\n", fs->options.mountpoint,
                       fs->options.reads == FS_READS_LOCAL ? "local" : "strict", fs->options.prefix);
     buf_append_format(ret, "requests: %" PRIu64 ", %" PRIu64 " of them refused, %" PRIu32
@@ -290,13 +295,22 @@ static void text_release(struct fs_op *op)
     text_free(text);
 }
 
+/* Whoever has read a revision here finds the files of that revision. */
+static void text_on_told(struct fs_op *op, enum err_code code)
+{
+    if (code == ERR_OK)
+        text_open(op);
+    else
+        op_answer_errno(op, err_errno(code));
+}
+
 void control_open(struct fs_op *op)
 {
     if ((op->request.flags & O_ACCMODE) != O_RDONLY)
         op_answer_errno(op, EROFS);
     else if (is_stream(op))
         stream_open(op);
-    else
+    else if (op->node->control != CONTROL_REVISION || !notify_await(op, text_on_told))
         text_open(op);
 }
 

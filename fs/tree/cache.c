@@ -18,7 +18,7 @@
  * be seen by whatever begins after it. */
 static int64_t live_timeout(struct fs *fs)
 {
-    if (fs->options.reads == FS_READS_LOCAL)
+    if (fs_caches_local_names(fs))
         return NS_PER_S;
     return fs_status(fs)->alone ? ALONE_TIMEOUT_NS : 0;
 }

@@ -60,6 +60,8 @@ struct fs_loop {
     void (*post)(struct fs_loop *loop, struct fs_job *job);
     /* A line for the operator; NULL: nobody reads it. */
     void (*say)(struct fs_loop *loop, enum log_level level, const char *line);
+    /* Appends the first part of .fs/status; NULL: the status of the kv. */
+    void (*status)(struct fs_loop *loop, struct buf *ret);
 };
 
 /* A timer inside its owner's struct; loop thread alone. */
@@ -173,6 +175,12 @@ int64_t fs_wait_ms(struct fs *fs);
 void fs_timer_init(struct fs_timer *timer, void (*fire)(struct fs_timer *timer));
 void fs_timer_set(struct fs *fs, struct fs_timer *timer, int64_t delay_ms);
 void fs_timer_cancel(struct fs_timer *timer);
+/* Returns true if the kernel may cache names although other hosts change them. OPEN then waits for the notifier, which
+ * keeps the order of revisions. On a writable mount it could not: a change holds the lock that the notifier needs. */
+static inline bool fs_caches_local_names(const struct fs *fs)
+{
+    return fs->options.reads == FS_READS_LOCAL && fs->options.read_only;
+}
 /* Whether a name in a live directory is the snapshot directory's. */
 bool fs_is_snapshot_name(const struct fs *fs, struct bytes name);
 /* Whether a name below parent is the control directory's. */

@@ -1,0 +1,473 @@
+#include "fs/program/client_mount.h"
+
+#include <inttypes.h>
+#include <malloc.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "cluster/command/supervisor.h"
+#include "cluster/host/client_folder.h"
+#include "cluster/host/founding.h"
+#include "cluster/host/path.h"
+#include "cluster/mirror/etcd_feeder.h"
+#include "cluster/mirror/member_feeder.h"
+#include "cluster/serve/socket.h"
+#include "config.h"
+#include "fs/program/client_status.h"
+#include "fs/program/mount.h"
+#include "fs/request/filesystem.h"
+#include "proto/base/mem.h"
+
+#define FETCH_POLL_MS 500
+#define FETCH_STALL_MS 120000 /* without more of the first copy */
+#define TRIM_DELAY_MS 2000    /* after a change */
+
+struct client_mount {
+    struct mount mount;
+    struct daemon daemon;
+    const struct mount_arguments *arguments;
+    struct bytes invitation;
+    char *authority, *certificate, *key, *password_file; /* absolute; may be NULL */
+    char *prefix;                                        /* of the copy, when it was mounted */
+
+    struct datadir folder;
+    struct mirror_slots *slots;
+    struct mirror *mirror;
+    struct feeder *feeder; /* NULL: it could not be opened, or is closed */
+    struct socket *socket;
+    unsigned closing_count; /* of these two */
+    bool has_stopped;       /* the filesystem; the mirror follows */
+    struct err failure;     /* with which the daemon ends */
+    struct err refusal;     /* of the source, which an operator must resolve */
+
+    struct event_alarm fetch_alarm, trim_alarm;
+    uint64_t fetched_bytes;
+    int64_t fetched_ms;
+
+    struct host_report report; /* the last one; it is held back while is_settling */
+    bool is_settling, hook_has_changed;
+};
+
+static struct client_mount *self_of(struct mount *mount)
+{
+    return container_of(mount, struct client_mount, mount);
+}
+
+static void fail(struct client_mount *self, const struct err *why)
+{
+    if (!self->failure.code && !self->mount.is_stopping)
+        self->failure = *why;
+    mount_stop(&self->mount, false);
+}
+
+/* ---- status and socket ---- */
+
+static void write_status(void *context, const struct status_writer *to)
+{
+    struct client_mount *self = self_of(context);
+    client_status_write(
+        to, &(struct client_status){.data_path = self->folder.path,
+                                    .mirror = self->mirror,
+                                    .feeder = self->feeder,
+                                    .hook = self->mount.hook,
+                                    .refusal = self->refusal.code ? self->refusal.text : NULL});
+}
+
+static void append_status(struct mount *mount, struct buf *ret)
+{
+    write_status(mount, &(struct status_writer){.text = ret});
+}
+
+static enum err_code act(void *context, enum socket_mount_action action, struct buf *ret,
+                         struct err *err)
+{
+    struct client_mount *self = self_of(context);
+    if (action == SOCKET_MOUNT_RETRY)
+        return mount_retry_hook(&self->mount, ret, err);
+    if (!self->feeder)
+        return err_set(err, ERR_INVALID, "the mount has no source; see \"concordfs status\"");
+    mirror_adopt(self->mirror);
+    self->feeder->reconnect(self->feeder);
+    mount_say(context, LOG_LEVEL_NOTICE, "the next copy is accepted, whatever its revision");
+    buf_append_format(ret, "the copy will be replaced by the present state of its source\n");
+    return ERR_OK;
+}
+
+/* A full disk must not prevent the mount, so it can do without a socket. */
+static void open_socket(struct client_mount *self)
+{
+    char *path = datadir_route(&self->folder, "sock");
+    struct err err;
+    struct socket_options options = {.path = path,
+                                     .budgets = event_loop_budgets(self->mount.events),
+                                     .kv = mirror_kv(self->mirror),
+                                     .context = &self->mount,
+                                     .refusal = DATADIR_CLIENT_REFUSAL,
+                                     .status = write_status,
+                                     .mount = act,
+                                     .stop = mount_request_stop};
+    if (socket_open(&self->socket, event_loop_uv(self->mount.events), &options, &err) != ERR_OK)
+        mount_say(&self->mount, LOG_LEVEL_WARNING, err.text);
+    free(path);
+}
+
+/* ---- reports ---- */
+
+static void send_report(void *context)
+{
+    struct client_mount *self = context;
+    if (self->mount.is_stopping)
+        return;
+    if (self->is_settling)
+        event_loop_want_turn(self->mount.events); /* there may be a newer one */
+    self->is_settling = false;
+    if (self->feeder && self->feeder->report)
+        self->feeder->report(self->feeder, &self->report);
+}
+
+/* A revision is reported when it is durable and the kernel has forgotten what it replaces. */
+static void update_report(struct client_mount *self, const struct mirror_state *state)
+{
+    struct host_report *report = &self->report;
+    const char *problem = state->problem ? state->problem : "";
+    bool is_new_revision =
+        report->revision != state->durable || report->cluster_id != state->source.cluster_id;
+    if (self->is_settling ||
+        (!is_new_revision && report->through == state->durable_through && !self->hook_has_changed &&
+         strncmp(report->problem, problem, sizeof report->problem - 1) == 0))
+        return;
+    *report = (struct host_report){.cluster_id = state->source.cluster_id,
+                                   .revision = state->durable,
+                                   .through = state->durable_through,
+                                   .version = PACKAGE_VERSION};
+    snprintf(report->problem, sizeof report->problem, "%.*s", HOST_REPORT_TEXT_SIZE - 1, problem);
+    self->hook_has_changed = false;
+    hook_status_get(self->mount.hook, &report->hook);
+    if (is_new_revision)
+        event_alarm_set(self->mount.events, &self->trim_alarm, TRIM_DELAY_MS);
+    self->is_settling = is_new_revision && !mount_is_settled(&self->mount);
+    if (self->is_settling)
+        mount_settle_kernel(&self->mount, send_report, self);
+    else
+        send_report(self);
+}
+
+static void on_hook_changed(struct mount *mount)
+{
+    self_of(mount)->hook_has_changed = true;
+    event_loop_want_turn(mount->events);
+}
+
+/* Returns the memory of a seed or of a large revision to the system. */
+static void on_trim_alarm(struct event_alarm *alarm)
+{
+    (void)alarm;
+#ifdef __GLIBC__
+    malloc_trim(0);
+#endif
+}
+
+/* ---- the first copy ---- */
+
+static void fail_without_copy(struct client_mount *self, enum err_code code, const char *why)
+{
+    struct err err;
+    err_set(&err, code, "there is no local copy yet, and none can be fetched: %s", why);
+    fail(self, &err);
+}
+
+static void on_fetch_alarm(struct event_alarm *alarm)
+{
+    struct client_mount *self = container_of(alarm, struct client_mount, fetch_alarm);
+    struct mirror_state state;
+    char line[64];
+    mirror_state_get(self->mirror, &state);
+    if (state.seed_bytes > self->fetched_bytes) {
+        self->fetched_bytes = state.seed_bytes;
+        self->fetched_ms = fs_now_ms();
+    }
+    if (fs_now_ms() - self->fetched_ms > FETCH_STALL_MS)
+        fail_without_copy(self, ERR_NO_LEADER,
+                          state.problem ? state.problem : "the source sends nothing");
+    snprintf(line, sizeof line, "fetching the first copy: %" PRIu64 " KiB", state.seed_bytes / KIB);
+    daemon_progress(&self->daemon, state.is_seeding ? line : "waiting for the source");
+    event_alarm_set(self->mount.events, alarm, FETCH_POLL_MS);
+}
+
+static void on_unreachable(void *context, const struct err *why)
+{
+    struct client_mount *self = self_of(context);
+    struct mirror_state state;
+    mirror_state_get(self->mirror, &state);
+    if (!state.has_copy)
+        fail_without_copy(self, why->code, why->text);
+    else if (why->code == ERR_DENIED || why->code == ERR_CONFLICT || why->code == ERR_OUTDATED)
+        self->refusal = *why;
+}
+
+/* ---- mounting ---- */
+
+/* -o prefix= may select a folder of the copy. */
+static enum err_code choose_prefix(struct client_mount *self, struct bytes copied, struct err *err)
+{
+    struct mount_options *options = self->mount.options;
+    self->prefix = bytes_to_text(copied);
+    if (!options->has_prefix && !options->endpoints)
+        options->fs.prefix = self->prefix;
+    struct bytes wanted = bytes_of_text(options->fs.prefix);
+    if (options->endpoints ? bytes_equal(wanted, copied) : bytes_starts_with(wanted, copied))
+        return ERR_OK;
+    return err_set(err, ERR_INVALID,
+                   "the copy in \"%s\" has the prefix \"%s\", not \"%s\": correct -o prefix=, or "
+                   "remove that folder",
+                   self->folder.path, self->prefix, options->fs.prefix);
+}
+
+static void mount_copy(struct client_mount *self, const struct mirror_state *state)
+{
+    struct err err = {0};
+    event_alarm_stop(&self->fetch_alarm);
+    if (choose_prefix(self, state->source.prefix, &err) != ERR_OK ||
+        mount_open(&self->mount, mirror_kv(self->mirror), &err) != ERR_OK)
+        fail(self, &err);
+    else
+        mount_serve(&self->mount, NULL, self->refusal.code ? self->refusal.text : NULL);
+}
+
+/* The old prefix would show an empty tree, and the mount table has it too. */
+static void on_adopted(void *context)
+{
+    struct client_mount *self = self_of(context);
+    struct mirror_state state;
+    struct err err;
+    if (!self->mount.fs || self->mount.is_stopping)
+        return;
+    fs_forget_versions(self->mount.fs);
+    mirror_state_get(self->mirror, &state);
+    if (bytes_equal(state.source.prefix, bytes_of_text(self->prefix)))
+        return;
+    err_set(&err, ERR_CONFLICT, "the adopted copy has another prefix: mount it again");
+    fail(self, &err);
+}
+
+/* ---- the loop ---- */
+
+static int64_t turn(void *context)
+{
+    struct client_mount *self = context;
+    struct mirror_state state;
+    int64_t due_ns = mirror_turn(self->mirror);
+    if (self->mount.is_stopping)
+        return due_ns;
+    mirror_state_get(self->mirror, &state);
+    if (state.is_connected)
+        self->refusal.code = ERR_OK;
+    if (!state.has_copy && state.fault)
+        fail_without_copy(self, state.fault->code, state.fault->text);
+    else if (state.has_copy && !self->mount.fs)
+        mount_copy(self, &state);
+    if (state.has_copy && !self->mount.is_stopping)
+        update_report(self, &state);
+    return due_ns;
+}
+
+static void check(void *context)
+{
+    struct client_mount *self = context;
+    if (self->has_stopped && !self->closing_count && mirror_is_idle(self->mirror))
+        event_loop_stop(self->mount.events);
+}
+
+static void wake(void *context)
+{
+    event_loop_want_turn(((struct mount *)context)->events);
+}
+
+static void on_closed(void *context)
+{
+    struct client_mount *self = context;
+    self->closing_count--;
+    event_loop_want_turn(self->mount.events);
+}
+
+static void on_stopped(struct mount *mount)
+{
+    struct client_mount *self = self_of(mount);
+    struct feeder *feeder = self->feeder;
+    self->has_stopped = true;
+    self->feeder = NULL;
+    self->closing_count = (unsigned)(feeder != NULL) + (self->socket != NULL);
+    event_alarm_stop(&self->fetch_alarm);
+    event_alarm_stop(&self->trim_alarm);
+    if (feeder)
+        feeder->close(feeder, on_closed, self);
+    if (self->socket)
+        socket_close(self->socket, on_closed, self);
+    mirror_stop(self->mirror);
+}
+
+/* ---- starting ---- */
+
+static enum client_source source_of(const struct mount_options *options)
+{
+    return options->endpoints ? CLIENT_OF_ETCD : CLIENT_OF_CLUSTER;
+}
+
+static enum err_code open_feeder(struct client_mount *self, struct bytes invitation,
+                                 struct err *err)
+{
+    const struct mount_options *options = self->mount.options;
+    const struct feeder_context context = {.loop = event_loop_uv(self->mount.events),
+                                           .mirror = self->mirror,
+                                           .data_path = self->folder.anchor->route,
+                                           .say = mount_say,
+                                           .unreachable = on_unreachable,
+                                           .context = &self->mount};
+    const struct member_feeder_options member = {.invitation = invitation,
+                                                 .name = self->arguments->start.name,
+                                                 .mountpoint = self->mount.mountpoint};
+    const struct etcd_feeder_options etcd = {.endpoints = options->endpoints,
+                                             .prefix = options->fs.prefix,
+                                             .authority = self->authority,
+                                             .certificate = self->certificate,
+                                             .key = self->key,
+                                             .user = options->login,
+                                             .password_file = self->password_file};
+    return options->endpoints ? etcd_feeder_open(&self->feeder, &context, &etcd, err)
+                              : member_feeder_open(&self->feeder, &context, &member, err);
+}
+
+/* A copy is mounted even without a feeder. */
+static enum err_code open_source(struct client_mount *self, struct err *err)
+{
+    struct mirror_state state;
+    mirror_state_get(self->mirror, &state);
+    enum err_code code = open_feeder(self, self->invitation, err);
+    if (!code || !state.has_copy)
+        return code;
+    if (self->invitation.size) {
+        err_wrap(err, code, "--join is ignored");
+        daemon_announce(&self->daemon, err->text);
+        code = open_feeder(self, BYTES_EMPTY, err);
+    }
+    if (code) {
+        err_wrap(err, code, "the copy is not updated until it is mounted again");
+        mirror_disconnect(self->mirror, err->text);
+        self->refusal = *err;
+    }
+    return ERR_OK;
+}
+
+static enum err_code open_mirror(struct client_mount *self, struct err *err)
+{
+    const struct fs_options *fs = &self->mount.options->fs;
+    enum err_code code = client_folder_open(&self->folder, self->daemon.data->route,
+                                            source_of(self->mount.options), err);
+    if (code)
+        return code;
+    self->slots = mirror_slots_leveldb_new(self->folder.anchor->route);
+    return mirror_open(&self->mirror,
+                       &(struct mirror_options){.slots = self->slots,
+                                                .worker = event_loop_worker(self->mount.events),
+                                                .clock = clock_system(),
+                                                .is_strict = fs->reads == FS_READS_STRICT,
+                                                .timeo_ms = fs->timeo_ms,
+                                                .wake = wake,
+                                                .say = mount_say,
+                                                .adopted = on_adopted,
+                                                .context = &self->mount},
+                       err);
+}
+
+static void serve(struct client_mount *self)
+{
+    struct event_loop *events = self->mount.events;
+    struct err err = {0};
+    self->fetch_alarm.fire = on_fetch_alarm;
+    self->trim_alarm.fire = on_trim_alarm;
+    self->fetched_ms = fs_now_ms();
+    event_alarm_set(events, &self->fetch_alarm, FETCH_POLL_MS);
+    mount_catch_signals(&self->mount);
+    open_socket(self);
+    if (open_source(self, &err) != ERR_OK)
+        fail(self, &err);
+    event_loop_want_turn(events);
+    event_loop_run(events);
+    mount_end(&self->mount);
+}
+
+static int run(void *context)
+{
+    struct client_mount *self = context;
+    struct err *failure = &self->failure;
+    umask(0);
+    self->mount.events =
+        event_loop_new(&(struct event_loop_owner){.turn = turn, .check = check, .context = self});
+    struct err err = {0};
+    if (open_mirror(self, &err) == ERR_OK)
+        serve(self);
+    else
+        *failure = err;
+    if (!failure->code && !self->mount.fs && !self->daemon.foreground)
+        err_set(failure, ERR_CANCELED, "stopped before the first copy was complete");
+    if (failure->code)
+        mount_say(&self->mount, LOG_LEVEL_ERROR, failure->text);
+    int status = failure->code ? supervisor_status(failure->code, CMD_FAILED) : CMD_OK;
+    daemon_tell(&self->daemon, status, failure->code ? failure->text : NULL);
+    mount_close(&self->mount);
+    event_loop_end_workers(self->mount.events);
+    mirror_close(self->mirror);
+    event_loop_free(self->mount.events);
+    mirror_slots_leveldb_free(self->slots);
+    datadir_close(&self->folder);
+    return status;
+}
+
+/* Refuses while the user still listens, and keeps the folder that was checked. */
+static enum err_code try_folder(struct client_mount *self, const char *path, struct err *err)
+{
+    struct datadir folder = {.lock_fd = -1};
+    enum err_code code = datadir_is_of_client(path) ? ERR_OK : founding_check_disk(path, err);
+    if (!code)
+        code = client_folder_open(&folder, path, source_of(self->mount.options), err);
+    self->daemon.data = datadir_unlock(&folder);
+    return code;
+}
+
+int client_mount_start(struct mount_arguments *arguments, const char *mountpoint,
+                       const char *data_path, struct bytes invitation)
+{
+    static const struct mount_owner owner = {
+        .stopped = on_stopped, .hook_changed = on_hook_changed, .status = append_status};
+    struct mount_options *options = &arguments->options;
+    struct client_mount self = {.mount = {.owner = &owner,
+                                          .options = options,
+                                          .daemon = &self.daemon,
+                                          .mountpoint = mountpoint},
+                                .daemon = {.command = "mount",
+                                           .foreground = arguments->foreground,
+                                           .keeps_group = arguments->is_helper,
+                                           .ready_fd = -1},
+                                .arguments = arguments,
+                                .invitation = invitation,
+                                .authority = path_absolute(options->authority),
+                                .certificate = path_absolute(arguments->start.certificate),
+                                .key = path_absolute(arguments->start.key),
+                                .password_file = path_absolute(options->password_file)};
+    struct err err = {0};
+    options->fs.read_only = true;
+    options->fs.locks = FS_LOCKS_LOCAL;
+    if (!options->has_reads)
+        options->fs.reads = FS_READS_LOCAL;
+    enum err_code code = try_folder(&self, data_path, &err);
+    int status = code ? supervisor_status(code, cmd_fail("mount", code, &err))
+                      : daemon_run(&self.daemon, run, &self);
+    anchor_close(self.daemon.data);
+    free(self.authority);
+    free(self.certificate);
+    free(self.key);
+    free(self.password_file);
+    free(self.prefix);
+    return status;
+}

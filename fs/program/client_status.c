@@ -1,0 +1,103 @@
+#include "fs/program/client_status.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "config.h"
+#include "proto/base/mem.h"
+#include "proto/status.h"
+
+/* Takes value. */
+static void write_taken(const struct status_writer *to, const char *name, char *value)
+{
+    status_write_text(to, name, value);
+    free(value);
+}
+
+static void write_time(const struct status_writer *to, const char *name, const char *before,
+                       kv_time time)
+{
+    struct buf text = {0};
+    status_format_time(&text, time);
+    write_taken(to, name, mem_xformat("%s%.*s", before, (int)text.size, (const char *)text.data));
+    buf_release(&text);
+}
+
+/* The feeder's lines become fields too. */
+static void write_feeder(const struct status_writer *to, struct feeder *feeder)
+{
+    struct buf lines = {0};
+    char *rest = NULL;
+    feeder->describe(feeder, &lines);
+    buf_append_u8(&lines, 0);
+    for (char *line = strtok_r((char *)lines.data, "\n", &rest); line;
+         line = strtok_r(NULL, "\n", &rest)) {
+        char *colon = strstr(line, ": ");
+        if (!colon)
+            continue;
+        *colon = '\0';
+        status_write_text(to, line, colon + 2);
+    }
+    buf_release(&lines);
+}
+
+static void write_copy(const struct status_writer *to, struct mirror *mirror,
+                       const struct mirror_state *state)
+{
+    struct kv_status kv;
+    kv_status_get(mirror_kv(mirror), &kv);
+    /* A clock that was set back must not make an old copy look new. */
+    int64_t age_s = llabs(clock_wall_ns(clock_system()) - state->confirmed) / NS_PER_S;
+    write_taken(to, "cluster", mem_xformat("%016" PRIx64, state->source.cluster_id));
+    write_taken(to, "prefix", bytes_to_text(state->source.prefix));
+    status_write_number(to, "revision", (uint64_t)state->revision);
+    status_write_number(to, "durable", (uint64_t)state->durable_through);
+    buf_append_format(to->text, "age: %" PRId64 " s\n", age_s);
+    status_report_add_number(to->report, "age_s", (uint64_t)age_s);
+    write_time(to, "confirmed", "", state->confirmed);
+    status_write_number(to, "compacted", (uint64_t)kv.compact_revision);
+    write_time(to, "history", "since ", kv.history_since);
+    status_write_number(to, "bytes", kv.quota_used);
+}
+
+static void write_hook(const struct status_writer *to, struct hook *hook)
+{
+    struct hook_status status;
+    hook_status_get(hook, &status);
+    bool has_failed = status.outcome == HOOK_FAILED;
+    status_write_text(to, "on-change",
+                      status.is_running ? "running"
+                      : has_failed      ? "failed"
+                                        : "succeeded");
+    if (has_failed)
+        write_taken(to, "alarm",
+                    mem_xformat("the --on-change command failed with status %d at revision %" PRId64
+                                "%s%s",
+                                status.exit_status, status.first, status.message[0] ? ": " : "",
+                                status.message));
+}
+
+void client_status_write(const struct status_writer *to, const struct client_status *status)
+{
+    struct mirror_state state;
+    mirror_state_get(status->mirror, &state);
+    status_write_text(to, "version", PACKAGE_VERSION);
+    status_write_text(to, "role", STATUS_ROLE_CLIENT);
+    status_write_text(to, "data", status->data_path);
+    if (status->feeder)
+        write_feeder(to, status->feeder);
+    status_write_flag(to, "connected", state.is_connected, state.is_connected ? "yes" : "no");
+    if (state.has_copy)
+        write_copy(to, status->mirror, &state);
+    if (state.is_seeding)
+        write_taken(to, "fetching", mem_xformat("%" PRIu64 " bytes so far", state.seed_bytes));
+    if (state.fault || status->refusal)
+        status_write_text(to, "alarm", state.fault ? state.fault->text : status->refusal);
+    if (status->hook)
+        write_hook(to, status->hook);
+    if (state.problem)
+        status_write_text(to, "last error", state.problem);
+    else
+        status_write_none(to, "last error", "none");
+}

@@ -1,0 +1,96 @@
+/* concordfs umount: unmounts, and waits for the daemon. */
+#include "fs/program/cmd_mount.h"
+
+#include <fcntl.h>
+#include <getopt.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "cluster/client/bounded.h"
+#include "cluster/client/client.h"
+#include "cluster/command/cmd.h"
+#include "fs/program/mountpoint.h"
+#include "fs/tree/fs.h"
+#include "proto/base/mem.h"
+
+#define UMOUNT_WAIT_MS 10000 /* for the data folder to be free */
+
+/* The data folder that DIR's member uses; NULL: it cannot be found. */
+static char *data_of(const char *directory)
+{
+    char *data = NULL;
+    return client_find_mounted(directory, &data, NULL) == ERR_OK ? data : NULL;
+}
+
+/* Waits until the member has given its folder back, so that it may be mounted again at once.
+ * Returns false if it has not. */
+static bool wait_until_free(const char *data)
+{
+    char *path = mem_xformat("%s/lock", data);
+    int fd = open(path, O_RDWR | O_CLOEXEC);
+    int64_t until = fs_now_ms() + UMOUNT_WAIT_MS;
+    bool is_held;
+    while ((is_held = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0) && fs_now_ms() < until)
+        nanosleep(&(struct timespec){.tv_nsec = 10 * NS_PER_MS}, NULL);
+    if (fd >= 0)
+        close(fd);
+    free(path);
+    return !is_held;
+}
+
+/* With a slash at its end, the path would be resolved by the frozen daemon. */
+static enum err_code detach_frozen(const char *directory, char **ret_text, struct err *err)
+{
+    char *path = mem_xstrdup(directory);
+    (void)ret_text;
+    for (size_t size = strlen(path); size > 1 && path[size - 1] == '/';)
+        path[--size] = '\0';
+    enum err_code code = mountpoint_unmount(path, true, err);
+    free(path);
+    return code;
+}
+
+static const struct option umount_options[] = {
+    {"lazy", no_argument, NULL, 'l'},
+    {"help", no_argument, NULL, 'h'},
+    {NULL, 0, NULL, 0},
+};
+
+int cmd_umount(int argc, char **argv)
+{
+    bool lazy = false;
+    optind = 1;
+    for (int option; (option = getopt_long(argc, argv, "lh", umount_options, NULL)) != -1;) {
+        if (option == 'h') {
+            printf(
+                "usage: concordfs umount [-l] DIR\n\n"
+                "Unmounts DIR and waits until its member has stopped, for at most 10 seconds.\n\n"
+                "  -l, --lazy   also unmount a filesystem that is in use\n\n  concordfs umount "
+                "~/cfg\n");
+            return cmd_finish("umount", CMD_OK);
+        }
+        if (option != 'l')
+            return cmd_usage("umount", "unknown option");
+        lazy = true;
+    }
+    if (argc - optind != 1)
+        return cmd_usage("umount", "one DIR is needed");
+    struct err err = {0};
+    enum err_code code = bounded_check_mount(argv[optind], &err);
+    char *data = code == ERR_OK ? data_of(argv[optind]) : NULL;
+    if (code == ERR_OK)
+        code = mountpoint_unmount(argv[optind], lazy, &err);
+    else if (lazy)
+        code = bounded_call(detach_frozen, argv[optind], 0, NULL, &err);
+    if (code == ERR_OK && data && !wait_until_free(data) && !lazy)
+        fputs("concordfs umount: unmounted, but the member still runs. A bind mount or a container "
+              "may hold the filesystem: "
+              "end that, or run \"concordfs stop --data DATA\"\n",
+              stderr);
+    free(data);
+    return code == ERR_OK ? CMD_OK : cmd_fail("umount", code, &err);
+}

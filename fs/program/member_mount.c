@@ -1,0 +1,153 @@
+#include "fs/program/member_mount.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cluster/command/supervisor.h"
+#include "cluster/fleet/reports.h"
+#include "cluster/host/founding.h"
+#include "cluster/serve/loop_uv.h"
+#include "fs/program/mount.h"
+
+struct member_mount {
+    struct mount mount;
+    struct daemon daemon;
+    const struct start_options *start;
+    struct member *member;
+    struct kv_request first; /* its response means that the mount serves */
+};
+
+static struct member_mount *self_of(struct mount *mount)
+{
+    return container_of(mount, struct member_mount, mount);
+}
+
+static void progress(void *context, const char *line)
+{
+    daemon_progress(&self_of(context)->daemon, line);
+}
+
+static void announce(void *context, const char *line)
+{
+    daemon_announce(&self_of(context)->daemon, line);
+}
+
+static void on_stopped(struct mount *mount)
+{
+    member_stop(self_of(mount)->member);
+}
+
+static void on_hook_changed(struct mount *mount)
+{
+    struct host_report report = {0};
+    hook_status_get(mount->hook, &report.hook);
+    reports_update_mount(member_reports(self_of(mount)->member),
+                         bytes_of_text(mount->options->fs.prefix), &report);
+}
+
+static enum err_code act(void *context, enum socket_mount_action action, struct buf *ret,
+                         struct err *err)
+{
+    if (action == SOCKET_MOUNT_RETRY)
+        return mount_retry_hook(context, ret, err);
+    return err_set(err, ERR_INVALID, "this is the mount of a member, which has no copy to replace");
+}
+
+/* ---- starting ---- */
+
+static void on_first_response(struct kv_request *request, enum err_code code)
+{
+    struct member_mount *self = container_of(request, struct member_mount, first);
+    if (code == ERR_CLOSING)
+        return; /* it ends before it has served */
+    if (code != ERR_OK && member_is_behind(self->member) && !self->mount.is_stopping)
+        kv_submit(member_kv(self->member), request); /* its state is still arriving */
+    else
+        mount_serve(&self->mount, code == ERR_OK ? NULL : " (without a quorum yet)",
+                    member_warning(self->member));
+}
+
+/* With reads=local, a member that has data needs no quorum to serve it. */
+static void submit_first_request(struct member_mount *self)
+{
+    const struct kv_status *status = fs_status(self->mount.fs);
+    self->first = (struct kv_request){.kind = KV_CURRENT, .done = on_first_response};
+    if (self->mount.options->fs.reads == FS_READS_LOCAL && status->member_count > 1 &&
+        status->revision > 1 && !member_is_behind(self->member)) {
+        self->first.kind = KV_RANGE;
+        self->first.range =
+            (struct kv_range){.key = BYTES_LITERAL("\0"), .count_only = true, .serializable = true};
+    }
+    kv_submit(member_kv(self->member), &self->first);
+}
+
+static enum err_code serve(struct member_mount *self, struct err *err)
+{
+    struct mount *mount = &self->mount;
+    struct member_options options = {.data_path = self->daemon.data->route,
+                                     .start = *self->start,
+                                     .timeo_ms = mount->options->fs.timeo_ms,
+                                     .socket = true,
+                                     .log = mount_say,
+                                     .progress = progress,
+                                     .announce = announce,
+                                     .log_context = mount};
+    enum err_code code = member_open(&self->member, &options, err);
+    if (code != ERR_OK)
+        return code;
+    mount->events = member_events(self->member);
+    code = mount_open(mount, member_kv(self->member), err);
+    if (code != ERR_OK)
+        return code;
+    mount_catch_signals(mount);
+    member_set_mount(self->member, &(struct member_mount_calls){mount_settle, mount_settle_kernel,
+                                                                mount_is_settled, act, mount});
+    member_set_asked_to_stop(self->member, mount_request_stop, mount);
+    submit_first_request(self);
+    return member_run(self->member, err);
+}
+
+static int run(void *context)
+{
+    struct member_mount *self = context;
+    struct err err = {0};
+    umask(0);
+    enum err_code code = serve(self, &err);
+    mount_end(&self->mount);
+    if (code != ERR_OK)
+        mount_say(&self->mount, LOG_LEVEL_ERROR, err.text);
+    daemon_tell(&self->daemon, daemon_exit(code), code != ERR_OK ? err.text : NULL);
+    kv_request_release(&self->first);
+    mount_close(&self->mount);
+    if (self->member && member_close(self->member, &err) != ERR_OK && code == ERR_OK)
+        mount_say(&self->mount, LOG_LEVEL_ERROR, err.text);
+    return daemon_exit(code);
+}
+
+int member_mount_start(struct mount_arguments *arguments, const char *mountpoint,
+                       const char *data_path)
+{
+    static const struct mount_owner owner = {.stopped = on_stopped,
+                                             .hook_changed = on_hook_changed};
+    struct member_mount self = {.mount = {.owner = &owner,
+                                          .options = &arguments->options,
+                                          .daemon = &self.daemon,
+                                          .mountpoint = mountpoint},
+                                .daemon = {.command = "mount",
+                                           .foreground = arguments->foreground,
+                                           .keeps_group = arguments->is_helper,
+                                           .ready_fd = -1},
+                                .start = &arguments->start};
+    struct err err = {0};
+    enum err_code code = ERR_OK;
+    /* An ordinary user's default data folder is not the one that a line of fstab has for root. */
+    const char *claimed = arguments->is_helper && geteuid() != 0 ? NULL : mountpoint;
+    if (claimed && !arguments->options.data_path)
+        code = founding_check_mountpoint(mountpoint, data_path, &err);
+    if (code == ERR_OK)
+        code = daemon_try_folder(&self.daemon, data_path, claimed, &arguments->start, &err);
+    int status = code == ERR_OK ? daemon_run(&self.daemon, run, &self)
+                                : supervisor_status(code, cmd_fail("mount", code, &err));
+    anchor_close(self.daemon.data);
+    return status;
+}

@@ -1,0 +1,374 @@
+#include "fs/program/mount.h"
+
+#include <signal.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "cluster/command/supervisor.h"
+#include "fs/kernel/notify.h"
+#include "fs/open/handle.h"
+#include "fs/program/mount_note.h"
+#include "fs/program/mountpoint.h"
+#include "fs/request/filesystem.h"
+#include "proto/base/check.h"
+#include "proto/base/mem.h"
+
+#define STOP_POLL_MS 5
+/* From the last save; longer than any request may wait for a quorum by default. */
+#define STOP_WAIT_MS 8000
+
+void mount_say(void *context, enum log_level level, const char *line)
+{
+    daemon_say(((struct mount *)context)->daemon, level, line);
+}
+
+/* ---- struct fs_loop ---- */
+
+struct mount_job {
+    struct worker_job job;
+    struct mount *mount;
+    struct fs_job *of;
+};
+
+static struct mount *mount_of(struct fs_loop *loop)
+{
+    return container_of(loop, struct mount, loop);
+}
+
+static void on_alarm(struct event_alarm *alarm)
+{
+    fs_on_alarm(container_of(alarm, struct mount, alarm)->fs);
+}
+
+static void set_alarm(struct fs_loop *loop, int64_t delay_ms)
+{
+    event_alarm_set(mount_of(loop)->events, &mount_of(loop)->alarm, delay_ms);
+}
+
+static void run_job(struct worker_job *job)
+{
+    struct fs_job *of = container_of(job, struct mount_job, job)->of;
+    of->run(of);
+}
+
+static void on_job_done(struct worker_job *job)
+{
+    struct mount_job *ended = container_of(job, struct mount_job, job);
+    if (!ended->mount->fs_has_ended)
+        ended->of->done(ended->of);
+    free(ended);
+}
+
+static struct worker_job *job_new(struct fs_loop *loop, struct fs_job *of)
+{
+    struct mount_job *job = mem_xalloc(sizeof(*job));
+    *job = (struct mount_job){{.run = run_job, .done = on_job_done}, mount_of(loop), of};
+    return &job->job;
+}
+
+static void submit_job(struct fs_loop *loop, struct fs_job *of)
+{
+    worker_submit(event_loop_worker(mount_of(loop)->events), WORKER_WORK, job_new(loop, of));
+}
+
+static void on_posted(void *context)
+{
+    on_job_done(context);
+}
+
+static void post_job(struct fs_loop *loop, struct fs_job *of)
+{
+    event_loop_post(mount_of(loop)->events, on_posted, job_new(loop, of));
+}
+
+static void say_for_fs(struct fs_loop *loop, enum log_level level, const char *line)
+{
+    mount_say(mount_of(loop), level, line);
+}
+
+static void write_status(struct fs_loop *loop, struct buf *ret)
+{
+    mount_of(loop)->owner->status(mount_of(loop), ret);
+}
+
+/* ---- waiting for the notifier ---- */
+
+struct settling {
+    struct event_loop *events;
+    void (*settled)(void *argument);
+    void *argument;
+};
+
+/* Runs on the notifier's thread. */
+static void on_settled(void *context)
+{
+    struct settling *settling = context;
+    event_loop_post(settling->events, settling->settled, settling->argument);
+    free(settling);
+}
+
+static void settle(const struct mount *mount, bool watchers, void (*settled)(void *argument),
+                   void *argument)
+{
+    if (mount->is_stopping) {
+        settled(argument);
+        return;
+    }
+    struct settling *settling = mem_xalloc(sizeof(*settling));
+    *settling = (struct settling){mount->events, settled, argument};
+    notify_settle(mount->fs, watchers, on_settled, settling);
+}
+
+void mount_settle(void *context, void (*settled)(void *argument), void *argument)
+{
+    settle(context, true, settled, argument);
+}
+
+void mount_settle_kernel(void *context, void (*settled)(void *argument), void *argument)
+{
+    settle(context, false, settled, argument);
+}
+
+bool mount_is_settled(void *context)
+{
+    const struct mount *mount = context;
+    return mount->is_stopping || notify_is_told(mount->fs);
+}
+
+/* ---- --on-change ---- */
+
+static void on_hook_changed(void *context)
+{
+    struct mount *mount = context;
+    mount->owner->hook_changed(mount);
+}
+
+static void open_hook(struct mount *mount)
+{
+    const struct mount_options *options = mount->options;
+    mount->hook = hook_open(&(struct hook_options){
+        .command = options->on_change,
+        .timeout_ms = options->on_change_timeout_ms,
+        .kv = mount->fs->kv,
+        .prefix = options->fs.prefix,
+        .mountpoint = mount->mountpoint,
+        .data_path = mount->daemon->data->route,
+        .is_strict = options->fs.reads == FS_READS_STRICT,
+        .loop = event_loop_uv(mount->events),
+        .settle = mount_settle,
+        .changed = on_hook_changed,
+        .say = mount_say,
+        .context = mount,
+    });
+    on_hook_changed(mount);
+}
+
+static void on_hook_closed(void *context)
+{
+    ((struct mount *)context)->is_closing_hook = false;
+}
+
+static void close_hook(struct mount *mount)
+{
+    struct hook *hook = mount->hook;
+    mount->hook = NULL;
+    mount->is_closing_hook = true;
+    hook_close(hook, on_hook_closed, mount);
+}
+
+enum err_code mount_retry_hook(struct mount *mount, struct buf *ret, struct err *err)
+{
+    enum err_code code = hook_retry(mount->hook, err);
+    if (!code)
+        buf_append_format(ret, "running the command again; \"concordfs status\" has the result\n");
+    return code;
+}
+
+/* ---- stopping ---- */
+
+/* Unless the stop was requested, the mount stays and gives errors, so that no program uses the bare
+ * folder. */
+static void disconnect(struct mount *mount)
+{
+    struct err err;
+    if (!mount->kernel || mount->is_disconnected)
+        return;
+    mount->is_disconnected = true;
+    if (mount->unmounts) {
+        kernel_unmount(mount->kernel);
+        if (mountpoint_clear(mount->mountpoint, &err) != ERR_OK)
+            mount_say(mount, LOG_LEVEL_WARNING, err.text);
+    } else {
+        kernel_abort(mount->kernel);
+        char *line = mem_xformat("\"%s\" gives errors until it is mounted again; \"concordfs "
+                                 "umount %s\" removes the mount",
+                                 mount->mountpoint, mount->mountpoint);
+        daemon_announce(mount->daemon, line);
+        free(line);
+    }
+    mount_note_end(mount->daemon->data->route, mount->mountpoint);
+}
+
+static void set_stop_by(struct mount *mount)
+{
+    mount->stop_by_ms = fs_now_ms() + STOP_WAIT_MS;
+    mount->saves = handles_saves(mount->fs);
+}
+
+static bool is_busy(struct mount *mount)
+{
+    if (!mount->fs)
+        return false;
+    if (handles_saves(mount->fs) < mount->saves)
+        set_stop_by(mount);
+    return mount->is_closing_hook || (!fs_is_idle(mount->fs) && fs_now_ms() < mount->stop_by_ms);
+}
+
+static void on_stop_alarm(struct event_alarm *alarm)
+{
+    struct mount *mount = container_of(alarm, struct mount, stop_alarm);
+    if (is_busy(mount)) {
+        event_alarm_set(mount->events, alarm, STOP_POLL_MS);
+        return;
+    }
+    disconnect(mount);
+    mount->owner->stopped(mount);
+}
+
+void mount_stop(struct mount *mount, bool unmounts)
+{
+    mount->unmounts |= unmounts;
+    if (mount->is_stopping)
+        return;
+    mount->is_stopping = true;
+    close_hook(mount);
+    event_poll_stop(&mount->poll);
+    if (mount->fs) {
+        fs_stop(mount->fs);
+        set_stop_by(mount);
+    }
+    mount->stop_alarm.fire = on_stop_alarm;
+    event_alarm_set(mount->events, &mount->stop_alarm, 0);
+}
+
+void mount_request_stop(void *context)
+{
+    mount_stop(context, true);
+}
+
+static void on_signal(void *context, int number)
+{
+    (void)number;
+    mount_stop(context, true);
+}
+
+void mount_catch_signals(struct mount *mount)
+{
+    event_loop_on_signal(mount->events, SIGTERM, on_signal, mount);
+    event_loop_on_signal(mount->events, SIGINT, on_signal, mount);
+}
+
+void mount_end(struct mount *mount)
+{
+    event_poll_stop(&mount->poll);
+    event_alarm_stop(&mount->stop_alarm);
+    if (!mount->is_stopping) { /* the kv has ended by itself, so nothing can be saved */
+        mount->is_stopping = true;
+        close_hook(mount);
+        if (mount->fs)
+            fs_abandon(mount->fs);
+    }
+    disconnect(mount);
+    while (mount->is_closing_hook)
+        event_loop_run(mount->events); /* the owner stops it after each iteration */
+}
+
+void mount_close(struct mount *mount)
+{
+    if (mount->fs)
+        fs_detach(mount->fs);
+    if (mount->fs && fs_is_idle(mount->fs)) /* otherwise it ends with the process */
+        fs_close(mount->fs);
+    mount->fs_has_ended = true;
+    event_alarm_stop(&mount->alarm);
+    kernel_close(mount->kernel);
+}
+
+/* ---- starting ---- */
+
+static bool is_mounted(const struct mount *mount)
+{
+    unsigned device;
+    return mountpoint_device(mount->mountpoint, &device) && device == mount->device;
+}
+
+static void on_readable(struct event_poll *poll)
+{
+    struct mount *mount = container_of(poll, struct mount, poll);
+    if (!kernel_readable(mount->kernel))
+        mount_stop(mount, !is_mounted(mount)); /* unmounted from outside, or only aborted */
+}
+
+static enum err_code open_kernel(struct mount *mount, struct err *err)
+{
+    const struct mount_options *options = mount->options;
+    /* Root replaces a dead mount in kernel_open. The helper of other users needs a free folder. */
+    enum err_code code = geteuid() == 0 ? ERR_OK : mountpoint_clear(mount->mountpoint, err);
+    if (code != ERR_OK)
+        return code;
+    char *fsname = mem_xformat("concordfs:%s", options->fs.prefix);
+    struct kernel_options kernel_options = {
+        .mountpoint = mount->mountpoint,
+        .fsname = fsname,
+        .allow_other = options->allow_other,
+        /* Replays for watchers must pass the kernel; the filesystem refuses all other changes. */
+        .read_only = options->fs.read_only && !options->fs.inotify,
+        .allow_dev_suid = options->allow_dev_suid,
+        .readdirplus = fs_caches_local_names(mount->fs) || fs_status(mount->fs)->alone,
+        .no_exec = options->no_exec,
+        .is_sync = options->is_sync,
+        .debug = options->debug};
+    code = kernel_open(&mount->kernel, &kernel_options, mount->fs, err);
+    free(fsname);
+    if (code != ERR_OK)
+        return code;
+    struct err unnoted;
+    (void)mountpoint_device(mount->mountpoint, &mount->device);
+    if (mount_note_write(mount->daemon->data->route, mount->mountpoint, &unnoted) != ERR_OK)
+        mount_say(mount, LOG_LEVEL_WARNING, unnoted.text);
+    return fs_attach(mount->fs, mount->kernel, err);
+}
+
+enum err_code mount_open(struct mount *mount, struct kv *kv, struct err *err)
+{
+    struct fs_options *options = &mount->options->fs;
+    mount->alarm.fire = on_alarm;
+    mount->loop = (struct fs_loop){.set_alarm = set_alarm,
+                                   .submit = submit_job,
+                                   .post = post_job,
+                                   .say = say_for_fs,
+                                   .status = mount->owner->status ? write_status : NULL};
+    options->mountpoint = mount->mountpoint;
+    options->data_path = mount->daemon->data->route;
+    enum err_code code = fs_open(&mount->fs, options, kv, &mount->loop, NULL, err);
+    if (code == ERR_OK)
+        code = open_kernel(mount, err);
+    if (code != ERR_OK)
+        return code;
+    mount->poll = (struct event_poll){.fd = kernel_fd(mount->kernel), .readable = on_readable};
+    event_poll_start(mount->events, &mount->poll);
+    return ERR_OK;
+}
+
+void mount_serve(struct mount *mount, const char *remark, const char *warning)
+{
+    char *line = mem_xformat("serving \"%s\", data in \"%s\"%s", mount->mountpoint,
+                             mount->daemon->data->name, remark ? remark : "");
+    mount_say(mount, remark ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO, line);
+    free(line);
+    if (!mount->is_stopping)
+        supervisor_ready();
+    daemon_tell(mount->daemon, CMD_OK, warning);
+    if (!mount->is_stopping && mount->options->on_change)
+        open_hook(mount);
+}
