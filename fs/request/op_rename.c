@@ -82,7 +82,7 @@ static void rename_start(struct fs_op *op, enum err_code code)
         return;
     }
     struct node *node = node_find(&op->task.fs->nodes, op->node, NODE_LIVE, op->how, op->raw, 0);
-    if (rename->exchange || op->task.tries > 0 || !node || !node->told.known || node->told.acl ||
+    if (rename->exchange || op->task.tries > 0 || !node || !node->told.known || node->told.acl || node->told.is_linked ||
         (node->told.create_revision == 0 && node->told.directory_create_revision == 0)) {
         op_look_below(op, op->node, op->how, op->raw, rename_on_source);
         return;
@@ -121,7 +121,7 @@ static void rename_on_source(struct fs_op *op, enum err_code code)
         op_answer_errno(op, EINVAL);
     else if (S_ISDIR(op->task.file.attr.st_mode) && replaces_pending(op, rename))
         op_answer_errno(op, ENOTEMPTY);
-    else if (rename->exchange || is_sticky(op->new_parent))
+    else if (rename->exchange || is_sticky(op->new_parent) || rename->source.meta.links > 1)
         op_look_below(op, op->new_parent, op->new_how, op->new_raw, rename_on_target);
     else
         rename_commit(op);
@@ -205,7 +205,9 @@ static void rename_commit(struct fs_op *op)
     /* The keys each time: another host may have renamed the folders since the last one. */
     if (!op_name_key(op, &rename->from) || !op_new_name_key(op, &rename->to) || !rename_is_permitted(op))
         return;
-    if (bytes_equal(rename->from, rename->to)) {        /* the kernel has found two nodes for the name */
+    bool is_same_file = rename->source.meta.links > 1 && rename->has_target &&
+                        rename->target.attr.st_ino == rename->source.attr.st_ino;
+    if (is_same_file || bytes_equal(rename->from, rename->to)) {        /* the kernel has two nodes for it */
         op_answer_errno(op, rename->no_replace ? EEXIST : 0);
         return;
     }

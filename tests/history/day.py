@@ -52,7 +52,8 @@ def describe(top: str) -> Description:
     for name in list_tree(top):
         path = os.path.join(top, name)
         status = os.lstat(path)
-        xattrs = {key: os.getxattr(path, key) for key in os.listxattr(path, follow_symlinks=False)}
+        xattrs = {key: hashlib.sha1(os.getxattr(path, key)).hexdigest()
+                  for key in os.listxattr(path, follow_symlinks=False)}
         description[name] = (oct(status.st_mode), status.st_uid, status.st_gid, xattrs)
         if stat.S_ISDIR(status.st_mode):
             continue
