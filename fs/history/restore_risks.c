@@ -134,14 +134,17 @@ static enum err_code read_status(struct risks *risks, bool *ret_is_alone)
     enum err_code code = client_call(&risks->invocation->client, &request, &response, risks->err);
     if (code != ERR_OK || !response.report)
         return code;
-    *ret_is_alone = response.report->members == response.report->last_member;
     for (const struct status_field *field = response.report->fields; field; field = field->next) {
         if (bytes_equal(field->name, BYTES_LITERAL("quota_used")))
             risks->quota_used = field->number;
         if (bytes_equal(field->name, BYTES_LITERAL("quota_limit")))
             risks->quota_limit = field->number;
     }
-    return ERR_OK;
+    request = (struct socket_request){.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
+    code = client_call(&risks->invocation->client, &request, &response, risks->err);
+    if (code == ERR_OK && response.report)
+        *ret_is_alone = response.report->members == response.report->last_member;
+    return code;
 }
 
 enum err_code restore_risks_print(struct invocation *invocation, const struct change_list *plan,
