@@ -248,7 +248,8 @@ enum err_code client_ask_remote(struct client *client, const struct socket_reque
     case SOCKET_LEASE:
     case SOCKET_HISTORY_QUERY:
     case SOCKET_HISTORY_CHANGE:
-        return err_set(err, ERR_NOT_CAPABLE, "times, pins and the history of files need a local member, not --endpoints");
+        return err_set(err, ERR_NOT_CAPABLE,
+                       "times, pins and the history of files need a local member, not --endpoints");
     case SOCKET_STOP:
         break;
     }

@@ -12,7 +12,8 @@ static void submit(struct kv *kv, struct kv_request *request)
 {
     struct node *node = node_of(kv);
     if (request->is_guest && request->kind == KV_LEASE_GRANT && request->lease.owner)
-        node->shared_until_ns = common_now(&node->common) + SOCKET_LEASE_LOCKS_S * (int64_t)NS_PER_S;
+        node->shared_until_ns =
+            common_now(&node->common) + SOCKET_LEASE_LOCKS_S * (int64_t)NS_PER_S;
     requests_submit(&node->requests, kv, request);
 }
 

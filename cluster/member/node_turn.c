@@ -38,8 +38,8 @@ static const struct {
     PART(reclaimer), /* of disk space */
     PART(scrubber),  /* after compaction, which ends each reservation of the apply token */
     PART(scrub_progress),
-    PART(comparer),  /* of stores */
-    PART(space),     /* on the disks */
+    PART(comparer), /* of stores */
+    PART(space),    /* on the disks */
     PART(space_quota),
     PART(backups),
     PART(watches),

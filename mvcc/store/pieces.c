@@ -22,7 +22,8 @@ static int by_id(const void *left, const void *right)
 
 static struct uses uses_of_list(struct bytes list, struct arena *arena)
 {
-    struct uses uses = {ARENA_NEW_ARRAY(arena, struct use, list.size / PIECE_EXTENT_SIZE_MIN + 1), 0};
+    struct uses uses = {ARENA_NEW_ARRAY(arena, struct use, list.size / PIECE_EXTENT_SIZE_MIN + 1),
+                        0};
     struct piece_cursor cursor = {.list = cursor_of(list)};
     struct piece_extent extent;
     size_t count = 0;

@@ -27,7 +27,8 @@ enum err_code pieces_check_put(struct txn *txn, const struct kv_put *put, struct
  * NULL. */
 enum err_code pieces_key_changed(struct txn *txn, const struct head *old, const struct head *now,
                                  struct err *err) MUST_USE;
-/* Puts again, by reference, the deleted pieces of an old version, so that a key can get its value. */
+/* Puts again, by reference, the deleted pieces of an old version, so that a key can get its value.
+ */
 enum err_code pieces_revive(struct txn *txn, const struct head *old, struct err *err) MUST_USE;
 /* Deletes the pieces that have no owner at the end of the txn. A rename takes them from one key
  * before it gives them to another. */

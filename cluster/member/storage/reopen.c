@@ -128,7 +128,8 @@ static bool work(void *part)
     struct reopen *reopen = part;
     struct common *common = reopen->common;
     int64_t now = common_now(common);
-    if (reopen->state == REOPEN_WANTED && reopen->is_requested && (reopen->applier->no_space || common->stopping))
+    if (reopen->state == REOPEN_WANTED && reopen->is_requested &&
+        (reopen->applier->no_space || common->stopping))
         reopen_end(reopen);
     if (reopen->state == REOPEN_FINE && reopen->applier->no_space)
         was_refused(reopen);
