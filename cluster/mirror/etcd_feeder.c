@@ -29,6 +29,7 @@
 #define PROOF_PAUSE_MAX_MS                                                                         \
     4000 /* a proof costs etcd a read of all values: 1 ms of pause for each */
 #define ADOPT_ADVICE "; the copy stays until \"concordfs host adopt DIR\" accepts etcd's state"
+#define ROLLBACK_TEXT "has lost revisions that this host has seen" ADOPT_ADVICE
 
 struct etcd_feeder;
 typedef void page_handler(struct etcd_feeder *etcd, const struct etcd_page *page);
@@ -85,16 +86,24 @@ static void fail(struct etcd_feeder *etcd, enum err_code code, const char *text)
     etcd_link_fail(etcd->link, &why);
 }
 
+static bool was_rolled_back(const struct etcd_feeder *etcd)
+{
+    struct mirror_state state;
+    mirror_state_get(etcd->daemon.mirror, &state);
+    return state.has_copy && state.source.cluster_id == etcd->rollback.cluster_id &&
+           state.source.adopted == etcd->rollback.adopted;
+}
+
 static void fail_for_rollback(struct etcd_feeder *etcd)
 {
     const struct feed_position *position = &etcd->session.position;
     struct etcd_rollback rollback = {position->cluster_id, position->adopted};
     struct err err;
-    if (memcmp(&rollback, &etcd->rollback, sizeof rollback) != 0 &&
+    if (!was_rolled_back(etcd) &&
         etcd_rollback_write(etcd->daemon.data_path, rollback, &err) != ERR_OK)
         etcd->daemon.say(etcd->daemon.context, LOG_LEVEL_WARNING, err.text);
     etcd->rollback = rollback;
-    fail(etcd, ERR_CONFLICT, "it has lost revisions that this host has seen" ADOPT_ADVICE);
+    fail(etcd, ERR_CONFLICT, "it " ROLLBACK_TEXT);
 }
 
 /* A call of the link may end the session, so it comes last in each step. */
@@ -440,9 +449,7 @@ static void on_newest(struct etcd_feeder *etcd, const struct etcd_page *page)
         etcd_link_fail(etcd->link, &why);
     } else if (!bytes_equal(state.source.prefix, etcd->items.prefix)) {
         fail(etcd, ERR_CONFLICT, "the copy is of another prefix" ADOPT_ADVICE);
-    } else if (page->newest < position->point.revision ||
-               (etcd->rollback.cluster_id == position->cluster_id &&
-                etcd->rollback.adopted == position->adopted)) {
+    } else if (page->newest < position->point.revision || was_rolled_back(etcd)) {
         fail_for_rollback(etcd);
     } else {
         start_feed(etcd, true);
@@ -499,6 +506,11 @@ static void end_session(struct etcd_feeder *etcd, const char *problem)
 static void on_lost(void *context, const struct err *why)
 {
     struct etcd_feeder *etcd = context;
+    struct err verdict;
+    if (why && why->code == ERR_NO_LEADER && was_rolled_back(etcd)) {
+        err_set(&verdict, ERR_CONFLICT, "etcd is unreachable, and " ROLLBACK_TEXT);
+        why = &verdict;
+    }
     end_session(etcd, why ? why->text : NULL);
     if (why)
         etcd->daemon.unreachable(etcd->daemon.context, why);

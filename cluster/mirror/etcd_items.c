@@ -28,17 +28,15 @@ void etcd_items_begin(struct etcd_items *items, enum feed_kind kind, kv_rev revi
     etcd_items_add(items, &(struct feed_item){.kind = kind, .point = {revision, items->time}});
 }
 
-/* The id of the pieces depends only on the version, so it is the same if that comes again. */
+/* The ids of the pieces depend only on the version, so they are the same if that comes again. */
 static void add_pieces(struct etcd_items *items, const struct kv_item *item, struct buf *ret_list)
 {
-    struct piece_extent extent = {.id = hash_bytes((uint64_t)item->mod_revision, item->key) | 1};
-    uint64_t last_id = 0;
-    for (; extent.offset < item->value.size; extent.offset += extent.size) {
-        struct bytes rest = bytes_skip(item->value, extent.offset);
-        extent.size = rest.size < PIECE_SIZE ? rest.size : PIECE_SIZE;
+    uint64_t seed = hash_bytes((uint64_t)item->mod_revision, item->key), last_id = 0;
+    for (struct bytes rest = item->value; rest.size; rest = bytes_skip(rest, PIECE_SIZE)) {
+        struct piece_extent extent = {.id = hash_u64(seed + rest.size) | 1,
+                                      .size = rest.size < PIECE_SIZE ? rest.size : PIECE_SIZE};
         etcd_items_add(items, &(struct feed_item){.kind = FEED_PIECE,
                                                   .piece_id = extent.id,
-                                                  .offset = extent.offset,
                                                   .value = bytes_of(rest.data, extent.size)});
         piece_list_append(ret_list, &last_id, &extent);
     }
