@@ -33,7 +33,7 @@ libproto_a_SOURCES = \
 	proto/author.c proto/author.h \
 	proto/entry_put.c proto/entry_put.h \
 	proto/entry_width.c \
-	proto/feed.c proto/feed.h proto/host_report.c proto/host_report.h \
+	proto/feed.c proto/feed.h proto/fleet_range.h proto/host_report.c proto/host_report.h \
 	proto/history.c proto/history.h proto/history_pb.c \
 	proto/kv.c proto/kv.h \
 	proto/kv_pb.c proto/kv_pb.h \

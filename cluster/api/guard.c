@@ -6,6 +6,7 @@
 #include "cluster/api/reply.h"
 #include "cluster/member/node.h"
 #include "proto/base/mem.h"
+#include "proto/fleet_range.h"
 
 static bool is_guarded(const struct api *api)
 {
@@ -119,6 +120,8 @@ enum auth_refusal guard_check(const struct api *api, const struct guard *guard, 
 {
     if (guard->is_trusted || !api->node)
         return AUTH_FINE;
+    if (fleet_range_contains(key))
+        return AUTH_REFUSED_DENIED;
     struct auth_table *table = store_auth_get(node_store(api->node));
     enum auth_refusal refusal = auth_check(table, &guard->client, rights, key, range_end);
     auth_table_unref(table);

@@ -2,6 +2,7 @@
 
 #include "mvcc/index/system.h"
 #include "proto/base/limits.h"
+#include "proto/fleet_range.h"
 
 static void add_range(struct request_info *info, const struct kv_range *range)
 {
@@ -10,6 +11,13 @@ static void add_range(struct request_info *info, const struct kv_range *range)
     info->is_large |= range->range_end.size && !range->count_only &&
                       (range->limit <= 0 || range->limit > RANGE_CHUNK_ROWS);
     info->is_inside |= system_is_inside(range->key);
+    info->is_of_fleet |= fleet_range_contains(range->key);
+}
+
+static void add_delete(struct request_info *info, const struct kv_delete *del)
+{
+    info->is_large |= del->range_end.size && del->want_previous;
+    info->is_of_fleet |= fleet_range_contains(del->key);
 }
 
 static void add_txn(struct request_info *info, const struct kv_txn *txn);
@@ -20,7 +28,9 @@ static void add_ops(struct request_info *info, const struct kv_op *ops, size_t c
         if (ops[i].kind == KV_OP_RANGE)
             add_range(info, &ops[i].range);
         else if (ops[i].kind == KV_OP_DELETE)
-            info->is_large |= ops[i].del.range_end.size && ops[i].del.want_previous;
+            add_delete(info, &ops[i].del);
+        else if (ops[i].kind == KV_OP_PUT)
+            info->is_of_fleet |= fleet_range_contains(ops[i].put.key);
         else if (ops[i].kind == KV_OP_TXN)
             add_txn(info, &ops[i].txn);
     }
@@ -28,8 +38,10 @@ static void add_ops(struct request_info *info, const struct kv_op *ops, size_t c
 
 static void add_txn(struct request_info *info, const struct kv_txn *txn)
 {
-    for (size_t i = 0; i < txn->compare_count; i++)
+    for (size_t i = 0; i < txn->compare_count; i++) {
         info->is_inside |= system_is_inside(txn->compares[i].key);
+        info->is_of_fleet |= fleet_range_contains(txn->compares[i].key);
+    }
     add_ops(info, txn->success, txn->success_count);
     add_ops(info, txn->failure, txn->failure_count);
 }

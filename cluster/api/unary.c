@@ -150,7 +150,8 @@ static bool try_reject(struct unary *unary, const struct request_info *info)
     guard_set_user(unary->api, &unary->guard, &unary->request);
     if (refusal && !unary->is_for_all)
         guard_refuse(unary->call, refusal);
-    else if (!unary->request.privileged && info->is_inside)
+    else if ((!unary->request.privileged && info->is_inside) ||
+             (!unary->guard.is_trusted && info->is_of_fleet))
         reply_fail(unary->call, ERR_DENIED, NULL);
     else if (is_compacted(unary, info->oldest))
         reply_fail(unary->call, authorize_result(unary, ERR_COMPACTED), &unary->request.err);

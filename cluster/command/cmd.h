@@ -52,6 +52,7 @@ int cmd_status(int argc, char **argv);
 int cmd_health(int argc, char **argv);
 int cmd_stop(int argc, char **argv);
 int cmd_member(int argc, char **argv);
+int cmd_host(int argc, char **argv);
 int cmd_rebuild(int argc, char **argv);
 int cmd_recover(int argc, char **argv);
 int cmd_rejoin(int argc, char **argv);
@@ -76,6 +77,8 @@ int cmd_role(int argc, char **argv);
     X(CMD_GROUP_MEMBERS, "stop", cmd_stop, "[DIR]", "stop a member")                               \
     X(CMD_GROUP_MEMBERS, "member", cmd_member, "list|invite|remove|..",                            \
       "list, invite or change the members of the cluster")                                         \
+    X(CMD_GROUP_MEMBERS, "host", cmd_host, "invite|list|revoke|..",                                \
+      "invite, list or revoke client mounts")                                                      \
     X(CMD_GROUP_MONITORING, "status", cmd_status, "[DIR]",                                         \
       "print the state of a member: leader, revision, quota")                                      \
     X(CMD_GROUP_MONITORING, "health", cmd_health, "[DIR]", "check that a member serves requests")  \

@@ -227,6 +227,8 @@ bool daemon_take_option(int option, const char *value, struct start_options *ret
     case DAEMON_PEER: return take_peers(value, ret);
     case DAEMON_LISTEN_CLIENT: ret->listen_client = value; return true;
     case DAEMON_ADVERTISE_CLIENT: ret->advertise_client = value; return true;
+    case DAEMON_LISTEN_HOSTS: ret->listen_hosts = value; return true;
+    case DAEMON_ADVERTISE_HOSTS: ret->advertise_hosts = value; return true;
     case DAEMON_LISTEN_METRICS: ret->listen_metrics = value; return true;
     case DAEMON_PROGRESS: ret->progress = value; return true;
     case DAEMON_CERTIFICATE: ret->certificate = value; return true;

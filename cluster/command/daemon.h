@@ -49,6 +49,8 @@ enum daemon_option {
     DAEMON_LISTEN_CLIENT,
     DAEMON_ADVERTISE_CLIENT,
     DAEMON_LISTEN_METRICS,
+    DAEMON_LISTEN_HOSTS,
+    DAEMON_ADVERTISE_HOSTS,
     DAEMON_PROGRESS,
     DAEMON_CERTIFICATE,
     DAEMON_KEY,
@@ -72,6 +74,8 @@ bool daemon_take_option(int option, const char *value, struct start_options *ret
     {"listen-client", required_argument, NULL, DAEMON_LISTEN_CLIENT},                              \
     {"advertise-client", required_argument, NULL, DAEMON_ADVERTISE_CLIENT},                        \
     {"listen-metrics", required_argument, NULL, DAEMON_LISTEN_METRICS},                            \
+    {"listen-hosts", required_argument, NULL, DAEMON_LISTEN_HOSTS},                                \
+    {"advertise-hosts", required_argument, NULL, DAEMON_ADVERTISE_HOSTS},                          \
     {"watch-progress", required_argument, NULL, DAEMON_PROGRESS},                                  \
     {"cert", required_argument, NULL, DAEMON_CERTIFICATE}, {"key", required_argument, NULL, DAEMON_KEY},   \
     {"client-ca", required_argument, NULL, DAEMON_CLIENT_AUTHORITY},                             \
@@ -90,6 +94,8 @@ bool daemon_take_option(int option, const char *value, struct start_options *ret
     "                         -: read it from standard input\n"                                    \
     "      --join H:P         join the cluster of the member at this address without one\n"        \
     "      --learner          with --join: stay a learner, which does not vote\n"                  \
+    "      --listen-hosts H:P,...   feed client mounts (concordfs host) there; none: no longer\n"  \
+    "      --advertise-hosts H:P,... addresses that invitations give them\n"                       \
     "      --listen-client H:P,...  serve clients of etcd on these addresses; none: no longer\n"   \
     "      --advertise-client URL   address that the member list gives clients\n"                  \
     "      --listen-metrics H:P,... serve only health and metrics there, without TLS\n"            \

@@ -10,6 +10,9 @@ libcluster_a_SOURCES += \
 	cluster/command/cmd_del.c \
 	cluster/command/cmd_get.c \
 	cluster/command/cmd_health.c \
+	cluster/command/cmd_host.c cluster/command/cmd_host.h cluster/command/cmd_host_invite.c \
+	cluster/command/cmd_host_revoke.c cluster/command/cmd_host_trust.c \
+	cluster/command/host_admin.c cluster/command/host_admin.h \
 	cluster/command/cmd_lease_pb.c \
 	cluster/command/cmd_lock_pb.c \
 	cluster/command/cmd_ls.c \

@@ -26,12 +26,26 @@ void key_of_public(EVP_PKEY *public, struct member_key *ret)
     memcpy(ret->bytes, hash, sizeof ret->bytes);
 }
 
-void key_certify(const struct key_secret *secret, EVP_PKEY **ret_key, X509 **ret_certificate)
+static EVP_PKEY *pair_of(const struct key_secret *secret)
 {
     EVP_PKEY *key =
         EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, secret->bytes, sizeof secret->bytes);
+    CHECK(key);
+    return key;
+}
+
+void key_of_secret(const struct key_secret *secret, struct member_key *ret)
+{
+    EVP_PKEY *key = pair_of(secret);
+    key_of_public(key, ret);
+    EVP_PKEY_free(key);
+}
+
+void key_certify(const struct key_secret *secret, EVP_PKEY **ret_key, X509 **ret_certificate)
+{
+    EVP_PKEY *key = pair_of(secret);
     X509 *certificate = X509_new();
-    CHECK(key && certificate);
+    CHECK(certificate);
     CHECK(X509_set_version(certificate, X509_VERSION_3) == 1);
     CHECK(ASN1_INTEGER_set(X509_get_serialNumber(certificate), 1) == 1);
     CHECK(ASN1_TIME_set_string(X509_getm_notBefore(certificate), "19700101000000Z") == 1);

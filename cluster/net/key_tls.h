@@ -26,6 +26,8 @@ void key_hash(struct bytes secret, uint8_t ret[INVITATION_HASH_SIZE]);
 
 /* What others know of this public key. */
 void key_of_public(EVP_PKEY *public, struct member_key *ret);
+/* Likewise, of the pair with this private key. */
+void key_of_secret(const struct key_secret *secret, struct member_key *ret);
 /* Makes a certificate with that key and nothing else: no name, and no end. Both are the caller's to
  * free. */
 void key_certify(const struct key_secret *secret, EVP_PKEY **ret_key, X509 **ret_certificate);

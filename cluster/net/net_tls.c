@@ -373,6 +373,8 @@ static void begin_accepting(struct tls_stream *stream)
 {
     begin_tls(stream, stream->tls->server);
     SSL_set_accept_state(stream->ssl);
+    if (stream->tls->want_turn)
+        SSL_set_mode(stream->ssl, SSL_MODE_RELEASE_BUFFERS); /* such peers are many */
     stream->is_sorted = true;
 }
 
@@ -686,7 +688,7 @@ enum err_code net_tls_new(struct net **ret, const struct net_tls_options *option
     tls->refused = options->refused;
     tls->want_turn = options->want_turn;
     tls->now_ms = options->now_ms;
-    CHECK(!options->want_turn || (options->now_ms && !options->member));
+    CHECK(!options->want_turn || options->now_ms);
     list_init(&tls->greeting);
     list_init(&tls->silent);
     list_init(&tls->queued);
@@ -714,6 +716,21 @@ void net_tls_free(struct net *net)
     tls_context_free(tls->server);
     tls_context_free(tls->client);
     free(tls);
+}
+
+void net_tls_replace_key(struct net *net, const struct key_secret *secret)
+{
+    struct tls *tls = tls_of(net);
+    const struct tls_member member = {.secret = secret};
+    CHECK(net->key_calls);
+    tls_context_free(tls->server);
+    CHECK(tls_context_new_member(&tls->server, &member, true, NULL, NULL, NULL) == ERR_OK);
+    tls_context_key(tls->server, &net->key);
+}
+
+void net_tls_peer_fingerprint(const struct net_stream *stream, struct buf *ret)
+{
+    buf_append(ret, bytes_of(stream_of(stream)->key.bytes, MEMBER_KEY_SIZE));
 }
 
 struct net_listener *net_tls_below(const struct net_listener *listener)

@@ -8,8 +8,8 @@
  * start in each loop iteration. Without it, the oldest is aborted above TLS_HANDSHAKES_MAX; members
  * use that, because they reconnect at once.
  *
- * With a member's key pair, the net supports keys (net.h). A listener then also accepts plaintext
- * streams, which it recognizes by their first bytes.
+ * With a member's key pair, the net supports keys (net.h). Without want_turn, a listener then also
+ * accepts plaintext streams, which it recognizes by their first bytes.
  *
  * The address that a client connects to is also the name that the server's certificate must have.
  *
@@ -50,9 +50,13 @@ enum err_code net_tls_new(struct net **ret, const struct net_tls_options *option
 void net_tls_free(struct net *net);
 /* Starts queued handshakes and aborts late ones. Call it after want_turn, and once a second. */
 void net_tls_turn(struct net *net);
+/* Replaces the key pair that listeners prove, from the next handshake on. Only with member. */
+void net_tls_replace_key(struct net *net, const struct key_secret *secret);
 /* The listener of the net below. */
 struct net_listener *net_tls_below(const struct net_listener *listener);
 /* Appends the last common name of the peer's certificate in UTF-8, or nothing if it has none. */
 void net_tls_peer_name(const struct net_stream *stream, struct buf *ret);
+/* Appends the fingerprint of the key that the peer has proved. Only with member and want_turn. */
+void net_tls_peer_fingerprint(const struct net_stream *stream, struct buf *ret);
 
 #endif

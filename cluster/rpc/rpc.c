@@ -193,16 +193,24 @@ void rpc_shut_down(struct rpc *rpc)
     rpc_has_output(rpc);
 }
 
-/* ---- time ---- */
-
 /* A status can follow only whole messages. */
-static void expire(struct rpc_call *call)
+static void cut_short(struct rpc_call *call, enum grpc_status status, const char *text)
 {
     if (rpc_call_drop_unsent(call))
-        rpc_finish(call, GRPC_DEADLINE_EXCEEDED, "context deadline exceeded");
+        rpc_finish(call, status, text);
     else
         rpc_call_reset(call);
 }
+
+void rpc_hang_up(struct rpc_call *call, enum grpc_status status, const char *text)
+{
+    if (!call->is_finished)
+        cut_short(call, status, text);
+    if (!call->rpc->is_shut_down)
+        rpc_shut_down(call->rpc);
+}
+
+/* ---- time ---- */
 
 static void expire_calls(struct rpc *rpc)
 {
@@ -214,7 +222,7 @@ static void expire_calls(struct rpc *rpc)
         if (call->is_finished || call->kind == RPC_CALL_HTTP)
             continue;
         if (call->deadline_ms <= rpc->now_ms)
-            expire(call);
+            cut_short(call, GRPC_DEADLINE_EXCEEDED, "context deadline exceeded");
         else if (call->deadline_ms < rpc->due_ms)
             rpc->due_ms = call->deadline_ms;
     }

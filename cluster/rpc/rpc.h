@@ -187,6 +187,8 @@ size_t rpc_unsent(const struct rpc_call *call);
 /* Ends the call behind what was sent. text: for the client; NULL with OK. Twice is fine, the first
  * one counts. */
 void rpc_finish(struct rpc_call *call, enum grpc_status status, const char *text);
+/* Ends the call without what is unsent, and lets its connection begin no other. */
+void rpc_hang_up(struct rpc_call *call, enum grpc_status status, const char *text);
 
 /* ---- plain HTTP ---- */
 

@@ -1,7 +1,8 @@
 /* Serves etcd clients: a server (cluster/rpc/server.h) with the services of cluster/api. It runs on
  * the member's loop and has its own net, whose streams time out later than those between members.
  * Clients connect to the --listen-client port, if one is set, or to the local socket (socket.h).
- * A second server on the --listen-metrics port serves only health and metrics, without TLS.
+ * A second server on the --listen-metrics port serves only health and metrics, without TLS. A third
+ * feeds client mounts (hosts_uv.h).
  *
  * Loop thread only.
  */
@@ -27,6 +28,7 @@
 struct clients;
 struct access;
 struct node;
+struct reports;
 struct uv_loop_s;
 struct worker;
 
@@ -34,6 +36,7 @@ struct clients_options {
     struct uv_loop_s *loop;
     const struct start *start; /* where it listens; borrowed for the call */
     struct node *node;
+    struct reports *reports;
     struct budgets budgets;            /* outlive the clients */
     struct access *access;             /* these two outlive the clients, */
     struct worker *worker;             /* and its jobs are done before access ends */

@@ -9,93 +9,34 @@
 #include "cluster/api/guard.h"
 #include "cluster/api/range_cache.h"
 #include "cluster/api/gateway/gateway.h"
-#include "cluster/host/clock.h"
 #include "cluster/host/net_address.h"
 #include "cluster/member/node.h"
 #include "cluster/net/net_tls.h"
 #include "cluster/net/net_uv.h"
-#include "cluster/rpc/server.h"
+#include "cluster/serve/hosts_uv.h"
 #include "proto/base/mem.h"
-
-#define KERNEL_UNSENT_MAX (256 * KIB)
-
-/* A server with its net and its timer. */
-struct port {
-    struct clients *clients;
-    struct net *net;
-    struct rpc_server *server; /* NULL: not open */
-    uv_timer_t timer;          /* for the server's next alarm */
-};
 
 struct clients {
     struct clients_options options;
     struct api api;
     struct settler *settler;
     uv_timer_t seconds;
+    struct ports ports;
     struct port main, metrics;
+    struct hosts *hosts; /* NULL: it feeds none */
     size_t open_ports;
     struct net *encrypted; /* over main.net; NULL: no TLS */
-    int64_t log_period_ms; /* its start */
-    size_t log_lines;      /* in this period, including the suppressed ones */
     struct gateway *gateway;
     void (*closed)(void *context);
 };
 
-static int64_t now_ms(void)
-{
-    return clock_monotonic_ns(clock_system()) / NS_PER_MS;
-}
-
-static void on_timer(uv_timer_t *timer)
-{
-    rpc_server_tick(container_of(timer, struct port, timer)->server);
-}
-
-static void set_alarm(void *context, int64_t at_ms)
-{
-    struct port *port = context;
-    int64_t delay_ms = at_ms - now_ms();
-    uv_update_time(port->timer.loop);
-    uv_timer_start(&port->timer, on_timer, delay_ms > 0 ? (uint64_t)delay_ms : 0, 0);
-}
-
-static void want_flush(void *context)
-{
-    const struct clients_options *options = &((struct port *)context)->clients->options;
-    options->want_flush(options->context);
-}
-
-static void end_log_period(struct clients *clients)
-{
-    char line[80];
-    if (now_ms() - clients->log_period_ms < CLIENTS_LOG_PERIOD_MS)
-        return;
-    if (clients->log_lines > CLIENTS_LOG_LINES_MAX) {
-        (void)snprintf(line, sizeof(line), "%zu more warnings about clients were suppressed",
-                       clients->log_lines - CLIENTS_LOG_LINES_MAX);
-        clients->options.say(clients->options.context, line);
-    }
-    clients->log_lines = 0;
-}
-
-/* Logs a line that clients can cause, at a limited rate. */
-static void warn(void *context, const char *line)
-{
-    struct clients *clients = ((struct port *)context)->clients;
-    end_log_period(clients);
-    if (!clients->log_lines)
-        clients->log_period_ms = now_ms();
-    if (++clients->log_lines <= CLIENTS_LOG_LINES_MAX)
-        clients->options.say(clients->options.context, line);
-}
-
 static void on_second(uv_timer_t *timer)
 {
     struct clients *clients = container_of(timer, struct clients, seconds);
-    api_tick(&clients->api, now_ms());
-    end_log_period(clients);
+    api_tick(&clients->api, port_now_ms());
+    ports_end_log_period(&clients->ports);
     if (clients->encrypted)
-        want_flush(&clients->main);
+        port_want_flush(&clients->main);
 }
 
 /* Nobody wakes a member each second that no client has asked for anything. */
@@ -125,10 +66,10 @@ static enum err_code encrypt(struct clients *clients, const struct start *start,
     return net_tls_new(&clients->encrypted,
                        &(struct net_tls_options){.below = clients->main.net,
                                                  .server = &files,
-                                                 .say = warn,
+                                                 .say = port_warn,
                                                  .say_context = &clients->main,
-                                                 .want_turn = want_flush,
-                                                 .now_ms = now_ms},
+                                                 .want_turn = port_want_flush,
+                                                 .now_ms = port_now_ms},
                        err);
 }
 
@@ -139,34 +80,6 @@ static void answer_http(void *context, struct rpc *rpc, uint64_t token,
     struct clients *clients = container_of((struct api *)context, struct clients, api);
     if (!gateway_http(clients->gateway, rpc, token, request))
         api_http(context, rpc, token, request);
-}
-
-static void port_init(struct clients *clients, struct port *port, const struct start *start,
-                      size_t streams_max, size_t descriptors_reserved)
-{
-    struct net_uv_options options = {.silence_ms = CLIENTS_SILENCE_MAX_MS,
-                                     .context = port,
-                                     .say_waiting = start_waits_for_addresses(start) ? warn : NULL,
-                                     .say_full = warn,
-                                     .streams_max = streams_max,
-                                     .descriptors_reserved = descriptors_reserved,
-                                     .kernel_unsent_max = KERNEL_UNSENT_MAX};
-    port->clients = clients;
-    port->net = net_uv_new(clients->options.loop, &options);
-    CHECK(uv_timer_init(clients->options.loop, &port->timer) == 0);
-    clients->open_ports++;
-}
-
-static enum err_code port_open(struct port *port, struct rpc_server_options *options,
-                               struct err *err)
-{
-    options->budgets = port->clients->options.budgets;
-    options->now_ms = now_ms;
-    options->set_alarm = set_alarm;
-    options->want_flush = want_flush;
-    options->warn = warn;
-    options->context = port;
-    return rpc_server_open(&port->server, options, err);
 }
 
 static const struct rpc_method *find_no_method(void *context, struct bytes path)
@@ -225,18 +138,27 @@ enum err_code clients_open(struct clients **ret, const struct clients_options *o
         .range_cache = range_cache_new(),
     };
     clients->settler = settler_new(options->loop, options->settle, options->context);
-    port_init(clients, &clients->main, options->start, RPC_CONNECTIONS_MAX,
-              CLIENTS_DESCRIPTORS_RESERVED);
-    port_init(clients, &clients->metrics, options->start, CLIENTS_MONITORS_MAX, 0);
+    clients->ports = (struct ports){.loop = options->loop,
+                                    .budgets = options->budgets,
+                                    .waits_for_addresses = start_waits_for_addresses(options->start),
+                                    .want_flush = options->want_flush,
+                                    .say = options->say,
+                                    .context = options->context};
+    port_init(&clients->main, &clients->ports, RPC_CONNECTIONS_MAX, CLIENTS_DESCRIPTORS_RESERVED);
+    port_init(&clients->metrics, &clients->ports, CLIENTS_MONITORS_MAX, 0);
     clients->gateway =
-        gateway_new(&(struct gateway_options){.want_flush = want_flush, .context = &clients->main});
+        gateway_new(&(struct gateway_options){.want_flush = port_want_flush, .context = &clients->main});
     CHECK(uv_timer_init(options->loop, &clients->seconds) == 0);
-    if (options->start->listen_client[0] || options->start->listen_metrics[0])
+    if (options->start->listen_client[0] || options->start->listen_metrics[0] ||
+        options->start->listen_hosts[0])
         start_seconds(clients);
     *ret = clients;
     enum err_code code = listen_for_clients(clients, options->start, err);
     if (code == ERR_OK && options->start->listen_metrics[0])
         code = listen_for_monitors(clients, options->start, err);
+    if (code == ERR_OK && (options->start->listen_hosts[0] || options->start->leaves_hosts))
+        code = hosts_open(&clients->hosts, &clients->ports, options->start, options->node,
+                          options->reports, err);
     return code;
 }
 
@@ -272,13 +194,13 @@ void clients_flush(struct clients *clients)
     if (clients->encrypted)
         net_tls_turn(clients->encrypted);
     gateway_flush(clients->gateway);
-    if (clients->main.server)
-        rpc_server_flush(clients->main.server);
-    if (clients->metrics.server)
-        rpc_server_flush(clients->metrics.server);
+    port_flush(&clients->main);
+    port_flush(&clients->metrics);
+    if (clients->hosts)
+        hosts_flush(clients->hosts);
 }
 
-/* ---- closing: each port's server, net and timer; then the settler and the last timer ---- */
+/* ---- closing: the ports, then the settler and the timer ---- */
 
 static void on_seconds_closed(uv_handle_t *handle)
 {
@@ -298,37 +220,26 @@ static void on_settler_closed(void *context)
     uv_close((uv_handle_t *)&clients->seconds, on_seconds_closed);
 }
 
-static void on_timer_closed(uv_handle_t *handle)
+static void on_port_closed(void *context)
 {
-    struct clients *clients = container_of((uv_timer_t *)handle, struct port, timer)->clients;
+    struct clients *clients = context;
     if (--clients->open_ports == 0)
         settler_close(clients->settler, on_settler_closed, clients);
 }
 
-static void on_net_closed(void *context)
+static void on_hosts_closed(void *context)
 {
-    struct port *port = context;
-    uv_close((uv_handle_t *)&port->timer, on_timer_closed);
-}
-
-static void on_server_closed(void *context)
-{
-    struct port *port = context;
-    port->server = NULL;
-    net_uv_close(port->net, on_net_closed, port);
-}
-
-static void port_close(struct port *port)
-{
-    if (port->server)
-        rpc_server_close(port->server, CLIENTS_GRACE_MS, on_server_closed);
-    else
-        on_server_closed(port);
+    struct clients *clients = context;
+    clients->hosts = NULL;
+    on_port_closed(clients);
 }
 
 void clients_close(struct clients *clients, void (*closed)(void *context))
 {
     clients->closed = closed;
-    port_close(&clients->main);
-    port_close(&clients->metrics);
+    clients->open_ports = 2 + (clients->hosts != NULL);
+    port_close(&clients->main, on_port_closed, clients);
+    port_close(&clients->metrics, on_port_closed, clients);
+    if (clients->hosts)
+        hosts_close(clients->hosts, on_hosts_closed, clients);
 }

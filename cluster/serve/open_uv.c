@@ -201,6 +201,7 @@ static enum err_code open_clients(struct member *member, struct err *err)
         .loop = member_loop(member),
         .start = start,
         .node = member->node,
+        .reports = member->reports,
         .access = member->access,
         .worker = event_loop_worker(member->events),
         .budgets = member->budgets,
@@ -216,6 +217,9 @@ static enum err_code open_clients(struct member *member, struct err *err)
     char line[START_LIST_SIZE + 128];
     snprintf(line, sizeof line, "serving health and metrics on %s", start->listen_metrics);
     if (start->listen_metrics[0])
+        loop_say(member, LOG_LEVEL_NOTICE, line);
+    snprintf(line, sizeof line, "listening for hosts on %s", start->listen_hosts);
+    if (start->listen_hosts[0])
         loop_say(member, LOG_LEVEL_NOTICE, line);
     if (!start->listen_client[0])
         return ERR_OK;
@@ -324,7 +328,7 @@ enum err_code open_member(struct member *member, const struct member_options *op
         loop_say(member, LOG_LEVEL_NOTICE, line);
     if (options->start.join && start->kind == START_AGAIN && node_membership(member->node)->count == 1)
         loop_say(member, LOG_LEVEL_WARNING, "--join has no effect: this data folder is a cluster of its own");
-    if (options->socket || start->listen_client[0] || start->listen_metrics[0])
+    if (options->socket || start->listen_client[0] || start->listen_metrics[0] || start->listen_hosts[0])
         code = open_clients(member, err);
     return code == ERR_OK && options->socket ? open_socket(member, err) : code;
 }

@@ -1,4 +1,4 @@
-/* The options of the ports for clients and monitoring. See start.h. */
+/* The options of the ports for clients, monitoring and hosts. See start.h. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -58,6 +58,7 @@ struct address_list {
     const char *no_https; /* why this port is not encrypted; NULL: it is */
     char text[START_LIST_SIZE];
     size_t count;
+    bool is_advertised; /* others connect to these addresses */
 };
 
 static enum err_code add_address(struct address_list *list, const char *word, size_t size,
@@ -66,6 +67,8 @@ static enum err_code add_address(struct address_list *list, const char *word, si
     char *address = address_of(bytes_of(word, size));
     size_t used = strlen(list->text);
     enum err_code code = start_check_listen(list->option, address, err);
+    if (code == ERR_OK && list->is_advertised && member_address_check(address, err) != ERR_OK)
+        code = err_wrap(err, ERR_INVALID, "%s", list->option);
     if (code == ERR_OK && is_https(word) && list->no_https)
         code =
             err_set(err, ERR_INVALID, "%s: https://%s: %s", list->option, address, list->no_https);
@@ -96,7 +99,7 @@ static enum err_code take_list(struct start *start, struct address_list *list, c
     }
     rest = list->text;
     for (char address[MEMBER_ADDRESS_SIZE]; start_next_address(&rest, address);)
-        start->has_new_address |= !has_address(stored, address);
+        start->has_new_address |= !list->is_advertised && !has_address(stored, address);
     memcpy(stored, list->text, sizeof list->text);
     return code;
 }
@@ -137,6 +140,23 @@ static enum err_code take_progress(struct start *start, const char *typed, struc
     return ERR_OK;
 }
 
+static enum err_code take_hosts(struct start *start, const struct start_options *options,
+                                struct err *err)
+{
+    struct address_list listened = {.option = "--listen-hosts"};
+    struct address_list advertised = {.option = "--advertise-hosts", .is_advertised = true};
+    enum err_code code =
+        take_list(start, &listened, options->listen_hosts, start->listen_hosts, err);
+    if (code == ERR_OK)
+        code = take_list(start, &advertised, options->advertise_hosts, start->advertise_hosts, err);
+    if (code != ERR_OK || start->listen_hosts[0])
+        return code;
+    start->leaves_hosts = options->listen_hosts != NULL;
+    start->advertise_hosts[0] = '\0';
+    return advertised.count ? err_set(err, ERR_INVALID, "--advertise-hosts needs --listen-hosts")
+                            : ERR_OK;
+}
+
 enum err_code start_take_client_ports(struct start *start, const struct start_options *options,
                                       struct err *err)
 {
@@ -149,6 +169,8 @@ enum err_code start_take_client_ports(struct start *start, const struct start_op
         take_list(start, &clients, options->listen_client, start->listen_client, err);
     if (code == ERR_OK)
         code = take_list(start, &metrics, options->listen_metrics, start->listen_metrics, err);
+    if (code == ERR_OK)
+        code = take_hosts(start, options, err);
     if (code == ERR_OK)
         code = take_url(start, options->advertise_client, err);
     return code == ERR_OK ? take_progress(start, options->progress, err) : code;
@@ -164,17 +186,15 @@ static bool choose_address(const char *list, char ret[MEMBER_ADDRESS_SIZE])
     return start_next_address(&list, ret);
 }
 
-/* A port on all addresses is reached at the host that the other members use, or by its name. */
-char *start_client_url(const struct start *start)
+/* A port on all addresses is reached at the host that the other members use, or by its name.
+ * Returns HOST:PORT, to be freed, or NULL if list is empty. */
+static char *reachable_address(const struct start *start, const char *list)
 {
     struct net_address client, peer;
     char address[MEMBER_ADDRESS_SIZE], name[NET_HOST_SIZE_MAX + 1] = "localhost";
     const char *host = name;
-    if (!choose_address(start->listen_client, address) ||
-        net_address_parse(address, &client, NULL) != ERR_OK)
+    if (!choose_address(list, address) || net_address_parse(address, &client, NULL) != ERR_OK)
         return NULL;
-    if (start->advertise_client[0])
-        return mem_xstrdup(start->advertise_client);
     if (!member_address_is_wildcard(address))
         host = client.host;
     else if (start->advertise[0] && net_address_parse(start->advertise, &peer, NULL) == ERR_OK)
@@ -182,6 +202,30 @@ char *start_client_url(const struct start *start)
     else
         (void)gethostname(name, sizeof(name) - 1);
     bool is_v6 = strchr(host, ':') != NULL;
-    return mem_xformat("http%s://%s%s%s:%u", start->certificate[0] ? "s" : "", is_v6 ? "[" : "",
-                       host, is_v6 ? "]" : "", client.port);
+    return mem_xformat("%s%s%s:%u", is_v6 ? "[" : "", host, is_v6 ? "]" : "", client.port);
+}
+
+char *start_client_url(const struct start *start)
+{
+    char *address = reachable_address(start, start->listen_client);
+    if (!address)
+        return NULL;
+    char *url = start->advertise_client[0]
+                    ? mem_xstrdup(start->advertise_client)
+                    : mem_xformat("http%s://%s", start->certificate[0] ? "s" : "", address);
+    free(address);
+    return url;
+}
+
+char *start_hosts_addresses(const struct start *start)
+{
+    char *address = start->advertise_hosts[0] ? NULL : reachable_address(start, start->listen_hosts);
+    return address ? address : mem_xstrdup(start->advertise_hosts);
+}
+
+bool start_has_open_clients(const struct start *start)
+{
+    char address[MEMBER_ADDRESS_SIZE];
+    return !start->client_authority[0] && choose_address(start->listen_client, address) &&
+           !net_address_is_loopback(address);
 }

@@ -97,6 +97,8 @@ static enum err_code read_options(struct start *start, const struct datadir *fol
         take_line(text, "listen-client", start->listen_client, sizeof start->listen_client);
         take_line(text, "advertise-client", start->advertise_client, sizeof start->advertise_client);
         take_line(text, "listen-metrics", start->listen_metrics, sizeof start->listen_metrics);
+        take_line(text, "listen-hosts", start->listen_hosts, sizeof start->listen_hosts);
+        take_line(text, "advertise-hosts", start->advertise_hosts, sizeof start->advertise_hosts);
         start->progress_ms = (int64_t)number_of(text, "watch-progress");
         take_line(text, "cert", start->certificate, sizeof start->certificate);
         take_line(text, "key", start->key, sizeof start->key);
@@ -161,6 +163,10 @@ enum err_code start_keep(const struct start *start, const struct datadir *folder
         buf_append_format(&text, "advertise-client %s\n", start->advertise_client);
     if (start->listen_metrics[0])
         buf_append_format(&text, "listen-metrics %s\n", start->listen_metrics);
+    if (start->listen_hosts[0])
+        buf_append_format(&text, "listen-hosts %s\n", start->listen_hosts);
+    if (start->advertise_hosts[0])
+        buf_append_format(&text, "advertise-hosts %s\n", start->advertise_hosts);
     if (start->progress_ms)
         buf_append_format(&text, "watch-progress %" PRId64 "\n", start->progress_ms);
     if (start->certificate[0])

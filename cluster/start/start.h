@@ -3,6 +3,7 @@
  *
  *   DATA/options   text: "listen HOST:PORT", "advertise HOST:PORT", "listen-client HOST:PORT,...",
  *                  "advertise-client URL", "listen-metrics HOST:PORT,...", "watch-progress MILLISECONDS",
+ *                  "listen-hosts HOST:PORT,...", "advertise-hosts HOST:PORT,...",
  *                  "cert FILE", "key FILE", "client-ca FILE", "auth-token KIND", "bcrypt-cost N",
  *                  "auth-token-ttl SECONDS", "peer-cert FILE", "peer-key FILE", "peer-ca FILE", "learner",
  *                  "first-cluster ID"; lines that do not hold are left out
@@ -36,6 +37,8 @@ struct start_options {              /* of the command line; NULL: not said */
     const char *listen_client;      /* where clients of etcd's API connect to; "none": nowhere any more */
     const char *advertise_client;   /* the URL that the member list gives them; "none": derived from listen_client */
     const char *listen_metrics;     /* as listen_client, for health and metrics only */
+    const char *listen_hosts;       /* as listen_client, for client mounts */
+    const char *advertise_hosts;    /* where they connect to; "none": derived from listen_hosts */
     const char *progress;           /* time between the progress notifications of a watch */
     const char *certificate, *key;  /* files: what the member shows its clients; "none": nothing any more */
     const char *client_authority;   /* file: whose clients are let in; "none": all */
@@ -58,6 +61,9 @@ struct start {
     char advertise[MEMBER_ADDRESS_SIZE];    /* "": nowhere */
     char listen_client[START_LIST_SIZE];    /* HOST:PORT,...; "": nowhere */
     char listen_metrics[START_LIST_SIZE];   /* likewise */
+    char listen_hosts[START_LIST_SIZE];     /* likewise */
+    char advertise_hosts[START_LIST_SIZE];  /* "": derived */
+    bool leaves_hosts;                      /* --listen-hosts none: its address is to be withdrawn */
     char advertise_client[MEMBER_ADDRESS_SIZE];     /* a URL; "": derived */
     int64_t progress_ms;                    /* 0: the default */
     char certificate[PATH_SIZE_MAX], key[PATH_SIZE_MAX], client_authority[PATH_SIZE_MAX];  /* absolute; "": none */
@@ -118,11 +124,15 @@ enum err_code start_check_listen(const char *option, const char *listen, struct 
 
 /* ---- client_ports.c ---- */
 
-/* Takes the options of the client and metrics ports, after the certificates. INVALID. */
+/* Takes the options of the client, metrics and hosts ports, after the certificates. INVALID. */
 enum err_code start_take_client_ports(struct start *start, const struct start_options *options, struct err *err) MUST_USE;
 /* Takes the first address off a list of struct start. Returns false if it is empty. */
 bool start_next_address(const char **list, char ret[MEMBER_ADDRESS_SIZE]);
 /* Where clients of etcd reach the member: "http://HOST:PORT", to be freed; NULL: nowhere. */
 char *start_client_url(const struct start *start);
+/* Returns where client mounts reach the member: HOST:PORT,..., to be freed; "": nowhere. */
+char *start_hosts_addresses(const struct start *start);
+/* Returns true if other hosts can use the client port without a certificate. */
+bool start_has_open_clients(const struct start *start);
 
 #endif

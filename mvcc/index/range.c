@@ -9,6 +9,7 @@
 
 #include "mvcc/index/large.h"
 #include "mvcc/index/system.h"
+#include "proto/fleet_range.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
@@ -50,7 +51,7 @@ enum err_code range_next(struct index_cursor *cursor, struct bytes range_key, st
     enum err_code code = index_cursor_next(cursor, err);
     if (code || !cursor->found || system_is_visible(range_key, index_cursor_key(cursor)))
         return code;
-    index_cursor_skip_to(cursor, BYTES_LITERAL(SYSTEM_END));
+    index_cursor_skip_to(cursor, system_is_inside(range_key) ? BYTES_LITERAL(KV_FLEET_END) : BYTES_LITERAL(SYSTEM_END));
     return index_cursor_next(cursor, err);
 }
 

@@ -2,6 +2,7 @@
 
 #include "mvcc/index/config.h"
 #include "mvcc/index/pinned.h"
+#include "proto/fleet_range.h"
 #include "proto/level.h"
 #include "proto/pieces.h"
 
@@ -14,7 +15,9 @@ bool system_is_inside(struct bytes key)
 
 bool system_is_visible(struct bytes range_key, struct bytes key)
 {
-    return !system_is_inside(key) || system_is_inside(range_key);
+    if (!system_is_inside(key))
+        return true;
+    return fleet_range_contains(key) ? fleet_range_contains(range_key) : system_is_inside(range_key);
 }
 
 /* A record describes a key of the users, or with no key the directory "/"; never another record. */
@@ -52,6 +55,8 @@ enum err_code system_check_write(unsigned level, bool privileged, struct bytes k
     if (bytes_starts_with(key, pins) && key.size > pins.size)
         return ERR_OK;
     if (level >= LEVEL_FILES && (piece_is_key(key) || bytes_starts_with(key, BYTES_LITERAL(KV_LOCK_PREFIX))))
+        return ERR_OK;
+    if (level >= LEVEL_MOUNTS && fleet_range_contains(key))
         return ERR_OK;
     return err_set(err, ERR_INVALID, "nothing defines \"%.*s\"",
                    (int)(key.size < 128 ? key.size : 128), (const char *)key.data);

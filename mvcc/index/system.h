@@ -5,7 +5,8 @@
 #include "proto/kv.h"
 
 bool system_is_inside(struct bytes key);
-/* Whether a range that starts at range_key shows key: not when key is inside and range_key is not. */
+/* Whether a range that starts at range_key shows key: not when key is inside and range_key is not. The same holds
+ * for the fleet's part of it (proto/fleet_range.h). */
 bool system_is_visible(struct bytes range_key, struct bytes key);
 
 /* Whether a request may write key. DENIED: inside, without privilege. INVALID: a setting's value

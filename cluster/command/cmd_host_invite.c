@@ -1,0 +1,197 @@
+/* concordfs host invite, and host invitations. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "cluster/command/cmd_host.h"
+#include "cluster/command/host_admin.h"
+#include "cluster/command/terminal.h"
+#include "cluster/fleet/host_invitation.h"
+#include "proto/base/units.h"
+#include "proto/status_report.h"
+
+#define USES_MAX 1000000
+#define TTL_MAX_S (UINT64_C(36500) * 86400)
+#define TIME_TEXT_SIZE 32
+/* A member that has just started stores its address after the election. */
+#define ADDRESS_POLLS 20
+#define ADDRESS_POLL_MS 100
+
+static const char *format_time(kv_time time, char space[TIME_TEXT_SIZE])
+{
+    time_t seconds = (time_t)(time / NS_PER_S);
+    struct tm parts;
+    if (!gmtime_r(&seconds, &parts) || !strftime(space, TIME_TEXT_SIZE, "%FT%TZ", &parts))
+        return "?";
+    return space;
+}
+
+static int parse_invitation(const struct host_admin *admin, struct fleet_invitation *ret)
+{
+    const char *prefix = admin->values[HOST_OPTION_PREFIX], *uses = admin->values[HOST_OPTION_USES];
+    const char *ttl = admin->values[HOST_OPTION_TTL];
+    long long count = 1;
+    uint64_t ttl_s = FLEET_DAY_NS / NS_PER_S;
+    if (!admin->word)
+        return cmd_usage("host", "GROUP is missing");
+    if (!fleet_name_is_valid(bytes_of_text(admin->word)))
+        return cmd_usage("host", "a group has up to 64 letters, digits and \".-_\", not \"%s\"",
+                         admin->word);
+    /* An unset variable of a script must not give all keys away. */
+    if (!prefix || !*prefix)
+        return cmd_usage("host", "--prefix is missing or empty; \"/\" is the whole filesystem");
+    if (!feed_prefix_is_valid(bytes_of_text(prefix)))
+        return cmd_usage("host", "--prefix must be a folder that ends in \"/\", not \"%s\"", prefix);
+    if (uses && cmd_parse_number(uses, 1, USES_MAX, &count) != ERR_OK)
+        return cmd_usage("host", "--uses takes a number from 1 to %d, not \"%s\"", USES_MAX, uses);
+    if (ttl && (!units_whole_time(bytes_of_text(ttl), 1000, &ttl_s) || !ttl_s || ttl_s > TTL_MAX_S))
+        return cmd_usage("host", "--ttl takes a time from 1s to 100y, such as 90d, not \"%s\"%s",
+                         ttl, units_time_hint(bytes_of_text(ttl)));
+    *ret = (struct fleet_invitation){.prefix = bytes_of_text(prefix),
+                                     .uses = count,
+                                     .expires = host_admin_now() + (kv_time)ttl_s * NS_PER_S};
+    (void)snprintf(ret->group, sizeof ret->group, "%s", admin->word);
+    return CMD_OK;
+}
+
+struct search {
+    uint64_t members[KV_MEMBERS_MAX];
+    size_t member_count;
+    struct fleet_directory *directory;
+    bool has_open_clients;
+};
+
+static enum err_code list_members(struct host_admin *admin, struct search *search)
+{
+    struct socket_request request = {.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
+    enum err_code code = client_call(&admin->client, &request, &admin->response, &admin->err);
+    const struct status_report *report = code == ERR_OK ? admin->response.report : NULL;
+    search->member_count = 0;
+    for (const struct status_member *member = report ? report->members : NULL;
+         member && search->member_count < KV_MEMBERS_MAX; member = member->next)
+        search->members[search->member_count++] = member->id;
+    return code;
+}
+
+static enum err_code add_member(void *context, const struct kv_item *item)
+{
+    struct search *search = context;
+    struct fleet_member member;
+    bool is_valid = fleet_member_decode(item->value, &member);
+    for (size_t i = 0; is_valid && i < search->member_count; i++)
+        if (search->members[i] == member.id &&
+            fleet_directory_add(search->directory, member.addresses))
+            search->has_open_clients |= member.has_open_clients;
+    return ERR_OK;
+}
+
+static enum err_code read_directory(struct host_admin *admin, struct search *search)
+{
+    const struct kv_item *item;
+    struct fleet_key key;
+    enum err_code code = host_admin_get(admin, FLEET_KEY_KEY, &item);
+    if (!item || !fleet_key_decode(item->value, &key))
+        return code;
+    fleet_directory_set_keys(search->directory, &key);
+    code = list_members(admin, search);
+    return code ? code : host_admin_walk(admin, FLEET_MEMBER_PREFIX, add_member, search);
+}
+
+static enum err_code await_directory(struct host_admin *admin, struct search *search)
+{
+    for (int i = 0; i < ADDRESS_POLLS; i++) {
+        enum err_code code = read_directory(admin, search);
+        if (code != ERR_OK || search->directory->address_count > 0)
+            return code;
+        (void)nanosleep(&(struct timespec){.tv_nsec = ADDRESS_POLL_MS * NS_PER_MS}, NULL);
+    }
+    return err_set(&admin->err, ERR_NOT_CAPABLE,
+                   "no member listens for hosts: restart the members, one at a time, with "
+                   "\"--listen-hosts 0.0.0.0:2382\" (mount option listen_hosts=). All of them need "
+                   "this version of concordfs");
+}
+
+static enum err_code store_invitation(struct host_admin *admin,
+                                      const struct fleet_invitation *record)
+{
+    char space[FLEET_RECORD_KEY_SIZE];
+    struct bytes key =
+        fleet_numbered_key(FLEET_INVITATION_PREFIX, fleet_invitation_id(record->hash), space);
+    struct fleet_txn txn = {0};
+    struct buf value = {0};
+    fleet_invitation_encode(record, &value);
+    fleet_txn_require(&txn, key, KV_COMPARE_CREATE, KV_EQUAL, 0);
+    fleet_txn_put(&txn, key, buf_bytes(&value));
+    buf_release(&value);
+    return host_admin_commit(admin, &txn);
+}
+
+static void print_invitation(const struct host_invitation *invitation,
+                             const struct fleet_invitation *record, bool has_open_clients)
+{
+    struct buf line = {0};
+    char time[TIME_TEXT_SIZE];
+    host_invitation_format(invitation, &line);
+    (void)printf("%.*s\n", (int)line.size, (const char *)line.data);
+    buf_release(&line);
+    terminal_print_line(stderr, "invitation %016" PRIx64 ": %" PRId64 " host%s can enrol until %s",
+                        fleet_invitation_id(record->hash), record->uses,
+                        record->uses == 1 ? "" : "s", format_time(record->expires, time));
+    if (has_open_clients)
+        terminal_print_line(stderr, "concordfs host: warning: the prefix does not limit a host that "
+                                    "reaches a member's --listen-client, which is open to all: use "
+                                    "\"concordfs auth enable\", --client-ca or a firewall");
+}
+
+static int invite(struct host_admin *admin)
+{
+    struct host_invitation invitation = {0};
+    struct search search = {.directory = &invitation.directory};
+    struct fleet_invitation record = {0};
+    int status = parse_invitation(admin, &record);
+    if (status != CMD_OK)
+        return status;
+    memcpy(invitation.group, record.group, sizeof record.group);
+    key_draw(invitation.secret, sizeof invitation.secret);
+    key_hash(bytes_of(invitation.secret, sizeof invitation.secret), record.hash);
+    enum err_code code = await_directory(admin, &search);
+    if (code == ERR_OK)
+        code = store_invitation(admin, &record);
+    if (code == ERR_OK)
+        print_invitation(&invitation, &record, search.has_open_clients);
+    return host_admin_finish(admin, code);
+}
+
+int cmd_host_invite(int argc, char **argv)
+{
+    static const struct host_action action = {
+        1U << HOST_OPTION_PREFIX | 1U << HOST_OPTION_USES | 1U << HOST_OPTION_TTL, true, invite};
+    return host_admin_run(&action, argc, argv);
+}
+
+static enum err_code print_record(void *context, const struct kv_item *item)
+{
+    struct fleet_invitation record;
+    char time[TIME_TEXT_SIZE];
+    (void)context;
+    if (fleet_invitation_decode(item, &record))
+        terminal_print_line(stdout, "%016" PRIx64 "  %s  %.*s  used %" PRId64 " of %" PRId64 "  %s %s",
+                            fleet_invitation_id(record.hash), record.group, (int)record.prefix.size,
+                            (const char *)record.prefix.data, record.used, record.uses,
+                            record.expires > host_admin_now() ? "until" : "expired",
+                            format_time(record.expires, time));
+    return ERR_OK;
+}
+
+static int list(struct host_admin *admin)
+{
+    enum err_code code = host_admin_walk(admin, FLEET_INVITATION_PREFIX, print_record, NULL);
+    return code ? cmd_fail_reading("host", code, &admin->err) : cmd_finish("host", CMD_OK);
+}
+
+int cmd_host_invitations(int argc, char **argv)
+{
+    static const struct host_action action = {.run = list};
+    return host_admin_run(&action, argc, argv);
+}

@@ -1,0 +1,232 @@
+/* concordfs host revoke. Members end a host's stream when they apply the deletion of its record. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cluster/command/cmd_host.h"
+#include "cluster/command/host_admin.h"
+#include "cluster/command/terminal.h"
+
+#define ID_DIGITS_MIN 8
+#define HOSTS_PER_TXN (FLEET_TXN_OPS_MAX / 2)
+
+struct target {
+    struct member_key id;
+    uint64_t invitation;
+};
+
+struct invited {
+    uint64_t id;
+    kv_time expires;
+    bool is_selected, has_uses;
+};
+
+struct selection {
+    const char *host, *group; /* at most one is set */
+    uint64_t invitation;      /* otherwise */
+    struct buf targets;       /* struct target */
+    struct buf invitations;   /* struct invited: all of them */
+};
+
+static const struct target *targets_of(const struct selection *selection, size_t *ret_count)
+{
+    *ret_count = selection->targets.size / sizeof(struct target);
+    return (const struct target *)(const void *)selection->targets.data;
+}
+
+static const struct invited *invitations_of(const struct selection *selection, size_t *ret_count)
+{
+    *ret_count = selection->invitations.size / sizeof(struct invited);
+    return (const struct invited *)(const void *)selection->invitations.data;
+}
+
+static const struct invited *find_invitation(const struct selection *selection, uint64_t id)
+{
+    size_t count;
+    const struct invited *all = invitations_of(selection, &count);
+    for (size_t i = 0; i < count; i++)
+        if (all[i].id == id)
+            return &all[i];
+    return NULL;
+}
+
+static enum err_code add_invitation(void *context, const struct kv_item *item)
+{
+    struct selection *selection = context;
+    struct fleet_invitation record;
+    if (!fleet_invitation_decode(item, &record))
+        return ERR_OK;
+    struct invited invited = {.id = fleet_invitation_id(record.hash),
+                              .expires = record.expires,
+                              .has_uses = record.used < record.uses};
+    invited.is_selected = selection->group ? strcmp(record.group, selection->group) == 0
+                                           : !selection->host && invited.id == selection->invitation;
+    buf_append(&selection->invitations, bytes_of(&invited, sizeof invited));
+    return ERR_OK;
+}
+
+static bool is_selected(const struct selection *selection, const struct fleet_host *host)
+{
+    char id[MEMBER_KEY_TEXT_SIZE];
+    if (selection->group)
+        return strcmp(host->group, selection->group) == 0;
+    if (!selection->host)
+        return host->invitation == selection->invitation;
+    size_t size = strlen(selection->host);
+    member_key_format(&host->id, id);
+    /* A host chooses its name, so a name must not hide the id of another. */
+    bool is_id = member_key_parse(selection->host, &(struct member_key){0});
+    return (!is_id && strcmp(host->name, selection->host) == 0) ||
+           (size >= ID_DIGITS_MIN && strncmp(id, selection->host, size) == 0);
+}
+
+static enum err_code add_host(void *context, const struct kv_item *item)
+{
+    struct selection *selection = context;
+    struct fleet_host host;
+    if (!fleet_host_decode(item, &host) || !is_selected(selection, &host))
+        return ERR_OK;
+    struct target target = {host.id, host.invitation};
+    buf_append(&selection->targets, bytes_of(&target, sizeof target));
+    return ERR_OK;
+}
+
+static enum err_code delete_invitations(struct host_admin *admin, const struct selection *selection,
+                                        size_t *ret_count)
+{
+    size_t count;
+    const struct invited *all = invitations_of(selection, &count);
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < count && code == ERR_OK; i++) {
+        char space[FLEET_RECORD_KEY_SIZE];
+        struct fleet_txn txn = {0};
+        if (!all[i].is_selected)
+            continue;
+        fleet_txn_delete(&txn, fleet_numbered_key(FLEET_INVITATION_PREFIX, all[i].id, space));
+        code = host_admin_commit(admin, &txn);
+        (*ret_count)++;
+    }
+    return code;
+}
+
+static void add_revocation(struct fleet_txn *txn, const struct selection *selection,
+                           const struct target *target)
+{
+    const struct invited *invited = find_invitation(selection, target->invitation);
+    struct fleet_revocation revocation = {target->invitation, host_admin_now()};
+    char space[FLEET_RECORD_KEY_SIZE];
+    struct buf value = {0};
+    if (invited && invited->expires > revocation.expires)
+        revocation.expires = invited->expires;
+    fleet_revocation_encode(&revocation, &value);
+    fleet_txn_put(txn, fleet_host_key(FLEET_REVOKED_PREFIX, &target->id, space), buf_bytes(&value));
+    buf_release(&value);
+}
+
+static enum err_code delete_hosts(struct host_admin *admin, const struct selection *selection,
+                                  bool stores_revocations)
+{
+    size_t count;
+    const struct target *targets = targets_of(selection, &count);
+    struct fleet_txn txn = {0};
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < count && code == ERR_OK; i++) {
+        char space[FLEET_RECORD_KEY_SIZE];
+        fleet_txn_delete(&txn, fleet_host_key(FLEET_HOST_PREFIX, &targets[i].id, space));
+        if (stores_revocations)
+            add_revocation(&txn, selection, &targets[i]);
+        if (i + 1 == count || (i + 1) % HOSTS_PER_TXN == 0)
+            code = host_admin_commit(admin, &txn);
+    }
+    return code;
+}
+
+/* A full quota must not keep a host in. */
+static enum err_code revoke_hosts(struct host_admin *admin, const struct selection *selection)
+{
+    enum err_code code = delete_hosts(admin, selection, true);
+    return code == ERR_NO_SPACE ? delete_hosts(admin, selection, false) : code;
+}
+
+static enum err_code revoke_host(struct host_admin *admin, const struct selection *selection)
+{
+    size_t count;
+    const struct target *target = targets_of(selection, &count);
+    char id[MEMBER_KEY_TEXT_SIZE];
+    if (count == 0)
+        return err_set(&admin->err, ERR_NOT_FOUND, "no host has the name or id \"%s\"",
+                       selection->host);
+    if (count > 1)
+        return err_set(&admin->err, ERR_INVALID,
+                       "\"%s\" fits %zu hosts: use an id from \"concordfs host list\"",
+                       selection->host, count);
+    enum err_code code = revoke_hosts(admin, selection);
+    if (code != ERR_OK)
+        return code;
+    member_key_format(&target->id, id);
+    (void)printf("revoked host %s\n", id);
+    const struct invited *invited = find_invitation(selection, target->invitation);
+    if (invited && invited->has_uses && invited->expires > host_admin_now())
+        terminal_print_line(stderr,
+                            "concordfs host: warning: it has an invitation with which it can enrol "
+                            "as a new host; \"concordfs host revoke --invitation %016" PRIx64
+                            "\" prevents that",
+                            invited->id);
+    return ERR_OK;
+}
+
+static const char *plural(size_t count)
+{
+    return count == 1 ? "" : "s";
+}
+
+/* Invitations are deleted first, so that no host enrols after the hosts were listed. */
+static enum err_code revoke_selection(struct host_admin *admin, struct selection *selection)
+{
+    size_t invitations = 0, hosts = 0;
+    enum err_code code = host_admin_walk(admin, FLEET_INVITATION_PREFIX, add_invitation, selection);
+    if (code == ERR_OK)
+        code = delete_invitations(admin, selection, &invitations);
+    if (code == ERR_OK)
+        code = host_admin_walk(admin, FLEET_HOST_PREFIX, add_host, selection);
+    if (code != ERR_OK || selection->host)
+        return code ? code : revoke_host(admin, selection);
+    (void)targets_of(selection, &hosts);
+    if (!selection->group && invitations == 0)
+        return err_set(&admin->err, ERR_NOT_FOUND, "there is no invitation %016" PRIx64,
+                       selection->invitation);
+    if (!selection->group) {
+        (void)printf("revoked invitation %016" PRIx64 "; %zu host%s that used it can stay\n",
+                     selection->invitation, hosts, plural(hosts));
+        return ERR_OK;
+    }
+    if (invitations + hosts == 0)
+        return err_set(&admin->err, ERR_NOT_FOUND, "there is no group \"%s\"", selection->group);
+    code = revoke_hosts(admin, selection);
+    if (code == ERR_OK)
+        (void)printf("revoked %zu host%s and %zu invitation%s\n", hosts, plural(hosts), invitations,
+                     plural(invitations));
+    return code;
+}
+
+static int run(struct host_admin *admin)
+{
+    const char *invitation = admin->values[HOST_OPTION_INVITATION];
+    struct selection selection = {.host = admin->word, .group = admin->values[HOST_OPTION_GROUP]};
+    uint8_t id[sizeof selection.invitation] = {0};
+    if ((selection.host != NULL) + (selection.group != NULL) + (invitation != NULL) != 1)
+        return cmd_usage("host", "revoke takes one of HOST, --group and --invitation");
+    if (invitation && !hex_parse(invitation, id, sizeof id))
+        return cmd_usage("host", "--invitation takes an id from \"concordfs host invitations\"");
+    selection.invitation = get_be64(id);
+    enum err_code code = revoke_selection(admin, &selection);
+    buf_release(&selection.targets);
+    buf_release(&selection.invitations);
+    return host_admin_finish(admin, code);
+}
+
+int cmd_host_revoke(int argc, char **argv)
+{
+    static const struct host_action action = {
+        1U << HOST_OPTION_GROUP | 1U << HOST_OPTION_INVITATION, true, run};
+    return host_admin_run(&action, argc, argv);
+}

@@ -1,0 +1,233 @@
+#include "cluster/fleet/enrolment.h"
+
+#define TIMEOUT_MS 3000
+#define ATTEMPTS_MAX 3
+/* A host that keeps changing its name must not fill the log. */
+#define RENAME_INTERVAL_NS (60 * NS_PER_S)
+
+static void read_host(struct enrolment *enrolment);
+
+static struct enrolment *enrolment_of(struct kv_request *request)
+{
+    return container_of(request, struct enrolment, request);
+}
+
+static const struct kv_item *item_of(const struct kv_request *request)
+{
+    return request->result.range.count ? request->result.range.items : NULL;
+}
+
+static void get(struct enrolment *enrolment, struct bytes key, bool is_serializable,
+                void (*done)(struct kv_request *request, enum err_code code))
+{
+    kv_request_release(&enrolment->request);
+    enrolment->request = (struct kv_request){.kind = KV_RANGE,
+                                             .range = {.key = key, .serializable = is_serializable},
+                                             .timeout_ms = TIMEOUT_MS,
+                                             .privileged = true,
+                                             .done = done};
+    kv_submit(enrolment->kv, &enrolment->request);
+}
+
+/* Submits enrolment->txn, with a put of the host's record. */
+static void commit(struct enrolment *enrolment,
+                   void (*done)(struct kv_request *request, enum err_code code))
+{
+    struct fleet_host *host = &enrolment->host;
+    struct bytes key = fleet_host_key(FLEET_HOST_PREFIX, &enrolment->id, enrolment->key);
+    struct buf value = {0};
+    memcpy(host->name, enrolment->hello.name, sizeof host->name);
+    memcpy(host->mountpoint, enrolment->hello.mountpoint, sizeof host->mountpoint);
+    host->seen = enrolment->now;
+    fleet_host_encode(host, &value);
+    fleet_txn_require(&enrolment->txn, key, KV_COMPARE_MOD, KV_EQUAL, enrolment->host_revision);
+    fleet_txn_put(&enrolment->txn, key, buf_bytes(&value));
+    buf_release(&value);
+    kv_request_release(&enrolment->request);
+    enrolment->request = (struct kv_request){.kind = KV_TXN,
+                                             .txn = enrolment->txn.txn,
+                                             .timeout_ms = TIMEOUT_MS,
+                                             .privileged = true,
+                                             .done = done};
+    kv_submit(enrolment->kv, &enrolment->request);
+}
+
+/* Returns true after ending the enrolment, if the last request has failed. */
+static bool try_fail(struct enrolment *enrolment, enum err_code code)
+{
+    if (code == ERR_OK && !enrolment->is_canceled)
+        return false;
+    const char *text = enrolment->request.err.text;
+    code = code ? code : ERR_CANCELED;
+    enrolment->done(enrolment, err_set(&enrolment->err, code, "%s", *text ? text : err_text(code)));
+    return true;
+}
+
+static void refuse(struct enrolment *enrolment, const char *why)
+{
+    enrolment->done(enrolment, err_set(&enrolment->err, ERR_DENIED, "%s", why));
+}
+
+static void keep_prefix(struct enrolment *enrolment, struct bytes prefix)
+{
+    buf_assign(&enrolment->prefix, prefix);
+    enrolment->host.prefix = buf_bytes(&enrolment->prefix);
+}
+
+/* ---- a known host ---- */
+
+/* It is served even if the cluster has no space. */
+static void on_renewed(struct kv_request *request, enum err_code code)
+{
+    (void)code;
+    enrolment_of(request)->done(enrolment_of(request), ERR_OK);
+}
+
+static void admit_known(struct enrolment *enrolment)
+{
+    const struct fleet_host *host = &enrolment->host;
+    bool is_renamed = strcmp(host->name, enrolment->hello.name) != 0 ||
+                      strcmp(host->mountpoint, enrolment->hello.mountpoint) != 0;
+    if (enrolment->now - host->seen > (is_renamed ? RENAME_INTERVAL_NS : FLEET_DAY_NS))
+        commit(enrolment, on_renewed);
+    else
+        enrolment->done(enrolment, ERR_OK);
+}
+
+static bool is_other_machine(const uint8_t *left, const uint8_t *right)
+{
+    static const uint8_t none[FLEET_MACHINE_SIZE];
+    return memcmp(left, none, sizeof none) != 0 && memcmp(right, none, sizeof none) != 0 &&
+           memcmp(left, right, sizeof none) != 0;
+}
+
+/* ---- a new host, or one with a new invitation ---- */
+
+static void on_enrolled(struct kv_request *request, enum err_code code)
+{
+    struct enrolment *enrolment = enrolment_of(request);
+    if (try_fail(enrolment, code))
+        return;
+    enrolment->revision = request->revision;
+    if (request->result.txn.succeeded)
+        enrolment->done(enrolment, ERR_OK);
+    else if (++enrolment->attempts < ATTEMPTS_MAX)
+        read_host(enrolment);
+    else
+        enrolment->done(enrolment, err_set(&enrolment->err, ERR_BUSY, "its record keeps changing"));
+}
+
+static void enrol(struct enrolment *enrolment, const struct kv_item *item,
+                  const struct fleet_invitation *invitation)
+{
+    struct fleet_txn *txn = &enrolment->txn;
+    struct fleet_host *host = &enrolment->host;
+    struct bytes revoked = fleet_host_key(FLEET_REVOKED_PREFIX, &enrolment->id, enrolment->key);
+    *host = (struct fleet_host){.id = enrolment->id,
+                                .invitation = fleet_invitation_id(invitation->hash),
+                                .enrolled = enrolment->now};
+    memcpy(host->group, invitation->group, sizeof host->group);
+    memcpy(host->machine, enrolment->hello.machine, sizeof host->machine);
+    keep_prefix(enrolment, invitation->prefix);
+    fleet_txn_require(txn, item->key, KV_COMPARE_CREATE, KV_EQUAL, item->create_revision);
+    fleet_txn_require(txn, item->key, KV_COMPARE_VERSION, KV_LESS, invitation->uses + 1);
+    fleet_txn_require(txn, revoked, KV_COMPARE_MOD, KV_EQUAL, enrolment->revocation_revision);
+    fleet_txn_put(txn, item->key, item->value);
+    fleet_txn_delete(txn, revoked);
+    commit(enrolment, on_enrolled);
+}
+
+/* Returns NULL if the invitation can be used. */
+static const char *find_refusal(const struct enrolment *enrolment, const struct kv_item *item,
+                                struct fleet_invitation *ret)
+{
+    if (!item || !fleet_invitation_decode(item, ret) ||
+        memcmp(ret->hash, enrolment->hash, sizeof ret->hash) != 0)
+        return "the invitation is unknown or was revoked: \"concordfs host invite\" prints another";
+    if (ret->expires <= enrolment->now)
+        return "the invitation has expired: \"concordfs host invite\" prints another";
+    if (ret->used >= ret->uses)
+        return "the invitation is used up: \"concordfs host invite\" prints another";
+    return NULL;
+}
+
+static void on_invitation_read(struct kv_request *request, enum err_code code)
+{
+    struct enrolment *enrolment = enrolment_of(request);
+    struct fleet_invitation invitation;
+    if (try_fail(enrolment, code))
+        return;
+    const struct kv_item *item = item_of(request);
+    const char *refusal = find_refusal(enrolment, item, &invitation);
+    if (!refusal)
+        enrol(enrolment, item, &invitation);
+    else if (enrolment->is_known)
+        admit_known(enrolment);
+    else
+        refuse(enrolment, refusal);
+}
+
+static void on_revocation_read(struct kv_request *request, enum err_code code)
+{
+    struct enrolment *enrolment = enrolment_of(request);
+    uint64_t invitation = fleet_invitation_id(enrolment->hash);
+    struct fleet_revocation revocation;
+    if (try_fail(enrolment, code))
+        return;
+    const struct kv_item *item = item_of(request);
+    enrolment->revocation_revision = item ? item->mod_revision : 0;
+    if (item && fleet_revocation_decode(item->value, &revocation) &&
+        revocation.invitation == invitation)
+        refuse(enrolment, "this host was revoked: it needs a new invitation");
+    else
+        get(enrolment, fleet_numbered_key(FLEET_INVITATION_PREFIX, invitation, enrolment->key), true,
+            on_invitation_read);
+}
+
+/* ---- every host ---- */
+
+static void on_host_read(struct kv_request *request, enum err_code code)
+{
+    struct enrolment *enrolment = enrolment_of(request);
+    struct fleet_host *host = &enrolment->host;
+    if (try_fail(enrolment, code))
+        return;
+    const struct kv_item *item = item_of(request);
+    enrolment->revision = request->revision;
+    enrolment->host_revision = item ? item->mod_revision : 0;
+    enrolment->is_known = item && fleet_host_decode(item, host);
+    keep_prefix(enrolment, enrolment->is_known ? host->prefix : BYTES_EMPTY);
+    if (enrolment->is_known && is_other_machine(host->machine, enrolment->hello.machine))
+        refuse(enrolment, "the key of this host belongs to another machine");
+    else if (enrolment->is_known && host->invitation == fleet_invitation_id(enrolment->hash))
+        admit_known(enrolment);
+    else
+        get(enrolment, fleet_host_key(FLEET_REVOKED_PREFIX, &enrolment->id, enrolment->key), true,
+            on_revocation_read);
+}
+
+static void read_host(struct enrolment *enrolment)
+{
+    fleet_txn_release(&enrolment->txn);
+    get(enrolment, fleet_host_key(FLEET_HOST_PREFIX, &enrolment->id, enrolment->key), false,
+        on_host_read);
+}
+
+void enrolment_start(struct enrolment *enrolment)
+{
+    key_hash(bytes_of(enrolment->hello.secret, sizeof enrolment->hello.secret), enrolment->hash);
+    read_host(enrolment);
+}
+
+void enrolment_cancel(struct enrolment *enrolment)
+{
+    enrolment->is_canceled = true;
+    kv_cancel(enrolment->kv, &enrolment->request);
+}
+
+void enrolment_release(struct enrolment *enrolment)
+{
+    kv_request_release(&enrolment->request);
+    fleet_txn_release(&enrolment->txn);
+    buf_release(&enrolment->prefix);
+}

@@ -1,0 +1,48 @@
+/* Decides what a host that has connected may get, and enrols it if it is new.
+ *
+ * Invariants
+ *   - The decision rests on a linearizable read, so a member that is behind admits no revoked host.
+ *   - A known host costs one read, and one write a day.
+ *   - An enrolment spends one use, however often it is repeated. Enrolments of different hosts do
+ *     not conflict.
+ *
+ * Loop thread only.
+ */
+#ifndef CLUSTER_FLEET_ENROLMENT_H
+#define CLUSTER_FLEET_ENROLMENT_H
+
+#include "cluster/fleet/fleet_txn.h"
+#include "cluster/fleet/host_protocol.h"
+
+struct enrolment {
+    /* filled in by the caller; all else is zeroed */
+    struct kv *kv;
+    struct member_key id;
+    struct host_hello hello;
+    kv_time now;
+    /* Runs once, later. DENIED: the cluster refuses the host. Otherwise the errors of the kv. */
+    void (*done)(struct enrolment *enrolment, enum err_code code);
+
+    /* the result */
+    struct err err;
+    struct fleet_host host;
+    kv_rev revision; /* at which host was its record */
+
+    /* private */
+    struct kv_request request;
+    struct fleet_txn txn;
+    struct buf prefix;
+    char key[FLEET_RECORD_KEY_SIZE];
+    uint8_t hash[INVITATION_HASH_SIZE];
+    kv_rev host_revision, revocation_revision; /* of their last changes; 0: there is none */
+    bool is_known, is_canceled;
+    unsigned attempts;
+};
+
+void enrolment_start(struct enrolment *enrolment);
+/* done still runs. */
+void enrolment_cancel(struct enrolment *enrolment);
+/* After done. */
+void enrolment_release(struct enrolment *enrolment);
+
+#endif

@@ -1,0 +1,39 @@
+/* Keeps the records of hosts that are connected to this member fresh, and deletes hosts that have
+ * been absent for FLEET_ABSENCE_MAX_NS, and invitations and revocations that ended so long ago.
+ *
+ * Each member that feeds hosts runs a sweep every hour. Its writes are guarded by comparisons. A
+ * sweep deletes by the time of the sweep before, so that hosts have an hour to renew their records
+ * after a long outage, a restore or a step of the clocks.
+ *
+ * Loop thread only.
+ */
+#ifndef CLUSTER_FLEET_EXPIRY_H
+#define CLUSTER_FLEET_EXPIRY_H
+
+#include "cluster/fleet/fleet_txn.h"
+#include "cluster/fleet/records.h"
+
+#define EXPIRY_INTERVAL_MS (INT64_C(3600) * 1000)
+
+struct expiry {
+    /* filled in by the caller; all else is zeroed */
+    struct kv *kv;
+    bool (*is_connected)(struct expiry *expiry, const struct member_key *id);
+    void (*finished)(struct expiry *expiry);
+
+    /* private */
+    struct kv_request request;
+    struct fleet_txn txn;
+    struct buf next; /* the key at which the sweep continues; empty: it is at its end */
+    kv_time now, cluster_time, previous_time;
+    bool is_stopping;
+};
+
+/* Begins a sweep, unless one runs. now is this host's wall clock, and stamp kv_status.clock: one
+ * wrong clock deletes nothing. */
+void expiry_sweep(struct expiry *expiry, kv_time now, kv_time stamp);
+void expiry_stop(struct expiry *expiry);
+/* It holds no memory then. */
+bool expiry_is_idle(const struct expiry *expiry);
+
+#endif

@@ -1,0 +1,59 @@
+/* The one call between a host and a member. Both sides stream.
+ *
+ *     host    hello { barrier | report | suspension }
+ *     member  group and directory, then { feed | directory | waiting }; empty messages at any time
+ *
+ * TLS has proved the host's key. A connection carries one call. A member sends something every
+ * second, so silence means that it has failed. It ends the call with one of:
+ *
+ *     PERMISSION_DENIED    the cluster refuses the host; other members would too
+ *     ABORTED              another connection has the same key
+ *     FAILED_PRECONDITION  it does not know this FEED_VERSION
+ *     any other status     try another member
+ *
+ * Encoding: protobuf. Decoders return false for malformed input, and borrow from it. Pure.
+ */
+#ifndef CLUSTER_FLEET_HOST_PROTOCOL_H
+#define CLUSTER_FLEET_HOST_PROTOCOL_H
+
+#include "cluster/fleet/host_invitation.h"
+#include "proto/host_report.h"
+
+#define HOST_CALL_PATH "/concordfs.Hosts/Follow"
+#define HOST_REQUEST_SIZE_MAX 4096
+#define HOST_REQUEST_INTERVAL_MS 1 /* at least, on average */
+#define HOST_KEEPALIVE_MS 1000
+
+struct host_hello {
+    uint64_t version; /* FEED_VERSION; nothing else is decoded for another */
+    struct feed_position position;
+    uint8_t secret[HOST_INVITATION_SECRET_SIZE];
+    uint8_t machine[FLEET_MACHINE_SIZE];
+    char name[FLEET_NAME_SIZE];
+    char mountpoint[FLEET_MOUNTPOINT_SIZE];
+};
+
+struct host_request {
+    bool has_hello, has_report;
+    struct host_hello hello;
+    struct host_report report;
+    uint64_t barrier; /* 0: none */
+    bool suspends;    /* the host wants no more of the feed */
+};
+
+void host_request_encode(const struct host_request *request, struct buf *ret);
+bool host_request_decode(struct bytes from, struct host_request *ret) MUST_USE;
+
+/* Empty fields are absent. */
+struct host_response {
+    char group[FLEET_NAME_SIZE];
+    struct bytes directory; /* fleet_directory_format */
+    struct bytes waiting;   /* why no feed comes before an adoption */
+    struct bytes feed;      /* one message */
+};
+
+/* Appends all but the bytes of the feed, which have to follow. */
+void host_response_encode_head(const struct host_response *response, struct buf *ret);
+bool host_response_decode(struct bytes from, struct host_response *ret) MUST_USE;
+
+#endif

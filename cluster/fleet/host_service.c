@@ -1,0 +1,603 @@
+#include "cluster/fleet/host_service.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cluster/fleet/enrolment.h"
+#include "cluster/fleet/expiry.h"
+#include "cluster/fleet/feeds.h"
+#include "cluster/fleet/registry.h"
+#include "cluster/fleet/reports.h"
+#include "proto/base/hash.h"
+#include "proto/base/hash_table.h"
+#include "proto/base/rand.h"
+
+#define ADMISSIONS_MAX 64 /* at a time */
+#define HELLO_MAX_MS 10000
+#define REQUEST_BURST 2000
+#define REQUESTS_PER_MS (2 / HOST_REQUEST_INTERVAL_MS)
+#define STARTING_TICK_MS 100 /* so that this member's address is stored soon after the election */
+#define HTTP_NOT_FOUND 404
+
+enum session_state {
+    SESSION_NEW,
+    SESSION_QUEUED,
+    SESSION_ADMITTING,
+    SESSION_FEEDING,
+    SESSION_IDLE, /* it waits for adoption, or has suspended the feed */
+    SESSION_ENDED,
+};
+
+/* It outlives its session if that ends first. */
+struct admission {
+    struct enrolment enrolment;
+    struct host_service *service;
+    struct session *session;
+    struct list link;
+    struct host_request pending; /* what the host has sent since its hello */
+    kv_rev changed_revision;     /* the last change of its record since then */
+    uint64_t changed_invitation;
+};
+
+/* Lives as long as its call. */
+struct session {
+    struct host_service *service;
+    struct rpc_call *call;
+    enum session_state state;
+    struct member_key id;
+    struct hash_link by_id;
+    struct list link, holding;
+    struct admission *admission;
+    uint64_t invitation;
+    kv_rev admitted; /* the revision of its record then */
+    struct feed_subscriber subscriber;
+    struct reporter reporter;
+    struct buf held; /* struct blob *: messages that wait for registry_confirm */
+    size_t held_bytes;
+    int64_t begun_ms, counted_ms, requests_left;
+    bool has_sent, was_busy;
+};
+
+struct host_service {
+    struct host_service_options options;
+    struct feeds *feeds;
+    struct registry *registry;
+    struct expiry expiry;
+    struct hash_table by_id;
+    uint64_t seed;
+    struct list sessions, holding;
+    struct list queued, admitting; /* admissions */
+    size_t admitting_count;
+    kv_rev held_revision;
+    struct buf directory, head;
+    kv_time adopted;
+    int64_t started_ms, keepalive_ms, tick_ms, sweep_ms, feeds_ms;
+    bool is_stopping;
+};
+
+static int64_t now_ms(const struct host_service *service)
+{
+    return clock_monotonic_ns(service->options.clock) / NS_PER_MS;
+}
+
+static void wake(void *context)
+{
+    const struct host_service *service = context;
+    service->options.wake(service->options.context);
+}
+
+/* ---- sessions ---- */
+
+static uint64_t hash_of(const struct host_service *service, const struct member_key *id)
+{
+    return hash_bytes(service->seed, bytes_of(id->bytes, sizeof id->bytes));
+}
+
+static struct session *session_find(const struct host_service *service, const struct member_key *id)
+{
+    uint64_t hash = hash_of(service, id);
+    HASH_TABLE_FOR_HASH(link, &service->by_id, hash) {
+        struct session *session = container_of(link, struct session, by_id);
+        if (member_key_equal(&session->id, id))
+            return session;
+    }
+    return NULL;
+}
+
+static bool is_admitted(const struct session *session)
+{
+    return session->state == SESSION_FEEDING || session->state == SESSION_IDLE;
+}
+
+static void respond(struct session *session, const struct host_response *response,
+                    struct blob *feed)
+{
+    struct buf *head = &session->service->head;
+    buf_clear(head);
+    host_response_encode_head(response, head);
+    rpc_send(session->call, buf_bytes(head), feed);
+    session->has_sent = true;
+}
+
+/* Sends or drops the held messages. */
+static void release_held(struct session *session, bool sends)
+{
+    struct blob **messages = (struct blob **)(void *)session->held.data;
+    for (size_t i = 0; i < session->held.size / sizeof(struct blob *); i++) {
+        if (sends)
+            respond(session, &(struct host_response){.feed = blob_bytes(messages[i])}, messages[i]);
+        blob_unref(messages[i]);
+    }
+    buf_clear(&session->held);
+    session->held_bytes = 0;
+    list_remove(&session->holding);
+}
+
+static void stop_feeding(struct session *session)
+{
+    if (session->state == SESSION_FEEDING)
+        feeds_unsubscribe(session->service->feeds, &session->subscriber);
+    release_held(session, false);
+    session->state = SESSION_IDLE;
+}
+
+static void detach(struct session *session)
+{
+    struct host_service *service = session->service;
+    if (session->state == SESSION_ENDED)
+        return;
+    if (session->state == SESSION_QUEUED) {
+        list_remove(&session->admission->link);
+        free(session->admission);
+    } else if (session->state == SESSION_ADMITTING) {
+        session->admission->session = NULL;
+    }
+    stop_feeding(session);
+    reports_disconnect(service->options.reports, &session->reporter);
+    hash_table_remove(&service->by_id, &session->by_id);
+    list_remove(&session->link);
+    session->state = SESSION_ENDED;
+}
+
+static void session_end(struct session *session, enum grpc_status status, const char *why)
+{
+    detach(session);
+    rpc_hang_up(session->call, status, why);
+}
+
+static void session_refuse(struct session *session, enum grpc_status status, const char *why)
+{
+    const struct host_service_options *options = &session->service->options;
+    char id[MEMBER_KEY_TEXT_SIZE];
+    member_key_format(&session->id, id);
+    char *line = mem_xformat("host %s at %s: %s", id, rpc_peer(session->call), why);
+    options->warn(options->context, line);
+    free(line);
+    session_end(session, status, why);
+}
+
+static void end_all(struct host_service *service, const char *why)
+{
+    LIST_FOR_EACH_SAFE(link, &service->sessions)
+        session_end(container_of(link, struct session, link), GRPC_UNAVAILABLE, why);
+}
+
+/* ---- the feed ---- */
+
+static struct session *session_of(struct feed_subscriber *subscriber)
+{
+    return container_of(subscriber, struct session, subscriber);
+}
+
+static bool is_ready(struct feed_subscriber *subscriber)
+{
+    struct session *session = session_of(subscriber);
+    session->was_busy = rpc_unsent(session->call) + session->held_bytes > RPC_UNSENT_LOW;
+    return !session->was_busy;
+}
+
+static void hold(struct feed_subscriber *subscriber, struct blob *message)
+{
+    struct session *session = session_of(subscriber);
+    struct blob *kept = blob_ref(message);
+    if (session->held.size == 0)
+        list_push_back(&session->service->holding, &session->holding);
+    buf_append(&session->held, bytes_of(&kept, sizeof(struct blob *)));
+    session->held_bytes += message->size;
+}
+
+static void on_feed_ended(struct feed_subscriber *subscriber, const struct err *why)
+{
+    struct session *session = session_of(subscriber);
+    if (why->code != ERR_CONFLICT) {
+        session_end(session, GRPC_UNAVAILABLE, why->text[0] ? why->text : err_text(why->code));
+        return;
+    }
+    stop_feeding(session);
+    respond(session, &(struct host_response){.waiting = bytes_of_text(why->text)}, NULL);
+}
+
+static void resume(struct session *session)
+{
+    if (session->state == SESSION_FEEDING && session->was_busy)
+        feeds_resume(session->service->feeds, &session->subscriber);
+}
+
+/* Returns false if messages still wait. */
+static bool try_release(struct host_service *service)
+{
+    if (!list_is_empty(&service->holding) &&
+        !registry_confirm(service->registry, service->held_revision))
+        return false;
+    LIST_FOR_EACH_SAFE(link, &service->holding) {
+        struct session *session = container_of(link, struct session, holding);
+        release_held(session, true);
+        resume(session);
+    }
+    return true;
+}
+
+static void run_feeds(struct host_service *service)
+{
+    struct kv_status status;
+    service->feeds_ms = INT64_MAX;
+    if (!try_release(service))
+        return;
+    service->feeds_ms = feeds_turn(service->feeds, now_ms(service));
+    if (list_is_empty(&service->holding))
+        return;
+    kv_status_get(service->options.kv, &status);
+    service->held_revision = status.revision;
+    (void)try_release(service);
+}
+
+/* ---- requests ---- */
+
+static void serve(struct session *session, const struct host_request *request)
+{
+    struct host_service *service = session->service;
+    if (request->has_report)
+        reports_update(service->options.reports, &session->reporter, &request->report);
+    if (request->suspends)
+        stop_feeding(session);
+    if (request->barrier && session->state == SESSION_FEEDING)
+        feeds_request_barrier(service->feeds, &session->subscriber, request->barrier);
+}
+
+static void admit(struct session *session, const struct admission *admission)
+{
+    struct host_service *service = session->service;
+    const struct enrolment *enrolment = &admission->enrolment;
+    struct host_response welcome = {.directory = buf_bytes(&service->directory)};
+    memcpy(welcome.group, enrolment->host.group, sizeof welcome.group);
+    respond(session, &welcome, NULL);
+    session->state = SESSION_FEEDING;
+    session->invitation = enrolment->host.invitation;
+    session->admitted = enrolment->revision;
+    session->subscriber =
+        (struct feed_subscriber){.is_ready = is_ready, .send = hold, .ended = on_feed_ended};
+    reports_connect(service->options.reports, &session->reporter,
+                    bytes_of(session->id.bytes, sizeof session->id.bytes), enrolment->host.group);
+    feeds_subscribe(service->feeds, &session->subscriber, enrolment->host.prefix,
+                    &enrolment->hello.position);
+    serve(session, &admission->pending);
+}
+
+static void conclude(struct session *session, const struct admission *admission, enum err_code code)
+{
+    const struct enrolment *enrolment = &admission->enrolment;
+    if (code == ERR_DENIED)
+        session_refuse(session, GRPC_PERMISSION_DENIED, enrolment->err.text);
+    else if (code != ERR_OK)
+        session_end(session, GRPC_UNAVAILABLE, enrolment->err.text);
+    else if (admission->changed_revision > enrolment->revision &&
+             admission->changed_invitation != enrolment->host.invitation)
+        session_end(session, GRPC_UNAVAILABLE, "the record of this host has changed");
+    else
+        admit(session, admission);
+}
+
+static void on_enrolled(struct enrolment *enrolment, enum err_code code)
+{
+    struct admission *admission = container_of(enrolment, struct admission, enrolment);
+    struct host_service *service = admission->service;
+    if (admission->session)
+        conclude(admission->session, admission, code);
+    list_remove(&admission->link);
+    service->admitting_count--;
+    enrolment_release(enrolment);
+    free(admission);
+    wake(service);
+}
+
+static void start_admissions(struct host_service *service)
+{
+    while (service->admitting_count < ADMISSIONS_MAX && !list_is_empty(&service->queued) &&
+           registry_is_ready(service->registry)) {
+        struct list *link = list_pop_front(&service->queued);
+        struct admission *admission = container_of(link, struct admission, link);
+        list_push_back(&service->admitting, link);
+        service->admitting_count++;
+        admission->session->state = SESSION_ADMITTING;
+        admission->enrolment.now = clock_wall_ns(service->options.clock);
+        enrolment_start(&admission->enrolment);
+    }
+}
+
+static void take_hello(struct session *session, const struct host_request *request)
+{
+    struct host_service *service = session->service;
+    if (request->hello.version != FEED_VERSION) {
+        session_refuse(session, GRPC_FAILED_PRECONDITION,
+                       "host and member have incompatible versions of concordfs: upgrade the older");
+        return;
+    }
+    struct admission *admission = mem_xzalloc(sizeof *admission);
+    admission->service = service;
+    admission->session = session;
+    admission->pending = *request;
+    admission->enrolment = (struct enrolment){
+        .kv = service->options.kv, .id = session->id, .hello = request->hello, .done = on_enrolled};
+    list_push_back(&service->queued, &admission->link);
+    session->admission = admission;
+    session->state = SESSION_QUEUED;
+    wake(service);
+}
+
+static void postpone(struct host_request *pending, const struct host_request *request)
+{
+    if (request->has_report)
+        pending->report = request->report;
+    if (request->barrier)
+        pending->barrier = request->barrier;
+    pending->has_report |= request->has_report;
+    pending->suspends |= request->suspends;
+}
+
+/* Returns false if the host has sent too many. */
+static bool count_request(struct session *session)
+{
+    int64_t now = now_ms(session->service);
+    int64_t left = session->requests_left + (now - session->counted_ms) * REQUESTS_PER_MS;
+    session->requests_left = (left < REQUEST_BURST ? left : REQUEST_BURST) - 1;
+    session->counted_ms = now;
+    return session->requests_left >= 0;
+}
+
+/* ---- the call ---- */
+
+static void on_begin(struct rpc_call *call)
+{
+    struct host_service *service = rpc_context(call);
+    struct session *session = mem_xzalloc(sizeof *session);
+    struct bytes key = rpc_certificate(call);
+    CHECK(key.size == sizeof session->id.bytes);
+    *session = (struct session){.service = service, .call = call, .begun_ms = now_ms(service)};
+    memcpy(session->id.bytes, key.data, key.size);
+    list_init(&session->holding);
+    *rpc_user(call) = session;
+    struct session *older = session_find(service, &session->id);
+    if (older)
+        session_end(older, GRPC_ABORTED,
+                    "another connection has the key of this host: each clone of an image needs its "
+                    "own /etc/machine-id");
+    hash_table_insert(&service->by_id, &session->by_id, hash_of(service, &session->id));
+    list_push_back(&service->sessions, &session->link);
+    if (service->is_stopping)
+        session_end(session, GRPC_UNAVAILABLE, err_text(ERR_CLOSING));
+}
+
+static void on_message(struct rpc_call *call, struct bytes message)
+{
+    struct session *session = *rpc_user(call);
+    struct host_request request;
+    if (session->state == SESSION_ENDED)
+        return;
+    if (!count_request(session))
+        session_refuse(session, GRPC_RESOURCE_EXHAUSTED, "too many requests");
+    else if (!host_request_decode(message, &request) ||
+             request.has_hello != (session->state == SESSION_NEW))
+        session_refuse(session, GRPC_INVALID_ARGUMENT, "malformed request");
+    else if (request.has_hello)
+        take_hello(session, &request);
+    else if (is_admitted(session))
+        serve(session, &request);
+    else
+        postpone(&session->admission->pending, &request);
+}
+
+static void on_half_closed(struct rpc_call *call)
+{
+    session_end(*rpc_user(call), GRPC_OK, NULL);
+}
+
+static void on_drained(struct rpc_call *call)
+{
+    resume(*rpc_user(call));
+}
+
+static void on_call_ended(struct rpc_call *call)
+{
+    struct session *session = *rpc_user(call);
+    detach(session);
+    wake(session->service);
+    buf_release(&session->held);
+    free(session);
+}
+
+static const struct rpc_method *find_method(void *context, struct bytes path)
+{
+    static const struct rpc_method follow = {.path = HOST_CALL_PATH,
+                                             .begin = on_begin,
+                                             .message = on_message,
+                                             .half_closed = on_half_closed,
+                                             .drained = on_drained,
+                                             .ended = on_call_ended};
+    (void)context;
+    return bytes_equal(path, BYTES_LITERAL(HOST_CALL_PATH)) ? &follow : NULL;
+}
+
+static void answer_http(void *context, struct rpc *rpc, uint64_t token,
+                        const struct rpc_http *request)
+{
+    (void)context, (void)request;
+    rpc_http_answer(rpc, token, HTTP_NOT_FOUND, "text/plain",
+                    BYTES_LITERAL("this port serves only client mounts\n"));
+}
+
+/* ---- the records ---- */
+
+static bool has_open_clients(void *context)
+{
+    const struct host_service *service = context;
+    return service->options.has_open_clients(service->options.context);
+}
+
+static void on_loaded(void *context, const struct registry_state *state)
+{
+    struct host_service *service = context;
+    struct host_response news = {.directory = buf_bytes(&state->directory)};
+    bool has_news = !bytes_equal(news.directory, buf_bytes(&service->directory));
+    bool is_adopted = state->adopted != service->adopted;
+    buf_assign(&service->directory, news.directory);
+    service->adopted = state->adopted;
+    feeds_set_adopted(service->feeds, state->adopted);
+    service->options.set_key(service->options.context, state->has_key ? &state->key : NULL);
+    LIST_FOR_EACH_SAFE(link, &service->sessions) {
+        struct session *session = container_of(link, struct session, link);
+        if (is_adopted && session->state == SESSION_IDLE)
+            session_end(session, GRPC_UNAVAILABLE, "the state of the cluster was adopted");
+        else if (has_news && is_admitted(session))
+            respond(session, &news, NULL);
+    }
+}
+
+static void on_host_changed(void *context, const struct member_key *id, uint64_t invitation,
+                            kv_rev revision)
+{
+    struct session *session = session_find(context, id);
+    if (session && session->state == SESSION_ADMITTING) {
+        session->admission->changed_revision = revision;
+        session->admission->changed_invitation = invitation;
+    } else if (session && is_admitted(session) && revision > session->admitted &&
+               invitation != session->invitation) {
+        session_end(session, GRPC_PERMISSION_DENIED,
+                    invitation ? "this host has enrolled again" : "this host was revoked");
+    }
+}
+
+static void on_reset(void *context)
+{
+    end_all(context, "the member has replaced its store");
+}
+
+static bool is_connected(struct expiry *expiry, const struct member_key *id)
+{
+    struct session *session = session_find(container_of(expiry, struct host_service, expiry), id);
+    return session && is_admitted(session);
+}
+
+static void on_swept(struct expiry *expiry)
+{
+    wake(container_of(expiry, struct host_service, expiry));
+}
+
+/* ---- time ---- */
+
+/* A member that cannot serve stays silent, so that its hosts go to another. */
+static void keep_alive(struct host_service *service, int64_t now)
+{
+    struct kv_status status;
+    kv_status_get(service->options.kv, &status);
+    bool serves = status.has_quorum && registry_is_ready(service->registry);
+    LIST_FOR_EACH_SAFE(link, &service->sessions) {
+        struct session *session = container_of(link, struct session, link);
+        if (session->state == SESSION_NEW && now - session->begun_ms > HELLO_MAX_MS)
+            session_end(session, GRPC_DEADLINE_EXCEEDED, "no hello has arrived");
+        else if (serves && !session->has_sent && !session->held.size && !rpc_unsent(session->call))
+            respond(session, &(struct host_response){0}, NULL);
+        session->has_sent = false;
+    }
+    if (serves && now >= service->sweep_ms) {
+        service->sweep_ms = now + EXPIRY_INTERVAL_MS;
+        expiry_sweep(&service->expiry, clock_wall_ns(service->options.clock), status.clock);
+    }
+}
+
+int64_t host_service_turn(struct host_service *service)
+{
+    int64_t now = now_ms(service);
+    if (now >= service->tick_ms && !service->is_stopping) {
+        bool is_starting = now - service->started_ms < HELLO_MAX_MS;
+        service->tick_ms = now + (is_starting ? STARTING_TICK_MS : HOST_KEEPALIVE_MS);
+        registry_tick(service->registry);
+        if (now >= service->keepalive_ms) {
+            service->keepalive_ms = now + HOST_KEEPALIVE_MS;
+            keep_alive(service, now);
+        }
+    }
+    start_admissions(service);
+    run_feeds(service);
+    if (service->is_stopping)
+        return INT64_MAX;
+    return service->feeds_ms < service->tick_ms ? service->feeds_ms : service->tick_ms;
+}
+
+/* ---- life ---- */
+
+struct host_service *host_service_new(const struct host_service_options *options)
+{
+    struct host_service *service = mem_xzalloc(sizeof *service);
+    service->options = *options;
+    service->seed = rand_system_seed();
+    service->started_ms = now_ms(service);
+    list_init(&service->sessions);
+    list_init(&service->holding);
+    list_init(&service->queued);
+    list_init(&service->admitting);
+    service->feeds = feeds_new(options->kv, wake, service);
+    service->expiry =
+        (struct expiry){.kv = options->kv, .is_connected = is_connected, .finished = on_swept};
+    service->registry = registry_new(&(struct registry_options){.kv = options->kv,
+                                                                .addresses = options->addresses,
+                                                                .has_open_clients = has_open_clients,
+                                                                .loaded = on_loaded,
+                                                                .host_changed = on_host_changed,
+                                                                .reset = on_reset,
+                                                                .wake = wake,
+                                                                .context = service});
+    wake(service);
+    return service;
+}
+
+struct rpc_host host_service_rpc(struct host_service *service)
+{
+    return (struct rpc_host){.find = find_method, .http = answer_http, .context = service};
+}
+
+void host_service_stop(struct host_service *service)
+{
+    service->is_stopping = true;
+    end_all(service, err_text(ERR_CLOSING));
+    LIST_FOR_EACH(link, &service->admitting)
+        enrolment_cancel(&container_of(link, struct admission, link)->enrolment);
+    registry_stop(service->registry);
+    expiry_stop(&service->expiry);
+    feeds_stop(service->feeds);
+}
+
+bool host_service_is_idle(const struct host_service *service)
+{
+    return service->admitting_count == 0 && registry_is_idle(service->registry) &&
+           expiry_is_idle(&service->expiry) && feeds_is_idle(service->feeds);
+}
+
+void host_service_free(struct host_service *service)
+{
+    registry_free(service->registry);
+    feeds_free(service->feeds);
+    hash_table_release(&service->by_id);
+    buf_release(&service->directory);
+    buf_release(&service->head);
+    free(service);
+}

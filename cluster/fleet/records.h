@@ -1,0 +1,114 @@
+/* What a cluster stores about its client mounts: keys below KV_FLEET_PREFIX, from LEVEL_MOUNTS on.
+ *
+ *     adoption         the last "host adopt"
+ *     host/ID          an enrolled host. A machine with several client mounts is several hosts
+ *     invitation/ID    its version counts the uses, so that enrolments never conflict
+ *     key              the fleet key, which members prove to hosts
+ *     member/ID        the addresses at which hosts reach that member
+ *     revoked/ID       a host that must not return with the invitation that it has
+ *
+ * A group is only a name in the records of hosts and invitations. Values are protobuf. Decoders
+ * return false for malformed input, and what they return borrows from it.
+ *
+ * Only the member itself, and root or its user on the local socket, can read these keys, with a
+ * range that begins with KV_FLEET_PREFIX.
+ *
+ * Pure.
+ */
+#ifndef CLUSTER_FLEET_RECORDS_H
+#define CLUSTER_FLEET_RECORDS_H
+
+#include "cluster/membership/member_key.h"
+#include "cluster/net/key_tls.h"
+#include "proto/feed.h"
+#include "proto/fleet_range.h"
+
+#define FLEET_ADOPTION_KEY KV_FLEET_PREFIX "adoption"
+#define FLEET_HOST_PREFIX KV_FLEET_PREFIX "host/"
+#define FLEET_INVITATION_PREFIX KV_FLEET_PREFIX "invitation/"
+#define FLEET_KEY_KEY KV_FLEET_PREFIX "key"
+#define FLEET_MEMBER_PREFIX KV_FLEET_PREFIX "member/"
+#define FLEET_REVOKED_PREFIX KV_FLEET_PREFIX "revoked/"
+#define FLEET_RECORD_KEY_SIZE 64
+
+#define FLEET_NAME_SIZE 65 /* of hosts and groups, with the NUL */
+#define FLEET_MOUNTPOINT_SIZE 256
+#define FLEET_MACHINE_SIZE 16
+#define FLEET_DAY_NS (INT64_C(86400) * 1000 * 1000 * 1000)
+#define FLEET_ABSENCE_MAX_NS (30 * FLEET_DAY_NS)
+
+/* Returns true for 1 to 64 letters, digits, '.', '-' and '_', of which the first is no '-'. */
+bool fleet_name_is_valid(struct bytes name);
+
+struct fleet_host {
+    struct member_key id;       /* the fingerprint of its key; the only unique field */
+    char name[FLEET_NAME_SIZE]; /* chosen by the host */
+    char group[FLEET_NAME_SIZE];
+    char mountpoint[FLEET_MOUNTPOINT_SIZE]; /* untrusted text */
+    struct bytes prefix;
+    uint8_t machine[FLEET_MACHINE_SIZE]; /* a hash of its machine id; zeros: it has none */
+    uint64_t invitation;
+    uint64_t rights; /* beyond reading its prefix; none is defined */
+    kv_time enrolled;
+    kv_time seen; /* it was connected then; renewed once a day */
+};
+
+/* prefix is FLEET_HOST_PREFIX or FLEET_REVOKED_PREFIX. The result borrows from space. */
+struct bytes fleet_host_key(const char *prefix, const struct member_key *id,
+                            char space[FLEET_RECORD_KEY_SIZE]);
+/* Returns false if key is not below FLEET_HOST_PREFIX, or has no id. */
+bool fleet_host_id(struct bytes key, struct member_key *ret) MUST_USE;
+void fleet_host_encode(const struct fleet_host *host, struct buf *ret);
+bool fleet_host_decode(const struct kv_item *item, struct fleet_host *ret) MUST_USE;
+
+struct fleet_invitation {
+    uint8_t hash[INVITATION_HASH_SIZE]; /* of its secret */
+    char group[FLEET_NAME_SIZE];
+    struct bytes prefix;
+    int64_t uses;
+    int64_t used; /* not encoded */
+    kv_time expires;
+};
+
+/* Returns the id of the invitation with this hash. It is printed as 16 hexadecimal digits. */
+uint64_t fleet_invitation_id(const uint8_t hash[INVITATION_HASH_SIZE]);
+/* prefix is FLEET_INVITATION_PREFIX or FLEET_MEMBER_PREFIX. The result borrows from space. */
+struct bytes fleet_numbered_key(const char *prefix, uint64_t id, char space[FLEET_RECORD_KEY_SIZE]);
+void fleet_invitation_encode(const struct fleet_invitation *invitation, struct buf *ret);
+bool fleet_invitation_decode(const struct kv_item *item, struct fleet_invitation *ret) MUST_USE;
+
+struct fleet_revocation {
+    uint64_t invitation;
+    kv_time expires; /* not before that invitation */
+};
+
+void fleet_revocation_encode(const struct fleet_revocation *revocation, struct buf *ret);
+bool fleet_revocation_decode(struct bytes from, struct fleet_revocation *ret) MUST_USE;
+
+struct fleet_adoption {
+    uint64_t cluster_id; /* a restored backup has the record of another cluster */
+    kv_time time;
+};
+
+void fleet_adoption_encode(const struct fleet_adoption *adoption, struct buf *ret);
+bool fleet_adoption_decode(struct bytes from, struct fleet_adoption *ret) MUST_USE;
+
+struct fleet_key {
+    struct key_secret current;
+    struct key_secret next; /* hosts accept it too, so that it can replace current */
+    bool has_next;
+};
+
+void fleet_key_encode(const struct fleet_key *key, struct buf *ret);
+bool fleet_key_decode(struct bytes from, struct fleet_key *ret) MUST_USE;
+
+struct fleet_member {
+    uint64_t id;
+    struct bytes addresses; /* HOST:PORT,... */
+    bool has_open_clients;  /* its client port requires neither a certificate nor a login */
+};
+
+void fleet_member_encode(const struct fleet_member *member, struct buf *ret);
+bool fleet_member_decode(struct bytes from, struct fleet_member *ret) MUST_USE;
+
+#endif

@@ -1,0 +1,263 @@
+#include "cluster/mirror/member_feeder.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cluster/host/textfile.h"
+#include "cluster/mirror/host_identity.h"
+#include "cluster/mirror/member_link.h"
+#include "proto/base/mem.h"
+
+struct member_feeder {
+    struct feeder feeder;
+    struct mirror_feeder input;
+    struct feeder_context context;
+    struct disk *disk;
+    struct host_identity identity;
+    struct buf stored; /* the text of the file */
+    char name[FLEET_NAME_SIZE];
+    struct member_link *link;
+    char logged[ERR_TEXT_SIZE]; /* the last problem; "": the feed runs */
+    bool has_fed;               /* on this stream */
+    void (*closed)(void *context);
+    void *closed_context;
+};
+
+static void say(const struct member_feeder *own, enum log_level level, const char *what,
+                const char *detail)
+{
+    char *line = mem_xformat("%s%s", what, detail);
+    own->context.say(own->context.context, level, line);
+    free(line);
+}
+
+/* ---- the file ---- */
+
+static enum err_code store(struct member_feeder *own, struct err *err)
+{
+    struct buf text = {0};
+    enum err_code code = ERR_OK;
+    host_identity_format(&own->identity, &text);
+    if (!bytes_equal(buf_bytes(&text), buf_bytes(&own->stored)))
+        code = textfile_write(own->disk, MEMBER_FEEDER_FILE, buf_bytes(&text), err);
+    if (code == ERR_OK)
+        buf_assign(&own->stored, buf_bytes(&text));
+    buf_release(&text);
+    return code;
+}
+
+/* A full disk must not keep a host from serving its copy. */
+static void store_or_warn(struct member_feeder *own)
+{
+    struct err err;
+    if (store(own, &err) != ERR_OK)
+        say(own, LOG_LEVEL_WARNING, "cannot store the enrolment: ", err.text);
+}
+
+static enum err_code load(struct member_feeder *own, struct err *err)
+{
+    enum err_code code = textfile_read(own->disk, MEMBER_FEEDER_FILE, &own->stored, err);
+    if (code == ERR_OK && host_identity_parse(buf_bytes(&own->stored), &own->identity))
+        return ERR_OK;
+    memset(&own->identity, 0, sizeof own->identity);
+    if (code == ERR_NOT_FOUND)
+        return err_set(err, code, "this host has no invitation: give one with --join");
+    if (code != ERR_OK && code != ERR_CORRUPT)
+        return code;
+    return err_set_path(err, ERR_CORRUPT,
+                        "\"%s/" MEMBER_FEEDER_FILE "\" is damaged: give an invitation with --join",
+                        own->context.data_path);
+}
+
+static enum err_code prepare(struct member_feeder *own, const struct member_feeder_options *options,
+                             struct err *err)
+{
+    struct host_identity *identity = &own->identity;
+    struct host_invitation invitation;
+    uint8_t machine[FLEET_MACHINE_SIZE];
+    if (options->name && !fleet_name_is_valid(bytes_of_text(options->name)))
+        return err_set(err, ERR_INVALID,
+                       "the name of a host has up to 64 letters, digits and \".-_\", not \"%s\"",
+                       options->name);
+    enum err_code loaded = load(own, err);
+    if (loaded && (!options->invitation.size || (loaded != ERR_NOT_FOUND && loaded != ERR_CORRUPT)))
+        return loaded;
+    if (options->invitation.size) {
+        if (host_invitation_parse(options->invitation, &invitation, err) != ERR_OK)
+            return ERR_INVALID;
+        host_identity_invite(identity, &invitation);
+    }
+    if (options->name)
+        (void)snprintf(identity->name, sizeof identity->name, "%s", options->name);
+    host_machine_get(machine);
+    host_identity_claim(identity, machine);
+    if (loaded != ERR_OK)
+        return store(own, err);
+    store_or_warn(own);
+    return ERR_OK;
+}
+
+/* ---- events of the link ---- */
+
+static struct feed_position on_begin(void *context)
+{
+    struct member_feeder *own = context;
+    own->has_fed = false;
+    return mirror_connect(own->context.mirror, &own->input);
+}
+
+static void on_feed(void *context, struct bytes message)
+{
+    struct member_feeder *own = context;
+    const char *address = member_link_address(own->link);
+    if (!own->has_fed && address)
+        say(own, LOG_LEVEL_NOTICE, "connected to ", address);
+    own->has_fed = true;
+    own->logged[0] = '\0';
+    mirror_receive(own->context.mirror, message);
+    member_link_pause(own->link, !mirror_wants_input(own->context.mirror));
+}
+
+static void on_lost(void *context, const struct err *why, bool is_last)
+{
+    struct member_feeder *own = context;
+    /* An outage is logged once, although its text changes with the address. */
+    bool is_news = !own->logged[0] || why->code == ERR_DENIED || why->code == ERR_CONFLICT;
+    const char *reason = strstr(why->text, ": ");
+    reason = reason ? reason : why->text;
+    if (is_news && strcmp(own->logged, reason) != 0) {
+        say(own, LOG_LEVEL_WARNING, "the copy is not updated: ", why->text);
+        (void)snprintf(own->logged, sizeof own->logged, "%s", reason);
+    }
+    mirror_disconnect(own->context.mirror, why->text);
+    if (is_last)
+        own->context.unreachable(own->context.context, why);
+}
+
+static void on_welcomed(void *context, const char *group, const struct fleet_directory *directory)
+{
+    struct member_feeder *own = context;
+    (void)snprintf(own->identity.group, sizeof own->identity.group, "%s", group);
+    own->identity.learned = *directory;
+    store_or_warn(own);
+}
+
+/* ---- calls of the mirror ---- */
+
+static struct member_link *link_of(struct mirror_feeder *input)
+{
+    return container_of(input, struct member_feeder, input)->link;
+}
+
+static void on_failed(struct mirror_feeder *input, const struct err *why)
+{
+    member_link_suspend(link_of(input), why->code);
+}
+
+static void request_barrier(struct mirror_feeder *input, uint64_t barrier)
+{
+    member_link_request_barrier(link_of(input), barrier);
+}
+
+static void on_drained(struct mirror_feeder *input)
+{
+    member_link_pause(link_of(input), false);
+}
+
+/* ---- calls of the daemon ---- */
+
+static struct member_feeder *own_of(struct feeder *feeder)
+{
+    return container_of(feeder, struct member_feeder, feeder);
+}
+
+static void report(struct feeder *feeder, const struct host_report *state)
+{
+    member_link_report(own_of(feeder)->link, state);
+}
+
+static void describe(struct feeder *feeder, struct buf *ret)
+{
+    const struct member_feeder *own = own_of(feeder);
+    const struct host_identity *identity = &own->identity;
+    const char *address = member_link_address(own->link);
+    struct member_key id;
+    char text[MEMBER_KEY_TEXT_SIZE];
+    key_of_secret(&identity->key, &id);
+    member_key_format(&id, text);
+    buf_append_format(ret, "name: %s\nhost: %s\ngroup: %s\nsource: %s\n", own->name, text,
+                      identity->group[0] ? identity->group : identity->invitation.group,
+                      address ? address : "none");
+}
+
+static void reconnect(struct feeder *feeder)
+{
+    mirror_disconnect(own_of(feeder)->context.mirror, NULL);
+    member_link_reconnect(own_of(feeder)->link);
+}
+
+static void feeder_free(struct member_feeder *own)
+{
+    disk_posix_free(own->disk);
+    buf_release(&own->stored);
+    free(own);
+}
+
+static void on_link_closed(void *context)
+{
+    struct member_feeder *own = context;
+    void (*closed)(void *context) = own->closed;
+    void *closed_context = own->closed_context;
+    feeder_free(own);
+    closed(closed_context);
+}
+
+static void close_feeder(struct feeder *feeder, void (*closed)(void *context), void *context)
+{
+    struct member_feeder *own = own_of(feeder);
+    own->closed = closed;
+    own->closed_context = context;
+    mirror_disconnect(own->context.mirror, NULL);
+    member_link_close(own->link, on_link_closed, own);
+}
+
+static void open_link(struct member_feeder *own, const char *mountpoint)
+{
+    static const struct member_link_events events = {on_begin, on_feed, on_lost, on_welcomed};
+    const struct host_identity *identity = &own->identity;
+    struct member_link_options options = {
+        .loop = own->context.loop,
+        .invitation = &identity->invitation,
+        .learned = identity->learned.key_count ? &identity->learned : NULL,
+        .key = identity->key,
+        .name = own->name,
+        .mountpoint = mountpoint,
+        .events = &events,
+        .context = own};
+    memcpy(options.machine, identity->machine, sizeof options.machine);
+    memcpy(own->name, identity->name, sizeof own->name);
+    if (!own->name[0])
+        host_name_get(own->name);
+    own->link = member_link_new(&options);
+}
+
+enum err_code member_feeder_open(struct feeder **ret, const struct feeder_context *context,
+                                 const struct member_feeder_options *options, struct err *err)
+{
+    struct member_feeder *own = mem_xzalloc(sizeof *own);
+    own->feeder = (struct feeder){
+        .report = report, .describe = describe, .reconnect = reconnect, .close = close_feeder};
+    own->input = (struct mirror_feeder){
+        .failed = on_failed, .request_barrier = request_barrier, .drained = on_drained};
+    own->context = *context;
+    enum err_code code = disk_posix_new(context->data_path, &own->disk, err);
+    if (code == ERR_OK)
+        code = prepare(own, options, err);
+    if (code != ERR_OK) {
+        feeder_free(own);
+        return code;
+    }
+    open_link(own, options->mountpoint);
+    *ret = &own->feeder;
+    return ERR_OK;
+}

@@ -1,0 +1,58 @@
+/* A host's end of the stream (cluster/fleet/host_protocol.h). It enrols, accepts only the fleet
+ * key, tries all addresses, notices a silent member, and reconnects with jitter and back-off. It
+ * needs neither a mirror nor a disk, so that one process can have many.
+ *
+ * Callbacks never run inside a call of this header, and may call anything of it. Loop thread only.
+ */
+#ifndef CLUSTER_MIRROR_MEMBER_LINK_H
+#define CLUSTER_MIRROR_MEMBER_LINK_H
+
+#include "cluster/fleet/host_invitation.h"
+#include "proto/host_report.h"
+
+struct member_link;
+struct uv_loop_s;
+
+struct member_link_events {
+    /* A stream begins. Returns where its feed has to start. */
+    struct feed_position (*begin)(void *context);
+    /* One message of the feed (proto/feed.h); borrowed. */
+    void (*feed)(void *context, struct bytes message);
+    /* The feed has ended, or an attempt has failed. is_last: all addresses have failed, or the
+     * cluster has refused the host. The link keeps trying. */
+    void (*lost)(void *context, const struct err *why, bool is_last);
+    /* A member has accepted the host, or has sent new addresses or keys. May be NULL. */
+    void (*welcomed)(void *context, const char *group, const struct fleet_directory *directory);
+};
+
+struct member_link_options {
+    struct uv_loop_s *loop;
+    const struct host_invitation *invitation;
+    const struct fleet_directory *learned; /* from welcomed, in an earlier run; may be NULL */
+    struct key_secret key;                 /* the host's own: key_draw */
+    uint8_t machine[FLEET_MACHINE_SIZE];
+    const char *name, *mountpoint;           /* name: fleet_name_is_valid */
+    const struct member_link_events *events; /* static; all else is copied */
+    void *context;
+};
+
+/* Begins to connect. */
+struct member_link *member_link_new(const struct member_link_options *options);
+/* No event follows. closed runs once, later; the link is freed before. */
+void member_link_close(struct member_link *link, void (*closed)(void *context), void *context);
+
+/* Sends report if it differs from the last one, and again on each new stream. */
+void member_link_report(struct member_link *link, const struct host_report *report);
+/* Requests a PROGRESS with this barrier, on the current stream. */
+void member_link_request_barrier(struct member_link *link, uint64_t barrier);
+/* Stops or resumes reading. Messages that were read already still arrive. */
+void member_link_pause(struct member_link *link, bool is_paused);
+/* Ends the feed because the host cannot use it, without a call of lost. Reports are still sent. A
+ * new stream begins after a pause, which is long for NO_SPACE and CONFLICT, or after an adoption. */
+void member_link_suspend(struct member_link *link, enum err_code why);
+/* Begins a new stream without a pause. */
+void member_link_reconnect(struct member_link *link);
+/* Returns the address of the member that has accepted the host, or NULL. */
+const char *member_link_address(const struct member_link *link);
+
+#endif
