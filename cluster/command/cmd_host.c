@@ -2,13 +2,15 @@
 #include <stdio.h>
 
 #include "cluster/command/cmd_host.h"
-#include "cluster/command/flags.h"
+#include "cluster/command/host_admin.h"
+#include "cluster/command/host_local.h"
 
 static const char help[] =
     "usage: concordfs host invite GROUP --prefix PREFIX [--uses N] [--ttl TIME]\n"
     "       concordfs host invitations\n"
     "       concordfs host revoke HOST | --group GROUP | --invitation ID\n"
     "       concordfs host adopt [DIR]\n"
+    "       concordfs host retry [DIR]\n"
     "       concordfs host rekey [--finish]\n"
     "\n"
     "Manages hosts: read-only client mounts of one prefix. A member with --listen-hosts feeds\n"
@@ -19,6 +21,7 @@ static const char help[] =
     "  revoke              send nothing more to hosts; they keep their copies\n"
     "  adopt               let all hosts accept the state of a restored or recovered cluster;\n"
     "                      with DIR, on a host: let that client mount accept its source\n"
+    "  retry               on a host: run the failed --on-change command of its mount again\n"
     "  rekey               announce a new fleet key to the hosts\n"
     "\n"
     "  --prefix PREFIX     the keys that the hosts get, such as /nginx/\n"
@@ -35,6 +38,17 @@ static const char help[] =
     "\n"
     "Exit status: 0 done, 1 failed or refused, 2 usage, 3 no such host, group or invitation.\n";
 
+static int retry(struct host_admin *admin)
+{
+    return host_retry_mount(admin->word ? admin->word : admin->flags.remote.data);
+}
+
+static int cmd_host_retry(int argc, char **argv)
+{
+    static const struct host_action action = {.takes_word = true, .run = retry};
+    return host_admin_run(&action, argc, argv);
+}
+
 static const struct action {
     const char *name;
     int (*run)(int argc, char **argv);
@@ -43,6 +57,7 @@ static const struct action {
     {"invitations", cmd_host_invitations},
     {"revoke", cmd_host_revoke},
     {"adopt", cmd_host_adopt},
+    {"retry", cmd_host_retry},
     {"rekey", cmd_host_rekey},
 };
 

@@ -38,6 +38,8 @@ static int parse_invitation(const struct host_admin *admin, struct fleet_invitat
     if (!fleet_name_is_valid(bytes_of_text(admin->word)))
         return cmd_usage("host", "a group has up to 64 letters, digits and \".-_\", not \"%s\"",
                          admin->word);
+    if (strcmp(admin->word, "members") == 0)
+        return cmd_usage("host", "the group \"members\" is reserved for the mounts of members");
     /* An unset variable of a script must not give all keys away. */
     if (!prefix || !*prefix)
         return cmd_usage("host", "--prefix is missing or empty; \"/\" is the whole filesystem");

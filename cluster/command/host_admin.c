@@ -13,6 +13,7 @@ static const struct option options[] = {
     {"group", required_argument, NULL, FIRST_OPTION + HOST_OPTION_GROUP},
     {"invitation", required_argument, NULL, FIRST_OPTION + HOST_OPTION_INVITATION},
     {"finish", no_argument, NULL, FIRST_OPTION + HOST_OPTION_FINISH},
+    {"json", no_argument, NULL, FIRST_OPTION + HOST_OPTION_JSON},
     FLAGS,
     {0},
 };
@@ -61,7 +62,7 @@ int host_admin_finish(struct host_admin *admin, enum err_code code)
     return code == ERR_OK ? cmd_finish("host", CMD_OK) : cmd_fail("host", code, &admin->err);
 }
 
-static enum err_code open_client(struct host_admin *admin)
+enum err_code host_admin_connect(struct host_admin *admin)
 {
     if (admin->flags.remote.endpoints)
         return err_set(&admin->err, ERR_NOT_CAPABLE,
@@ -73,7 +74,7 @@ static enum err_code open_client(struct host_admin *admin)
 enum err_code host_admin_commit(struct host_admin *admin, struct fleet_txn *txn)
 {
     struct socket_request request = {.kind = SOCKET_TXN, .txn = txn->txn};
-    enum err_code code = open_client(admin);
+    enum err_code code = host_admin_connect(admin);
     if (code == ERR_OK)
         code = client_call(&admin->client, &request, &admin->response, &admin->err);
     if (code == ERR_OK && !admin->response.result.txn.succeeded)
@@ -87,10 +88,12 @@ enum err_code host_admin_commit(struct host_admin *admin, struct fleet_txn *txn)
 
 enum err_code host_admin_get(struct host_admin *admin, const char *key, const struct kv_item **ret)
 {
-    struct fleet_txn txn = {0};
-    fleet_txn_get(&txn, bytes_of_text(key), false);
-    enum err_code code = host_admin_commit(admin, &txn);
-    *ret = code == ERR_OK ? fleet_txn_item(&admin->response.result.txn, 0) : NULL;
+    struct socket_request request = {.kind = SOCKET_RANGE, .range.key = bytes_of_text(key)};
+    const struct kv_range_result *result = &admin->response.result.range;
+    enum err_code code = host_admin_connect(admin);
+    if (code == ERR_OK)
+        code = client_call(&admin->client, &request, &admin->response, &admin->err);
+    *ret = code == ERR_OK && result->count ? result->items : NULL;
     return code;
 }
 
@@ -105,7 +108,7 @@ enum err_code host_admin_walk(struct host_admin *admin, const char *prefix,
         .range = {.key = bytes_of_text(prefix), .range_end = buf_bytes(&end), .any_total = true},
         .each = each,
         .context = context};
-    enum err_code code = open_client(admin);
+    enum err_code code = host_admin_connect(admin);
     if (code == ERR_OK)
         code = client_range(&admin->client, &walk, &header, &admin->err);
     buf_release(&end);

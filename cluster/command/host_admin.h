@@ -1,4 +1,4 @@
-/* What the actions of "concordfs host" that change records (cluster/fleet/records.h) share. */
+/* What the actions of "concordfs host" share: options, and access to the records. */
 #ifndef CLUSTER_COMMAND_HOST_ADMIN_H
 #define CLUSTER_COMMAND_HOST_ADMIN_H
 
@@ -14,6 +14,7 @@ enum host_option {
     HOST_OPTION_GROUP,
     HOST_OPTION_INVITATION,
     HOST_OPTION_FINISH,
+    HOST_OPTION_JSON,
     HOST_OPTION_COUNT
 };
 
@@ -22,7 +23,7 @@ struct host_admin {
     const char *word;                      /* the argument; NULL: none */
     struct flags flags;
     struct client client;
-    struct socket_response response; /* of the last txn */
+    struct socket_response response; /* of the last request */
     struct err err;
 };
 
@@ -37,8 +38,8 @@ int host_admin_run(const struct host_action *action, int argc, char **argv);
 /* Prints admin->err unless code is OK, and returns the exit status. */
 int host_admin_finish(struct host_admin *admin, enum err_code code);
 
-/* These connect to the member first, if necessary. */
-
+/* Opens admin->client, unless it is open. The next three call it. */
+enum err_code host_admin_connect(struct host_admin *admin) MUST_USE;
 /* Runs and releases txn. CONFLICT: a comparison has failed. */
 enum err_code host_admin_commit(struct host_admin *admin, struct fleet_txn *txn) MUST_USE;
 /* Reads one record, which lives until the next call. *ret is NULL if there is none. */

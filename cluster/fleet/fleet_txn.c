@@ -26,18 +26,6 @@ static void add(struct fleet_txn *txn, struct kv_op op)
     txn->ops[txn->txn.success_count++] = op;
 }
 
-void fleet_txn_get(struct fleet_txn *txn, struct bytes key, bool is_serializable)
-{
-    struct buf end = {0};
-    if (key.data[key.size - 1] == '/')
-        kv_prefix_end(&end, key);
-    add(txn, (struct kv_op){.kind = KV_OP_RANGE,
-                            .range = {.key = arena_copy(&txn->arena, key),
-                                      .range_end = arena_copy(&txn->arena, buf_bytes(&end)),
-                                      .serializable = is_serializable}});
-    buf_release(&end);
-}
-
 void fleet_txn_put(struct fleet_txn *txn, struct bytes key, struct bytes value)
 {
     add(txn, (struct kv_op){.kind = KV_OP_PUT,
@@ -62,11 +50,4 @@ void fleet_txn_guard_last(struct fleet_txn *txn, kv_rev mod_revision)
     *last = (struct kv_op){
         .kind = KV_OP_TXN,
         .txn = {.compares = compare, .compare_count = 1, .success = write, .success_count = 1}};
-}
-
-const struct kv_item *fleet_txn_item(const struct kv_txn_result *result, size_t index)
-{
-    bool has_item = index < result->count && result->results[index].kind == KV_OP_RANGE &&
-                    result->results[index].range.count > 0;
-    return has_item ? result->results[index].range.items : NULL;
 }

@@ -21,15 +21,10 @@ void fleet_txn_release(struct fleet_txn *txn);
 /* A missing key has 0 as its revisions and its version. */
 void fleet_txn_require(struct fleet_txn *txn, struct bytes key, enum kv_compare_target target,
                        enum kv_compare_result result, int64_t number);
-/* Reads one key, or all keys below it if it ends in '/'. */
-void fleet_txn_get(struct fleet_txn *txn, struct bytes key, bool is_serializable);
 void fleet_txn_put(struct fleet_txn *txn, struct bytes key, struct bytes value);
 void fleet_txn_delete(struct fleet_txn *txn, struct bytes key);
 /* Lets the last put or delete run only if its key was last changed at mod_revision. The other
  * operations run in any case. */
 void fleet_txn_guard_last(struct fleet_txn *txn, kv_rev mod_revision);
-
-/* Returns the first item that operation index has read, or NULL. */
-const struct kv_item *fleet_txn_item(const struct kv_txn_result *result, size_t index);
 
 #endif

@@ -8,7 +8,6 @@ libcluster_a_SOURCES += \
 	cluster/mirror/etcd_link.h cluster/mirror/etcd_link_uv.c \
 	cluster/mirror/etcd_messages.h cluster/mirror/etcd_messages_pb.c \
 	cluster/mirror/etcd_rollback.c cluster/mirror/etcd_rollback.h
-libcluster_a_SOURCES += cluster/mirror/etcd_feeder.h
 libcluster_a_SOURCES += cluster/mirror/member_feeder.c cluster/mirror/member_feeder.h \
 	cluster/mirror/member_link.h cluster/mirror/member_link_uv.c \
 	cluster/mirror/host_identity.c cluster/mirror/host_identity.h
