@@ -70,6 +70,7 @@ int cmd_alarm(int argc, char **argv);
 int cmd_auth(int argc, char **argv);
 int cmd_user(int argc, char **argv);
 int cmd_role(int argc, char **argv);
+int cmd_wait(int argc, char **argv);
 
 /* Rows for the program's table: X(group, name, function, arguments, help). */
 #define CLUSTER_COMMANDS(X)                                                                        \
@@ -79,6 +80,8 @@ int cmd_role(int argc, char **argv);
       "list, invite or change the members of the cluster")                                         \
     X(CMD_GROUP_MEMBERS, "host", cmd_host, "invite|list|revoke|..",                                \
       "invite, list or revoke client mounts")                                                      \
+    X(CMD_GROUP_MEMBERS, "wait", cmd_wait, "[OPTION..] [REVISION]",                                \
+      "wait until the hosts have applied a change")                                                \
     X(CMD_GROUP_MONITORING, "status", cmd_status, "[DIR]",                                         \
       "print the state of a member: leader, revision, quota")                                      \
     X(CMD_GROUP_MONITORING, "health", cmd_health, "[DIR]", "check that a member serves requests")  \

@@ -3,11 +3,13 @@
 
 #include "cluster/command/cmd_host.h"
 #include "cluster/command/host_admin.h"
+#include "cluster/command/host_list.h"
 #include "cluster/command/host_local.h"
 
 static const char help[] =
     "usage: concordfs host invite GROUP --prefix PREFIX [--uses N] [--ttl TIME]\n"
     "       concordfs host invitations\n"
+    "       concordfs host list [--group GROUP] [--json]\n"
     "       concordfs host revoke HOST | --group GROUP | --invitation ID\n"
     "       concordfs host adopt [DIR]\n"
     "       concordfs host retry [DIR]\n"
@@ -18,6 +20,7 @@ static const char help[] =
     "\n"
     "  invite              print an invitation, for \"concordfs mount --join FILE DIR\"\n"
     "  invitations         list the invitations\n"
+    "  list                print each host's revision, lag, version and last result\n"
     "  revoke              send nothing more to hosts; they keep their copies\n"
     "  adopt               let all hosts accept the state of a restored or recovered cluster;\n"
     "                      with DIR, on a host: let that client mount accept its source\n"
@@ -30,6 +33,7 @@ static const char help[] =
     "  --group GROUP       all hosts of the group; revoke also removes its invitations\n"
     "  --invitation ID     revoke this invitation; its hosts stay\n"
     "  --finish            use the announced key, and drop the old one\n"
+    "  --json              print the list as one JSON object\n"
     "  --data DIR          the member: its data folder, or a folder of its mount\n"
     "\n"
     "Examples:\n"
@@ -49,12 +53,29 @@ static int cmd_host_retry(int argc, char **argv)
     return host_admin_run(&action, argc, argv);
 }
 
+static int list(struct host_admin *admin)
+{
+    enum err_code code = host_admin_connect(admin);
+    if (code)
+        return host_admin_finish(admin, code);
+    return cmd_finish("host", host_list(&admin->client, admin->values[HOST_OPTION_GROUP],
+                                        admin->values[HOST_OPTION_JSON] != NULL));
+}
+
+static int cmd_host_list(int argc, char **argv)
+{
+    static const struct host_action action = {
+        .options = 1U << HOST_OPTION_GROUP | 1U << HOST_OPTION_JSON, .run = list};
+    return host_admin_run(&action, argc, argv);
+}
+
 static const struct action {
     const char *name;
     int (*run)(int argc, char **argv);
 } actions[] = {
     {"invite", cmd_host_invite},
     {"invitations", cmd_host_invitations},
+    {"list", cmd_host_list},
     {"revoke", cmd_host_revoke},
     {"adopt", cmd_host_adopt},
     {"retry", cmd_host_retry},

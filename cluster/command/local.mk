@@ -27,12 +27,14 @@ libcluster_a_SOURCES += \
 	cluster/command/cmd_snapshot.c \
 	cluster/command/cmd_status.c \
 	cluster/command/cmd_txn.c \
+	cluster/command/cmd_wait.c \
 	cluster/command/cmd_wal.c \
 	cluster/command/cmd_watch.c \
 	cluster/command/daemon.c cluster/command/daemon.h \
 	cluster/command/host_local.c cluster/command/host_local.h \
 	cluster/command/download_pb.c cluster/command/download.h \
 	cluster/command/flags.c cluster/command/flags.h \
+	cluster/command/host_list.c cluster/command/host_list.h \
 	cluster/command/load.c cluster/command/load.h \
 	cluster/command/probe_uv.c \
 	cluster/command/repair.c cluster/command/repair.h \
@@ -40,8 +42,11 @@ libcluster_a_SOURCES += \
 	cluster/command/report_jansson.c \
 	cluster/command/report_text.c \
 	cluster/command/revision_argument.c cluster/command/revision_argument.h \
+	cluster/command/rollout.c cluster/command/rollout.h \
 	cluster/command/session_pb.c cluster/command/session.h \
 	cluster/command/signals.c cluster/command/signals.h \
 	cluster/command/supervisor.c cluster/command/supervisor.h \
+	cluster/command/survey.c cluster/command/survey.h \
+	cluster/command/survey_format.c cluster/command/survey_format.h \
 	cluster/command/terminal.c cluster/command/terminal.h \
 	cluster/command/txn_text.c cluster/command/txn_text.h

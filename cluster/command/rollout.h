@@ -9,6 +9,8 @@
 
 #define ROLLOUT_TIMEOUT_MS 120000 /* the default */
 
+struct survey;
+
 enum rollout_target {
     ROLLOUT_CHANGE, /* the hosts whose prefix revision has changed must have it */
     ROLLOUT_STATE,  /* every host must have its prefix as of revision (0: the newest) */

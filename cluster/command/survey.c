@@ -1,0 +1,291 @@
+#include "cluster/command/survey.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cluster/client/patience.h"
+#include "proto/base/hash.h"
+
+#define HOSTS_FIRST 64
+#define DOWN_PATIENCE_MS 200 /* for a member from which nothing has come for long */
+
+static_assert(REPORT_NAME_SIZE == FLEET_NAME_SIZE, "reports have the names of records");
+
+/* ---- prefixes ---- */
+
+static enum err_code find_changes(struct survey *survey, struct survey_prefix *prefix,
+                                  struct err *err)
+{
+    const struct survey_options *options = &survey->options;
+    struct history_query query = {.kind = HISTORY_LOG,
+                                  .scope = history_scope_of_directory(prefix->key),
+                                  .revision = options->revision,
+                                  .limit = options->change_limit,
+                                  .serializable = true};
+    struct history_result found;
+    for (;;) {
+        enum err_code code = client_query_history(survey->client, &query, &found, err);
+        if (code)
+            return code;
+        if (found.count || !found.next || (options->only_changed && found.next < options->revision))
+            break;
+        query.revision = found.next;
+    }
+    if (options->only_changed && options->revision <= found.floor)
+        return err_set(err, ERR_COMPACTED,
+                       "history no longer tells what revision %" PRId64 " has changed; wait "
+                       "without a revision",
+                       options->revision);
+    prefix->change_count = found.count;
+    prefix->changes = ARENA_NEW_ARRAY(&survey->arena, struct history_point, found.count);
+    for (size_t i = 0; i < found.count; i++)
+        prefix->changes[i] = found.points[i];
+    prefix->wanted =
+        (struct wanted_change){.cluster_id = survey->cluster_id,
+                               .revision = found.count ? found.points[0].revision : found.floor,
+                               .is_bound = !found.count};
+    return ERR_OK;
+}
+
+static enum err_code prefix_for(struct survey *survey, struct bytes key,
+                                const struct survey_prefix **ret, struct err *err)
+{
+    uint64_t hash = hash_bytes(0, key);
+    HASH_TABLE_FOR_HASH(link, &survey->prefixes, hash) {
+        *ret = container_of(link, struct survey_prefix, by_key);
+        if (bytes_equal((*ret)->key, key))
+            return ERR_OK;
+    }
+    struct survey_prefix *prefix = ARENA_NEW(&survey->arena, struct survey_prefix);
+    *prefix = (struct survey_prefix){.key = arena_copy(&survey->arena, key)};
+    hash_table_insert(&survey->prefixes, &prefix->by_key, hash);
+    *ret = prefix;
+    return find_changes(survey, prefix, err);
+}
+
+/* ---- hosts ---- */
+
+static bool is_in_group(const struct survey *survey, const char *group)
+{
+    return !survey->options.group || strcmp(survey->options.group, group) == 0;
+}
+
+static bool is_concerned(const struct survey *survey, const struct survey_prefix *prefix)
+{
+    return !survey->options.only_changed || prefix->wanted.revision == survey->options.revision;
+}
+
+static struct survey_host *host_add(struct survey *survey)
+{
+    if (survey->host_count == survey->host_capacity) {
+        survey->host_capacity = survey->host_count ? 2 * survey->host_count : HOSTS_FIRST;
+        survey->hosts = mem_xrealloc(survey->hosts, survey->host_capacity * sizeof *survey->hosts);
+    }
+    survey->hosts[survey->host_count] = (struct survey_host){0};
+    return &survey->hosts[survey->host_count++];
+}
+
+struct record_walk {
+    struct survey *survey;
+    struct err *err;
+};
+
+static enum err_code take_record(void *context, const struct kv_item *item)
+{
+    const struct record_walk *walk = context;
+    struct fleet_host record;
+    if (!fleet_host_decode(item, &record))
+        return err_set(walk->err, ERR_CORRUPT, "the record \"%.*s\" is damaged; delete that key",
+                       (int)item->key.size, (const char *)item->key.data);
+    if (is_in_group(walk->survey, record.group)) {
+        record.prefix = arena_copy(&walk->survey->arena, record.prefix);
+        host_add(walk->survey)->record = record;
+    }
+    return ERR_OK;
+}
+
+/* The range is also the read barrier of the queries that follow. */
+static enum err_code read_records(struct survey *survey, struct err *err)
+{
+    struct buf end = {0};
+    struct client_header header;
+    kv_prefix_end(&end, BYTES_LITERAL(FLEET_HOST_PREFIX));
+    struct client_range walk = {
+        .range = {.key = BYTES_LITERAL(FLEET_HOST_PREFIX), .range_end = buf_bytes(&end)},
+        .context = &(struct record_walk){survey, err},
+        .each = take_record};
+    enum err_code code = client_range(survey->client, &walk, &header, err);
+    buf_release(&end);
+    if (code)
+        return code;
+    if (survey->options.revision > header.revision)
+        return err_set(err, ERR_FUTURE, "revision %" PRId64 " is in the future; the newest is %" PRId64,
+                       survey->options.revision, header.revision);
+    survey->cluster_id = header.cluster_id;
+    survey->options.revision = survey->options.revision ? survey->options.revision : header.revision;
+    return ERR_OK;
+}
+
+static enum err_code select_hosts(struct survey *survey, struct err *err)
+{
+    size_t count = survey->host_count;
+    survey->host_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct survey_host host = survey->hosts[i];
+        enum err_code code = prefix_for(survey, host.record.prefix, &host.prefix, err);
+        if (code)
+            return code;
+        if (is_concerned(survey, host.prefix))
+            survey->hosts[survey->host_count++] = host;
+    }
+    return ERR_OK;
+}
+
+/* A member that has restarted and reports no mount any more has none. */
+static bool mount_exists(const struct survey *survey, const struct presence *presence)
+{
+    const struct report_source *member = presence->member;
+    return member && !member->is_outdated &&
+           (presence->entry->is_connected ||
+            member->started_ms > survey->polled_ms - STANDING_RECONNECT_MS);
+}
+
+static enum err_code add_mount(struct survey *survey, const struct report_entry *entry,
+                               struct err *err)
+{
+    struct presence presence = presence_of_entry(entry, &survey->members, survey->polled_ms);
+    const struct survey_prefix *prefix;
+    if (!mount_exists(survey, &presence) || !is_in_group(survey, REPORT_MOUNT_GROUP))
+        return ERR_OK;
+    enum err_code code = prefix_for(survey, buf_bytes(&entry->prefix), &prefix, err);
+    if (code || !is_concerned(survey, prefix))
+        return code;
+    struct survey_host *host = host_add(survey);
+    *host = (struct survey_host){.record = {.group = REPORT_MOUNT_GROUP, .prefix = prefix->key},
+                                 .member_id = entry->member_id,
+                                 .prefix = prefix,
+                                 .presence = presence,
+                                 .standing = standing_of(&presence, &prefix->wanted)};
+    memcpy(host->record.name, presence.member->name, sizeof host->record.name);
+    return ERR_OK;
+}
+
+static enum err_code judge_hosts(struct survey *survey, struct err *err)
+{
+    for (size_t i = survey->host_count; i-- > 0;) {
+        struct survey_host *host = &survey->hosts[i];
+        if (host->member_id) {
+            *host = survey->hosts[--survey->host_count];
+            continue;
+        }
+        struct bytes id = bytes_of(&host->record.id, sizeof host->record.id);
+        host->presence =
+            presence_of_host(&survey->reports, &survey->members, id, survey->polled_ms);
+        host->standing = standing_of(&host->presence, &host->prefix->wanted);
+    }
+    enum err_code code = ERR_OK;
+    const struct report_entry *entry = NULL;
+    while (!code && (entry = report_table_find(&survey->reports, BYTES_EMPTY, entry)))
+        code = add_mount(survey, entry, err);
+    return code;
+}
+
+/* ---- reports ---- */
+
+static enum err_code read_page(struct survey *survey, struct err *err)
+{
+    struct socket_request request = {.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_REPORTS};
+    struct socket_response response = {0};
+    (void)snprintf(request.member.target, sizeof request.member.target, "%" PRIx64 " %" PRIx64,
+                   survey->members.cursor.epoch, survey->members.cursor.sequence);
+    enum err_code code = client_call(survey->client, &request, &response, err);
+    if (code == ERR_INVALID)
+        return err_set(err, ERR_NOT_CAPABLE,
+                       "hosts need a member of version 0.3 or later; restart this member with the "
+                       "new program");
+    if (code == ERR_DENIED)
+        return err_set(err, code, "only root and the member's user may see the hosts");
+    if (code)
+        return code;
+    survey->polled_ms = deadline_now_ms();
+    survey->polled = clock_wall_ns(clock_system());
+    if (!report_page_decode(response.status, survey->polled_ms, &survey->members))
+        return err_set(err, ERR_CORRUPT, "the member has sent malformed reports");
+    report_table_merge(&survey->reports, response.status, 0, survey->polled_ms);
+    return ERR_OK;
+}
+
+enum err_code survey_poll(struct survey *survey, struct err *err)
+{
+    enum err_code code;
+    do
+        code = read_page(survey, err);
+    while (!code && survey->members.has_more);
+    return code ? code : judge_hosts(survey, err);
+}
+
+bool survey_is_complete(const struct survey *survey)
+{
+    for (size_t i = 0; i < survey->members.source_count; i++) {
+        const struct report_source *member = &survey->members.sources[i];
+        bool is_down = member->heard_ms < survey->polled_ms - STANDING_SILENT_MS;
+        int64_t patience_ms = is_down ? DOWN_PATIENCE_MS : STANDING_SILENT_MS;
+        if (member->complete_ms < survey->begun_ms && !member->is_outdated &&
+            survey->polled_ms <= survey->begun_ms + patience_ms)
+            return false;
+    }
+    return true;
+}
+
+kv_time survey_last_seen(const struct survey *survey, const struct survey_host *host)
+{
+    if (host->presence.seen_ms == REPORT_NEVER)
+        return host->record.seen;
+    int64_t age_ms = survey->polled_ms - host->presence.seen_ms;
+    return age_ms < survey->polled / NS_PER_MS ? survey->polled - age_ms * NS_PER_MS : 0;
+}
+
+static int compare_hosts(const void *left_pointer, const void *right_pointer)
+{
+    const struct survey_host *left = left_pointer, *right = right_pointer;
+    if (left->standing != right->standing)
+        return left->standing < right->standing ? -1 : 1;
+    int order = strverscmp(left->record.name, right->record.name);
+    return order ? order : memcmp(&left->record.id, &right->record.id, sizeof left->record.id);
+}
+
+void survey_sort(struct survey *survey)
+{
+    if (survey->host_count)
+        qsort(survey->hosts, survey->host_count, sizeof *survey->hosts, compare_hosts);
+}
+
+/* ---- life ---- */
+
+enum err_code survey_open(struct survey **ret, struct client *client,
+                          const struct survey_options *options, struct err *err)
+{
+    struct survey *survey = *ret = mem_xzalloc(sizeof *survey);
+    survey->client = client;
+    survey->options = *options;
+    survey->begun_ms = deadline_now_ms();
+    report_table_init(&survey->reports, 1);
+    if (client->remote)
+        return err_set(err, ERR_NOT_CAPABLE,
+                       "hosts are only known on a member's host, not through --endpoints");
+    enum err_code code = read_page(survey, err); /* the other members respond meanwhile */
+    if (!code)
+        code = read_records(survey, err);
+    return code ? code : select_hosts(survey, err);
+}
+
+void survey_free(struct survey *survey)
+{
+    if (!survey)
+        return;
+    report_table_release(&survey->reports);
+    hash_table_release(&survey->prefixes);
+    arena_release(&survey->arena);
+    free(survey->hosts);
+    free(survey);
+}

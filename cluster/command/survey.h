@@ -1,0 +1,72 @@
+/* A view of the whole fleet, through the socket of any member: the enrolled hosts, the changes of
+ * their prefixes, and the reports of all members (cluster/fleet/reports.h).
+ *
+ *     survey_open;  survey_poll until survey_is_complete, or for longer;  survey_free
+ *
+ * A poll transfers only the reports that have changed. It needs root or the member's user. Blocks.
+ */
+#ifndef CLUSTER_COMMAND_SURVEY_H
+#define CLUSTER_COMMAND_SURVEY_H
+
+#include "cluster/client/client.h"
+#include "cluster/fleet/records.h"
+#include "cluster/fleet/standing.h"
+
+#define SURVEY_POLL_MS 20
+
+struct survey_options {
+    const char *group;     /* NULL: all; borrowed */
+    kv_rev revision;       /* later changes are not looked at; 0: the newest */
+    bool only_changed;     /* only hosts whose prefix that very revision has changed */
+    uint32_t change_limit; /* of each prefix, 1 or more */
+};
+
+struct survey_prefix {
+    struct hash_link by_key;
+    struct bytes key;
+    struct wanted_change wanted;   /* its last change */
+    struct history_point *changes; /* newest first */
+    size_t change_count;
+};
+
+struct survey_host {
+    struct fleet_host record; /* of a member's mount: name, group and prefix */
+    uint64_t member_id;       /* of a member's mount; otherwise 0 */
+    const struct survey_prefix *prefix;
+    /* These are set by each poll. */
+    struct presence presence;
+    enum standing standing;
+    bool is_ignored; /* by the caller */
+};
+
+struct survey {
+    struct client *client;
+    struct survey_options options; /* with the revision that is used */
+    uint64_t cluster_id;
+    struct survey_host *hosts; /* callers may reorder them */
+    size_t host_count, host_capacity;
+    struct report_page members;
+    int64_t begun_ms, polled_ms; /* monotonic */
+    kv_time polled;              /* the same moment by the wall clock */
+
+    /* private */
+    struct report_table reports;
+    struct hash_table prefixes;
+    struct arena arena;
+};
+
+/* Free *ret in any case. Errors as rollout_wait (rollout.h). */
+enum err_code survey_open(struct survey **ret, struct client *client,
+                          const struct survey_options *options, struct err *err) MUST_USE;
+void survey_free(struct survey *survey); /* accepts NULL */
+/* Does not wait for other members. Members' mounts come and go with their reports. */
+enum err_code survey_poll(struct survey *survey, struct err *err) MUST_USE;
+/* Returns true once each member has responded since the survey began, or counts as silent. */
+bool survey_is_complete(const struct survey *survey);
+/* Returns when the host was last seen; 0: never. After members have restarted, that is only known
+ * to a day. */
+kv_time survey_last_seen(const struct survey *survey, const struct survey_host *host);
+/* Sorts the hosts by standing, and then by name. */
+void survey_sort(struct survey *survey);
+
+#endif

@@ -1,0 +1,169 @@
+#include "cluster/command/survey_format.h"
+
+#include <inttypes.h>
+
+#include "cluster/command/terminal.h"
+#include "proto/base/limits.h"
+
+struct survey_lag survey_lag_of(const struct survey *survey, const struct survey_host *host)
+{
+    const struct survey_prefix *prefix = host->prefix;
+    const struct report_entry *entry = host->presence.entry;
+    struct survey_lag lag = {.is_known = presence_has_change(&host->presence, &prefix->wanted)};
+    if (lag.is_known || !entry || entry->report.cluster_id != survey->cluster_id)
+        return lag;
+    while (lag.changes < prefix->change_count &&
+           prefix->changes[lag.changes].revision > entry->report.through)
+        lag.changes++;
+    lag.is_known = lag.changes > 0;
+    if (lag.is_known && prefix->changes[lag.changes - 1].time < survey->polled)
+        lag.seconds = (survey->polled - prefix->changes[lag.changes - 1].time) / NS_PER_S;
+    return lag;
+}
+
+/* ---- text ---- */
+
+void survey_format_age(int64_t seconds, struct buf *ret)
+{
+    static const struct {
+        int64_t seconds;
+        char letter;
+    } units[] = {{86400, 'd'}, {3600, 'h'}, {60, 'm'}, {1, 's'}};
+    size_t i = 0;
+    while (i + 1 < ARRAY_COUNT(units) && seconds < 2 * units[i].seconds)
+        i++;
+    buf_append_format(ret, "%" PRId64 "%c", seconds > 0 ? seconds / units[i].seconds : 0,
+                      units[i].letter);
+}
+
+void survey_format_name(const char *name, struct buf *ret)
+{
+    terminal_escape(bytes_of_text(name), TERMINAL_NAME, ret);
+}
+
+void survey_format_reason(const struct survey_host *host, struct buf *ret)
+{
+    if (!host->presence.entry)
+        return;
+    const struct host_report *report = &host->presence.entry->report;
+    if (host->standing == STANDING_FAILED) {
+        buf_append_format(ret, "exit status %d%s", report->hook.exit_status,
+                          report->hook.message[0] ? ": " : "");
+        survey_format_name(report->hook.message, ret);
+    } else if (report->problem[0]) {
+        survey_format_name(report->problem, ret);
+    } else if (host->standing != STANDING_LATE) {
+        return;
+    } else if (report->hook.is_running) {
+        buf_append_format(ret, "the command is running");
+    } else if (report->cluster_id != host->prefix->wanted.cluster_id) {
+        buf_append_format(ret, "%s", report->cluster_id ? "the copy is of another cluster"
+                                                        : "there is no copy yet");
+    } else if (presence_has_change(&host->presence, &host->prefix->wanted)) {
+        buf_append_format(ret, "the command has not run yet");
+    }
+}
+
+void survey_format_silent_members(const struct survey *survey, struct buf *ret)
+{
+    for (size_t i = 0; i < survey->members.source_count; i++) {
+        const struct report_source *member = &survey->members.sources[i];
+        if (!report_source_is_silent(member, survey->polled_ms))
+            continue;
+        buf_append_format(ret, "member ");
+        survey_format_name(member->name, ret);
+        buf_append_format(ret, " does not respond; its reports are missing\n");
+    }
+}
+
+/* ---- JSON ---- */
+
+static void json_string(struct bytes text, struct buf *ret)
+{
+    struct buf quoted = {0};
+    for (size_t i = 0; i < text.size; i++) {
+        uint8_t byte = text.data[i];
+        if (byte < ' ')
+            buf_append_format(&quoted, "\\u%04x", byte);
+        else
+            buf_append_format(&quoted, "%s%c", byte == '"' || byte == '\\' ? "\\" : "", byte);
+    }
+    buf_append_u8(ret, '"');
+    terminal_escape(buf_bytes(&quoted), TERMINAL_JSON, ret);
+    buf_append_u8(ret, '"');
+    buf_release(&quoted);
+}
+
+/* An empty text is null. */
+static void json_text(const char *name, const char *text, struct buf *ret)
+{
+    buf_append_format(ret, ",\"%s\":%s", name, *text ? "" : "null");
+    if (*text)
+        json_string(bytes_of_text(text), ret);
+}
+
+static void json_number(const char *name, bool is_known, int64_t number, struct buf *ret)
+{
+    if (is_known)
+        buf_append_format(ret, ",\"%s\":%" PRId64, name, number);
+    else
+        buf_append_format(ret, ",\"%s\":null", name);
+}
+
+static void json_report(const struct host_report *report, struct buf *ret)
+{
+    static const char *const results[] = {
+        [HOOK_NONE] = "", [HOOK_SUCCEEDED] = "succeeded", [HOOK_FAILED] = "failed"};
+    const struct hook_status *hook = &report->hook;
+    json_number("revision", report->cluster_id, report->revision, ret);
+    json_text("version", report->version, ret);
+    json_text("result", results[hook->outcome], ret);
+    json_number("exit_status", hook->outcome != HOOK_NONE, hook->exit_status, ret);
+    json_text("message", hook->message, ret);
+    buf_append_format(ret, ",\"running\":%s", hook->is_running ? "true" : "false");
+    json_text("problem", report->problem, ret);
+}
+
+static void json_host(const struct survey *survey, const struct survey_host *host, struct buf *ret)
+{
+    const struct presence *presence = &host->presence;
+    struct survey_lag lag = survey_lag_of(survey, host);
+    kv_time seen = survey_last_seen(survey, host);
+    char id[MEMBER_KEY_TEXT_SIZE] = "";
+    if (!host->member_id)
+        member_key_format(&host->record.id, id);
+    buf_append_format(ret, "{\"name\":");
+    json_string(bytes_of_text(host->record.name), ret);
+    json_text("id", id, ret);
+    json_text("group", host->record.group, ret);
+    buf_append_format(ret, ",\"prefix\":");
+    json_string(host->prefix->key, ret);
+    json_text("mountpoint", host->record.mountpoint, ret);
+    json_text("state", host->is_ignored ? "ignored" : standing_name(host->standing), ret);
+    buf_append_format(ret, ",\"connected\":%s", presence->is_connected ? "true" : "false");
+    json_text("member", presence->member ? presence->member->name : "", ret);
+    json_number("last_seen", seen, seen / NS_PER_S, ret);
+    json_number("lag_changes", lag.is_known, (int64_t)lag.changes, ret);
+    json_number("lag_seconds", lag.is_known, lag.seconds, ret);
+    json_report(presence->entry ? &presence->entry->report : &(struct host_report){0}, ret);
+    buf_append_u8(ret, '}');
+}
+
+void survey_format_json_fields(const struct survey *survey, struct buf *ret)
+{
+    const char *separator = "";
+    buf_append_format(ret, "\"hosts\":[");
+    for (size_t i = 0; i < survey->host_count; i++) {
+        buf_append_format(ret, "%s", i ? "," : "");
+        json_host(survey, &survey->hosts[i], ret);
+    }
+    buf_append_format(ret, "],\"silent_members\":[");
+    for (size_t i = 0; i < survey->members.source_count; i++) {
+        if (!report_source_is_silent(&survey->members.sources[i], survey->polled_ms))
+            continue;
+        buf_append_format(ret, "%s", separator);
+        json_string(bytes_of_text(survey->members.sources[i].name), ret);
+        separator = ",";
+    }
+    buf_append_u8(ret, ']');
+}

@@ -1,0 +1,26 @@
+/* Text and JSON about the hosts of a survey. Text from hosts is always escaped. */
+#ifndef CLUSTER_COMMAND_SURVEY_FORMAT_H
+#define CLUSTER_COMMAND_SURVEY_FORMAT_H
+
+#include "cluster/command/survey.h"
+
+/* How far a host's copy is behind, within survey_options.change_limit. */
+struct survey_lag {
+    bool is_known;
+    size_t changes;
+    int64_t seconds; /* since the first of them */
+};
+
+struct survey_lag survey_lag_of(const struct survey *survey, const struct survey_host *host);
+
+/* Appends a rounded duration such as "45s", "3m", "5h" or "12d". */
+void survey_format_age(int64_t seconds, struct buf *ret);
+void survey_format_name(const char *name, struct buf *ret);
+/* Appends why the host has its standing, on one line; maybe nothing. */
+void survey_format_reason(const struct survey_host *host, struct buf *ret);
+/* Appends a line for each member whose hosts are not known. */
+void survey_format_silent_members(const struct survey *survey, struct buf *ret);
+/* Appends the fields "hosts" and "silent_members" of a JSON object. */
+void survey_format_json_fields(const struct survey *survey, struct buf *ret);
+
+#endif
