@@ -23,6 +23,7 @@ static void mount_help(void)
            "                     data=DATA name=NAME\n"
            "                     listen=H:P advertise=H:P join=H:P learner listen_client=H:P\n"
            "                     advertise_client=URL listen_metrics=H:P watch_progress=TIME\n"
+           "                     listen_hosts=H:P advertise_hosts=H:P\n"
            "                     cert=FILE key=FILE client_ca=FILE\n"
            "                     peer_cert=FILE peer_key=FILE peer_ca=FILE\n"
            "                     on_change=COMMAND on_change_timeout=TIME endpoints=LIST\n"
@@ -84,6 +85,8 @@ static void take_member_options(const struct mount_options *from, struct start_o
     to->learner |= from->learner;
     to->listen_client = to->listen_client ? to->listen_client : from->listen_client;
     to->advertise_client = to->advertise_client ? to->advertise_client : from->advertise_client;
+    to->listen_hosts = to->listen_hosts ? to->listen_hosts : from->listen_hosts;
+    to->advertise_hosts = to->advertise_hosts ? to->advertise_hosts : from->advertise_hosts;
     to->listen_metrics = to->listen_metrics ? to->listen_metrics : from->listen_metrics;
     to->progress = to->progress ? to->progress : from->progress;
     to->certificate = to->certificate ? to->certificate : from->certificate;
@@ -108,6 +111,8 @@ const char *mount_arguments_member_option(const struct mount_arguments *argument
         {"--learner", start->learner},
         {"--listen-client", start->listen_client},
         {"--advertise-client", start->advertise_client},
+        {"--listen-hosts", start->listen_hosts},
+        {"--advertise-hosts", start->advertise_hosts},
         {"--listen-metrics", start->listen_metrics},
         {"--watch-progress", start->progress},
         {"--cert", start->certificate && !arguments->options.endpoints},

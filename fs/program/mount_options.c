@@ -42,6 +42,8 @@ static const struct option options_table[] = {
     {"learner", FLAG, AT(learner), 1, NULL},
     {"listen_client", TEXT, AT(listen_client), 0, NULL},
     {"advertise_client", TEXT, AT(advertise_client), 0, NULL},
+    {"listen_hosts", TEXT, AT(listen_hosts), 0, NULL},
+    {"advertise_hosts", TEXT, AT(advertise_hosts), 0, NULL},
     {"listen_metrics", TEXT, AT(listen_metrics), 0, NULL},
     {"watch_progress", TEXT, AT(progress), 0, NULL},
     {"cert", TEXT, AT(certificate), 0, NULL},

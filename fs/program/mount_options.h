@@ -17,7 +17,7 @@ struct mount_options {
     const char *endpoints, *authority, *login, *password_file;
     /* of the member; NULL: not said */
     const char *listen, *advertise, *join, *listen_client, *certificate, *key, *client_authority;
-    const char *advertise_client, *listen_metrics, *progress;
+    const char *advertise_client, *listen_metrics, *progress, *listen_hosts, *advertise_hosts;
     const char *peer_certificate, *peer_key, *peer_authority;
     bool learner;
     char **texts;               /* what the strings above point into; owned */
