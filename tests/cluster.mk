@@ -77,7 +77,7 @@ tests_unit_cluster_test_divergence_LDADD = libcluster.a libraft.a libbase.a $(CM
 
 UNIT += tests/unit/cluster/test_configured
 tests_unit_cluster_test_configured_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_cluster_test_configured_LDADD = libcluster.a libbase.a $(CMOCKA_LIBS)
+tests_unit_cluster_test_configured_LDADD = libcluster.a libwal.a libbase.a $(CMOCKA_LIBS)
 
 UNIT += tests/unit/cluster/test_datadir
 tests_unit_cluster_test_datadir_CFLAGS = $(UNIT_CFLAGS)

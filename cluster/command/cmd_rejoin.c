@@ -104,7 +104,7 @@ static enum err_code rejoin(const char *data, struct start_options *given, struc
     struct start *start = mem_xzalloc(sizeof *start);
     enum err_code code = repair_open(data, &folder, err);
     if (!code || (code == ERR_NOT_FOUND && is_joining(&folder, start)))
-        code = join_source_read(given, err);
+        code = join_source_read(given, BYTES_EMPTY, err);
     if (!code)
         code = repair_become_owner(&folder, err);
     if (!code && folder.has_identity)

@@ -283,7 +283,7 @@ enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path, co
     if (code == ERR_OK)
         code = remains_check_log(&folder, err);     /* the stores are checked after the fork */
     if (code == ERR_OK && !folder.has_identity && options->join) {
-        code = join_source_read(options, err);
+        code = join_source_read(options, daemon->joined, err);
         if (code != ERR_OK)
             founding_note_failed_join(&folder);
     }

@@ -15,6 +15,7 @@
 struct daemon {
     const char *command;        /* "mount" */
     struct anchor *data;        /* the data folder, from daemon_try_folder; the caller closes it */
+    struct bytes joined;        /* the text that --join names, if the command has read it already */
     bool foreground;
     bool keeps_group;           /* until it serves: an automounter lets only its own process group reach the mount point */
     int ready_fd;               /* the parent waits on its other end; -1: nobody does */

@@ -52,12 +52,7 @@ static void drop_nuls(struct buf *text)
 
 enum err_code join_source_load(const char *name, struct buf *ret, struct err *err)
 {
-    static struct buf input;
     bool is_input = strcmp(name, "-") == 0;
-    if (is_input && input.size) {
-        buf_append(ret, buf_bytes(&input));
-        return ERR_OK;
-    }
     int fd = is_input ? STDIN_FILENO : open(name, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return err_set(err, ERR_INVALID,
@@ -67,8 +62,6 @@ enum err_code join_source_load(const char *name, struct buf *ret, struct err *er
     if (!is_input)
         close(fd);
     drop_nuls(ret);
-    if (is_input)
-        buf_assign(&input, buf_bytes(ret));
     return code;
 }
 
@@ -138,7 +131,7 @@ static const char *choose_listen(const struct ticket *ticket)
     return NULL;
 }
 
-enum err_code join_source_read(struct start_options *options, struct err *err)
+enum err_code join_source_read(struct start_options *options, struct bytes loaded, struct err *err)
 {
     static char invitation[TICKET_TEXT_MAX];
     struct ticket ticket;
@@ -147,7 +140,8 @@ enum err_code join_source_read(struct start_options *options, struct err *err)
         return join_source_refuse_secret(err);
     if (join_source_is_address(options->join))
         return ERR_OK;
-    enum err_code code = join_source_load(options->join, &text, err);
+    buf_append(&text, loaded);
+    enum err_code code = text.size ? ERR_OK : join_source_load(options->join, &text, err);
     if (code == ERR_OK && ticket_parse(buf_bytes(&text), &ticket, err) != ERR_OK)
         code = err_wrap(err, ERR_INVALID, "--join: \"%s\"", options->join);
     buf_clear(&text);

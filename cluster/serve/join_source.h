@@ -10,12 +10,14 @@
 
 /* Puts the invitation into options->join, if it names one, and chooses options->listen_default: the
  * address of this host from which it reaches the members, with their port if that is free. Both
- * live until the next call. INVALID: it is neither; the text says why. */
-enum err_code join_source_read(struct start_options *options, struct err *err) MUST_USE;
+ * live until the next call. INVALID: it is neither; the text says why. loaded is empty, or the
+ * result of join_source_load: a pipe can be read only once. */
+enum err_code join_source_read(struct start_options *options, struct bytes loaded,
+                               struct err *err) MUST_USE;
 
 /* The parts of it, for a caller that also accepts other invitations. */
 bool join_source_is_address(const char *join);
-/* Reads the file join, or standard input for "-", whose text is kept for the next call. INVALID. */
+/* Reads the file join, or standard input for "-". INVALID. */
 enum err_code join_source_load(const char *join, struct buf *ret, struct err *err) MUST_USE;
 /* Returns true if text has a member's invitation. */
 bool join_source_invites_member(struct bytes text);

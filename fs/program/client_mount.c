@@ -398,7 +398,7 @@ static int run(void *context)
 {
     struct client_mount *self = context;
     struct err *failure = &self->failure;
-    umask(0);
+    umask(S_IRWXG | S_IRWXO);
     self->mount.events =
         event_loop_new(&(struct event_loop_owner){.turn = turn, .check = check, .context = self});
     struct err err = {0};

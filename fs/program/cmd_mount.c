@@ -118,7 +118,7 @@ static int start(struct mount_arguments *arguments)
     else if (plan.is_client)
         status = client_mount_start(arguments, plan.mountpoint, plan.data_path, buf_bytes(&plan.joined));
     else
-        status = member_mount_start(arguments, plan.mountpoint, plan.data_path);
+        status = member_mount_start(arguments, plan.mountpoint, plan.data_path, buf_bytes(&plan.joined));
     buf_release(&plan.joined);
     free(plan.mountpoint);
     free(plan.data_path);

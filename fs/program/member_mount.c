@@ -125,7 +125,7 @@ static int run(void *context)
 }
 
 int member_mount_start(struct mount_arguments *arguments, const char *mountpoint,
-                       const char *data_path)
+                       const char *data_path, struct bytes joined)
 {
     static const struct mount_owner owner = {.stopped = on_stopped,
                                              .hook_changed = on_hook_changed};
@@ -134,6 +134,7 @@ int member_mount_start(struct mount_arguments *arguments, const char *mountpoint
                                           .daemon = &self.daemon,
                                           .mountpoint = mountpoint},
                                 .daemon = {.command = "mount",
+.joined = joined,
                                            .foreground = arguments->foreground,
                                            .keeps_group = arguments->is_helper,
                                            .ready_fd = -1},

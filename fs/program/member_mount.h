@@ -5,8 +5,8 @@
 #include "fs/program/mount_arguments.h"
 
 /* Checks the data folder, and runs the daemon as daemon_run does. Returns the exit status. Both
- * paths are absolute. */
+ * paths are absolute. joined is the text that --join names; empty: it was not read. */
 int member_mount_start(struct mount_arguments *arguments, const char *mountpoint,
-                       const char *data_path);
+                       const char *data_path, struct bytes joined);
 
 #endif

@@ -1,6 +1,7 @@
 /* cluster/host/configured: the members in conf files and fstab. */
 #include "tests/test.h"
 
+#include "cluster/host/client_folder.h"
 #include "cluster/host/configured.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
@@ -103,12 +104,33 @@ static void lines_of_fstab_follow(void **state)
                            "/mnt/d|/d|/mnt/d\n");
 }
 
+static void each_mount_point_has_its_own_client_folder(void **state)
+{
+    (void)state;
+    char *paths[] = {mem_xstrdup("/a/b"), mem_xstrdup("/a-b"), mem_xstrdup("/a%2db"), mem_xstrdup("/"),
+                     mem_xformat("/%0300d", 1), mem_xformat("/%0300d", 2)};
+    char *folders[ARRAY_COUNT(paths)];
+    for (size_t i = 0; i < ARRAY_COUNT(paths); i++) {
+        folders[i] = client_folder_beside("/m", paths[i]);
+        assert_true(strlen(strrchr(folders[i], '/')) < 255);
+        for (size_t k = 0; k < i; k++)
+            assert_string_not_equal(folders[i], folders[k]);
+    }
+    assert_string_equal(folders[0], "/m-clients/a-b");
+    assert_string_equal(folders[1], "/m-clients/a%2db");
+    for (size_t i = 0; i < ARRAY_COUNT(paths); i++) {
+        free(paths[i]);
+        free(folders[i]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_conf_files_count),
         cmocka_unit_test(conf_files_have_the_syntax_of_systemd),
         cmocka_unit_test(options_override_the_data_folder),
+        cmocka_unit_test(each_mount_point_has_its_own_client_folder),
         cmocka_unit_test(lines_of_fstab_follow),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -88,11 +88,30 @@ static void signals_that_mean_stop(void **state)
     assert_true(interrupt_in_status("\nShdPnd:\t2100\nSigCgt:\t2000\n", false));
 }
 
+static void a_list_of_endpoints_keeps_its_commas(void **state)
+{
+    (void)state;
+    struct mount_options options;
+    struct err err;
+    mount_options_init(&options, 5, 6, false);
+    assert_ok(mount_options_parse(&options, "endpoints=a:1,https://b:2,[::1]:3,on_change=echo a:b,nofail", &err));
+    assert_string_equal(options.endpoints, "a:1,https://b:2,[::1]:3");
+    assert_string_equal(options.on_change, "echo a:b");
+    assert_false(options.has_reads || options.has_prefix);
+    assert_ok(mount_options_parse(&options, "endpoints=a:1,x-other:1,reads=strict", &err));
+    assert_string_equal(options.endpoints, "a:1");
+    assert_true(options.has_reads);
+    assert_ok(mount_options_set(&options, "on_change", "echo a,b", &err));
+    assert_string_equal(options.on_change, "echo a,b");
+    assert_err(mount_options_set(&options, "on_change_timeout", "0", &err), INVALID);
+    mount_options_release(&options);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(everything_said), cmocka_unit_test(refused),
-        cmocka_unit_test(signals_that_mean_stop),
+        cmocka_unit_test(a_list_of_endpoints_keeps_its_commas), cmocka_unit_test(signals_that_mean_stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
