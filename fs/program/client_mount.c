@@ -11,6 +11,7 @@
 #include "cluster/host/founding.h"
 #include "cluster/host/path.h"
 #include "cluster/mirror/etcd_feeder.h"
+#include "cluster/mirror/member_feeder.h"
 #include "cluster/serve/socket.h"
 #include "config.h"
 #include "fs/program/client_status.h"
@@ -323,7 +324,9 @@ static enum err_code open_feeder(struct client_mount *self, struct bytes invitat
                                            .say = mount_say,
                                            .unreachable = on_unreachable,
                                            .context = &self->mount};
-    (void)invitation;
+    const struct member_feeder_options member = {.invitation = invitation,
+                                                 .name = self->arguments->start.name,
+                                                 .mountpoint = self->mount.mountpoint};
     const struct etcd_feeder_options etcd = {.endpoints = options->endpoints,
                                              .prefix = options->fs.prefix,
                                              .authority = self->authority,
@@ -332,7 +335,7 @@ static enum err_code open_feeder(struct client_mount *self, struct bytes invitat
                                              .user = options->login,
                                              .password_file = self->password_file};
     return options->endpoints ? etcd_feeder_open(&self->feeder, &context, &etcd, err)
-                              : err_set(err, ERR_NOT_CAPABLE, "this build has no feeder for members");
+                              : member_feeder_open(&self->feeder, &context, &member, err);
 }
 
 /* A copy is mounted even without a feeder. */

@@ -6,6 +6,7 @@
 #include "cluster/client/bounded.h"
 #include "cluster/command/daemon.h"
 #include "cluster/command/supervisor.h"
+#include "cluster/fleet/host_invitation.h"
 #include "cluster/host/client_folder.h"
 #include "cluster/host/founding.h"
 #include "cluster/host/path.h"
@@ -14,12 +15,6 @@
 #include "fs/program/member_mount.h"
 #include "fs/program/mount_note.h"
 #include "fs/program/mountpoint.h"
-
-static bool host_invitation_is_meant(struct bytes text)
-{
-    static const char word[] = "concordfs-host-invitation";
-    return text.size && memmem(text.data, text.size, word, strlen(word));
-}
 
 struct plan {
     bool is_client;
