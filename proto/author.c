@@ -42,7 +42,7 @@ struct author author_of_process(pid_t pid, uid_t uid)
 
 /* ---- notes ---- */
 
-enum { HOST = 1, UID, LOGIN_UID, PROGRAM, API_USER, RENAME, ACTION, SOURCE, PIN };
+enum { HOST = 1, UID, LOGIN_UID, PROGRAM, API_USER, RENAME, ACTION, SOURCE, PIN, MESSAGE };
 enum { RENAME_FROM = 1, RENAME_TO, RENAME_IS_EXCHANGE, RENAME_IS_LINK };
 
 static void rename_encode(const struct note_rename *rename, struct buf *ret)
@@ -73,6 +73,7 @@ void note_encode(const struct note *note, struct buf *ret)
     wire_put_some_u64(ret, ACTION, note->action);
     wire_put_some_u64(ret, SOURCE, (uint64_t)note->source);
     wire_put_some_bytes(ret, PIN, note->pin);
+    wire_put_some_bytes(ret, MESSAGE, note->message);
 }
 
 static struct note_rename rename_decode(struct bytes from)
@@ -122,6 +123,9 @@ static void field_decode(struct cursor *cursor, const struct wire_field *field, 
         break;
     case PIN:
         ret->pin = wire_bytes(cursor, field);
+        break;
+    case MESSAGE:
+        ret->message = wire_bytes(cursor, field);
         break;
     default:
         break;

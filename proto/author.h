@@ -41,9 +41,10 @@ struct note {
     struct bytes api_user;
     struct note_rename *renames;
     size_t rename_count;
-    unsigned action;  /* enum history_action; 0: an ordinary change */
-    kv_rev source;    /* of a restore or pin: the revision that was copied */
-    struct bytes pin; /* the pin that was created, released or restored from */
+    unsigned action;      /* enum history_action; 0: an ordinary change */
+    kv_rev source;        /* of a restore or pin: the revision that was copied */
+    struct bytes pin;     /* the pin that was created, released or restored from */
+    struct bytes message; /* the user's text */
 };
 
 /* Describes a process of this host, from /proc. pid may be a thread id. Whatever cannot be read is

@@ -29,6 +29,39 @@ bool history_scope_equal(const struct history_scope *left, const struct history_
     return left->kind == right->kind && bytes_equal(left->key, right->key);
 }
 
+static bool xattrs_equal(const struct meta *left, const struct meta *right)
+{
+    if (left->xattr_count != right->xattr_count)
+        return false;
+    for (size_t i = 0; i < left->xattr_count; i++)
+        if (!bytes_equal(left->xattrs[i].name, right->xattrs[i].name) ||
+            !bytes_equal(left->xattrs[i].value, right->xattrs[i].value))
+            return false;
+    return true;
+}
+
+unsigned history_attribute_aspects(const struct history_state *before,
+                                   const struct history_state *after)
+{
+    const struct meta *left = &before->meta, *right = &after->meta;
+    unsigned aspects = 0;
+    if (!before->exists || !after->exists)
+        return before->exists != after->exists ? HISTORY_EXISTENCE : 0;
+    if (left->type != right->type || left->rdev != right->rdev)
+        aspects |= HISTORY_TYPE;
+    if (left->has_mode != right->has_mode || left->mode != right->mode)
+        aspects |= HISTORY_MODE;
+    if (left->has_owner != right->has_owner || left->uid != right->uid || left->gid != right->gid)
+        aspects |= HISTORY_OWNER;
+    if (!xattrs_equal(left, right))
+        aspects |= HISTORY_XATTRS;
+    if (left->type != META_DIRECTORY && left->mtime != right->mtime)
+        aspects |= HISTORY_MTIME;
+    if (left->links != right->links && (left->links > 1 || right->links > 1))
+        aspects |= HISTORY_LINKS;
+    return aspects;
+}
+
 static enum err_code scope_validate(const struct history_scope *scope, struct err *err)
 {
     struct bytes system_folder = bytes_of(KV_SYSTEM_PREFIX, sizeof KV_SYSTEM_PREFIX - 2);
@@ -43,7 +76,7 @@ static enum err_code scope_validate(const struct history_scope *scope, struct er
 
 enum err_code history_query_validate(const struct history_query *query, struct err *err)
 {
-    bool needs_revision = query->kind == HISTORY_DIFF || query->kind == HISTORY_PLAN;
+    bool needs_revision = query->kind == HISTORY_PLAN;
     if (query->kind < HISTORY_TIMES || query->kind > (query->feed ? HISTORY_FEED : HISTORY_PINS))
         return err_set(err, ERR_INVALID, "unknown kind of query %u", (unsigned)query->kind);
     if (query->time_count > HISTORY_TIMES_MAX || query->limit > HISTORY_PAGE_MAX ||
@@ -65,13 +98,18 @@ static bool is_file_name(struct bytes name)
 enum err_code history_change_validate(const struct history_change *change, struct err *err)
 {
     bool is_restore = change->action == HISTORY_RESTORE;
-    if (change->action < HISTORY_RESTORE || change->action > HISTORY_UNPIN)
+    bool is_publish = change->action == HISTORY_PUBLISH;
+    if (change->action < HISTORY_RESTORE || change->action > HISTORY_PUBLISH)
         return err_set(err, ERR_INVALID, "unknown action %u", (unsigned)change->action);
-    if (change->revision < (is_restore ? 1 : 0))
+    if (change->revision < (is_restore ? 1 : 0) || change->unchanged_since < (is_publish ? 1 : 0))
         return err_set(err, ERR_INVALID, "the request has no valid revision");
+    if (change->message.size > HISTORY_MESSAGE_SIZE_MAX ||
+        change->edits.size > HISTORY_EDITS_SIZE_MAX)
+        return err_set(err, ERR_TOO_BIG, "the request is too large");
     if (!is_restore && change->scope.kind == HISTORY_FILE)
-        return err_set(err, ERR_INVALID, "only folders can be pinned");
-    if (!is_restore && !is_file_name(change->name))
+        return err_set(err, ERR_INVALID, "only folders can be %s",
+                       is_publish ? "published" : "pinned");
+    if (!is_restore && !is_publish && !is_file_name(change->name))
         return err_set(err, ERR_INVALID, "the name of a pin must be a valid file name");
     return scope_validate(&change->scope, err);
 }

@@ -1,6 +1,6 @@
-/* Requests about the history of files: queries that read it, and changes that restore or pin a
- * part of it. They are submitted as KV_HISTORY_QUERY and KV_HISTORY_CHANGE (kv.h), or over the
- * member's socket. Keys are the users' keys; a folder is named by its key without the final '/'.
+/* Requests about the history of files: queries that read it, and changes that restore, pin or
+ * publish a folder. They are submitted as KV_HISTORY_QUERY and KV_HISTORY_CHANGE (kv.h), or over
+ * the member's socket. Keys are the users' keys; a folder is named by its key without its last '/'.
  *
  * Queries work at every feature level, and on revisions that earlier releases wrote. They check no
  * permissions: the caller does. Changes need LEVEL_MOUNTS and a privileged request.
@@ -21,6 +21,8 @@
 #define HISTORY_TIMES_MAX 64  /* in one query */
 #define HISTORY_PAGE_MAX 1024 /* revisions or differences in one result */
 #define HISTORY_PINS_MAX 4096 /* in a cluster */
+#define HISTORY_MESSAGE_SIZE_MAX 1024
+#define HISTORY_EDITS_SIZE_MAX ((size_t)1024 * 1024) /* in the change itself */
 
 struct feed_page;
 struct feed_query;
@@ -41,9 +43,11 @@ struct history_scope {
 /* Each change is one log entry, and makes at most one revision. Errors:
  *   COMPACTED, FUTURE  the revision
  *   NOT_FOUND          the pin does not exist; the source has nothing at the key
- *   EXISTS             PIN: the folder has a pin of this name. RESTORE: a folder above the key is
- *                      now a file
- *   INVALID            a name that when_is_pin_name rejects; a key outside the source pin
+ *   EXISTS             PIN: the folder has a pin of this name. RESTORE, PUBLISH: a folder above the
+ *                      key is now a file
+ *   CONFLICT           the scope is not as it was at unchanged_since; a staged piece is gone
+ *   INVALID            a name that when_is_pin_name rejects; a key outside the source pin; an edit
+ *   TOO_BIG            PUBLISH: a file above the setting max_file_size
  *   TOO_WIDE           more keys or bytes than the settings rename_keys and rename_bytes allow;
  *                      more than HISTORY_PINS_MAX pins
  *   NO_SPACE, DENIED, NOT_CAPABLE, and the errors of any write (kv.h) */
@@ -60,6 +64,11 @@ enum history_action {
     /* Copies the folder at revision (0: the newest) into a new pin. */
     HISTORY_PIN,
     HISTORY_UNPIN,
+    /* Applies edits (history_edit.h) that the client has computed from the scope at
+     * unchanged_since. A file keeps its inode number unless it changes its type or has hard links;
+     * its other names never change. What does not fit into the change is staged before, as pieces
+     * with a lease (pieces.h), which no mount shows. */
+    HISTORY_PUBLISH,
 };
 
 struct history_change {
@@ -68,6 +77,12 @@ struct history_change {
     kv_rev revision;
     struct bytes name; /* PIN, UNPIN */
     bool may_be_empty; /* RESTORE: if the source has nothing at the key, delete the scope */
+    /* RESTORE, PUBLISH */
+    kv_rev unchanged_since; /* not 0: applies only if the scope is as it was at this revision */
+    struct bytes message;   /* for the note */
+    /* PUBLISH */
+    struct bytes edits;
+    bool are_edits_staged; /* edits is a list of whole pieces, which contain them */
 };
 
 /* ---- queries ---- */
@@ -82,7 +97,7 @@ enum history_query_kind {
      * had few keys (always for HISTORY_FILE), or if the changes are recent. */
     HISTORY_LOG,
     /* Compares the scope at revision with the scope at other (0: the newest), in the order of
-     * keys. Both may be pins. */
+     * keys. Both may be pins. Revision 0 is an empty tree, so the result lists the scope. */
     HISTORY_DIFF,
     /* Returns all differences that HISTORY_RESTORE of the scope and revision would remove, from the
      * current state (before) to the source (after), or the error that it would have. */
@@ -181,6 +196,9 @@ struct history_result {
 struct history_scope history_scope_of_directory(struct bytes directory);
 bool history_scope_contains(const struct history_scope *scope, struct bytes key);
 bool history_scope_equal(const struct history_scope *left, const struct history_scope *right);
+/* Returns the aspects in which two states of a file, or of a folder, differ, except the content. */
+unsigned history_attribute_aspects(const struct history_state *before,
+                                   const struct history_state *after);
 
 /* Both return INVALID or TOO_BIG. The second is a rule of apply, so it does not check whether the
  * name reads as a time. */

@@ -15,6 +15,10 @@ void history_change_encode(const struct history_change *change, struct buf *ret)
     message.revision = change->revision;
     message.name = message_field(change->name);
     message.may_be_empty = change->may_be_empty;
+    message.unchanged_since = change->unchanged_since;
+    message.note_message = message_field(change->message);
+    message.edits = message_field(change->edits);
+    message.are_edits_staged = change->are_edits_staged;
     message_append(&message.base, ret);
 }
 
@@ -22,12 +26,13 @@ void history_change_encode(const struct history_change *change, struct buf *ret)
 bool history_change_decode(struct bytes from, struct history_change *ret)
 {
     enum { ACTION = 1, SCOPE_KIND, KEY, REVISION, NAME, MAY_BE_EMPTY };
+    enum { UNCHANGED_SINCE = MAY_BE_EMPTY + 1, MESSAGE, EDITS, ARE_EDITS_STAGED };
     struct cursor cursor = cursor_of(from);
     struct wire_field field;
     *ret = (struct history_change){0};
     while (wire_next(&cursor, &field)) {
         if (field.number == ACTION)
-            ret->action = wire_below(&cursor, &field, HISTORY_UNPIN);
+            ret->action = wire_below(&cursor, &field, HISTORY_PUBLISH);
         else if (field.number == SCOPE_KIND)
             ret->scope.kind = wire_below(&cursor, &field, HISTORY_EVERYTHING);
         else if (field.number == KEY)
@@ -38,6 +43,14 @@ bool history_change_decode(struct bytes from, struct history_change *ret)
             ret->name = wire_bytes(&cursor, &field);
         else if (field.number == MAY_BE_EMPTY)
             ret->may_be_empty = wire_bool(&cursor, &field);
+        else if (field.number == UNCHANGED_SINCE)
+            ret->unchanged_since = wire_i64(&cursor, &field);
+        else if (field.number == MESSAGE)
+            ret->message = wire_bytes(&cursor, &field);
+        else if (field.number == EDITS)
+            ret->edits = wire_bytes(&cursor, &field);
+        else if (field.number == ARE_EDITS_STAGED)
+            ret->are_edits_staged = wire_bool(&cursor, &field);
         else
             cursor.failed = true;
     }

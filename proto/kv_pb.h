@@ -88,8 +88,17 @@ enum socket_kind { SOCKET_RANGE = 1, SOCKET_TXN, SOCKET_COMPACT, SOCKET_STATUS, 
 
 enum socket_mount_action { SOCKET_MOUNT_ADOPT = 1, SOCKET_MOUNT_RETRY };
 
-/* After a SOCKET_LEASE, a member does not report that it is alone for so long, so its mount publishes its locks. */
+enum socket_lease_use {
+    SOCKET_LEASE_REPACK,
+    SOCKET_LEASE_STAGE,         /* for a publish */
+    SOCKET_LEASE_RENEW,         /* renews the lease of a publish instead of granting it */
+};
+
+/* After a grant for SOCKET_LEASE_REPACK, a member does not report that it is alone for so long, so its mount publishes its
+ * locks. */
 #define SOCKET_LEASE_LOCKS_S 60
+/* The owner (struct kv_lease) of the leases of publishes. */
+#define SOCKET_LEASE_STAGE_OWNER 1
 
 enum socket_member_action {
     SOCKET_MEMBER_LIST = 1,
@@ -121,7 +130,10 @@ struct socket_request {
         struct kv_compact compact;
         struct socket_member member;
         enum socket_mount_action mount;
-        struct kv_lease lease;
+        struct {
+            struct kv_lease lease;
+            enum socket_lease_use lease_use;
+        };
         struct history_query query;
         struct history_change change;
     };

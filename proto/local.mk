@@ -35,6 +35,7 @@ libproto_a_SOURCES = \
 	proto/entry_width.c \
 	proto/feed.c proto/feed.h proto/fleet_range.h proto/host_report.c proto/host_report.h \
 	proto/history.c proto/history.h proto/history_pb.c \
+	proto/history_edit.c proto/history_edit.h \
 	proto/kv.c proto/kv.h \
 	proto/kv_pb.c proto/kv_pb.h \
 	proto/level.h \

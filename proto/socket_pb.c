@@ -118,6 +118,7 @@ void socket_request_encode(const struct socket_request *request, struct buf *ret
     case SOCKET_LEASE:
         message.request_case = KV__SOCKET_REQUEST__REQUEST_LEASE;
         message.lease = socket_lease_build(arena, &request->lease);
+        message.lease->use = request->lease_use;
         break;
     }
     frame_append(&message.base, ret);
@@ -181,18 +182,19 @@ static enum err_code scan_decode(struct decoder *decoder, struct bytes from, str
     return cursor.failed ? broken(decoder, "range") : range_decode(decoder, range, ret);
 }
 
-static enum err_code socket_lease_decode(struct decoder *decoder, struct bytes from, struct kv_lease *ret)
+static enum err_code socket_lease_decode(struct decoder *decoder, struct bytes from, struct socket_request *ret)
 {
     struct cursor cursor = cursor_of(from), *c = &cursor;
     struct wire_field field, *f = &field;
     while (wire_next(c, f)) {
         switch (f->number) {
-        case 1: ret->id = wire_i64(c, f); break;
-        case 2: ret->ttl_s = wire_i64(c, f); break;
+        case 1: ret->lease.id = wire_i64(c, f); break;
+        case 2: ret->lease.ttl_s = wire_i64(c, f); break;
+        case 3: ret->lease_use = wire_below(c, f, SOCKET_LEASE_RENEW); break;
         default: c->failed = true;
         }
     }
-    return cursor.failed || ret->id <= 0 || ret->ttl_s < 0 ? broken(decoder, "lease") : ERR_OK;
+    return cursor.failed || ret->lease.id <= 0 || ret->lease.ttl_s < 0 ? broken(decoder, "lease") : ERR_OK;
 }
 
 static enum err_code socket_kind_decode(struct decoder *decoder, uint32_t number,
@@ -208,8 +210,8 @@ static enum err_code socket_kind_decode(struct decoder *decoder, uint32_t number
     case SOCKET_COMPACT: return compact_decode(decoder, from, &ret->compact);
     case SOCKET_STATUS:
     case SOCKET_STOP: return ERR_OK;
-    case SOCKET_LEASE: return socket_lease_decode(decoder, from, &ret->lease);
     case SOCKET_MOUNT: return mount_decode(decoder, from, &ret->mount);
+    case SOCKET_LEASE: return socket_lease_decode(decoder, from, ret);
     case SOCKET_MEMBER: return member_decode(decoder, from, &ret->member);
     case SOCKET_HISTORY_QUERY:
         return history_query_decode(from, decoder->arena, &ret->query) ? ERR_OK : broken(decoder, "history query");

@@ -1,1 +1,8 @@
 # Tests of publish.
+PUBLISH_TESTS = tests/script/publish
+dist_check_SCRIPTS += $(PUBLISH_TESTS)
+TESTS += $(PUBLISH_TESTS)
+
+UNIT += tests/unit/history/test_publish
+tests_unit_history_test_publish_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_history_test_publish_LDADD = $(TREE_TEST_LIBS)

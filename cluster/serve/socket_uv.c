@@ -477,8 +477,13 @@ static void call_lease(struct call *call)
     if (!call_admit_as_mount(call))
         return;
     call->kv.lease = call->request.lease;
-    call->kv.lease.owner = (uint64_t)call->kv.lease.id;     /* hides it from etcd's clients */
-    call_submit(call, call->kv.lease.ttl_s ? KV_LEASE_GRANT : KV_LEASE_REVOKE);
+    enum socket_lease_use use = call->request.lease_use;
+    /* An owner hides it from etcd's clients. */
+    call->kv.lease.owner = use == SOCKET_LEASE_REPACK ? (uint64_t)call->kv.lease.id : SOCKET_LEASE_STAGE_OWNER;
+    if (use == SOCKET_LEASE_RENEW)
+        call_submit(call, KV_LEASE_KEEP_ALIVE);
+    else
+        call_submit(call, call->kv.lease.ttl_s ? KV_LEASE_GRANT : KV_LEASE_REVOKE);
 }
 
 static bool needs_member(enum socket_kind kind)

@@ -99,6 +99,13 @@ static void print_heading(const struct invocation *invocation, const struct log_
                           (const char *)note->pin.data);
     else if (note->action == HISTORY_RESTORE)
         buf_append_format(&text, "  restored revision %" PRId64, note->source);
+    else if (note->action == HISTORY_PUBLISH)
+        buf_append(&text, BYTES_LITERAL("  published"));
+    if (note->message.size) {
+        /* Also in a pipe, where a second line could pass for a revision or a patch. */
+        buf_append(&text, BYTES_LITERAL(": "));
+        terminal_escape(note->message, TERMINAL_NAME, &text);
+    }
     output_text(invocation, COLOR_NONE, buf_bytes(&text));
     putchar('\n');
     buf_release(&text);
@@ -115,6 +122,10 @@ static void print_heading_json(const struct log_entry *entry)
         buf_append_format(&json, ",\"restored_revision\":%" PRId64, note->source);
     if (note->action == HISTORY_RESTORE && note->pin.size)
         describe_json_text("restored_pin", note->pin, &json);
+    if (note->action == HISTORY_PUBLISH)
+        buf_append(&json, BYTES_LITERAL(",\"published\":true"));
+    if (note->message.size)
+        describe_json_text("message", note->message, &json);
     buf_append(&json, BYTES_LITERAL(",\"changes\":["));
     output_json(&json);
 }

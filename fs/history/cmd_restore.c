@@ -114,7 +114,8 @@ static enum err_code check(struct restore_command *command, struct err *err)
     size_t count = 0;
     enum err_code code = plan(command, err);
     if (code == ERR_OK)
-        code = restore_risks_print(&command->invocation, &command->changes, &count, err);
+        code = restore_risks_print(&command->invocation, &command->changes, HISTORY_RESTORE, &count,
+                                   err);
     if (code != ERR_OK || command->is_dry_run)
         return code;
     change_list_clear(&command->changes);

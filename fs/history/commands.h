@@ -7,6 +7,7 @@ int cmd_diff(int argc, char **argv);
 int cmd_restore(int argc, char **argv);
 int cmd_revision(int argc, char **argv);
 int cmd_pin(int argc, char **argv);
+int cmd_publish(int argc, char **argv);
 
 /* Rows for the program's table, as CLUSTER_COMMANDS. */
 #define HISTORY_COMMANDS(X)                                                                        \
@@ -16,6 +17,8 @@ int cmd_pin(int argc, char **argv);
     X(CMD_GROUP_HISTORY, "restore", cmd_restore, "WHEN PATH", "make a file or folder what it was") \
     X(CMD_GROUP_HISTORY, "revision", cmd_revision, "TIME", "print the revision of a time or pin")  \
     X(CMD_GROUP_HISTORY, "pin", cmd_pin, "NAME [WHEN] [PATH]",                                     \
-      "keep a state of a folder beyond the history")
+      "keep a state of a folder beyond the history")                                               \
+    X(CMD_GROUP_HISTORY, "publish", cmd_publish, "SOURCE DIR",                                     \
+      "make a folder equal to a local one, in one revision")
 
 #endif

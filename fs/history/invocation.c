@@ -225,8 +225,9 @@ enum err_code invocation_change(struct invocation *invocation, const struct hist
     enum err_code code = client_call(&invocation->client, &request, ret, err);
     if (err_kind(code) != ERR_KIND_UNKNOWN && err_kind(code) != ERR_KIND_FAULT)
         return code;
+    bool is_pin_change = change->action == HISTORY_PIN || change->action == HISTORY_UNPIN;
     return err_wrap(err, ERR_TIMEOUT, "the outcome is unknown; check it with \"concordfs %s\"",
-                    change->action == HISTORY_RESTORE ? "log" : "pin --list");
+                    is_pin_change ? "pin --list" : "log");
 }
 
 const char *invocation_path(struct invocation *invocation)

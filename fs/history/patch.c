@@ -202,7 +202,9 @@ static enum err_code read_side(struct patch_writer *writer, struct side *side, k
 {
     if (!side->state || side->state->size == 0)
         return ERR_OK;
-    enum err_code code = reader_content(writer->client, side->key, revision, memory, err);
+    enum err_code code = memory == &writer->after && writer->read_after
+                             ? writer->read_after(writer, side->key, memory, err)
+                             : reader_content(writer->client, side->key, revision, memory, err);
     side->content = buf_bytes(memory);
     return code;
 }

@@ -27,8 +27,8 @@ static void report(struct risks *risks, struct bytes key, const char *text)
 {
     struct buf path = {0};
     location_append_path(&risks->invocation->location, key, &path);
-    terminal_print_line(stderr, "concordfs restore: \"%.*s\" %s", (int)path.size,
-                        (const char *)path.data, text);
+    terminal_print_line(stderr, "concordfs %s: \"%.*s\" %s", risks->invocation->command,
+                        (int)path.size, (const char *)path.data, text);
     buf_release(&path);
     risks->count++;
 }
@@ -122,7 +122,7 @@ static void check_quota(struct risks *risks)
     uint64_t room = (risks->quota_limit > used ? risks->quota_limit - used : 0) + replaced;
     if (replaced > room / 4 * RETENTION_SHARE_NUMERATOR)
         report(risks, risks->invocation->location.scope.key,
-               "may lose its current state within seconds after a restore, because the quota is "
+               "may lose its current state within seconds after the change, because the quota is "
                "nearly full; to keep it, raise the quota or use \"concordfs pin\" first");
 }
 
@@ -148,14 +148,15 @@ static enum err_code read_status(struct risks *risks, bool *ret_is_alone)
 }
 
 enum err_code restore_risks_print(struct invocation *invocation, const struct change_list *plan,
-                                  size_t *ret_count, struct err *err)
+                                  enum history_action action, size_t *ret_count, struct err *err)
 {
     struct risks risks = {.invocation = invocation, .plan = plan, .err = err};
     bool is_alone = true;
     enum err_code code = read_status(&risks, &is_alone);
     if (code == ERR_OK) {
         check_quota(&risks);
-        check_links(&risks);
+        if (action == HISTORY_RESTORE)
+            check_links(&risks);
         code = file_locks_exist(&invocation->client, 0, &risks.has_published_locks, err);
     }
     for (size_t i = 0; i < plan->count && code == ERR_OK; i++)

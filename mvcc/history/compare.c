@@ -86,38 +86,6 @@ static struct tree_side folder_describe(const struct history_source *source, str
 
 /* ---- comparing two sides ---- */
 
-static bool xattrs_equal(const struct meta *left, const struct meta *right)
-{
-    if (left->xattr_count != right->xattr_count)
-        return false;
-    for (size_t i = 0; i < left->xattr_count; i++)
-        if (!bytes_equal(left->xattrs[i].name, right->xattrs[i].name) ||
-            !bytes_equal(left->xattrs[i].value, right->xattrs[i].value))
-            return false;
-    return true;
-}
-
-static unsigned attribute_aspects(const struct tree_pair *pair)
-{
-    const struct meta *left = &pair->before.state.meta, *right = &pair->after.state.meta;
-    unsigned aspects = 0;
-    if (!pair->before.state.exists || !pair->after.state.exists)
-        return pair->before.state.exists != pair->after.state.exists ? HISTORY_EXISTENCE : 0;
-    if (left->type != right->type || left->rdev != right->rdev)
-        aspects |= HISTORY_TYPE;
-    if (left->has_mode != right->has_mode || left->mode != right->mode)
-        aspects |= HISTORY_MODE;
-    if (left->has_owner != right->has_owner || left->uid != right->uid || left->gid != right->gid)
-        aspects |= HISTORY_OWNER;
-    if (!xattrs_equal(left, right))
-        aspects |= HISTORY_XATTRS;
-    if (!pair->is_directory && left->mtime != right->mtime)
-        aspects |= HISTORY_MTIME;
-    if (left->links != right->links && (left->links > 1 || right->links > 1))
-        aspects |= HISTORY_LINKS;
-    return aspects;
-}
-
 /* Of large files only the lists of chunks are compared. */
 static enum err_code values_equal(const struct history_source *source,
                                   const struct stored stored[SIDE_COUNT], bool *ret)
@@ -151,7 +119,8 @@ static enum err_code file_pair(const struct history_source *source, struct bytes
     enum err_code code = ret->before.has_value && ret->after.has_value
                              ? values_equal(source, stored, &is_equal)
                              : ERR_OK;
-    ret->aspects = attribute_aspects(ret) | (is_equal ? 0 : HISTORY_CONTENT);
+    ret->aspects = history_attribute_aspects(&ret->before.state, &ret->after.state) |
+                   (is_equal ? 0 : HISTORY_CONTENT);
     return code;
 }
 
@@ -187,7 +156,7 @@ static enum err_code folder_pair(const struct history_source *source,
         code = tree_name_at(source, key, revisions[side], &name);
         states[side]->exists = name.is_directory;
     }
-    ret->aspects = attribute_aspects(ret);
+    ret->aspects = history_attribute_aspects(&ret->before.state, &ret->after.state);
     return code;
 }
 
@@ -260,6 +229,25 @@ enum err_code compare_folder(const struct history_source *source,
     struct stored stored[SIDE_COUNT] = {0};
     enum err_code code = part_read(source, key, PART_DIRECTORY, revisions, stored);
     return code ? code : folder_pair(source, revisions, key, stored, ret);
+}
+
+enum err_code tree_side_now(const struct history_source *source, struct bytes key,
+                            bool is_directory, struct tree_side *ret)
+{
+    const kv_rev revisions[SIDE_COUNT] = {0, source->newest};
+    struct stored stored[SIDE_COUNT] = {0};
+    struct tree_pair pair = {0};
+    enum err_code code = ERR_OK;
+    if (is_directory) {
+        code =
+            compare_folder(source, &(struct tree_comparison){.after = source->newest}, key, &pair);
+    } else {
+        for (enum key_part part = PART_VALUE; part < PART_DIRECTORY && !code; part++)
+            code = part_read(source, key, part, revisions, stored);
+        pair.after = file_describe(source, key, &stored[AFTER]);
+    }
+    *ret = pair.after;
+    return code;
 }
 
 /* ---- comparing the keys that changed ---- */

@@ -3,7 +3,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "mvcc/history/edits.h"
 #include "mvcc/history/pins.h"
+#include "mvcc/index/range.h"
 #include "proto/pieces.h"
 
 #define RECORD_SIZE_GUESS 96 /* without extended attributes */
@@ -215,9 +217,21 @@ static uint64_t step_bytes(const struct plan_step *step)
     if (!after->state.exists)
         return bytes;
     bytes += RECORD_SIZE_GUESS + (after->has_record ? after->record.size : 0);
-    if (after->has_value && after->value.is_inline)
+    if (step->has_data)
+        bytes += step->data.size;
+    else if (after->has_value && after->value.is_inline)
         bytes += after->value.size;
     return bytes + after->value.list_size / PIECE_EXTENT_SIZE_MIN * PIECE_KEY_SIZE;
+}
+
+enum err_code plan_check_bytes(const struct history_source *source, uint64_t bytes)
+{
+    if (bytes <= source->settings.rename_bytes_max)
+        return ERR_OK;
+    return err_set(source->err, ERR_TOO_WIDE,
+                   "this would write %" PRIu64 " bytes, more than the %" PRIu64
+                   " of the setting rename_bytes",
+                   bytes, source->settings.rename_bytes_max);
 }
 
 static enum err_code finish(const struct history_source *source, struct plan *plan)
@@ -229,12 +243,38 @@ static enum err_code finish(const struct history_source *source, struct plan *pl
     }
     if (plan->count > source->settings.rename_keys_max)
         return too_many_keys(source);
-    if (plan->bytes > source->settings.rename_bytes_max)
-        return err_set(source->err, ERR_TOO_WIDE,
-                       "this would write %" PRIu64 " bytes, more than the %" PRIu64
-                       " of the setting rename_bytes",
-                       plan->bytes, source->settings.rename_bytes_max);
-    return ERR_OK;
+    return plan_check_bytes(source, plan->bytes);
+}
+
+struct detector {
+    struct tree_visitor visitor;
+    bool has_difference;
+};
+
+static bool detect(struct tree_visitor *visitor, const struct tree_pair *pair)
+{
+    container_of(visitor, struct detector, visitor)->has_difference = pair->aspects != 0;
+    return pair->aspects == 0;
+}
+
+static enum err_code check_unchanged(const struct history_source *source,
+                                     const struct history_change *change)
+{
+    struct tree_comparison comparison = {
+        .scope = change->scope, .before = change->unchanged_since, .after = source->newest};
+    struct detector detector = {.visitor = {detect}};
+    if (!comparison.before)
+        return ERR_OK;
+    if (comparison.before > source->newest)
+        return err_set(source->err, ERR_FUTURE, "the revision is in the future");
+    enum err_code code =
+        range_check_revision(comparison.before, source->floor, source->newest, source->err);
+    if (!code)
+        code = compare_trees(source, &comparison, &detector.visitor);
+    if (code || !detector.has_difference)
+        return code;
+    return err_set(source->err, ERR_CONFLICT, "the folder has changed since revision %" PRId64,
+                   comparison.before);
 }
 
 /* Checks the source, and finds what it has at the key. The root of all keys always exists. */
@@ -256,6 +296,8 @@ enum err_code plan_restore(const struct history_source *source, const struct his
         .scope = change->scope, .before = source->newest, .after = change->revision};
     struct kv_name name;
     enum err_code code = begin(source, change, &name, ret);
+    if (!code)
+        code = check_unchanged(source, change);
     if (code)
         return code;
     bool exists = name.has_value || name.has_node ||
@@ -268,6 +310,60 @@ enum err_code plan_restore(const struct history_source *source, const struct his
     decide_groups(ret);
     drop_equal(ret);
     return finish(source, ret);
+}
+
+/* Missing folders above a published one need no record, but they must not hide a file. */
+static enum err_code check_parents(const struct history_source *source, struct history_scope folder)
+{
+    while ((folder = history_scope_of_directory(kv_lookup_of(folder.key).directory)).kind !=
+           HISTORY_EVERYTHING) {
+        struct kv_name name;
+        enum err_code code = tree_name_at(source, folder.key, source->newest, &name);
+        if (code || name.is_directory)
+            return code;
+        if (name.has_node || name.has_value)
+            return err_set(source->err, ERR_EXISTS, "\"%.*s\" is not a folder",
+                           (int)folder.key.size, (const char *)folder.key.data);
+    }
+    return ERR_OK;
+}
+
+static enum err_code gather_edits(const struct history_source *source,
+                                  const struct history_scope *scope, struct bytes edits,
+                                  struct plan *ret)
+{
+    struct cursor cursor = cursor_of(edits);
+    struct history_edit edit, previous;
+    size_t count = 0;
+    for (; history_edit_next(&cursor, &edit); previous = edit)
+        if (count++ && history_edit_compare(&previous, &edit) >= 0)
+            return err_set(source->err, ERR_INVALID, "the edits are not in order");
+    if (cursor.failed)
+        return err_set(source->err, ERR_INVALID, "the edits are malformed");
+    if (count > source->settings.rename_keys_max)
+        return too_many_keys(source);
+    enum err_code code = ERR_OK;
+    ret->steps = ARENA_NEW_ARRAY(source->arena, struct plan_step *, count);
+    for (cursor = cursor_of(edits); !code && history_edit_next(&cursor, &edit); ret->count++) {
+        ret->steps[ret->count] = ARENA_NEW(source->arena, struct plan_step);
+        code = edits_plan_step(source, scope, &edit, ret->steps[ret->count]);
+    }
+    return code;
+}
+
+enum err_code plan_publish(const struct history_source *source, const struct history_change *change,
+                           struct plan *ret)
+{
+    struct bytes edits;
+    *ret = (struct plan){0};
+    enum err_code code = check_unchanged(source, change);
+    if (!code)
+        code = check_parents(source, change->scope);
+    if (!code)
+        code = edits_load(source, change, &edits);
+    if (!code)
+        code = gather_edits(source, &change->scope, edits, ret);
+    return code ? code : finish(source, ret);
 }
 
 enum err_code plan_pin(const struct history_source *source, const struct history_change *change,

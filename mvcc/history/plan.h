@@ -1,5 +1,5 @@
-/* Decides what a restore or a pin writes, and refuses it before anything is written. Plans live in
- * the source's arena. The errors are those of enum history_action. */
+/* Decides what a restore, a publish or a pin writes, and refuses it before anything is written.
+ * Plans live in the source's arena. The errors are those of enum history_action. */
 #ifndef MVCC_HISTORY_PLAN_H
 #define MVCC_HISTORY_PLAN_H
 
@@ -12,6 +12,9 @@ struct plan_step {
     uint32_t link_count;
     struct bytes first_link;
     uint32_t current_names; /* of the existing file: those that the source has too */
+    /* The new value, or its list of pieces, is data instead of a reference to a stored one. */
+    bool has_data;
+    struct bytes data;
 };
 
 struct plan {
@@ -24,8 +27,13 @@ struct plan {
 
 enum err_code plan_restore(const struct history_source *source, const struct history_change *change,
                            struct plan *ret) MUST_USE;
+enum err_code plan_publish(const struct history_source *source, const struct history_change *change,
+                           struct plan *ret) MUST_USE;
 /* change->revision is not 0. */
 enum err_code plan_pin(const struct history_source *source, const struct history_change *change,
                        struct plan *ret) MUST_USE;
+
+/* Returns TOO_WIDE if one change may not write so many bytes. */
+enum err_code plan_check_bytes(const struct history_source *source, uint64_t bytes) MUST_USE;
 
 #endif

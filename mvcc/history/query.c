@@ -92,7 +92,9 @@ static enum err_code run_diff(const struct history_source *source,
                                          .start_after = query->has_after ? &query->after : NULL};
     struct page page = {{page_add}, source->arena, limit_of(query), ret};
     struct history_pin pin;
-    enum err_code code = pins_check_source(source, &query->scope, comparison.before, &pin);
+    enum err_code code = ERR_OK;
+    if (comparison.before)
+        code = pins_check_source(source, &query->scope, comparison.before, &pin);
     if (!code)
         code = pins_check_source(source, &query->scope, comparison.after, &pin);
     ret->differences = ARENA_NEW_ARRAY(source->arena, struct history_difference, page.limit + 1);

@@ -18,9 +18,12 @@ enum err_code plan_put_value(struct txn *txn, const struct plan_step *step, stru
                              int64_t lease, struct err *err)
 {
     struct head value = step->pair.after.value;
+    const struct head *old = step->is_in_place ? &step->pair.before.value : NULL;
+    if (step->has_data)
+        return value.list_size ? txn_put_list(txn, key, step->data, lease, old, err)
+                               : txn_put_key(txn, key, step->data, lease, old, err);
     value.lease = lease;
     enum err_code code = pieces_revive(txn, &value, err);
-    const struct head *old = step->is_in_place ? &step->pair.before.value : NULL;
     return code ? code : txn_put_moved(txn, key, old, step->pair.key, &value, err);
 }
 
@@ -97,19 +100,21 @@ static enum err_code put_folder(struct txn *txn, const struct plan_step *step, s
     return rename_record_put(txn, record_key_of(txn, pair), &meta, err);
 }
 
-static enum err_code restore(struct txn *txn, const struct history_source *source,
-                             const struct history_change *change)
+static enum err_code replace_scope(struct txn *txn, const struct history_source *source,
+                                   const struct history_change *change)
 {
     struct err *err = source->err;
     struct plan plan;
-    enum err_code code = plan_restore(source, change, &plan);
+    enum err_code code = change->action == HISTORY_PUBLISH ? plan_publish(source, change, &plan)
+                                                           : plan_restore(source, change, &plan);
     if (!code)
         code = plan_admit(txn, &plan, err);
     if (code)
         return code;
-    txn_note(txn, &(struct note){.action = HISTORY_RESTORE,
+    txn_note(txn, &(struct note){.action = change->action,
                                  .source = plan.source.source,
-                                 .pin = plan.source.name});
+                                 .pin = plan.source.name,
+                                 .message = change->message});
     for (size_t i = plan.count; i-- > 0 && !code;)
         if (!plan.steps[i]->is_in_place &&
             !(MUTANT(RESTORE_KEEPS_NEWER) && !plan.steps[i]->pair.after.state.exists))
@@ -135,12 +140,13 @@ enum err_code history_change_apply(struct txn *txn, const struct history_change 
                                     .arena = &txn->arena,
                                     .err = err};
     if (!txn->privileged)
-        return err_set(err, ERR_DENIED, "only root and the member's user may restore and pin");
+        return err_set(err, ERR_DENIED,
+                       "only root and the member's user may restore, publish and pin");
     enum err_code code = history_change_validate(change, err);
     if (code)
         return code;
-    if (change->action == HISTORY_RESTORE)
-        return restore(txn, &source, change);
+    if (change->action == HISTORY_RESTORE || change->action == HISTORY_PUBLISH)
+        return replace_scope(txn, &source, change);
     return change->action == HISTORY_PIN ? pin_create(txn, &source, change)
                                          : pin_release(txn, &source, change);
 }

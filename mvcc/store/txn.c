@@ -153,13 +153,13 @@ enum err_code txn_put_key(struct txn *txn, struct bytes key, struct bytes value,
     return version_put(txn, key, old, &head, value, err);
 }
 
-static enum err_code put_list(struct txn *txn, const struct kv_put *put, int64_t lease, const struct head *old,
-                              struct err *err)
+enum err_code txn_put_list(struct txn *txn, struct bytes key, struct bytes list, int64_t lease, const struct head *old,
+                           struct err *err)
 {
     struct revision mod = next_revision(txn);
     struct head head = {
-        .mod = mod, .place = mod, .size = piece_list_size(put->value), .list_size = put->value.size, .lease = lease};
-    return version_put(txn, put->key, old, &head, put->value, err);
+        .mod = mod, .place = mod, .size = piece_list_size(list), .list_size = list.size, .lease = lease};
+    return version_put(txn, key, old, &head, list, err);
 }
 
 enum err_code txn_put_moved(struct txn *txn, struct bytes key, const struct head *old,
@@ -507,7 +507,7 @@ static enum err_code do_put(struct txn *txn, const struct kv_put *put, bool want
         return txn_put_moved(txn, put->key, &old, put->key, &kept, err);
     }
     if (put->is_list)
-        return put_list(txn, put, lease, has_old ? &old : NULL, err);
+        return txn_put_list(txn, put->key, put->value, lease, has_old ? &old : NULL, err);
     return txn_put_key(txn, put->key, put->value, lease, has_old ? &old : NULL, err);
 }
 

@@ -2,6 +2,7 @@
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/history.h"
+#include "proto/history_edit.h"
 #include "proto/when.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -19,12 +20,19 @@ static void check_when(struct bytes text)
 }
 
 /* What was decoded can be encoded, and decoded again. */
-static void check_messages(struct bytes from, struct arena *arena, struct buf encoded[4])
+static void check_messages(struct bytes from, struct arena *arena, struct buf encoded[5])
 {
     struct note note;
     struct history_change change;
     struct history_query query;
     struct history_result result;
+    struct history_edit edit;
+    for (struct cursor edits = cursor_of(from); history_edit_next(&edits, &edit);) {
+        buf_clear(&encoded[4]);
+        history_edit_append(&edit, &encoded[4]);
+        struct cursor again = cursor_of(buf_bytes(&encoded[4]));
+        CHECK(history_edit_next(&again, &edit));
+    }
     if (note_decode(from, arena, &note)) {
         note_encode(&note, &encoded[0]);
         CHECK(note_decode(buf_bytes(&encoded[0]), arena, &note));
@@ -46,7 +54,7 @@ static void check_messages(struct bytes from, struct arena *arena, struct buf en
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct arena arena = {0};
-    struct buf encoded[4] = {0};
+    struct buf encoded[5] = {0};
     check_when(bytes_of(data, size));
     check_messages(bytes_of(data, size), &arena, encoded);
     for (size_t i = 0; i < ARRAY_COUNT(encoded); i++)

@@ -1,6 +1,7 @@
 /* Random changes inside, outside and across the borders of the mirrored prefixes. */
 #include <stdio.h>
 
+#include "proto/history_edit.h"
 #include "proto/meta.h"
 #include "proto/pieces.h"
 #include "tests/sim/mirror/source.h"
@@ -176,9 +177,50 @@ static kv_rev any_revision(struct change *change)
 static void change_history(struct change *change, enum history_action action)
 {
     struct bytes key = bytes_of_text(folders[below(change, 4)]);
-    struct history_change request = {
-        action, {HISTORY_TREE, key}, any_revision(change), BYTES_LITERAL(OUTER_WORD), true};
+    struct history_change request = {.action = action,
+                                     .scope = {HISTORY_TREE, key},
+                                     .revision = any_revision(change),
+                                     .name = BYTES_LITERAL(OUTER_WORD),
+                                     .may_be_empty = true};
     source_append(change->source, (struct entry_request){.kind = ENTRY_HISTORY, .change = request});
+}
+
+static void add_edit(struct change *change, struct bytes key, struct buf *edits)
+{
+    struct history_edit edit = {.key = key, .kind = below(change, HISTORY_EDIT_LIST + 1)};
+    struct bytes value = filled(change, 'A' + (int)below(change, 26), 2000 + below(change, 40000));
+    struct buf record = {0}, list = {0};
+    if (edit.kind == HISTORY_EDIT_ATTRIBUTES && !read_item(change, key).create_revision)
+        return;
+    if (edit.kind >= HISTORY_EDIT_PIECE)
+        edit.piece = put_piece(change, value);
+    piece_list_append(&list, &(uint64_t){0},
+                      &(struct piece_extent){.id = edit.piece, .size = value.size});
+    meta_encode(&(struct meta){.has_mode = true, .mode = (uint32_t)below(change, 0777)}, &record);
+    edit.record = buf_bytes(&record);
+    edit.data = edit.kind == HISTORY_EDIT_LIST ? buf_bytes(&list) : any_value(change);
+    history_edit_append(&edit, edits);
+    buf_release(&record);
+    buf_release(&list);
+}
+
+/* Neither its message nor a staged piece that stays unused may reach a host. */
+static void publish(struct change *change)
+{
+    const char *folder = folders[below(change, ARRAY_COUNT(folders))];
+    struct buf edits = {0};
+    for (char name[] = "/a"; name[1] <= 'd'; name[1]++)
+        if (below(change, 2))
+            add_edit(change, joined(change, folder, bytes_of_text(name)), &edits);
+    put_piece(change, filled(change, OUTER_BYTE, 2000));
+    struct history_change request = {.action = HISTORY_PUBLISH,
+                                     .scope = {HISTORY_TREE, bytes_of_text(folder)},
+                                     .unchanged_since =
+                                         store_revision(change->source->newest.store),
+                                     .message = BYTES_LITERAL(OUTER_WORD),
+                                     .edits = buf_bytes(&edits)};
+    source_append(change->source, (struct entry_request){.kind = ENTRY_HISTORY, .change = request});
+    buf_release(&edits);
 }
 
 static void move_any(struct change *change)
@@ -200,7 +242,7 @@ static void move_any(struct change *change)
 void source_change(struct source *source, bool may_be_huge)
 {
     struct change change = {.source = source};
-    size_t kind = below(&change, 40);
+    size_t kind = below(&change, 43);
     if (kind < 10)
         put(&change, (struct kv_put){.key = any_file(&change),
                                      .value = any_value(&change),
@@ -228,6 +270,8 @@ void source_change(struct source *source, bool may_be_huge)
     else if (kind == 38)
         source_append(source, (struct entry_request){.kind = ENTRY_COMPACT,
                                                      .compact.revision = any_revision(&change)});
+    else if (kind >= 40)
+        publish(&change);
     else if (may_be_huge)
         move_huge(&change);
     arena_release(&change.arena);

@@ -1,10 +1,11 @@
-/* Random changes, restores, pins and compactions. The reference is what lookups show of each of a
- * fixed set of keys, noted after every revision. SEEDS sets the number of runs. */
+/* Random changes, restores, publishes, pins and compactions. The reference is what lookups show of
+ * each of a fixed set of keys, noted after every revision. SEEDS sets the number of runs. */
 #include "proto/base/hash.h"
 #include "proto/base/rand.h"
+#include "proto/history_edit.h"
 #include "tests/unit/history/fixture.h"
 
-enum { STEPS = 150, REVISIONS_MAX = 2 * STEPS + 4, PIN_COUNT = 3 };
+enum { STEPS = 150, REVISIONS_MAX = 4 * STEPS + 4, PIN_COUNT = 3 };
 
 /* A key may be a file and a folder at once. */
 static const char *const folders[] = {"", "/d", "/d/s", "/e"};
@@ -199,7 +200,10 @@ static void restore_and_check(struct run *run, const char *folder, kv_rev revisi
 {
     struct tree *tree = run->tree;
     kv_rev before = newest(tree);
-    struct history_change request = {HISTORY_RESTORE, scope_of(folder), revision, {0}, true};
+    struct history_change request = {.action = HISTORY_RESTORE,
+                                     .scope = scope_of(folder),
+                                     .revision = revision,
+                                     .may_be_empty = true};
     struct history_query dry_run = {
         .kind = HISTORY_PLAN, .scope = request.scope, .revision = revision, .may_be_empty = true};
     struct history_result plan;
@@ -230,12 +234,132 @@ static void use_pin(struct run *run)
     } else {
         run->pins[i].folder = any_folder(run);
         run->pins[i].source = any_revision(run);
-        struct history_change request = {HISTORY_PIN, scope_of(run->pins[i].folder),
-                                         run->pins[i].source, bytes_of_text(name), false};
+        struct history_change request = {.action = HISTORY_PIN,
+                                         .scope = scope_of(run->pins[i].folder),
+                                         .revision = run->pins[i].source,
+                                         .name = bytes_of_text(name)};
         enum err_code code = change(run->tree, request);
         assert_true(code == ERR_OK || code == ERR_NOT_FOUND);
         run->pins[i].revision = code ? 0 : KV_PIN_BASE + newest(run->tree);
     }
+}
+
+/* ---- publishes ---- */
+
+struct publish {
+    struct buf edits;
+    struct arena arena;
+    struct kv_op pieces[KEY_COUNT + 1];
+    size_t piece_count;
+    struct {
+        bool is_edited;
+        struct bytes content; /* NULL: the file is deleted */
+        uint32_t mode;
+    } at[KEY_COUNT];
+};
+
+enum { STAGING_LEASE = PIECE_LEASE + 1 };
+
+/* Returns the list of a new piece with this content. */
+static struct bytes stage(struct run *run, struct publish *publish, struct bytes content,
+                          uint64_t *ret_id)
+{
+    struct buf list = {0};
+    *ret_id = (run->tree->index << 32) + publish->piece_count;
+    publish->pieces[publish->piece_count++] = (struct kv_op){
+        .kind = KV_OP_PUT, .put = {piece_key(*ret_id, &publish->arena), content, STAGING_LEASE}};
+    piece_list_append(&list, &(uint64_t){0},
+                      &(struct piece_extent){.id = *ret_id, .size = content.size});
+    struct bytes copy = arena_copy(&publish->arena, buf_bytes(&list));
+    buf_release(&list);
+    return copy;
+}
+
+static void add_edit(struct run *run, struct publish *publish, size_t i)
+{
+    struct history_edit edit = {.key = bytes_of_text(keys[i]),
+                                .kind = below(run, HISTORY_EDIT_LIST + 1)};
+    struct bytes content = value_at(run->tree, edit.key, 0);
+    struct meta meta = {.type = below(run, 2), .has_mode = true, .mode = 0640 + below(run, 8)};
+    struct buf record = {0};
+    if (edit.kind == HISTORY_EDIT_ATTRIBUTES && !content.data)
+        return;
+    if (edit.kind != HISTORY_EDIT_ATTRIBUTES)
+        content =
+            filled((int)below(run, 9), edit.kind == HISTORY_EDIT_PIECE || below(run, 2) ? 3000 : 1);
+    content = arena_copy(&publish->arena, content);
+    if (edit.kind >= HISTORY_EDIT_BYTES)
+        edit.data =
+            edit.kind == HISTORY_EDIT_BYTES ? content : stage(run, publish, content, &edit.piece);
+    meta_encode(&meta, &record);
+    edit.record = buf_bytes(&record);
+    history_edit_append(&edit, &publish->edits);
+    buf_release(&record);
+    publish->at[i].is_edited = true;
+    publish->at[i].content = edit.kind == HISTORY_EDIT_DELETE ? (struct bytes){0} : content;
+    publish->at[i].mode = meta.mode;
+}
+
+static void check_published(struct run *run, const struct publish *publish, kv_rev before)
+{
+    for (size_t i = 0; i < KEY_COUNT; i++) {
+        const struct image *old = &run->images[before], *now = &run->images[run->noted];
+        struct kv_lookup lookup = kv_lookup_of(bytes_of_text(keys[i]));
+        struct kv_name name;
+        struct meta meta;
+        if (!publish->at[i].is_edited) {
+            assert_int_equal(now->at[i].file, old->at[i].file);
+            assert_int_equal(now->at[i].id, old->at[i].id);
+        } else if (!publish->at[i].content.data) {
+            assert_false(now->at[i].is_file);
+        } else {
+            assert_true(bytes_equal(value_at(run->tree, bytes_of_text(keys[i]), 0),
+                                    publish->at[i].content));
+            assert_ok(store_lookup(run->tree->store, &lookup, &run->tree->arena, &name,
+                                   &(kv_rev){0}, NULL));
+            assert_ok(meta_decode(name.meta, &run->tree->arena, &meta));
+            assert_int_equal(meta.mode, publish->at[i].mode);
+            assert_int_equal(now->at[i].links, 1);
+        }
+    }
+}
+
+static void publish_and_check(struct run *run, const char *folder)
+{
+    struct tree *tree = run->tree;
+    struct publish publish = {0};
+    struct entry_request lease = {.kind = ENTRY_LEASE_GRANT,
+                                  .lease = {.id = STAGING_LEASE, .ttl_s = 60},
+                                  .lease_owner = SOCKET_LEASE_STAGE_OWNER};
+    struct history_change request = {.action = HISTORY_PUBLISH,
+                                     .scope = scope_of(folder),
+                                     .unchanged_since =
+                                         below(run, 4) ? newest(tree) : any_revision(run)};
+    for (size_t i = 0; i < KEY_COUNT; i++)
+        if (is_in(folder, i) && below(run, 2))
+            add_edit(run, &publish, i);
+    request.edits = buf_bytes(&publish.edits);
+    request.are_edits_staged = publish.edits.size && below(run, 2);
+    if (request.are_edits_staged)
+        request.edits = stage(run, &publish, request.edits, &(uint64_t){0});
+    struct kv_txn staging = {.success = publish.pieces, .success_count = publish.piece_count};
+    assert_ok(apply(tree, lease, NULL));
+    assert_ok(apply(tree, (struct entry_request){.kind = ENTRY_TXN, .txn = staging}, NULL));
+    kv_rev before = newest(tree);
+    enum err_code code = change(tree, request);
+    assert_in_range(newest(tree), before, before + !code);
+    lease.kind = ENTRY_LEASE_REVOKE;
+    assert_ok(apply(tree, lease, NULL));
+    note_images(run);
+    if (code == ERR_OK) {
+        assert_equal_in(folder, &run->images[request.unchanged_since], &run->images[before]);
+        check_published(run, &publish, before);
+    } else if (code != ERR_EXISTS) {
+        assert_err(code, CONFLICT);
+        assert_true(request.unchanged_since < before - (publish.piece_count > 0));
+    }
+    buf_release(&publish.edits);
+    arena_release(&publish.arena);
 }
 
 /* ---- queries ---- */
@@ -309,7 +433,7 @@ static void check_queries(struct run *run)
 
 static void take_step(struct run *run)
 {
-    size_t kind = below(run, 20);
+    size_t kind = below(run, 22);
     kv_rev revision = any_revision(run);
     if (kind < 12)
         change_files(run);
@@ -321,6 +445,8 @@ static void take_step(struct run *run)
         assert_ok(announce(run->tree, revision));
     else if (kind == 18)
         walk(run->tree, 1);
+    else if (kind >= 20)
+        publish_and_check(run, any_folder(run));
     else
         check_queries(run);
     note_images(run);

@@ -1,0 +1,19 @@
+/* What follows a publish with --wait or --rollback. */
+#ifndef FS_HISTORY_PUBLISH_WAIT_H
+#define FS_HISTORY_PUBLISH_WAIT_H
+
+#include "cluster/command/rollout.h"
+#include "fs/history/invocation.h"
+
+struct publish_wait {
+    struct rollout_options options; /* only group, timeout_ms and ignores_absent */
+    bool rolls_back;
+};
+
+/* Waits until the hosts have the invocation's folder as of revision, and prints the result after
+ * heading; in JSON, as members of an open object. If is_new, the publish has made revision, and a
+ * failed command rolls it back. Returns an exit status. */
+int publish_wait(struct invocation *invocation, const struct publish_wait *wait, kv_rev revision,
+                 bool is_new, struct bytes heading);
+
+#endif

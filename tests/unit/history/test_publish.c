@@ -1,0 +1,110 @@
+/* What the store refuses of a publish. test_random.c checks what it applies. */
+#include "proto/history_edit.h"
+#include "tests/unit/history/fixture.h"
+
+static enum err_code publish(struct tree *tree, kv_rev since, const struct history_edit *edits,
+                             size_t count)
+{
+    struct buf encoded = {0};
+    for (size_t i = 0; i < count; i++)
+        history_edit_append(&edits[i], &encoded);
+    enum err_code code = change(tree, (struct history_change){.action = HISTORY_PUBLISH,
+                                                              .scope = scope_of("/d"),
+                                                              .unchanged_since = since,
+                                                              .edits = buf_bytes(&encoded)});
+    buf_release(&encoded);
+    return code;
+}
+
+static struct history_edit file(const char *key)
+{
+    return (struct history_edit){
+        .key = bytes_of_text(key), .kind = HISTORY_EDIT_BYTES, .data = B("new")};
+}
+
+static void applies_only_to_an_unchanged_folder(void **state)
+{
+    struct tree *tree = *state;
+    struct history_edit edit = file("/d/a");
+    assert_ok(put_file(tree, "/d/a", B("old")));
+    kv_rev first = newest(tree);
+    assert_ok(put_file(tree, "/d/b", B("other")));
+    assert_err(publish(tree, first, &edit, 1), CONFLICT);
+    assert_err(publish(tree, newest(tree) + 1, &edit, 1), FUTURE);
+    assert_err(publish(tree, 0, &edit, 1), INVALID);
+    assert_ok(put_file(tree, "/d2/a", B("a sibling")));
+    assert_ok(publish(tree, first + 1, &edit, 1));
+
+    struct history_change rollback = {.action = HISTORY_RESTORE,
+                                      .scope = scope_of("/d"),
+                                      .revision = newest(tree) - 1,
+                                      .unchanged_since = newest(tree)};
+    tree_delete(tree, "/d/b");
+    assert_err(change(tree, rollback), CONFLICT);
+    assert_true(bytes_equal(value_at(tree, B("/d/a"), 0), B("new")));
+    compact_all(tree);
+    assert_err(publish(tree, first, &edit, 1), COMPACTED);
+}
+
+static void an_invalid_edit_changes_nothing(void **state)
+{
+    struct tree *tree = *state;
+    const struct history_edit invalid[] = {
+        file("/d/a"),
+        file("/d"),
+        file("/d2/a"),
+        {.key = B("/d/b"), .kind = HISTORY_EDIT_ATTRIBUTES},
+        {.key = B("/d/b"), .kind = HISTORY_EDIT_BYTES, .is_directory = true},
+        {.key = B("/d/b"), .kind = HISTORY_EDIT_BYTES, .record = B("\xff")},
+        {.key = B("/d/b"), .kind = HISTORY_EDIT_LIST, .data = B("\xff")},
+        {.key = B("/d/b"), .kind = HISTORY_EDIT_LIST + 1},
+    };
+    kv_rev before = newest(tree);
+    for (size_t i = 0; i < ARRAY_COUNT(invalid); i++)
+        assert_err(publish(tree, before, (struct history_edit[]){file("/d/a"), invalid[i]}, 2),
+                   INVALID);
+    assert_int_equal(newest(tree), before);
+}
+
+static void expired_pieces_are_a_conflict(void **state)
+{
+    struct tree *tree = *state;
+    struct buf list = {0};
+    piece_list_append(&list, &(uint64_t){0}, &(struct piece_extent){.id = 7, .size = 1});
+    struct history_edit edit = {.key = B("/d/a"), .kind = HISTORY_EDIT_PIECE, .piece = 7};
+    assert_err(publish(tree, 1, &edit, 1), CONFLICT);
+    edit.kind = HISTORY_EDIT_LIST;
+    edit.data = buf_bytes(&list);
+    assert_err(publish(tree, 1, &edit, 1), CONFLICT);
+    assert_err(change(tree, (struct history_change){.action = HISTORY_PUBLISH,
+                                                    .scope = scope_of("/d"),
+                                                    .unchanged_since = 1,
+                                                    .edits = buf_bytes(&list),
+                                                    .are_edits_staged = true}),
+               CONFLICT);
+    buf_release(&list);
+}
+
+static void the_settings_limit_it(void **state)
+{
+    struct tree *tree = *state;
+    struct history_edit edits[] = {file("/d/a"), file("/d/b")};
+    edits[0].data = filled('x', 5000);
+    assert_ok(put_file(tree, KV_CONFIG_PREFIX "rename_keys", B("1")));
+    assert_err(publish(tree, 1, edits, 2), TOO_WIDE);
+    assert_ok(put_file(tree, KV_CONFIG_PREFIX "rename_bytes", B("4096")));
+    assert_err(publish(tree, 1, edits, 1), TOO_WIDE);
+    assert_ok(put_file(tree, KV_CONFIG_PREFIX "max_file_size", B("4096")));
+    assert_err(publish(tree, 1, edits, 1), TOO_BIG);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(applies_only_to_an_unchanged_folder),
+        TEST(an_invalid_edit_changes_nothing),
+        TEST(expired_pieces_are_a_conflict),
+        TEST(the_settings_limit_it),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
