@@ -87,6 +87,7 @@ enum err_code rollout_wait(struct client *client, const struct rollout_options *
         deadline_after_ms(options->timeout_ms ? options->timeout_ms : ROLLOUT_TIMEOUT_MS);
     bool shows_progress = options->shows_progress && isatty(STDERR_FILENO);
     struct survey_options wanted = {.group = options->group,
+                                    .folder = options->folder,
                                     .revision = options->revision,
                                     .only_changed = options->target == ROLLOUT_CHANGE,
                                     .change_limit = 1};

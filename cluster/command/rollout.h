@@ -19,8 +19,9 @@ enum rollout_target {
 struct rollout_options {
     enum rollout_target target;
     kv_rev revision;
-    const char *group; /* NULL: all */
-    int timeout_ms;    /* 0: ROLLOUT_TIMEOUT_MS; negative: no limit */
+    const char *group;                  /* NULL: all */
+    const struct history_scope *folder; /* only hosts that have a part of it; NULL: all */
+    int timeout_ms;                     /* 0: ROLLOUT_TIMEOUT_MS; negative: no limit */
     bool ignores_absent;
     bool stops_at_failure; /* otherwise it ends when every host has a result */
     bool shows_progress;   /* on standard error, if that is a terminal; erased at the end */

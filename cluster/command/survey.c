@@ -72,6 +72,11 @@ static bool is_in_group(const struct survey *survey, const char *group)
 
 static bool is_concerned(const struct survey *survey, const struct survey_prefix *prefix)
 {
+    const struct history_scope *folder = survey->options.folder;
+    struct history_scope mounted = history_scope_of_directory(prefix->key);
+    if (folder && !history_scope_contains(folder, mounted.key) &&
+        !history_scope_contains(&mounted, folder->key))
+        return false;
     return !survey->options.only_changed || prefix->wanted.revision == survey->options.revision;
 }
 

@@ -19,6 +19,8 @@ struct survey_options {
     kv_rev revision;       /* later changes are not looked at; 0: the newest */
     bool only_changed;     /* only hosts whose prefix that very revision has changed */
     uint32_t change_limit; /* of each prefix, 1 or more */
+    /* Only hosts whose prefix contains this folder or lies in it. NULL: all; borrowed. */
+    const struct history_scope *folder;
 };
 
 struct survey_prefix {

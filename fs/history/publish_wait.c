@@ -86,6 +86,7 @@ int publish_wait(struct invocation *invocation, const struct publish_wait *wait,
     struct rollout_options options = wait->options;
     options.target = is_new ? ROLLOUT_CHANGE : ROLLOUT_STATE;
     options.revision = revision;
+    options.folder = &invocation->location.scope;
     options.stops_at_failure = wait->rolls_back && is_new;
     signals_catch();
     signal(SIGPIPE, SIG_IGN); /* a closed pipe must not prevent the rollback */
