@@ -1,1 +1,21 @@
 # Tests of wait and host list.
+dist_check_SCRIPTS += tests/script/rollout
+TESTS += tests/script/rollout
+
+UNIT += tests/unit/cluster/test_standing
+tests_unit_cluster_test_standing_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_cluster_test_standing_LDADD = libcluster.a libproto.a libbase.a $(CMOCKA_LIBS)
+
+UNIT += tests/unit/cluster/test_rollout
+tests_unit_cluster_test_rollout_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_cluster_test_rollout_LDADD = $(CLUSTER_LDADD)
+
+EXTRA_PROGRAMS += tests/bench/bench_fleet
+tests_bench_bench_fleet_SOURCES = tests/bench/bench_fleet.c tests/bench/bench.c tests/bench/bench.h
+tests_bench_bench_fleet_LDADD = $(CLUSTER_LIBS) $(PROTOBUF_C_LIBS) $(NET_LIBS) -lpthread
+EXTRA_DIST += tests/bench/bench_fleet.sh
+
+# A thousand hosts beside etcd: "make bench-fleet FEEDS=1000 MOUNTS=50". Needs what tests/etcd needs.
+.PHONY: bench-fleet
+bench-fleet: concordfs tests/bench/bench_fleet
+	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' bash $(srcdir)/tests/bench/bench_fleet.sh
