@@ -14,7 +14,7 @@ build_packages="autoconf automake make gcc libc6-dev pkg-config libfuse3-dev fus
  zlib1g-dev libhttp-parser-dev"
 test_packages="clang rsync git vim-tiny attr strace e2fsprogs python3 procps iproute2 dnsmasq-base
  bind9-dnsutils xz-utils busybox etcd-client acl sqlite3 lmdb-utils btrfs-progs xfsprogs dpkg-dev
- curl openssl patch"
+ curl openssl patch nginx"
 lint_packages="clang-format clang-tidy shellcheck mypy pyflakes3"
 
 say() { printf '%s\n' "== $*"; }
@@ -39,6 +39,23 @@ is_installed() {
     dpkg-query -W -f='${Status}' "$1" 2>/dev/null | grep -q '^install ok installed$'
 }
 
+# Debian starts nginx when it is installed, and at every boot. The tests need only the program.
+policy_file=/usr/sbin/policy-rc.d
+forbid_nginx() {
+    [ ! -e $policy_file ] || return 0
+    printf '%s\n' '#!/bin/sh' '# concordfs' 'case " $* " in *" nginx"*) exit 101 ;; esac' |
+        as_root install -m 755 /dev/stdin $policy_file
+}
+disable_nginx() {
+    if grep -qsx '# concordfs' $policy_file; then
+        as_root rm $policy_file
+    fi
+    [ -x /etc/init.d/nginx ] || return 0
+    as_root update-rc.d nginx disable >/dev/null 2>&1 || say "nginx could not be disabled"
+    # The system's own policy may have let it start.
+    as_root invoke-rc.d --quiet nginx stop >/dev/null 2>&1 || true
+}
+
 need() {
     if ! command -v dpkg-query >/dev/null 2>&1; then
         say "not a Debian system; these packages, or what they are called here, must be there: $*"
@@ -51,9 +68,14 @@ need() {
     [ -n "$missing" ] || return 0
     say "installing$missing"
     as_root apt-get -qq update || say "the package lists could not be updated; trying with the old ones"
+    adds_nginx=false installed=true
+    case "$missing " in *" nginx "*) is_installed nginx-common || adds_nginx=true ;; esac
+    ! $adds_nginx || forbid_nginx
     # shellcheck disable=SC2086
     as_root env DEBIAN_FRONTEND=noninteractive apt-get -qq -y --no-install-recommends \
-        -o Dpkg::Use-Pty=0 install $missing >/dev/null || die "could not install:$missing"
+        -o Dpkg::Use-Pty=0 install $missing >/dev/null || installed=false
+    ! $adds_nginx || disable_nginx
+    $installed || die "could not install:$missing"
 }
 
 jobs() { nproc 2>/dev/null || echo 2; }

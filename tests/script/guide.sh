@@ -133,7 +133,7 @@ is_repeatable() {
     case $1 in
     *' dig '* | 'diff <('* | 'concordfs status'* | 'concordfs health'* | 'concordfs member list'*) return 0 ;;
     'concordfs member encryption require' | *' member invite --replace '*) return 0 ;;
-    'curl '*/health | 'curl '*/readyz* | 'curl '*/metrics*) return 0 ;;
+    'curl '*/health | 'curl '*/readyz* | 'curl '*/metrics* | 'curl '*/version) return 0 ;;
     esac
     return 1
 }
@@ -174,7 +174,7 @@ run_page() {
     while IFS= read -r guide_line <&3; do
         if [[ $guide_command == *\\ ]]; then
             guide_command+=$'\n'$guide_line
-        elif [[ $guide_line =~ ^[a-z]*\$\  ]]; then
+        elif [[ $guide_line =~ ^[a-z0-9]*\$\  ]]; then
             [ -z "$guide_command" ] || run_command "$guide_host" "$guide_command" "$guide_output"
             guide_host=${guide_line%%\$*} guide_command=${guide_line#*\$ } guide_output=''
         else
