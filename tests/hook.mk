@@ -1,1 +1,7 @@
 # Tests of --on-change and of mounts of a plain etcd.
+dist_check_SCRIPTS += tests/script/on-change tests/script/etcd-mount
+TESTS += tests/script/on-change tests/script/etcd-mount
+
+UNIT += tests/unit/fs/hook/test_ledger
+tests_unit_fs_hook_test_ledger_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fs_hook_test_ledger_LDADD = libfs.a libproto.a libbase.a $(CMOCKA_LIBS)

@@ -280,6 +280,7 @@ static void load(struct hook *hook)
     buf_release(&file);
     hook->status = hook->ledger.result;
     hook->status.first = 0;
+    hook->status.is_running = hook->ledger.is_due;
 }
 
 struct hook *hook_open(const struct hook_options *options)

@@ -150,7 +150,8 @@ static void describe_files(int input, int output, int gate, posix_spawn_file_act
 
 static int spawn(const struct launch *launch, int input, int output, int gate, pid_t *ret)
 {
-    const char *arguments[] = {"sh", "-c", GATE_SCRIPT, "on-change", launch->command, NULL};
+    const char *script = GATE_SCRIPT;
+    const char *arguments[] = {"sh", "-c", script, "on-change", launch->command, NULL};
     char **variables = environment_of(launch);
     posix_spawnattr_t attributes;
     posix_spawn_file_actions_t actions;

@@ -67,11 +67,11 @@ static void note_change(struct tracker *tracker, struct bytes key, kv_rev revisi
     list_push_back(&tracker->noted, &change->link);
 }
 
-/* Forgets the unread change at link, unless its key has changed again after revision. */
-static void pass_change(struct tracker *tracker, struct list *link, kv_rev revision)
+/* Forgets the first unread change, unless its key has changed again after revision. */
+static void pass_change(struct tracker *tracker, kv_rev revision)
 {
+    struct list *link = list_pop_front(&tracker->unread);
     struct change *change = container_of(link, struct change, link);
-    list_remove(link);
     if (change->revision > revision) {
         list_push_back(&tracker->noted, link);
         return;
@@ -83,8 +83,8 @@ static void pass_change(struct tracker *tracker, struct list *link, kv_rev revis
 static void pass_changes(struct tracker *tracker, kv_rev revision)
 {
     list_splice_back(&tracker->unread, &tracker->noted);
-    LIST_FOR_EACH_SAFE(link, &tracker->unread)
-        pass_change(tracker, link, revision);
+    while (!list_is_empty(&tracker->unread))
+        pass_change(tracker, revision);
 }
 
 bool tracker_has_changes(const struct tracker *tracker)
@@ -195,7 +195,7 @@ static void on_read(struct tracker *tracker, const struct kv_range_result *range
 {
     ledger_set(tracker->options.ledger, buf_bytes(&tracker->key),
                range->count ? fingerprint_of(range->items) : 0);
-    pass_change(tracker, tracker->unread.next, tracker->revision);
+    pass_change(tracker, tracker->revision);
     read_next(tracker);
 }
 

@@ -1,0 +1,174 @@
+/* The ledger and the transcript of --on-change. */
+#include "fs/hook/ledger.h"
+#include "fs/hook/transcript.h"
+#include "tests/test.h"
+
+#define PREFIX BYTES_LITERAL("/app/")
+#define SETUP 7
+
+static const struct hook_status success = {.outcome = HOOK_SUCCEEDED, .first = 5};
+static const struct hook_status failure = {
+    .outcome = HOOK_FAILED, .first = 6, .exit_status = 3, .message = "no"};
+
+static void set(struct ledger *ledger, const char *key, uint64_t fingerprint)
+{
+    ledger_set(ledger, bytes_of_text(key), fingerprint);
+}
+
+/* Returns the size of the frame. */
+static size_t save(struct ledger *ledger, struct buf *file)
+{
+    struct buf frame = {0};
+    if (ledger_encode(ledger, &frame))
+        buf_clear(file);
+    buf_append(file, buf_bytes(&frame));
+    size_t size = frame.size;
+    buf_release(&frame);
+    return size;
+}
+
+static void reopen(struct ledger *ledger, uint64_t setup, struct bytes file)
+{
+    ledger_release(ledger);
+    ledger_init(ledger, PREFIX, setup, file);
+}
+
+static void assert_pending(const struct ledger *ledger, const char *wanted)
+{
+    struct buf lines = {0};
+    ledger_list_pending(ledger, &lines);
+    assert_bytes_equal(buf_bytes(&lines), bytes_of_text(wanted));
+    buf_release(&lines);
+}
+
+/* Makes a ledger whose command has seen the files a and b. */
+static void begin(struct ledger *ledger, struct buf *file)
+{
+    ledger_init(ledger, PREFIX, SETUP, BYTES_EMPTY);
+    assert_true(ledger->is_due);
+    set(ledger, "/app/b", 1);
+    set(ledger, "/app/a", 1);
+    set(ledger, KV_META_PREFIX "/app/a", 1);
+    set(ledger, KV_DIR_PREFIX "/app", 1);
+    set(ledger, "/app/never-seen", 0);
+    assert_pending(ledger, ".\na\nb\n");
+    save(ledger, file);
+    ledger_end_run(ledger, &success);
+    save(ledger, file);
+}
+
+static void test_failure_survives_a_restart(void **state)
+{
+    struct ledger ledger;
+    struct buf file = {0};
+    (void)state;
+    begin(&ledger, &file);
+    set(&ledger, "/app/b", 0);
+    save(&ledger, &file);
+    ledger_end_run(&ledger, &failure);
+    save(&ledger, &file);
+    reopen(&ledger, SETUP, buf_bytes(&file));
+    assert_false(ledger.is_due);
+    assert_int_equal(ledger.result.outcome, HOOK_FAILED);
+    assert_int_equal(ledger.result.exit_status, 3);
+    assert_int_equal(ledger.result.first, 6);
+    assert_string_equal(ledger.result.message, "no");
+    assert_pending(&ledger, "b\n");
+
+    reopen(&ledger, SETUP + 1, buf_bytes(&file));
+    assert_true(ledger.is_due);
+    assert_pending(&ledger, ".\na\nb\n");
+    ledger_release(&ledger);
+    buf_release(&file);
+}
+
+static void test_every_torn_file_repeats_the_run(void **state)
+{
+    struct ledger ledger;
+    struct buf file = {0};
+    (void)state;
+    begin(&ledger, &file);
+    size_t before = file.size;
+    set(&ledger, "/app/b", 2);
+    save(&ledger, &file);
+    ledger_end_run(&ledger, &success);
+    save(&ledger, &file);
+    for (size_t size = before; size <= file.size; size++) {
+        reopen(&ledger, SETUP, bytes_of(file.data, size));
+        set(&ledger, "/app/a", 1);
+        set(&ledger, "/app/b", 2);
+        assert_int_equal(ledger.is_due, size < file.size);
+        assert_pending(&ledger, size < file.size ? "b\n" : "");
+    }
+    ledger_release(&ledger);
+    buf_release(&file);
+}
+
+static void test_a_change_costs_the_same_in_a_large_tree(void **state)
+{
+    struct ledger ledger;
+    struct buf file = {0};
+    char key[32];
+    size_t written = 0;
+    (void)state;
+    begin(&ledger, &file);
+    for (int i = 0; i < 10000; i++) {
+        snprintf(key, sizeof key, "/app/%d", i);
+        set(&ledger, key, 1);
+    }
+    size_t tree_size = save(&ledger, &file);
+    for (uint64_t i = 2; i < 20000; i++) {
+        ledger_end_run(&ledger, &success);
+        set(&ledger, "/app/a", i);
+        written += save(&ledger, &file);
+        assert_true(file.size < 3 * tree_size);
+    }
+    assert_true(written < (size_t)20000 * 128);
+    reopen(&ledger, SETUP, buf_bytes(&file));
+    assert_pending(&ledger, "a\n");
+    ledger_release(&ledger);
+    buf_release(&file);
+}
+
+static void count_line(void *context, const char *line)
+{
+    assert_null(strpbrk(line, "\n\033"));
+    (*(size_t *)context)++;
+}
+
+static size_t assert_message(const char *output, size_t repeats, const char *wanted)
+{
+    size_t count = 0;
+    struct transcript transcript = {.log = count_line, .context = &count};
+    char message[HOST_REPORT_TEXT_SIZE];
+    while (repeats--)
+        transcript_add(&transcript, bytes_of_text(output));
+    transcript_end(&transcript, NULL, message);
+    assert_string_equal(message, wanted);
+    return count;
+}
+
+static void test_transcript(void **state)
+{
+    char line[HOST_REPORT_TEXT_SIZE] = "", output[2 * HOST_REPORT_TEXT_SIZE];
+    (void)state;
+    assert_int_equal(assert_message("", 1, ""), 0);
+    assert_int_equal(assert_message("a\nb\r\n\n\033c", 1, "b; \\x1bc"), 3);
+    assert_int_equal(assert_message("y\n", 1000, "y; y"),
+                     TRANSCRIPT_HEAD_LINES + 1 + TRANSCRIPT_TAIL_LINES);
+    memset(line, 'x', sizeof line - 1);
+    assert_message("x", 100000, line);
+    snprintf(output, sizeof output, "%s\nlast\n", line);
+    assert_message(output, 1, "last");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_failure_survives_a_restart),
+        cmocka_unit_test(test_every_torn_file_repeats_the_run),
+        cmocka_unit_test(test_a_change_costs_the_same_in_a_large_tree),
+        cmocka_unit_test(test_transcript),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
