@@ -180,7 +180,7 @@ enum err_code mount_retry_hook(struct mount *mount, struct buf *ret, struct err 
 {
     enum err_code code = hook_retry(mount->hook, err);
     if (!code)
-        buf_append_format(ret, "running the command again; \"concordfs status\" has the result\n");
+        buf_append_format(ret, "running the command again; the log of the mount has the result\n");
     return code;
 }
 
