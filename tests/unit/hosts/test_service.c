@@ -1,0 +1,565 @@
+/* The hosts' service over a store in memory, with connections whose bytes the test carries. */
+#include "cluster/fleet/expiry.h"
+#include "cluster/fleet/host_protocol.h"
+#include "cluster/fleet/host_service.h"
+#include "cluster/fleet/reports.h"
+#include "cluster/rpc/rpc_client.h"
+#include "proto/base/mem.h"
+#include "proto/level.h"
+#include "tests/sim/door/kv_direct.h"
+#include "tests/test.h"
+
+#define PEERS_MAX 300
+#define TURNS 60
+#define START_NS (20000 * FLEET_DAY_NS)
+#define RUNS (-1)
+
+struct peer {
+    struct rpc *server;
+    struct rpc_client *client;
+    struct rpc_ask ask;
+    struct buf received; /* all bytes of the connection */
+    char group[FLEET_NAME_SIZE], text[ERR_TEXT_SIZE];
+    int status;
+    bool is_waiting, is_stalled;
+};
+
+static struct {
+    struct kv_direct direct;
+    struct kv_ops ops;
+    const struct kv_ops *direct_ops;
+    struct kv_watch *records; /* the service's watch of them */
+    struct clock clock;
+    int64_t elapsed_ns;
+    struct host_service *service;
+    struct peer *peers[PEERS_MAX];
+    size_t peer_count, connected;
+    kv_rev reported;
+} the;
+
+/* ---- in place of the member's reports ---- */
+
+void reports_connect(struct reports *reports, struct reporter *reporter, struct bytes id,
+                     const char *group)
+{
+    (void)reports, (void)id, (void)group;
+    reporter->entry = (struct report_entry *)(void *)&the;
+    the.connected++;
+}
+
+void reports_update(struct reports *reports, struct reporter *reporter,
+                    const struct host_report *report)
+{
+    (void)reports;
+    assert_non_null(reporter->entry);
+    the.reported = report->revision;
+}
+
+void reports_disconnect(struct reports *reports, struct reporter *reporter)
+{
+    (void)reports;
+    the.connected -= reporter->entry != NULL;
+    reporter->entry = NULL;
+}
+
+/* ---- the member ---- */
+
+static int64_t time_ns(struct clock *clock)
+{
+    (void)clock;
+    return START_NS + the.elapsed_ns;
+}
+
+static void watch(struct kv *kv, struct kv_watch *one)
+{
+    if (fleet_range_contains(one->key))
+        the.records = one;
+    the.direct_ops->watch(kv, one);
+}
+
+static bool never(void *context)
+{
+    (void)context;
+    return false;
+}
+
+static void ignore(void *context)
+{
+    (void)context;
+}
+
+static void ignore_key(void *context, const struct key_secret *key)
+{
+    (void)context, (void)key;
+}
+
+static void ignore_line(void *context, const char *line)
+{
+    (void)context, (void)line;
+}
+
+static void carry(struct peer *peer)
+{
+    struct buf bytes = {0};
+    if (rpc_client_take(peer->client, &bytes))
+        assert_ok(rpc_receive(peer->server, buf_bytes(&bytes), time_ns(NULL) / NS_PER_MS, NULL));
+    buf_clear(&bytes);
+    while (!peer->is_stalled && rpc_take(peer->server, &bytes, 64 * KIB))
+        continue;
+    buf_append(&peer->received, buf_bytes(&bytes));
+    enum err_code code = rpc_client_receive(peer->client, buf_bytes(&bytes), NULL);
+    assert_true(code == ERR_OK || code == ERR_CLOSING);
+    buf_release(&bytes);
+}
+
+static void settle(void)
+{
+    for (int i = 0; i < TURNS; i++) {
+        (void)kv_direct_turn(&the.direct);
+        (void)host_service_turn(the.service);
+        for (size_t k = 0; k < the.peer_count; k++)
+            carry(the.peers[k]);
+    }
+}
+
+static void pass(int64_t ns)
+{
+    the.elapsed_ns += ns;
+    the.direct.clock = time_ns(NULL);
+    (void)kv_direct_other_put(&the.direct, "/time", "");
+    the.direct.status.clock = the.direct.clock;
+    settle();
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    memset(&the, 0, sizeof the);
+    the.clock = (struct clock){.monotonic_ns = time_ns, .wall_ns = time_ns};
+    kv_direct_init(&the.direct);
+    kv_direct_set_level(&the.direct, LEVEL_MOUNTS);
+    the.direct.status.has_quorum = true;
+    the.direct_ops = the.direct.kv.ops;
+    the.ops = *the.direct_ops;
+    the.ops.watch = watch;
+    the.direct.kv.ops = &the.ops;
+    the.service = host_service_new(&(struct host_service_options){.kv = &the.direct.kv,
+                                                                  .clock = &the.clock,
+                                                                  .addresses = "a.example:2382",
+                                                                  .has_open_clients = never,
+                                                                  .set_key = ignore_key,
+                                                                  .warn = ignore_line,
+                                                                  .wake = ignore});
+    (void)kv_direct_other_put(&the.direct, "/app/file", "inside");
+    (void)kv_direct_other_put(&the.direct, "/app2/file", "SECRET");
+    settle();
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    host_service_stop(the.service);
+    settle();
+    assert_true(host_service_is_idle(the.service));
+    assert_int_equal(the.connected, 0);
+    for (size_t i = 0; i < the.peer_count; i++) {
+        struct peer *peer = the.peers[i];
+        assert_null(memmem(peer->received.data, peer->received.size, "SECRET", 6));
+        rpc_free(peer->server);
+        rpc_client_free(peer->client);
+        buf_release(&peer->received);
+        free(peer);
+    }
+    host_service_free(the.service);
+    kv_direct_release(&the.direct);
+    return 0;
+}
+
+/* ---- records ---- */
+
+static void put(struct bytes key, struct buf *value)
+{
+    struct fleet_txn txn = {0};
+    fleet_txn_put(&txn, key, buf_bytes(value));
+    (void)kv_direct_other_txn(&the.direct, &txn.txn);
+    fleet_txn_release(&txn);
+    buf_release(value);
+}
+
+/* The invitation's secret is the byte secret, followed by zeros. Returns its id. */
+static uint64_t invite(uint8_t secret, const char *group, int64_t uses, int64_t days)
+{
+    uint8_t bytes[HOST_INVITATION_SECRET_SIZE] = {secret};
+    struct fleet_invitation record = {.prefix = BYTES_LITERAL("/app/"),
+                                      .uses = uses,
+                                      .expires = time_ns(NULL) + days * FLEET_DAY_NS};
+    char key[FLEET_RECORD_KEY_SIZE];
+    struct buf value = {0};
+    (void)snprintf(record.group, sizeof record.group, "%s", group);
+    key_hash(bytes_of(bytes, sizeof bytes), record.hash);
+    fleet_invitation_encode(&record, &value);
+    put(fleet_numbered_key(FLEET_INVITATION_PREFIX, fleet_invitation_id(record.hash), key), &value);
+    return fleet_invitation_id(record.hash);
+}
+
+static struct member_key id_of(unsigned host)
+{
+    return (struct member_key){{1, (uint8_t)host, (uint8_t)(host >> 8)}};
+}
+
+static const char *key_of(const char *prefix, unsigned host)
+{
+    static char key[FLEET_RECORD_KEY_SIZE];
+    struct member_key id = id_of(host);
+    (void)fleet_host_key(prefix, &id, key);
+    return key;
+}
+
+static bool is_enrolled(unsigned host)
+{
+    struct buf value = {0};
+    bool exists = kv_direct_value(&the.direct, key_of(FLEET_HOST_PREFIX, host), &value);
+    buf_release(&value);
+    return exists;
+}
+
+static void revoke_host(unsigned host, uint64_t invitation)
+{
+    struct buf value = {0};
+    (void)kv_direct_other_delete(&the.direct, key_of(FLEET_HOST_PREFIX, host));
+    fleet_revocation_encode(&(struct fleet_revocation){invitation, time_ns(NULL)}, &value);
+    put(bytes_of_text(key_of(FLEET_REVOKED_PREFIX, host)), &value);
+}
+
+/* ---- hosts ---- */
+
+static void on_message(struct rpc_ask *ask, struct bytes message)
+{
+    struct peer *peer = container_of(ask, struct peer, ask);
+    struct host_response response;
+    assert_true(host_response_decode(message, &response));
+    if (response.group[0])
+        memcpy(peer->group, response.group, sizeof peer->group);
+    peer->is_waiting |= response.waiting.size > 0;
+}
+
+static void on_ended(struct rpc_ask *ask, enum grpc_status status, struct bytes text)
+{
+    struct peer *peer = container_of(ask, struct peer, ask);
+    peer->status = (int)status;
+    (void)snprintf(peer->text, sizeof peer->text, "%.*s", (int)text.size,
+                   text.size ? (const char *)text.data : "");
+}
+
+static struct peer *call(unsigned host, const char *path)
+{
+    struct peer *peer = the.peers[the.peer_count++] = mem_xzalloc(sizeof *peer);
+    struct rpc_host service = host_service_rpc(the.service);
+    struct member_key id = id_of(host);
+    peer->server = rpc_new(&service, "test", time_ns(NULL) / NS_PER_MS);
+    rpc_set_certificate(peer->server, bytes_of(id.bytes, sizeof id.bytes));
+    peer->client = rpc_client_new("test");
+    peer->ask = (struct rpc_ask){.message = on_message, .ended = on_ended};
+    peer->status = RUNS;
+    rpc_client_call(peer->client, &peer->ask, path);
+    return peer;
+}
+
+static void send_request(struct peer *peer, const struct host_request *request)
+{
+    struct buf message = {0};
+    host_request_encode(request, &message);
+    rpc_client_send(peer->client, &peer->ask, buf_bytes(&message), false);
+    buf_release(&message);
+}
+
+static struct host_request hello(uint8_t secret)
+{
+    return (struct host_request){
+        .has_hello = true,
+        .hello = {.version = FEED_VERSION, .secret = {secret}, .machine = {1}, .name = "web"}};
+}
+
+static struct peer *begin(unsigned host, struct host_request request)
+{
+    struct peer *peer = call(host, HOST_CALL_PATH);
+    send_request(peer, &request);
+    return peer;
+}
+
+static struct peer *join(unsigned host, struct host_request request)
+{
+    struct peer *peer = begin(host, request);
+    settle();
+    return peer;
+}
+
+static bool has(const struct peer *peer, const char *text)
+{
+    return memmem(peer->received.data, peer->received.size, text, strlen(text)) != NULL;
+}
+
+static void assert_refused(const struct peer *peer, const char *text)
+{
+    assert_int_equal(peer->status, GRPC_PERMISSION_DENIED);
+    assert_non_null(strstr(peer->text, text));
+    assert_false(has(peer, "inside"));
+}
+
+/* ---- tests ---- */
+
+static void hosts_enrol_at_once_up_to_the_uses(void **state)
+{
+    (void)state;
+    (void)invite(1, "web", 150, 1);
+    for (unsigned i = 0; i < 200; i++)
+        (void)begin(i, hello(1));
+    settle();
+    assert_int_equal(the.connected, 150);
+    for (unsigned i = 0; i < 200; i++) {
+        assert_int_equal(has(the.peers[i], "inside"), is_enrolled(i));
+        if (!is_enrolled(i))
+            assert_refused(the.peers[i], "used up");
+    }
+}
+
+static void a_repeated_enrolment_spends_no_use(void **state)
+{
+    (void)state;
+    (void)invite(1, "web", 2, 1);
+    the.direct.lose_answers = ERR_TIMEOUT;
+    assert_int_equal(join(1, hello(1))->status, GRPC_UNAVAILABLE);
+    the.direct.lose_answers = ERR_OK;
+    uint64_t writes = the.direct.writes;
+    struct peer *first = join(1, hello(1));
+    assert_true(has(join(1, hello(1)), "inside"));
+    assert_int_equal(first->status, GRPC_ABORTED);
+    assert_int_equal(the.direct.writes, writes);
+    assert_true(has(join(2, hello(1)), "inside"));
+    assert_refused(join(3, hello(1)), "used up");
+}
+
+static void only_a_valid_invitation_enrols(void **state)
+{
+    struct host_request clone = hello(1);
+    (void)state;
+    (void)invite(1, "web", 9, 1);
+    assert_refused(join(1, hello(2)), "unknown");
+    assert_string_equal(join(1, hello(1))->group, "web");
+    clone.hello.machine[0] = 2;
+    assert_refused(join(1, clone), "another machine");
+    pass(2 * FLEET_DAY_NS);
+    assert_refused(join(2, hello(1)), "expired");
+    assert_string_equal(join(1, hello(1))->group, "web");
+    (void)invite(3, "canary", 1, 1);
+    assert_string_equal(join(1, hello(3))->group, "canary");
+}
+
+static void a_revoked_host_gets_no_later_change(void **state)
+{
+    (void)state;
+    uint64_t invitation = invite(1, "web", 9, 1);
+    struct peer *revoked = join(1, hello(1)), *other = join(2, hello(1));
+    kv_watch_pause(&the.direct.kv, the.records);
+    revoke_host(1, invitation);
+    (void)kv_direct_other_put(&the.direct, "/app/file", "later");
+    settle();
+    kv_watch_resume(&the.direct.kv, the.records);
+    settle();
+    assert_true(has(other, "later"));
+    assert_false(has(revoked, "later"));
+    assert_int_equal(revoked->status, GRPC_PERMISSION_DENIED);
+    assert_refused(join(1, hello(1)), "revoked");
+    (void)invite(2, "web", 1, 1);
+    assert_true(has(join(1, hello(2)), "later"));
+}
+
+static void a_revocation_at_any_step_of_the_admission_counts(void **state)
+{
+    (void)state;
+    uint64_t invitation = invite(1, "web", 99, 1);
+    for (unsigned steps = 0; steps < 12; steps++) {
+        (void)join(steps, hello(1));
+        the.elapsed_ns += steps % 2 ? 120 * NS_PER_S : 0;
+        struct host_request renamed = hello(1);
+        renamed.hello.name[0] = 'W';
+        struct peer *peer = begin(steps, renamed);
+        carry(peer);
+        for (unsigned i = 0; i < steps / 2; i++) {
+            (void)host_service_turn(the.service);
+            (void)kv_direct_turn(&the.direct);
+        }
+        revoke_host(steps, invitation);
+        settle();
+        assert_int_not_equal(peer->status, RUNS);
+        assert_false(is_enrolled(steps));
+    }
+}
+
+static void a_member_without_quorum_admits_nobody(void **state)
+{
+    (void)state;
+    (void)invite(1, "web", 9, 1);
+    (void)join(1, hello(1));
+    the.direct.has_no_leader = true;
+    struct peer *peer = join(1, hello(1));
+    assert_int_equal(peer->status, GRPC_UNAVAILABLE);
+    assert_false(has(peer, "inside"));
+}
+
+static void bad_requests_end_the_call(void **state)
+{
+    struct host_request newer = hello(1), unnamed = hello(1);
+    (void)state;
+    (void)invite(1, "web", 9, 1);
+    newer.hello.version++;
+    unnamed.hello.name[1] = '\033';
+    assert_int_equal(join(1, newer)->status, GRPC_FAILED_PRECONDITION);
+    assert_int_equal(join(1, unnamed)->status, GRPC_INVALID_ARGUMENT);
+    assert_int_equal(join(1, (struct host_request){.barrier = 1})->status, GRPC_INVALID_ARGUMENT);
+    struct peer *twice = join(1, hello(1)), *silent = call(2, HOST_CALL_PATH);
+    struct peer *etcd = call(3, "/etcdserverpb.KV/Range");
+    newer.hello.version--;
+    send_request(twice, &newer);
+    settle();
+    pass(11 * NS_PER_S);
+    assert_int_equal(twice->status, GRPC_INVALID_ARGUMENT);
+    assert_int_equal(silent->status, GRPC_DEADLINE_EXCEEDED);
+    assert_int_equal(etcd->status, GRPC_UNIMPLEMENTED);
+}
+
+/* tear_down looks for the bytes. */
+static void no_position_reaches_outside_the_prefix(void **state)
+{
+    static const kv_rev revisions[] = {0, 1, 2, 3, 4, 5, 1000, -1, KV_PIN_BASE + 2, INT64_MAX};
+    struct kv_status status;
+    (void)state;
+    (void)invite(1, "web", 9, 1);
+    kv_status_get(&the.direct.kv, &status);
+    for (size_t i = 0; i < 2 * ARRAY_COUNT(revisions); i++) {
+        struct host_request request = hello(1);
+        request.hello.position = (struct feed_position){.cluster_id = i % 2 * status.cluster_id,
+                                                        .point.revision = revisions[i / 2]};
+        assert_false(has(join(1, request), KV_FLEET_PREFIX));
+    }
+    assert_true(has(the.peers[0], "inside"));
+}
+
+static void a_flooding_or_stalled_host_delays_nobody(void **state)
+{
+    (void)state;
+    (void)invite(1, "web", 9, 1);
+    struct peer *flooding = join(1, hello(1)), *stalled = join(2, hello(1));
+    struct peer *good = join(3, hello(1));
+    char *large = mem_xzalloc(100 * KIB);
+    stalled->is_stalled = true;
+    for (uint64_t i = 1; i <= 5000; i++)
+        send_request(flooding, &(struct host_request){.barrier = i});
+    for (int i = 0; i < 20; i++) {
+        memset(large, 'a' + i, 100 * KIB - 1);
+        (void)kv_direct_other_put(&the.direct, "/app/large", large);
+        settle();
+    }
+    (void)kv_direct_other_put(&the.direct, "/app/file", "last");
+    settle();
+    assert_int_equal(flooding->status, GRPC_RESOURCE_EXHAUSTED);
+    assert_true(has(good, "last"));
+    size_t before = stalled->received.size;
+    stalled->is_stalled = false;
+    carry(stalled);
+    assert_in_range(stalled->received.size - before, 1, 300 * KIB);
+    settle();
+    settle();
+    assert_true(has(stalled, "last"));
+    free(large);
+}
+
+static void adopt(uint64_t cluster_id)
+{
+    struct buf value = {0};
+    fleet_adoption_encode(&(struct fleet_adoption){cluster_id, time_ns(NULL)}, &value);
+    put(BYTES_LITERAL(FLEET_ADOPTION_KEY), &value);
+    settle();
+}
+
+static void a_host_of_another_cluster_reports_and_waits(void **state)
+{
+    struct host_request request = hello(1);
+    struct kv_status status;
+    (void)state;
+    (void)invite(1, "web", 9, 1);
+    kv_status_get(&the.direct.kv, &status);
+    request.hello.position =
+        (struct feed_position){.cluster_id = status.cluster_id + 1, .point.revision = 2};
+    struct peer *peer = join(1, request);
+    send_request(peer, &(struct host_request){.has_report = true, .report.revision = 2});
+    adopt(status.cluster_id + 1);
+    assert_true(peer->is_waiting && peer->status == RUNS && !has(peer, "inside"));
+    assert_int_equal(the.reported, 2);
+    adopt(status.cluster_id);
+    assert_int_equal(peer->status, GRPC_UNAVAILABLE);
+    assert_true(has(join(1, request), "inside"));
+}
+
+static void absent_hosts_expire(void **state)
+{
+    (void)state;
+    (void)invite(1, "web", 999, 400);
+    for (unsigned i = 0; i < 100; i++)
+        (void)begin(i, hello(1));
+    settle();
+    for (unsigned i = 1; i < 100; i++)
+        rpc_client_cancel(the.peers[i]->client, &the.peers[i]->ask);
+    settle();
+    pass(29 * FLEET_DAY_NS);
+    uint64_t writes = the.direct.writes;
+    pass(EXPIRY_INTERVAL_MS * NS_PER_MS);
+    assert_int_equal(the.direct.writes, writes);
+    pass(100 * FLEET_DAY_NS);
+    assert_true(is_enrolled(99));
+    pass(EXPIRY_INTERVAL_MS * NS_PER_MS);
+    for (unsigned i = 0; i < 100; i++)
+        assert_int_equal(is_enrolled(i), i == 0);
+    assert_true(has(join(99, hello(1)), "inside"));
+}
+
+static void a_damaged_invitation_is_refused(void **state)
+{
+    struct host_invitation invitation = {.group = "web", .secret = {7}}, parsed;
+    struct buf text = {0};
+    (void)state;
+    fleet_directory_set_keys(&invitation.directory, &(struct fleet_key){.has_next = true});
+    assert_true(fleet_directory_add(&invitation.directory, BYTES_LITERAL("a.example:1,[::1]:2")));
+    buf_append(&text, BYTES_LITERAL("content: \""));
+    host_invitation_format(&invitation, &text);
+    for (size_t size = 0; size < text.size; size++)
+        assert_err(host_invitation_parse(bytes_of(text.data, size), &parsed, NULL), INVALID);
+    buf_append(&text, BYTES_LITERAL("\"\r\n"));
+    assert_ok(host_invitation_parse(buf_bytes(&text), &parsed, NULL));
+    assert_string_equal(parsed.directory.addresses[1], "[::1]:2");
+    assert_int_equal(parsed.directory.key_count, 2);
+    assert_int_equal(parsed.secret[0], 7);
+    buf_release(&text);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(hosts_enrol_at_once_up_to_the_uses),
+        TEST(a_repeated_enrolment_spends_no_use),
+        TEST(only_a_valid_invitation_enrols),
+        TEST(a_revoked_host_gets_no_later_change),
+        TEST(a_revocation_at_any_step_of_the_admission_counts),
+        TEST(a_member_without_quorum_admits_nobody),
+        TEST(bad_requests_end_the_call),
+        TEST(no_position_reaches_outside_the_prefix),
+        TEST(a_flooding_or_stalled_host_delays_nobody),
+        TEST(a_host_of_another_cluster_reports_and_waits),
+        TEST(absent_hosts_expire),
+        cmocka_unit_test(a_damaged_invitation_is_refused),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
