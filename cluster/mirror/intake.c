@@ -298,5 +298,8 @@ void mirror_disconnect(struct mirror *mirror, const char *why)
     if (!why)
         return;
     err_set(&problem, ERR_IO, "%s", why);
-    mirror_set_problem(mirror, &problem);
+    if (mirror->problem.code) /* an outage is logged once; its text changes with the address */
+        mirror->problem = problem;
+    else
+        mirror_set_problem(mirror, &problem);
 }

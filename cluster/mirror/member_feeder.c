@@ -17,7 +17,6 @@ struct member_feeder {
     struct buf stored; /* the text of the file */
     char name[FLEET_NAME_SIZE];
     struct member_link *link;
-    char logged[ERR_TEXT_SIZE]; /* the last problem; "": the feed runs */
     bool has_fed;               /* on this stream */
     void (*closed)(void *context);
     void *closed_context;
@@ -113,7 +112,6 @@ static void on_feed(void *context, struct bytes message)
     if (!own->has_fed && address)
         say(own, LOG_LEVEL_NOTICE, "connected to ", address);
     own->has_fed = true;
-    own->logged[0] = '\0';
     mirror_receive(own->context.mirror, message);
     member_link_pause(own->link, !mirror_wants_input(own->context.mirror));
 }
@@ -121,16 +119,8 @@ static void on_feed(void *context, struct bytes message)
 static void on_lost(void *context, const struct err *why, bool is_last)
 {
     struct member_feeder *own = context;
-    /* An outage is logged once, although its text changes with the address. */
-    bool is_news = !own->logged[0] || why->code == ERR_DENIED || why->code == ERR_CONFLICT;
-    const char *reason = strstr(why->text, ": ");
-    reason = reason ? reason : why->text;
-    if (is_news && strcmp(own->logged, reason) != 0) {
-        say(own, LOG_LEVEL_WARNING, "the copy is not updated: ", why->text);
-        (void)snprintf(own->logged, sizeof own->logged, "%s", reason);
-    }
     mirror_disconnect(own->context.mirror, why->text);
-    if (is_last)
+    if (is_last || why->code == ERR_CONFLICT)
         own->context.unreachable(own->context.context, why);
 }
 

@@ -200,10 +200,18 @@ static void on_unreachable(void *context, const struct err *why)
     struct client_mount *self = self_of(context);
     struct mirror_state state;
     mirror_state_get(self->mirror, &state);
-    if (!state.has_copy)
+    if (!state.has_copy) {
         fail_without_copy(self, why->code, why->text);
-    else if (why->code == ERR_DENIED || why->code == ERR_CONFLICT || why->code == ERR_OUTDATED)
-        self->refusal = *why;
+        return;
+    }
+    if (why->code != ERR_DENIED && why->code != ERR_CONFLICT && why->code != ERR_OUTDATED)
+        return;
+    if (why->code != self->refusal.code) {
+        char *line = mem_xformat("the copy is not updated until an operator acts: %s", why->text);
+        mount_say(context, LOG_LEVEL_ERROR, line);
+        free(line);
+    }
+    self->refusal = *why;
 }
 
 /* ---- mounting ---- */
@@ -402,6 +410,9 @@ static int run(void *context)
     struct client_mount *self = context;
     struct err *failure = &self->failure;
     umask(S_IRWXG | S_IRWXO);
+#ifdef __GLIBC__
+    mallopt(M_ARENA_MAX, 1); /* the threads are mostly idle, and each arena keeps memory */
+#endif
     self->mount.events =
         event_loop_new(&(struct event_loop_owner){.turn = turn, .check = check, .context = self});
     struct err err = {0};

@@ -1,0 +1,148 @@
+#!/bin/sh
+# A client mount: what it shows and refuses, its commands, and its data folder.
+[ -n "${IS_APART-}" ] || ! unshare -mn true 2>/dev/null || IS_APART=yes exec unshare -mn sh "$0"
+. "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/client.sh"
+web=$work/web
+as_nobody() { setpriv --reuid 65534 --regid 65534 --clear-groups "$@"; }
+start_source
+mkdir "$app/dir" "$mnt/app2"
+echo one >"$app/file"
+echo outside >"$mnt/app2/file"
+(umask 077 && echo secret >"$app/private")
+head -c 5000000 /dev/urandom >"$app/dir/large"
+chown 12:34 "$app/dir/large"
+ln -s dir/large "$app/link"
+ln "$app/file" "$app/hard"
+mount_client "$web" --join - <"$invitation"
+own=$(field "$web" data)
+
+# The tree.
+same "$app" "$web"
+is "$(stat -c %i "$web/file") 2" "$(stat -c '%i %h' "$web/hard")" "a hard link"
+refuses denied as_nobody cat "$web/private"
+if optional setfacl; then
+    setfacl -m u:65534:r "$app/private"
+    caught_up "$web"
+    is secret "$(as_nobody cat "$web/private")" "a file with an ACL"
+fi
+for change in "touch $web/new" "rm $web/file" "mkdir $web/new" "chmod 600 $web/file" "mv $web/file $web/new" \
+    "truncate -s 0 $web/file" "mkdir $web/.snapshot/@pin"; do
+    # shellcheck disable=SC2086
+    refuses "Read-only" $change
+done
+ends 1 flock "$web/file" flock -n "$web/file" true
+ends 0 flock "$web/file" flock -n "$app/file" true
+
+# Changes.
+before=$(revision)
+"$(compiled inotify)" "$work/events" "$work/ready" "$web" &
+watcher=$!
+eventually "the watcher" test -e "$work/ready"
+echo two >"$app/file"
+mv "$app/link" "$app/moved"
+eventually "inotify" grep -q "moved.*moved_to" "$work/events"
+grep -q "file.*modify" "$work/events" || wrong "no event of the file: $(cat "$work/events")"
+kill "$watcher"
+caught_up "$web"
+same "$app" "$web"
+is one "$(cat "$web/.snapshot/$before/file")" "a snapshot"
+timeout 60 grep -qE '"(file|hard)"' "$web/.fs/watch?rev=$((before + 1))" || wrong ".fs/watch"
+
+# Commands.
+is two "$("$program" get --data "$web" --print-value-only /app/file)" "get"
+ends 3 "$program" get --data "$web" /app2/file
+ends 0 "$program" ls --data "$web" /app/
+says moved
+ends 0 "$program" diff "$before" "$web/file"
+says '^+two'
+ends 0 "$program" log "$web"
+says moved
+for command in "put /app/x y" "compact 2" "watch /app/" "lease list" "member list"; do
+    # shellcheck disable=SC2086
+    refuses "run the command on a member" "$program" $command --data "$web"
+done
+ends 0 "$program" status --json "$web"
+python3 -c 'import json, sys; s = json.load(sys.stdin); assert s["role"] == "client" and s["age_s"] < 60' <"$work/out" ||
+    wrong "status --json"
+ends 0 "$program" health "$web"
+says "^healthy: revision"
+
+# Several mounts, and their folders.
+mount_client "$work/strict" --join "$invitation" -o reads=strict,prefix=/app/dir/
+[ "$own" != "$(field "$work/strict" data)" ] || wrong "two mounts have one folder"
+is 700 "$(stat -c %a "$own")" "the mode of the data folder"
+for i in $(seq 20); do
+    echo "$i" >"$app/dir/count"
+    is "$i" "$(cat "$work/strict/count")" "a strict read"
+done
+ends 0 "$program" stop "$work/strict"
+mkdir "$work/other"
+refuses "in use" "$program" mount --data "$own" "$work/other"
+refuses "not of a member" "$program" serve --data "$own"
+refuses "belongs to a member" "$program" mount --join "$invitation" --data "$data" "$work/other"
+refuses "for members" "$program" mount --listen 127.0.0.1:2380 "$work/strict"
+refuses "has the prefix" "$program" mount -o prefix=/app2/ "$work/strict"
+refuses "leave out --endpoints" "$program" mount --endpoints 127.0.0.1:1 "$work/strict"
+refuses "secret" "$program" mount --join "$(cat "$invitation")" "$work/other"
+[ ! -e /var/lib/concordfs ] || wrong "the member's default folder was made"
+
+# fstab, also when the invitation is gone.
+ip=$(realpath "$(command -v ip)")
+mkdir "$work/sbin" "$work/boot"
+cp "$ip" "$work/sbin/ip"
+ln -s "$program" "$work/sbin/mount.concordfs"
+mount --bind "$work/sbin" /sbin
+cp "$invitation" "$work/once.inv"
+printf '%s\n' "concordfs $work/boot concordfs join=$work/once.inv,on_change=touch\\040$work/ran,nofail 0 0" >"$work/fstab"
+for _ in first second; do
+    mount -n -T "$work/fstab" "$work/boot" || die "the line of fstab fails"
+    note_client "$work/boot"
+    rm -f "$work/once.inv" "$work/ran"
+    date +%N >"$app/file"
+    eventually "on_change" test -e "$work/ran"
+    ends 0 "$program" umount "$work/boot"
+done
+umount /sbin
+
+# An ordinary user, with a device that has the mode that distributions give it.
+if optional fusermount3 && as_nobody test -x "$program" && mknod -m 666 /var/lib/fuse c 10 229; then
+    mount --bind /var/lib/fuse /dev/fuse
+    mkdir -p "$work/home/app"
+    chown -R 65534 "$work/home"
+    ends 0 as_nobody env -u XDG_STATE_HOME HOME="$work/home" "$program" mount --join - "$work/home/app" <"$invitation"
+    echo "$work"/home/.local/state/concordfs-clients/* >>"$clients"
+    is "$(cat "$app/file")" "$(as_nobody cat "$work/home/app/file")" "an ordinary user's mount"
+    ends 0 as_nobody "$program" health "$work/home/app"
+    ends 0 as_nobody "$program" umount "$work/home/app"
+else
+    figure "an ordinary user cannot mount here"
+fi
+
+# The keys of clients are private once they must log in.
+concordfs put /app/key value >"$work/out"
+caught_up "$web"
+is 644 "$(stat -c %a "$web/key")" "a key"
+concordfs put .concordfs/config/client_keys private >"$work/out"
+is_private() { [ "$(stat -c %a "$web/key")" = 600 ]; }
+eventually "a private key" is_private
+
+# Without a source.
+same_as=$work/expected
+cp -a "$app" "$same_as"
+caught_up "$web"
+ends 0 "$program" umount "$web"
+stop_mount
+refuses "no local copy yet" "$program" mount --join "$invitation" "$work/other"
+refuses "no local copy yet" "$program" mount "$work/other"
+mount_client "$web"
+same "$same_as" "$web"
+is 600 "$(stat -c %a "$web/key")" "a private key after a boot"
+is_too_old() { ! "$program" health --max-age 1s "$web"; }
+eventually "an old copy" is_too_old
+says "^unhealthy.*more than 1 s"
+ends 0 "$program" umount "$web"
+mount_client "$web" -o reads=strict,timeo=200ms
+refuses "timed out" cat "$web/file"
+ends 0 "$program" umount "$web"
+finish

@@ -1,0 +1,125 @@
+#!/bin/sh
+# A client mount through kills, power loss, a full disk, damage, compaction and a cluster that has gone back.
+[ -n "${IS_APART-}" ] || ! unshare -mn true 2>/dev/null || IS_APART=yes exec unshare -mn sh "$0"
+. "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/client.sh"
+web=$work/web
+put() { concordfs put "$@" >/dev/null; }
+start_source
+
+# Each revision gives two files the same value.
+write_pairs() {
+    i=$1
+    while [ ! -e "$work/enough" ]; do
+        i=$((i + 1))
+        printf '\nput /app/a %s\nput /app/b %s\n\n\n' "$i" "$i" | concordfs txn >/dev/null
+    done
+}
+lossy=$work/lossy
+mkdir "$lossy"
+for round in 1 2 3; do
+    rm -rf "$work/enough" "$work/image"
+    write_pairs "${round}0000" &
+    writer=$!
+    MOUNT_ENV=
+    [ "$round" = 1 ] || {
+        source_data=$data data=$lossy
+        use_lossy_disk "$work/image"
+        data=$source_data
+    }
+    mount_client "$web" --data "$lossy" --join "$invitation"
+    MOUNT_ENV=
+    eventually "a checkpoint" has_reached "$web" durable $(($(revision) + 5))
+    durable=$(field "$web" durable)
+    kill_client "$web"
+    touch "$work/enough"
+    wait "$writer"
+    [ "$round" = 1 ] || "$BUILDDIR/tests/lossy/lossy-restore" crash --seed "$round" "$lossy" "$work/image" >"$work/out"
+    ip link set lo down
+    mount_client "$web" --data "$lossy"
+    at=$(cat "$web/.fs/revision")
+    [ "$at" -ge "$durable" ] || wrong "revision $at after a crash, but $durable was durable"
+    is "$(cat "$app/.snapshot/$at/a" "$app/.snapshot/$at/b")" "$(cat "$web/a" "$web/b")" "the files of revision $at"
+    ends 0 "$program" umount "$web"
+    ip link set lo up
+done
+
+# Compaction while it is offline. Files that are open stay readable across the new seed.
+mkdir "$work/disk"
+mount -t tmpfs -o size=24m tmpfs "$work/disk"
+own=$work/disk/data
+head -c 3000000 /dev/urandom >"$work/large"
+cp "$work/large" "$app/large"
+echo old >"$app/small"
+mount_client "$web" --data "$own" --join "$invitation"
+ends 0 "$program" umount "$web"
+echo new | tee "$app/large" >"$app/small"
+rm "$app/b"
+concordfs compact "$(revision)" >"$work/out"
+ip link set lo down
+mount_client "$web" --data "$own"
+exec 3<"$web/large" 4<"$web/small"
+ip link set lo up
+caught_up "$web"
+has_one_copy() { [ "$(find "$own" -name 'copy-*' | wc -l)" = 1 ]; }
+eventually "the old copy is removed" has_one_copy
+is 2 "$(grep -c 'fetched a new copy' "$own/log")" "seeds"
+same "$app" "$web"
+silent "a large file that is open" cmp "$work/large" - <&3
+is old "$(cat <&4)" "a small file that is open"
+exec 3<&- 4<&-
+
+# A full disk, also at boot.
+fill() { cat /dev/zero >>"$work/disk/filler" 2>/dev/null || true; }
+eventually "a checkpoint" has_reached "$web" durable "$(revision)"
+fill
+cp "$work/large" "$app/large"
+has_alarm() { ! "$program" health "$web" >"$work/health" && grep -q "alarm: .*$1" "$work/health"; }
+eventually "an alarm of the disk" has_alarm ""
+is new "$(cat "$web/small")" "a file on a full disk"
+for _ in 1 2; do
+    ends 0 "$program" umount "$web"
+    fill
+    mount_client "$web" --data "$own"
+    is new "$(cat "$web/small")" "a file after a boot on a full disk"
+done
+rm "$work/disk/filler"
+caught_up "$web"
+same "$app" "$web"
+eventually "health" "$program" health "$web"
+
+# A damaged copy is fetched again.
+ends 0 "$program" umount "$web"
+for file in "$own"/copy-?/MANIFEST-*; do head -c 300 /dev/urandom >"$file"; done
+mount_client "$web" --data "$own"
+same "$app" "$web"
+
+# The cluster goes back, and reaches the same revision with other contents.
+stop_mount
+cp -a "$data" "$work/earlier"
+start_source
+put /app/small first
+first=$(revision)
+put /app/only-first 1
+caught_up "$web"
+is firstfirst "$(cat "$web/small" "$web/.snapshot/$first/small")" "before the cluster goes back"
+exec 3<"$web/small"
+stop_mount
+rm -r "$data"
+mv "$work/earlier" "$data"
+ip link set lo down
+start_source 3<&-
+put /app/small other
+is "$first" "$(revision)" "the revision of the other value"
+ip link set lo up
+eventually "an alarm of the source" has_alarm "adopt"
+is first "$(cat "$web/small")" "the copy stays"
+ends 0 "$program" host adopt "$web"
+eventually "health after adoption" "$program" health "$web"
+is "$first" "$(cat "$web/.fs/revision")" "the adopted revision"
+is otherother "$(cat "$web/small" "$web/.snapshot/$first/small")" "an adopted file"
+is first "$(cat <&3)" "a file that was open"
+exec 3<&-
+same "$app" "$web"
+ends 0 "$program" umount "$web"
+finish
