@@ -1,5 +1,6 @@
 /* What a restore or a publish would damage: files that are locked, hard links that a restore would
- * split, and the undo if the quota has no space for it. The checks are not atomic with the change. */
+ * split, and the undo if the quota has no space for it. The checks are not atomic with the change.
+ */
 #ifndef FS_HISTORY_RESTORE_RISKS_H
 #define FS_HISTORY_RESTORE_RISKS_H
 

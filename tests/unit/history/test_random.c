@@ -267,7 +267,9 @@ static struct bytes stage(struct run *run, struct publish *publish, struct bytes
     struct buf list = {0};
     *ret_id = (run->tree->index << 32) + publish->piece_count;
     publish->pieces[publish->piece_count++] = (struct kv_op){
-        .kind = KV_OP_PUT, .put = {piece_key(*ret_id, &publish->arena), content, STAGING_LEASE}};
+        .kind = KV_OP_PUT,
+        .put = {
+            .key = piece_key(*ret_id, &publish->arena), .value = content, .lease = STAGING_LEASE}};
     piece_list_append(&list, &(uint64_t){0},
                       &(struct piece_extent){.id = *ret_id, .size = content.size});
     struct bytes copy = arena_copy(&publish->arena, buf_bytes(&list));
