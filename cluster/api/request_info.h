@@ -5,9 +5,9 @@
 #include "proto/kv.h"
 
 struct request_info {
-    kv_rev oldest;  /* the lowest revision that is read; INT64_MAX: the newest alone */
-    bool is_large;  /* the answer may be long: it is kept until the client has taken it */
-    bool is_inside; /* it reads, or compares, keys inside of the system range */
+    kv_rev oldest;    /* the lowest revision that is read; INT64_MAX: the newest alone */
+    bool is_large;    /* the answer may be long: it is kept until the client has taken it */
+    bool is_inside;   /* it reads, or compares, keys inside of the system range */
     bool is_of_fleet; /* it names a record of client mounts (proto/fleet_range.h) */
 };
 

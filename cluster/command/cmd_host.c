@@ -73,12 +73,9 @@ static const struct action {
     const char *name;
     int (*run)(int argc, char **argv);
 } actions[] = {
-    {"invite", cmd_host_invite},
-    {"invitations", cmd_host_invitations},
-    {"list", cmd_host_list},
-    {"revoke", cmd_host_revoke},
-    {"adopt", cmd_host_adopt},
-    {"retry", cmd_host_retry},
+    {"invite", cmd_host_invite}, {"invitations", cmd_host_invitations},
+    {"list", cmd_host_list},     {"revoke", cmd_host_revoke},
+    {"adopt", cmd_host_adopt},   {"retry", cmd_host_retry},
     {"rekey", cmd_host_rekey},
 };
 

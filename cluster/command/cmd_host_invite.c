@@ -44,7 +44,8 @@ static int parse_invitation(const struct host_admin *admin, struct fleet_invitat
     if (!prefix || !*prefix)
         return cmd_usage("host", "--prefix is missing or empty; \"/\" is the whole filesystem");
     if (!feed_prefix_is_valid(bytes_of_text(prefix)))
-        return cmd_usage("host", "--prefix must be a folder that ends in \"/\", not \"%s\"", prefix);
+        return cmd_usage("host", "--prefix must be a folder that ends in \"/\", not \"%s\"",
+                         prefix);
     if (uses && cmd_parse_number(uses, 1, USES_MAX, &count) != ERR_OK)
         return cmd_usage("host", "--uses takes a number from 1 to %d, not \"%s\"", USES_MAX, uses);
     if (ttl && (!units_whole_time(bytes_of_text(ttl), 1000, &ttl_s) || !ttl_s || ttl_s > TTL_MAX_S))
@@ -141,9 +142,10 @@ static void print_invitation(const struct host_invitation *invitation,
                         fleet_invitation_id(record->hash), record->uses,
                         record->uses == 1 ? "" : "s", format_time(record->expires, time));
     if (has_open_clients)
-        terminal_print_line(stderr, "concordfs host: warning: the prefix does not limit a host that "
-                                    "reaches a member's --listen-client, which is open to all: use "
-                                    "\"concordfs auth enable\", --client-ca or a firewall");
+        terminal_print_line(stderr,
+                            "concordfs host: warning: the prefix does not limit a host that "
+                            "reaches a member's --listen-client, which is open to all: use "
+                            "\"concordfs auth enable\", --client-ca or a firewall");
 }
 
 static int invite(struct host_admin *admin)
@@ -178,7 +180,8 @@ static enum err_code print_record(void *context, const struct kv_item *item)
     char time[TIME_TEXT_SIZE];
     (void)context;
     if (fleet_invitation_decode(item, &record))
-        terminal_print_line(stdout, "%016" PRIx64 "  %s  %.*s  used %" PRId64 " of %" PRId64 "  %s %s",
+        terminal_print_line(stdout,
+                            "%016" PRIx64 "  %s  %.*s  used %" PRId64 " of %" PRId64 "  %s %s",
                             fleet_invitation_id(record.hash), record.group, (int)record.prefix.size,
                             (const char *)record.prefix.data, record.used, record.uses,
                             record.expires > host_admin_now() ? "until" : "expired",

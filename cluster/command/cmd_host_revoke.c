@@ -58,8 +58,9 @@ static enum err_code add_invitation(void *context, const struct kv_item *item)
     struct invited invited = {.id = fleet_invitation_id(record.hash),
                               .expires = record.expires,
                               .has_uses = record.used < record.uses};
-    invited.is_selected = selection->group ? strcmp(record.group, selection->group) == 0
-                                           : !selection->host && invited.id == selection->invitation;
+    invited.is_selected = selection->group
+                              ? strcmp(record.group, selection->group) == 0
+                              : !selection->host && invited.id == selection->invitation;
     buf_append(&selection->invitations, bytes_of(&invited, sizeof invited));
     return ERR_OK;
 }

@@ -72,10 +72,11 @@ static int rekey(struct host_admin *admin)
     bool finishes = admin->values[HOST_OPTION_FINISH] != NULL;
     enum err_code code = change_key(admin, finishes);
     if (code == ERR_OK)
-        (void)puts(finishes ? "the members use the new fleet key; hosts and invitations that do not "
-                              "have it need a new invitation"
-                            : "a new fleet key is announced; when all hosts have been connected, "
-                              "run \"concordfs host rekey --finish\"");
+        (void)puts(finishes
+                       ? "the members use the new fleet key; hosts and invitations that do not "
+                         "have it need a new invitation"
+                       : "a new fleet key is announced; when all hosts have been connected, "
+                         "run \"concordfs host rekey --finish\"");
     return host_admin_finish(admin, code);
 }
 

@@ -67,8 +67,9 @@ enum err_code host_admin_connect(struct host_admin *admin)
     if (admin->flags.remote.endpoints)
         return err_set(&admin->err, ERR_NOT_CAPABLE,
                        "hosts cannot be managed over --endpoints: run the command on a member");
-    return admin->client.is_open ? ERR_OK
-                                 : client_open_at(&admin->client, &admin->flags.remote, &admin->err);
+    return admin->client.is_open
+               ? ERR_OK
+               : client_open_at(&admin->client, &admin->flags.remote, &admin->err);
 }
 
 enum err_code host_admin_commit(struct host_admin *admin, struct fleet_txn *txn)

@@ -180,8 +180,8 @@ static void on_revocation_read(struct kv_request *request, enum err_code code)
         revocation.invitation == invitation)
         refuse(enrolment, "this host was revoked: it needs a new invitation");
     else
-        get(enrolment, fleet_numbered_key(FLEET_INVITATION_PREFIX, invitation, enrolment->key), true,
-            on_invitation_read);
+        get(enrolment, fleet_numbered_key(FLEET_INVITATION_PREFIX, invitation, enrolment->key),
+            true, on_invitation_read);
 }
 
 /* ---- every host ---- */

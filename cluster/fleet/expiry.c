@@ -45,7 +45,8 @@ static void examine(struct expiry *expiry, const struct kv_item *item)
     if (bytes_starts_with(item->key, BYTES_LITERAL(FLEET_INVITATION_PREFIX))) {
         last_use = fleet_invitation_decode(item, &invitation) ? invitation.expires : INT64_MAX;
     } else if (bytes_starts_with(item->key, BYTES_LITERAL(FLEET_REVOKED_PREFIX))) {
-        last_use = fleet_revocation_decode(item->value, &revocation) ? revocation.expires : INT64_MAX;
+        last_use =
+            fleet_revocation_decode(item->value, &revocation) ? revocation.expires : INT64_MAX;
     } else if (fleet_host_decode(item, &host)) {
         limit -= FLEET_DAY_NS; /* it may have been connected so long after host.seen */
         if (!expiry->is_connected(expiry, &host.id))

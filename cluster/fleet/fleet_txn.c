@@ -44,9 +44,10 @@ void fleet_txn_guard_last(struct fleet_txn *txn, kv_rev mod_revision)
     struct kv_op *write = ARENA_NEW(&txn->arena, struct kv_op);
     struct kv_compare *compare = ARENA_NEW(&txn->arena, struct kv_compare);
     *write = *last;
-    *compare = (struct kv_compare){.key = write->kind == KV_OP_PUT ? write->put.key : write->del.key,
-                                   .target = KV_COMPARE_MOD,
-                                   .number = mod_revision};
+    *compare =
+        (struct kv_compare){.key = write->kind == KV_OP_PUT ? write->put.key : write->del.key,
+                            .target = KV_COMPARE_MOD,
+                            .number = mod_revision};
     *last = (struct kv_op){
         .kind = KV_OP_TXN,
         .txn = {.compares = compare, .compare_count = 1, .success = write, .success_count = 1}};

@@ -328,8 +328,9 @@ static void take_hello(struct session *session, const struct host_request *reque
 {
     struct host_service *service = session->service;
     if (request->hello.version != FEED_VERSION) {
-        session_refuse(session, GRPC_FAILED_PRECONDITION,
-                       "host and member have incompatible versions of concordfs: upgrade the older");
+        session_refuse(
+            session, GRPC_FAILED_PRECONDITION,
+            "host and member have incompatible versions of concordfs: upgrade the older");
         return;
     }
     struct admission *admission = mem_xzalloc(sizeof *admission);
@@ -558,14 +559,15 @@ struct host_service *host_service_new(const struct host_service_options *options
     service->feeds = feeds_new(options->kv, wake, service);
     service->expiry =
         (struct expiry){.kv = options->kv, .is_connected = is_connected, .finished = on_swept};
-    service->registry = registry_new(&(struct registry_options){.kv = options->kv,
-                                                                .addresses = options->addresses,
-                                                                .has_open_clients = has_open_clients,
-                                                                .loaded = on_loaded,
-                                                                .host_changed = on_host_changed,
-                                                                .reset = on_reset,
-                                                                .wake = wake,
-                                                                .context = service});
+    service->registry =
+        registry_new(&(struct registry_options){.kv = options->kv,
+                                                .addresses = options->addresses,
+                                                .has_open_clients = has_open_clients,
+                                                .loaded = on_loaded,
+                                                .host_changed = on_host_changed,
+                                                .reset = on_reset,
+                                                .wake = wake,
+                                                .context = service});
     wake(service);
     return service;
 }

@@ -100,7 +100,13 @@ bool fleet_host_decode(const struct kv_item *item, struct fleet_host *ret)
 
 /* ---- invitations ---- */
 
-enum invitation_field { INVITED_HASH = 1, INVITED_GROUP, INVITED_PREFIX, INVITED_USES, INVITED_END };
+enum invitation_field {
+    INVITED_HASH = 1,
+    INVITED_GROUP,
+    INVITED_PREFIX,
+    INVITED_USES,
+    INVITED_END
+};
 
 uint64_t fleet_invitation_id(const uint8_t hash[INVITATION_HASH_SIZE])
 {

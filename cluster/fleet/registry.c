@@ -87,7 +87,8 @@ static void add_members(struct registry *registry, const struct kv_status *statu
     }
     char space[FLEET_RECORD_KEY_SIZE];
     if (own.addresses.size && !is_stored)
-        fleet_txn_put(txn, fleet_numbered_key(FLEET_MEMBER_PREFIX, own.id, space), buf_bytes(&value));
+        fleet_txn_put(txn, fleet_numbered_key(FLEET_MEMBER_PREFIX, own.id, space),
+                      buf_bytes(&value));
     buf_release(&value);
 }
 

@@ -68,7 +68,8 @@ bool host_identity_parse(struct bytes text, struct host_identity *ret)
     read_name(value_of(text, "\ngroup "), ret->group);
     return read_hex(value_of(text, "\nkey "), ret->key.bytes, sizeof ret->key.bytes) &&
            read_hex(value_of(text, "\nmachine "), ret->machine, sizeof ret->machine) &&
-           host_invitation_parse(value_of(text, "\ninvitation "), &ret->invitation, NULL) == ERR_OK &&
+           host_invitation_parse(value_of(text, "\ninvitation "), &ret->invitation, NULL) ==
+               ERR_OK &&
            (!directory.size || fleet_directory_parse(directory, &ret->learned));
 }
 

@@ -8,6 +8,9 @@
 #include "cluster/mirror/member_link.h"
 #include "proto/base/mem.h"
 
+/* An election, or many hosts that boot at once, must not fail a first mount. */
+#define BUSY_ROUNDS_MAX 2
+
 struct member_feeder {
     struct feeder feeder;
     struct mirror_feeder input;
@@ -17,7 +20,8 @@ struct member_feeder {
     struct buf stored; /* the text of the file */
     char name[FLEET_NAME_SIZE];
     struct member_link *link;
-    bool has_fed;               /* on this stream */
+    unsigned busy_rounds;
+    bool has_fed; /* on this stream */
     void (*closed)(void *context);
     void *closed_context;
 };
@@ -112,6 +116,7 @@ static void on_feed(void *context, struct bytes message)
     if (!own->has_fed && address)
         say(own, LOG_LEVEL_NOTICE, "connected to ", address);
     own->has_fed = true;
+    own->busy_rounds = 0;
     mirror_receive(own->context.mirror, message);
     member_link_pause(own->link, !mirror_wants_input(own->context.mirror));
 }
@@ -120,7 +125,8 @@ static void on_lost(void *context, const struct err *why, bool is_last)
 {
     struct member_feeder *own = context;
     mirror_disconnect(own->context.mirror, why->text);
-    if (is_last || why->code == ERR_CONFLICT)
+    if (why->code == ERR_CONFLICT ||
+        (is_last && (why->code != ERR_NO_LEADER || ++own->busy_rounds >= BUSY_ROUNDS_MAX)))
         own->context.unreachable(own->context.context, why);
 }
 

@@ -11,10 +11,10 @@
 #include "proto/base/mem.h"
 #include "proto/base/rand.h"
 
-#define SILENT_TICKS_MAX 4    /* of HOST_KEEPALIVE_MS */
-#define CONNECT_TICKS 3       /* more after each failed round: members may be slow, not dead */
+#define SILENT_TICKS_MAX 4 /* of HOST_KEEPALIVE_MS */
+#define CONNECT_TICKS 3    /* more after each failed round: members may be slow, not dead */
 #define CONNECT_TICKS_MAX 30
-#define STABLE_MS 10000       /* a stream that lasts so long ends the back-off */
+#define STABLE_MS 10000 /* a stream that lasts so long ends the back-off */
 #define SUSPENSION_MEMORY_MS 600000
 #define LINGER_MS 100
 #define DOUBLINGS_MAX 16
@@ -53,8 +53,8 @@ struct member_link {
     char group[FLEET_NAME_SIZE];
 
     struct connection *connection;
-    size_t next_address, tried; /* in this round */
-    unsigned rounds, suspensions;
+    size_t next_address, tried;                  /* in this round */
+    unsigned rounds, short_streams, suspensions; /* that have failed in a row */
     uint64_t suspended_ms, sent_ms;
     struct host_report report;
     struct buf encoded_report;
@@ -108,20 +108,30 @@ static void attempt_failed(struct member_link *link, const struct err *why, bool
     link->events->lost(link->context, why, is_last);
 }
 
+/* Spreads the hosts over the members. One that has just failed comes later. */
+static void choose_address(struct member_link *link, const char *failed)
+{
+    size_t count = link->current_count;
+    link->tried = 0;
+    link->next_address = count ? rand_below(&link->rand, count) : 0;
+    if (count && strcmp(link->directory.addresses[link->next_address], failed) == 0)
+        link->next_address = (link->next_address + 1) % count;
+}
+
 static void fail(struct connection *connection, const struct err *why)
 {
     struct member_link *link = connection->link;
     abandon(link);
-    if (connection->is_welcomed && uv_now(link->retry.loop) - connection->welcomed_ms >= STABLE_MS)
-        link->rounds = 0;
-    if (!connection->is_welcomed || connection->is_refused) {
+    if (!connection->is_welcomed) {
         attempt_failed(link, why, connection->is_refused);
         return;
     }
-    /* The other members come first, and all get their turn. */
-    link->tried = 0;
-    retry_after(link, &after_failure, link->rounds++);
-    link->events->lost(link->context, why, false);
+    if (uv_now(link->retry.loop) - connection->welcomed_ms >= STABLE_MS)
+        link->short_streams = 0;
+    choose_address(link, connection->address);
+    retry_after(link, connection->is_refused ? &after_refusal : &after_failure,
+                link->short_streams++);
+    link->events->lost(link->context, why, connection->is_refused);
 }
 
 static void note_failure(struct connection *connection, enum err_code code, struct bytes text)
@@ -197,6 +207,7 @@ static void take_welcome(struct connection *connection, const struct host_respon
     struct fleet_directory directory;
     if (response->group[0]) {
         memcpy(link->group, response->group, sizeof link->group);
+        link->rounds = 0;
         connection->is_welcomed = true;
         connection->welcomed_ms = uv_now(link->retry.loop);
     }
@@ -334,7 +345,7 @@ struct member_link *member_link_new(const struct member_link_options *options)
     for (size_t i = 0; i < invited->address_count; i++)
         buf_append_format(&link->invited, "%s%s", i ? "," : "", invited->addresses[i]);
     set_directory(link, options->learned ? options->learned : invited);
-    link->next_address = link->current_count ? rand_below(&link->rand, link->current_count) : 0;
+    choose_address(link, "");
 
     link->tcp = net_uv_new(options->loop, &(struct net_uv_options){.linger_ms = LINGER_MS});
     struct net_tls_options tls = {.below = link->tcp,
@@ -435,7 +446,7 @@ void member_link_reconnect(struct member_link *link)
         return;
     abandon(link);
     link->tried = 0;
-    link->rounds = link->suspensions = 0;
+    link->rounds = link->short_streams = link->suspensions = 0;
     uv_timer_start(&link->retry, on_retry, 0, 0);
 }
 

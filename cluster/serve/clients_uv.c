@@ -138,16 +138,17 @@ enum err_code clients_open(struct clients **ret, const struct clients_options *o
         .range_cache = range_cache_new(),
     };
     clients->settler = settler_new(options->loop, options->settle, options->context);
-    clients->ports = (struct ports){.loop = options->loop,
-                                    .budgets = options->budgets,
-                                    .waits_for_addresses = start_waits_for_addresses(options->start),
-                                    .want_flush = options->want_flush,
-                                    .say = options->say,
-                                    .context = options->context};
+    clients->ports =
+        (struct ports){.loop = options->loop,
+                       .budgets = options->budgets,
+                       .waits_for_addresses = start_waits_for_addresses(options->start),
+                       .want_flush = options->want_flush,
+                       .say = options->say,
+                       .context = options->context};
     port_init(&clients->main, &clients->ports, RPC_CONNECTIONS_MAX, CLIENTS_DESCRIPTORS_RESERVED);
     port_init(&clients->metrics, &clients->ports, CLIENTS_MONITORS_MAX, 0);
-    clients->gateway =
-        gateway_new(&(struct gateway_options){.want_flush = port_want_flush, .context = &clients->main});
+    clients->gateway = gateway_new(
+        &(struct gateway_options){.want_flush = port_want_flush, .context = &clients->main});
     CHECK(uv_timer_init(options->loop, &clients->seconds) == 0);
     if (options->start->listen_client[0] || options->start->listen_metrics[0] ||
         options->start->listen_hosts[0])

@@ -109,7 +109,8 @@ static void turn(struct hosts *hosts)
     if (hosts->is_port_closed && host_service_is_idle(hosts->service))
         uv_close((uv_handle_t *)&hosts->timer, on_timer_closed);
     else if (due_ms != INT64_MAX)
-        uv_timer_start(&hosts->timer, on_timer, due_ms > now_ms ? (uint64_t)(due_ms - now_ms) : 1, 0);
+        uv_timer_start(&hosts->timer, on_timer, due_ms > now_ms ? (uint64_t)(due_ms - now_ms) : 1,
+                       0);
 }
 
 void hosts_flush(struct hosts *hosts)

@@ -13,6 +13,7 @@
  * last call is gone; a call is gone once its request is done and its bytes are sent or given up. So
  * whatever order the callbacks come in, none finds freed memory.
  */
+#include "cluster/api/request_info.h"
 #include "cluster/serve/socket.h"
 
 #include <errno.h>
@@ -331,6 +332,11 @@ static void call_submit(struct call *call, enum kv_kind kind)
     }
     call->kv.kind = kind;
     call->kv.privileged = call->connection->is_privileged;
+    if (!call->kv.privileged && request_info_of(&call->kv).is_of_fleet) {
+        err_set(&call->kv.err, ERR_DENIED, "permission denied");
+        call_fail(call, ERR_DENIED, &call->kv.err);
+        return;
+    }
     call->kv.is_guest = true;
     call->kv.done = call_on_done;
     call->is_in_flight = true;

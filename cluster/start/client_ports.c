@@ -219,7 +219,8 @@ char *start_client_url(const struct start *start)
 
 char *start_hosts_addresses(const struct start *start)
 {
-    char *address = start->advertise_hosts[0] ? NULL : reachable_address(start, start->listen_hosts);
+    char *address =
+        start->advertise_hosts[0] ? NULL : reachable_address(start, start->listen_hosts);
     return address ? address : mem_xstrdup(start->advertise_hosts);
 }
 

@@ -39,8 +39,8 @@ static void try_texts(struct bytes from, struct buf *again)
 
 static void try_records(struct bytes from)
 {
-    struct kv_item item = {.key = BYTES_LITERAL(FLEET_HOST_PREFIX "0123456789abcdef0123456789abcdef"),
-                           .value = from};
+    struct kv_item item = {
+        .key = BYTES_LITERAL(FLEET_HOST_PREFIX "0123456789abcdef0123456789abcdef"), .value = from};
     struct fleet_host host;
     struct fleet_invitation invitation;
     struct fleet_member member;
