@@ -122,7 +122,7 @@ bool feed_cursor_equal(const struct feed_cursor *left, const struct feed_cursor 
 struct feed_query {
     struct bytes prefix;
     struct feed_cursor cursor;
-    bool only_checks; /* the point; the page has no items */
+    bool only_checks; /* the cursor; the page has no items */
 };
 
 struct feed_page {

@@ -417,7 +417,7 @@ static void finish_check(struct feed_cohort *cohort)
     struct err why = cohort->read.request.err;
     if (MUTANT(FEED_IGNORES_HISTORY))
         is_foreign = position->cluster_id && !is_own;
-    if (code && code != ERR_CONFLICT) {
+    if (code && code != ERR_CONFLICT && code != ERR_COMPACTED) {
         cohort_end(cohort, &why);
     } else if (is_foreign && feeds->adopted <= position->adopted &&
                !MUTANT(MIRROR_TAKES_ANY_CLUSTER)) {
@@ -425,7 +425,8 @@ static void finish_check(struct feed_cohort *cohort)
                 "the cluster was restored, recovered or rolled back; the host keeps its copy until "
                 "\"concordfs host adopt\" is run on a member");
         cohort_end(cohort, &why);
-    } else if (is_foreign || !is_own || position->wants_seed || position->point.revision < 1) {
+    } else if (is_foreign || !is_own || code == ERR_COMPACTED || position->wants_seed ||
+               position->point.revision < 1) {
         cohort_move(cohort, &(struct feed_cursor){.phase = FEED_UNSEEDED});
     }
     cohort->is_checked = true;

@@ -430,10 +430,10 @@ enum err_code feed_read(const struct history_source *source, const struct feed_q
                               .cursor = query->cursor};
     *ret = (struct feed_page){.newest.revision = source->newest, .next = query->cursor};
     enum err_code code = history_time_of(source, source->newest, &ret->newest.time);
+    if (!code && query->cursor.point.revision && !MUTANT(FEED_SKIPS_COMPACTED))
+        code = check_floor(source, &query->cursor);
     if (query->only_checks)
         return code ? code : check_point(source, query->cursor.point);
-    if (!code && !MUTANT(FEED_SKIPS_COMPACTED))
-        code = check_floor(source, &query->cursor);
     if (!code && query->cursor.phase < FEED_UNSEEDED)
         code = read_changes(&reading, ret->newest);
     else if (!code)

@@ -76,7 +76,10 @@ static enum err_code step(struct comparison *comparison)
                 : !before->found ? 1
                                  : bytes_compare(index_cursor_key(before), index_cursor_key(after));
     enum err_code code = ERR_OK;
-    if (order || !comparison->is_one_history || before->head.mod.main != after->head.mod.main)
+    bool is_same = !order && before->head.mod.main == after->head.mod.main;
+    if (is_same && before->head.mod_time != after->head.mod_time)
+        comparison->is_one_history = false;
+    if (!is_same || !comparison->is_one_history)
         code = tell(comparison, index_cursor_key(order < 0 ? before : after),
                     order <= 0 ? &before->head : NULL, order >= 0 ? &after->head : NULL);
     if (!code && order <= 0)
@@ -112,5 +115,5 @@ enum err_code differences_tell(struct copy *before, struct copy *after, bool is_
         code = step(&comparison);
     side_close(&comparison.before);
     side_close(&comparison.after);
-    return code;
+    return !code && is_one_history && !comparison.is_one_history ? ERR_CONFLICT : code;
 }

@@ -265,7 +265,10 @@ void host_check_end(struct host *host)
     struct kv_status status;
     struct kv *source = &host->source->newest.kv;
     kv_status_get(mirror_kv(host->mirror), &status);
-    require(digest_of(host, true) == tree_digest(source, run_direct, prefixes[host->prefix], true),
+    /* A seed relies on later revisions for the times of folders, and a rollback may drop those. */
+    bool with_times = !host->source->was_rolled_back;
+    require(digest_of(host, with_times) ==
+                tree_digest(source, run_direct, prefixes[host->prefix], with_times),
             host, "it differs from its source at the end");
     require(status.is_guarded == host->source->is_guarded, host, "private keys are not private");
     require(status.key_count || count_pieces(host) == 0, host, "it keeps an unused piece");

@@ -233,6 +233,7 @@ void source_go_back(struct source *source, bool is_new_cluster)
     stop(source, source->count - lost);
     source->history++;
     source->cluster_id += is_new_cluster;
+    source->was_rolled_back = !is_new_cluster;
     source->adopted = 0;
     start(source);
     if (is_new_cluster)
