@@ -1,7 +1,6 @@
 #include "fs/program/client_mount.h"
 
 #include <inttypes.h>
-#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -15,6 +14,7 @@
 #include "cluster/serve/socket.h"
 #include "config.h"
 #include "fs/program/client_status.h"
+#include "fs/program/footprint.h"
 #include "fs/program/mount.h"
 #include "fs/request/filesystem.h"
 #include "proto/base/mem.h"
@@ -42,6 +42,7 @@ struct client_mount {
     struct err refusal;     /* of the source, which an operator must resolve */
 
     struct event_alarm fetch_alarm, trim_alarm;
+    bool was_idle; /* since the start */
     uint64_t fetched_bytes;
     int64_t fetched_ms;
 
@@ -159,13 +160,14 @@ static void on_hook_changed(struct mount *mount)
     event_loop_want_turn(mount->events);
 }
 
-/* Returns the memory of a seed or of a large revision to the system. */
+/* Returns the memory of the start, of a seed or of a large revision to the system. */
 static void on_trim_alarm(struct event_alarm *alarm)
 {
-    (void)alarm;
-#ifdef __GLIBC__
-    malloc_trim(0);
-#endif
+    struct client_mount *self = container_of(alarm, struct client_mount, trim_alarm);
+    footprint_trim_heap();
+    if (!self->was_idle)
+        footprint_unmap_code();
+    self->was_idle = true;
 }
 
 /* ---- the first copy ---- */
@@ -410,9 +412,6 @@ static int run(void *context)
     struct client_mount *self = context;
     struct err *failure = &self->failure;
     umask(S_IRWXG | S_IRWXO);
-#ifdef __GLIBC__
-    mallopt(M_ARENA_MAX, 1); /* the threads are mostly idle, and each arena keeps memory */
-#endif
     self->mount.events =
         event_loop_new(&(struct event_loop_owner){.turn = turn, .check = check, .context = self});
     struct err err = {0};

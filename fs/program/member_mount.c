@@ -134,7 +134,7 @@ int member_mount_start(struct mount_arguments *arguments, const char *mountpoint
                                           .daemon = &self.daemon,
                                           .mountpoint = mountpoint},
                                 .daemon = {.command = "mount",
-.joined = joined,
+                                           .joined = joined,
                                            .foreground = arguments->foreground,
                                            .keeps_group = arguments->is_helper,
                                            .ready_fd = -1},

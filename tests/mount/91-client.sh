@@ -1,5 +1,6 @@
 #!/bin/sh
 # A client mount: what it shows and refuses, its commands, and its data folder.
+# shellcheck disable=SC2317
 [ -n "${IS_APART-}" ] || ! unshare -mn true 2>/dev/null || IS_APART=yes exec unshare -mn sh "$0"
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/client.sh"
@@ -126,6 +127,19 @@ is 644 "$(stat -c %a "$web/key")" "a key"
 concordfs put .concordfs/config/client_keys private >"$work/out"
 is_private() { [ "$(stat -c %a "$web/key")" = 600 ]; }
 eventually "a private key" is_private
+
+# A failed command and a revocation need an operator. The files stay.
+touch "$work/broken"
+mount_client "$work/gone" --join "$invitation" --name gone --on-change "test ! -e $work/broken"
+is_unhealthy() { ! "$program" health "$work/gone" >"$work/health" && grep -q "$1" "$work/health"; }
+eventually "a failed command" is_unhealthy "alarm: the --on-change command failed with status 1"
+rm "$work/broken"
+ends 0 "$program" host retry "$work/gone"
+eventually "a repeated command" "$program" health "$work/gone"
+ends 0 "$program" host revoke gone --data "$mnt"
+eventually "a revocation" is_unhealthy "alarm: "
+same "$app" "$work/gone"
+ends 0 "$program" umount "$work/gone"
 
 # Without a source.
 same_as=$work/expected

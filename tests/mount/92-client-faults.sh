@@ -1,5 +1,6 @@
 #!/bin/sh
 # A client mount through kills, power loss, a full disk, damage, compaction and a cluster that has gone back.
+# shellcheck disable=SC2317
 [ -n "${IS_APART-}" ] || ! unshare -mn true 2>/dev/null || IS_APART=yes exec unshare -mn sh "$0"
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/client.sh"
@@ -93,6 +94,13 @@ ends 0 "$program" umount "$web"
 for file in "$own"/copy-?/MANIFEST-*; do head -c 300 /dev/urandom >"$file"; done
 mount_client "$web" --data "$own"
 same "$app" "$web"
+
+ends 0 "$program" umount "$web"
+for file in "$own"/copy-?/*.ldb; do
+    head -c 64 /dev/urandom | dd of="$file" bs=1 seek=$(($(stat -c %s "$file") / 2)) conv=notrunc 2>/dev/null
+done
+mount_client "$web" --data "$own"
+eventually "a copy with a damaged block is replaced" diff -r "$app" "$web"
 
 # The cluster goes back, and reaches the same revision with other contents.
 stop_mount

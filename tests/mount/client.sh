@@ -7,7 +7,7 @@
 #   eventually TEXT COMMAND..  waits until the command succeeds
 #   caught_up DIR              waits until DIR has the member's revision
 #   kill_client DIR            kill -9
-# shellcheck shell=sh
+# shellcheck shell=sh disable=SC2154
 [ -n "${IS_APART-}" ] || skip "no namespaces can be made"
 need_command ip python3
 ip link set lo up
@@ -18,10 +18,10 @@ app=$mnt/app invitation=$work/web.inv clients=$work/clients
 
 end_clients() {
     set +e
-    while IFS= read -r folder; do
+    sort -u "$clients" | while IFS= read -r folder; do
         flock -n "$folder/lock" true 2>/dev/null || kill -9 "$(cat "$folder/lock")" 2>/dev/null
         cat "$folder/log" >>"$log" 2>/dev/null
-    done <"$clients"
+    done
     awk -v top="$work/" 'index($5, top) == 1 { print $5 }' /proc/self/mountinfo | sort -r | xargs -r umount -l 2>/dev/null
     clean_up "$1"
 }
@@ -35,7 +35,7 @@ start_source() {
 }
 invite() { "$program" host invite web --prefix /app/ --uses 100 --data "$mnt" >"$invitation"; }
 field() { sed -n "s/^$2: //p" "$1/.fs/status"; }
-note_client() { field "$1" data | grep -vxFf "$clients" >>"$clients" || true; }
+note_client() { field "$1" data >>"$clients"; }
 mount_client() {
     folder=$1
     shift
@@ -47,7 +47,7 @@ mount_client() {
 eventually() {
     about=$1
     shift
-    for _ in $(seq "${TRIES:-1200}"); do
+    for _ in $(seq 1200); do
         ! "$@" >"$work/out" 2>"$work/err" || return 0
         sleep 0.05
     done
