@@ -574,7 +574,8 @@ struct host_service *host_service_new(const struct host_service_options *options
 
 struct rpc_host host_service_rpc(struct host_service *service)
 {
-    return (struct rpc_host){.find = find_method, .http = answer_http, .context = service};
+    return (struct rpc_host){
+        .find = find_method, .http = answer_http, .context = service, .requires_call = true};
 }
 
 void host_service_stop(struct host_service *service)

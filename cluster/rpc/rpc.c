@@ -229,8 +229,15 @@ static void expire_calls(struct rpc *rpc)
 }
 
 /* Returns when something has to have come. */
+static bool owes_call(const struct rpc *rpc)
+{
+    return rpc->host.requires_call && !rpc->has_called;
+}
+
 static int64_t silence_due(const struct rpc *rpc)
 {
+    if (owes_call(rpc))
+        return rpc->opened_ms + RPC_HELLO_MAX_MS;
     if (rpc->protocol == RPC_HTTP1)
         return http1_due_ms(rpc);
     if (!rpc->has_greeted)
@@ -246,7 +253,7 @@ int64_t rpc_tick(struct rpc *rpc, int64_t now_ms)
     rpc->has_sent = false;
     expire_calls(rpc);
     if (now_ms >= silence_due(rpc)) {
-        if (rpc->has_greeted && !rpc->pinged_ms) {
+        if (rpc->has_greeted && !rpc->pinged_ms && !owes_call(rpc)) {
             rpc->pinged_ms = now_ms;
             http2_ping(rpc);
             rpc_has_output(rpc);

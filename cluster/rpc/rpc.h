@@ -104,6 +104,7 @@ struct rpc_host {
     void (*ended)(void *context, const struct rpc_method *method, enum grpc_status status,
                   int64_t begun);
     struct rpc_traffic *traffic; /* the connection adds its messages; may be NULL */
+    bool requires_call;          /* a connection that calls no known method soon is closed */
 };
 
 /* ---- a connection ---- */

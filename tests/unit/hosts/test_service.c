@@ -429,6 +429,19 @@ static void bad_requests_end_the_call(void **state)
     assert_int_equal(etcd->status, GRPC_UNIMPLEMENTED);
 }
 
+static void a_connection_without_a_stream_is_closed(void **state)
+{
+    (void)state;
+    (void)invite(1, "web", 9, 1);
+    struct peer *idle = call(1, "/unknown"), *fed = join(2, hello(1));
+    int64_t later_ms = time_ns(NULL) / NS_PER_MS + 60000;
+    assert_false(rpc_is_over(idle->server));
+    (void)rpc_tick(idle->server, later_ms);
+    (void)rpc_tick(fed->server, later_ms);
+    assert_true(rpc_is_over(idle->server));
+    assert_false(rpc_is_over(fed->server));
+}
+
 /* tear_down looks for the bytes. */
 static void no_position_reaches_outside_the_prefix(void **state)
 {
@@ -555,6 +568,7 @@ int main(void)
         TEST(a_revocation_at_any_step_of_the_admission_counts),
         TEST(a_member_without_quorum_admits_nobody),
         TEST(bad_requests_end_the_call),
+        TEST(a_connection_without_a_stream_is_closed),
         TEST(no_position_reaches_outside_the_prefix),
         TEST(a_flooding_or_stalled_host_delays_nobody),
         TEST(a_host_of_another_cluster_reports_and_waits),
