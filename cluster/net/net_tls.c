@@ -15,6 +15,7 @@
 #define RECORDS_MAX (1u << 24) /* with one key: AES-GCM's bound is 2^24.5 (RFC 8446, 5.5) */
 #define FIRST_SIZE 3           /* bytes that tell TLS from plain text */
 #define STARTS_PER_TURN 8      /* each costs a signature, up to several milliseconds */
+#define TURN_MS 4              /* for starts, and for later steps; at least one of each runs */
 
 struct tls {
     struct net net;
@@ -23,6 +24,7 @@ struct tls {
     struct list greeting; /* accepted streams whose handshake is under way, oldest first */
     size_t greeting_count;
     struct list silent, queued; /* with want_turn: before the first byte; then until their turn */
+    struct list deferred;       /* of those that greet: their next step waits for a turn */
     void (*want_turn)(void *context);
     int64_t (*now_ms)(void);
     void (*say)(void *context, const char *line);
@@ -49,6 +51,7 @@ struct tls_stream {
     struct tls_listener *listener; /* while it greets */
     struct list link;              /* in silent, queued or greeting */
     int64_t since_ms;              /* in that list */
+    struct list deferred;          /* its bytes wait in first */
     bool is_waiting;               /* it is in silent or queued */
     uint8_t first_byte;
     struct buf early; /* written before the handshake was done */
@@ -86,6 +89,7 @@ static void leave_greeting(struct tls_stream *stream)
     if (!stream->listener)
         return;
     list_remove(&stream->link);
+    list_remove(&stream->deferred);
     stream->tls->greeting_count -= !stream->is_waiting;
     if (!list_is_empty(&stream->tls->queued))
         stream->tls->want_turn(stream->tls->say_context);
@@ -98,6 +102,7 @@ static struct tls_stream *stream_new(struct tls *tls)
     struct tls_stream *stream = mem_xzalloc(sizeof(*stream));
     stream->tls = tls;
     stream->expires = INT64_MAX;
+    list_init(&stream->deferred);
     list_init(&stream->link);
     return stream;
 }
@@ -378,6 +383,39 @@ static void begin_accepting(struct tls_stream *stream)
     stream->is_sorted = true;
 }
 
+/* Hundreds of clients may finish their handshakes at once, and a leader whose loop is late for so
+ * long steps down. Returns true if from was kept for a later turn. */
+static bool defer_step(struct tls_stream *stream, struct bytes from)
+{
+    struct tls *tls = stream->tls;
+    if (!stream->listener || !tls->want_turn)
+        return false;
+    if (list_is_empty(&stream->deferred)) {
+        tls->want_turn(tls->say_context);
+        list_push_back(&tls->deferred, &stream->deferred);
+        net_pause(tls->below, stream->below, true);
+    }
+    buf_append(&stream->first, from);
+    return true;
+}
+
+static void take_deferred_steps(struct tls *tls)
+{
+    int64_t until_ms = tls->now_ms() + TURN_MS;
+    while (!list_is_empty(&tls->deferred)) {
+        struct list *link = list_pop_front(&tls->deferred);
+        struct tls_stream *stream = container_of(link, struct tls_stream, deferred);
+        if (stream->is_closing)
+            continue;
+        net_pause(tls->below, stream->below, false);
+        take_first(stream);
+        if (tls->now_ms() >= until_ms)
+            break;
+    }
+    if (!list_is_empty(&tls->deferred))
+        tls->want_turn(tls->say_context);
+}
+
 static struct tls_stream *oldest(const struct list *list)
 {
     return list_is_empty(list) ? NULL : container_of(list->next, struct tls_stream, link);
@@ -399,8 +437,9 @@ void net_tls_turn(struct net *net)
     abort_older(&tls->silent, now_ms - TLS_HANDSHAKE_MAX_MS);
     abort_older(&tls->greeting,
                 now_ms - (is_busy ? TLS_BUSY_HANDSHAKE_MAX_MS : TLS_HANDSHAKE_MAX_MS));
+    take_deferred_steps(tls);
     for (int i = 0; oldest(&tls->queued) && tls->greeting_count < TLS_QUEUED_ACTIVE_MAX; i++) {
-        if (i == STARTS_PER_TURN) {
+        if (i == STARTS_PER_TURN || (i > 0 && tls->now_ms() >= now_ms + TURN_MS)) {
             tls->want_turn(tls->say_context);
             return;
         }
@@ -447,7 +486,8 @@ static void on_read(void *context, struct bytes from)
         return;
     }
     if (stream->is_sorted) {
-        take(stream, from);
+        if (!defer_step(stream, from))
+            take(stream, from);
         return;
     }
     buf_append(&stream->first, from);
@@ -692,6 +732,7 @@ enum err_code net_tls_new(struct net **ret, const struct net_tls_options *option
     list_init(&tls->greeting);
     list_init(&tls->silent);
     list_init(&tls->queued);
+    list_init(&tls->deferred);
     if (options->member)
         code = open_member(tls, options, err);
     else if (options->server)

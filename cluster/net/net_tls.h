@@ -5,8 +5,8 @@
  * send or receive.
  *
  * With want_turn, handshakes are queued: at most TLS_QUEUED_ACTIVE_MAX are in progress, and a few
- * start in each loop iteration. Without it, the oldest is aborted above TLS_HANDSHAKES_MAX; members
- * use that, because they reconnect at once.
+ * start or continue in each loop iteration. Without it, the oldest is aborted above
+ * TLS_HANDSHAKES_MAX; members use that, because they reconnect at once.
  *
  * With a member's key pair, the net supports keys (net.h). Without want_turn, a listener then also
  * accepts plaintext streams, which it recognizes by their first bytes.

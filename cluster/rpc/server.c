@@ -7,6 +7,10 @@
 
 #define TIGHT_WRITE_SIZE ((size_t)16 * KIB) /* of one write while the budget is full */
 #define WRITES_MAX 8                        /* for one client before others have their turn */
+/* A message for thousands of clients is spread over several turns, so that heartbeats are not late.
+ * Each client counts with some bytes more, for its system call. */
+#define TURN_BYTES ((size_t)2 * MIB)
+#define FLUSH_COST_BYTES ((size_t)2 * KIB)
 /* between two looks at all clients, each of which may have calls that end soon */
 #define TICK_MIN_MS 20
 
@@ -16,6 +20,7 @@ struct rpc_server {
     size_t listener_count;
     struct list clients, to_flush;
     size_t client_count, trusted_count;
+    size_t turn_bytes; /* written in this turn */
     int64_t alarm_ms;  /* of the next tick */
     int64_t ticked_ms; /* of the last one */
     bool is_closing;
@@ -202,6 +207,7 @@ static bool write_some(struct client *client)
         return false;
     size_t size = budget_is_full(rpc_share(client->rpc)) ? TIGHT_WRITE_SIZE : RPC_STREAM_UNSENT_MAX;
     bool has_more = rpc_take(client->rpc, &buf, size);
+    client->server->turn_bytes += buf.size;
     bool is_written = buf.size && net_write(net, client->stream, &buf) == ERR_OK;
     buf_release(&buf);
     return has_more && is_written;
@@ -226,8 +232,16 @@ void rpc_server_flush(struct rpc_server *server)
 {
     LIST_HEAD(clients);
     list_splice_back(&clients, &server->to_flush);
-    for (struct list *link; (link = list_pop_front(&clients));)
-        flush(container_of(link, struct client, flushes));
+    server->turn_bytes = 0;
+    while (server->turn_bytes < TURN_BYTES && !list_is_empty(&clients)) {
+        server->turn_bytes += FLUSH_COST_BYTES;
+        flush(container_of(list_pop_front(&clients), struct client, flushes));
+    }
+    if (list_is_empty(&clients))
+        return;
+    list_splice_back(&clients, &server->to_flush);
+    list_splice_back(&server->to_flush, &clients);
+    server->options.want_flush(server->options.context);
 }
 
 /* ---- the server ---- */
