@@ -14,6 +14,13 @@ struct message {
     uint8_t bytes[];
 };
 
+static void note_unsaved_change(struct mirror *mirror)
+{
+    if (!mirror->has_unsaved_change)
+        mirror->unsaved_ns = mirror_now(mirror);
+    mirror->has_unsaved_change = true;
+}
+
 static struct message *first_message(const struct intake *intake)
 {
     return container_of(intake->messages.next, struct message, link);
@@ -99,7 +106,7 @@ static enum err_code continue_copy(struct mirror *mirror, struct err *err)
         return err_set(err, ERR_CONFLICT, "the copy is of another cluster or prefix");
     if (stored.is_guarded == label.source.is_guarded && stored.adopted == label.source.adopted)
         return ERR_OK;
-    mirror->has_unsaved_change = true;
+    note_unsaved_change(mirror);
     enum err_code code = copy_relabel(mirror->current, &label, err);
     if (!code && stored.is_guarded != label.source.is_guarded)
         serving_tell_reset(mirror);
@@ -187,7 +194,7 @@ static enum err_code take_change(struct mirror *mirror, const struct feed_item *
     enum err_code code = copy_apply(mirror->current, item, err);
     if (code || item->kind != FEED_END)
         return code;
-    mirror->has_unsaved_change = true;
+    note_unsaved_change(mirror);
     serving_tell_changes(mirror);
     return ERR_OK;
 }

@@ -183,6 +183,8 @@ static int64_t checkpoint(struct mirror *mirror)
     int64_t pause_ms =
         mirror->has_unsaved_change ? MIRROR_CHECKPOINT_MS : MIRROR_IDLE_CHECKPOINT_MS;
     int64_t now_ns = mirror_now(mirror), due_ns = mirror->checkpoint_ns + pause_ms * NS_PER_MS;
+    if (due_ns < mirror->unsaved_ns + MIRROR_CHECKPOINT_DELAY_MS * NS_PER_MS)
+        due_ns = mirror->unsaved_ns + MIRROR_CHECKPOINT_DELAY_MS * NS_PER_MS;
     if (now_ns < due_ns && !mirror->is_stopping)
         return due_ns;
     mirror->checkpoint_ns = now_ns;

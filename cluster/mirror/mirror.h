@@ -28,6 +28,7 @@
 #define MIRROR_HISTORY_S 86400
 #define MIRROR_HISTORY_BYTES (64ULL * MIB) /* or as much as the files have, if that is more */
 #define MIRROR_CHECKPOINT_MS 1000          /* at least, from one to the next */
+#define MIRROR_CHECKPOINT_DELAY_MS 100     /* after a change, so that a burst needs only one */
 #define MIRROR_IDLE_CHECKPOINT_MS 600000   /* of progress without a change */
 
 struct mirror;

@@ -66,6 +66,7 @@ struct mirror {
     kv_rev durable, durable_through;
     kv_time confirmed;
     bool has_unsaved_change, has_unsaved_progress;
+    int64_t unsaved_ns; /* the first change since the last checkpoint */
     int64_t checkpoint_ns, retention_due_ns;
 
     struct intake intake;
