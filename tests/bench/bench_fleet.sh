@@ -19,21 +19,20 @@ ulimit -n $((4 * feeds + 1024)) || exit 1
 trap 'umount -lq "$work"/mnt/*; clean_up' EXIT
 
 start_ours() { # NAME LIST
-    c mount --data "$(data "$1")" --name "$1" --cluster "$2" --listen-hosts "${at[$1.hosts]}" \
-        --listen-client "${client[ours.$1]}" "${our_tls[@]}" "$work/mnt/$1" 2>>"$work/log" &
+    serve "$1" --cluster "$2" --listen-hosts "${at[$1.hosts]}" \
+        --listen-client "${client[ours.$1]}" "${our_tls[@]}" 2>>"$work/log" &
 }
-term() { status_has "$1" '^term:'; }
+term() { status_has "$leader" '^term:' | tr -dc 0-9; }
 now_ms() { echo $(($(date +%s%N) / 1000000)); }
 hosts_on() { c host list --data "$(data "$leader")" | awk -v on="$1" '$9 == "now" && $10 == on' | wc -l; }
 change_and_wait() { # WHAT
     local begun result
     begun=$(now_ms)
-    date >"$work/mnt/$leader/app/changed"
+    c put --data "$(data "$leader")" /app/changed "$begun" >/dev/null
     result=$(c wait --data "$(data "$leader")") || bad "$result"
-    echo "$1: ${result#*: }, $(($(now_ms) - begun)) ms after the save"
+    echo "$1: ${result#*: }, $(($(now_ms) - begun)) ms after the put"
 }
 
-mkdir -p "$work"/mnt/{a,b,c}
 start_side etcd
 pick_ports {a,b,c}.hosts ours.{a,b,c}{,.client}
 for name in "${members[@]}"; do
@@ -44,8 +43,9 @@ wait
 until_true "the newest level" status_has a '^level: [4-9]' || exit 1
 leader=$(leader a)
 etcd_leader=$(ctl etcd endpoint status | awk -F ', ' '/true, false/ { print $1 }')
-mkdir "$work/mnt/$leader/app" "$work/mnt/tmpfs"
-for number in $(seq $files); do printf '%0256d' "$number" >"$work/mnt/$leader/app/file-$number"; done
+mkdir -p "$work/app" "$work/mnt/tmpfs"
+for number in $(seq $files); do printf '%0256d' "$number" >"$work/app/file-$number"; done
+c publish --data "$(data a)" "$work/app" /app >/dev/null || exit 1
 lists_all() {
     c host invite web --data "$(data a)" --prefix /app/ --uses "$feeds" >"$work/invitation" &&
         [ "$(grep -o 127.0.0.1 "$work/invitation" | wc -l)" = 3 ]
@@ -58,6 +58,7 @@ for number in $(seq "$mounts"); do
 done
 
 echo "$("$ETCD" --version | head -n 1); $(nproc) cores, load $(cut -d ' ' -f 1 /proc/loadavg)"
+first_term=$(term)
 mkfifo "$work/input" "$work/output"
 "$generator" change "$(cat "$work/invitation")" $((feeds - mounts)) "$authority" \
     "${client[ours.$leader]}" "$etcd_leader" "$(endpoints etcd)" "$work"/mnt/host* \
@@ -67,14 +68,15 @@ while read -r line && [ "$line" != measured ]; do echo "$line"; done <"$work/out
 [ "$line" = measured ] || exit 1
 change_and_wait "concordfs wait"
 
+leader=$(leader a)
 follower=$(printf '%s\n' "${members[@]}" | grep -v "$leader" | head -n 1)
-before=$(term "$leader")
+before=$(term)
 moved=$(hosts_on "$follower")
 killed "$follower"
 start_ours "$follower" "$(list_of ours '')" 7>&-
 wait $!
 change_and_wait "after kill -9 and restart of a follower with $moved hosts"
-echo "elections meanwhile: $(($(term "$leader" | tr -dc 0-9) - $(tr -dc 0-9 <<<"$before")))"
+echo "elections: $(($(term) - before)) meanwhile, $((before - first_term)) before"
 exec 7>&-
 wait
 
