@@ -60,8 +60,9 @@ static int wait_for_hosts(struct client *client, const char *when, struct rollou
     struct revision_argument found = {0};
     struct rollout_result result;
     struct err err = {0};
-    int status = when ? revision_argument_resolve(client, "wait", when, NULL, REVISION_NUMBER, &found)
-                      : CMD_OK;
+    int status =
+        when ? revision_argument_resolve(client, "wait", when, NULL, REVISION_NUMBER, &found)
+             : CMD_OK;
     if (status != CMD_OK)
         return status;
     bool is_number = when && revision_argument_is_number(when, &found.revision);

@@ -86,9 +86,9 @@ static void format_cells(struct buf *cells, size_t count, struct buf *ret)
 
 static void format_table(const struct survey *survey, struct buf *ret)
 {
-    static const char *const titles[COLUMNS] = {"NAME", "ID",      "GROUP",  "STATE",
-                                                "REVISION", "LAG", "VERSION", "RESULT",
-                                                "SEEN", "MEMBER", "PROBLEM"};
+    static const char *const titles[COLUMNS] = {"NAME",     "ID",     "GROUP",   "STATE",
+                                                "REVISION", "LAG",    "VERSION", "RESULT",
+                                                "SEEN",     "MEMBER", "PROBLEM"};
     size_t count = (survey->host_count + 1) * COLUMNS;
     struct buf *cells = mem_xzalloc(count * sizeof *cells);
     for (size_t i = 0; i < COLUMNS; i++)

@@ -20,7 +20,8 @@
 static bool was_offline_before(const struct survey *survey, const struct survey_host *host)
 {
     const struct presence *presence = &host->presence;
-    if (presence->is_connected || presence_is_in_doubt(presence, &survey->members, survey->polled_ms))
+    if (presence->is_connected ||
+        presence_is_in_doubt(presence, &survey->members, survey->polled_ms))
         return false;
     if (!survey->options.only_changed)
         return presence->seen_ms < survey->begun_ms;

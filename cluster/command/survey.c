@@ -124,10 +124,12 @@ static enum err_code read_records(struct survey *survey, struct err *err)
     if (code)
         return code;
     if (survey->options.revision > header.revision)
-        return err_set(err, ERR_FUTURE, "revision %" PRId64 " is in the future; the newest is %" PRId64,
+        return err_set(err, ERR_FUTURE,
+                       "revision %" PRId64 " is in the future; the newest is %" PRId64,
                        survey->options.revision, header.revision);
     survey->cluster_id = header.cluster_id;
-    survey->options.revision = survey->options.revision ? survey->options.revision : header.revision;
+    survey->options.revision =
+        survey->options.revision ? survey->options.revision : header.revision;
     return ERR_OK;
 }
 

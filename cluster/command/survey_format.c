@@ -57,8 +57,9 @@ void survey_format_reason(const struct survey_host *host, struct buf *ret)
     } else if (report->hook.is_running) {
         buf_append_format(ret, "the command is running");
     } else if (report->cluster_id != host->prefix->wanted.cluster_id) {
-        buf_append_format(ret, "%s", report->cluster_id ? "the copy is of another cluster"
-                                                        : "there is no copy yet");
+        buf_append_format(ret, "%s",
+                          report->cluster_id ? "the copy is of another cluster"
+                                             : "there is no copy yet");
     } else if (presence_has_change(&host->presence, &host->prefix->wanted)) {
         buf_append_format(ret, "the command has not run yet");
     }

@@ -54,7 +54,8 @@ void report_metrics_write(struct report_metrics *metrics, const struct report_ta
     if (now_ms - metrics->sampled_ms >= REPORT_METRICS_LATE_MS || !metrics->sampled)
         *metrics = (struct report_metrics){metrics->sampled, status->revision, now_ms};
     struct groups groups = {.count = 1, .items[0].name = REPORT_MOUNT_GROUP};
-    REPORT_TABLE_FOR_EACH(link, table) {
+    REPORT_TABLE_FOR_EACH(link, table)
+    {
         const struct report_entry *entry = report_entry_of(link);
         if (entry->member_id == status->member_id)
             count_entry(group_for(&groups, entry->group), entry, status->cluster_id, metrics->due);

@@ -9,7 +9,15 @@
 #define AGE_MAX_MS ((uint64_t)1 << 48)
 
 /* Pages are protobuf messages with these fields. Unknown ones are skipped. */
-enum { PAGE_REQUEST = 1, PAGE_EPOCH, PAGE_SEQUENCE, PAGE_TOKEN, PAGE_MORE, PAGE_SOURCE, PAGE_ENTRY };
+enum {
+    PAGE_REQUEST = 1,
+    PAGE_EPOCH,
+    PAGE_SEQUENCE,
+    PAGE_TOKEN,
+    PAGE_MORE,
+    PAGE_SOURCE,
+    PAGE_ENTRY
+};
 enum { SOURCE_ID = 1, SOURCE_NAME, SOURCE_OUTDATED, SOURCE_COMPLETE, SOURCE_STARTED, SOURCE_HEARD };
 enum {
     ENTRY_MEMBER = 1,
@@ -33,7 +41,7 @@ void report_table_init(struct report_table *table, uint64_t epoch)
 void report_table_release(struct report_table *table)
 {
     REPORT_TABLE_FOR_EACH(link, table)
-        report_table_remove(table, report_entry_of(link));
+    report_table_remove(table, report_entry_of(link));
     hash_table_release(&table->by_id);
 }
 

@@ -47,7 +47,8 @@ static void sweep(struct reports *reports)
     if (now - reports->swept_ms < SWEEP_PERIOD_MS)
         return;
     reports->swept_ms = now;
-    REPORT_TABLE_FOR_EACH(link, &reports->table) {
+    REPORT_TABLE_FOR_EACH(link, &reports->table)
+    {
         struct report_entry *entry = report_entry_of(link);
         bool is_live = entry->is_connected && is_member(reports, entry->member_id);
         if (!entry->reporter && !is_live && now - entry->seen_ms > ENTRY_LIFE_MS)
@@ -161,7 +162,8 @@ static void send_response(struct reports *reports, raft_id to, struct report_pag
 /* The streams of a member have ended with its process, at the latest when the next one began. */
 static void end_streams(struct reports *reports, raft_id id, int64_t ended_ms)
 {
-    REPORT_TABLE_FOR_EACH(link, &reports->table) {
+    REPORT_TABLE_FOR_EACH(link, &reports->table)
+    {
         struct report_entry *entry = report_entry_of(link);
         if (entry->member_id != id || !entry->is_connected)
             continue;
