@@ -78,7 +78,6 @@ dist_man_MANS += fs/concordfs.7
 bin_PROGRAMS += concordfs
 concordfs_SOURCES = fs/program/main.c fs/program/cmd_mount.c fs/program/cmd_mount.h \
 	fs/program/client_mount.c fs/program/client_mount.h fs/program/client_status.c fs/program/client_status.h \
-	fs/program/footprint.c fs/program/footprint.h \
 	fs/program/cmd_umount.c fs/program/member_mount.c fs/program/member_mount.h \
 	fs/program/mount.c fs/program/mount.h fs/program/mount_arguments.c fs/program/mount_arguments.h \
 	fs/program/cmd_conflicts.c

@@ -1,6 +1,7 @@
 #include "fs/program/client_mount.h"
 
 #include <inttypes.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -14,7 +15,6 @@
 #include "cluster/serve/socket.h"
 #include "config.h"
 #include "fs/program/client_status.h"
-#include "fs/program/footprint.h"
 #include "fs/program/mount.h"
 #include "fs/request/filesystem.h"
 #include "proto/base/mem.h"
@@ -42,7 +42,6 @@ struct client_mount {
     struct err refusal;     /* of the source, which an operator must resolve */
 
     struct event_alarm fetch_alarm, trim_alarm;
-    bool was_idle; /* since the start */
     uint64_t fetched_bytes;
     int64_t fetched_ms;
 
@@ -163,11 +162,10 @@ static void on_hook_changed(struct mount *mount)
 /* Returns the memory of the start, of a seed or of a large revision to the system. */
 static void on_trim_alarm(struct event_alarm *alarm)
 {
-    struct client_mount *self = container_of(alarm, struct client_mount, trim_alarm);
-    footprint_trim_heap();
-    if (!self->was_idle)
-        footprint_unmap_code();
-    self->was_idle = true;
+    (void)alarm;
+#ifdef __GLIBC__
+    malloc_trim(0);
+#endif
 }
 
 /* ---- the first copy ---- */
