@@ -112,9 +112,10 @@ static void on_closed(void *context, const struct err *why)
 
 static void on_call_ended(struct rpc_ask *call, enum grpc_status status, struct bytes text)
 {
-    (void)call;
+    const struct connection *connection = container_of(call, struct connection, call);
     if (status)
-        bench_die("a call has failed: %.*s", (int)text.size, (const char *)text.data);
+        bench_die("a call to %s has failed: %.*s", net_address(net, connection->stream),
+                  (int)text.size, (const char *)text.data);
     arrive(&responses);
 }
 
