@@ -95,6 +95,7 @@ struct backend_leveldb_options {
     const char *folder;                 /* created when it is missing and create is set */
     bool create;
     size_t write_buffer_size;           /* 0: WRITE_BUFFER_SIZE */
+    size_t cache_size;                  /* of blocks; 0: the default */
 };
 
 /* Opens a folder with paranoid checks, after its *.log files were moved into folder/aside: LevelDB's own

@@ -485,7 +485,7 @@ static void options_set(struct leveldb_backend *self,
 {
     size_t buffer = options->write_buffer_size ? options->write_buffer_size : WRITE_BUFFER_SIZE;
     self->options = leveldb_options_create();
-    self->cache = leveldb_cache_create_lru(CACHE_SIZE);
+    self->cache = leveldb_cache_create_lru(options->cache_size ? options->cache_size : CACHE_SIZE);
     self->filter = leveldb_filterpolicy_create_bloom(FILTER_BITS);
     leveldb_options_set_create_if_missing(self->options, options->create);
     leveldb_options_set_paranoid_checks(self->options, 1);

@@ -66,6 +66,12 @@ struct batch *batch_new(struct backend *backend)
     return batch;
 }
 
+void batch_drop_cache(struct batch *batch)
+{
+    row_cache_free(batch->cache);
+    batch->cache = NULL;
+}
+
 void batch_free(struct batch *batch)
 {
     if (!batch)
@@ -285,7 +291,7 @@ static bool cache_takes(struct bytes key)
 static void cache_put(struct batch *batch, struct bytes key, uint32_t hash,
                       const struct bytes *value)
 {
-    if (cache_takes(key))
+    if (batch->cache && cache_takes(key))
         row_cache_put(batch->cache, key, hash, value);
 }
 
@@ -296,7 +302,7 @@ static enum err_code get_below(struct batch *batch, struct bytes key, uint32_t h
 {
     struct bytes cached;
     bool is_absent;
-    if (cache_takes(key) && row_cache_get(batch->cache, key, hash, &is_absent, &cached)) {
+    if (batch->cache && cache_takes(key) && row_cache_get(batch->cache, key, hash, &is_absent, &cached)) {
         if (is_absent)
             return ERR_NOT_FOUND;
         *ret = arena_copy(&batch->arena, cached);

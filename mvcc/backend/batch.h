@@ -24,6 +24,8 @@ struct batch;
 /* Borrows the backend. */
 struct batch *batch_new(struct backend *backend);
 void batch_free(struct batch *batch);
+/* Frees the row cache, for a writer that seldom writes. */
+void batch_drop_cache(struct batch *batch);
 /* Forgets the rows; what batch_get and batch_put_place gave out ends. The row cache stays. */
 void batch_clear(struct batch *batch);
 

@@ -463,7 +463,10 @@ static enum err_code open_store(struct copy **ret, struct backend *backend, bool
     *ret = mem_xzalloc(sizeof **ret);
     (*ret)->next_sub = FIRST_PIECE_SUB;
     enum err_code code = store_open(&(*ret)->store, &options, err);
-    return code ? code : store_forget_logs((*ret)->store, err);
+    if (code)
+        return code;
+    batch_drop_cache((*ret)->store->batch);
+    return store_forget_logs((*ret)->store, err);
 }
 
 static enum err_code finish_opening(struct copy *copy, enum err_code code, struct copy **ret)

@@ -11,6 +11,8 @@
 #include "proto/base/mem.h"
 
 #define BUFFER_SIZE ((size_t)MIB)
+/* The page cache has the tables anyway; this only saves decompressing a block again. */
+#define CACHE_SIZE ((size_t)128 * KIB)
 /* An opening writes a new manifest and a few small files. */
 #define RESERVE_SIZE ((off_t)256 * KIB)
 
@@ -39,8 +41,10 @@ static enum err_code open_slot(struct mirror_slots *slots, unsigned slot, bool c
                                struct backend **ret, struct err *err)
 {
     struct leveldb_slots *self = slots_of(slots);
-    struct backend_leveldb_options options = {
-        .folder = self->paths[slot], .create = create, .write_buffer_size = BUFFER_SIZE};
+    struct backend_leveldb_options options = {.folder = self->paths[slot],
+                                              .create = create,
+                                              .write_buffer_size = BUFFER_SIZE,
+                                              .cache_size = CACHE_SIZE};
     enum err_code code = backend_leveldb_open(ret, &options, err);
     if (code == ERR_NO_SPACE && !create && unlink(self->reserve) == 0)
         code = backend_leveldb_open(ret, &options, err);
