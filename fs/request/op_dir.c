@@ -78,7 +78,7 @@ void op_opendir(struct fs_op *op)
     else if (node->step == STEP_PARTIAL)
         opendir_answer(op);
     else if (node->removed)
-        op_answer_errno(op, ENOENT);
+        op_answer_errno(op, fs_gone_errno(op->task.fs));
     else
         op_look(op, node, true, opendir_on_stat);
 }

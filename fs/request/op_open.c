@@ -262,7 +262,7 @@ static void open_on_stat(struct fs_op *op, enum err_code code)
     }
     if (code == ERR_NOT_FOUND) {
         estale_forget(op->task.fs->handles, op->request.pid);
-        open_fail(op, code);
+        op_answer_errno(op, fs_gone_errno(op->task.fs));
         return;
     }
     struct fs_file shown = op->task.file;

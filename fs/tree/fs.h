@@ -8,6 +8,8 @@
 #ifndef FS_FS_H
 #define FS_FS_H
 
+#include <errno.h>
+
 #include "fs/tree/kernel.h"
 #include "fs/tree/layout.h"
 #include "fs/tree/nodes.h"
@@ -181,6 +183,9 @@ static inline bool fs_caches_local_names(const struct fs *fs)
 {
     return fs->options.reads == FS_READS_LOCAL && fs->options.read_only;
 }
+/* Returns the error for opening a node that has lost its name. If the kernel may have reached it by a cached name, ESTALE
+ * makes it walk the path again: another file may have that name now. */
+static inline int fs_gone_errno(const struct fs *fs) { return fs_caches_local_names(fs) ? ESTALE : ENOENT; }
 /* Whether a name in a live directory is the snapshot directory's. */
 bool fs_is_snapshot_name(const struct fs *fs, struct bytes name);
 /* Whether a name below parent is the control directory's. */
