@@ -22,6 +22,7 @@ enum item_field {
     ITEM_PREFIX,
     ITEM_GUARDED,
     ITEM_ADOPTED,
+    ITEM_REMAINING,
     ITEM_FIELD_END
 };
 
@@ -78,6 +79,7 @@ void feed_item_encode(const struct feed_item *item, struct buf *ret)
                                               [ITEM_PIECE_ID] = item->piece_id,
                                               [ITEM_OFFSET] = item->offset,
                                               [ITEM_BARRIER] = item->barrier,
+                                              [ITEM_REMAINING] = item->remaining,
                                               [ITEM_EXCHANGE] = item->is_exchange,
                                               [ITEM_CLUSTER_ID] = item->source.cluster_id,
                                               [ITEM_ORIGIN_ID] = item->source.origin_id,
@@ -142,6 +144,9 @@ static void read_item_field(struct cursor *cursor, const struct wire_field *fiel
         break;
     case ITEM_OFFSET:
         ret->offset = (uint64_t)read_count(cursor, field);
+        break;
+    case ITEM_REMAINING:
+        ret->remaining = (uint64_t)read_count(cursor, field);
         break;
     case ITEM_BARRIER:
         ret->barrier = wire_u64(cursor, field);

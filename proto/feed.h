@@ -86,6 +86,7 @@ struct feed_item {
     enum feed_value value_kind;
     int64_t version;
     uint64_t piece_id, offset, barrier;
+    uint64_t remaining; /* PIECE: the bytes of this one and the following ones of its value */
     bool is_exchange;
 };
 

@@ -148,6 +148,23 @@ static void print_invitation(const struct host_invitation *invitation,
                             "\"concordfs auth enable\", --client-ca or a firewall");
 }
 
+/* A mistyped prefix would hide the local files of each host behind an empty tree. */
+static void warn_if_empty(struct host_admin *admin, struct bytes prefix)
+{
+    struct buf end = {0};
+    kv_prefix_end(&end, prefix);
+    struct socket_request request = {
+        .kind = SOCKET_RANGE,
+        .range = {.key = prefix, .range_end = buf_bytes(&end), .limit = 1, .keys_only = true}};
+    if (client_call(&admin->client, &request, &admin->response, NULL) == ERR_OK &&
+        admin->response.result.range.count == 0)
+        terminal_print_line(stderr,
+                            "concordfs host: warning: no file is below \"%.*s\" yet. A prefix is a "
+                            "key, such as \"/app/\" for the folder app of a mount",
+                            (int)prefix.size, (const char *)prefix.data);
+    buf_release(&end);
+}
+
 static int invite(struct host_admin *admin)
 {
     struct host_invitation invitation = {0};
@@ -162,8 +179,10 @@ static int invite(struct host_admin *admin)
     enum err_code code = await_directory(admin, &search);
     if (code == ERR_OK)
         code = store_invitation(admin, &record);
-    if (code == ERR_OK)
+    if (code == ERR_OK) {
         print_invitation(&invitation, &record, search.has_open_clients);
+        warn_if_empty(admin, record.prefix);
+    }
     return host_admin_finish(admin, code);
 }
 

@@ -1,12 +1,15 @@
 /* The stream from the feeder: queues its messages, decides whether they may continue or replace the
  * copy, and applies them. */
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "cluster/mirror/mirror_internal.h"
+#include "mvcc/mirror/differences.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 
 #define QUEUE_BYTES_MAX ((size_t)MIB)
+#define SPACE_MARGIN ((uint64_t)3 * MIB) /* for the buffers that LevelDB writes twice */
 
 struct message {
     struct list link;
@@ -82,6 +85,22 @@ static enum err_code take_source(struct intake *intake, const struct feed_source
     return ERR_OK;
 }
 
+static enum err_code refuse_older(struct err *err)
+{
+    return err_set(err, ERR_CONFLICT,
+                   "the source is another cluster, or is older than the copy; the copy stays until "
+                   "\"concordfs host adopt\"");
+}
+
+static enum err_code refuse_prefix(struct bytes stored, struct bytes offered, struct err *err)
+{
+    return err_set(err, ERR_CONFLICT,
+                   "the copy is of \"%.*s\", but the source offers \"%.*s\": to change the prefix, "
+                   "unmount, and mount with a new data folder",
+                   (int)stored.size, (const char *)stored.data, (int)offered.size,
+                   (const char *)offered.data);
+}
+
 /* Returns the label of copy with what the stream says now. */
 static struct copy_label updated_label(const struct intake *intake, const struct copy *copy)
 {
@@ -101,9 +120,10 @@ static enum err_code continue_copy(struct mirror *mirror, struct err *err)
         return err_set(err, ERR_INVALID, "the feed does not begin with a seed");
     struct feed_source stored = copy_label(mirror->current)->source;
     struct copy_label label = updated_label(intake, mirror->current);
-    if (stored.cluster_id != intake->source.cluster_id ||
-        !bytes_equal(stored.prefix, intake->source.prefix))
-        return err_set(err, ERR_CONFLICT, "the copy is of another cluster or prefix");
+    if (!bytes_equal(stored.prefix, intake->source.prefix))
+        return refuse_prefix(stored.prefix, intake->source.prefix, err);
+    if (stored.cluster_id != intake->source.cluster_id)
+        return refuse_older(err);
     if (stored.is_guarded == label.source.is_guarded && stored.adopted == label.source.adopted)
         return ERR_OK;
     note_unsaved_change(mirror);
@@ -115,6 +135,19 @@ static enum err_code continue_copy(struct mirror *mirror, struct err *err)
 
 /* ---- items ---- */
 
+/* Refuses a large file before it fills the disk: its pieces would stay in a broken copy, and leave
+ * no space for the next one. */
+static enum err_code check_space(struct mirror *mirror, const struct feed_item *item,
+                                 struct err *err)
+{
+    struct mirror_slots *slots = mirror->options.slots;
+    if (item->kind != FEED_PIECE || item->remaining <= PIECE_SIZE ||
+        slots->free_bytes(slots) >= item->remaining + SPACE_MARGIN)
+        return ERR_OK;
+    return err_set(err, ERR_NO_SPACE, "the disk has no space for a file that needs %" PRIu64 " MiB",
+                   (item->remaining + SPACE_MARGIN) / MIB + 1);
+}
+
 static enum err_code take_seed(struct mirror *mirror, struct feed_point point, struct err *err)
 {
     struct intake *intake = &mirror->intake;
@@ -125,20 +158,17 @@ static enum err_code take_seed(struct mirror *mirror, struct feed_point point, s
     bool continues_history = false;
     if (point.revision < 1)
         return err_set(err, ERR_INVALID, "the feed has a seed without a revision");
-    if (mirror->current)
-        label.generation = copy_label(mirror->current)->generation + 1;
-    if (mirror->current && !mirror->adopts_next) {
-        const struct copy_label *old = copy_label(mirror->current);
+    const struct copy_label *old = mirror->current ? copy_label(mirror->current) : NULL;
+    if (old && !bytes_equal(old->source.prefix, intake->source.prefix))
+        return refuse_prefix(old->source.prefix, intake->source.prefix, err);
+    label.generation += old ? old->generation : 0;
+    if (old && !mirror->adopts_next) {
         bool is_adopted = intake->source.adopted > old->source.adopted;
         label.source.adopted = updated_label(intake, mirror->current).source.adopted;
         continues_history = !is_adopted && old->source.cluster_id == intake->source.cluster_id &&
                             point.revision >= old->point.revision;
-        if (!bytes_equal(old->source.prefix, intake->source.prefix))
-            return err_set(err, ERR_CONFLICT, "the copy is of another prefix");
         if (!is_adopted && !continues_history && !MUTANT(MIRROR_TAKES_ANY_CLUSTER))
-            return err_set(err, ERR_CONFLICT,
-                           "the source is another cluster, or is older than the copy; the copy "
-                           "stays until \"concordfs host adopt\"");
+            return refuse_older(err);
     }
     intake->needs_seed = true;
     intake->seed_bytes = 0;
@@ -152,7 +182,11 @@ static enum err_code take_seed_item(struct mirror *mirror, const struct feed_ite
     struct copy_label label = updated_label(&mirror->intake, mirror->seed);
     bool is_end = item->kind == FEED_END;
     mirror->intake.seed_bytes += item->value.size;
-    enum err_code code = is_end ? copy_relabel(mirror->seed, &label, err) : ERR_OK;
+    if (mirror->seed_continues_history &&
+        differences_contradict(mirror->current, item, label.point.revision))
+        return refuse_older(err);
+    enum err_code code =
+        is_end ? copy_relabel(mirror->seed, &label, err) : check_space(mirror, item, err);
     if (!code)
         code = copy_apply(mirror->seed, item, err);
     if (code)
@@ -191,7 +225,9 @@ static enum err_code take_progress(struct mirror *mirror, const struct feed_item
 static enum err_code take_change(struct mirror *mirror, const struct feed_item *item,
                                  struct err *err)
 {
-    enum err_code code = copy_apply(mirror->current, item, err);
+    enum err_code code = check_space(mirror, item, err);
+    if (!code)
+        code = copy_apply(mirror->current, item, err);
     if (code || item->kind != FEED_END)
         return code;
     note_unsaved_change(mirror);

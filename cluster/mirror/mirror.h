@@ -100,7 +100,7 @@ void mirror_receive(struct mirror *mirror, struct bytes message);
 bool mirror_wants_input(const struct mirror *mirror);
 /* Ends the stream, if there is one. why becomes mirror_state.problem; NULL keeps that. */
 void mirror_disconnect(struct mirror *mirror, const char *why);
-/* Lets the next seed replace the copy, whatever its cluster, revision and prefix. Connect again
+/* Lets the next seed replace the copy, whatever its cluster and revision. Connect again
  * afterwards. */
 void mirror_adopt(struct mirror *mirror);
 

@@ -243,20 +243,11 @@ static void mount_copy(struct client_mount *self, const struct mirror_state *sta
         mount_serve(&self->mount, NULL, self->refusal.code ? self->refusal.text : NULL);
 }
 
-/* The old prefix would show an empty tree, and the mount table has it too. */
 static void on_adopted(void *context)
 {
     struct client_mount *self = self_of(context);
-    struct mirror_state state;
-    struct err err;
-    if (!self->mount.fs || self->mount.is_stopping)
-        return;
-    fs_forget_versions(self->mount.fs);
-    mirror_state_get(self->mirror, &state);
-    if (bytes_equal(state.source.prefix, bytes_of_text(self->prefix)))
-        return;
-    err_set(&err, ERR_CONFLICT, "the adopted copy has another prefix: mount it again");
-    fail(self, &err);
+    if (self->mount.fs && !self->mount.is_stopping)
+        fs_forget_versions(self->mount.fs);
 }
 
 /* ---- the loop ---- */

@@ -74,9 +74,10 @@ static enum err_code read_extents(struct reading *reading, const struct head *he
 }
 
 /* Sends only the extent: the rest of its piece may be old content from outside the prefix. */
-static enum err_code emit_piece(struct reading *reading, kv_rev revision,
-                                const struct piece_extent *extent)
+static enum err_code emit_piece(struct reading *reading, const struct piece_extent *extent,
+                                uint64_t remaining)
 {
+    kv_rev revision = reading->cursor.point.revision;
     struct head head;
     struct bytes piece;
     enum err_code code = index_get(reading->view, piece_key(extent->id, &reading->scratch),
@@ -87,22 +88,35 @@ static enum err_code emit_piece(struct reading *reading, kv_rev revision,
         emit(reading, &(struct feed_item){.kind = FEED_PIECE,
                                           .piece_id = extent->id,
                                           .offset = extent->offset,
+                                          .remaining = remaining,
                                           .value = {piece.data + extent->offset, extent->size}});
     return code;
+}
+
+/* Reads the next extent that is not known, and was not sent in an earlier page. */
+static bool next_unsent(const struct reading *reading, const struct extents *known,
+                        struct piece_cursor *cursor, struct piece_extent *ret)
+{
+    while (piece_cursor_next(cursor, ret))
+        if (ret->id && cursor->end > reading->cursor.offset &&
+            !bsearch(ret, known->items, known->count, sizeof *ret, extent_compare))
+            return true;
+    return false;
 }
 
 /* Sends the extents of list that old does not have. The cursor's offset is 0 when that is done. */
 static enum err_code emit_pieces(struct reading *reading, struct bytes list, const struct head *old)
 {
-    struct piece_cursor cursor = {.list = cursor_of(list)};
+    struct piece_cursor cursor = {.list = cursor_of(list)}, ahead = cursor;
     struct piece_extent extent;
     struct extents known;
+    uint64_t remaining = 0;
     enum err_code code = read_extents(reading, old, &known);
-    while (!code && piece_cursor_next(&cursor, &extent)) {
-        if (!extent.id || cursor.end <= reading->cursor.offset ||
-            bsearch(&extent, known.items, known.count, sizeof extent, extent_compare))
-            continue;
-        code = emit_piece(reading, reading->cursor.point.revision, &extent);
+    while (next_unsent(reading, &known, &ahead, &extent))
+        remaining += extent.size;
+    while (!code && next_unsent(reading, &known, &cursor, &extent)) {
+        code = emit_piece(reading, &extent, remaining);
+        remaining -= extent.size;
         reading->cursor.offset = cursor.end;
         if (is_full(reading))
             return code;

@@ -1,6 +1,7 @@
 #include "mvcc/mirror/differences.h"
 
 #include "mvcc/history/source.h"
+#include "mvcc/index/folders.h"
 #include "mvcc/index/names.h"
 
 struct side {
@@ -116,4 +117,28 @@ enum err_code differences_tell(struct copy *before, struct copy *after, bool is_
     side_close(&comparison.before);
     side_close(&comparison.after);
     return !code && is_one_history && !comparison.is_one_history ? ERR_CONFLICT : code;
+}
+
+/* A folder that has the seed's own revision may have changed later (mvcc/history/feed.c). */
+bool differences_contradict(struct copy *copy, const struct feed_item *item, kv_rev revision)
+{
+    kv_rev known = copy_label(copy)->point.revision, changed = item->point.revision;
+    bool is_folder = item->kind == FEED_FOLDER && changed < revision, contradicts;
+    if ((item->kind != FEED_PUT && !is_folder) || changed > known)
+        return false;
+    struct view view = view_open(store_backend(copy_store(copy)));
+    struct arena arena = {0};
+    struct folder_change folder;
+    struct head head;
+    if (is_folder) {
+        enum err_code code = folder_change_get(&view, item->key, &arena, &folder, NULL);
+        contradicts = !code && folder.revision > changed;
+    } else {
+        enum err_code code = index_get(&view, item->key, known, NULL, &head, NULL, NULL);
+        contradicts = code == ERR_NOT_FOUND ||
+                      (!code && (head.mod.main != changed || head.version != item->version));
+    }
+    arena_release(&arena);
+    view_release(&view);
+    return contradicts;
 }

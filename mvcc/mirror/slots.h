@@ -17,6 +17,8 @@ struct mirror_slots {
                           struct backend **ret, struct err *err);
     /* Empties a slot that is not open. After a crash it is empty or unchanged. */
     enum err_code (*erase)(struct mirror_slots *slots, unsigned slot, struct err *err);
+    /* Returns the free space of the disk; UINT64_MAX if it is unknown. Beside the other calls. */
+    uint64_t (*free_bytes)(struct mirror_slots *slots);
 };
 
 /* LevelDB, in a data folder that exists and that the caller has locked:

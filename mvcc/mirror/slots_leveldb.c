@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "mvcc/home/home_files.h"
@@ -72,10 +73,19 @@ static enum err_code erase_slot(struct mirror_slots *slots, unsigned slot, struc
     return code ? code : files_remove(self->old, err);
 }
 
+static uint64_t free_bytes(struct mirror_slots *slots)
+{
+    struct statvfs disk;
+    if (statvfs(slots_of(slots)->folder, &disk) != 0 || disk.f_blocks == 0)
+        return UINT64_MAX;
+    return (uint64_t)(geteuid() == 0 ? disk.f_bfree : disk.f_bavail) * disk.f_frsize;
+}
+
 struct mirror_slots *mirror_slots_leveldb_new(const char *data_folder)
 {
     struct leveldb_slots *self = mem_xzalloc(sizeof *self);
-    self->slots = (struct mirror_slots){.open = open_slot, .erase = erase_slot};
+    self->slots =
+        (struct mirror_slots){.open = open_slot, .erase = erase_slot, .free_bytes = free_bytes};
     self->folder = mem_xstrdup(data_folder);
     self->old = mem_xformat("%s/copy-old", data_folder);
     self->reserve = mem_xformat("%s/reserve", data_folder);

@@ -89,6 +89,13 @@ caught_up "$web"
 same "$app" "$web"
 eventually "health" "$program" health "$web"
 
+# A file that is too large for the disk leaves nothing behind.
+head -c 30000000 /dev/urandom >"$app/huge"
+eventually "an alarm of the file" has_alarm "no space for a file"
+rm "$app/huge"
+caught_up "$web"
+eventually "health without that file" "$program" health "$web"
+
 # A damaged copy is fetched again.
 ends 0 "$program" umount "$web"
 for file in "$own"/copy-?/MANIFEST-*; do head -c 300 /dev/urandom >"$file"; done
@@ -129,5 +136,32 @@ is otherother "$(cat "$web/small" "$web/.snapshot/$first/small")" "an adopted fi
 is first "$(cat <&3)" "a file that was open"
 exec 3<&-
 same "$app" "$web"
+
+# It goes back again, and its history no longer has the copy's revision.
+stop_mount
+cp -a "$data" "$work/earlier"
+start_source
+put /app/small newest
+caught_up "$web"
+ends 0 "$program" umount "$web"
+stop_mount
+rm -r "$data"
+mv "$work/earlier" "$data"
+start_source
+for i in 1 2 3 4; do put /elsewhere "$i"; done
+concordfs compact "$(revision)" >"$work/out"
+mount_client "$web" --data "$own"
+eventually "an alarm of the older seed" has_alarm "adopt"
+is newest "$(cat "$web/small")" "the copy stays after a compaction"
+
+# Not even adoption changes the prefix of a mount.
+ends 0 "$program" umount "$web"
+ends 0 "$program" host invite other --prefix /other/ --data "$mnt"
+grep -q 'no file is below "/other/"' "$work/err" || wrong "no warning of an empty prefix"
+cp "$work/out" "$work/other.inv"
+mount_client "$web" --data "$own" --join "$work/other.inv"
+ends 0 "$program" host adopt "$web"
+eventually "an alarm of the prefix" has_alarm 'offers "/other/"'
+is newest "$(cat "$web/small")" "the copy stays with another prefix"
 ends 0 "$program" umount "$web"
 finish

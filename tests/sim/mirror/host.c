@@ -46,6 +46,11 @@ static enum err_code erase_slot(struct mirror_slots *slots, unsigned slot, struc
     return ERR_OK;
 }
 
+static uint64_t free_bytes(struct mirror_slots *slots)
+{
+    return container_of(slots, struct host, slots)->is_full ? 0 : UINT64_MAX;
+}
+
 void host_fill_disk(struct host *host, bool is_full)
 {
     host->is_full = is_full;
@@ -123,7 +128,9 @@ static void on_subscription_ended(struct feed_subscriber *subscriber, const stru
 static void on_stream_failed(struct mirror_feeder *feeder, const struct err *why)
 {
     struct host *host = container_of(feeder, struct host, feeder);
-    require(why->code == ERR_NO_SPACE || why->code == ERR_CANCELED, host, why->text);
+    bool may_conflict = why->code == ERR_CONFLICT && host->source->history > 0;
+    require(why->code == ERR_NO_SPACE || why->code == ERR_CANCELED || may_conflict, host,
+            why->text);
     end_connection(host);
 }
 
@@ -352,7 +359,7 @@ void host_init(struct host *host, struct source *source, size_t prefix, struct c
         .source = source,
         .prefix = prefix,
         .clock = clock,
-        .slots = {.open = open_slot, .erase = erase_slot},
+        .slots = {.open = open_slot, .erase = erase_slot, .free_bytes = free_bytes},
         .worker = {.submit = submit_job},
         .subscriber = {.is_ready = is_ready, .send = send_message, .ended = on_subscription_ended},
         .feeder = {on_stream_failed, request_barrier, on_drained},
