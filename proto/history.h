@@ -59,7 +59,9 @@ enum history_action {
      *     the scope never changes.
      *   - Missing folders above the key are created with their old attributes.
      *   - Files get their old modification times; existing folders do not.
-     *   - A key is attached to its old lease only if that lease still exists. */
+     *   - A key is attached to its old lease only if that lease still exists.
+     *   - The paths of edits stay as they are, and do not count for unchanged_since. No folder
+     *     above them is deleted. */
     HISTORY_RESTORE = 1,
     /* Copies the folder at revision (0: the newest) into a new pin. */
     HISTORY_PIN,
@@ -80,8 +82,8 @@ struct history_change {
     /* RESTORE, PUBLISH */
     kv_rev unchanged_since; /* not 0: applies only if the scope is as it was at this revision */
     struct bytes message;   /* for the note */
+    struct bytes edits;     /* RESTORE: only key and is_directory count */
     /* PUBLISH */
-    struct bytes edits;
     bool are_edits_staged; /* edits is a list of whole pieces, which contain them */
 };
 

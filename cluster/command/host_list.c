@@ -1,7 +1,6 @@
 #include "cluster/command/host_list.h"
 
 #include <inttypes.h>
-#include <poll.h>
 #include <stdio.h>
 
 #include "cluster/command/cmd.h"
@@ -9,7 +8,6 @@
 #include "cluster/command/survey_format.h"
 
 #define LAG_CHANGES_MAX 100
-#define POLL_MS 5
 #define ID_DIGITS 12
 
 enum column { NAME, ID, GROUP, STATE, REVISION, LAG, RELEASE, RESULT, SEEN, MEMBER, NOTE, COLUMNS };
@@ -124,8 +122,8 @@ int host_list(struct client *client, const char *group, bool is_json)
     struct survey *survey;
     struct err err = {0};
     enum err_code code = survey_open(&survey, client, &options, &err);
-    while (!code && !(code = survey_poll(survey, &err)) && !survey_is_complete(survey))
-        (void)poll(NULL, 0, POLL_MS);
+    if (!code)
+        code = survey_complete(survey, &err);
     if (!code) {
         survey_sort(survey);
         print_hosts(survey, is_json);

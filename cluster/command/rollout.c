@@ -16,16 +16,50 @@
 
 /* ---- waiting ---- */
 
+bool rollout_would_ignore(const struct survey *survey, const struct survey_host *host)
+{
+    return !host->presence.is_connected &&
+           !presence_is_in_doubt(&host->presence, &survey->members, survey->polled_ms);
+}
+
 /* A host that went offline after the change may be its victim, and is not ignored. */
 static bool was_offline_before(const struct survey *survey, const struct survey_host *host)
 {
     const struct presence *presence = &host->presence;
-    if (presence->is_connected ||
-        presence_is_in_doubt(presence, &survey->members, survey->polled_ms))
+    if (!rollout_would_ignore(survey, host))
         return false;
     if (!survey->options.only_changed)
         return presence->seen_ms < survey->begun_ms;
     return survey_last_seen(survey, host) < host->prefix->changes[0].time;
+}
+
+/* The successors are read after the reports, so a confirmed host cannot have seen any of them. */
+static enum err_code confirm_hosts(struct rollout_successors *successors, struct survey *survey,
+                                   struct err *err)
+{
+    bool has_result = false;
+    for (size_t i = 0; i < survey->host_count; i++) {
+        const struct survey_host *host = &survey->hosts[i];
+        has_result |= host->standing == STANDING_APPLIED && !host->is_confirmed;
+    }
+    enum err_code code = successors->update(successors, has_result, err);
+    for (size_t i = 0; i < survey->host_count && !code; i++) {
+        struct survey_host *host = &survey->hosts[i];
+        if (host->is_confirmed)
+            continue;
+        host->later_revision = successors->find(successors, host->prefix->key);
+        host->is_confirmed = host->standing == STANDING_APPLIED && !host->later_revision;
+        if (host->later_revision && host->standing != STANDING_FAILED)
+            host->standing = STANDING_SUPERSEDED;
+    }
+    return code;
+}
+
+static void find_later_states(struct survey *survey)
+{
+    for (size_t i = 0; i < survey->host_count; i++)
+        if (survey->hosts[i].standing == STANDING_APPLIED)
+            survey->hosts[i].later_revision = survey_find_later_change(survey, &survey->hosts[i]);
 }
 
 static void count_hosts(const struct rollout_options *options, struct rollout_result *result)
@@ -33,20 +67,27 @@ static void count_hosts(const struct rollout_options *options, struct rollout_re
     struct survey *survey = result->survey;
     size_t counts[STANDING_COUNT] = {0};
     result->ignored = 0;
+    result->superseded_by = 0;
     for (size_t i = 0; i < survey->host_count; i++) {
         struct survey_host *host = &survey->hosts[i];
         host->is_ignored = options->ignores_absent && host->standing != STANDING_APPLIED &&
                            was_offline_before(survey, host);
         result->ignored += host->is_ignored;
         counts[host->standing] += !host->is_ignored;
+        if (host->later_revision && !host->is_ignored &&
+            (!result->superseded_by || host->later_revision < result->superseded_by))
+            result->superseded_by = host->later_revision;
     }
     result->concerned = survey->host_count - result->ignored;
     result->applied = counts[STANDING_APPLIED];
     result->failed = counts[STANDING_FAILED];
+    result->superseded = counts[STANDING_SUPERSEDED];
     result->late = counts[STANDING_LATE];
     result->absent = counts[STANDING_ABSENT];
     if (result->failed)
         result->outcome = ROLLOUT_FAILED;
+    else if (result->superseded)
+        result->outcome = ROLLOUT_SUPERSEDED;
     else if (result->late || result->absent)
         result->outcome = ROLLOUT_LATE;
     else
@@ -97,6 +138,8 @@ enum err_code rollout_wait(struct client *client, const struct rollout_options *
     enum err_code code = survey_open(&ret->survey, client, &wanted, err);
     ret->revision = ret->survey->options.revision;
     for (int pause_ms = FIRST_POLL_MS; !code && !(code = survey_poll(ret->survey, err));) {
+        if (options->successors && (code = confirm_hosts(options->successors, ret->survey, err)))
+            break;
         count_hosts(options, ret);
         bool is_complete = survey_is_complete(ret->survey);
         if (is_complete && (is_decided(options, ret) || !deadline_left_ms(until_ms)))
@@ -109,6 +152,8 @@ enum err_code rollout_wait(struct client *client, const struct rollout_options *
     if (shown.size)
         (void)fputs(ERASE_LINE, stderr);
     buf_release(&shown);
+    if (!code && !options->successors)
+        find_later_states(ret->survey);
     survey_sort(ret->survey);
     return code;
 }
@@ -127,6 +172,7 @@ void rollout_format_summary(const struct rollout_result *result, struct buf *ret
         size_t count;
         const char *name;
     } rest[] = {{result->failed, "failed"},
+                {result->superseded, "superseded"},
                 {result->late, "late"},
                 {result->absent, "absent"},
                 {result->ignored, "offline and ignored"}};
@@ -177,7 +223,8 @@ static void format_standing(const struct survey *survey, enum standing standing,
     struct buf reason = {0};
     for (size_t i = 0; i < survey->host_count; i++) {
         const struct survey_host *host = &survey->hosts[i];
-        if (host->standing != standing || host->is_ignored)
+        if (host->standing != standing || host->is_ignored ||
+            (standing == STANDING_APPLIED && !host->later_revision))
             continue;
         buf_clear(&reason);
         survey_format_reason(host, &reason);
@@ -197,7 +244,7 @@ static void format_standing(const struct survey *survey, enum standing standing,
 
 void rollout_format_details(const struct rollout_result *result, struct buf *ret)
 {
-    for (enum standing standing = 0; standing < STANDING_APPLIED; standing++)
+    for (enum standing standing = 0; standing < STANDING_COUNT; standing++)
         format_standing(result->survey, standing, ret);
     survey_format_silent_members(result->survey, ret);
 }
@@ -206,6 +253,7 @@ void rollout_format_json(const struct rollout_result *result, struct buf *ret)
 {
     static const char *const outcomes[] = {[ROLLOUT_APPLIED] = "applied",
                                            [ROLLOUT_FAILED] = "failed",
+                                           [ROLLOUT_SUPERSEDED] = "superseded",
                                            [ROLLOUT_LATE] = "late",
                                            [ROLLOUT_NO_HOSTS] = "no_hosts"};
     buf_append_format(ret,
@@ -214,6 +262,7 @@ void rollout_format_json(const struct rollout_result *result, struct buf *ret)
                       result->revision, outcomes[result->outcome], result->concerned,
                       result->applied, result->failed, result->late, result->absent,
                       result->ignored);
+    buf_append_format(ret, "\"superseded\":%zu,", result->superseded);
     survey_format_json_fields(result->survey, ret);
     buf_append_format(ret, "}\n");
 }

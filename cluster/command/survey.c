@@ -1,12 +1,14 @@
 #include "cluster/command/survey.h"
 
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 
 #include "cluster/client/patience.h"
 #include "proto/base/hash.h"
 
 #define HOSTS_FIRST 64
+#define COMPLETE_POLL_MS 5
 #define DOWN_PATIENCE_MS 200 /* for a member from which nothing has come for long */
 
 static_assert(REPORT_NAME_SIZE == FLEET_NAME_SIZE, "reports have the names of records");
@@ -47,8 +49,8 @@ static enum err_code find_changes(struct survey *survey, struct survey_prefix *p
     return ERR_OK;
 }
 
-static enum err_code prefix_for(struct survey *survey, struct bytes key,
-                                const struct survey_prefix **ret, struct err *err)
+static enum err_code prefix_for(struct survey *survey, struct bytes key, struct survey_prefix **ret,
+                                struct err *err)
 {
     uint64_t hash = hash_bytes(0, key);
     HASH_TABLE_FOR_HASH(link, &survey->prefixes, hash) {
@@ -57,7 +59,8 @@ static enum err_code prefix_for(struct survey *survey, struct bytes key,
             return ERR_OK;
     }
     struct survey_prefix *prefix = ARENA_NEW(&survey->arena, struct survey_prefix);
-    *prefix = (struct survey_prefix){.key = arena_copy(&survey->arena, key)};
+    *prefix = (struct survey_prefix){.key = arena_copy(&survey->arena, key),
+                                     .unchanged_through = survey->options.revision};
     hash_table_insert(&survey->prefixes, &prefix->by_key, hash);
     *ret = prefix;
     return find_changes(survey, prefix, err);
@@ -95,13 +98,38 @@ struct record_walk {
     struct err *err;
 };
 
+static enum err_code damaged(const struct kv_item *item, struct err *err)
+{
+    return err_set(err, ERR_CORRUPT, "the record \"%.*s\" is damaged; delete that key",
+                   (int)item->key.size, (const char *)item->key.data);
+}
+
+static enum err_code take_mount(void *context, const struct kv_item *item)
+{
+    const struct record_walk *walk = context;
+    struct fleet_mount mount;
+    if (!fleet_mount_decode(arena_copy(&walk->survey->arena, item->value), &mount))
+        return damaged(item, walk->err);
+    buf_append(&walk->survey->mounts, bytes_of(&mount, sizeof mount));
+    return ERR_OK;
+}
+
+static enum err_code read_mounts(struct survey *survey, struct err *err)
+{
+    struct client_range walk = {.range = {.key = BYTES_LITERAL(FLEET_MOUNT_PREFIX),
+                                          .range_end = BYTES_LITERAL(FLEET_MOUNT_END),
+                                          .serializable = true},
+                                .context = &(struct record_walk){survey, err},
+                                .each = take_mount};
+    return client_range(survey->client, &walk, &(struct client_header){0}, err);
+}
+
 static enum err_code take_record(void *context, const struct kv_item *item)
 {
     const struct record_walk *walk = context;
     struct fleet_host record;
     if (!fleet_host_decode(item, &record))
-        return err_set(walk->err, ERR_CORRUPT, "the record \"%.*s\" is damaged; delete that key",
-                       (int)item->key.size, (const char *)item->key.data);
+        return damaged(item, walk->err);
     if (is_in_group(walk->survey, record.group)) {
         record.prefix = arena_copy(&walk->survey->arena, record.prefix);
         host_add(walk->survey)->record = record;
@@ -148,52 +176,74 @@ static enum err_code select_hosts(struct survey *survey, struct err *err)
     return ERR_OK;
 }
 
-/* A member that has restarted and reports no mount any more has none. */
-static bool mount_exists(const struct survey *survey, const struct presence *presence)
+/* Finds a member's own mount with --on-change. A member that responds tells whether it has one;
+ * for a silent one, its record counts. */
+static bool find_mount(const struct survey *survey, const struct report_source *member,
+                       struct bytes *ret_prefix, struct presence *ret_presence)
 {
-    const struct report_source *member = presence->member;
-    return member && !member->is_outdated &&
-           (presence->entry->is_connected ||
-            member->started_ms > survey->polled_ms - STANDING_RECONNECT_MS);
+    const struct report_entry *entry = NULL;
+    do
+        entry = report_table_find(&survey->reports, BYTES_EMPTY, entry);
+    while (entry && entry->member_id != member->id);
+    if (entry) {
+        *ret_prefix = buf_bytes(&entry->prefix);
+        *ret_presence = presence_of_entry(entry, &survey->members, survey->polled_ms);
+    }
+    if (!report_source_is_silent(member, survey->polled_ms))
+        return entry && ret_presence->is_connected;
+    const struct fleet_mount *stored = (const void *)survey->mounts.data;
+    for (size_t i = 0; i < survey->mounts.size / sizeof *stored; i++) {
+        if (stored[i].member_id != member->id)
+            continue;
+        if (!entry || !bytes_equal(*ret_prefix, stored[i].prefix))
+            *ret_presence = (struct presence){.member = member, .seen_ms = member->heard_ms};
+        *ret_prefix = stored[i].prefix;
+        return true;
+    }
+    return false;
 }
 
-static enum err_code add_mount(struct survey *survey, const struct report_entry *entry,
-                               struct err *err)
+static enum err_code add_mount(struct survey *survey, const struct report_source *member,
+                               bool is_confirmed, struct err *err)
 {
-    struct presence presence = presence_of_entry(entry, &survey->members, survey->polled_ms);
-    const struct survey_prefix *prefix;
-    if (!mount_exists(survey, &presence) || !is_in_group(survey, REPORT_MOUNT_GROUP))
+    struct presence presence;
+    struct survey_prefix *prefix;
+    struct bytes key;
+    if (!is_in_group(survey, REPORT_MOUNT_GROUP) || !find_mount(survey, member, &key, &presence))
         return ERR_OK;
-    enum err_code code = prefix_for(survey, buf_bytes(&entry->prefix), &prefix, err);
+    enum err_code code = prefix_for(survey, key, &prefix, err);
     if (code || !is_concerned(survey, prefix))
         return code;
     struct survey_host *host = host_add(survey);
     *host = (struct survey_host){.record = {.group = REPORT_MOUNT_GROUP, .prefix = prefix->key},
-                                 .member_id = entry->member_id,
+                                 .member_id = member->id,
                                  .prefix = prefix,
                                  .presence = presence,
-                                 .standing = standing_of(&presence, &prefix->wanted)};
-    memcpy(host->record.name, presence.member->name, sizeof host->record.name);
+                                 .standing = standing_of(&presence, &prefix->wanted),
+                                 .is_confirmed = is_confirmed};
+    memcpy(host->record.name, member->name, sizeof host->record.name);
     return ERR_OK;
 }
 
 static enum err_code judge_hosts(struct survey *survey, struct err *err)
 {
+    const struct report_page *members = &survey->members;
+    bool is_confirmed[KV_MEMBERS_MAX] = {0};
     for (size_t i = survey->host_count; i-- > 0;) {
         struct survey_host *host = &survey->hosts[i];
         if (host->member_id) {
+            for (size_t k = 0; k < members->source_count; k++)
+                is_confirmed[k] |= host->is_confirmed && members->sources[k].id == host->member_id;
             *host = survey->hosts[--survey->host_count];
             continue;
         }
         struct bytes id = bytes_of(&host->record.id, sizeof host->record.id);
-        host->presence =
-            presence_of_host(&survey->reports, &survey->members, id, survey->polled_ms);
+        host->presence = presence_of_host(&survey->reports, members, id, survey->polled_ms);
         host->standing = standing_of(&host->presence, &host->prefix->wanted);
     }
     enum err_code code = ERR_OK;
-    const struct report_entry *entry = NULL;
-    while (!code && (entry = report_table_find(&survey->reports, BYTES_EMPTY, entry)))
-        code = add_mount(survey, entry, err);
+    for (size_t i = 0; i < members->source_count && !code; i++)
+        code = add_mount(survey, &members->sources[i], is_confirmed[i], err);
     return code;
 }
 
@@ -231,6 +281,14 @@ enum err_code survey_poll(struct survey *survey, struct err *err)
     return code ? code : judge_hosts(survey, err);
 }
 
+enum err_code survey_complete(struct survey *survey, struct err *err)
+{
+    enum err_code code;
+    while (!(code = survey_poll(survey, err)) && !survey_is_complete(survey))
+        (void)poll(NULL, 0, COMPLETE_POLL_MS);
+    return code;
+}
+
 bool survey_is_complete(const struct survey *survey)
 {
     for (size_t i = 0; i < survey->members.source_count; i++) {
@@ -250,6 +308,29 @@ kv_time survey_last_seen(const struct survey *survey, const struct survey_host *
         return host->record.seen;
     int64_t age_ms = survey->polled_ms - host->presence.seen_ms;
     return age_ms < survey->polled / NS_PER_MS ? survey->polled - age_ms * NS_PER_MS : 0;
+}
+
+kv_rev survey_find_later_change(struct survey *survey, const struct survey_host *host)
+{
+    const struct host_report *report = &host->presence.entry->report;
+    struct survey_prefix *prefix = host->prefix;
+    kv_rev seen = report->hook.outcome == HOOK_NONE ? report->revision : report->hook.first;
+    if (prefix->changed_at && seen >= prefix->changed_at)
+        return prefix->changed_at;
+    struct history_result found = {.next = seen};
+    while (!found.count && found.next > prefix->unchanged_through) {
+        struct history_query query = {.kind = HISTORY_LOG,
+                                      .scope = history_scope_of_directory(prefix->key),
+                                      .revision = found.next,
+                                      .limit = 1};
+        if (client_query_history(survey->client, &query, &found, &(struct err){0}) != ERR_OK)
+            return 0;
+    }
+    if (found.count && found.points[0].revision > prefix->unchanged_through)
+        return prefix->changed_at = found.points[0].revision;
+    if (seen > prefix->unchanged_through)
+        prefix->unchanged_through = seen;
+    return 0;
 }
 
 static int compare_hosts(const void *left_pointer, const void *right_pointer)
@@ -283,6 +364,8 @@ enum err_code survey_open(struct survey **ret, struct client *client,
     enum err_code code = read_page(survey, err); /* the other members respond meanwhile */
     if (!code)
         code = read_records(survey, err);
+    if (!code)
+        code = read_mounts(survey, err);
     return code ? code : select_hosts(survey, err);
 }
 
@@ -292,6 +375,7 @@ void survey_free(struct survey *survey)
         return;
     report_table_release(&survey->reports);
     hash_table_release(&survey->prefixes);
+    buf_release(&survey->mounts);
     arena_release(&survey->arena);
     free(survey->hosts);
     free(survey);

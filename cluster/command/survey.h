@@ -29,16 +29,21 @@ struct survey_prefix {
     struct wanted_change wanted;   /* its last change */
     struct history_point *changes; /* newest first */
     size_t change_count;
+    /* private: as far as known, it is unchanged up to the first, and changed at the second */
+    kv_rev unchanged_through, changed_at;
 };
 
 struct survey_host {
     struct fleet_host record; /* of a member's mount: name, group and prefix */
     uint64_t member_id;       /* of a member's mount; otherwise 0 */
-    const struct survey_prefix *prefix;
+    struct survey_prefix *prefix;
     /* These are set by each poll. */
     struct presence presence;
     enum standing standing;
-    bool is_ignored; /* by the caller */
+    /* These are set by the caller. */
+    bool is_ignored;
+    bool is_confirmed;     /* it has succeeded with exactly the wanted state; polls keep this */
+    kv_rev later_revision; /* a change that it has in addition, or that supersedes the wanted one */
 };
 
 struct survey {
@@ -54,6 +59,7 @@ struct survey {
     /* private */
     struct report_table reports;
     struct hash_table prefixes;
+    struct buf mounts; /* struct fleet_mount: as stored */
     struct arena arena;
 };
 
@@ -63,11 +69,16 @@ enum err_code survey_open(struct survey **ret, struct client *client,
 void survey_free(struct survey *survey); /* accepts NULL */
 /* Does not wait for other members. Members' mounts come and go with their reports. */
 enum err_code survey_poll(struct survey *survey, struct err *err) MUST_USE;
+/* Polls until survey_is_complete. */
+enum err_code survey_complete(struct survey *survey, struct err *err) MUST_USE;
 /* Returns true once each member has responded since the survey began, or counts as silent. */
 bool survey_is_complete(const struct survey *survey);
 /* Returns when the host was last seen; 0: never. After members have restarted, that is only known
  * to a day. */
 kv_time survey_last_seen(const struct survey *survey, const struct survey_host *host);
+/* Returns a change of the host's prefix after the survey's revision that was part of the state with
+ * which the host has succeeded; 0 if there is none, or history does not tell. */
+kv_rev survey_find_later_change(struct survey *survey, const struct survey_host *host);
 /* Sorts the hosts by standing, and then by name. */
 void survey_sort(struct survey *survey);
 

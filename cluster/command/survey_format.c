@@ -43,15 +43,23 @@ void survey_format_name(const char *name, struct buf *ret)
 
 void survey_format_reason(const struct survey_host *host, struct buf *ret)
 {
+    if (host->later_revision && host->standing != STANDING_FAILED) {
+        buf_append_format(ret, "%s revision %" PRId64,
+                          host->standing == STANDING_APPLIED ? "as part of a later state, with"
+                                                             : "by",
+                          host->later_revision);
+        return;
+    }
     if (!host->presence.entry)
         return;
+    const char *problem = presence_problem(&host->presence);
     const struct host_report *report = &host->presence.entry->report;
     if (host->standing == STANDING_FAILED) {
         buf_append_format(ret, "exit status %d%s", report->hook.exit_status,
                           report->hook.message[0] ? ": " : "");
         survey_format_name(report->hook.message, ret);
-    } else if (report->problem[0]) {
-        survey_format_name(report->problem, ret);
+    } else if (problem[0]) {
+        survey_format_name(problem, ret);
     } else if (host->standing != STANDING_LATE) {
         return;
     } else if (report->hook.is_running) {
@@ -122,7 +130,6 @@ static void json_report(const struct host_report *report, struct buf *ret)
     json_number("exit_status", hook->outcome != HOOK_NONE, hook->exit_status, ret);
     json_text("message", hook->message, ret);
     buf_append_format(ret, ",\"running\":%s", hook->is_running ? "true" : "false");
-    json_text("problem", report->problem, ret);
 }
 
 static void json_host(const struct survey *survey, const struct survey_host *host, struct buf *ret)
@@ -147,6 +154,8 @@ static void json_host(const struct survey *survey, const struct survey_host *hos
     json_number("lag_changes", lag.is_known, (int64_t)lag.changes, ret);
     json_number("lag_seconds", lag.is_known, lag.seconds, ret);
     json_report(presence->entry ? &presence->entry->report : &(struct host_report){0}, ret);
+    json_text("problem", presence_problem(presence), ret);
+    json_number("later_revision", host->later_revision, host->later_revision, ret);
     buf_append_u8(ret, '}');
 }
 

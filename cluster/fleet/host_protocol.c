@@ -9,6 +9,7 @@ enum hello_field {
     HELLO_MACHINE,
     HELLO_NAME,
     HELLO_MOUNTPOINT,
+    HELLO_DISPLACED,
 };
 enum request_field { REQUEST_HELLO = 1, REQUEST_REPORT, REQUEST_BARRIER, REQUEST_SUSPENDS };
 enum response_field { RESPONSE_GROUP = 1, RESPONSE_DIRECTORY, RESPONSE_WAITING, RESPONSE_FEED };
@@ -30,6 +31,7 @@ static void hello_encode(const struct host_hello *hello, struct buf *ret)
     wire_put_bytes(ret, HELLO_MACHINE, bytes_of(hello->machine, sizeof hello->machine));
     wire_put_bytes(ret, HELLO_NAME, bytes_of_text(hello->name));
     wire_put_some_bytes(ret, HELLO_MOUNTPOINT, bytes_of_text(hello->mountpoint));
+    wire_put_some_u64(ret, HELLO_DISPLACED, hello->was_displaced);
 }
 
 static bool hello_decode(struct bytes from, struct host_hello *ret)
@@ -51,6 +53,8 @@ static bool hello_decode(struct bytes from, struct host_hello *ret)
             field_text(&cursor, &field, ret->name, sizeof ret->name);
         else if (field.number == HELLO_MOUNTPOINT)
             field_text(&cursor, &field, ret->mountpoint, sizeof ret->mountpoint);
+        else if (field.number == HELLO_DISPLACED)
+            ret->was_displaced = wire_bool(&cursor, &field);
     }
     return !cursor.failed && fleet_name_is_valid(bytes_of_text(ret->name));
 }

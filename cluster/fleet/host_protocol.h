@@ -23,6 +23,7 @@
 #define HOST_REQUEST_SIZE_MAX 4096
 #define HOST_REQUEST_INTERVAL_MS 1 /* at least, on average */
 #define HOST_KEEPALIVE_MS 1000
+#define HOST_REFUSED_PAUSE_MAX_MS 60000 /* before a refused or displaced host returns */
 
 struct host_hello {
     uint64_t version; /* FEED_VERSION; nothing else is decoded for another */
@@ -31,6 +32,7 @@ struct host_hello {
     uint8_t machine[FLEET_MACHINE_SIZE];
     char name[FLEET_NAME_SIZE];
     char mountpoint[FLEET_MOUNTPOINT_SIZE];
+    bool was_displaced; /* its last stream has ended with ABORTED */
 };
 
 struct host_request {

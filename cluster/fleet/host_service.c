@@ -7,6 +7,7 @@
 #include "cluster/fleet/expiry.h"
 #include "cluster/fleet/feeds.h"
 #include "cluster/fleet/registry.h"
+#include "cluster/fleet/report_table.h"
 #include "cluster/fleet/reports.h"
 #include "proto/base/hash.h"
 #include "proto/base/hash_table.h"
@@ -17,6 +18,7 @@
 #define REQUEST_BURST 2000
 #define REQUESTS_PER_MS (2 / HOST_REQUEST_INTERVAL_MS)
 #define STARTING_TICK_MS 100 /* so that this member's address is stored soon after the election */
+#define CONTEST_MS (HOST_REFUSED_PAUSE_MAX_MS + HELLO_MAX_MS)
 #define HTTP_NOT_FOUND 404
 
 enum session_state {
@@ -52,10 +54,12 @@ struct session {
     kv_rev admitted; /* the revision of its record then */
     struct feed_subscriber subscriber;
     struct reporter reporter;
-    struct buf held; /* struct blob *: messages that wait for registry_confirm */
+    struct host_report report;  /* the last that the host has sent */
+    int64_t contested_until_ms; /* two mounts have the key; 0: no */
+    struct buf held;            /* struct blob *: messages that wait for registry_confirm */
     size_t held_bytes;
     int64_t begun_ms, counted_ms, requests_left;
-    bool has_sent, was_busy;
+    bool has_sent, was_busy, has_displaced;
 };
 
 struct host_service {
@@ -253,11 +257,21 @@ static void run_feeds(struct host_service *service)
 
 /* ---- requests ---- */
 
+static void pass_report(struct session *session)
+{
+    struct host_report report = session->report;
+    if (session->contested_until_ms)
+        (void)snprintf(report.problem, sizeof report.problem, "%s", REPORT_CLONE_PROBLEM);
+    reports_update(session->service->options.reports, &session->reporter, &report);
+}
+
 static void serve(struct session *session, const struct host_request *request)
 {
     struct host_service *service = session->service;
     if (request->has_report)
-        reports_update(service->options.reports, &session->reporter, &request->report);
+        session->report = request->report;
+    if (request->has_report || session->contested_until_ms)
+        pass_report(session);
     if (request->suspends)
         stop_feeding(session);
     if (request->barrier && session->state == SESSION_FEEDING)
@@ -333,6 +347,8 @@ static void take_hello(struct session *session, const struct host_request *reque
             "host and member have incompatible versions of concordfs: upgrade the older");
         return;
     }
+    if (session->has_displaced && request->hello.was_displaced)
+        session->contested_until_ms = now_ms(service) + CONTEST_MS;
     struct admission *admission = mem_xzalloc(sizeof *admission);
     admission->service = service;
     admission->session = session;
@@ -378,6 +394,8 @@ static void on_begin(struct rpc_call *call)
     list_init(&session->holding);
     *rpc_user(call) = session;
     struct session *older = session_find(service, &session->id);
+    session->has_displaced = older != NULL;
+    session->contested_until_ms = older ? older->contested_until_ms : 0;
     if (older)
         session_end(older, GRPC_ABORTED,
                     "another connection has the key of this host: each clone of an image needs its "
@@ -513,6 +531,11 @@ static void keep_alive(struct host_service *service, int64_t now)
     bool serves = status.has_quorum && registry_is_ready(service->registry);
     LIST_FOR_EACH_SAFE(link, &service->sessions) {
         struct session *session = container_of(link, struct session, link);
+        if (is_admitted(session) && session->contested_until_ms &&
+            now > session->contested_until_ms) {
+            session->contested_until_ms = 0;
+            pass_report(session);
+        }
         if (session->state == SESSION_NEW && now - session->begun_ms > HELLO_MAX_MS)
             session_end(session, GRPC_DEADLINE_EXCEEDED, "no hello has arrived");
         else if (serves && !session->has_sent && !session->held.size && !rpc_unsent(session->call))

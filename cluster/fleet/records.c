@@ -245,3 +245,36 @@ bool fleet_member_decode(struct bytes from, struct fleet_member *ret)
     }
     return !cursor.failed;
 }
+
+bool fleet_has_member(const struct kv_status *status, uint64_t id)
+{
+    for (size_t i = 0; i < status->member_count; i++)
+        if (status->members[i].id == id)
+            return true;
+    return false;
+}
+
+/* ---- members' mounts ---- */
+
+enum mount_field { MOUNT_MEMBER = 1, MOUNT_PREFIX };
+
+void fleet_mount_encode(const struct fleet_mount *mount, struct buf *ret)
+{
+    wire_put_u64(ret, MOUNT_MEMBER, mount->member_id);
+    wire_put_bytes(ret, MOUNT_PREFIX, mount->prefix);
+}
+
+bool fleet_mount_decode(struct bytes from, struct fleet_mount *ret)
+{
+    struct cursor cursor = cursor_of(from);
+    struct wire_field field;
+    *ret = (struct fleet_mount){0};
+    while (wire_next(&cursor, &field)) {
+        if (field.number == MOUNT_MEMBER)
+            ret->member_id = wire_u64(&cursor, &field);
+        else if (field.number == MOUNT_PREFIX)
+            ret->prefix = wire_bytes(&cursor, &field);
+    }
+    return !cursor.failed && ret->member_id &&
+           (!ret->prefix.size || ret->prefix.data[ret->prefix.size - 1] == '/');
+}

@@ -5,6 +5,7 @@
  *     invitation/ID    its version counts the uses, so that enrolments never conflict
  *     key              the fleet key, which members prove to hosts
  *     member/ID        the addresses at which hosts reach that member
+ *     mount/ID         the prefix of that member's own mount, if it has --on-change
  *     revoked/ID       a host that must not return with the invitation that it has
  *
  * A group is only a name in the records of hosts and invitations. Values are protobuf. Decoders
@@ -28,6 +29,8 @@
 #define FLEET_INVITATION_PREFIX KV_FLEET_PREFIX "invitation/"
 #define FLEET_KEY_KEY KV_FLEET_PREFIX "key"
 #define FLEET_MEMBER_PREFIX KV_FLEET_PREFIX "member/"
+#define FLEET_MOUNT_PREFIX KV_FLEET_PREFIX "mount/"
+#define FLEET_MOUNT_END KV_FLEET_PREFIX "mount0"
 #define FLEET_REVOKED_PREFIX KV_FLEET_PREFIX "revoked/"
 #define FLEET_RECORD_KEY_SIZE 64
 
@@ -72,7 +75,7 @@ struct fleet_invitation {
 
 /* Returns the id of the invitation with this hash. It is printed as 16 hexadecimal digits. */
 uint64_t fleet_invitation_id(const uint8_t hash[INVITATION_HASH_SIZE]);
-/* prefix is FLEET_INVITATION_PREFIX or FLEET_MEMBER_PREFIX. The result borrows from space. */
+/* prefix is that of invitations, members or mounts. The result borrows from space. */
 struct bytes fleet_numbered_key(const char *prefix, uint64_t id, char space[FLEET_RECORD_KEY_SIZE]);
 void fleet_invitation_encode(const struct fleet_invitation *invitation, struct buf *ret);
 bool fleet_invitation_decode(const struct kv_item *item, struct fleet_invitation *ret) MUST_USE;
@@ -110,5 +113,16 @@ struct fleet_member {
 
 void fleet_member_encode(const struct fleet_member *member, struct buf *ret);
 bool fleet_member_decode(struct bytes from, struct fleet_member *ret) MUST_USE;
+
+/* The records of other members are stale. */
+bool fleet_has_member(const struct kv_status *status, uint64_t id);
+
+struct fleet_mount {
+    uint64_t member_id;
+    struct bytes prefix;
+};
+
+void fleet_mount_encode(const struct fleet_mount *mount, struct buf *ret);
+bool fleet_mount_decode(struct bytes from, struct fleet_mount *ret) MUST_USE;
 
 #endif

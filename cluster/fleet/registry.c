@@ -43,14 +43,6 @@ static void on_written(struct kv_request *request, enum err_code code)
     wake(registry);
 }
 
-static bool is_member(const struct kv_status *status, uint64_t id)
-{
-    for (size_t i = 0; i < status->member_count; i++)
-        if (status->members[i].id == id)
-            return true;
-    return false;
-}
-
 static void add_key(struct fleet_txn *txn)
 {
     struct fleet_key key = {0};
@@ -79,7 +71,8 @@ static void add_members(struct registry *registry, const struct kv_status *statu
             !fleet_member_decode(item->value, &member))
             continue;
         is_stored |= bytes_equal(item->value, buf_bytes(&value));
-        bool is_stale = member.id == own.id ? !own.addresses.size : !is_member(status, member.id);
+        bool is_stale =
+            member.id == own.id ? !own.addresses.size : !fleet_has_member(status, member.id);
         if (is_stale && txn->txn.success_count + 1 < FLEET_TXN_OPS_MAX) {
             fleet_txn_delete(txn, item->key);
             fleet_txn_guard_last(txn, item->mod_revision);
@@ -98,7 +91,7 @@ static void maintain(struct registry *registry)
     kv_status_get(registry->options.kv, &status);
     if (!registry->has_members || registry->wants_load || !registry->may_write ||
         registry->write.owner || status.level < LEVEL_MOUNTS || !status.has_quorum ||
-        !is_member(&status, status.member_id))
+        !fleet_has_member(&status, status.member_id))
         return;
     if (!registry->state.has_key && registry->addresses[0])
         add_key(&registry->txn);

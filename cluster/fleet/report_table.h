@@ -17,6 +17,8 @@
 
 #define REPORT_NAME_SIZE 65 /* as FLEET_NAME_SIZE */
 #define REPORT_MOUNT_GROUP "members"
+#define REPORT_CLONE_PROBLEM                                                                       \
+    "two running mounts have the key of this host; give one a new data folder"
 #define REPORT_NEVER INT64_MIN
 
 struct reporter;

@@ -112,6 +112,7 @@ void reports_update_mount(struct reports *reports, struct bytes prefix,
                                          .through = report->hook.last,
                                          .hook = report->hook,
                                          .version = PACKAGE_VERSION};
+    memcpy(entry->report.problem, report->problem, sizeof report->problem);
 }
 
 /* ---- other members ---- */
@@ -180,6 +181,7 @@ static void take_response(struct reports *reports, struct peer *peer,
         return;
     if (page->cursor.epoch != peer->cursor.epoch) {
         peer->source.started_ms = page->sources[0].started_ms;
+        peer->source.complete_ms = REPORT_NEVER;
         end_streams(reports, peer->source.id, peer->source.started_ms);
     }
     report_table_merge(&reports->table, frame, peer->source.id, now_ms(reports));

@@ -36,10 +36,10 @@ void reports_update(struct reports *reports, struct reporter *reporter,
 /* Call it before reporter is freed. Harmless when repeated. */
 void reports_disconnect(struct reports *reports, struct reporter *reporter);
 
-/* Sets the report of this member's own mount, which has --on-change: at its start, and whenever the
- * command's status changes. Only report->hook is needed; the member fills in the rest. hook.last
- * must reach each revision that changes the prefix, and be at least the cluster's revision at the
- * start of the mount. */
+/* Sets the report of this member's own mount, which has --on-change: before the node's first turn,
+ * and whenever the status changes. Only hook and problem are needed; the member fills in the rest.
+ * hook.last must reach each revision that changes the prefix, and once the command is started, be
+ * at least the cluster's revision at the start of the mount. */
 void reports_update_mount(struct reports *reports, struct bytes prefix,
                           const struct host_report *report);
 

@@ -46,6 +46,13 @@ static int64_t stream_rank(const struct presence *presence)
     return presence->entry->connected_ms + (presence->is_connected ? CONNECTED_LEAD_MS : 0);
 }
 
+/* A host sends nothing on its old stream once it has a new one. */
+static bool is_clone(const struct presence *newest, struct presence other)
+{
+    return other.entry != newest->entry && other.is_connected && newest->is_connected &&
+           other.entry->seen_ms > stream_rank(newest);
+}
+
 /* The stream that began last counts: a member may notice the end of an older one much later. */
 struct presence presence_of_host(const struct report_table *table,
                                  const struct report_page *members, struct bytes id, int64_t now_ms)
@@ -56,6 +63,8 @@ struct presence presence_of_host(const struct report_table *table,
         if (!best.entry || stream_rank(&presence) > stream_rank(&best))
             best = presence;
     }
+    for (const struct report_entry *entry = NULL; (entry = report_table_find(table, id, entry));)
+        best.is_cloned |= is_clone(&best, presence_of_entry(entry, members, now_ms));
     return best;
 }
 
@@ -70,6 +79,13 @@ bool presence_has_change(const struct presence *presence, const struct wanted_ch
            (is_member && change->is_bound && presence->is_connected);
 }
 
+const char *presence_problem(const struct presence *presence)
+{
+    if (presence->is_cloned)
+        return REPORT_CLONE_PROBLEM;
+    return presence->entry ? presence->entry->report.problem : "";
+}
+
 enum standing standing_of(const struct presence *presence, const struct wanted_change *change)
 {
     enum standing waiting = presence->is_connected ? STANDING_LATE : STANDING_ABSENT;
@@ -77,19 +93,21 @@ enum standing standing_of(const struct presence *presence, const struct wanted_c
         return waiting;
     const struct host_report *report = &presence->entry->report;
     const struct hook_status *hook = &report->hook;
+    enum standing success = presence_problem(presence)[0] ? waiting : STANDING_APPLIED;
     if (hook->outcome == HOOK_NONE)
-        return STANDING_APPLIED;
+        return success;
     /* If the change is above the host's revision, the files are the same at both. */
     kv_rev needed = change->revision < report->revision ? change->revision : report->revision;
     if (hook->last < needed || hook->last == 0)
         return waiting;
     if (hook->outcome == HOOK_SUCCEEDED)
-        return STANDING_APPLIED;
+        return success;
     return hook->is_running && presence->is_connected ? STANDING_LATE : STANDING_FAILED;
 }
 
 const char *standing_name(enum standing standing)
 {
-    static const char *const names[STANDING_COUNT] = {"failed", "late", "absent", "applied"};
+    static const char *const names[STANDING_COUNT] = {"failed", "superseded", "late", "absent",
+                                                      "applied"};
     return names[standing];
 }

@@ -12,13 +12,21 @@
 #define STANDING_RECONNECT_MS 10000
 
 /* In the order of lists. */
-enum standing { STANDING_FAILED, STANDING_LATE, STANDING_ABSENT, STANDING_APPLIED, STANDING_COUNT };
+enum standing {
+    STANDING_FAILED,
+    STANDING_SUPERSEDED, /* only in the wait of a publish (rollout.h) */
+    STANDING_LATE,
+    STANDING_ABSENT,
+    STANDING_APPLIED,
+    STANDING_COUNT
+};
 
 /* The latest that is known about a host. */
 struct presence {
     const struct report_entry *entry;   /* NULL: no running member has seen it */
     const struct report_source *member; /* of entry; NULL: it was removed */
     bool is_connected;
+    bool is_cloned;  /* it reports to two members at once */
     int64_t seen_ms; /* or REPORT_NEVER */
 };
 
@@ -41,6 +49,9 @@ struct presence presence_of_entry(const struct report_entry *entry,
  * member has seen it leave, and a member has just started or fallen silent. */
 bool presence_is_in_doubt(const struct presence *presence, const struct report_page *members,
                           int64_t now_ms);
+
+/* Returns why the host cannot count as applied, or "". */
+const char *presence_problem(const struct presence *presence);
 
 /* An absent host keeps the result that it has reported. */
 enum standing standing_of(const struct presence *presence, const struct wanted_change *change);

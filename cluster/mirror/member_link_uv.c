@@ -23,7 +23,8 @@ struct backoff {
     uint64_t first_ms, max_ms;
 };
 
-static const struct backoff after_failure = {100, 5000}, after_refusal = {1000, 60000},
+static const struct backoff after_failure = {100, 5000},
+                            after_refusal = {1000, HOST_REFUSED_PAUSE_MAX_MS},
                             after_bad_feed = {200, 60000}, after_unusable_feed = {4000, 300000};
 
 /* Lives until its stream is closed. */
@@ -208,6 +209,7 @@ static void take_welcome(struct connection *connection, const struct host_respon
     if (response->group[0]) {
         memcpy(link->group, response->group, sizeof link->group);
         link->rounds = 0;
+        link->hello.was_displaced = false;
         connection->is_welcomed = true;
         connection->welcomed_ms = uv_now(link->retry.loop);
     }
@@ -250,6 +252,8 @@ static void on_call_ended(struct rpc_ask *ask, enum grpc_status status, struct b
 {
     struct connection *connection = container_of(ask, struct connection, ask);
     connection->is_refused = status == GRPC_PERMISSION_DENIED || status == GRPC_ABORTED;
+    if (connection->link && status == GRPC_ABORTED)
+        connection->link->hello.was_displaced = true;
     note_failure(connection, connection->is_refused ? ERR_DENIED : ERR_NO_LEADER,
                  text.size ? text : BYTES_LITERAL("the member has ended the stream"));
 }

@@ -25,6 +25,9 @@ struct member {
     struct opening opening;
     struct node *node;              /* NULL: not open yet */
     struct reports *reports;        /* of hosts; from then on */
+    struct mount_record *mount_record;
+    struct event_alarm record_alarm; /* until it is stored */
+    int64_t record_pause_ms;
     struct arrival arrival;
     struct socket *socket;
     char *socket_path;

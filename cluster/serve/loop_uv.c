@@ -3,12 +3,14 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 
+#include "cluster/fleet/mount_record.h"
 #include "cluster/fleet/reports.h"
 #include "cluster/net/net_tls.h"
 #include "cluster/net/net_uv.h"
 #include "proto/base/mem.h"
 
 #define OPEN_FILES_WANTED 65536         /* enough for all clients and the reserves */
+#define RECORD_PAUSE_MAX_MS 1000
 
 /* ---- small things ---- */
 
@@ -57,6 +59,7 @@ static void begin_stop(struct member *member)
     if (member->stopping || !member->node)
         return;
     member->stopping = true;
+    event_alarm_stop(&member->record_alarm);
     arrival_stop(&member->arrival);
     if (member->clients)
         clients_close(member->clients, close_socket);
@@ -109,6 +112,16 @@ static void raise_open_files_limit(void)
     (void)setrlimit(RLIMIT_NOFILE, &limit);
 }
 
+static void on_record_alarm(struct event_alarm *alarm)
+{
+    struct member *member = container_of(alarm, struct member, record_alarm);
+    if (mount_record_store(member->mount_record))
+        return;
+    if (member->record_pause_ms < RECORD_PAUSE_MAX_MS)
+        member->record_pause_ms += member->record_pause_ms / 4 + 10;
+    event_alarm_set(member->events, alarm, member->record_pause_ms);
+}
+
 static struct member *member_new(const struct member_options *options)
 {
     struct member *member = mem_xzalloc(sizeof *member);
@@ -146,7 +159,9 @@ static void member_free(struct member *member)
     member->node = NULL;
     close_net(member);
     arrival_release(&member->arrival);
+    event_alarm_stop(&member->record_alarm);
     event_loop_free(member->events);
+    mount_record_free(member->mount_record);
     reports_free(member->reports);
     access_free(member->access);
     home_leveldb_free(member->home);
@@ -170,6 +185,9 @@ enum err_code member_open(struct member **ret, const struct member_options *opti
         member_free(member);
         return code;
     }
+    member->mount_record = mount_record_new(node_kv(member->node), options->reported_prefix);
+    member->record_alarm.fire = on_record_alarm;
+    event_alarm_set(member->events, &member->record_alarm, 0);
     loop_want_turn(member);
     *ret = member;
     return ERR_OK;

@@ -23,6 +23,7 @@ struct member_options {
     struct start_options start; /* who it is among others, and where it listens */
     int64_t timeo_ms;           /* 0: TIMEO_DEFAULT_MS */
     bool socket;                /* serve DATA/sock */
+    const char *reported_prefix; /* of its mount, if that has --on-change; otherwise NULL */
     uint64_t segment_size;      /* of a new log; 0: SEGMENT_SIZE_DEFAULT */
     struct trace *trace;        /* may be NULL; must take lines of the loop thread */
     /* A line for the operator: what was dropped from the log's tail, a full disk, why it stops.

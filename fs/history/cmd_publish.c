@@ -7,6 +7,7 @@
 #include "cluster/client/mount_table.h"
 #include "cluster/command/child.h"
 #include "cluster/command/flags.h"
+#include "cluster/host/path.h"
 #include "fs/history/commands.h"
 #include "fs/history/output.h"
 #include "fs/history/patch.h"
@@ -42,7 +43,7 @@ static const char help[] =
     "  concordfs publish --dry-run ./conf.d /cfg/nginx\n"
     "  concordfs publish ./conf.d /cfg/nginx --wait --rollback -m \"$(git log -1 --format=%s)\"\n"
     "\n"
-    "Exit status: 0 done, 1 failed or rolled back, 2 usage.\n";
+    "Exit status: 0 done, 1 failed, superseded or rolled back, 2 usage.\n";
 
 enum {
     OPTION_CHECK = INVOCATION_OPTIONS_END,
@@ -165,7 +166,8 @@ static enum err_code run_check(const struct publish_command *command, struct err
 {
     struct child child = {0};
     char *script = mem_xformat("exec >&2; %s", command->check);
-    char *variable = mem_xformat("CONCORDFS_SOURCE=%s", command->source.root);
+    char *source = path_absolute(command->source.root);
+    char *variable = mem_xformat("CONCORDFS_SOURCE=%s", source);
     char *argv[] = {(char *)"/bin/sh", (char *)"-c", script, NULL};
     enum err_code code = ERR_OK;
     if (!child_start(&child, argv, (char *[]){variable, NULL}, -1))
@@ -175,6 +177,7 @@ static enum err_code run_check(const struct publish_command *command, struct err
         code = err_set(err, ERR_INVALID, "the check has failed with status %d; nothing was changed",
                        child.status);
     free(script);
+    free(source);
     free(variable);
     return code;
 }
@@ -201,6 +204,8 @@ static enum err_code attempt(struct publish_command *command, bool *ret_may_repe
     struct publish_plan *plan = &command->plan;
     size_t risk_count = 0;
     enum err_code code = publish_plan_make(plan, err);
+    if (!code && !command->is_dry_run)
+        code = publish_wait_check(&command->wait, err);
     if (!code && plan->changes.count && (!command->is_forced || command->is_dry_run))
         code = restore_risks_print(&command->invocation, &plan->changes, HISTORY_PUBLISH,
                                    &risk_count, err);
@@ -221,6 +226,7 @@ static enum err_code publish(struct publish_command *command, struct err *err)
     enum err_code code = ERR_OK;
     command->plan.client = &command->invocation.client;
     command->plan.location = &command->invocation.location;
+    command->wait.plan = &command->plan;
     command->plan.source = &command->source;
     for (int i = 0; i < ATTEMPTS_MAX && may_repeat; i++)
         code = attempt(command, &may_repeat, err);
@@ -230,6 +236,34 @@ static enum err_code publish(struct publish_command *command, struct err *err)
 }
 
 /* ---- output ---- */
+
+/* With --data, DIR is a key, which is easily taken for a path. */
+static void warn_of_key(const struct invocation *invocation)
+{
+    const char *typed = invocation->words[1];
+    struct location as_path = {0};
+    if (typed[0] != '/')
+        invocation_warn(invocation, bytes_of_text(typed),
+                        "is a key without a leading \"/\", which a mount with the default prefix "
+                        "does not show");
+    else if (location_of_path(typed, &as_path, &(struct err){0}) == ERR_OK &&
+             !history_scope_equal(&as_path.scope, &invocation->location.scope))
+        invocation_warn(invocation, bytes_of_text(typed),
+                        "is taken as a key, not as the path in a mount; for that, omit --data");
+    location_release(&as_path);
+}
+
+static void warn_of_links(const struct publish_command *command)
+{
+    const struct change_list *changes = &command->plan.changes;
+    for (size_t i = 0; i < changes->count; i++) {
+        const struct history_difference *difference = &changes->items[i].difference;
+        if (!difference->is_directory && difference->before.meta.links > 1)
+            invocation_warn(&command->invocation, difference->key,
+                            "leaves its other hard links; a rollback or restore joins only those "
+                            "within the folder again");
+    }
+}
 
 static enum err_code read_source(struct patch_writer *writer, struct bytes key, struct buf *ret,
                                  struct err *err)
@@ -280,6 +314,7 @@ static int report(struct publish_command *command)
     kv_rev revision = command->revision ? command->revision : command->plan.revision;
     struct buf line = {0};
     struct err err = {0};
+    warn_of_links(command);
     if (invocation->is_json)
         printf("{\"revision\":%" PRId64 ",\"changed\":%s,\"dry_run\":%s,\"changes\":[", revision,
                command->revision ? "true" : "false", command->is_dry_run ? "true" : "false");
@@ -317,6 +352,8 @@ static int run(struct publish_command *command)
         status = invocation_open(invocation, invocation->words[1]);
     if (status != CMD_OK)
         return status;
+    if (invocation->data)
+        warn_of_key(invocation);
     enum err_code code = open_source(command, &err);
     if (!code)
         code = publish(command, &err);

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cluster/command/terminal.h"
 #include "proto/base/mem.h"
 #include "proto/when.h"
 
@@ -203,6 +204,11 @@ int invocation_fail(struct invocation *invocation, enum err_code code, const str
         .kind = HISTORY_TIMES, .serializable = true, .times = &(kv_time){1}, .time_count = 1};
     if (code == ERR_TOO_WIDE)
         explain_limit(err, &explained);
+    if (code == ERR_NO_SPACE)
+        err_set(&explained, code,
+                "%s; if \"concordfs status\" shows that the quota is full, raise it with "
+                "\"concordfs put " KV_CONFIG_PREFIX "quota SIZE\"",
+                err->text[0] ? err->text : err_text(code));
     bool is_compacted = code == ERR_COMPACTED && !strstr(err->text, "pin");
     if ((!is_compacted && code != ERR_FUTURE) ||
         client_query_history(&invocation->client, &query, &result, &ignored) != ERR_OK)
@@ -228,6 +234,15 @@ enum err_code invocation_change(struct invocation *invocation, const struct hist
     bool is_pin_change = change->action == HISTORY_PIN || change->action == HISTORY_UNPIN;
     return err_wrap(err, ERR_TIMEOUT, "the outcome is unknown; check it with \"concordfs %s\"",
                     is_pin_change ? "pin --list" : "log");
+}
+
+void invocation_warn(const struct invocation *invocation, struct bytes key, const char *text)
+{
+    struct buf path = {0};
+    location_append_path(&invocation->location, key, &path);
+    terminal_print_line(stderr, "concordfs %s: \"%.*s\" %s", invocation->command, (int)path.size,
+                        (const char *)path.data, text);
+    buf_release(&path);
 }
 
 const char *invocation_path(struct invocation *invocation)

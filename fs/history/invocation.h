@@ -74,6 +74,8 @@ int invocation_fail(struct invocation *invocation, enum err_code code, const str
 /* Sends a change. If its outcome is unknown, the error says so. */
 enum err_code invocation_change(struct invocation *invocation, const struct history_change *change,
                                 struct socket_response *ret, struct err *err) MUST_USE;
+/* Prints the path of key, followed by text, on standard error. */
+void invocation_warn(const struct invocation *invocation, struct bytes key, const char *text);
 /* Returns the invocation's path as it is printed, which lives until the next call. */
 const char *invocation_path(struct invocation *invocation);
 /* Releases everything, and flushes the output. */

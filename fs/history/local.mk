@@ -11,6 +11,8 @@ concordfs_SOURCES += \
 	fs/history/invocation.c fs/history/invocation.h \
 	fs/history/source_tree.c fs/history/source_tree.h \
 	fs/history/publish_plan.c fs/history/publish_plan.h \
+	fs/history/publish_rollback.c fs/history/publish_rollback.h \
+	fs/history/publish_successors.c fs/history/publish_successors.h \
 	fs/history/publish_upload.c fs/history/publish_upload.h \
 	fs/history/publish_wait.c fs/history/publish_wait.h \
 	fs/history/commands.h fs/history/cmd_diff.c fs/history/cmd_log.c fs/history/cmd_pin.c \

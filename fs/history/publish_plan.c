@@ -142,6 +142,16 @@ static bool is_excluded(struct planner *planner, const struct history_difference
                             found->is_directory);
 }
 
+bool publish_plan_excludes(struct publish_plan *plan, const struct history_difference *found)
+{
+    struct planner planner = {.plan = plan};
+    find_base(&planner);
+    bool excludes = is_excluded(&planner, found);
+    buf_release(&planner.base);
+    buf_release(&planner.path);
+    return excludes;
+}
+
 static enum err_code list_current(struct planner *planner)
 {
     struct publish_plan *plan = planner->plan;

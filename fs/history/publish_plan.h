@@ -34,6 +34,8 @@ struct publish_plan {
 enum err_code publish_plan_make(struct publish_plan *plan, struct err *err) MUST_USE;
 /* Returns the source of the file at key, which a change creates or modifies. */
 const struct source_entry *publish_plan_source(const struct publish_plan *plan, struct bytes key);
+/* Returns true if the exclusions match a file or folder of the cluster's folder. */
+bool publish_plan_excludes(struct publish_plan *plan, const struct history_difference *found);
 void publish_plan_release(struct publish_plan *plan);
 
 #endif

@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "cluster/command/file_locks.h"
-#include "cluster/command/terminal.h"
 #include "cluster/member/history/retention.h"
 #include "proto/base/mem.h"
 #include "proto/companion.h"
@@ -21,15 +20,12 @@ struct risks {
     uint64_t quota_used, quota_limit;
     bool has_published_locks;
     size_t count;
+    struct change_list *locked; /* not NULL: locked files are collected instead of reported */
 };
 
 static void report(struct risks *risks, struct bytes key, const char *text)
 {
-    struct buf path = {0};
-    location_append_path(&risks->invocation->location, key, &path);
-    terminal_print_line(stderr, "concordfs %s: \"%.*s\" %s", risks->invocation->command,
-                        (int)path.size, (const char *)path.data, text);
-    buf_release(&path);
+    invocation_warn(risks->invocation, key, text);
     risks->count++;
 }
 
@@ -70,7 +66,9 @@ static enum err_code check_locks(struct risks *risks, const struct history_diffe
     if (is_alone && !is_locked)
         is_locked = (is_file && is_locked_in_mount(risks, key)) ||
                     (stem.size && is_locked_in_mount(risks, stem));
-    if (is_locked)
+    if (is_locked && risks->locked)
+        change_list_add(risks->locked, difference, 0, 0);
+    else if (is_locked)
         report(risks, key, "is protected by a lock; stop the program that uses it");
     return code;
 }
@@ -147,6 +145,17 @@ static enum err_code read_status(struct risks *risks, bool *ret_is_alone)
     return code;
 }
 
+static enum err_code check_all_locks(struct risks *risks, bool is_alone)
+{
+    const struct change_list *plan = risks->plan;
+    enum err_code code =
+        file_locks_exist(&risks->invocation->client, 0, &risks->has_published_locks, risks->err);
+    for (size_t i = 0; i < plan->count && code == ERR_OK; i++)
+        if (!plan->items[i].difference.is_directory)
+            code = check_locks(risks, &plan->items[i].difference, is_alone);
+    return code;
+}
+
 enum err_code restore_risks_print(struct invocation *invocation, const struct change_list *plan,
                                   enum history_action action, size_t *ret_count, struct err *err)
 {
@@ -157,11 +166,18 @@ enum err_code restore_risks_print(struct invocation *invocation, const struct ch
         check_quota(&risks);
         if (action == HISTORY_RESTORE)
             check_links(&risks);
-        code = file_locks_exist(&invocation->client, 0, &risks.has_published_locks, err);
+        code = check_all_locks(&risks, is_alone);
     }
-    for (size_t i = 0; i < plan->count && code == ERR_OK; i++)
-        if (!plan->items[i].difference.is_directory)
-            code = check_locks(&risks, &plan->items[i].difference, is_alone);
     *ret_count = risks.count;
     return code;
+}
+
+enum err_code restore_risks_find_locked(struct invocation *invocation,
+                                        const struct change_list *plan, struct change_list *ret,
+                                        struct err *err)
+{
+    struct risks risks = {.invocation = invocation, .plan = plan, .err = err, .locked = ret};
+    bool is_alone = true;
+    enum err_code code = read_status(&risks, &is_alone);
+    return code ? code : check_all_locks(&risks, is_alone);
 }

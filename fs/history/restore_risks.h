@@ -10,5 +10,9 @@
 enum err_code restore_risks_print(struct invocation *invocation, const struct change_list *plan,
                                   enum history_action action, size_t *ret_count,
                                   struct err *err) MUST_USE;
+/* Appends the changes of plan whose files are protected by a lock. Errors: the same. */
+enum err_code restore_risks_find_locked(struct invocation *invocation,
+                                        const struct change_list *plan, struct change_list *ret,
+                                        struct err *err) MUST_USE;
 
 #endif

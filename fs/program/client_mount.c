@@ -122,8 +122,12 @@ static void send_report(void *context)
     if (self->is_settling)
         event_loop_want_turn(self->mount.events); /* there may be a newer one */
     self->is_settling = false;
+    struct host_report report = self->report;
+    const char *problem = mount_problem(&self->mount);
+    if (problem)
+        snprintf(report.problem, sizeof report.problem, "%s", problem);
     if (self->feeder && self->feeder->report)
-        self->feeder->report(self->feeder, &self->report);
+        self->feeder->report(self->feeder, &report);
 }
 
 /* A revision is reported when it is durable and the kernel has forgotten what it replaces. */
@@ -437,8 +441,10 @@ static enum err_code try_folder(struct client_mount *self, const char *path, str
 int client_mount_start(struct mount_arguments *arguments, const char *mountpoint,
                        const char *data_path, struct bytes invitation)
 {
-    static const struct mount_owner owner = {
-        .stopped = on_stopped, .hook_changed = on_hook_changed, .status = append_status};
+    static const struct mount_owner owner = {.stopped = on_stopped,
+                                             .hook_changed = on_hook_changed,
+                                             .status = append_status,
+                                             .always_reports = true};
     struct mount_options *options = &arguments->options;
     struct client_mount self = {.mount = {.owner = &owner,
                                           .options = options,

@@ -39,8 +39,11 @@ static void on_stopped(struct mount *mount)
 
 static void on_hook_changed(struct mount *mount)
 {
-    struct host_report report = {0};
-    hook_status_get(mount->hook, &report.hook);
+    struct host_report report = {.hook.outcome = HOOK_SUCCEEDED}; /* for no revision yet */
+    const char *problem = mount->hook ? mount_problem(mount) : "the mount does not serve yet";
+    if (mount->hook)
+        hook_status_get(mount->hook, &report.hook);
+    snprintf(report.problem, sizeof report.problem, "%s", problem ? problem : "");
     reports_update_mount(member_reports(self_of(mount)->member),
                          bytes_of_text(mount->options->fs.prefix), &report);
 }
@@ -84,18 +87,22 @@ static void submit_first_request(struct member_mount *self)
 static enum err_code serve(struct member_mount *self, struct err *err)
 {
     struct mount *mount = &self->mount;
-    struct member_options options = {.data_path = self->daemon.data->route,
-                                     .start = *self->start,
-                                     .timeo_ms = mount->options->fs.timeo_ms,
-                                     .socket = true,
-                                     .log = mount_say,
-                                     .progress = progress,
-                                     .announce = announce,
-                                     .log_context = mount};
+    struct member_options options = {
+        .data_path = self->daemon.data->route,
+        .start = *self->start,
+        .timeo_ms = mount->options->fs.timeo_ms,
+        .socket = true,
+        .reported_prefix = mount->options->on_change ? mount->options->fs.prefix : NULL,
+        .log = mount_say,
+        .progress = progress,
+        .announce = announce,
+        .log_context = mount};
     enum err_code code = member_open(&self->member, &options, err);
     if (code != ERR_OK)
         return code;
     mount->events = member_events(self->member);
+    if (options.reported_prefix)
+        on_hook_changed(mount);
     code = mount_open(mount, member_kv(self->member), err);
     if (code != ERR_OK)
         return code;

@@ -1,5 +1,6 @@
 #include "fs/program/mount.h"
 
+#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -13,6 +14,7 @@
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
+#define TABLE_POLL_MS 1000
 #define STOP_POLL_MS 5
 /* From the last save; longer than any request may wait for a quorum by default. */
 #define STOP_WAIT_MS 8000
@@ -135,7 +137,65 @@ bool mount_is_settled(void *context)
     return mount->is_stopping || notify_is_told(mount->fs);
 }
 
+/* ---- the mount point ---- */
+
+static bool is_mounted(const struct mount *mount)
+{
+    unsigned device;
+    return mountpoint_device(mount->mountpoint, &device) && device == mount->device;
+}
+
+/* After "umount -l", the kernel keeps the connection for as long as a file is open. */
+const char *mount_problem(struct mount *mount)
+{
+    struct pollfd table = {.fd = mount->table ? fileno(mount->table) : -1, .events = POLLPRI};
+    if (poll(&table, 1, 0) > 0)
+        mount->is_detached = !is_mounted(mount);
+    return mount->is_detached ? "the mount is no longer at its mount point; stop it and mount again"
+                              : NULL;
+}
+
+static void on_table_alarm(struct event_alarm *alarm)
+{
+    struct mount *mount = container_of(alarm, struct mount, table_alarm);
+    const char *problem = mount_problem(mount);
+    void (*run)(void *argument) = mount->held_run;
+    if (mount->is_stopping)
+        return;
+    event_alarm_set(mount->events, alarm, TABLE_POLL_MS);
+    if (mount->is_detached != mount->was_detached) {
+        mount->was_detached = mount->is_detached;
+        if (problem)
+            mount_say(mount, LOG_LEVEL_WARNING, problem);
+        mount->owner->hook_changed(mount);
+    }
+    if (run && !problem) {
+        mount->held_run = NULL;
+        mount_settle(mount, run, mount->held_argument);
+    }
+}
+
+static void follow_table(struct mount *mount)
+{
+    mount->table = fopen("/proc/self/mountinfo", "re");
+    mount->is_detached = mount->table && !is_mounted(mount);
+    mount->table_alarm.fire = on_table_alarm;
+    event_alarm_set(mount->events, &mount->table_alarm, TABLE_POLL_MS);
+}
+
 /* ---- --on-change ---- */
+
+/* A command that does not find the files must not count as run. */
+static void settle_for_hook(void *context, void (*settled)(void *argument), void *argument)
+{
+    struct mount *mount = context;
+    if (!mount_problem(mount)) {
+        mount_settle(mount, settled, argument);
+        return;
+    }
+    mount->held_run = settled;
+    mount->held_argument = argument;
+}
 
 static void on_hook_changed(void *context)
 {
@@ -155,7 +215,7 @@ static void open_hook(struct mount *mount)
         .data_path = mount->daemon->data->route,
         .is_strict = options->fs.reads == FS_READS_STRICT,
         .loop = event_loop_uv(mount->events),
-        .settle = mount_settle,
+        .settle = settle_for_hook,
         .changed = on_hook_changed,
         .say = mount_say,
         .context = mount,
@@ -291,16 +351,13 @@ void mount_close(struct mount *mount)
         fs_close(mount->fs);
     mount->fs_has_ended = true;
     event_alarm_stop(&mount->alarm);
+    event_alarm_stop(&mount->table_alarm);
+    if (mount->table)
+        fclose(mount->table);
     kernel_close(mount->kernel);
 }
 
 /* ---- starting ---- */
-
-static bool is_mounted(const struct mount *mount)
-{
-    unsigned device;
-    return mountpoint_device(mount->mountpoint, &device) && device == mount->device;
-}
 
 static void on_readable(struct event_poll *poll)
 {
@@ -369,6 +426,8 @@ void mount_serve(struct mount *mount, const char *remark, const char *warning)
     if (!mount->is_stopping)
         supervisor_ready();
     daemon_tell(mount->daemon, CMD_OK, warning);
+    if (!mount->is_stopping && (mount->options->on_change || mount->owner->always_reports))
+        follow_table(mount);
     if (!mount->is_stopping && mount->options->on_change)
         open_hook(mount);
 }

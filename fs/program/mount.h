@@ -8,6 +8,8 @@
 #ifndef FS_PROGRAM_MOUNT_H
 #define FS_PROGRAM_MOUNT_H
 
+#include <stdio.h>
+
 #include "cluster/command/daemon.h"
 #include "cluster/serve/event_loop.h"
 #include "fs/hook/hook.h"
@@ -19,10 +21,11 @@ struct mount;
 struct mount_owner {
     /* The filesystem is idle and disconnected. The kv can stop. */
     void (*stopped)(struct mount *mount);
-    /* The status of --on-change has changed. */
+    /* The status of --on-change, or mount_problem, has changed. */
     void (*hook_changed)(struct mount *mount);
     /* Appends the first part of .fs/status. NULL: the status of the kv. */
     void (*status)(struct mount *mount, struct buf *ret);
+    bool always_reports; /* also without --on-change */
 };
 
 struct mount {
@@ -43,6 +46,11 @@ struct mount {
     struct event_poll poll;
     struct event_alarm alarm, stop_alarm;
     unsigned device; /* minor number of the mount */
+    FILE *table;     /* the mount table, to poll for changes; NULL: it is not followed */
+    struct event_alarm table_alarm;
+    bool is_detached, was_detached;   /* from the mount point, while files are still open */
+    void (*held_run)(void *argument); /* of --on-change, meanwhile */
+    void *held_argument;
     bool is_disconnected, is_closing_hook;
     bool unmounts;     /* the stop was requested; otherwise a dead mount stays */
     bool fs_has_ended; /* the results of jobs are dropped */
@@ -57,6 +65,8 @@ enum err_code mount_open(struct mount *mount, struct kv *kv, struct err *err) MU
 /* Tells the log, the service manager and the waiting command that the mount serves, and starts
  * --on-change. remark, for the log, and warning, for the command, may be NULL. */
 void mount_serve(struct mount *mount, const char *remark, const char *warning);
+/* Returns why programs do not find the files at the mount point, or NULL. */
+const char *mount_problem(struct mount *mount);
 /* Begins to stop: no new request, save what is staged, disconnect. Also before mount_open. Unless
  * unmounts is set, the mount stays and gives errors. */
 void mount_stop(struct mount *mount, bool unmounts);

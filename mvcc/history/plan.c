@@ -11,11 +11,80 @@
 #define RECORD_SIZE_GUESS 96 /* without extended attributes */
 #define KEY_PREFIX_GUESS 56  /* of a record in a pin */
 
+/* ---- edits ---- */
+
+static enum err_code count_edits(const struct history_source *source, struct bytes edits,
+                                 size_t *ret)
+{
+    struct cursor cursor = cursor_of(edits);
+    struct history_edit edit, previous;
+    for (*ret = 0; history_edit_next(&cursor, &edit); previous = edit)
+        if ((*ret)++ && history_edit_compare(&previous, &edit) >= 0)
+            return err_set(source->err, ERR_INVALID, "the edits are not in order");
+    return cursor.failed ? err_set(source->err, ERR_INVALID, "the edits are malformed") : ERR_OK;
+}
+
+/* The paths that a restore leaves as they are. */
+struct kept {
+    struct history_edit *paths; /* sorted */
+    size_t count;
+};
+
+static enum err_code kept_load(const struct history_source *source,
+                               const struct history_change *change, struct kept *ret)
+{
+    struct cursor cursor = cursor_of(change->edits);
+    enum err_code code = count_edits(source, change->edits, &ret->count);
+    if (code || !ret->count)
+        return code;
+    ret->paths = ARENA_NEW_ARRAY(source->arena, struct history_edit, ret->count);
+    for (size_t i = 0; i < ret->count; i++)
+        CHECK(history_edit_next(&cursor, &ret->paths[i]));
+    return ERR_OK;
+}
+
+/* Returns the first path that is not before the given one, or NULL. */
+static const struct history_edit *kept_seek(const struct kept *kept, struct history_edit path)
+{
+    size_t low = 0, high = kept->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (history_edit_compare(&kept->paths[middle], &path) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low < kept->count ? &kept->paths[low] : NULL;
+}
+
+static bool kept_contains(const struct kept *kept, const struct tree_pair *pair)
+{
+    struct history_edit path = {.key = pair->key, .is_directory = pair->is_directory};
+    const struct history_edit *found = kept_seek(kept, path);
+    return found && history_edit_compare(found, &path) == 0;
+}
+
+/* Returns true if pair would delete a folder above a kept path. */
+static bool kept_needs(const struct kept *kept, const struct tree_pair *pair)
+{
+    struct buf below = {0};
+    if (!kept->count || !pair->is_directory || pair->after.state.exists)
+        return false;
+    buf_append(&below, pair->key);
+    buf_append_u8(&below, '/');
+    const struct history_edit *found =
+        kept_seek(kept, (struct history_edit){.key = buf_bytes(&below)});
+    bool is_needed = found && bytes_starts_with(found->key, buf_bytes(&below));
+    buf_release(&below);
+    return is_needed;
+}
+
 /* ---- gathering steps ---- */
 
 struct gatherer {
     struct tree_visitor visitor;
     const struct history_source *source;
+    struct kept kept;
     struct buf steps;   /* of struct plan_step * */
     uint64_t differing; /* of them, those that are written for certain */
     bool has_links;
@@ -25,6 +94,8 @@ static bool gather(struct tree_visitor *visitor, const struct tree_pair *pair)
 {
     struct gatherer *gatherer = container_of(visitor, struct gatherer, visitor);
     struct arena *arena = gatherer->source->arena;
+    if (kept_contains(&gatherer->kept, pair) || kept_needs(&gatherer->kept, pair))
+        return true;
     struct plan_step *step = ARENA_NEW(arena, struct plan_step);
     step->pair = tree_pair_copy(pair, arena);
     step->current_names = 1;
@@ -72,9 +143,9 @@ static enum err_code too_many_keys(const struct history_source *source)
 /* Hard links are decided by all names of a file, so a restore that meets one looks again. */
 static enum err_code gather_all(const struct history_source *source,
                                 struct tree_comparison comparison, bool has_parents,
-                                struct plan *ret)
+                                struct kept kept, struct plan *ret)
 {
-    struct gatherer gatherer = {.visitor = {gather}, .source = source};
+    struct gatherer gatherer = {.visitor = {gather}, .source = source, .kept = kept};
     enum err_code code = compare_trees(source, &comparison, &gatherer.visitor);
     bool fits = gatherer.differing <= source->settings.rename_keys_max;
     if (!code && fits && gatherer.has_links && comparison.before) {
@@ -248,21 +319,23 @@ static enum err_code finish(const struct history_source *source, struct plan *pl
 
 struct detector {
     struct tree_visitor visitor;
+    struct kept kept;
     bool has_difference;
 };
 
 static bool detect(struct tree_visitor *visitor, const struct tree_pair *pair)
 {
-    container_of(visitor, struct detector, visitor)->has_difference = pair->aspects != 0;
-    return pair->aspects == 0;
+    struct detector *detector = container_of(visitor, struct detector, visitor);
+    detector->has_difference = pair->aspects != 0 && !kept_contains(&detector->kept, pair);
+    return !detector->has_difference;
 }
 
 static enum err_code check_unchanged(const struct history_source *source,
-                                     const struct history_change *change)
+                                     const struct history_change *change, struct kept kept)
 {
     struct tree_comparison comparison = {
         .scope = change->scope, .before = change->unchanged_since, .after = source->newest};
-    struct detector detector = {.visitor = {detect}};
+    struct detector detector = {.visitor = {detect}, .kept = kept};
     if (!comparison.before)
         return ERR_OK;
     if (comparison.before > source->newest)
@@ -295,16 +368,19 @@ enum err_code plan_restore(const struct history_source *source, const struct his
     struct tree_comparison comparison = {
         .scope = change->scope, .before = source->newest, .after = change->revision};
     struct kv_name name;
+    struct kept kept = {0};
     enum err_code code = begin(source, change, &name, ret);
     if (!code)
-        code = check_unchanged(source, change);
+        code = kept_load(source, change, &kept);
+    if (!code)
+        code = check_unchanged(source, change, kept);
     if (code)
         return code;
     bool exists = name.has_value || name.has_node ||
                   (name.is_directory && change->scope.kind != HISTORY_FILE);
     if (!exists && !change->may_be_empty)
         return err_set(source->err, ERR_NOT_FOUND, "the path did not exist at that point");
-    code = gather_all(source, comparison, exists, ret);
+    code = gather_all(source, comparison, exists, kept, ret);
     if (code)
         return code;
     decide_groups(ret);
@@ -332,17 +408,14 @@ static enum err_code gather_edits(const struct history_source *source,
                                   const struct history_scope *scope, struct bytes edits,
                                   struct plan *ret)
 {
-    struct cursor cursor = cursor_of(edits);
-    struct history_edit edit, previous;
-    size_t count = 0;
-    for (; history_edit_next(&cursor, &edit); previous = edit)
-        if (count++ && history_edit_compare(&previous, &edit) >= 0)
-            return err_set(source->err, ERR_INVALID, "the edits are not in order");
-    if (cursor.failed)
-        return err_set(source->err, ERR_INVALID, "the edits are malformed");
+    struct cursor cursor;
+    struct history_edit edit;
+    size_t count;
+    enum err_code code = count_edits(source, edits, &count);
+    if (code)
+        return code;
     if (count > source->settings.rename_keys_max)
         return too_many_keys(source);
-    enum err_code code = ERR_OK;
     ret->steps = ARENA_NEW_ARRAY(source->arena, struct plan_step *, count);
     for (cursor = cursor_of(edits); !code && history_edit_next(&cursor, &edit); ret->count++) {
         ret->steps[ret->count] = ARENA_NEW(source->arena, struct plan_step);
@@ -356,7 +429,7 @@ enum err_code plan_publish(const struct history_source *source, const struct his
 {
     struct bytes edits;
     *ret = (struct plan){0};
-    enum err_code code = check_unchanged(source, change);
+    enum err_code code = check_unchanged(source, change, (struct kept){0});
     if (!code)
         code = check_parents(source, change->scope);
     if (!code)
@@ -375,6 +448,6 @@ enum err_code plan_pin(const struct history_source *source, const struct history
     if (!code && !name.is_directory && change->scope.key.size)
         code = err_set(source->err, ERR_NOT_FOUND, "no such folder existed at that point");
     if (!code)
-        code = gather_all(source, comparison, true, ret);
+        code = gather_all(source, comparison, true, (struct kept){0}, ret);
     return code ? code : finish(source, ret);
 }

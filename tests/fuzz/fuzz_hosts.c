@@ -1,5 +1,7 @@
-/* Requests, responses, invitations and records of hosts. What is accepted survives encoding. */
+/* Requests, responses, invitations, records and reports of hosts. What is accepted survives
+ * encoding. */
 #include "cluster/fleet/host_protocol.h"
+#include "cluster/fleet/report_table.h"
 #include "cluster/mirror/host_identity.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -44,6 +46,7 @@ static void try_records(struct bytes from)
     struct fleet_host host;
     struct fleet_invitation invitation;
     struct fleet_member member;
+    struct fleet_mount mount;
     struct fleet_key key;
     if (fleet_host_decode(&item, &host))
         CHECK(feed_prefix_is_valid(host.prefix));
@@ -51,8 +54,26 @@ static void try_records(struct bytes from)
         CHECK(feed_prefix_is_valid(invitation.prefix));
     if (fleet_member_decode(from, &member))
         CHECK(member.addresses.size <= from.size);
+    if (fleet_mount_decode(from, &mount))
+        CHECK(mount.prefix.size < from.size);
     if (fleet_key_decode(from, &key))
         CHECK(from.size > KEY_SECRET_SIZE);
+}
+
+static void try_page(struct bytes from, struct buf *again)
+{
+    struct report_page page;
+    struct report_table table;
+    if (!report_page_decode(from, 0, &page))
+        return;
+    report_table_init(&table, 1);
+    report_table_merge(&table, from, 0, 0);
+    buf_clear(again);
+    page.cursor.sequence = 0;
+    report_table_read(&table, 0, SIZE_MAX, 0, &page, again);
+    report_page_encode(&page, 0, again);
+    CHECK(report_page_decode(buf_bytes(again), 0, &page));
+    report_table_release(&table);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -61,6 +82,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     try_messages(bytes_of(data, size), &again);
     try_texts(bytes_of(data, size), &again);
     try_records(bytes_of(data, size));
+    try_page(bytes_of(data, size), &again);
     buf_release(&again);
     return 0;
 }

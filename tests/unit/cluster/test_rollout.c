@@ -13,7 +13,7 @@ static const struct rollout_result result = {.survey = &survey};
 /* Every other host has a message of its own. */
 static int set_up(void **state)
 {
-    static const struct survey_prefix prefix;
+    static struct survey_prefix prefix;
     (void)state;
     for (int i = 0; i < HOSTS; i++) {
         struct hook_status *hook = &entries[i].report.hook;

@@ -90,6 +90,10 @@ static void standings_follow_reports(void **state)
     } cases[] = {
         {{CLUSTER, 10, 10, .hook = {0}}, true, STANDING_APPLIED},
         {{CLUSTER, 10, 10, .hook = {0}}, false, STANDING_APPLIED},
+        {{CLUSTER, 10, 10, .problem = "gone"}, true, STANDING_LATE},
+        {{CLUSTER, 10, 10, .hook = {HOOK_SUCCEEDED, 10, .last = 10}, .problem = "gone"},
+         false,
+         STANDING_ABSENT},
         {{CLUSTER, 8, 9, .hook = {0}}, true, STANDING_LATE},
         {{CLUSTER, 8, 9, .hook = {0}}, false, STANDING_ABSENT},
         {{CLUSTER + 1, 50, 50, .hook = {0}}, true, STANDING_LATE},
@@ -135,6 +139,24 @@ static void the_newest_stream_counts(void **state)
     report_table_release(&table);
 }
 
+static void reports_on_two_streams_are_a_clone(void **state)
+{
+    struct wanted_change change = {CLUSTER, 10, false};
+    struct report_table table;
+    (void)state;
+    report_table_init(&table, 7);
+    struct report_entry *old = add(&table, 1, "host", 1000);
+    add(&table, 2, "host", 9000);
+    old->seen_ms = 8999;
+    struct presence presence = presence_of_host(&table, &members, BYTES_LITERAL("host"), NOW_MS);
+    assert_int_equal(standing_of(&presence, &change), STANDING_APPLIED);
+    old->seen_ms = 20000;
+    presence = presence_of_host(&table, &members, BYTES_LITERAL("host"), NOW_MS);
+    assert_int_equal(standing_of(&presence, &change), STANDING_LATE);
+    assert_string_equal(presence_problem(&presence), REPORT_CLONE_PROBLEM);
+    report_table_release(&table);
+}
+
 static void metrics_have_a_bounded_number_of_groups(void **state)
 {
     static struct kv_status status = {.cluster_id = CLUSTER, .member_id = 1, .revision = 11};
@@ -167,6 +189,7 @@ int main(void)
         cmocka_unit_test(malformed_pages_are_refused),
         cmocka_unit_test(standings_follow_reports),
         cmocka_unit_test(the_newest_stream_counts),
+        cmocka_unit_test(reports_on_two_streams_are_a_clone),
         cmocka_unit_test(metrics_have_a_bounded_number_of_groups),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

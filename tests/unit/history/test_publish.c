@@ -22,6 +22,33 @@ static struct history_edit file(const char *key)
         .key = bytes_of_text(key), .kind = HISTORY_EDIT_BYTES, .data = B("new")};
 }
 
+static void a_restore_keeps_the_paths_of_its_edits(void **state)
+{
+    struct tree *tree = *state;
+    struct history_edit edits[] = {file("/d/a"), file("/d/b")};
+    struct history_change undo = {.action = HISTORY_RESTORE, .scope = scope_of("/d")};
+    struct buf kept = {0};
+    assert_ok(put_file(tree, "/d/a", B("old")));
+    undo.revision = newest(tree);
+    assert_ok(publish(tree, newest(tree), &edits[0], 1));
+    undo.unchanged_since = newest(tree);
+    assert_ok(put_file(tree, "/d/b", B("other")));
+    assert_err(change(tree, undo), CONFLICT);
+    undo.edits = B("\xff");
+    assert_err(change(tree, undo), INVALID);
+    history_edit_append(&edits[1], &kept);
+    undo.edits = buf_bytes(&kept);
+    kv_rev before = newest(tree);
+    assert_ok(change(tree, undo));
+    assert_int_equal(newest(tree), before + 1);
+    /* Only the kept file differs from the restored state. */
+    undo.unchanged_since = undo.revision;
+    assert_ok(change(tree, undo));
+    undo.edits = BYTES_EMPTY;
+    assert_err(change(tree, undo), CONFLICT);
+    buf_release(&kept);
+}
+
 static void applies_only_to_an_unchanged_folder(void **state)
 {
     struct tree *tree = *state;
@@ -102,6 +129,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(applies_only_to_an_unchanged_folder),
+        TEST(a_restore_keeps_the_paths_of_its_edits),
         TEST(an_invalid_edit_changes_nothing),
         TEST(expired_pieces_are_a_conflict),
         TEST(the_settings_limit_it),

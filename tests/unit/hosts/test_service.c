@@ -35,6 +35,7 @@ static struct {
     struct peer *peers[PEERS_MAX];
     size_t peer_count, connected;
     kv_rev reported;
+    bool has_problem;
 } the;
 
 /* ---- in place of the member's reports ---- */
@@ -53,6 +54,7 @@ void reports_update(struct reports *reports, struct reporter *reporter,
     (void)reports;
     assert_non_null(reporter->entry);
     the.reported = report->revision;
+    the.has_problem = report->problem[0] != 0;
 }
 
 void reports_disconnect(struct reports *reports, struct reporter *reporter)
@@ -556,6 +558,26 @@ static void a_damaged_invitation_is_refused(void **state)
     buf_release(&text);
 }
 
+static void only_a_displaced_host_that_returns_is_a_clone(void **state)
+{
+    struct host_request request = hello(1);
+    (void)state;
+    invite(1, "web", 2, 1);
+    request.has_report = true;
+    for (int i = 0; i < 3; i++) /* the member has not noticed the end of the earlier streams */
+        join(1, request);
+    assert_false(the.has_problem);
+    request.hello.was_displaced = true;
+    join(1, request);
+    assert_true(the.has_problem);
+    pass(HOST_REFUSED_PAUSE_MAX_MS * NS_PER_MS);
+    assert_true(the.has_problem);
+    pass(HOST_REFUSED_PAUSE_MAX_MS * NS_PER_MS);
+    assert_false(the.has_problem);
+    join(2, request); /* nobody else has its key */
+    assert_false(the.has_problem);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -572,6 +594,7 @@ int main(void)
         TEST(no_position_reaches_outside_the_prefix),
         TEST(a_flooding_or_stalled_host_delays_nobody),
         TEST(a_host_of_another_cluster_reports_and_waits),
+        TEST(only_a_displaced_host_that_returns_is_a_clone),
         TEST(absent_hosts_expire),
         cmocka_unit_test(a_damaged_invitation_is_refused),
     };
