@@ -404,6 +404,9 @@ static int run(void *context)
 {
     struct client_mount *self = context;
     struct err *failure = &self->failure;
+#ifdef __GLIBC__
+    mallopt(M_ARENA_MAX, 1); /* its other threads allocate too little to need heaps of their own */
+#endif
     umask(S_IRWXG | S_IRWXO);
     self->mount.events =
         event_loop_new(&(struct event_loop_owner){.turn = turn, .check = check, .context = self});
