@@ -37,9 +37,10 @@ static const char help[] =
 
 enum { OPTION_TIMEOUT = 256, OPTION_MAX_AGE };
 
-static const struct option options[] = {
-    {"timeout", required_argument, NULL, OPTION_TIMEOUT},
-    {"max-age", required_argument, NULL, OPTION_MAX_AGE}, FLAGS, {0}};
+static const struct option options[] = {{"timeout", required_argument, NULL, OPTION_TIMEOUT},
+                                        {"max-age", required_argument, NULL, OPTION_MAX_AGE},
+                                        FLAGS,
+                                        {0}};
 
 /* Appends the line of status with that name, if it says anything. Returns whether it does. */
 static bool add_fact(struct buf *facts, struct bytes status, const char *name)
@@ -66,7 +67,8 @@ static bool judge_client(struct bytes status, int age_max_ms, struct buf *ret_fa
 {
     struct bytes age = status_find(status, "age");
     uint64_t age_s;
-    if (age.size < strlen(" s") || !units_count(bytes_of(age.data, age.size - strlen(" s")), &age_s)) {
+    if (age.size < strlen(" s") ||
+        !units_count(bytes_of(age.data, age.size - strlen(" s")), &age_s)) {
         buf_append_format(ret_facts, "there is no copy yet");
         return false;
     }

@@ -38,9 +38,10 @@ struct content {
     struct list unused; /* without references: the longest so first */
     struct bytes key;   /* owned */
     kv_rev mod_revision;
-    bool is_read; /* false: not yet, or dropped */
-    bool is_kept; /* the store deletes it, so it is never dropped (rescue.h) */
-    bool is_outdated; /* its revision may have another value by now, so it is not found or read again */
+    bool is_read;     /* false: not yet, or dropped */
+    bool is_kept;     /* the store deletes it, so it is never dropped (rescue.h) */
+    bool is_outdated; /* its revision may have another value by now, so it is not found or read
+                         again */
     struct rope rope;
     uint64_t bytes; /* of memory */
     uint32_t references;

@@ -93,7 +93,8 @@ enum err_code fs_attach(struct fs *fs, struct kernel *kernel, struct err *err)
     return code;
 }
 
-/* The kernel keeps the names and pages of the past, and an open file keeps its node at its revision. Both get new nodes. */
+/* The kernel keeps the names and pages of the past, and an open file keeps its node at its
+ * revision. Both get new nodes. */
 void fs_forget_versions(struct fs *fs)
 {
     CHECK(fs->options.read_only);
@@ -102,7 +103,8 @@ void fs_forget_versions(struct fs *fs)
         struct node *node = fs->nodes.slots[slot];
         uint8_t room[NAME_SIZE_MAX];
         struct bytes name;
-        if (!node || node->removed || (node->kind != NODE_PAST && (node->kind != NODE_LIVE || !node_is_open(node))))
+        if (!node || node->removed ||
+            (node->kind != NODE_PAST && (node->kind != NODE_LIVE || !node_is_open(node))))
             continue;
         if (node->kind == NODE_PAST && node->parent->kind == NODE_SNAPSHOTS)
             notify_entry(fs, node->parent->id, node_name(node));

@@ -107,8 +107,8 @@ static void lines_of_fstab_follow(void **state)
 static void each_mount_point_has_its_own_client_folder(void **state)
 {
     (void)state;
-    char *paths[] = {mem_xstrdup("/a/b"), mem_xstrdup("/a-b"), mem_xstrdup("/a%2db"), mem_xstrdup("/"),
-                     mem_xformat("/%0300d", 1), mem_xformat("/%0300d", 2)};
+    char *paths[] = {mem_xstrdup("/a/b"), mem_xstrdup("/a-b"),       mem_xstrdup("/a%2db"),
+                     mem_xstrdup("/"),    mem_xformat("/%0300d", 1), mem_xformat("/%0300d", 2)};
     char *folders[ARRAY_COUNT(paths)];
     for (size_t i = 0; i < ARRAY_COUNT(paths); i++) {
         folders[i] = client_folder_beside("/m", paths[i]);
