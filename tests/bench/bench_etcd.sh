@@ -6,7 +6,8 @@
 # time of all three servers' processors for one request, and the ratios; at the end memory and bytes written. put-steady
 # sends 70 % of what etcd takes at most. "million" fills both with a million keys, and then shows memory and how long a
 # member takes to start. BENCH_DIR chooses the disk (default: $TMPDIR or /tmp), BENCH_TOTAL the requests of a round.
-# ENCRYPTED=yes encrypts both.
+# ENCRYPTED=yes encrypts both. BASELINE=PROGRAM puts another build of concordfs in etcd's place. The last column is the
+# median of the ratios of the rounds; with many short rounds it shows a difference of a few percent on a noisy machine.
 TMPDIR=${BENCH_DIR:-${TMPDIR:-/tmp}}
 . "$(dirname "$0")/device.sh"
 . "$(dirname "$0")/../etcd/lib.sh"
@@ -51,15 +52,21 @@ round() { # SIDE KIND CLIENTS TOTAL [OPTION..]
 
 best() { sort -rn "$1" | head -n 1; }
 
+median_ratio() {
+    paste "$work/ours.rounds" "$work/etcd.rounds" | awk '{ print $1 / $4 }' | sort -g |
+        awk '{ ratio[NR] = $1 } END { print (ratio[int((NR + 1) / 2)] + ratio[int(NR / 2) + 1]) / 2 }'
+}
+
 measure() { # NAME KIND CLIENTS TOTAL [OPTION..]
     rm -f "$work/ours.rounds" "$work/etcd.rounds"
+    local sides=(ours etcd) side
     for _ in $(seq "$rounds"); do
-        round ours "${@:2}" >>"$work/ours.rounds"
-        round etcd "${@:2}" >>"$work/etcd.rounds"
+        for side in "${sides[@]}"; do round "$side" "${@:2}" >>"$work/$side.rounds"; done
+        sides=("${sides[1]}" "${sides[0]}")
     done
-    echo "$1 $(best "$work/ours.rounds") $(best "$work/etcd.rounds")" | awk '{
-        printf "%-12s %8d/s %8d/s %5.2f times | p99 %8.2f %8.2f ms | cpu %6.1f %6.1f us, %4.2f of etcd\n",
-            $1, $2, $5, $2 / $5, $3, $6, $4, $7, $4 / $7 }'
+    echo "$1 $(best "$work/ours.rounds") $(best "$work/etcd.rounds") $(median_ratio)" | awk '{
+        printf "%-12s %8d/s %8d/s %5.2f times | p99 %8.2f %8.2f ms | cpu %6.1f %6.1f us, %4.2f times | median %5.2f\n",
+            $1, $2, $5, $2 / $5, $3, $6, $4, $7, $4 / $7, $8 }'
 }
 
 steady() {
@@ -115,9 +122,16 @@ run() {
     esac
 }
 
+if [ -n "${BASELINE:-}" ]; then
+    start_etcd() { # SIDE NAME LIST
+        "$BASELINE" serve --data "$(data "$1.$2")" --name "$2" --cluster "$(list_of "$1" '')" \
+            --listen-client "${client[$1.$2]}" "${our_tls[@]}" || exit 1
+        etcd_pids+=("$(pid_of "$1.$2")")
+    }
+fi
 start_both
 [ $# -gt 0 ] || set -- put-1 put-64 put-steady put-1000 txn-64 get-64 range-10000 watch-1000
-echo "$("$ETCD" --version | head -n 1); $(nproc) cores; best of $rounds rounds; ours, then etcd"
+echo "ours, then $("${BASELINE:-$ETCD}" --version | head -n 1); $(nproc) cores; best of $rounds rounds"
 for workload; do run "$workload"; done
 for side in ours etcd; do
     echo "$side: resident $(($(figure_of $side status VmRSS) / 1024)) MiB," \
