@@ -1,6 +1,5 @@
 /* Two places for each hash; the one that was not used last gives way. Tags stand apart from the rows, so
- * that a look in vain, and the choice of a place, touch one line of memory and not the rows. A place gets its
- * slot when it is first used, so a small store touches few pages. */
+ * that a look in vain, and the choice of a place, touch one line of memory and not the rows. */
 #include "mvcc/backend/row_cache.h"
 
 #include <stdlib.h>
@@ -19,33 +18,22 @@ struct slot {
 
 struct pair {
     uint32_t tags[2];
-    uint16_t slots[2];                  /* from 1; 0: it has none yet */
 };
 
 struct row_cache {
     struct pair pairs[PAIRS];
     uint8_t recent[PAIRS];              /* which of the pair was used last */
-    struct slot *slots;                 /* room for all; not initialized */
-    uint16_t slot_count;
+    struct slot slots[PAIRS][2];
 };
 
 struct row_cache *row_cache_new(void)
 {
-    struct row_cache *cache = mem_xzalloc(sizeof(*cache));
-    cache->slots = mem_xalloc(sizeof(struct slot) * PAIRS * 2);
-    return cache;
+    return mem_xzalloc(sizeof(struct row_cache));
 }
 
 void row_cache_free(struct row_cache *cache)
 {
-    if (cache)
-        free(cache->slots);
     free(cache);
-}
-
-static struct slot *slot_at(const struct row_cache *cache, size_t pair, unsigned i)
-{
-    return &cache->slots[cache->pairs[pair].slots[i] - 1];
 }
 
 static uint32_t tag_of(uint32_t hash)
@@ -58,10 +46,9 @@ static unsigned find(const struct row_cache *cache, struct bytes key, uint32_t h
 {
     size_t pair = hash % PAIRS;
     for (unsigned i = 0; i < 2; i++) {
-        if (cache->pairs[pair].tags[i] != tag_of(hash))
-            continue;
-        const struct slot *slot = slot_at(cache, pair, i);
-        if (slot->key_size == key.size && memcmp(slot->data, key.data, key.size) == 0)
+        const struct slot *slot = &cache->slots[pair][i];
+        if (cache->pairs[pair].tags[i] == tag_of(hash) && slot->key_size == key.size &&
+            memcmp(slot->data, key.data, key.size) == 0)
             return i;
     }
     return 2;
@@ -73,7 +60,7 @@ bool row_cache_get(struct row_cache *cache, struct bytes key, uint32_t hash, boo
     unsigned i = find(cache, key, hash);
     if (i == 2)
         return false;
-    const struct slot *slot = slot_at(cache, hash % PAIRS, i);
+    const struct slot *slot = &cache->slots[hash % PAIRS][i];
     cache->recent[hash % PAIRS] = (uint8_t)i;
     *ret_absent = slot->is_absent;
     *ret_value = bytes_of(slot->data + slot->key_size, slot->value_size);
@@ -85,16 +72,14 @@ void row_cache_put(struct row_cache *cache, struct bytes key, uint32_t hash,
 {
     size_t value_size = value ? value->size : 0, pair = hash % PAIRS;
     unsigned i = find(cache, key, hash);
-    bool fits = key.size + value_size <= sizeof(cache->slots->data);
+    bool fits = key.size + value_size <= sizeof(cache->slots[pair][0].data);
     if (i == 2 && !fits)
         return;
     i = i == 2 ? 1U - cache->recent[pair] : i;
     cache->pairs[pair].tags[i] = fits ? tag_of(hash) : TAG_NONE;
     if (!fits)
         return;
-    if (!cache->pairs[pair].slots[i])
-        cache->pairs[pair].slots[i] = ++cache->slot_count;
-    struct slot *slot = slot_at(cache, pair, i);
+    struct slot *slot = &cache->slots[pair][i];
     slot->is_absent = !value;
     slot->key_size = (uint16_t)key.size;
     slot->value_size = (uint16_t)value_size;
