@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cluster/command/cmd.h"
+#include "cluster/command/flags.h"
 #include "cluster/command/repair.h"
 #include "cluster/command/terminal.h"
 #include "cluster/start/recovery.h"
@@ -74,17 +75,10 @@ static enum err_code check_silence(const struct opening *opening, struct err *er
 
 static enum err_code ask(const char *name, struct err *err)
 {
-    char line[64], word[8] = "";
     fputs("Make \"", stderr);
     terminal_write(stderr, bytes_of_text(name), TERMINAL_NAME);
-    fputs("\" a cluster of one? The other members can never serve again. [y/N] ", stderr);
-    if (fgets(line, sizeof line, stdin))
-        (void)sscanf(line, "%7s", word);
-    else
-        fputc('\n', stderr);
-    if (strcasecmp(word, "y") == 0 || strcasecmp(word, "yes") == 0)
-        return ERR_OK;
-    return err_set(err, ERR_INVALID, "nothing was changed; answer \"yes\", or use --yes");
+    fputs("\" a cluster of one? The other members can never serve again.", stderr);
+    return flags_ask_yes(err);
 }
 
 static enum err_code decide(struct opening *opening, struct home *home, bool is_sure,

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <termios.h>
 #include <unistd.h>
 
@@ -210,6 +211,19 @@ static enum err_code read_silently(int fd, const char *prompt, char **ret, struc
 bool flags_has_terminal(void)
 {
     return isatty(STDIN_FILENO);
+}
+
+enum err_code flags_ask_yes(struct err *err)
+{
+    char line[64], word[8] = "";
+    fputs(" [y/N] ", stderr);
+    if (fgets(line, sizeof line, stdin))
+        (void)sscanf(line, "%7s", word);
+    else
+        fputc('\n', stderr);
+    if (strcasecmp(word, "y") == 0 || strcasecmp(word, "yes") == 0)
+        return ERR_OK;
+    return err_set(err, ERR_INVALID, "nothing was changed; answer \"yes\", or use --yes");
 }
 
 enum err_code flags_ask_password(const char *prompt, char **ret, struct err *err)

@@ -72,6 +72,8 @@ void flags_release(struct flags *flags);
 int flags_take_time(const struct flags *flags, const char *name, const char *text, int *ret_ms);
 /* Whether somebody can be asked. */
 bool flags_has_terminal(void);
+/* Prints "[y/N]" after the caller's question, and reads a line. INVALID: it is not "y" or "yes". */
+enum err_code flags_ask_yes(struct err *err) MUST_USE;
 /* Asks on the terminal, without echo; prompt NULL: reads one line of standard input. The caller
  * frees it. */
 enum err_code flags_ask_password(const char *prompt, char **ret, struct err *err) MUST_USE;

@@ -1,7 +1,6 @@
 #include "cluster/command/scrub.h"
 
 #include <stdio.h>
-#include <strings.h>
 #include <time.h>
 
 #include "cluster/command/flags.h"
@@ -70,17 +69,10 @@ static enum err_code warn(struct client *client, kv_rev revision, kv_rev *ret_re
 
 static enum err_code confirm(struct err *err)
 {
-    char line[64], word[8] = "";
     if (!flags_has_terminal())
         return err_set(err, ERR_INVALID, "nothing was changed; without a terminal, use --yes");
-    fputs("Erase this history? [y/N] ", stderr);
-    if (fgets(line, sizeof line, stdin))
-        (void)sscanf(line, "%7s", word);
-    else
-        fputc('\n', stderr);
-    if (strcasecmp(word, "y") == 0 || strcasecmp(word, "yes") == 0)
-        return ERR_OK;
-    return err_set(err, ERR_INVALID, "nothing was changed; answer \"yes\", or use --yes");
+    fputs("Erase this history?", stderr);
+    return flags_ask_yes(err);
 }
 
 /* ---- waiting ---- */
