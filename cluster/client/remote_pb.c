@@ -32,3 +32,16 @@ void remote_stream_send_message(struct remote_stream *stream, const ProtobufCMes
     remote_stream_send(stream, buf_bytes(&packed), is_last);
     buf_release(&packed);
 }
+
+Kv__RangeRequest remote_range_request(const struct kv_range *range)
+{
+    Kv__RangeRequest request = KV__RANGE_REQUEST__INIT;
+    request.key = message_field(range->key);
+    request.range_end = message_field(range->range_end);
+    request.limit = range->limit;
+    request.revision = range->revision;
+    request.keys_only = range->keys_only;
+    request.count_only = range->count_only;
+    request.min_mod_revision = range->min_mod_revision;
+    return request;
+}

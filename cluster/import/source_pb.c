@@ -2,8 +2,7 @@
 
 #include <poll.h>
 
-#include "proto/message_pb.h"
-#include "proto/schema/kv.pb-c.h"
+#include "cluster/client/remote_pb.h"
 
 #define BACKOFF_MS 250           /* doubled for each attempt */
 #define REVISION_MAX (1LL << 62) /* leaves room for the revisions that follow */
@@ -87,12 +86,7 @@ static enum err_code take_items(const Kv__RangeResponse *response, const struct 
 enum err_code source_range(struct source *source, const struct kv_range *range, struct arena *arena,
                            struct source_page *ret, struct err *err)
 {
-    Kv__RangeRequest request = KV__RANGE_REQUEST__INIT;
-    request.key = message_field(range->key);
-    request.range_end = message_field(range->range_end);
-    request.limit = range->limit;
-    request.revision = range->revision;
-    request.count_only = range->count_only;
+    Kv__RangeRequest request = remote_range_request(range);
     const Kv__RangeResponse *response = source_call(source, "/etcdserverpb.KV/Range", &request.base,
                                                     &kv__range_response__descriptor, arena, err);
     if (!response)

@@ -2,20 +2,11 @@
 
 #include <stdlib.h>
 
-#include "proto/message_pb.h"
-#include "proto/schema/api.pb-c.h"
-#include "proto/schema/kv.pb-c.h"
+#include "cluster/client/remote_pb.h"
 
 void etcd_encode_range(const struct kv_range *range, struct buf *ret)
 {
-    Kv__RangeRequest request = KV__RANGE_REQUEST__INIT;
-    request.key = message_field(range->key);
-    request.range_end = message_field(range->range_end);
-    request.limit = range->limit;
-    request.revision = range->revision;
-    request.keys_only = range->keys_only;
-    request.count_only = range->count_only;
-    request.min_mod_revision = range->min_mod_revision;
+    Kv__RangeRequest request = remote_range_request(range);
     message_append(&request.base, ret);
 }
 
