@@ -13,17 +13,24 @@
 #include "proto/base/limits.h"
 #include "proto/pieces.h"
 
-/* The revision of the state that a snapshot holds. The writer may be between its batch and publish: then
- * whoever sees the batch first publishes its revision, so that no later reader sees less. */
-static enum err_code snapshot_revision(struct store *store, const struct view *view,
-                                       struct arena *arena, struct store_state *ret, struct err *err)
+/* Takes a snapshot, which the caller releases also after an error, and returns its state. That is the published one
+ * unless a write has begun since. The writer may be between its batch and publish: then whoever sees the batch first
+ * publishes its revision, so that no later reader sees less. */
+static enum err_code open_snapshot(struct store *store, bool passing, struct arena *arena, struct view *ret_view,
+                                   struct store_state *ret, struct err *err)
 {
-    struct bytes row = {0};
-    struct store_state state;
-    enum err_code code = view_get(view, BYTES_LITERAL(META_STATE), arena, &row, err);
-    code = store_state_found(code, row, &state, err);
-    if (code)
-        return code;
+    pthread_mutex_lock(&store->lock);
+    struct store_state state = store->state_published;
+    uint64_t writes = store->writes_published;
+    pthread_mutex_unlock(&store->lock);
+    *ret_view = passing ? view_open_passing(store->backend) : view_open(store->backend);
+    if (store->writes != writes) {
+        struct bytes row = {0};
+        enum err_code code = view_get(ret_view, BYTES_LITERAL(META_STATE), arena, &row, err);
+        code = store_state_found(code, row, &state, err);
+        if (code)
+            return code;
+    }
     kv_rev seen = store->revision;
     while (seen < state.revision &&
            !atomic_compare_exchange_weak(&store->revision, &seen, state.revision)) {
@@ -54,10 +61,9 @@ static enum err_code read_begin(struct store *store, kv_rev revision, bool passi
 {
     for (;;) {
         struct store_state state = {0};
-        struct view view = passing ? view_open_passing(store->backend) : view_open(store->backend);
-        kv_rev floor = store->floor;
-        enum err_code code = snapshot_revision(store, &view, arena, &state, err);
-        kv_rev newest = state.revision;
+        struct view view;
+        enum err_code code = open_snapshot(store, passing, arena, &view, &state, err);
+        kv_rev floor = store->floor, newest = state.revision;
         if (!code)
             code = kv_is_pin(revision) ? pins_check_exists(&view, revision, newest, err)
                                        : range_check_revision(revision, floor, newest, err);

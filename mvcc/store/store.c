@@ -30,6 +30,7 @@ void store_state_put(struct store *store)
 {
     const struct store_state *state = &store->state;
     uint8_t *place = batch_put_place(store->batch, BYTES_LITERAL(META_STATE), STATE_SIZE);
+    store->writes++;
     put_le64(place, state->applied);
     put_le64(place + 8, state->term);
     put_le64(place + 16, (uint64_t)state->revision);
@@ -255,6 +256,8 @@ void store_publish(struct store *store)
     if (store->has_configuration)
         buf_assign(&store->configuration, buf_bytes(&store->new_configuration));
     store->position = (struct store_position){state->applied, state->since, state->hash};
+    store->state_published = *state;
+    store->writes_published = store->writes;
     store->owed_published = store->owed;
     pthread_mutex_unlock(&store->lock);
     store->has_configuration = false;
@@ -277,6 +280,7 @@ struct store *store_new(struct backend *backend)
 {
     struct store *store = mem_xzalloc(sizeof(*store));
     store->backend = backend;
+    store->writes = 1;                  /* nothing is published yet */
     store_writer_new(store);
     store->quota = quota_new();
     store->config = config_new();

@@ -105,6 +105,7 @@ struct store {
 
     /* any thread */
     _Atomic uint64_t deleted_bytes;     /* by compactions since the last pass began */
+    _Atomic uint64_t writes;            /* of the state row that have begun */
     _Atomic raft_index applied, scrub_index;
     _Atomic raft_term term;
     _Atomic kv_rev revision, floor, walking_published;
@@ -118,6 +119,8 @@ struct store {
     pthread_mutex_t lock;               /* of the notes, and what is published below */
     struct buf configuration;           /* as published */
     struct store_position position;     /* likewise */
+    struct store_state state_published; /* the state row, for as long as writes is writes_published */
+    uint64_t writes_published;
     struct buf gaps;                    /* the row META_GAPS */
     struct store_figure owed_published;
     struct kv_alarms alarms_published;
