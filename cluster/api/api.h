@@ -30,6 +30,12 @@ struct api_counts {
     uint64_t failed_writes;
 };
 
+/* A ResponseHeader as field 1 of a response. */
+struct reply_header {
+    uint8_t data[48];
+    size_t size;
+};
+
 struct api {
     struct kv *kv;
     struct node *node;     /* members and leadership; NULL in tests of what needs neither */
@@ -47,6 +53,9 @@ struct api {
     struct range_cache *range_cache;
     /* its own; zeros at first */
     uint64_t cluster_id, member_id;
+    struct reply_header header; /* the last one, of that revision and term */
+    kv_rev header_revision;
+    uint64_t header_term;
     struct watch_streams *watch_streams;
     size_t quota_watches, quota_bytes; /* in use by network clients: watch_quota.h */
     struct api_counts counts;

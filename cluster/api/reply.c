@@ -32,8 +32,13 @@ void reply_header(struct api *api, kv_rev revision, struct reply_header *ret)
 {
     if (api->node && api->cluster_id) {
         uint64_t term = raft_current_term(node_raft(api->node));
-        header_write(api->cluster_id, api->member_id, revision ? revision : reply_revision(api),
-                     term, ret);
+        if (!revision)
+            revision = reply_revision(api);
+        if (revision != api->header_revision || term != api->header_term)
+            header_write(api->cluster_id, api->member_id, revision, term, &api->header);
+        api->header_revision = revision;
+        api->header_term = term;
+        *ret = api->header;
         return;
     }
     struct kv_status status;

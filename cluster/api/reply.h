@@ -5,12 +5,6 @@
 
 #include "cluster/api/api.h"
 
-/* A ResponseHeader as field 1 of an answer. */
-struct reply_header {
-    uint8_t data[48];
-    size_t size;
-};
-
 #define REPLY_NO_REVISION (-1) /* an answer that is not about keys */
 
 /* revision: of the store; 0: as it is now. */

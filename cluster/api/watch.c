@@ -47,6 +47,7 @@ enum {
 struct watch_streams {
     struct list streams;
     struct event_cache cache;
+    struct buf head; /* of the response that is being sent */
 };
 
 struct stream {
@@ -109,10 +110,10 @@ static void head_encode(struct stream *stream, const struct head *head, struct b
 
 static void send(struct stream *stream, const struct head *head, struct blob *events)
 {
-    struct buf response = {0};
-    head_encode(stream, head, &response);
-    rpc_send(stream->call, buf_bytes(&response), events);
-    buf_release(&response);
+    struct buf *encoded = &stream->api->watch_streams->head;
+    buf_clear(encoded);
+    head_encode(stream, head, encoded);
+    rpc_send(stream->call, buf_bytes(encoded), events);
 }
 
 /* Sends a response after those to all earlier create requests. */
@@ -597,6 +598,7 @@ static void stream_ended(struct rpc_call *call)
     arena_release(&stream->arena);
     if (list_is_empty(&all->streams)) {
         event_cache_release(&all->cache);
+        buf_release(&all->head);
         stream->api->watch_streams = NULL;
         free(all);
     }

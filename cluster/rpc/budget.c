@@ -103,6 +103,8 @@ static void charge(struct budget_share *share, size_t before, size_t after)
 
 void budget_set(struct budget_share *share, size_t *charged, size_t size)
 {
+    if (size == *charged)
+        return;
     charge(share, *charged, size);
     *charged = size;
 }

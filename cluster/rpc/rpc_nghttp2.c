@@ -29,8 +29,11 @@ static nghttp2_nv text_header(const char *name, const char *value)
  * nghttp2. */
 static size_t status_headers(const struct rpc_call *call, char digits[12], nghttp2_nv *to)
 {
-    (void)snprintf(digits, 12, "%d", call->status);
-    to[0] = text_header("grpc-status", digits);
+    to[0] = (nghttp2_nv)STATIC_HEADER("grpc-status", "0");
+    if (call->status != GRPC_OK) {
+        (void)snprintf(digits, 12, "%d", call->status);
+        to[0] = text_header("grpc-status", digits);
+    }
     if (!call->text)
         return 1;
     to[1] = text_header("grpc-message", call->text);

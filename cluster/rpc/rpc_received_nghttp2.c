@@ -94,8 +94,10 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     call->headers_size += name_size + value_size + 32;
     if (call->headers_size > RPC_HEADERS_SIZE_MAX)
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+    size_t capacity = call->headers.capacity;
     read_header(call, bytes_of(name, name_size), bytes_of(value, value_size));
-    rpc_call_account(call);
+    if (call->headers.capacity != capacity)
+        rpc_call_account(call);
     return 0;
 }
 

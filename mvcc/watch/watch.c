@@ -315,6 +315,14 @@ static void call_make(struct watch_hub *hub, const struct call *call, kv_rev upt
         watch->events(watch, call->events + below, call->count - below, upto);
 }
 
+static bool calls_are_sorted(const struct watch_hub *hub)
+{
+    for (size_t i = 1; i < hub->call_count; i++)
+        if (by_number(&hub->calls[i - 1], &hub->calls[i]) > 0)
+            return false;
+    return true;
+}
+
 /* Everything of a tell, to everyone in its groups. from: the first revision of it that synced ones have
  * not been told. Callbacks may do to any watch what they like: one that leaves is taken out of calls. */
 static void tell_all(struct watch_hub *hub, struct watch_tell *tell, kv_rev from, kv_rev upto)
@@ -327,7 +335,8 @@ static void tell_all(struct watch_hub *hub, struct watch_tell *tell, kv_rev from
     tell->group_count = 0;
     if (hub->call_count == 0)
         return;
-    qsort(hub->calls, hub->call_count, sizeof *hub->calls, by_number);
+    if (!calls_are_sorted(hub))
+        qsort(hub->calls, hub->call_count, sizeof *hub->calls, by_number);
     for (size_t i = 0; i < hub->call_count; i++) {
         struct watcher *watcher = hub->calls[i].watcher;
         watcher->call = i + 1;

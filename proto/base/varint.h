@@ -21,12 +21,7 @@ static inline size_t varint_encode(uint8_t *to, uint64_t value)
 
 static inline size_t varint_size(uint64_t value)
 {
-    size_t size = 1;
-    while (value >= 0x80) {
-        size++;
-        value >>= 7;
-    }
-    return size;
+    return value < 0x80 ? 1 : (size_t)(64 - __builtin_clzll(value) + 6) / 7;
 }
 
 /* Reads one; returns its size, or 0 when it is cut, overlong (not the shortest form) or over 64 bit. */
