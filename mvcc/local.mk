@@ -19,6 +19,8 @@ libmvcc_a_SOURCES += \
 	mvcc/index/pinned.c mvcc/index/pinned.h mvcc/index/quota.c mvcc/index/quota.h mvcc/index/range.c mvcc/index/range.h \
 	mvcc/index/unchanged.c mvcc/index/unchanged.h mvcc/index/large.c mvcc/index/large.h \
 	mvcc/index/revision.h mvcc/index/session.c mvcc/index/session.h mvcc/index/settings.h \
+	mvcc/index/recent.c mvcc/index/recent.h mvcc/index/span_cursor.c mvcc/index/span_cursor.h \
+	mvcc/index/spans.c mvcc/index/spans.h \
 	mvcc/index/system.c mvcc/index/system.h mvcc/index/written.c mvcc/index/written.h
 
 # auth: users, roles, permissions

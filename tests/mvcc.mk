@@ -53,6 +53,10 @@ UNIT += tests/unit/mvcc/test_range
 tests_unit_mvcc_test_range_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_mvcc_test_range_LDADD = $(MVCC_LIBS)
 
+UNIT += tests/unit/mvcc/test_spans
+tests_unit_mvcc_test_spans_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_mvcc_test_spans_LDADD = $(MVCC_LIBS)
+
 UNIT += tests/unit/mvcc/test_history
 tests_unit_mvcc_test_history_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_mvcc_test_history_LDADD = $(MVCC_LIBS)

@@ -447,6 +447,11 @@ static enum err_code out_of_steps(struct err *err)
     return err_set(err, ERR_BUSY, "the read takes longer than it may");
 }
 
+enum err_code view_spend(const struct view *view, size_t steps, struct err *err)
+{
+    return spend(view->steps, steps) ? ERR_OK : out_of_steps(err);
+}
+
 enum err_code view_get(const struct view *view, struct bytes key, struct arena *arena,
                        struct bytes *ret, struct err *err)
 {

@@ -86,6 +86,8 @@ void view_release(struct view *view);
  * copied. So a step is well under a microsecond while the tables are in memory. */
 #define VIEW_SEEK_STEPS 8
 #define VIEW_STEP_BYTES 1024
+/* Takes steps for work outside the backend. BUSY. */
+enum err_code view_spend(const struct view *view, size_t steps, struct err *err) MUST_USE;
 
 /* The value, copied into arena. NOT_FOUND (no text); IO, CORRUPT, BUSY. */
 enum err_code view_get(const struct view *view, struct bytes key, struct arena *arena,

@@ -2,12 +2,15 @@
  * built and one more was seen, unless the caller wants the total. Any other order needs the heads of all
  * keys: whenever twice as many as the limit are gathered they are sorted and cut, so memory holds no more
  * than that. Values are read last, of what the answer holds (sorting by value reads all of them).
+ *
+ * A count, and a range in the order of keys that wants the total, take keys and heads from the index of spans.
  */
 #include "mvcc/index/range.h"
 
 #include <stdlib.h>
 
 #include "mvcc/index/large.h"
+#include "mvcc/index/span_cursor.h"
 #include "mvcc/index/system.h"
 #include "proto/fleet_range.h"
 #include "proto/base/check.h"
@@ -167,17 +170,22 @@ static enum err_code gather_large(const struct gather *gather, struct gathered *
     return large_read(gather->view, head, head->size, arena, &one->item.value, err);
 }
 
-static enum err_code gather_add(struct gather *gather, struct index_cursor *cursor, bool with_value,
-                                struct arena *arena, struct err *err)
+static struct gathered *gather_head(struct gather *gather, struct bytes key, const struct head *head, struct arena *arena)
 {
     if (gather->count == gather->capacity) {
         gather->capacity = gather->capacity ? gather->capacity * 2 : 16;
         gather->items = mem_xrealloc(gather->items, gather->capacity * sizeof(*gather->items));
     }
     struct gathered *one = &gather->items[gather->count++];
-    one->head = cursor->head;
-    range_item(&one->item, arena_copy(arena, index_cursor_key(cursor)), &cursor->head,
-               gather->range->want_times);
+    one->head = *head;
+    range_item(&one->item, arena_copy(arena, key), head, gather->range->want_times);
+    return one;
+}
+
+static enum err_code gather_add(struct gather *gather, struct index_cursor *cursor, bool with_value,
+                                struct arena *arena, struct err *err)
+{
+    struct gathered *one = gather_head(gather, index_cursor_key(cursor), &cursor->head, arena);
     if (with_value && one->head.list_size)
         return gather_large(gather, one, arena, err);
     return with_value ? index_cursor_value(cursor, arena, &one->item.value, err) : ERR_OK;
@@ -328,5 +336,76 @@ enum err_code range_read(const struct view *view, const struct kv_range *range, 
     free(gather.items);
     arena_release(&gather.own[0]);
     arena_release(&gather.own[1]);
+    return code;
+}
+
+/* ---- with the index of spans ---- */
+
+/* A reader that needs no total scans once, and would only displace what others read again. */
+static bool is_for_index(const struct kv_range *range, kv_rev at)
+{
+    return range->range_end.size && (is_streamed(range) || range->count_only) && !range->any_total &&
+           !range->one_of_name && !range->even_compacted && !kv_is_pin(at) && !system_is_inside(range->key);
+}
+
+/* Gathers the items with their inline values, and counts the rest. */
+static enum err_code stream_spans(struct gather *gather, struct span_cursor *cursor, struct err *err)
+{
+    const struct kv_range *range = gather->range;
+    while (!range->count_only && !gather->more) {
+        enum err_code code = span_cursor_next(cursor, err);
+        if (code || !cursor->found)
+            return code;
+        gather->total++;
+        if (!passes(range, &cursor->head))
+            continue;
+        gather->more = is_full(gather);
+        if (gather->more)
+            break;
+        struct gathered *one = gather_head(gather, cursor->key, &cursor->head, gather->arena);
+        if (wants_values(range) && one->head.is_inline)
+            one->item.value = arena_copy(gather->arena, cursor->inline_value);
+    }
+    return span_cursor_count(cursor, &gather->total, err);
+}
+
+/* Returns BUSY before any value is read in vain, if the steps of the view do not suffice for all. */
+static enum err_code values_check_steps(const struct gather *gather, struct err *err)
+{
+    struct view trial = *gather->view;
+    if (!trial.steps)
+        return ERR_OK;
+    size_t left = *trial.steps, steps = 0;
+    for (size_t i = 0; i < gather->count; i++)
+        if (!gather->items[i].head.is_inline)
+            steps += VIEW_SEEK_STEPS + stored_size(&gather->items[i].head) / VIEW_STEP_BYTES;
+    trial.steps = &left;
+    return view_spend(&trial, steps, err);
+}
+
+static enum err_code values_read(const struct gather *gather, struct err *err)
+{
+    enum err_code code = values_check_steps(gather, err);
+    for (size_t i = 0; i < gather->count && !code; i++)
+        if (!gather->items[i].head.is_inline)
+            code = value_finish(gather, &gather->items[i], err);
+    return code;
+}
+
+enum err_code range_read_indexed(struct spans *spans, const struct view *view, const struct kv_range *range, kv_rev at,
+                                 struct arena *arena, struct kv_range_result *ret, struct err *err)
+{
+    struct gather gather = {.view = view, .range = range, .arena = arena};
+    struct span_cursor cursor;
+    if (!spans || !is_for_index(range, at))
+        return range_read(view, range, at, arena, ret, err);
+    span_cursor_init(&cursor, spans, view, range->key, range->range_end, at);
+    enum err_code code = stream_spans(&gather, &cursor, err);
+    span_cursor_release(&cursor);
+    if (!code && wants_values(range))
+        code = values_read(&gather, err);
+    if (!code)
+        answer(&gather, ret);
+    free(gather.items);
     return code;
 }

@@ -10,6 +10,11 @@ enum err_code range_read(const struct view *view, const struct kv_range *range, 
                          struct arena *arena, struct kv_range_result *ret,
                          struct err *err) MUST_USE;
 
+/* As range_read, with the help of the store's index where the range allows it. view is a snapshot; spans may be NULL. */
+struct spans;
+enum err_code range_read_indexed(struct spans *spans, const struct view *view, const struct kv_range *range, kv_rev at,
+                                 struct arena *arena, struct kv_range_result *ret, struct err *err) MUST_USE;
+
 /* COMPACTED, FUTURE with etcd's texts; OK for 0. */
 enum err_code range_check_revision(kv_rev revision, kv_rev floor, kv_rev newest,
                                    struct err *err) MUST_USE;

@@ -466,6 +466,8 @@ static enum err_code open_store(struct copy **ret, struct backend *backend, bool
     if (code)
         return code;
     batch_drop_cache((*ret)->store->batch);
+    spans_free((*ret)->store->spans); /* a seed does not write in the order of revisions */
+    (*ret)->store->spans = NULL;
     return store_forget_logs((*ret)->store, err);
 }
 

@@ -135,7 +135,7 @@ static enum err_code read_range(const struct reader *reader, const struct kv_ran
     if (is_unchanged)
         *ret = (struct kv_range_result){.is_unchanged = true};
     else if (!code)
-        code = range_read(&reading.view, range, reading.at, reader->arena, ret, reader->err);
+        code = range_read_indexed(reader->store->spans, &reading.view, range, reading.at, reader->arena, ret, reader->err);
     if (!code && range->even_deleted && ret->count == 0)
         code = read_deleted(reader, &reading, range, ret);
     view_release(&reading.view);

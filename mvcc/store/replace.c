@@ -18,8 +18,10 @@ void store_writer_free(struct store *store)
 {
     sessions_free(store->sessions);
     batch_free(store->batch);
+    spans_free(store->spans);
     store->sessions = NULL;
     store->batch = NULL;
+    store->spans = NULL;
 }
 
 void store_detach(struct store *store)
@@ -44,6 +46,7 @@ enum err_code store_attach(struct store *store, const struct store_options *opti
     batch_clear(store->batch);
     if (code)
         return store_die(store, code);
+    store->spans = spans_new(store->state.revision, SPAN_LIMITS_DEFAULT);
     store_publish(store);
     store->durable = store->state.applied;
     TRACE(store->trace, "store attach applied=%llu revision=%lld",

@@ -11,6 +11,7 @@
 #include "mvcc/index/pinned.h"
 #include "mvcc/index/quota.h"
 #include "mvcc/index/session.h"
+#include "mvcc/index/spans.h"
 #include "mvcc/index/written.h"
 #include "mvcc/store/scrub.h"
 #include "mvcc/store/store.h"
@@ -72,6 +73,7 @@ struct store {
     struct quota *quota;
     struct config *config;
     struct auth *auth;
+    struct spans *spans;                /* NULL: ranges are not indexed */
     struct trace *trace;
     _Atomic uint64_t origin;            /* see store_origin */
 

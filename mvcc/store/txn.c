@@ -70,7 +70,9 @@ static enum err_code user_changed(struct txn *txn, struct bytes key, const struc
     struct names_change change = {KV_CHANGED_VALUE, key.size};
     if (!names_covers(key))
         index_head_set(txn->batch, key, now);
-    quota_count_keys(txn->quota, (now ? 1 : 0) - (old ? 1 : 0));
+    int delta = (now ? 1 : 0) - (old ? 1 : 0);
+    quota_count_keys(txn->quota, delta);
+    spans_note(txn->store->spans, key, txn->main, delta);
     enum err_code code = names_key_changed(txn->batch, key, old, now, txn->main, txn->time,
                                            &change, err);
     if (!code)
