@@ -18,7 +18,7 @@ enum {
     RANGE_KEYS_ONLY = 8,
     RANGE_COUNT_ONLY = 9
 };
-enum { RANGE_RESPONSE_KVS = 2 };
+enum { RANGE_RESPONSE_KVS = 2, RANGE_RESPONSE_MORE = 3 };
 
 enum {
     PUT_KEY = 1,

@@ -10,11 +10,13 @@
 #include "proto/base/units.h"
 
 static const char help[] =
-    "usage: concordfs bench put|get|range|txn|watch|lease [OPTION..]\n"
+    "usage: concordfs bench put|fill|get|range|list|count|txn|watch|lease [OPTION..]\n"
     "\n"
     "Measures a server of etcd's API. Each client sends its next request when it has its answer. "
     "Writes keys below\n"
-    "/bench/ of that server.\n"
+    "/bench/ of that server. put draws its keys, and fill writes each in turn. range reads all "
+    "keys, list\n"
+    "does so in pages at one revision, and count counts them.\n"
     "\n"
     "  --endpoints LIST    the servers, HOST:PORT,...; default: 127.0.0.1:2379\n"
     "  --cacert FILE       encrypts: certificates of authorities that may have signed the "
@@ -23,7 +25,11 @@ static const char help[] =
     "  --clients N         clients at a time; default: 1. For watch: watchers of one key\n"
     "  --conns N           connections that they share; default: one for each client, at most 100\n"
     "  --total N           requests of all clients, or events of all watchers; default: 10000\n"
-    "  --keys N            keys that are written or read; range reads all of them; default: 10000\n"
+    "  --keys N            keys that are written or read; default: 10000\n"
+    "  --prefix KEY        of these keys; default: /bench/\n"
+    "  --namespaces N      names keys as Kubernetes does, PREFIX NAMESPACE/NAME, in N namespaces\n"
+    "  --limit N           keys in a range or page; default: all, for list 500\n"
+    "  --random            random values, and ranges that differ each time\n"
     "  --val-size N        bytes in a value; default: 256\n"
     "  --rate N            requests a second of all clients; default: as many as are answered\n"
     "\n"
@@ -39,6 +45,10 @@ enum {
     OPTION_CONNECTIONS,
     OPTION_TOTAL,
     OPTION_KEYS,
+    OPTION_PREFIX,
+    OPTION_NAMESPACES,
+    OPTION_LIMIT,
+    OPTION_RANDOM,
     OPTION_SIZE,
     OPTION_RATE,
     OPTION_CACERT,
@@ -52,6 +62,10 @@ static const struct option options[] = {
     {"conns", required_argument, NULL, OPTION_CONNECTIONS},
     {"total", required_argument, NULL, OPTION_TOTAL},
     {"keys", required_argument, NULL, OPTION_KEYS},
+    {"prefix", required_argument, NULL, OPTION_PREFIX},
+    {"namespaces", required_argument, NULL, OPTION_NAMESPACES},
+    {"limit", required_argument, NULL, OPTION_LIMIT},
+    {"random", no_argument, NULL, OPTION_RANDOM},
     {"val-size", required_argument, NULL, OPTION_SIZE},
     {"rate", required_argument, NULL, OPTION_RATE},
     {"cacert", required_argument, NULL, OPTION_CACERT},
@@ -102,6 +116,18 @@ static int take_option(struct load_options *load, int option, char **argv)
         return take_number("--total", 100000000, &load->total);
     case OPTION_KEYS:
         return take_number("--keys", 99999999, &load->keys);
+    case OPTION_PREFIX:
+        load->prefix = optarg;
+        if (!*optarg || strlen(optarg) > LOAD_PREFIX_SIZE_MAX)
+            return cmd_usage("bench", "--prefix must have 1 to %d bytes", LOAD_PREFIX_SIZE_MAX);
+        return CMD_OK;
+    case OPTION_NAMESPACES:
+        return take_number("--namespaces", 99999999, &load->namespaces);
+    case OPTION_LIMIT:
+        return take_number("--limit", 99999999, &load->limit);
+    case OPTION_RANDOM:
+        load->is_random = true;
+        return CMD_OK;
     case OPTION_SIZE:
         return take_size(&load->value_size);
     case OPTION_RATE:
@@ -113,15 +139,16 @@ static int take_option(struct load_options *load, int option, char **argv)
 
 static int take_kind(struct load_options *load, const char *word)
 {
-    static const char *const words[] = {"put", "get", "range", "txn", "watch", "lease"};
+    static const char *const words[] = {"put",   "get",  "range", "txn",  "watch",
+                                        "lease", "fill", "list",  "count"};
     for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
         if (word && strcmp(word, words[i]) == 0) {
             load->kind = (enum load_kind)i;
             return CMD_OK;
         }
-    return cmd_usage(
-        "bench", word ? "unknown load: \"%s\"" : "put, get, range, txn, watch or lease is needed",
-        word);
+    if (word)
+        return cmd_usage("bench", "unknown load: \"%s\"", word);
+    return cmd_usage("bench", "put, fill, get, range, list, count, txn, watch or lease is needed");
 }
 
 /* ---- the result ---- */
@@ -203,5 +230,7 @@ int cmd_bench(int argc, char **argv)
         load.connections = load.clients < 100 ? load.clients : 100;
     if (load.kind == LOAD_WATCH)
         load.keys = 1;
+    if (load.kind == LOAD_LIST && !load.limit)
+        load.limit = 500;
     return status == CMD_OK ? run(&load) : status;
 }

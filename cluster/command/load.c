@@ -10,6 +10,7 @@
 #include "cluster/client/patience.h"
 #include "cluster/host/clock.h"
 #include "cluster/rpc/rpc_client.h"
+#include "proto/base/hash.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/base/rand.h"
@@ -17,6 +18,8 @@
 
 #define LEASE_GRANT_TTL 1 /* field of LeaseGrantRequest */
 #define LEASE_TTL_S 60
+#define RANDOM_POOL_SIZE (1 * MIB) /* random values are taken from anywhere in it */
+#define FILL_STRIDE 2654435761     /* a prime above any number of keys */
 
 struct load;
 
@@ -31,6 +34,8 @@ struct worker {
     struct load *load;
     struct connection *connection;
     int64_t started_ns;
+    struct buf next_key; /* of LIST: where the next page begins; empty: a new list */
+    uint64_t revision;   /* of that list */
 };
 
 struct load {
@@ -61,21 +66,63 @@ static const char *const paths[] = {
     [LOAD_PUT] = "/etcdserverpb.KV/Put",        [LOAD_GET] = "/etcdserverpb.KV/Range",
     [LOAD_RANGE] = "/etcdserverpb.KV/Range",    [LOAD_TXN] = "/etcdserverpb.KV/Txn",
     [LOAD_WATCH] = "/etcdserverpb.Watch/Watch", [LOAD_LEASE] = "/etcdserverpb.Lease/LeaseGrant",
+    [LOAD_FILL] = "/etcdserverpb.KV/Put",       [LOAD_LIST] = "/etcdserverpb.KV/Range",
+    [LOAD_COUNT] = "/etcdserverpb.KV/Range",
 };
 
+/* Keys are in the order of their numbers. */
 static struct bytes key_of(const struct load *load, long number, char room[256])
 {
-    int size = snprintf(room, 256, "%s%08ld", load->options->prefix, number);
+    const struct load_options *options = load->options;
+    int size = options->namespaces
+                   ? snprintf(room, 256, "%steam-%08ld/web-%08ld-%05x", options->prefix,
+                              (long)((int64_t)number * options->namespaces / options->keys), number,
+                              (unsigned)(hash_u64((uint64_t)number) & 0xfffff))
+                   : snprintf(room, 256, "%s%08ld", options->prefix, number);
     return bytes_of(room, (size_t)size);
+}
+
+static long draw(struct load *load, long bound)
+{
+    return (long)rand_below(&load->rand, (uint64_t)bound);
 }
 
 static void make_put(struct load *load, struct buf *to)
 {
+    const struct load_options *options = load->options;
     char room[256];
-    wire_put_bytes(
-        to, PUT_KEY,
-        key_of(load, (long)rand_below(&load->rand, (uint64_t)load->options->keys), room));
-    wire_put_bytes(to, PUT_VALUE, buf_bytes(&load->value));
+    long number = options->kind == LOAD_FILL
+                      ? (long)((int64_t)load->started * FILL_STRIDE % options->keys)
+                      : draw(load, options->keys);
+    long offset = options->is_random ? draw(load, RANDOM_POOL_SIZE) : 0;
+    wire_put_bytes(to, PUT_KEY, key_of(load, number, room));
+    wire_put_bytes(to, PUT_VALUE, bytes_of(load->value.data + offset, (size_t)options->value_size));
+}
+
+/* A random range leaves out up to a hundredth of the keys at each end, and its end has a random
+ * suffix. */
+static void make_range(struct worker *worker, struct buf *to)
+{
+    struct load *load = worker->load;
+    const struct load_options *options = load->options;
+    char room[256];
+    long margin = options->is_random ? options->keys / 100 + 1 : 1;
+    wire_put_bytes(to, RANGE_KEY,
+                   worker->next_key.size ? buf_bytes(&worker->next_key)
+                                         : key_of(load, draw(load, margin), room));
+    size_t size = key_of(load, options->keys - draw(load, margin), room).size;
+    if (options->is_random)
+        size += (size_t)snprintf(room + size, 256 - size, "%08" PRIx32, rand_u32(&load->rand));
+    wire_put_bytes(to, RANGE_END, bytes_of(room, size));
+    if (options->limit)
+        wire_put_u64(to, RANGE_LIMIT, (uint64_t)options->limit);
+    if (worker->next_key.size)
+        wire_put_u64(to, RANGE_REVISION, worker->revision);
+    else
+        worker->revision = 0;
+    if (options->kind == LOAD_COUNT)
+        wire_put_u64(to, RANGE_COUNT_ONLY, 1);
+    buf_clear(&worker->next_key);
 }
 
 /* A put, if the key is there or not: what Kubernetes does, without its condition. */
@@ -98,26 +145,27 @@ static void make_watch(struct load *load, struct buf *to)
     buf_release(&create);
 }
 
-static void make_request(struct load *load, enum load_kind kind)
+static void make_request(struct worker *worker, enum load_kind kind)
 {
+    struct load *load = worker->load;
     char room[256];
     struct buf *to = &load->request;
     buf_clear(to);
     switch (kind) {
     case LOAD_PUT:
+    case LOAD_FILL:
         make_put(load, to);
         break;
     case LOAD_TXN:
         make_txn(load, to);
         break;
     case LOAD_GET:
-        wire_put_bytes(
-            to, RANGE_KEY,
-            key_of(load, (long)rand_below(&load->rand, (uint64_t)load->options->keys), room));
+        wire_put_bytes(to, RANGE_KEY, key_of(load, draw(load, load->options->keys), room));
         break;
     case LOAD_RANGE:
-        wire_put_bytes(to, RANGE_KEY, key_of(load, 0, room));
-        wire_put_bytes(to, RANGE_END, key_of(load, load->options->keys, room));
+    case LOAD_LIST:
+    case LOAD_COUNT:
+        make_range(worker, to);
         break;
     case LOAD_WATCH:
         make_watch(load, to);
@@ -133,7 +181,7 @@ static void make_request(struct load *load, enum load_kind kind)
 static void worker_start(struct worker *worker, enum load_kind kind)
 {
     struct load *load = worker->load;
-    make_request(load, kind);
+    make_request(worker, kind);
     worker->started_ns = now_ns();
     rpc_client_call(worker->connection->client, &worker->ask, paths[kind]);
     rpc_client_send(worker->connection->client, &worker->ask, buf_bytes(&load->request),
@@ -178,6 +226,31 @@ static void note_failure(struct load *load, enum grpc_status status, struct byte
 static void on_message(struct rpc_ask *ask, struct bytes message)
 {
     (void)ask, (void)message;
+}
+
+/* Returns the last field of that number in message; a zeroed one if there is none. */
+static struct wire_field last_field(struct bytes message, uint32_t number)
+{
+    struct cursor cursor = cursor_of(message);
+    struct wire_field field, last = {0};
+    while (wire_next(&cursor, &field))
+        if (field.number == number)
+            last = field;
+    return last;
+}
+
+static void on_page(struct rpc_ask *ask, struct bytes message)
+{
+    struct worker *worker = container_of(ask, struct worker, ask);
+    if (!worker->revision) {
+        struct bytes header = last_field(message, RESPONSE_HEADER).bytes;
+        worker->revision = last_field(header, HEADER_REVISION).value;
+    }
+    if (last_field(message, RANGE_RESPONSE_MORE).value) {
+        struct bytes item = last_field(message, RANGE_RESPONSE_KVS).bytes;
+        buf_assign(&worker->next_key, last_field(item, KEY_VALUE_KEY).bytes);
+        buf_append_u8(&worker->next_key, 0);
+    }
 }
 
 static void on_ended(struct rpc_ask *ask, enum grpc_status status, struct bytes text)
@@ -243,6 +316,8 @@ static void workers_start(struct load *load)
             .ask = {.message = watches ? on_watched : on_message, .ended = on_ended},
             .load = load,
             .connection = &load->connections[i % options->connections]};
+        if (options->kind == LOAD_LIST)
+            worker->ask.message = on_page;
         if (watches)
             worker_start(worker, LOAD_WATCH);
         else
@@ -359,6 +434,8 @@ static void release(struct load *load)
         channel_close(connection->channel);
         rpc_client_free(connection->client);
     }
+    for (long i = 0; i < load->options->clients; i++)
+        buf_release(&load->workers[i].next_key);
     free(load->connections);
     free(load->workers);
     free(load->waiting);
@@ -366,6 +443,17 @@ static void release(struct load *load)
     buf_release(&load->request);
     buf_release(&load->bytes);
     buf_release(&load->value);
+}
+
+static void values_make(struct load *load)
+{
+    size_t size = (size_t)load->options->value_size;
+    if (load->options->is_random)
+        while (load->value.size < size + RANDOM_POOL_SIZE)
+            buf_append_le64(&load->value, rand_u64(&load->rand));
+    else
+        for (size_t i = 0; i < size; i++)
+            buf_append_u8(&load->value, (uint8_t)('a' + i % 26));
 }
 
 enum err_code load_run(const struct load_options *options, struct load_result *ret, struct err *err)
@@ -378,9 +466,8 @@ enum err_code load_run(const struct load_options *options, struct load_result *r
     load.polls = mem_xzalloc(connections * sizeof(*load.polls));
     load.workers = mem_xzalloc(clients * sizeof(*load.workers));
     load.waiting = mem_xzalloc(clients * sizeof(struct worker *));
-    rand_init(&load.rand, 1);
-    for (long i = 0; i < options->value_size; i++)
-        buf_append_u8(&load.value, (uint8_t)('a' + i % 26));
+    rand_init(&load.rand, options->is_random ? rand_system_seed() : 1);
+    values_make(&load);
     enum err_code code = connections_open(&load, err);
     load.began_ns = now_ns();
     if (code == ERR_OK) {

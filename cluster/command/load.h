@@ -10,7 +10,19 @@
 #include "proto/base/bytes.h"
 #include "proto/base/err.h"
 
-enum load_kind { LOAD_PUT, LOAD_GET, LOAD_RANGE, LOAD_TXN, LOAD_WATCH, LOAD_LEASE };
+enum load_kind {
+    LOAD_PUT,
+    LOAD_GET,
+    LOAD_RANGE,
+    LOAD_TXN,
+    LOAD_WATCH,
+    LOAD_LEASE,
+    LOAD_FILL, /* puts each key once before it puts any again */
+    LOAD_LIST, /* a range in pages, all at the revision of the first one */
+    LOAD_COUNT,
+};
+
+#define LOAD_PREFIX_SIZE_MAX 128
 
 struct load_options {
     enum load_kind kind;
@@ -21,6 +33,9 @@ struct load_options {
     long keys, value_size; /* keys are drawn from so many */
     long rate;             /* requests a second of all clients; 0: as fast as they are answered */
     const char *prefix;    /* of the keys */
+    long namespaces;       /* keys are PREFIX NAMESPACE/NAME; 0: PREFIX NUMBER */
+    long limit;            /* of a range or page; 0: none */
+    bool is_random;        /* values are random bytes, and no two ranges are the same */
 };
 
 struct load_result {

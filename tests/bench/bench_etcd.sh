@@ -8,6 +8,10 @@
 # member takes to start. BENCH_DIR chooses the disk (default: $TMPDIR or /tmp), BENCH_TOTAL the requests of a round.
 # ENCRYPTED=yes encrypts both. BASELINE=PROGRAM puts another build of concordfs in etcd's place. The last column is the
 # median of the ratios of the rounds; with many short rounds it shows a difference of a few percent on a noisy machine.
+#
+# Kubernetes' requests use random values, and ranges that differ each time. page-500 (the first page) and count read
+# 100,000 keys of 2 kB in 1,000 namespaces; pages-500 reads all their pages while 200 of them are written each second.
+# list-5000 reads 5,000 keys of 4 kB with ten versions each, in 5 namespaces.
 TMPDIR=${BENCH_DIR:-${TMPDIR:-/tmp}}
 . "$(dirname "$0")/device.sh"
 . "$(dirname "$0")/../etcd/lib.sh"
@@ -107,7 +111,36 @@ million() {
     done
 }
 
+pods=(--random --prefix /registry/pods/ --namespaces 1000 --keys 100000 --val-size 2000)
+deployments=(--random --prefix /registry/deployments/ --namespaces 5 --keys 5000 --val-size 4000)
+leases=(--random --prefix /registry/leases/ --namespaces 50 --keys 10000)
+declare -A filled=()
+
+fill() { # NAME TOTAL OPTION..: once for each name
+    local side
+    [ -z "${filled[$1]:-}" ] || return 0
+    filled[$1]=yes
+    for side in ours etcd; do round "$side" fill 256 "${@:2}" >/dev/null; done
+}
+
+pages() {
+    local side writers=()
+    for side in ours etcd; do
+        "$program" bench put --endpoints "$(endpoints "$side")" ${authority:+--cacert "$authority"} --clients 8 \
+            --rate 200 --total 60000 "${pods[@]}" >/dev/null 2>&1 &
+        writers+=($!)
+    done
+    measure "$1" list 3 $((total * 3 / 100)) "${pods[@]}"
+    kill "${writers[@]}"
+    wait "${writers[@]}" 2>/dev/null
+}
+
 run() {
+    case $1 in
+    page-500 | pages-500 | count) fill pods 100000 "${pods[@]}" ;;
+    list-5000) fill deployments 50000 "${deployments[@]}" ;;
+    range-10000) fill leases 30000 "${leases[@]}" ;;
+    esac
     case $1 in
     put-1) measure "$1" put 1 $((total / 10)) ;;
     put-64) measure "$1" put 64 "$total" ;;
@@ -116,7 +149,13 @@ run() {
     put-1000) measure "$1" put 1000 $((2 * total)) ;;
     txn-64) measure "$1" txn 64 "$total" ;;
     get-64) measure "$1" get 64 $((2 * total)) ;;
-    range-10000) measure "$1" range 4 $((total / 200)) ;;
+    range-10000) measure "$1" range 4 $((total / 200)) "${leases[@]}" ;;
+    page-500) measure "$1" range 4 $((total / 50)) --limit 500 "${pods[@]}" ;;
+    pages-500) pages "$1" ;;
+    count) measure "$1" count 4 $((total / 20)) "${pods[@]}" ;;
+    list-5000) measure "$1" range 4 $((total / 500)) "${deployments[@]}" ;;
+    put-4k) measure "$1" put 64 $((total / 4)) --random --prefix /registry/secrets/ --namespaces 50 --val-size 4000 ;;
+    put-100k) measure "$1" put 16 $((total / 40)) --random --prefix /registry/configmaps/ --namespaces 50 --val-size 100000 ;;
     watch-1000) measure "$1" watch 1000 $((5 * total)) ;;
     *) echo "unknown workload: $1" >&2; exit 2 ;;
     esac
@@ -130,7 +169,8 @@ if [ -n "${BASELINE:-}" ]; then
     }
 fi
 start_both
-[ $# -gt 0 ] || set -- put-1 put-64 put-steady put-1000 txn-64 get-64 range-10000 watch-1000
+[ $# -gt 0 ] || set -- put-1 put-64 put-steady put-1000 txn-64 get-64 range-10000 watch-1000 \
+    put-4k put-100k list-5000 page-500 count pages-500
 echo "ours, then $("${BASELINE:-$ETCD}" --version | head -n 1); $(nproc) cores; best of $rounds rounds"
 for workload; do run "$workload"; done
 for side in ours etcd; do
