@@ -5,7 +5,8 @@ libfs_a_SOURCES =
 
 # tree: names and keys, one request, txns on the tree
 libfs_a_SOURCES += \
-	fs/tree/access.c fs/tree/access.h fs/tree/cache.c fs/tree/cache.h fs/tree/look.c fs/tree/task.c fs/tree/task.h \
+	fs/tree/access.c fs/tree/access.h fs/tree/cache.c fs/tree/cache.h fs/tree/look.c \
+	fs/tree/past_cache.c fs/tree/past_cache.h fs/tree/task.c fs/tree/task.h \
 	fs/tree/fs.c fs/tree/fs.h fs/tree/intent.c fs/tree/intent.h fs/tree/interrupt.c \
 	fs/tree/interrupt.h fs/tree/kernel.h \
 	fs/tree/layout.c fs/tree/layout.h fs/tree/nodes.c fs/tree/nodes.h fs/tree/op.c fs/tree/op.h \

@@ -2,6 +2,7 @@
 
 #include "fs/kernel/notify.h"
 #include "fs/tree/cache.h"
+#include "fs/tree/past_cache.h"
 #include "fs/tree/task.h"
 
 static void forget_name(struct fs *fs, const struct node *node)
@@ -136,6 +137,8 @@ static void walk_changed(struct fs *fs, const struct kv_changed *changed)
 static void on_changed(struct kv_observer *observer, const struct kv_changed *changed)
 {
     struct fs *fs = container_of(observer, struct fs, observer);
+    if (!(changed->changes & KV_CHANGED_LOCK))
+        cache_forget_past(fs);
     if (changed->own)
         return;
     if (changed->changes & KV_CHANGED_LOCK) {
@@ -223,6 +226,8 @@ static void on_reset(struct kv_observer *observer)
     fs->changed_revision = status.revision;
     fs->layout.is_guarded = status.is_guarded;
     fs->layout.cluster_id = status.origin_id;       /* a joiner learns it with its first store */
+    past_cache_clear(fs);
+    cache_forget_past(fs);
     fs->lock_changed(fs, BYTES_EMPTY);
     notify_everything(fs);
 }

@@ -13,6 +13,8 @@
 #include "fs/request/requests.h"
 #include "fs/special/control.h"
 #include "fs/special/stream.h"
+#include "fs/tree/cache.h"
+#include "fs/tree/past_cache.h"
 #include "fs/tree/process.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
@@ -53,6 +55,8 @@ enum err_code fs_open(struct fs **ret, const struct fs_options *options, struct 
     list_init(&fs->timers);
     list_init(&fs->streams);
     list_init(&fs->texts);
+    list_init(&fs->past.believed);
+    fs->past.epoch = 1;
     nodes_init(&fs->nodes);
     fs->layout = (struct layout){
         .prefix = bytes_of_text(options->prefix),
@@ -81,6 +85,14 @@ static const struct mount_metrics *get_metrics(struct kv_observer *observer)
     return &fs->metrics;
 }
 
+static bool may_compact(struct kv_observer *observer, kv_rev revision)
+{
+    struct fs *fs = container_of(observer, struct fs, observer);
+    if (revision > fs->handles->rescued_revision)
+        cache_forget_past(fs);
+    return rescue_may_compact(observer, revision);
+}
+
 enum err_code fs_attach(struct fs *fs, struct kernel *kernel, struct err *err)
 {
     fs->kernel = kernel;
@@ -88,7 +100,7 @@ enum err_code fs_attach(struct fs *fs, struct kernel *kernel, struct err *err)
     enum err_code code = notify_open(fs, err);
     if (code == ERR_OK)
         invalidate_start(fs);
-    fs->observer.may_compact = rescue_may_compact;
+    fs->observer.may_compact = may_compact;
     fs->observer.metrics = get_metrics;
     return code;
 }
@@ -99,6 +111,8 @@ void fs_forget_versions(struct fs *fs)
 {
     CHECK(fs->options.read_only);
     contents_outdate(fs->handles);
+    past_cache_clear(fs);
+    cache_forget_past(fs);
     for (uint32_t slot = 0; slot < fs->nodes.slot_count; slot++) {
         struct node *node = fs->nodes.slots[slot];
         uint8_t room[NAME_SIZE_MAX];
@@ -164,6 +178,7 @@ void fs_close(struct fs *fs)
     if (fs->handles)
         handles_close(fs);
     invalidate_release(fs);
+    past_cache_clear(fs);
     op_pool_release(fs);
     nodes_release(&fs->nodes);
     free(fs);

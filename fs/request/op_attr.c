@@ -59,7 +59,7 @@ void op_getattr(struct fs_op *op)
     switch (op->node->kind) {
     case NODE_CONTROL_DIRECTORY:
     case NODE_CONTROL_FILE: answer_virtual(op); break;
-    case NODE_SNAPSHOTS: op_look(op, op->node->parent, true, getattr_on_parent); break;
+    case NODE_SNAPSHOTS: op_look(op, op->node->parent, false, getattr_on_parent); break;
     case NODE_VERSIONS: op_answer_attr(op, op->node, &op->node->told.attr); break;
     case NODE_LIVE:
         handle_on_getattr(op);
@@ -104,7 +104,7 @@ static void getattr_start(struct fs_op *op, enum err_code code)
         op_answer_attr(op, op->node, &attr);
     else if (handle_await_commits(op, op->node, getattr_start))
         return;
-    else if (handle_is_gone(op->node))
+    else if (handle_is_gone(op->node) && !node_is_view(op->node))
         answer_gone(op);
     else if (op->node->step == STEP_PARTIAL)
         op_answer_attr(op, op->node, &op->node->told.attr);
@@ -142,7 +142,7 @@ static void getattr_on_stat(struct fs_op *op, enum err_code code)
         handle_look(op, node, true, getattr_on_stat);
     } else if (code == ERR_NOT_FOUND) {
         node_remove(&op->task.fs->nodes, node);
-        if (walks_again(op))
+        if (node_is_view(node) || walks_again(op))
             op_answer_errno(op, ESTALE);
         else
             answer_gone(op);

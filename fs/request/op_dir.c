@@ -12,10 +12,12 @@
 #include "fs/request/make.h"
 #include "fs/special/control.h"
 #include "fs/special/partial.h"
+#include "fs/special/past_access.h"
 #include "fs/special/snapshot.h"
 #include "fs/special/snapshot_pin.h"
 #include "fs/special/versions.h"
 #include "fs/tree/cache.h"
+#include "fs/tree/past_cache.h"
 #include "fs/tree/tree.h"
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
@@ -43,8 +45,9 @@ static void opendir_answer(struct fs_op *op)
         dir->own = op->task.file;
     }
     bool is_past = op->node->kind == NODE_PAST;
-    struct kernel_open answer = {
-        .handle = (uintptr_t)dir, .keep_cache = is_past, .cache_readdir = is_past};
+    /* A cached listing would not bring the attributes along. */
+    struct kernel_open answer = {.handle = (uintptr_t)dir, .keep_cache = is_past,
+                                 .cache_readdir = is_past && !cache_believes_listing(fs, op->node, 0)};
     if (!op_answer_open(op, &answer))
         dir_free(fs, dir);
 }
@@ -66,6 +69,8 @@ static void opendir_on_past(struct fs_op *op, enum err_code code)
     opendir_answer(op);
 }
 
+static void opendir_look(struct fs_op *op) { op_look(op, op->node, true, opendir_on_stat); }
+
 void op_opendir(struct fs_op *op)
 {
     struct node *node = op->node;
@@ -79,8 +84,10 @@ void op_opendir(struct fs_op *op)
         opendir_answer(op);
     else if (node->removed)
         op_answer_errno(op, fs_gone_errno(op->task.fs));
+    else if (node->kind == NODE_PAST)
+        past_access_note_public(op, opendir_look);
     else
-        op_look(op, node, true, opendir_on_stat);
+        opendir_look(op);
 }
 
 static void opendir_on_stat(struct fs_op *op, enum err_code code)
@@ -145,6 +152,8 @@ static void chunk_on_listed(struct fs_op *op, enum err_code code)
     if (code != ERR_OK) {
         op_answer_code(op, code, false);
     } else {
+        if (dir->node->revision)
+            past_cache_add(op->task.fs, &op->task.kv);
         dir_chunk_take(dir, chunk, &op->task.kv);
         op->keep.dir.next(op, chunk);
     }
@@ -185,17 +194,19 @@ static bool emit_simple(struct filling *filling, const char *name, ino_t ino, mo
     return emit(filling, name, &entry, next);
 }
 
-/* Entries carry a node where that saves the kernel a LOOKUP: not where names are not believed, not for a file
- * whose commit is on its way, and not in the past, where each name is asked for (snapshot.h). */
+/* Entries carry a node where that saves the kernel a LOOKUP: not where names are not believed, and not for a file
+ * whose commit is on its way. */
 static void emit_node(struct filling *filling, enum node_step how, struct bytes raw,
                       const struct fs_file *file, struct kernel_entry *entry)
 {
     struct fs_op *op = filling->op;
     struct node *parent = filling->dir->node;
-    struct node *old = node_find(&op->task.fs->nodes, parent, parent->kind, how, raw, parent->revision);
     entry->attr = file->attr;
+    if (!filling->plus || !cache_believes_listing(op->task.fs, parent, filling->read))
+        return;
+    struct node *old = node_find(&op->task.fs->nodes, parent, parent->kind, how, raw, parent->revision);
     bool is_busy = old && (old->open->commits || old->pending || node_is_open(old));
-    if (!filling->plus || parent->kind == NODE_PAST || is_busy || file->meta.links)
+    if (is_busy || (file->meta.links && parent->kind == NODE_LIVE))
         return;
     struct node *node = op_entry_node(op, parent, how, raw, file);
     entry->entry_timeout_ns = cache_entry_timeout(op->task.fs, node, filling->read);

@@ -39,7 +39,13 @@ static struct handle *open_found(struct fs_op *op, struct node *node, struct byt
 static struct kernel_open open_of(const struct handle *handle)
 {
     bool is_past = handle->node->kind == NODE_PAST;
-    return (struct kernel_open){.handle = handle->id, .direct_io = !is_past, .keep_cache = is_past};
+    const struct fs_options *options = &handle->image->handles->fs->options;
+    /* FLUSH ends POSIX locks. Where nobody can take a write lock, they may last until RELEASE. */
+    bool has_no_writers = is_past || (options->read_only && options->locks == FS_LOCKS_LOCAL);
+    return (struct kernel_open){.handle = handle->id,
+                                .direct_io = !is_past,
+                                .keep_cache = is_past,
+                                .no_flush = has_no_writers && !handle->writable};
 }
 
 /* The caller has gone: no RELEASE will come, and nothing was written. */

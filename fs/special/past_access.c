@@ -6,6 +6,7 @@
 #include "fs/open/handles.h"
 #include "fs/open/permits.h"
 #include "fs/tree/acl.h"
+#include "fs/tree/cache.h"
 #include "fs/tree/xattr.h"
 
 /* What the request needs of its own node, as for access(2). */
@@ -57,8 +58,10 @@ static bool is_granted(const struct fs_op *op)
 {
     const struct caller caller = caller_of(op);
     const struct fs_file *file = &op->task.file;
-    return access_permits(&caller, &file->attr, xattr_get(&file->meta, ACL_ACCESS),
-                          op->keep.past.wants);
+    struct bytes acl = xattr_get(&file->meta, ACL_ACCESS);
+    if (op->keep.past.for_all)
+        return (file->attr.st_mode & 0111) == 0111 && acl.size == 0;
+    return access_permits(&caller, &file->attr, acl, op->keep.past.wants);
 }
 
 /* A "x%+" has no permissions, nor has a root that no key names. */
@@ -124,7 +127,9 @@ static void check_parent(struct fs_op *op)
 {
     struct bytes key = op->keep.past.key;
     size_t base = task_base_at(key);
-    if (!op->keep.past.is_directory && op->keep.past.node->step == STEP_OWN_VALUE)
+    if (op->keep.past.for_all && cache_is_public(op->task.fs, op->keep.past.node->parent))
+        check_not_moved(op);
+    else if (!op->keep.past.is_directory && op->keep.past.node->step == STEP_OWN_VALUE)
         check_folder(op, key, X_OK);
     else if (base > 0 && base >= op->task.fs->layout.prefix.size)
         check_folder(op, task_folder_of(key), X_OK);
@@ -166,12 +171,12 @@ void past_access_test(struct fs_op *op, const struct past_question *question, op
 {
     memset(&op->keep, 0, sizeof(op->keep));
     op->keep.past.step = step;
-    if (op->request.uid == 0 || op->task.is_replay) {
+    if (!question->for_all && (op->request.uid == 0 || op->task.is_replay)) {
         check_end(op, ERR_OK);
         return;
     }
     if (kv_is_pin(question->revision)) {
-        check_end(op, past_access_allows_pins(op) ? ERR_OK : ERR_DENIED);
+        check_end(op, !question->for_all && past_access_allows_pins(op) ? ERR_OK : ERR_DENIED);
         return;
     }
     op->keep.past.node = question->node;
@@ -179,12 +184,37 @@ void past_access_test(struct fs_op *op, const struct past_question *question, op
     op->keep.past.revision = question->revision;
     op->keep.past.wants = question->wants;
     op->keep.past.is_current = question->is_current;
+    op->keep.past.for_all = question->for_all;
     if (question->wants == 0 || is_open_to_all(op, question->node))
         check_parent(op);
     else if (question->is_directory)
         check_folder(op, op->keep.past.key, question->wants);
     else
         look_at_last_state(op, 0, check_on_last_at_key);
+}
+
+static void public_on_checked(struct fs_op *op, enum err_code code)
+{
+    if (code == ERR_OK)
+        op->node->public_epoch = op->snapshot.epoch;
+    op->snapshot.next(op);
+}
+
+void past_access_note_public(struct fs_op *op, void (*next)(struct fs_op *op))
+{
+    const struct fs *fs = op->task.fs;
+    const struct past_question question = {.node = op->node,
+                                           .revision = op->node->revision,
+                                           .is_directory = true,
+                                           .wants = X_OK,
+                                           .is_current = true,
+                                           .for_all = true};
+    op->snapshot.next = next;
+    op->snapshot.epoch = fs->past.epoch;
+    if (cache_is_public(fs, op->node) || !(fs->capabilities & KV_CAN_OBSERVE))
+        next(op);
+    else
+        past_access_test(op, &question, public_on_checked);
 }
 
 static void request_on_checked(struct fs_op *op, enum err_code code)

@@ -34,11 +34,17 @@ struct past_question {
     bool is_directory;
     int wants;       /* R_OK or X_OK; 0: only the folders above it are checked */
     bool is_current; /* op has passed the read barrier */
+    bool for_all;    /* asks whether every user may search the directory, whoever the caller is */
 };
 
 /* Makes the same check without responding. step gets OK, DENIED, CONFLICT if the path was renamed,
  * or the kv's error, and may run before this returns. Overwrites op->keep and op->task.file. */
 void past_access_test(struct fs_op *op, const struct past_question *question, op_step step);
+
+/* Finds out from local state whether every user may search op->node, a directory, and notes that
+ * for cache_is_public. Then calls next, maybe before it returns. Overwrites op->keep and
+ * op->task.file. */
+void past_access_note_public(struct fs_op *op, void (*next)(struct fs_op *op));
 
 /* Returns true if the caller may create, release, list and enter pins. */
 bool past_access_allows_pins(const struct fs_op *op);

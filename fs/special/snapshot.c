@@ -53,7 +53,8 @@ void snapshot_query(struct fs_op *op, const struct history_query *query, op_step
 
 static void self_on_stat(struct fs_op *op, enum err_code code);
 
-void snapshot_lookup_self(struct fs_op *op) { op_look(op, op->node, true, self_on_stat); }
+/* The kernel has just checked the folder, behind a read barrier. */
+void snapshot_lookup_self(struct fs_op *op) { op_look(op, op->node, false, self_on_stat); }
 
 static void self_on_stat(struct fs_op *op, enum err_code code)
 {

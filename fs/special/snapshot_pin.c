@@ -5,28 +5,54 @@
 
 #include "fs/special/past_access.h"
 #include "fs/special/snapshot.h"
+#include "fs/tree/cache.h"
 #include "proto/base/mem.h"
 #include "proto/when.h"
+
+#define BARRIER_SHARED_MS 20 /* see snapshot_pin.h */
+
+static void lookup_start(struct fs_op *op, bool has_barrier);
 
 /* The query also finds a pin of a folder above this one. */
 static void lookup_on_found(struct fs_op *op, enum err_code code)
 {
     const struct history_result *result = op->task.kv.history;
     const struct history_scope scope = snapshot_scope(op);
+    struct fs *fs = op->task.fs;
+    bool is_found = !code && result->count && history_scope_equal(&result->pins[0].scope, &scope);
+    kv_rev revision = is_found ? result->pins[0].revision : 0;
+    if (is_found && op->snapshot.has_barrier) {
+        fs->past.pin.thread = op->request.pid;
+        fs->past.pin.revision = revision;
+        fs->past.pin.at_ms = op->received_ns / NS_PER_MS;
+    }
     if (code != ERR_OK)
         op_answer_code(op, code, true);
-    else if (result->count == 0 || !history_scope_equal(&result->pins[0].scope, &scope))
+    else if (!op->snapshot.has_barrier && revision != fs->past.pin.revision)
+        lookup_start(op, true);
+    else if (!is_found)
         op_answer_errno(op, ENOENT);
     else
-        snapshot_answer(op, result->pins[0].revision);
+        snapshot_answer(op, revision);
+}
+
+static void lookup_start(struct fs_op *op, bool has_barrier)
+{
+    const struct history_query query = {.kind = HISTORY_PINS,
+                                        .scope = snapshot_scope(op),
+                                        .name = op->request.name,
+                                        .serializable = !has_barrier};
+    op->snapshot.has_barrier = has_barrier;
+    snapshot_query(op, &query, lookup_on_found);
 }
 
 void snapshot_pin_lookup(struct fs_op *op)
 {
-    const struct history_query query = {
-        .kind = HISTORY_PINS, .scope = snapshot_scope(op), .name = op->request.name};
+    const struct fs *fs = op->task.fs;
+    bool is_walking = op->request.pid > 0 && op->request.pid == fs->past.pin.thread &&
+                      fs_now_ms() - fs->past.pin.at_ms < BARRIER_SHARED_MS;
     if (past_access_allows_pins(op))
-        snapshot_query(op, &query, lookup_on_found);
+        lookup_start(op, !is_walking);
     else
         op_answer_errno(op, ENOENT);
 }
@@ -85,6 +111,7 @@ void snapshot_pin_create(struct fs_op *op)
 
 static void release_on_committed(struct fs_op *op, enum err_code code)
 {
+    cache_forget_past(op->task.fs);
     op_answer_code(op, code, true);
 }
 

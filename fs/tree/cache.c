@@ -2,6 +2,7 @@
 
 #include "fs/tree/acl.h"
 #include "fs/tree/op.h"
+#include "fs/tree/past_cache.h"
 #include "fs/tree/xattr.h"
 
 #define ALONE_TIMEOUT_NS (KV_ALONE_MS * NS_PER_MS)
@@ -9,6 +10,7 @@
 /* well above any live timeout, which begins when the kernel has the answer: the process may stand
  * still before */
 #define BELIEF_MAX_MS 60000
+#define PAST_BELIEF_MS (2 * KV_ALONE_MS) /* above any timeout of past attributes */
 /* attributes that the walk's own permission checks and stat may use */
 #define GLANCE_TIMEOUT_NS 1
 
@@ -35,12 +37,64 @@ static bool is_passed(const struct fs *fs, kv_rev read)
     return read < fs->changed_revision;
 }
 
+/* How long the kernel may believe a past name and its attributes without the check of today's
+ * permissions: as long as attributes of the live tree, if that check passes for everybody. */
+static int64_t public_timeout(struct fs *fs, const struct node *node)
+{
+    if (!cache_is_public(fs, node->parent))
+        return 0;
+    int64_t timeout = live_timeout(fs);
+    return timeout ? timeout : GLANCE_TIMEOUT_NS;
+}
+
+static int64_t past_entry_timeout(struct fs *fs, const struct node *node)
+{
+    if (!S_ISDIR(node->told.attr.st_mode))
+        return public_timeout(fs, node);
+    return node_is_view(node) && kv_is_pin(node->revision) ? 0 : PAST_TIMEOUT_NS;
+}
+
+static bool is_believed(const struct node *node)
+{
+    return node->believed_ms && fs_now_ms() - node->believed_ms < PAST_BELIEF_MS;
+}
+
+static int64_t past_attr_timeout(struct fs *fs, struct node *node)
+{
+    int64_t timeout = public_timeout(fs, node);
+    if (timeout || node_is_view(node)) {
+        list_remove(&node->believed);
+        list_push_back(&fs->past.believed, &node->believed);
+        node->believed_ms = fs_now_ms();
+        return timeout ? timeout : GLANCE_TIMEOUT_NS;
+    }
+    /* While a file's name may still be cached, no LOOKUP checks the next user. */
+    return is_believed(node) && !S_ISDIR(node->told.attr.st_mode) ? 0 : GLANCE_TIMEOUT_NS;
+}
+
+void cache_forget_past(struct fs *fs)
+{
+    fs->past.epoch++;
+    past_cache_expire(fs);
+    for (struct list *link; (link = list_pop_front(&fs->past.believed)) != NULL;) {
+        const struct node *node = container_of(link, struct node, believed);
+        if (is_believed(node))
+            cache_forget_attr(fs, node);
+    }
+}
+
+bool cache_believes_listing(struct fs *fs, const struct node *directory, kv_rev read)
+{
+    bool is_current =
+        directory->kind == NODE_PAST ? cache_is_public(fs, directory) : !is_passed(fs, read);
+    return is_current && live_timeout(fs);
+}
+
 int64_t cache_entry_timeout(struct fs *fs, const struct node *node, kv_rev read)
 {
     switch (node->kind) {
     case NODE_PAST:
-        /* snapshot.h, snapshot_pin.h */
-        return S_ISDIR(node->told.attr.st_mode) && !kv_is_pin(node->revision) ? PAST_TIMEOUT_NS : 0;
+        return past_entry_timeout(fs, node); /* snapshot.h, snapshot_pin.h */
     case NODE_VERSIONS:
         return 0; /* not every user may learn that the name has existed */
     case NODE_CONTROL_DIRECTORY:
@@ -48,6 +102,7 @@ int64_t cache_entry_timeout(struct fs *fs, const struct node *node, kv_rev read)
     case NODE_CONTROL_FILE:
         return 0; /* each LOOKUP takes a new text, and tells its size */
     case NODE_SNAPSHOTS:
+        return PAST_TIMEOUT_NS; /* each directory has it */
     case NODE_LIVE:
         break;
     }
@@ -60,10 +115,10 @@ int64_t cache_entry_timeout(struct fs *fs, const struct node *node, kv_rev read)
     return timeout;
 }
 
-int64_t cache_attr_timeout(struct fs *fs, const struct node *node, kv_rev read)
+int64_t cache_attr_timeout(struct fs *fs, struct node *node, kv_rev read)
 {
     if (node->kind == NODE_PAST)
-        return GLANCE_TIMEOUT_NS; /* today's permissions are checked when it asks again */
+        return past_attr_timeout(fs, node);
     if (node->kind == NODE_CONTROL_DIRECTORY)
         return NS_PER_S;
     if (node->kind == NODE_CONTROL_FILE)

@@ -78,6 +78,7 @@ struct fs_locks_table;
 struct notify;
 struct handles;
 struct pager;
+struct past_cache;
 struct tree;
 
 struct fs {
@@ -130,6 +131,16 @@ struct fs {
         kv_rev revision;                /* of the last rename of somebody else */
         struct buf from, to;
     } moving;
+    struct {
+        struct past_cache *cache;       /* past_cache.c; NULL: empty */
+        struct list believed;           /* cache.c: nodes whose attributes the kernel may believe */
+        uint64_t epoch;                 /* cache.c: grows with each change of the store */
+        struct {                        /* snapshot_pin.c: the last lookup behind a read barrier */
+            pid_t thread;
+            kv_rev revision;
+            int64_t at_ms;
+        } pin;
+    } past;
     struct kv_status status;            /* as of status_ms; see fs_status */
     int64_t status_ms;
     struct {                            /* dispatch.c: a change without a quorum */

@@ -1,5 +1,6 @@
 /* Looking up the file at a node or a name: task_look, task_look_below, task_look_key,
  * task_look_history. */
+#include "fs/tree/past_cache.h"
 #include "fs/tree/task.h"
 
 static void look_split(struct fs_task *task, struct bytes key)
@@ -25,7 +26,15 @@ static bool has_no_name(const struct fs_task *task, const struct node *node)
     return node_is_root(node) && task->fs->layout.prefix.size == 0;
 }
 
-/* What stands at directory and base, at the revision of look_node. */
+static void look_on_past(struct fs_task *task, enum err_code code)
+{
+    if (code == ERR_OK)
+        past_cache_add(task->fs, &task->kv);
+    task->look.found(task, code);
+}
+
+/* What stands at directory and base, at the revision of look_node. found may run before this
+ * returns. */
 static void look_submit(struct fs_task *task, bool serializable, task_step found)
 {
     struct kv_request *request = task_prepare(task, KV_LOOKUP);
@@ -33,7 +42,16 @@ static void look_submit(struct fs_task *task, bool serializable, task_step found
                                          .name = task->base,
                                          .revision = task->look.node->revision,
                                          .serializable = serializable};
-    task_submit(task, found);
+    /* Each path into a revision leads through its view, so that one notices a compaction. */
+    bool is_gate = found == look_on_found && node_is_view(task->look.node) &&
+                   !kv_is_pin(request->lookup.revision);
+    task->look.found = found;
+    if (!request->lookup.revision)
+        task_submit(task, found);
+    else if (!is_gate && past_cache_get(task->fs, request))
+        found(task, ERR_OK);
+    else
+        task_submit(task, look_on_past);
 }
 
 /* ---- by node ---- */

@@ -208,6 +208,7 @@ void node_share(struct nodes *nodes, struct node *node, uint64_t ino, bool is_op
 static void node_free(struct nodes *nodes, struct node *node)
 {
     open_file_leave(nodes, node);
+    list_remove(&node->believed);
     blob_unref(node->told.acl);
     blob_unref(node->told.default_acl);
     free(node->name);
@@ -225,6 +226,7 @@ static struct node *node_make(struct nodes *nodes)
     node->open = &nodes->closed;
     list_init(&node->of_open);
     list_init(&node->handles);
+    list_init(&node->believed);
     return node;
 }
 

@@ -112,6 +112,11 @@ struct node {
         uint64_t request;       /* fs->requests at the last answer that entered it */
     } told;
 
+    /* PAST (cache.c) */
+    uint64_t public_epoch;          /* a directory: every user could search it at this fs->past.epoch; 0: never */
+    struct list believed;           /* in fs->past.believed */
+    int64_t believed_ms;            /* when it was put there */
+
     /* of fs/open */
     struct open_file *open;         /* nodes->closed until the file is opened */
     struct list of_open;

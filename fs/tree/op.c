@@ -223,8 +223,8 @@ void op_look_below(struct fs_op *op, struct node *parent, enum node_step how, st
                    op_step step)
 {
     op->step = step;
-    task_look_below(&op->task, parent, how, name, op_on_task);
     op_wait(op);
+    task_look_below(&op->task, parent, how, name, op_on_task);
 }
 
 void op_look_key(struct fs_op *op, struct bytes key, op_step step)

@@ -55,6 +55,8 @@ struct fs_op {
         void (*next)(struct fs_op *op); /* past_access.c */
         struct versions_search *search;
         struct past_load *load;
+        uint64_t epoch;                 /* past_access.c: fs->past.epoch when a check began */
+        bool has_barrier;               /* snapshot_pin.c */
     } snapshot;
     union {                             /* what a family keeps between steps */
         struct make *make;              /* make.c */
@@ -93,6 +95,7 @@ struct fs_op {
             bool is_directory;
             int wants;                  /* there: R_OK or X_OK */
             bool is_current;            /* the read barrier has been passed */
+            bool for_all;               /* see past_question */
         } past;
     } keep;
     char name_space[2][NAME_SIZE_MAX + 1];

@@ -41,6 +41,7 @@ struct fs_task {
     struct {                      /* of a task_look that runs */
         struct node *node;
         task_step step;
+        task_step found; /* follows the lookup in the past */
         bool own_value;
     } look;
     struct { /* of a task_parent_again that runs */

@@ -57,7 +57,42 @@ check_folders() {
     denied cat "$mnt/top/public/a/b/.snapshot/$old/key"
 }
 
+# A listing lets the kernel keep the attributes of its names, which all users share.
+check_listed() {
+    cd "$mnt"
+    mkdir -p listed/open/sub listed/closed/sub listed/acl listed/replaced
+    for name in open open/sub closed closed/sub acl replaced; do echo x >"listed/$name/f"; done
+    chmod 700 listed/closed
+    past=$mnt/.snapshot/$(revision)/listed
+    chmod 755 listed/closed
+    setfacl -m u:1000:- listed/acl
+    ls -lR "$past" "listed/closed/sub/.snapshot/$(basename "${past%/*}")" >/dev/null
+    denied stat "listed/closed/sub/.snapshot/$(basename "${past%/*}")/f"
+    denied stat "$past/acl/f"
+    is 2 "$(as 1000 stat -c %s "$past/open/sub/f")" "a file that was always public"
+    chmod 700 listed/open
+    denied stat "$past/open/f"
+    denied stat "$past/open/sub/f"
+    ls -lR "$past" >/dev/null
+    denied stat "$past/open/sub/f"
+    rm -r listed/replaced
+    ls -lR "$past" >/dev/null
+    mkdir -m 700 listed/replaced
+    denied stat "$past/replaced/f"
+
+    # Cached names go with their folder, and with their revision.
+    old=$(revision)
+    ls -lR "listed/.snapshot/$old" >/dev/null
+    mv listed renamed
+    refuses 'no such file' stat "renamed/.snapshot/$old/open/f"
+    ls -lR "$past" >/dev/null
+    concordfs compact "$(revision)" >/dev/null
+    refuses 'no such file' stat "$past/open/f"
+    refuses 'no such file' cat "$past/open/f"
+}
+
 start_mount -o allow_other
+check_listed
 check_folders
 mkdir -m 700 "$mnt/outer"
 mkdir "$mnt/outer/inner"
