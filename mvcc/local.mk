@@ -8,7 +8,9 @@ libmvcc_a_SOURCES += \
 	mvcc/backend/backend.h mvcc/backend/backend_leveldb.c mvcc/backend/backend_memory.c \
 	mvcc/backend/table_fault.c mvcc/backend/table_fault.h \
 	mvcc/backend/batch.c mvcc/backend/batch.h mvcc/backend/order.c mvcc/backend/order.h \
-	mvcc/backend/row_cache.c mvcc/backend/row_cache.h
+	mvcc/backend/row_cache.c mvcc/backend/row_cache.h \
+	mvcc/backend/value_files.c mvcc/backend/value_files.h mvcc/backend/values.c mvcc/backend/values.h \
+	mvcc/backend/values_collect.c mvcc/backend/values_internal.h
 
 # index: keys, names, revisions
 libmvcc_a_SOURCES += \

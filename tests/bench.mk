@@ -60,6 +60,12 @@ EXTRA_DIST += tests/bench/bench_etcd.sh tests/bench/device.sh
 bench-etcd: concordfs
 	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' bash $(srcdir)/tests/bench/bench_etcd.sh $(WORKLOADS)
 
+# What large files cost the device, and small files beside them: "make bench-values MIB=200". Needs root.
+EXTRA_DIST += tests/bench/bench_values.py
+.PHONY: bench-values
+bench-values: concordfs
+	@python3 $(srcdir)/tests/bench/bench_values.py '$(abs_top_builddir)/concordfs' '$(abs_top_srcdir)'
+
 EXTRA_DIST += tests/bench/bench_backup.sh
 .PHONY: bench-backup
 bench-backup: concordfs tests/script/many

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "cluster/mirror/mirror_internal.h"
+#include "mvcc/backend/values.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 
@@ -50,6 +51,18 @@ static enum err_code create_seed(struct mirror *mirror, struct err *err)
     return code ? code : copy_create(&mirror->created, backend, &mirror->seed_label, err);
 }
 
+static struct backend *current_backend(const struct mirror *mirror)
+{
+    return store_backend(copy_store(mirror->current));
+}
+
+static enum err_code make_durable(struct mirror *mirror, struct err *err)
+{
+    enum err_code code = store_checkpoint(copy_store(mirror->current), err);
+    values_tend(current_backend(mirror));
+    return code;
+}
+
 static void run_job(struct worker_job *job)
 {
     struct mirror *mirror = container_of(job, struct mirror, job);
@@ -60,7 +73,9 @@ static void run_job(struct worker_job *job)
     else if (mirror->job_kind == JOB_ERASE)
         mirror->job_code = slots->erase(slots, other_slot(mirror), err);
     else if (mirror->job_kind == JOB_CHECKPOINT)
-        mirror->job_code = store_checkpoint(copy_store(mirror->current), err);
+        mirror->job_code = make_durable(mirror, err);
+    else if (mirror->job_kind == JOB_COLLECT)
+        mirror->job_code = values_collect_step(current_backend(mirror), err);
     else if (!MUTANT(MIRROR_SWITCHES_EARLY))
         mirror->job_code = store_checkpoint(copy_store(mirror->seed), err);
 }
@@ -155,7 +170,7 @@ static void finish_job(struct mirror *mirror)
     mirror->job_is_done = false;
     if (kind == JOB_ERASE) {
         mirror->other_slot_is_used = false; /* after a failure, the next seed tries again */
-    } else if (kind == JOB_CHECKPOINT && mirror->job_code) {
+    } else if ((kind == JOB_CHECKPOINT || kind == JOB_COLLECT) && mirror->job_code) {
         mirror_break(mirror, err);
     } else if (kind == JOB_CHECKPOINT) {
         note_durable(mirror);
@@ -165,7 +180,7 @@ static void finish_job(struct mirror *mirror)
         intake_fail(mirror, err);
     } else if (kind == JOB_END_SEED) {
         switch_to_seed(mirror);
-    } else if (is_same_stream) {
+    } else if (kind == JOB_BEGIN_SEED && is_same_stream) {
         mirror->seed = mirror->created;
         mirror->created = NULL;
     }
@@ -267,6 +282,8 @@ int64_t mirror_turn(struct mirror *mirror)
         due_ns = checkpoint(mirror);
     if (may_write(mirror) && !mirror->is_stopping && !copy_is_in_revision(mirror->current))
         due_ns = earlier(due_ns, forget_history(mirror));
+    if (may_write(mirror) && !mirror->is_stopping && values_collect_is_due(current_backend(mirror)))
+        start_job(mirror, JOB_COLLECT);
     if (mirror->job_kind == JOB_NONE && mirror->other_slot_is_used && !mirror->seed)
         due_ns = earlier(due_ns, clear_other_slot(mirror));
     return earlier(due_ns, serving_turn(mirror));

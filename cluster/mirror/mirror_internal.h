@@ -11,6 +11,7 @@
 enum mirror_job {
     JOB_NONE,
     JOB_CHECKPOINT, /* of the current copy */
+    JOB_COLLECT,    /* frees its deleted values */
     JOB_BEGIN_SEED, /* creates the seed in the other slot */
     JOB_END_SEED,   /* makes it durable */
     JOB_ERASE,      /* the other slot */

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "mvcc/backend/backend.h"
+#include "mvcc/backend/values.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
@@ -41,6 +42,7 @@ struct leveldb_backend {
     leveldb_readoptions_t *read;
     leveldb_writeoptions_t *write;
     leveldb_writebatch_t *batch;        /* the writer's, used again */
+    size_t buffer_size;
     char *folder;
     int lock;                           /* descriptor of folder/OWNER, locked */
 };
@@ -284,6 +286,16 @@ static bool leveldb_door_log_exists(struct backend *backend, uint64_t number)
     return !gone;
 }
 
+/* A write ends the log if the memtable is larger than the write buffer. The figure is an upper bound: it includes the block
+ * cache and the previous memtable. */
+static bool may_end_log(struct backend *backend)
+{
+    char *usage = leveldb_property_value(self_of(backend)->db, "leveldb.approximate-memory-usage");
+    bool may_end = !usage || strtoull(usage, NULL, 10) >= self_of(backend)->buffer_size;
+    leveldb_free(usage);
+    return may_end;
+}
+
 /* Compacting an interval without rows replaces the memtable and its log. */
 static void leveldb_door_hasten(struct backend *backend)
 {
@@ -484,6 +496,7 @@ static void options_set(struct leveldb_backend *self,
                         const struct backend_leveldb_options *options)
 {
     size_t buffer = options->write_buffer_size ? options->write_buffer_size : WRITE_BUFFER_SIZE;
+    self->buffer_size = buffer;
     self->options = leveldb_options_create();
     self->cache = leveldb_cache_create_lru(options->cache_size ? options->cache_size : CACHE_SIZE);
     self->filter = leveldb_filterpolicy_create_bloom(FILTER_BITS);
@@ -519,10 +532,9 @@ enum err_code backend_leveldb_open(struct backend **ret,
         code = error_of(text, "open the store", err);
     else
         code = folder_sync(self->folder, err);
-    if (code)
-        leveldb_door_close(&self->backend);
-    else
-        *ret = &self->backend;
+    if (!code)
+        return values_open(ret, &(struct values_options){self->folder, &self->backend, may_end_log}, err);
+    leveldb_door_close(&self->backend);
     return code;
 }
 

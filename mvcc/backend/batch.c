@@ -11,6 +11,7 @@
 
 #include "mvcc/backend/order.h"
 #include "mvcc/backend/row_cache.h"
+#include "mvcc/backend/values.h"
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
@@ -308,6 +309,8 @@ static enum err_code get_below(struct batch *batch, struct bytes key, uint32_t h
         *ret = arena_copy(&batch->arena, cached);
         return ERR_OK;
     }
+    if (values_may_hold(batch->backend, key))
+        return values_get(batch->backend, NULL, key, &batch->arena, ret, err);
     buf_clear(&batch->found);
     enum err_code code = batch->backend->ops->get(batch->backend, NULL, key, &batch->found, err);
     if (code == ERR_NOT_FOUND)
@@ -456,21 +459,17 @@ enum err_code view_get(const struct view *view, struct bytes key, struct arena *
                        struct bytes *ret, struct err *err)
 {
     struct bytes found;
-    struct buf buf = {0};
     enum err_code code;
     if (!spend(view->steps, VIEW_SEEK_STEPS))
         return out_of_steps(err);
-    if (view->batch) {
+    if (view->batch)
         code = batch_get(view->batch, key, &found, err);
-    } else {
-        code = view->backend->ops->get(view->backend, view->snapshot, key, &buf, err);
-        found = buf_bytes(&buf);
-    }
+    else
+        code = values_get(view->backend, view->snapshot, key, arena, &found, err);
     if (!code) {
-        *ret = arena_copy(arena, found);
+        *ret = view->batch ? arena_copy(arena, found) : found;
         (void)spend(view->steps, found.size / VIEW_STEP_BYTES);
     }
-    buf_release(&buf);
     return code;
 }
 

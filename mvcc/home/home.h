@@ -91,6 +91,8 @@ struct home_rewrite {
     unsigned percent;
     struct buf from, to;                /* the implementation's: the range of keys that is next */
     uint64_t newest_old_table;
+    uint64_t values_pass;               /* value files come first: values_erase_step */
+    bool has_erased_values;
 };
 
 struct home_ops {

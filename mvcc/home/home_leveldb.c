@@ -457,13 +457,13 @@ static enum err_code file_compare(const struct leveldb_home *self, size_t i, str
     return code;
 }
 
-/* What the sender's disk has damaged passes every comparison; LevelDB's own checksums tell. */
+/* What the sender's disk has damaged passes every comparison; the checksums of tables and values tell. */
 static enum err_code rows_read(struct backend *backend, struct err *err)
 {
     struct backend_iterator *iterator = backend->ops->iterator_new(backend, NULL);
     iterator->ops->seek(iterator, BYTES_EMPTY);
-    while (iterator->ops->valid(iterator))
-        iterator->ops->next(iterator);
+    for (; iterator->ops->valid(iterator); iterator->ops->next(iterator))
+        (void)iterator->ops->value(iterator);
     enum err_code code = iterator->ops->status(iterator, err);
     iterator->ops->free(iterator);
     return code;

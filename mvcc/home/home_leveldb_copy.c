@@ -4,6 +4,8 @@
  *     iterator                 keeps the tables of the version of now from being deleted
  *     CURRENT -> MANIFEST-N    read up to where it is whole: a version of now or a later one
  *     tables that it lists     linked; one that a compaction has deleted meanwhile: again from the start
+ *     value files              linked after that. The iterator keeps those that the version needs. The last one may still
+ *                              grow: the copy has as much of it as was there when it was listed
  *
  * (LevelDB's own list, the property leveldb.sstables, is no such list: the MANIFEST runs ahead of it, and
  * a copy made by it lacks tables that its MANIFEST names.)
@@ -20,6 +22,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "mvcc/backend/value_files.h"
 #include "mvcc/home/home_files.h"
 #include "mvcc/home/home_internal.h"
 #include "mvcc/home/manifest.h"
@@ -82,7 +85,7 @@ enum err_code leveldb_copy_check(const struct home_manifest *manifest, struct er
         struct bytes name = bytes_of_text(manifest->files[i].name);
         bool fits = i == 0   ? bytes_equal(name, BYTES_LITERAL(CURRENT_NAME))
                     : i == 1 ? is_manifest_name(name)
-                             : is_table_name(name);
+                             : is_table_name(name) || value_file_number(manifest->files[i].name);
         if (!fits)
             return err_set(err, ERR_INVALID, "'%s' is no file of a store, or not in its place",
                            manifest->files[i].name);
@@ -205,6 +208,25 @@ static enum err_code version_link(const char *store, const char *folder,
     return code;
 }
 
+/* One that is deleted meanwhile was not needed. */
+static enum err_code values_link(const char *store, const char *folder, struct err *err)
+{
+    struct value_extent *list = NULL;
+    size_t count = 0;
+    enum err_code code = value_files_list(store, &list, &count, err);
+    for (size_t i = 0; !code && i < count; i++) {
+        char name[VALUE_FILE_NAME_SIZE];
+        value_file_name(list[i].file, name);
+        char *from = mem_xformat("%s/%s", store, name), *to = mem_xformat("%s/%s", folder, name);
+        if (list[i].size && link(from, to) != 0 && errno != ENOENT)
+            code = files_failed(err, "link", from);
+        free(from);
+        free(to);
+    }
+    free(list);
+    return code;
+}
+
 static enum err_code link_once(const char *store, struct backend *backend, const char *folder,
                                struct version *ret, struct err *err)
 {
@@ -212,6 +234,8 @@ static enum err_code link_once(const char *store, struct backend *backend, const
     enum err_code code = version_read(store, ret, err);
     if (!code)
         code = version_link(store, folder, ret, err);
+    if (!code)
+        code = values_link(store, folder, err);
     holds->ops->free(holds);
     if (code)
         version_release(ret);
@@ -235,13 +259,17 @@ static enum err_code link_tables(const char *store, struct backend *backend, con
 
 static bool is_table_of(const struct home_file *file, const struct manifest_table *table)
 {
-    return strtoull(file->name, NULL, 10) == table->number && file->size == table->size;
+    return is_table_name(bytes_of_text(file->name)) && strtoull(file->name, NULL, 10) == table->number &&
+           file->size == table->size;
 }
 
 static bool is_whole(const struct version *version, const struct home_manifest *manifest)
 {
     const struct home_file *files = manifest->files;
-    bool fits = manifest->count == version->tables.count + FILES_BESIDE_TABLES &&
+    size_t count = manifest->count;
+    while (value_file_number(files[count - 1].name))
+        count--;
+    bool fits = count == version->tables.count + FILES_BESIDE_TABLES &&
                 strcmp(files[1].name, version->manifest_name) == 0 &&
                 files[1].size == version->tables.size;
     for (size_t i = 0; fits && i < version->tables.count; i++)
@@ -292,6 +320,24 @@ static enum err_code table_list(const char *folder, uint64_t number, struct home
     return file_list(folder, name, manifest, err);
 }
 
+static enum err_code values_list(const char *folder, struct home_manifest *manifest, struct err *err)
+{
+    struct value_extent *list = NULL;
+    size_t count = 0;
+    enum err_code code = value_files_list(folder, &list, &count, err);
+    if (!code && manifest->count + count > HOME_FILES_MAX)
+        code = err_set(err, ERR_TOO_BIG, "the store has more than %d files", HOME_FILES_MAX);
+    if (!code)
+        manifest->files = mem_xrealloc(manifest->files, (manifest->count + count) * sizeof(*manifest->files));
+    for (size_t i = 0; !code && i < count; i++) {
+        char name[VALUE_FILE_NAME_SIZE];
+        value_file_name(list[i].file, name);
+        code = file_list(folder, name, manifest, err);
+    }
+    free(list);
+    return code;
+}
+
 static enum err_code list_files(const char *folder, const struct version *version,
                                 struct home_manifest *ret, struct err *err)
 {
@@ -302,6 +348,8 @@ static enum err_code list_files(const char *folder, const struct version *versio
         code = file_list(folder, version->manifest_name, &list, err);
     for (size_t i = 0; !code && i < version->tables.count; i++)
         code = table_list(folder, version->tables.tables[i].number, &list, err);
+    if (!code)
+        code = values_list(folder, &list, err);
     if (code) {
         home_manifest_release(&list);
         return code;

@@ -1,4 +1,5 @@
-/* Rewrites the tables of an open LevelDB store, so that they no longer contain deleted rows.
+/* Rewrites the tables of an open LevelDB store, so that they no longer contain deleted rows. The
+ * value files are rewritten first, by their collector.
  *
  * A manual compaction merges each level of a key range into the next one, down to the deepest level
  * that it found at its start. A deleted value survives that in two ways:
@@ -12,6 +13,7 @@
  */
 #include <stdlib.h>
 
+#include "mvcc/backend/values.h"
 #include "mvcc/home/home_internal.h"
 #include "mvcc/home/manifest.h"
 
@@ -70,6 +72,8 @@ enum err_code leveldb_rewrite_select(const char *store, struct backend *backend,
                                      struct err *err)
 {
     struct manifest manifest;
+    if (!rewrite->has_erased_values)
+        return ERR_OK;
     enum err_code code = leveldb_tables_read(store, &manifest, err);
     if (code)
         return code;
@@ -113,6 +117,8 @@ enum err_code leveldb_rewrite_merge(const char *store, struct backend *backend,
                                     struct home_rewrite *rewrite, struct err *err)
 {
     struct range_state before, after;
+    if (!rewrite->has_erased_values)
+        return values_erase_step(backend, &rewrite->values_pass, &rewrite->has_erased_values, err);
     enum err_code code = inspect_range(store, rewrite, &before, err);
     if (code)
         return code;

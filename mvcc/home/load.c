@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "mvcc/backend/values.h"
 #include "mvcc/index/range.h"
 #include "mvcc/index/system.h"
 #include "mvcc/store/lease_rows.h"
@@ -27,6 +28,7 @@ struct load {
 struct load *load_new(struct backend *backend, kv_time now)
 {
     struct load *load = mem_xzalloc(sizeof *load);
+    values_enable(backend);
     load->store = store_new(backend);
     load->store->state = (struct store_state){.applied = LOAD_INDEX,
                                               .since = LOAD_INDEX,

@@ -1,5 +1,6 @@
 #include "mvcc/home/restore.h"
 
+#include "mvcc/backend/values.h"
 #include "mvcc/store/store_internal.h"
 #include "proto/base/wire.h"
 #include "proto/level.h"
@@ -26,6 +27,7 @@ bool restore_keeps_row(struct bytes key)
 {
     return key.size && key.data[0] != COLUMN_SESSION &&
            !bytes_equal(key, BYTES_LITERAL(META_IDENTITY)) &&
+           !bytes_equal(key, BYTES_LITERAL(VALUES_END_ROW)) &&
            !bytes_equal(key, BYTES_LITERAL(META_CONFIGURATION)) &&
            !bytes_equal(key, BYTES_LITERAL(META_ALARM));
 }

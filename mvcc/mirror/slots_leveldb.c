@@ -5,6 +5,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "mvcc/backend/values.h"
 #include "mvcc/home/home_files.h"
 #include "mvcc/mirror/slots.h"
 #include "proto/base/check.h"
@@ -49,10 +50,12 @@ static enum err_code open_slot(struct mirror_slots *slots, unsigned slot, bool c
     enum err_code code = backend_leveldb_open(ret, &options, err);
     if (code == ERR_NO_SPACE && !create && unlink(self->reserve) == 0)
         code = backend_leveldb_open(ret, &options, err);
-    if (!code)
-        take_reserve(self);
-    if (code || !create)
+    if (code)
         return code;
+    take_reserve(self);
+    values_enable(*ret);
+    if (!create)
+        return ERR_OK;
     code = files_sync_folder(self->folder, err);
     if (code)
         backend_close(*ret);

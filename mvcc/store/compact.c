@@ -14,6 +14,7 @@
  * entries do not change what is superseded at or below C, and a value row that gains an owner later had
  * a live owner, so it survives this walk either way. Walks are therefore done one C after the other.
  */
+#include "mvcc/backend/values.h"
 #include "mvcc/store/store_internal.h"
 
 #include "mvcc/index/changes.h"
@@ -475,6 +476,7 @@ enum err_code store_compact_step(struct store *store, bool *ret_done, kv_rev *re
     *ret_done = store->walks == 0;
     if (!more) {
         store->deleted_bytes += walk.bytes;
+        values_note_deleted(store->backend, walk.bytes);
         *ret_revision = walk.target;
         *ret_bytes = walk.bytes;
         TRACE(store->trace, "store compacted revision=%lld bytes=%llu", (long long)walk.target,

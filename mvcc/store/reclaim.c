@@ -7,6 +7,7 @@
  *
  * A pass rewrites live values, too. So it begins when as much was deleted as is live: the store
  * needs at most about twice its bytes, and each byte is rewritten about once more.
+ * Value files have a collector of their own (mvcc/backend/values.h).
  */
 #include "mvcc/store/store_internal.h"
 #include "proto/base/limits.h"

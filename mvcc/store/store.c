@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 
+#include "mvcc/backend/values.h"
 #include "mvcc/store/lease_rows.h"
 #include "mvcc/store/links.h"
 #include "mvcc/store/restore.h"
@@ -274,6 +275,8 @@ void store_publish(struct store *store)
     store->floor = state->floor;
     store->applied = state->applied;
     scrub_publish(store);
+    if (store->level >= LEVEL_MOUNTS)
+        values_enable(store->backend);
 }
 
 struct store *store_new(struct backend *backend)

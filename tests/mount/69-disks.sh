@@ -1,41 +1,53 @@
 #!/bin/sh
-# A part of a table cannot be read. The data folder's disk runs full, on each kind of filesystem that this host can make.
+# A part of a table or value file cannot be read. The data folder's disk runs full, on each kind of filesystem that this host can make.
 . "$(dirname "$0")/lib.sh"
 need_command python3
 
-fill_table() {
+fill_store() {
     for number in 1 2 3 4 5 6; do head -c 500000 /dev/urandom | tee "$work/$number" >"$mnt/$number"; done
+    head -c 1800000 /dev/urandom | split -d -a 4 -b 1500 - "$work/small-"
+    cp "$work"/small-* "$mnt"
     stop_mount
-    table=$(find "$data" -name '*.ldb' -size +2M)
+    table=$(find "$data" -name '*.ldb' -size +1M)
+    values=$(find "$data" -name '*.val' -size +2M)
 }
 
 # btrfs has checksums, so a changed byte in its image is a sector that cannot be read.
-serves_around_a_bad_sector() {
-    fill_table
+serves_around_bad_sectors() {
+    fill_store
     cp "$table" "$work/table"
+    cp "$values" "$work/values"
     umount "$work/disk"
-    python3 -c "
-import mmap, sys
-table, content = (open(path, 'rb').read() for path in sys.argv[2:])
-page = table.index(content[250000:250064]) // 4096 * 4096
-with open(sys.argv[1], 'r+b') as file, mmap.mmap(file.fileno(), 0) as image:
-    for at in range(0, len(image), 4096):
-        if image[at:at + 64] == table[page:page + 64]:
-            image[at] ^= 1" "$work/image" "$work/table" "$work/3"
+    damage "$work/table" "$work/small-0600"
+    damage "$work/values" "$work/3"
     mount -o loop "$work/image" "$work/disk"
     start_mount
-    refuses "input/output error" cat "$mnt/3"
+    refuses "input/output error" cat "$mnt/small-0600"
     grep -q "\"$table\"; the rest is served.*concordfs rebuild" "$log" || wrong "the log does not name the table"
-    silent "a file in the rest of the table" cmp "$work/6" "$mnt/6"
+    silent "a file in the rest of the table" cmp "$work/small-1100" "$mnt/small-1100"
+    refuses "input/output error" cat "$mnt/3"
+    grep -q "$values.*the disk cannot read it" "$log" || wrong "the log does not name the value file"
+    silent "a file in the rest of the value file" cmp "$work/6" "$mnt/6"
     silent "a save" cp "$work/1" "$mnt/new"
+}
+
+damage() { # STORED CONTENT
+    python3 -c "
+import mmap, sys
+stored, content = (open(path, 'rb').read() for path in sys.argv[2:])
+page = stored.index(content[len(content) // 2:][:64]) // 4096 * 4096
+with open(sys.argv[1], 'r+b') as file, mmap.mmap(file.fileno(), 0) as image:
+    for at in range(0, len(image), 4096):
+        if image[at:at + 64] == stored[page:page + 64]:
+            image[at] ^= 1" "$work/image" "$1" "$2"
 }
 
 # Beyond the end of a mapped file, a read is a SIGBUS too. This takes the filter away.
 start_mount
-fill_table
+fill_store
 start_mount
-truncate -s 1500K "$table"
-refuses "connect" cat "$mnt/6"
+truncate -s 900K "$table"
+refuses "connect" cat "$mnt/small-1100"
 wait "$daemon" || true
 grep -q "\"$table\", so this member ends" "$log" || wrong "the log does not say why it ends"
 
@@ -61,7 +73,7 @@ for kind in ext4 btrfs xfs; do
     kill_mount
     start_mount
     silent "a save after $kind was full" cmp "$work/1" "$mnt/file"
-    [ "$kind" != btrfs ] || serves_around_a_bad_sector
+    [ "$kind" != btrfs ] || serves_around_bad_sectors
     stop_mount
     umount -l "$work/disk"
     figure "$kind: fine"

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "mvcc/backend/values.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
@@ -39,7 +40,8 @@ struct archive_writer {
     struct view view;
     struct view_iterator *rows; /* NULL before the first bytes */
     EVP_MD_CTX *digest;
-    uint64_t size; /* written so far */
+    uint64_t size;        /* written so far */
+    uint64_t values_left; /* estimated bytes of value files that are still to be written */
 };
 
 struct archive_writer *archive_writer_new(struct backend *backend)
@@ -72,14 +74,16 @@ static enum err_code write_head(struct archive_writer *writer, struct buf *ret, 
     buf_append_le64(ret, (uint64_t)state.floor);
     buf_append_le64(ret, (uint64_t)state.time);
     buf_append_le64(ret, state.level);
+    writer->values_left = values_disk_size(writer->view.backend);
     writer->rows = view_iterator_new(&writer->view);
     view_iterator_seek(writer->rows, BYTES_LITERAL("\0"));
     return ERR_OK;
 }
 
-static enum err_code write_rows(struct view_iterator *rows, size_t until, struct buf *ret,
+static enum err_code write_rows(struct archive_writer *writer, size_t until, struct buf *ret,
                                 struct err *err)
 {
+    struct view_iterator *rows = writer->rows;
     for (; view_iterator_valid(rows) && ret->size < until; view_iterator_next(rows)) {
         struct bytes key = view_iterator_key(rows), value = view_iterator_value(rows);
         if (!restore_keeps_row(key))
@@ -88,6 +92,8 @@ static enum err_code write_rows(struct view_iterator *rows, size_t until, struct
         buf_append_le32(ret, (uint32_t)value.size);
         buf_append(ret, key);
         buf_append(ret, value);
+        if (value.size >= VALUES_SIZE_MIN && value.size <= writer->values_left)
+            writer->values_left -= value.size;
     }
     return view_iterator_status(rows, err);
 }
@@ -99,7 +105,7 @@ static uint64_t estimate_left(const struct archive_writer *writer)
         return 0;
     if (!backend->ops->disk_size)
         return BLOCK_SIZE;
-    return BLOCK_SIZE +
+    return BLOCK_SIZE + writer->values_left +
            backend->ops->disk_size(backend, view_iterator_key(writer->rows), BYTES_LITERAL("\xff"));
 }
 
@@ -109,7 +115,7 @@ enum err_code archive_write(struct archive_writer *writer, size_t size, struct b
     size_t begin = ret->size;
     enum err_code code = writer->rows ? ERR_OK : write_head(writer, ret, err);
     if (!code)
-        code = write_rows(writer->rows, begin + size, ret, err);
+        code = write_rows(writer, begin + size, ret, err);
     if (code)
         return code;
     writer->size += ret->size - begin;
@@ -303,6 +309,7 @@ enum err_code archive_read(FILE *file, struct backend *backend, struct archive_s
     struct reader reader = {.file = file, .digest = digest_new(), .err = err};
     struct archive_summary summary = {0};
     enum err_code code = read_head(&reader, &summary.state);
+    values_enable(backend); /* a restored cluster begins at the highest level */
     for (bool more = true; !code && more;)
         code = read_batch(&reader, backend, &more);
     if (!code)

@@ -1,15 +1,32 @@
 #include "cluster/member/history/reclaimer.h"
 
+#include "mvcc/backend/values.h"
+
 static void run(struct worker_job *job)
 {
-    store_reclaim_step(container_of(job, struct reclaimer, job)->common->store);
+    struct reclaimer *reclaimer = container_of(job, struct reclaimer, job);
+    struct store *store = reclaimer->common->store;
+    reclaimer->code = ERR_OK;
+    if (values_collect_is_due(store_backend(store)))
+        reclaimer->code = values_collect_step(store_backend(store), &reclaimer->err);
+    else if (store_reclaim_is_due(store))
+        store_reclaim_step(store);
 }
 
 static void done(struct worker_job *job)
 {
     struct reclaimer *reclaimer = container_of(job, struct reclaimer, job);
     reclaimer->in_flight = false;
+    if (reclaimer->code && reclaimer->code != ERR_NO_SPACE)
+        common_say(reclaimer->common, LOG_LEVEL_WARNING,
+                   "cannot free the disk space of deleted values: %s", reclaimer->err.text);
     common_wake(reclaimer->common);
+}
+
+static bool is_due(struct store *store)
+{
+    return store_backend(store) &&
+           (values_collect_is_due(store_backend(store)) || store_reclaim_is_due(store));
 }
 
 static bool end(void *part)
@@ -17,7 +34,7 @@ static bool end(void *part)
     struct reclaimer *reclaimer = part;
     struct common *common = reclaimer->common;
     if (reclaimer->in_flight || common->stopping || common_store_is_held(common) ||
-        !store_reclaim_is_due(common->store))
+        !is_due(common->store))
         return false;
     reclaimer->in_flight = true;
     reclaimer->job = (struct worker_job){.run = run, .done = done};

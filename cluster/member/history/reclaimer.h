@@ -1,5 +1,6 @@
 /* Reclaims the disk space of rows deleted by compaction, in chunks and concurrently with the
  * store's writer. Each member does this independently; mvcc/store/reclaim.c explains when and why.
+ * Also runs the collector of the value files (mvcc/backend/values.h).
  *
  * Loop thread only, except for the job's run function.
  */
@@ -13,6 +14,8 @@ struct reclaimer {
     struct common *common;
     struct worker_job job;
     bool in_flight;
+    enum err_code code; /* of the job */
+    struct err err;
 };
 
 extern const struct part_ops reclaimer_part;

@@ -6,6 +6,7 @@
 #include "cluster/member/storage/reopen.h"
 #include "cluster/member/storage/space.h"
 #include "cluster/member/storage/transfer.h"
+#include "mvcc/backend/values.h"
 #include "proto/base/mem.h"
 
 #define SNAPSHOTTER_PERIOD_NS NS_PER_S
@@ -147,6 +148,7 @@ static void run(struct worker_job *job)
     struct snapshotter *snapshotter = container_of(job, struct snapshotter, job);
     struct common *common = snapshotter->common;
     raft_index before = snapshotter->found.durable;
+    values_tend(store_backend(common->store));
     if (store_backend(common->store))
         snapshotter->found.durable = MUTANT(MARK_BEFORE_DURABLE)
                                          ? store_applied(common->store)

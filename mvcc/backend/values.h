@@ -1,0 +1,92 @@
+/* Keeps large values out of LevelDB's tables, as WiscKey and BlobDB do. A seek in a table reads and
+ * verifies a whole block, and each merge copies it, so large values there slow down all other rows.
+ *
+ *     table:       v 7 0  ->  pointer: file 12, offset, size, crc32c
+ *     000012.val:  | value | value | garbage | value | ...  appended to, never changed
+ *
+ * This is a backend on top of another one, the tables. Its users see whole values in gets and
+ * iterators, and never a pointer. So store hashes and backups do not depend on where a value is.
+ * Only rows of column v are affected. The calls below accept any backend, and do nothing if it has
+ * no value files.
+ *
+ * Invariants
+ *   V1  Durability. A value and the name of its file are synced before a table with its pointer can
+ *       be written. So backend.h's rule holds: when a log is gone, its rows are durable.
+ *   V2  Checkpoints. Values do not fill the write buffer. Its rows are made durable after
+ *       VALUES_CHECKPOINT_BYTES of values by values_tend, or by the writer at four times as much.
+ *   V3  Deletion. A file is deleted only when no row points into it, that state is durable, and all
+ *       older snapshots, iterators and gets have ended.
+ *   V4  Collection and migration change no row's value. They keep no state on disk, so after a
+ *       crash they begin again.
+ *   V5  Format. No value file is written before values_enable, so older releases can open or
+ *       receive the store until then.
+ *   V6  Damage. Each read verifies the checksum in the pointer. A wrong checksum, a bad sector, and
+ *       a short or missing file are CORRUPT for the rows concerned. Other rows are still served.
+ *   V7  Full disk. A failed append or sync fails the write, and each later one, as in backend.h.
+ *       forget_logs deletes the values whose pointers were lost with LevelDB's log. The collector
+ *       copies nothing unless there is space for it.
+ *   V8  Copies. While an iterator is open, the tables of any later MANIFEST and the value files
+ *       that are listed after reading it form a store (mvcc/home/home_leveldb_copy.c).
+ *
+ * Threads: any, beside the writer, unless noted.
+ */
+#ifndef MVCC_VALUES_H
+#define MVCC_VALUES_H
+
+#include "mvcc/backend/backend.h"
+#include "proto/base/arena.h"
+#include "proto/base/limits.h"
+
+#define VALUES_SIZE_MIN (2 * KIB) /* smaller values stay in the tables */
+#define VALUES_FILE_SIZE (32 * MIB)
+#define VALUES_CHECKPOINT_BYTES WRITE_BUFFER_SIZE
+/* The backend's own row: where the value files end. It is meaningless in another store. */
+#define VALUES_END_ROW "m_values"
+
+struct values_options {
+    const char *folder;
+    struct backend *tables; /* taken, also on failure */
+    /* Returns false if the next write certainly does not end the current log of tables. */
+    bool (*may_end_log)(struct backend *tables);
+};
+
+/* Errors: IO, CORRUPT. */
+enum err_code values_open(struct backend **ret, const struct values_options *options,
+                          struct err *err) MUST_USE;
+
+/* Writes large values to files from now on, and lets the collector move existing ones there. */
+void values_enable(struct backend *backend);
+
+/* Reads a row like backend's get, but into arena. A value in a file is copied only once. */
+enum err_code values_get(struct backend *backend, const struct backend_snapshot *snapshot,
+                         struct bytes key, struct arena *arena, struct bytes *ret,
+                         struct err *err) MUST_USE;
+/* Returns true if values_get is the better way to read this row. */
+bool values_may_hold(const struct backend *backend, struct bytes key);
+
+/* Returns the size of all value files, garbage included; 0 if it is unknown. */
+uint64_t values_disk_size(struct backend *backend);
+
+/* Makes a checkpoint if one is due (V2), and resumes a collection that lacked space. May block. Call
+ * it regularly while rows are written. A failure is an error of the next write. */
+void values_tend(struct backend *backend);
+
+/* ---- the collector (values_collect.c) ----
+ *
+ * A pass runs after each opening, and when enough was deleted. It moves large values from tables to
+ * files, and frees the files of which at least half is garbage. */
+
+/* Reports that rows of about this size were deleted. */
+void values_note_deleted(struct backend *backend, uint64_t bytes);
+/* Returns true if values_collect_step has work. Does not block. */
+bool values_collect_is_due(struct backend *backend);
+/* Does a part of a pass, in about a second at most. After an error (IO, CORRUPT, NO_SPACE) no data
+ * is lost, but garbage stays until the next pass. */
+enum err_code values_collect_step(struct backend *backend, struct err *err) MUST_USE;
+/* Does a part of a pass that frees every file with any garbage. *pass is 0 at first. Once *ret_done
+ * is set and the backend is closed, no file has a value that was deleted or replaced before the
+ * first call. Errors: as above, and BUSY (too little space is free). Call it again after them. */
+enum err_code values_erase_step(struct backend *backend, uint64_t *pass, bool *ret_done,
+                                struct err *err) MUST_USE;
+
+#endif
