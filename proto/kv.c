@@ -3,7 +3,7 @@
 
 #include "proto/base/limits.h"
 #include "proto/history.h"
-#include "proto/pieces.h"
+#include "proto/piece_edit.h"
 
 #define OPS_TOTAL_MAX (4 * TXN_OPS_MAX)     /* over all levels; what an entry may hold */
 
@@ -72,6 +72,12 @@ enum err_code kv_validate_watch(const struct kv_watch *watch, struct err *err)
     return ERR_OK;
 }
 
+static bool is_list_or_edit(struct bytes value)
+{
+    struct piece_edit edit;
+    return piece_list_size(value) || piece_edit_decode(value, &edit);
+}
+
 static enum err_code validate_put(const struct kv_put *put, struct err *err)
 {
     enum err_code code = validate_key(put->key, err);
@@ -81,7 +87,7 @@ static enum err_code validate_put(const struct kv_put *put, struct err *err)
         return refuse(err, "value is provided");
     if (put->ignore_lease && put->lease)
         return refuse(err, "lease is provided");
-    if (put->is_list && (!piece_list_size(put->value) || bytes_starts_with(put->key, BYTES_LITERAL(KV_SYSTEM_PREFIX))))
+    if (put->is_list && (!is_list_or_edit(put->value) || bytes_starts_with(put->key, BYTES_LITERAL(KV_SYSTEM_PREFIX))))
         return refuse(err, "malformed list of pieces");
     return ERR_OK;
 }

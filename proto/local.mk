@@ -41,6 +41,7 @@ libproto_a_SOURCES = \
 	proto/level.h \
 	proto/message_pb.c proto/message_pb.h \
 	proto/meta.c proto/meta.h proto/pieces.c proto/pieces.h \
+	proto/piece_edit.c proto/piece_edit.h \
 	proto/mount_metrics.h \
 	proto/request.h proto/request_pb.h \
 	proto/socket_pb.c \

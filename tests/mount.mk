@@ -100,6 +100,7 @@ MOUNT_TESTS = \
 	tests/mount/68-boot.sh tests/mount/69-disks.sh tests/mount/70-recover.sh \
 	tests/mount/71-path-changes.sh tests/mount/72-founding.sh tests/mount/73-stops-by-itself.sh \
 	tests/mount/74-metrics.sh \
+	tests/mount/75-change-costs.sh \
 	tests/mount/79-store.sh \
 	tests/mount/76-coherence.sh tests/mount/77-whole-files.sh \
 	tests/mount/80-kill.sh \
@@ -117,6 +118,12 @@ EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/b54eea7.tar.xz tests/
 	tests/mount/fleet-kills tests/mount/full tests/mount/upgrade \
 	tests/mount/coherence.py tests/mount/large.py tests/mount/locker.py tests/mount/operations.py
 TESTS += $(MOUNT_TESTS)
+
+# The cost of 1,000 small changes in log and quota, for files of each size.
+EXTRA_DIST += tests/mount/change_costs.py
+.PHONY: change-costs
+change-costs: concordfs
+	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' FULL=1 $(SHELL) $(srcdir)/tests/mount/75-change-costs.sh
 
 # make mount-check: these alone. make mount-full: in their long forms, but for those that have passed with
 # this program before; a fresh start is after "rm -r mount-full". MOUNT_FULL=tests/mount/10-cp.sh runs one.

@@ -18,6 +18,7 @@ void attempt_note(struct attempt *attempt, const struct save *save, struct bytes
     buf_assign(&attempt->key, key);
     buf_assign(&attempt->value, buf_bytes(&save->value));
     rope_assign(&attempt->content, &save->content);
+    buf_assign(&attempt->edit, buf_bytes(&save->edit.encoded));
     attempt->is_list = save->is_list;
     attempt->has_record = save->puts_meta;
     buf_clear(&attempt->record);
@@ -30,6 +31,7 @@ void attempt_close(struct attempt *attempt)
     buf_release(&attempt->key);
     buf_release(&attempt->value);
     rope_release(&attempt->content);
+    buf_release(&attempt->edit);
     buf_release(&attempt->record);
     attempt->is_open = false;
 }

@@ -38,6 +38,7 @@ struct attempt {
     struct buf key, value, record;
     bool is_list;               /* value lists the pieces of */
     struct rope content;
+    struct buf edit;            /* what was put in place of that list, if not empty */
 
     /* finding out */
     enum attempt_outcome outcome;

@@ -315,7 +315,8 @@ bool image_prepare(struct fs_op *op, struct image *image, uint64_t offset, op_st
     struct extent crowd = {0};
     bool is_ahead = uploads->queued_bytes > UPLOAD_AHEAD_BYTES && offset == image->run_end &&
                     offset > FILE_SIZE_WHOLE;
-    if (!is_ahead && !rope_find_crowd(view, offset, offset, &crowd))
+    bool is_edited = fs_status(image->handles->fs)->level >= LEVEL_MOUNTS;
+    if (!is_ahead && !rope_find_crowd(view, offset, offset, is_edited, &crowd))
         return false;
     struct preparing *preparing = op->task.loading = ARENA_NEW(&op->task.arena, struct preparing);
     *preparing = (struct preparing){

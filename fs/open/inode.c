@@ -273,6 +273,17 @@ static void twin_set(struct node *node, const struct rope *content, uint64_t off
         rope_set(twin, (struct extent){.start = offset, .size = end - offset});
 }
 
+/* Otherwise a twin would keep the written bytes in memory, and refer to chunks that are deleted. */
+void inode_on_saved(struct image *image, const struct rope *content)
+{
+    const struct rope *saved = &image->staging.frozen_view;
+    LIST_FOR_EACH(link, &image->node->open->nodes) {
+        struct rope *twin = container_of(link, struct node, of_open)->inode.twin;
+        if (twin && saved->size == content->size)
+            rope_follow(twin, saved, content);
+    }
+}
+
 /* ---- page READ ---- */
 
 /* Returns true if another reader at the node of handle has another saved version. */

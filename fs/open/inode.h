@@ -64,6 +64,8 @@ void inode_on_truncating(const struct handle *handle);
 void inode_on_closed(const struct handle *handle);
 /* handle has moved from old to another version. */
 void inode_on_moved(const struct handle *handle, const struct image *old);
+/* The frozen view of image was saved unchanged, as content, which may have other chunks. */
+void inode_on_saved(struct image *image, const struct rope *content);
 /* The content of image has changed, other than by a request at except, which may be NULL. */
 void inode_on_changed(struct image *image, const struct node *except);
 void inode_on_image_freed(const struct image *image);

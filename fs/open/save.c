@@ -37,7 +37,7 @@ static const unsigned save_moves[] = {
     [SAVE_SETTLING] = BIT(SAVE_FOLLOWING) | BUILDS,
     [SAVE_FOLLOWING] = BUILDS,
     [SAVE_READING] = BIT(SAVE_SENDING) | BIT(SAVE_COMMITTING) | BIT(SAVE_LOOKING) | BIT(SAVE_PAUSED),
-    [SAVE_SENDING] = BIT(SAVE_COMMITTING),
+    [SAVE_SENDING] = BIT(SAVE_SENDING) | BIT(SAVE_COMMITTING),
     [SAVE_COMMITTING] = BIT(SAVE_LOOKING) | BIT(SAVE_PAUSED) | BIT(SAVE_FOLLOWING) | BUILDS,
     [SAVE_PAUSED] = BIT(SAVE_LOOKING),
 };
@@ -272,6 +272,8 @@ static void save_succeed(struct image *image)
         (save->newest.mod_revision != image->file.mod_revision || image->staging.is_adrift)) {
         inode_on_changed(image, NULL);  /* merged */
         image->is_provisional = false;
+    } else if (save->edit.encoded.size) {
+        inode_on_saved(image, &save->content);
     }
     save_update_file(image, item);
     image->store_revision = save->task.kv.revision;
@@ -726,6 +728,7 @@ static void save_finish(struct image *image, enum err_code code)
     turns_give(image);
     rope_release(&save->content);
     buf_release(&save->value);
+    edit_release(&save->edit);
     if (image->staging.is_frozen && save->scope == SAVE_ALL)
         save_fail(image, code);
     if (code != ERR_OK && image->closed && list_is_empty(&save->queued))

@@ -8,7 +8,7 @@
  *    │     ▼  ▼          │             │
  *    │   READING ◀───────┴─────────────┘     reads the latest content, to replay changes on it
  *    │     │
- *    ├──▶ SENDING                            uploads the chunks of a large file
+ *    ├──▶ SENDING                            merges and uploads the chunks of a large file
  *    │     │
  *    └──▶ COMMITTING ──▶ IDLE                or back to LOOKING, after a lost race
  *
@@ -38,7 +38,7 @@
 #ifndef FS_SAVE_H
 #define FS_SAVE_H
 
-#include "fs/staging/upload.h"
+#include "fs/staging/edit.h"
 #include "fs/tree/op.h"
 
 enum save_state {
@@ -85,9 +85,11 @@ struct save {
     struct rope content;     /* of the new version */
     struct buf value;        /* what is put: its bytes, or */
     bool is_list;            /* the list of its pieces */
+    struct edit edit;        /* encoded: it is put in place of that list */
     uint64_t truncated_size; /* of the version that a bare truncation has removed */
     struct upload_wait sending;
     struct extent crowd; /* SENDING: what is being merged */
+    uint32_t merges;     /* so far */
     struct meta meta;
     size_t read_index; /* where the txn's answer tells of the new version */
 

@@ -1,15 +1,17 @@
-/* What a save puts: the frozen list replayed on the newest version, as one value, or as a list of
- * pieces that are sent first. */
+/* What a save puts: the frozen list replayed on the newest version, as one value, as a list of
+ * pieces that are sent first, or as an edit of that version (fs/staging/edit.h). */
 #include "fs/open/handles.h"
 #include "fs/staging/fetch.h"
 #include "fs/staging/prefix.h"
+
+#define MERGES_MAX 2 /* of one save: its tail, and a crowded window */
 
 static struct image *image_of(struct save *save)
 {
     return container_of(save, struct image, save);
 }
 
-/* ---- pieces ---- */
+/* ---- putting the content ---- */
 
 static void send_pieces(struct upload_wait *wait, enum err_code code)
 {
@@ -25,55 +27,116 @@ static void send_pieces(struct upload_wait *wait, enum err_code code)
         if (save->tries == 0)
             save->until_ms = fs_now_ms() + image->handles->fs->options.timeo_ms;
         rope_encode(&save->content, &save->value);
+        if (save->edit.has_begun)
+            edit_encode(&save->edit, buf_bytes(&save->value));
         save_submit(image);
     }
 }
 
+static bool needs_list(struct image *image)
+{
+    const struct rope *content = &image->save.content;
+    struct fs *fs = image->handles->fs;
+    return rope_is_stored(content) ||
+           (content->size > FILE_SIZE_WHOLE && fs_has_level(fs, LEVEL_FILES)) ||
+           (rope_hole_bytes(content) > EDIT_WHOLE_MAX && fs_has_level(fs, LEVEL_MOUNTS));
+}
+
+static void put_content(struct image *image)
+{
+    struct save *save = &image->save;
+    save->is_list = needs_list(image);
+    if (!save->is_list) {
+        rope_flatten(&save->content, &save->value);
+        save_submit(image);
+        return;
+    }
+    save_enter(save, SAVE_SENDING);
+    if (save->edit.has_begun && edit_carry(&save->edit, &image->handles->uploads, &save->content))
+        image->run_start = image->run_end; /* or the writer would send these bytes again */
+    save->sending.done = send_pieces;
+    send_pieces(&save->sending, ERR_OK);
+}
+
+/* Repeats a txn whose outcome is not known, so that either one is known by what it leaves. */
+static void put_attempted(struct image *image)
+{
+    struct save *save = &image->save;
+    const struct attempt *attempt = &image->attempt;
+    rope_assign(&save->content, &attempt->content);
+    buf_assign(&save->value, buf_bytes(&attempt->value));
+    buf_assign(&save->edit.encoded, buf_bytes(&attempt->edit));
+    save->is_list = attempt->is_list;
+    save_submit(image);
+}
+
+/* ---- merging extents ---- */
+
+/* Writes keep their own view from getting crowded; a replay on another version has to do that
+ * here. */
+static bool find_merge(struct save *save, bool is_replayed)
+{
+    const struct rope *content = &save->content;
+    if (!needs_list(image_of(save)) || save->merges++ == MERGES_MAX)
+        return false;
+    if (!save->edit.has_begun)
+        return is_replayed && rope_find_crowd(content, 0, UINT64_MAX, false, &save->crowd);
+    save->crowd = (struct extent){.size = content->size};
+    return content->size <= EDIT_WHOLE_MAX || edit_find_merge(&save->edit, content, &save->crowd);
+}
+
+static void make_value(struct image *image, bool is_replayed);
+
+/* The content can be saved without the merge, too. */
 static void on_crowd_read(struct fs_task *task, enum err_code code, struct bytes bytes)
 {
     struct save *save = container_of(task, struct save, task);
-    send_pieces(&save->sending,
-                code ? code : rope_merge(&save->content, NULL, save->crowd.start, bytes));
-}
-
-/* Sends the pieces. Writes keep their own view from getting crowded; a replay on another version
- * has to do that here. */
-static void make_list(struct save *save, bool is_replayed)
-{
-    save_enter(save, SAVE_SENDING);
-    save->sending.done = send_pieces;
-    if (is_replayed && rope_find_crowd(&save->content, 0, UINT64_MAX, &save->crowd))
-        fetch_range(&save->task, &save->content, save->crowd.start, save->crowd.size,
-                    on_crowd_read);
+    if (code == ERR_OK && rope_merge(&save->content, NULL, save->crowd.start, bytes) == ERR_OK)
+        make_value(image_of(save), false);
     else
-        send_pieces(&save->sending, ERR_OK);
+        put_content(image_of(save));
 }
-
-/* ---- the value ---- */
 
 static void make_value(struct image *image, bool is_replayed)
 {
     struct save *save = &image->save;
-    save->is_list =
-        rope_is_stored(&save->content) ||
-        (save->content.size > FILE_SIZE_WHOLE && fs_has_level(image->handles->fs, LEVEL_FILES));
-    buf_clear(&save->value);
-    if (save->is_list) {
-        make_list(save, is_replayed);
+    if (!find_merge(save, is_replayed)) {
+        put_content(image);
         return;
     }
-    rope_flatten(&save->content, &save->value);
-    save_submit(image);
+    save_enter(save, SAVE_SENDING);
+    fetch_range(&save->task, &save->content, save->crowd.start, save->crowd.size, on_crowd_read);
 }
 
-/* Replays the frozen list; newest NULL: on the version that it was begun on. */
+/* ---- replaying ---- */
+
+/* Returns true if the frozen list was begun on the version in save->newest. */
+static bool is_on_newest(const struct image *image)
+{
+    return image->save.newest.mod_revision == image->file.mod_revision && !image->staging.is_adrift;
+}
+
+static bool may_edit(struct image *image)
+{
+    return image->save.basis == SAVE_ON_VERSION && image->staging.frozen.kind != STAGING_REPLACE &&
+           fs_has_level(image->handles->fs, LEVEL_MOUNTS);
+}
+
+/* Replays the frozen list on newest. That may be NULL if neither the list nor an edit needs it. */
 static void replay(struct image *image, const struct rope *newest)
 {
-    enum err_code code = staging_replay(&image->staging, newest, &image->save.content);
-    if (code == ERR_OK)
-        make_value(image, newest != NULL);
-    else
+    struct save *save = &image->save;
+    bool is_replayed = newest && !is_on_newest(image);
+    enum err_code code =
+        staging_replay(&image->staging, is_replayed ? newest : NULL, &save->content);
+    if (code != ERR_OK) {
         save_end(image, code);
+        return;
+    }
+    if (newest && may_edit(image))
+        edit_begin(&save->edit, &image->handles->uploads, &save->content, newest,
+                   save->newest.mod_revision);
+    make_value(image, is_replayed);
 }
 
 /* Decodes the version in save->newest from the response, and returns true; or ends the step. */
@@ -149,33 +212,50 @@ static void on_overtaking_read(struct fs_task *task, enum err_code code)
         read_version(image, image->changed_after, on_truncated_read);
 }
 
+/* ---- building ---- */
+
+static void clear(struct save *save)
+{
+    rope_release(&save->content);
+    buf_clear(&save->value);
+    edit_release(&save->edit);
+    save->merges = 0;
+}
+
 void save_build_truncation(struct image *image)
 {
     image->save.basis = SAVE_ON_VERSION;
     image->save.puts_content = true;
-    rope_release(&image->save.content);
+    clear(&image->save);
     save_enter(&image->save, SAVE_READING);
     read_version(image, 0, on_overtaking_read);
+}
+
+/* Returns the version in save->newest, if the image stands on it and has read it; else NULL. */
+static const struct rope *newest_if_read(const struct image *image)
+{
+    const struct content *content = image->content;
+    bool is_it = content && content->is_read && !content->is_outdated && is_on_newest(image) &&
+                 content->mod_revision == image->save.newest.mod_revision;
+    return is_it ? &content->rope : NULL;
 }
 
 void save_build(struct image *image)
 {
     struct save *save = &image->save;
     enum staging_kind kind = save->scope == SAVE_NAME ? STAGING_NONE : image->staging.frozen.kind;
-    bool is_base =
-        save->newest.mod_revision == image->file.mod_revision && !image->staging.is_adrift;
     save->puts_content = kind != STAGING_NONE || save->basis == SAVE_ON_NOTHING;
-    rope_release(&save->content);
+    clear(save);
     if (kind == STAGING_NONE) {
-        make_value(image, false);
-    } else if (image->attempt.is_open && image->attempt.is_list) {
-        /* the same list: either txn is known by it */
-        rope_assign(&save->content, &image->attempt.content);
-        make_value(image, false);
-    } else if (is_base || kind == STAGING_REPLACE) {
+        put_content(image);
+    } else if (image->attempt.is_open) {
+        put_attempted(image);
+    } else if (kind == STAGING_REPLACE || (is_on_newest(image) && !may_edit(image))) {
         replay(image, NULL);
     } else if (save->newest.attr.st_size == 0) {
         replay(image, &(struct rope){0});
+    } else if (newest_if_read(image)) {
+        replay(image, newest_if_read(image));
     } else {
         save_enter(save, SAVE_READING);
         read_version(image, 0, on_newest_read);

@@ -73,7 +73,9 @@ void save_fill_txn(struct image *image, struct tree *tree)
     if (save->puts_meta && save->basis != SAVE_ON_NOTHING)
         save_compare_meta(image, tree, key);
     if (save->puts_content)
-        tree_put_content(tree, key, buf_bytes(&save->value), save->is_list);
+        tree_put_content(tree, key,
+                         buf_bytes(save->edit.encoded.size ? &save->edit.encoded : &save->value),
+                         save->is_list);
     if (save->puts_meta)
         tree_put_meta(tree, key, &save->meta);
     save->read_index = tree_read(tree, key);

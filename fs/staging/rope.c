@@ -11,6 +11,9 @@
 #define CROWD_MAX 8
 #define CROWD_MIN 2
 #define EXTENTS_WANTED 16384
+/* With edits: for the last window, and for all while the rope has at most EXTENTS_WANTED extents
+ * more than windows. */
+#define CROWD_EDITED_MAX 64
 
 static uint64_t smaller(uint64_t left, uint64_t right)
 {
@@ -173,24 +176,46 @@ enum err_code rope_write(struct rope *rope, struct share *share, uint64_t offset
     return code;
 }
 
+static void seal(struct piece *piece)
+{
+    if (piece && piece->state == PIECE_OPEN)
+        piece->state = PIECE_SEALED;
+}
+
 void rope_copy(struct rope *rope, uint64_t offset, const struct rope *from, uint64_t start,
                uint64_t size)
 {
     CHECK(rope != from);
     for (uint64_t done = 0; done < size && start + done < from->size;) {
         struct extent part = rope_part(from, start + done, size - done);
-        if (part.piece && part.piece->state == PIECE_OPEN)
-            part.piece->state = PIECE_SEALED;
+        seal(part.piece);
         part.start = offset + done;
         rope_set(rope, part);
         done += part.size;
     }
 }
 
+void rope_follow(struct rope *rope, const struct rope *old, const struct rope *now)
+{
+    CHECK(old->size == now->size);
+    for (uint64_t offset = 0, end = smaller(rope->size, old->size); offset < end;) {
+        struct extent before = rope_part(old, offset, end - offset);
+        struct extent part = rope_part(rope, offset, before.size);
+        if (part.piece && part.piece == before.piece && part.offset == before.offset)
+            rope_copy(rope, offset, now, offset, part.size);
+        offset += part.size;
+    }
+}
+
 void rope_assign(struct rope *rope, const struct rope *from)
 {
+    CHECK(rope != from);
     rope_resize(rope, 0);
-    rope_copy(rope, 0, from, 0, from->size);
+    for (size_t i = 0; i < from->count; i++) {
+        seal(from->extents[i].piece);
+        insert(rope, i, from->extents[i]);
+    }
+    rope->size = from->size;
 }
 
 void rope_assign_bytes(struct rope *rope, struct bytes bytes)
@@ -216,6 +241,14 @@ bool rope_is_stored(const struct rope *rope)
         if (rope->extents[i].piece && piece_is_stored(rope->extents[i].piece))
             return true;
     return false;
+}
+
+uint64_t rope_hole_bytes(const struct rope *rope)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < rope->count; i++)
+        bytes += rope->extents[i].piece ? 0 : rope->extents[i].size;
+    return bytes;
 }
 
 void rope_flatten(const struct rope *rope, struct buf *ret)
@@ -276,13 +309,21 @@ static size_t first_from(const struct rope *rope, uint64_t offset)
     return at < rope->count && rope->extents[at].start < offset ? at + 1 : at;
 }
 
-bool rope_find_crowd(const struct rope *rope, uint64_t first, uint64_t last, struct extent *ret)
+static uint64_t crowd_allowed(const struct rope *rope, uint64_t window, bool is_edited)
 {
-    uint64_t allowed = smaller(CROWD_MAX, EXTENTS_WANTED / (rope->size / PIECE_SIZE + 1));
+    uint64_t windows = rope->size / PIECE_SIZE + 1;
+    if (is_edited && (rope->count <= windows + EXTENTS_WANTED || window + PIECE_SIZE >= rope->size))
+        return CROWD_EDITED_MAX;
+    return smaller(CROWD_MAX, EXTENTS_WANTED / windows);
+}
+
+bool rope_find_crowd(const struct rope *rope, uint64_t first, uint64_t last, bool is_edited,
+                     struct extent *ret)
+{
     for (uint64_t at = first - first % PIECE_SIZE; at <= last && at < rope->size;
          at += PIECE_SIZE) {
         size_t from = first_from(rope, at), to = first_from(rope, at + PIECE_SIZE);
-        if (to - from <= allowed || to - from <= CROWD_MIN)
+        if (to - from <= crowd_allowed(rope, at, is_edited) || to - from <= CROWD_MIN)
             continue;
         const struct extent *tail = &rope->extents[to - 1];
         bool takes_tail = tail->piece && tail->start + tail->size <= at + PIECE_SIZE;
@@ -313,7 +354,9 @@ void rope_decode(struct rope *rope, struct pieces *pieces, struct bytes list)
     rope_resize(rope, 0);
     for (struct piece_extent listed; piece_cursor_next(&cursor, &listed);) {
         struct piece *piece = listed.id ? piece_get(pieces, listed.id) : NULL;
-        rope_set(rope, (struct extent){rope->size, listed.size, piece, listed.offset});
+        insert(rope, rope->count, (struct extent){rope->size, listed.size, piece, listed.offset});
+        join(rope, rope->count - 1);
+        rope->size += listed.size;
         piece_unref(piece);
     }
 }

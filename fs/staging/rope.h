@@ -52,6 +52,9 @@ enum err_code rope_merge(struct rope *rope, struct share *share, uint64_t offset
 /* Puts up to size bytes of another rope, from its offset start on, at offset. */
 void rope_copy(struct rope *rope, uint64_t offset, const struct rope *from, uint64_t start,
                uint64_t size);
+/* Replaces the parts of pieces that rope has in common with old, at the same offsets, by what now
+ * has there. now is as large as old. */
+void rope_follow(struct rope *rope, const struct rope *old, const struct rope *now);
 /* Makes rope equal to another one, or to bytes. */
 void rope_assign(struct rope *rope, const struct rope *from);
 void rope_assign_bytes(struct rope *rope, struct bytes bytes);
@@ -67,7 +70,9 @@ struct extent rope_part(const struct rope *rope, uint64_t offset, uint64_t size)
 bool extent_read(const struct extent *extent, uint8_t *to);
 /* Returns true if a piece of rope is in the store. */
 bool rope_is_stored(const struct rope *rope);
-/* Appends all bytes of a rope of which none is. */
+/* Returns how many bytes are in runs of zeros. */
+uint64_t rope_hole_bytes(const struct rope *rope);
+/* Appends all bytes of a rope that has no piece in the store. */
 void rope_flatten(const struct rope *rope, struct buf *ret);
 /* Returns true if rope is known to have all of part at offset: by the same pieces, or by equal
  * bytes that are here. */
@@ -78,8 +83,9 @@ uint64_t rope_equal_until(const struct rope *left, const struct rope *right, uin
 /* Returns true if two ropes have the same parts of the same pieces. */
 bool rope_is_same(const struct rope *left, const struct rope *right);
 /* Finds the first crowded window among those that have the offsets first to last. ret's start and
- * size say what to merge. */
-bool rope_find_crowd(const struct rope *rope, uint64_t first, uint64_t last, struct extent *ret);
+ * size say what to merge. is_edited: saves do not repeat the list (edit.h), so it may be longer. */
+bool rope_find_crowd(const struct rope *rope, uint64_t first, uint64_t last, bool is_edited,
+                     struct extent *ret);
 
 /* ---- as a list of the store (proto/pieces.h) ---- */
 

@@ -376,6 +376,8 @@ void staging_saved(struct staging *staging, const struct rope *committed)
     CHECK(staging->is_frozen);
     bool goes_on = staging->live.kind != STAGING_NONE;
     bool is_moved = goes_on && has_other_base(staging, committed);
+    if (staging->live.kind == STAGING_FIXED && staging->frozen_view.size == committed->size)
+        rope_follow(&staging->view, &staging->frozen_view, committed);      /* the save may have deleted pieces */
     list_release(&staging->frozen);
     unfreeze(staging);
     if (is_moved)

@@ -3,7 +3,9 @@
 #include <stdlib.h>
 
 #include "mvcc/index/changes.h"
+#include "mvcc/index/large.h"
 #include "mvcc/index/names.h"
+#include "proto/base/limits.h"
 
 #define CHANGES_MAX 8192 /* between two revisions; above it, both trees are walked */
 
@@ -86,22 +88,33 @@ static struct tree_side folder_describe(const struct history_source *source, str
 
 /* ---- comparing two sides ---- */
 
-/* Of large files only the lists of chunks are compared. */
+/* Reads what is compared of a value: above FILE_SIZE_WHOLE only the list of its chunks. */
+static enum err_code read_compared(const struct history_source *source, const struct stored *stored,
+                                   struct bytes *ret)
+{
+    const struct head *head = &stored->parts[PART_VALUE].head;
+    *ret = stored->parts[PART_VALUE].bytes;
+    if (head->is_inline)
+        return ERR_OK;
+    if (!head->list_size)
+        return index_stored(source->view, head, source->arena, ret, source->err);
+    if (head->size > FILE_SIZE_WHOLE)
+        return large_list(source->view, head, source->arena, ret, source->err);
+    return large_read(source->view, head, head->size, source->arena, ret, source->err);
+}
+
 static enum err_code values_equal(const struct history_source *source,
                                   const struct stored stored[SIDE_COUNT], bool *ret)
 {
     const struct head *left = &stored[BEFORE].parts[PART_VALUE].head,
                       *right = &stored[AFTER].parts[PART_VALUE].head;
     struct bytes values[SIDE_COUNT];
-    *ret = left->size == right->size && left->list_size == right->list_size;
+    *ret = left->size == right->size &&
+           (left->size <= FILE_SIZE_WHOLE || !left->list_size == !right->list_size);
     if (!*ret || revision_compare(left->place, right->place) == 0)
         return ERR_OK;
     for (int side = BEFORE; side < SIDE_COUNT; side++) {
-        const struct head *head = &stored[side].parts[PART_VALUE].head;
-        values[side] = stored[side].parts[PART_VALUE].bytes;
-        enum err_code code = head->is_inline ? ERR_OK
-                                             : index_stored(source->view, head, source->arena,
-                                                            &values[side], source->err);
+        enum err_code code = read_compared(source, &stored[side], &values[side]);
         if (code)
             return code;
     }

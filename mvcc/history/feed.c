@@ -6,6 +6,7 @@
 #include "mvcc/history/query.h"
 #include "mvcc/index/changes.h"
 #include "mvcc/index/folders.h"
+#include "mvcc/index/large.h"
 #include "mvcc/index/names_internal.h"
 #include "mvcc/index/range.h"
 #include "mvcc/index/system.h"
@@ -63,7 +64,7 @@ static enum err_code read_extents(struct reading *reading, const struct head *he
     struct bytes list = BYTES_EMPTY;
     enum err_code code = ERR_OK;
     if (head->list_size)
-        code = index_stored(reading->view, head, &reading->scratch, &list, reading->err);
+        code = large_list(reading->view, head, &reading->scratch, &list, reading->err);
     struct piece_cursor cursor = {.list = cursor_of(list)};
     size_t capacity = list.size / PIECE_EXTENT_SIZE_MIN + 1;
     *ret = (struct extents){ARENA_NEW_ARRAY(&reading->scratch, struct piece_extent, capacity), 0};
@@ -78,18 +79,20 @@ static enum err_code emit_piece(struct reading *reading, const struct piece_exte
                                 uint64_t remaining)
 {
     kv_rev revision = reading->cursor.point.revision;
+    struct arena arena = {0};
     struct head head;
     struct bytes piece;
-    enum err_code code = index_get(reading->view, piece_key(extent->id, &reading->scratch),
-                                   revision, &reading->scratch, &head, &piece, reading->err);
+    enum err_code code = index_get(reading->view, piece_key(extent->id, &arena), revision, &arena,
+                                   &head, &piece, reading->err);
     if (code == ERR_NOT_FOUND || (!code && piece.size < extent->offset + extent->size))
-        return err_set(reading->err, ERR_CORRUPT, "the store lacks piece %016" PRIx64, extent->id);
-    if (!code)
+        code = err_set(reading->err, ERR_CORRUPT, "the store lacks piece %016" PRIx64, extent->id);
+    else if (!code)
         emit(reading, &(struct feed_item){.kind = FEED_PIECE,
                                           .piece_id = extent->id,
                                           .offset = extent->offset,
                                           .remaining = remaining,
                                           .value = {piece.data + extent->offset, extent->size}});
+    arena_release(&arena);
     return code;
 }
 
@@ -185,7 +188,7 @@ static enum err_code emit_put(struct reading *reading, struct bytes key, const s
     if (!code && item.value_kind != FEED_VALUE_SAME && head->list_size) {
         struct head old;
         item.value_kind = FEED_VALUE_LIST;
-        code = index_stored(reading->view, head, &reading->scratch, &item.value, reading->err);
+        code = large_list(reading->view, head, &reading->scratch, &item.value, reading->err);
         if (!code)
             code = read_previous(reading, key, &old);
         if (!code)

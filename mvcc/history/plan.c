@@ -5,6 +5,7 @@
 
 #include "mvcc/history/edits.h"
 #include "mvcc/history/pins.h"
+#include "mvcc/index/large.h"
 #include "mvcc/index/range.h"
 #include "proto/pieces.h"
 
@@ -279,8 +280,7 @@ static void drop_equal(struct plan *plan)
     plan->count = differing ? kept : 0;
 }
 
-/* Values above VALUE_INLINE_MAX are referenced, and cost nothing. The chunks of a large file may
- * need their keys again. */
+/* Values above VALUE_INLINE_MAX are referenced, and cost nothing. */
 static uint64_t step_bytes(const struct plan_step *step)
 {
     const struct tree_side *after = &step->pair.after;
@@ -292,7 +292,24 @@ static uint64_t step_bytes(const struct plan_step *step)
         bytes += step->data.size;
     else if (after->has_value && after->value.is_inline)
         bytes += after->value.size;
-    return bytes + after->value.list_size / PIECE_EXTENT_SIZE_MIN * PIECE_KEY_SIZE;
+    return bytes;
+}
+
+/* Adds the keys that the chunks of a large file may need again, with the base of a patched list. */
+static enum err_code add_piece_bytes(const struct history_source *source,
+                                     const struct plan_step *step, uint64_t *sum)
+{
+    const struct tree_side *after = &step->pair.after;
+    struct arena arena = {0};
+    struct bytes list = step->data;
+    if (!after->state.exists || !after->value.list_size)
+        return ERR_OK;
+    enum err_code code = ERR_OK;
+    if (!step->has_data)
+        code = large_list(source->view, &after->value, &arena, &list, source->err);
+    *sum += (list.size / PIECE_EXTENT_SIZE_MIN + 1) * PIECE_KEY_SIZE;
+    arena_release(&arena);
+    return code;
 }
 
 enum err_code plan_check_bytes(const struct history_source *source, uint64_t bytes)
@@ -309,6 +326,9 @@ static enum err_code finish(const struct history_source *source, struct plan *pl
 {
     qsort((void *)plan->steps, plan->count, sizeof(struct plan_step *), by_key);
     for (size_t i = 0; i < plan->count; i++) {
+        enum err_code code = add_piece_bytes(source, plan->steps[i], &plan->bytes);
+        if (code)
+            return code;
         plan->bytes += step_bytes(plan->steps[i]);
         plan->creates |= plan->steps[i]->pair.after.state.exists;
     }

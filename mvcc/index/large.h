@@ -8,6 +8,18 @@
 #define LARGE_TEXT_START "concordfs: large value of "
 #define LARGE_TEXT_END " bytes; get this key by its name"
 
+struct large_list {
+    struct bytes list;
+    uint64_t base_id;  /* not 0: it is stored as a patch on this chunk (proto/piece_edit.h) */
+    struct bytes base; /* the content of that chunk */
+};
+
+/* Reads the whole list of a version in chunks, however it is stored. */
+enum err_code large_list_read(const struct view *view, const struct head *head, struct arena *arena,
+                              struct large_list *ret, struct err *err) MUST_USE;
+/* The same for callers that need only the list. */
+enum err_code large_list(const struct view *view, const struct head *head, struct arena *arena,
+                         struct bytes *ret, struct err *err) MUST_USE;
 /* Reads the first size bytes of the value of head, or all if it has fewer. */
 enum err_code large_read(const struct view *view, const struct head *head, uint64_t size,
                          struct arena *arena, struct bytes *ret, struct err *err) MUST_USE;

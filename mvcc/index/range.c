@@ -162,7 +162,7 @@ static enum err_code gather_large(const struct gather *gather, struct gathered *
 {
     const struct head *head = &one->head;
     if (gather->range->want_lists)
-        return index_stored(gather->view, head, arena, &one->item.value, err);
+        return large_list(gather->view, head, arena, &one->item.value, err);
     if (gather->range->range_end.size || gather->view->batch)
         return large_read_or_mark(gather->view, head, arena, &one->item.value, err);
     if (head->size > VALUE_BY_NAME_MAX)

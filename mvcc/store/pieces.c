@@ -3,10 +3,13 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "mvcc/index/large.h"
+
 /* ---- the pieces of a list ---- */
 
 struct use {
-    uint64_t id, end; /* end: of the bytes that are used */
+    uint64_t id, end;   /* end: of the bytes that are used */
+    uint64_t other_end; /* the same in the other list; 0: that does not use the piece */
 };
 
 struct uses {
@@ -20,40 +23,66 @@ static int by_id(const void *left, const void *right)
     return a->id < b->id ? -1 : a->id > b->id;
 }
 
-static struct uses uses_of_list(struct bytes list, struct arena *arena)
+static void uses_sort(struct uses *uses)
 {
-    struct uses uses = {ARENA_NEW_ARRAY(arena, struct use, list.size / PIECE_EXTENT_SIZE_MIN + 1),
-                        0};
-    struct piece_cursor cursor = {.list = cursor_of(list)};
-    struct piece_extent extent;
-    size_t count = 0;
-    while (piece_cursor_next(&cursor, &extent))
-        if (extent.id)
-            uses.items[count++] = (struct use){extent.id, extent.offset + extent.size};
-    qsort(uses.items, count, sizeof *uses.items, by_id);
+    size_t count = uses->count;
+    qsort(uses->items, count, sizeof *uses->items, by_id);
+    uses->count = 0;
     for (size_t i = 0; i < count; i++) {
-        struct use *last = uses.count ? &uses.items[uses.count - 1] : NULL;
-        if (!last || last->id != uses.items[i].id)
-            uses.items[uses.count++] = uses.items[i];
-        else if (last->end < uses.items[i].end)
-            last->end = uses.items[i].end;
+        struct use *last = uses->count ? &uses->items[uses->count - 1] : NULL;
+        if (!last || last->id != uses->items[i].id)
+            uses->items[uses->count++] = uses->items[i];
+        else if (last->end < uses->items[i].end)
+            last->end = uses->items[i].end;
     }
+}
+
+static void uses_note(struct uses *uses, uint64_t id, uint64_t other_end)
+{
+    struct use *use =
+        bsearch(&(struct use){.id = id}, uses->items, uses->count, sizeof *use, by_id);
+    if (use && use->other_end < other_end)
+        use->other_end = other_end;
+}
+
+static void uses_note_other(struct uses *uses, const struct large_list *other)
+{
+    struct piece_cursor cursor = {.list = cursor_of(other->list)};
+    struct piece_extent extent;
+    while (uses->count && piece_cursor_next(&cursor, &extent))
+        uses_note(uses, extent.id, extent.offset + extent.size);
+    uses_note(uses, other->base_id, other->base.size);
+}
+
+/* Returns the pieces of those extents of list that other does not have at the same place, and its
+ * base if that is new. So only the few that have changed are sorted, however large the file is. */
+static struct uses uses_changed(const struct large_list *list, const struct large_list *other,
+                                struct arena *arena)
+{
+    size_t capacity = list->list.size / PIECE_EXTENT_SIZE_MIN + 1;
+    struct uses uses = {arena_alloc(arena, capacity * sizeof(struct use)), 0};
+    struct piece_cursor cursor = {.list = cursor_of(list->list)};
+    struct piece_cursor beside = {.list = cursor_of(other->list)};
+    struct piece_extent extent, same = {0};
+    while (piece_cursor_next(&cursor, &extent)) {
+        while (beside.end < cursor.end && piece_cursor_next(&beside, &same)) {
+        }
+        if (extent.id && memcmp(&extent, &same, sizeof extent) != 0)
+            uses.items[uses.count++] = (struct use){extent.id, extent.offset + extent.size, 0};
+    }
+    if (list->base_id && list->base_id != other->base_id)
+        uses.items[uses.count++] = (struct use){list->base_id, list->base.size, 0};
+    uses_sort(&uses);
+    uses_note_other(&uses, other);
     return uses;
 }
 
-static enum err_code uses_of(struct txn *txn, const struct head *head, struct arena *arena,
-                             struct uses *ret, struct err *err)
+/* head may be NULL, or a version that is not in pieces. */
+static enum err_code list_of(struct txn *txn, const struct head *head, struct arena *arena,
+                             struct large_list *ret, struct err *err)
 {
-    struct bytes list = BYTES_EMPTY;
-    enum err_code code =
-        head && head->list_size ? index_stored(&txn->view, head, arena, &list, err) : ERR_OK;
-    *ret = uses_of_list(list, arena);
-    return code;
-}
-
-static const struct use *uses_find(const struct uses *uses, const struct use *use)
-{
-    return bsearch(use, uses->items, uses->count, sizeof *use, by_id);
+    *ret = (struct large_list){0};
+    return head && head->list_size ? large_list_read(&txn->view, head, arena, ret, err) : ERR_OK;
 }
 
 /* ---- refusing ---- */
@@ -67,19 +96,41 @@ static enum err_code check_use(struct txn *txn, const struct use *use, struct er
     return code;
 }
 
+static enum err_code check_added(struct txn *txn, const struct use *use, uint64_t size,
+                                 struct err *err)
+{
+    struct head head;
+    enum err_code code = txn_head(txn, piece_key(use->id, &txn->arena), &head, err);
+    if (code != ERR_NOT_FOUND)
+        return code ? code : err_set(err, ERR_EXISTS, "the piece exists");
+    return use->end <= size ? ERR_OK : err_set(err, ERR_INVALID, "a new piece is too short");
+}
+
 /* Looks only at the pieces that are new to the key: a changed page costs one look, however large
  * the file is. */
+enum err_code pieces_check_list(struct txn *txn, struct bytes list, struct bytes old,
+                                const struct piece_extent *added, size_t count, struct err *err)
+{
+    struct uses uses = uses_changed(&(struct large_list){.list = list},
+                                    &(struct large_list){.list = old}, &txn->arena);
+    enum err_code code = ERR_OK;
+    size_t found = 0;
+    for (size_t i = 0; i < uses.count && !code; i++) {
+        const struct use *use = &uses.items[i];
+        if (found < count && added[found].id == use->id)
+            code = check_added(txn, use, added[found++].size, err);
+        else if (use->other_end < use->end)
+            code = check_use(txn, use, err);
+    }
+    return code || found == count ? code : err_set(err, ERR_INVALID, "a new piece is not used");
+}
+
 static enum err_code check_list(struct txn *txn, struct bytes list, const struct head *old,
                                 struct err *err)
 {
-    struct uses before, after = uses_of_list(list, &txn->arena);
-    enum err_code code = uses_of(txn, old, &txn->arena, &before, err);
-    for (size_t i = 0; i < after.count && !code; i++) {
-        const struct use *known = uses_find(&before, &after.items[i]);
-        if (!known || known->end < after.items[i].end)
-            code = check_use(txn, &after.items[i], err);
-    }
-    return code;
+    struct large_list before;
+    enum err_code code = list_of(txn, old, &txn->arena, &before, err);
+    return code ? code : pieces_check_list(txn, list, before.list, NULL, 0, err);
 }
 
 enum err_code pieces_check_put(struct txn *txn, const struct kv_put *put, struct err *err)
@@ -164,16 +215,18 @@ enum err_code pieces_key_changed(struct txn *txn, const struct head *old, const 
     if (!(old && old->list_size) && !(now && now->list_size))
         return ERR_OK;
     struct arena arena = {0};
-    struct uses before, after = {0};
-    enum err_code code = uses_of(txn, old, &arena, &before, err);
+    struct large_list before, after = {0};
+    enum err_code code = list_of(txn, old, &arena, &before, err);
     if (!code)
-        code = uses_of(txn, now, &arena, &after, err);
-    for (size_t i = 0; i < after.count && !code; i++)
-        if (!uses_find(&before, &after.items[i]))
-            code = own(txn, after.items[i].id, err);
-    for (size_t i = 0; i < before.count && !code; i++)
-        if (!uses_find(&after, &before.items[i]))
-            code = disown(txn, before.items[i].id, err);
+        code = list_of(txn, now, &arena, &after, err);
+    struct uses gained = uses_changed(&after, &before, &arena);
+    struct uses lost = uses_changed(&before, &after, &arena);
+    for (size_t i = 0; i < gained.count && !code; i++)
+        if (!gained.items[i].other_end)
+            code = own(txn, gained.items[i].id, err);
+    for (size_t i = 0; i < lost.count && !code; i++)
+        if (!lost.items[i].other_end)
+            code = disown(txn, lost.items[i].id, err);
     arena_release(&arena);
     return code;
 }
@@ -196,8 +249,9 @@ static enum err_code revive(struct txn *txn, uint64_t id, kv_rev revision, struc
 enum err_code pieces_revive(struct txn *txn, const struct head *old, struct err *err)
 {
     struct arena arena = {0};
-    struct uses uses;
-    enum err_code code = uses_of(txn, old, &arena, &uses, err);
+    struct large_list list;
+    enum err_code code = list_of(txn, old, &arena, &list, err);
+    struct uses uses = uses_changed(&list, &(struct large_list){0}, &arena);
     for (size_t i = 0; i < uses.count && !code; i++)
         code = revive(txn, uses.items[i].id, old->mod.main, err);
     arena_release(&arena);

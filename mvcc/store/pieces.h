@@ -4,6 +4,8 @@
  *     a lease ──▶ unpublished ── refers to it ──▶ no lease ──── refers to it ──▶ deleted
  *                      └── its writer deletes it, or the lease ends ─────────────────▲
  *
+ * An edit puts its chunks as published ones (edit.h).
+ *
  * A chunk is a key, so quota, history, compaction and store copies need no special handling for it.
  *
  * Invariants
@@ -23,6 +25,13 @@
 /* Checks the put of a piece, or of a list. INVALID; EXISTS (the piece does); CONFLICT (a piece of
  * the list is gone). */
 enum err_code pieces_check_put(struct txn *txn, const struct kv_put *put, struct err *err) MUST_USE;
+/* Checks that all pieces of list exist, or are among added: count pieces with ascending ids and
+ * their sizes, which the caller is about to put. old is the key's current list, or empty. CONFLICT
+ * (a piece is gone); EXISTS (an added one does); INVALID (list does not use an added one, or more
+ * than it has). */
+enum err_code pieces_check_list(struct txn *txn, struct bytes list, struct bytes old,
+                                const struct piece_extent *added, size_t count,
+                                struct err *err) MUST_USE;
 /* Counts the pieces that a key has got and lost by going from version old to now; either may be
  * NULL. */
 enum err_code pieces_key_changed(struct txn *txn, const struct head *old, const struct head *now,

@@ -20,7 +20,7 @@ enum err_code plan_put_value(struct txn *txn, const struct plan_step *step, stru
     struct head value = step->pair.after.value;
     const struct head *old = step->is_in_place ? &step->pair.before.value : NULL;
     if (step->has_data)
-        return value.list_size ? txn_put_list(txn, key, step->data, lease, old, err)
+        return value.list_size ? txn_put_list(txn, key, step->data, value.size, lease, old, err)
                                : txn_put_key(txn, key, step->data, lease, old, err);
     value.lease = lease;
     enum err_code code = pieces_revive(txn, &value, err);

@@ -15,6 +15,7 @@
 #include "mvcc/index/pinned.h"
 #include "mvcc/index/range.h"
 #include "mvcc/index/system.h"
+#include "mvcc/store/edit.h"
 #include "mvcc/store/lease_rows.h"
 #include "mvcc/store/links.h"
 #include "mvcc/store/pieces.h"
@@ -155,12 +156,12 @@ enum err_code txn_put_key(struct txn *txn, struct bytes key, struct bytes value,
     return version_put(txn, key, old, &head, value, err);
 }
 
-enum err_code txn_put_list(struct txn *txn, struct bytes key, struct bytes list, int64_t lease, const struct head *old,
-                           struct err *err)
+enum err_code txn_put_list(struct txn *txn, struct bytes key, struct bytes list, uint64_t size, int64_t lease,
+                           const struct head *old, struct err *err)
 {
     struct revision mod = next_revision(txn);
     struct head head = {
-        .mod = mod, .place = mod, .size = piece_list_size(list), .list_size = list.size, .lease = lease};
+        .mod = mod, .place = mod, .size = size, .list_size = list.size, .lease = lease};
     return version_put(txn, key, old, &head, list, err);
 }
 
@@ -385,6 +386,7 @@ struct weight {
     uint64_t bytes;                     /* what the txn adds to the quota, at most */
     bool has_put, frees;
     bool has_content;                   /* more than small records of the system range */
+    bool has_piece;                     /* it puts a piece */
 };
 
 static enum err_code check_put(struct txn *txn, const struct kv_put *put, struct weight *weight,
@@ -392,7 +394,16 @@ static enum err_code check_put(struct txn *txn, const struct kv_put *put, struct
 {
     struct head old = {0};
     uint64_t value_size_max = config_current(txn->config)->file_size_max;
-    uint64_t size = put->is_list ? piece_list_size(put->value) : put->value.size;
+    uint64_t size = put->is_list ? piece_list_size(put->value) : put->value.size, bytes = put->value.size;
+    struct piece_edit edit;
+    bool is_edit = put->is_list && piece_edit_decode(put->value, &edit);
+    if (is_edit) {
+        enum err_code code = edit_check(txn, put, &edit, err);
+        if (code)
+            return code;
+        size = txn->edit->size;
+        bytes = txn->edit->bytes;
+    }
     if (put->key.size > KEY_SIZE_MAX + sizeof(KV_META_PREFIX))
         return err_set(err, ERR_TOO_BIG, "the key has %zu bytes, more than %d", put->key.size, KEY_SIZE_MAX);
     if (!system_is_inside(put->key) && size > value_size_max)
@@ -419,13 +430,16 @@ static enum err_code check_put(struct txn *txn, const struct kv_put *put, struct
     weight->has_content |= !is_small;
     weight->bytes += put->key.size;
     if (!put->ignore_value)
-        weight->bytes += put->value.size;
+        weight->bytes += bytes;
     else if (old.is_inline)
         weight->bytes += old.size;
     if (put->ignore_value && system_is_inside(put->key))
         return err_set(err, ERR_INVALID, "value of a system key is not provided");
     enum err_code code = system_check_write(txn->store->level, txn->privileged, put->key, &put->value, err);
-    return code || !(put->is_list || piece_is_key(put->key)) ? code : pieces_check_put(txn, put, err);
+    if (code || is_edit || !(put->is_list || piece_is_key(put->key)))
+        return code;
+    weight->has_piece |= !put->is_list;
+    return pieces_check_put(txn, put, err);
 }
 
 static enum err_code check_delete(struct txn *txn, const struct kv_delete *del,
@@ -508,8 +522,10 @@ static enum err_code do_put(struct txn *txn, const struct kv_put *put, bool want
         kept.lease = lease;
         return txn_put_moved(txn, put->key, &old, put->key, &kept, err);
     }
+    if (txn->edit && txn->edit->put == put)
+        return edit_apply(txn, lease, has_old ? &old : NULL, err);
     if (put->is_list)
-        return txn_put_list(txn, put->key, put->value, lease, has_old ? &old : NULL, err);
+        return txn_put_list(txn, put->key, put->value, piece_list_size(put->value), lease, has_old ? &old : NULL, err);
     return txn_put_key(txn, put->key, put->value, lease, has_old ? &old : NULL, err);
 }
 
@@ -695,6 +711,8 @@ enum err_code txn_apply(struct txn *txn, const struct kv_txn *request, bool want
         code = decide(txn, request, &path, err);
     if (!code)
         code = check_path(txn, &path, &weight, err);
+    if (!code && txn->edit && weight.has_piece)
+        code = err_set(err, ERR_INVALID, "a transaction with an edit cannot put pieces");
     if (!code)
         code = is_of_locks ? txn_overdraw(txn, weight.bytes, err) : check_quota(txn, &weight, err);
     if (code)

@@ -38,6 +38,7 @@ struct txn {
     bool has_saves;                     /* with a note: it has changed a key of store_key_holds_saves */
     int64_t live_change;                /* of the live bytes so far */
     struct orphan *orphans;             /* pieces.c */
+    struct edit_plan *edit;             /* edit.h; NULL: the chosen path has no edit */
     struct touched *touched;            /* links.c */
     struct hash_table touched_by_id;
     struct arena arena;                 /* scratch of this txn, released at its end */
@@ -56,9 +57,9 @@ static inline enum err_code txn_head(struct txn *txn, struct bytes key, struct h
  * hangs on leases (a lease that is not 0 must exist), and tells observers. IO, CORRUPT. */
 enum err_code txn_put_key(struct txn *txn, struct bytes key, struct bytes value, int64_t lease,
                           const struct head *old, struct err *err) MUST_USE;
-/* The same for a list of pieces (proto/pieces.h), all of which exist. */
-enum err_code txn_put_list(struct txn *txn, struct bytes key, struct bytes list, int64_t lease, const struct head *old,
-                           struct err *err) MUST_USE;
+/* The same for a value of size bytes in pieces, all of which exist. list may be a patched one (proto/piece_edit.h). */
+enum err_code txn_put_list(struct txn *txn, struct bytes key, struct bytes list, uint64_t size, int64_t lease,
+                           const struct head *old, struct err *err) MUST_USE;
 /* The same for a version whose head is complete. In the seed of a mirror it lies at or below the floor. value: the bytes, in
  * the system range also where they are not written again. */
 enum err_code txn_put_version(struct txn *txn, struct bytes key, const struct head *old, const struct head *head,

@@ -27,7 +27,9 @@ class Generator:
         self.counts: dict[str, int] = {}
         self.features = {name for name, share in FEATURES.items()
                          if self.chance(share) and name not in without}
-        self.scale = MIB if "large" in self.features else self.random.choice([60, 6000, 150000])
+        # Above 8 KiB, a small change is saved as an edit.
+        scales = [60, 6000, 20000, 150000]
+        self.scale = MIB if "large" in self.features else self.random.choice(scales)
         kinds = [["posix"], ["ofd"], ["posix", "ofd"]]
         # Some programs mostly lock a few small records, so that hosts share a page.
         self.record_size = 0

@@ -1,9 +1,9 @@
 /* What mounts read from the store about a file: its list of pieces, the locks of another host, an
- * ACL. */
+ * ACL. And the edits that they send. */
 #include "fs/lock/set.h"
 #include "fs/tree/acl.h"
 #include "proto/base/check.h"
-#include "proto/pieces.h"
+#include "proto/piece_edit.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -16,6 +16,28 @@ static void check_pieces(struct bytes list)
     for (; piece_cursor_next(&cursor, &extent); size += extent.size)
         piece_list_append(&again, &last_id, &extent);
     CHECK(size <= FILE_SIZE_LIMIT && piece_list_size(buf_bytes(&again)) == size);
+    buf_release(&again);
+}
+
+/* The first byte divides the rest into a base and a patch. */
+static void check_patch(struct bytes input)
+{
+    struct buf list = {0}, patch = {0}, again = {0};
+    struct piece_edit edit;
+    if (piece_edit_decode(input, &edit))
+        CHECK(edit.patch.size + edit.pieces.size < input.size);
+    if (input.size == 0 || input.data[0] >= input.size)
+        return;
+    struct bytes base = bytes_of(input.data + 1, input.data[0]);
+    if (piece_patch_apply(base, bytes_skip(input, 1 + base.size), &list)) {
+        CHECK(piece_list_size(buf_bytes(&list)) > 0);
+        base = piece_list_size(base) ? base : BYTES_EMPTY;
+        piece_patch_make(base, buf_bytes(&list), &patch);
+        CHECK(piece_patch_apply(base, buf_bytes(&patch), &again));
+        CHECK(bytes_equal(buf_bytes(&again), buf_bytes(&list)));
+    }
+    buf_release(&list);
+    buf_release(&patch);
     buf_release(&again);
 }
 
@@ -40,6 +62,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct arena arena = {0};
     struct bytes input = bytes_of(data, size);
     check_pieces(input);
+    check_patch(input);
     check_locks(input);
     CHECK(acl_mode(acl_with_mode(input, 0640, &arena), 0640) == 0640);
     arena_release(&arena);

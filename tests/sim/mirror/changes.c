@@ -3,7 +3,7 @@
 
 #include "proto/history_edit.h"
 #include "proto/meta.h"
-#include "proto/pieces.h"
+#include "proto/piece_edit.h"
 #include "tests/sim/mirror/source.h"
 
 #define PIECE_LEASE 1
@@ -112,6 +112,41 @@ static void put_large(struct change *change, struct bytes key)
                     .key = key, .value = buf_bytes(&list), .is_list = true, .to_all_links = true});
     buf_release(&list);
     buf_release(&piece);
+}
+
+/* Appends to a file with an edit; sometimes so many extents that the store patches its list. */
+static void put_edit(struct change *change, struct bytes key)
+{
+    struct kv_item old = read_item(change, key);
+    struct buf base = {0}, patch = {0}, pieces = {0}, list = {0}, value = {0};
+    struct piece_edit edit = {.base = old.size ? old.mod_revision : 0};
+    if (old.is_in_pieces) {
+        buf_append(&base, old.value);
+    } else if (old.size) {
+        edit.value_id = change->source->next_piece++;
+        piece_list_append(&base, &(uint64_t){0},
+                          &(struct piece_extent){.id = edit.value_id, .size = old.size});
+    }
+    struct piece_extent extent = {.id = change->source->next_piece++, .size = 1 + below(change, 9)};
+    uint64_t last_id = 0;
+    piece_edit_append_piece(&pieces, extent.id,
+                            filled(change, 'A' + (int)below(change, 26), extent.size));
+    for (size_t i = 0, count = below(change, 4) ? 1 : 700; i < count; i++) {
+        buf_append_varint(&patch, i ? 0 : old.size);
+        piece_list_append(&patch, &last_id, &extent);
+    }
+    CHECK(piece_patch_apply(buf_bytes(&base), buf_bytes(&patch), &list));
+    edit.list_hash = piece_list_hash(buf_bytes(&list));
+    edit.patch = buf_bytes(&patch);
+    edit.pieces = buf_bytes(&pieces);
+    piece_edit_encode(&edit, &value);
+    put(change, (struct kv_put){
+                    .key = key, .value = buf_bytes(&value), .is_list = true, .to_all_links = true});
+    buf_release(&base);
+    buf_release(&patch);
+    buf_release(&pieces);
+    buf_release(&list);
+    buf_release(&value);
 }
 
 static void put_record(struct change *change, bool is_folder)
@@ -242,7 +277,7 @@ static void move_any(struct change *change)
 void source_change(struct source *source, bool may_be_huge)
 {
     struct change change = {.source = source};
-    size_t kind = below(&change, 43);
+    size_t kind = below(&change, 48);
     if (kind < 10)
         put(&change, (struct kv_put){.key = any_file(&change),
                                      .value = any_value(&change),
@@ -270,6 +305,8 @@ void source_change(struct source *source, bool may_be_huge)
     else if (kind == 38)
         source_append(source, (struct entry_request){.kind = ENTRY_COMPACT,
                                                      .compact.revision = any_revision(&change)});
+    else if (kind >= 43)
+        put_edit(&change, any_file(&change));
     else if (kind >= 40)
         publish(&change);
     else if (may_be_huge)

@@ -247,7 +247,111 @@ static void appends_of_two_writers_stay_a_short_list(void **state)
     assert_int_equal(sim_close(mount, &files[1]), 0);
     pass_time(mount);
     assert_saved(mount);
-    assert_in_range(count_keys(mount, KV_PIECE_PREFIX, NULL), 9, 18);
+    assert_in_range(count_keys(mount, KV_PIECE_PREFIX, NULL), 9, 8 + 24);
+}
+
+/* Saves a file of size bytes as one value, and opens it again. */
+static struct sim_file begin_whole(struct sim_mount *mount, int flags, size_t size)
+{
+    struct sim_file file = begin(mount, O_WRONLY | O_TRUNC, 0);
+    write_both(mount, &file, 0, size);
+    assert_int_equal(sim_close(mount, &file), 0);
+    assert_int_equal(count_keys(mount, KV_PIECE_PREFIX, NULL), 0);
+    assert_int_equal(sim_open_path(mount, "f", flags, FIRST, &file), 0);
+    return file;
+}
+
+/* Saves, and returns what that adds to the quota. It has to be one txn. */
+static uint64_t cost_of_save(struct sim_mount *mount, const struct sim_file *file)
+{
+    uint64_t used = history_of(mount).used, txns = writes(mount);
+    assert_int_equal(sim_fsync(mount, file), 0);
+    assert_int_equal(writes(mount), txns + 1);
+    return history_of(mount).used - used;
+}
+
+static void the_first_change_of_a_value_does_not_copy_it(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin_whole(mount, O_RDWR, 900000);
+    write_both(mount, &file, 400000, 10);
+    write_both(mount, &file, model.size, 100);
+    assert_in_range(cost_of_save(mount, &file), 110, 4096 + 500);
+    compact_all(mount);
+    assert_saved(mount);
+    assert_int_equal(sim_close(mount, &file), 0);
+}
+
+static void below_level_mounts_a_value_is_saved_whole(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_set_level(&mount->direct, LEVEL_FILES);
+    struct sim_file file = begin_whole(mount, O_RDWR, 100000);
+    write_both(mount, &file, 200000, 100);
+    assert_in_range(cost_of_save(mount, &file), 200100, 201000);
+    assert_int_equal(count_keys(mount, KV_PIECE_PREFIX, NULL), 0);
+    assert_int_equal(sim_close(mount, &file), 0);
+}
+
+static void appends_cost_little_and_leave_few_pieces(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin_whole(mount, O_WRONLY | O_APPEND, 10000);
+    uint64_t cost = 0;
+    for (int i = 0; i < 3000; i++) {
+        write_both(mount, &file, model.size, 100);
+        cost += cost_of_save(mount, &file);
+    }
+    assert_in_range(cost / 3000, 100, 1000);
+    assert_in_range(count_keys(mount, KV_PIECE_PREFIX, NULL), 2, 32);
+    assert_saved(mount);
+    assert_int_equal(sim_close(mount, &file), 0);
+}
+
+static void holes_cost_nothing(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin_whole(mount, O_RDWR, 10);
+    write_both(mount, &file, 900000, 10);
+    assert_in_range(cost_of_save(mount, &file), 10, 500);
+    assert_saved(mount);
+    assert_int_equal(sim_close(mount, &file), 0);
+}
+
+static void a_file_that_becomes_small_is_one_value_again(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin_whole(mount, O_RDWR, 900000);
+    write_both(mount, &file, model.size, 100);
+    assert_int_equal(sim_fsync(mount, &file), 0);
+    assert_int_equal(sim_truncate(mount, file.node, &file, 5000, FIRST), 0);
+    model_resize(5000);
+    assert_int_equal(sim_close(mount, &file), 0);
+    assert_int_equal(count_keys(mount, KV_PIECE_PREFIX, NULL), 0);
+    assert_saved(mount);
+}
+
+/* The list of what is written meanwhile is too long to be replayed (STAGING_FIXED). */
+static void a_view_follows_the_merge_of_a_running_save(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin_whole(mount, O_RDWR | O_APPEND, 100000);
+    for (int i = 0; i < 16; i++) {
+        write_both(mount, &file, model.size, 100);
+        if (i < 7) {
+            assert_int_equal(sim_fsync(mount, &file), 0);
+            continue;
+        }
+        struct image *image = container_of(mount->fs->handles->images.next, struct image, all);
+        image_save(image, NULL, NULL);
+        assert_ok(staging_append(&image->staging, BYTES_LITERAL("!")));
+        buf_append_u8(&model, '!');
+        image->staging.live.kind = STAGING_FIXED;
+        sim_mount_settle(mount);
+        assert_int_equal(sim_fsync(mount, &file), 0);
+    }
+    assert_int_equal(sim_close(mount, &file), 0);
+    assert_saved(mount);
 }
 
 /* Saves while the txn with this number, of pieces or of the list, is lost, late, or loses its
@@ -272,11 +376,12 @@ static void save_with_fault(struct sim_mount *mount, const struct sim_file *file
     direct->refuse_writes = direct->lose_answers = ERR_OK;
 }
 
-static void step(struct sim_mount *mount, const struct sim_file *file)
+/* Offsets and sizes are divided by scale. */
+static void step(struct sim_mount *mount, const struct sim_file *file, size_t scale)
 {
     uint64_t what = rand_below(&chance, 40);
-    size_t offset = rand_below(&chance, rand_below(&chance, 2) ? SIZE_MAX_TRIED : 300000);
-    size_t size = 1 + rand_below(&chance, rand_below(&chance, 8) ? 5000 : MIB);
+    size_t offset = rand_below(&chance, rand_below(&chance, 2) ? SIZE_MAX_TRIED : 300000) / scale;
+    size_t size = 1 + rand_below(&chance, rand_below(&chance, 8) ? 5000 : MIB) / scale;
     if (what < 26) {
         write_both(mount, file, file->flags & O_APPEND ? model.size : offset, size);
     } else if (what < 27) {
@@ -296,11 +401,11 @@ static void step(struct sim_mount *mount, const struct sim_file *file)
 static void random_changes_with_faults_read_like_a_buffer(void **state)
 {
     struct sim_mount *mount = *state;
-    for (uint64_t seed = 1; seed <= 12; seed++) {
+    for (uint64_t seed = 1; seed <= 36; seed++) {
         rand_init(&chance, seed);
         struct sim_file file = begin(mount, seed % 3 ? O_RDWR : O_RDWR | O_APPEND, 0);
         for (int i = 0; i < 250; i++)
-            step(mount, &file);
+            step(mount, &file, seed <= 12 ? 1 : seed <= 24 ? 10 : 100);
         assert_int_equal(sim_fsync(mount, &file), 0);
         assert_int_equal(sim_close(mount, &file), 0);
         assert_saved(mount);
@@ -337,6 +442,12 @@ int main(void)
         WITH_FILES(a_scratch_file_keeps_its_saved_and_unsaved_parts),
         WITH_FILES(without_space_for_a_copy_the_reader_gets_an_error),
         WITH_FILES(appends_of_two_writers_stay_a_short_list),
+        WITH_FILES(the_first_change_of_a_value_does_not_copy_it),
+        WITH_FILES(below_level_mounts_a_value_is_saved_whole),
+        WITH_FILES(appends_cost_little_and_leave_few_pieces),
+        WITH_FILES(holes_cost_nothing),
+        WITH_FILES(a_file_that_becomes_small_is_one_value_again),
+        WITH_FILES(a_view_follows_the_merge_of_a_running_save),
         WITH_FILES(random_changes_with_faults_read_like_a_buffer),
         cmocka_unit_test(malformed_lists_have_no_size),
     };
