@@ -3,9 +3,11 @@
 #
 # Sets up a fresh mount of ours, a folder beside its data on the same disk, a tmpfs and an empty FUSE
 # daemon, and runs bench_fs over them. BENCH_DIR chooses the disk (default: $TMPDIR or /tmp);
-# BENCH_QUICK=1 is a run of seconds.
+# BENCH_QUICK=1 is a run of seconds. BASELINE=PROGRAM measures another build in the same run.
+# AGED=yes ages the stores first (aged.sh); without BASELINE, a fresh store is then the baseline.
 set -eu
 . "$(dirname "$0")/device.sh"
+. "$(dirname "$0")/aged.sh"
 here=${BUILDDIR:-.}
 program=${CONCORDFS:-$here/concordfs}
 base=$(mktemp -d "${BENCH_DIR:-${TMPDIR:-/tmp}}/concordfs-bench-XXXXXX")
@@ -13,7 +15,10 @@ memory=$(mktemp -d /dev/shm/concordfs-bench-XXXXXX)
 empty=
 
 finish() {
-    "$program" umount "$base/ours" 2>/dev/null || fusermount3 -uz "$base/ours" 2>/dev/null || :
+    for name in ours baseline c b a; do
+        [ -d "$base/$name" ] || continue
+        "$program" umount "$base/$name" 2>/dev/null || fusermount3 -uz "$base/$name" 2>/dev/null || :
+    done
     if [ -n "$empty" ]; then
         fusermount3 -u "$base/empty" 2>/dev/null || umount "$base/empty" 2>/dev/null || :
         wait "$empty" 2>/dev/null || :
@@ -26,6 +31,14 @@ trap 'exit 1' INT TERM
 mkdir "$base/ours" "$base/disk" "$base/empty" "$base/source"
 kind=$(stat -f -c %T "$base/disk")
 "$program" mount --data "$base/data" "$base/ours"
+age_store "$program" "$base/data" "$base/ours"
+if [ -n "${BASELINE-}${AGED-}" ]; then
+    mkdir "$base/baseline"
+    "${BASELINE:-$program}" mount --data "$base/baseline.data" "$base/baseline"
+    [ -z "${BASELINE-}" ] || age_store "$BASELINE" "$base/baseline.data" "$base/baseline"
+    BENCH_BASELINE_PID=$(cat "$base/baseline.data/lock")
+    export BENCH_BASELINE="$base/baseline" BENCH_BASELINE_PID
+fi
 "$here/tests/bench/empty-fuse" "$base/empty" &
 empty=$!
 for _ in 1 2 3 4 5 6 7 8 9 10; do
@@ -46,7 +59,9 @@ tar -cf "$base/source/tree.tar" -C "$base/source" tree
 mkdir "$base/source/repository"
 ( cd "$base/source/repository" && cp -r ../tree/0 ../tree/1 ../tree/2 . && git init -q . &&
     git add . && git -c user.name=bench -c user.email=bench@localhost commit -qm bench )
-export BENCH_TAR="$base/source/tree.tar" BENCH_GIT="$base/source/repository" BENCH_HUGE="$memory/source"
+mkdir -p "$base/source/project/src"
+( cd "$base/source/tree" && cp -r 0 1 2 ../project && cp -r 3 4 5 6 7 8 9 10 11 12 ../project/src )
+export BENCH_PROJECT="$base/source/project" BENCH_TAR="$base/source/tree.tar" BENCH_GIT="$base/source/repository" BENCH_HUGE="$memory/source"
 
 # Prints what a copy of 200 MiB costs a new daemon in memory, and the device in bytes until it is quiet again.
 copy_costs() {
@@ -68,7 +83,33 @@ copy_costs() {
             ($2 - resident) / 1024, written / 209715200 }' "/proc/$daemon/status"
 }
 
+# Starts three members, of which a leads.
+start_follower() {
+    port=$((10000 + $$ % 15000)) join=
+    for name in a b c; do
+        while grep -qi ":$(printf %04X "$port") 00000000:0000 0A" /proc/net/tcp; do port=$((port + 1)); done
+        mkdir "$base/$name"
+        "$program" mount --data "$base/$name.data" --name "$name" --listen "127.0.0.1:$port" ${join:+--join "$join"} \
+            "$base/$name" 2>"$base/log" || { cat "$base/log" >&2 && exit 1; }
+        join=${join:-127.0.0.1:$port}
+    done
+    age_store "$program" "$base/a.data" "$base/a"
+    BENCH_FOLLOWER_PID=$(cat "$base/c.data/lock")
+    export BENCH_FOLLOWER="$base/c" BENCH_FOLLOWER_PID
+}
+
+measure() {
+    "$here/tests/bench/bench_fs" "$base/ours" "$(cat "$base/data/lock")" "$base/disk" "$memory" "$base/empty" "$@"
+}
+
 echo "the disk's filesystem is $kind; Linux $(uname -r)"
-"$here/tests/bench/bench_fs" "$base/ours" "$(cat "$base/data/lock")" "$base/disk" "$memory" \
-    "$base/empty" "$@"
+[ "$*" = cp-snapshot ] || measure "$@"
+case "${BENCH_QUICK:-0} $*" in
+"1 ") measure cp-snapshot ;;
+"0 " | *cp-snapshot*)
+    start_follower
+    measure cp-snapshot
+    for name in c b a; do "$program" umount "$base/$name"; done
+    ;;
+esac
 case "${BENCH_QUICK:-0} $*" in "0 " | *cp-200m*) copy_costs ;; esac

@@ -1,9 +1,11 @@
 #!/bin/bash
 # Saves and restores KEYS keys of 256 bytes, beside cp and fsync of the same bytes; measures puts meanwhile.
 . "$SRCDIR/tests/script/lib.sh"
+. "$SRCDIR/tests/bench/aged.sh"
 : "${KEYS:=1000000}"
 pick_ports clients
 serve a --listen-client "${at[clients]}"
+age_store "$program" "$(data a)" || exit
 KEYS_EACH=$KEYS "$BUILDDIR/tests/script/many" "$(data a)" "$KEYS" 256 /keys || exit
 sleep 5     # LevelDB compacts
 

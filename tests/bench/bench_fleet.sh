@@ -8,6 +8,7 @@
 # shellcheck disable=SC2317 source=tests/etcd/lib.sh
 TMPDIR=${BENCH_DIR:-${TMPDIR:-/tmp}} ENCRYPTED=yes
 . "$(dirname "$0")/../etcd/lib.sh"
+. "$(dirname "$0")/aged.sh"
 feeds=${FEEDS:-1000} mounts=${MOUNTS:-50} files=1000
 generator=$BUILDDIR/tests/bench/bench_fleet
 if [ "$(id -u)" != 0 ] || [ ! -w /dev/fuse ]; then
@@ -41,6 +42,7 @@ done
 for name in "${members[@]}"; do start_ours "$name" "$(list_of ours '')"; done
 wait
 until_true "the newest level" status_has a '^level: [4-9]' || exit 1
+age_store "$program" "$(data a)" || exit 1
 leader=$(leader a)
 etcd_leader=$(ctl etcd endpoint status | awk -F ', ' '/true, false/ { print $1 }')
 mkdir -p "$work/app" "$work/mnt/tmpfs"

@@ -7,6 +7,9 @@
  * Where ours is durable when the call returns, ext4 is made so too: fsync of the file, and of the
  * folder where a name came, changed or went. tmpfs shows what the system calls alone cost.
  *
+ * BENCH_BASELINE is the mount of another daemon, BENCH_BASELINE_PID its process. cp-snapshot copies from a snapshot and
+ * from the live tree in turn, and from a snapshot of the mount BENCH_FOLLOWER, with BENCH_FOLLOWER_PID.
+ *
  * BENCH_QUICK=1 takes few operations; BENCH_SCALE=N multiplies their number.
  */
 #include <dirent.h>
@@ -23,7 +26,6 @@
 
 #include "tests/bench/bench.h"
 
-#define PLACES 3
 #define CONTENT_SIZE 256        /* a config file */
 #define HOT_FILES 64
 #define WRITERS 16
@@ -34,8 +36,10 @@
 #define HUGE_SIZE (200 << 20)
 #define PATH_SIZE 4096
 
+enum { OURS, EXT4, TMPFS, BASELINE, EMPTY, FOLLOWER, PLACES };
+
 struct place {
-    const char *name, *root;
+    const char *name, *root;    /* no root: it is not measured */
     bool is_ours, is_disk;      /* neither: tmpfs */
     pid_t daemon;
     uint64_t fsyncs;
@@ -53,6 +57,7 @@ struct workload {
 };
 
 static char content[CONTENT_SIZE];
+static const char *scratch;     /* a folder in memory */
 static bool is_quick;
 
 static void path_of(char *path, const struct place *place, const char *folder, long number)
@@ -159,7 +164,7 @@ static void do_replace(struct place *place, long number)
 
 static void read_whole(const char *path)
 {
-    char buffer[65536];
+    static char buffer[128 << 10];      /* as cat's */
     int fd = open(path, O_RDONLY);
     if (fd < 0)
         bench_die("open %s", path);
@@ -282,6 +287,12 @@ static void fill(const struct place *place, const char *folder, long count)
         pthread_join(threads[i], NULL);
 }
 
+static void prepare_300(struct place *place) { fill(place, "names-300", 300); }
+static void do_readdir_300(struct place *place, long number)
+{
+    (void)number;
+    list(place, "names-300", 300, false);
+}
 static void prepare_1000(struct place *place) { fill(place, "names-1000", 1000); }
 static void prepare_100000(struct place *place) { fill(place, "names-100000", 100000); }
 static void do_readdir_1000(struct place *place, long number)
@@ -433,6 +444,44 @@ static void do_copy_huge(struct place *place, long number)
     sync_whole(place, "huge");
 }
 
+static void prepare_huge(struct place *place)
+{
+    run("[ -e '%s/huge' ] || head -c %d /dev/urandom >'%s/huge'", place->root, HUGE_SIZE, place->root);
+}
+
+static void do_read_huge(struct place *place, long number)
+{
+    char path[PATH_SIZE];
+    (void)number;
+    snprintf(path, sizeof(path), "%s/huge", place->root);
+    read_whole(path);
+}
+
+/* ---- copies of a tree ---- */
+
+static void prepare_project(struct place *place)
+{
+    run("[ -e '%s/project' ] || cp -a \"$BENCH_PROJECT\" '%s/project'", place->root, place->root);
+}
+
+/* Each copy of a snapshot is of a new revision, of which nothing is cached. */
+static void clear_copy(struct place *place)
+{
+    run("rm -rf '%s/copy' && echo >>'%s/changed'", scratch, place->root);
+}
+
+static void do_copy_live(struct place *place, long number)
+{
+    (void)number;
+    run("cp -a '%s/project' '%s/copy'", place->root, scratch);
+}
+
+static void do_copy_snapshot(struct place *place, long number)
+{
+    (void)number;
+    run("read -r at <'%s/.fs/revision' && cp -a '%s/.snapshot/'$at/project '%s/copy'", place->root, place->root, scratch);
+}
+
 /* ---- floors ---- */
 
 static void do_floor_write(struct place *place, long number)
@@ -475,6 +524,7 @@ static const struct workload workloads[] = {
     {"cat-hot", 20, 200, prepare_hot, NULL, do_cat_hot, NULL, 0, false},
     {"stat-hot", 20, 200, prepare_hot, NULL, do_stat_hot, NULL, 0, false},
     {"stat-missing", 20, 200, prepare_hot, NULL, do_stat_missing, NULL, 0, false},
+    {"readdir-300", 20, 20, prepare_300, NULL, do_readdir_300, NULL, 0, false},
     {"readdir-1000", 10, 5, prepare_1000, NULL, do_readdir_1000, NULL, 0, false},
     {"ls-l-1000", 10, 5, prepare_1000, NULL, do_ls_1000, NULL, 0, false},
     {"unlink", 40, 50, NULL, NULL, do_unlink, NULL, 0, false},
@@ -485,6 +535,7 @@ static const struct workload workloads[] = {
     {"find-20000-cold", 3, 1, prepare_tree, drop_caches, do_find, NULL, TREE_FILES, true},
     {"save-1m", 10, 10, prepare_large, NULL, do_save_large, NULL, 0, false},
     {"cp-200m", 3, 1, NULL, draw_huge, do_copy_huge, NULL, 0, true},
+    {"read-200m", 7, 1, prepare_huge, NULL, do_read_huge, NULL, 0, true},
     {"readdir-100000", 3, 1, prepare_100000, NULL, do_readdir_100000, NULL, 0, true},
     {"ls-l-100000", 3, 1, prepare_100000, NULL, do_ls_100000, NULL, 0, true},
 };
@@ -535,17 +586,38 @@ static void print_floor(const struct workload *workload, struct samples *samples
            samples_at(&samples[1], 0.99));
 }
 
+/* Appends how ours compares with another place, if that was measured. */
+static void print_other(const char *name, struct samples *ours, struct samples *other)
+{
+    if (!other->count)
+        return;
+    printf(" | %s p50 %.1f us, ours/%s %.2f", name, samples_at(other, 0.5), name,
+           samples_at(ours, 0.5) / samples_at(other, 0.5));
+    if (other->cpu_ns > 0)
+        printf(", of cpu %.2f", samples_cpu_us(ours) / samples_cpu_us(other));
+}
+
 static void print(const struct workload *workload, struct samples *samples)
 {
     double ours = samples_at(&samples[0], 0.5), ext4 = samples_at(&samples[1], 0.5);
     printf("%-16s p50 %8.1f us  p99 %8.1f us %8.0f/s  cpu %6.1f us  flushes %.2f | "
            "ext4 p50 %8.1f p99 %8.1f %8.0f/s fsyncs %.2f | tmpfs p50 %7.1f | "
-           "ours/ext4 %.2f (%.1f/%.1f us)\n",
+           "ours/ext4 %.2f (%.1f/%.1f us)",
            workload->name, ours, samples_at(&samples[0], 0.99), samples_rate(&samples[0]),
            samples_cpu_us(&samples[0]), samples_flushes(&samples[0]), ext4,
            samples_at(&samples[1], 0.99), samples_rate(&samples[1]), samples_flushes(&samples[1]),
            samples_at(&samples[2], 0.5), ext4 > 0 ? ours / ext4 : 0, ours, ext4);
+    print_other("baseline", &samples[OURS], &samples[BASELINE]);
+    print_other("empty", &samples[OURS], &samples[EMPTY]);
+    putchar('\n');
     fflush(stdout);
+}
+
+static bool takes_part(const struct workload *workload, const struct place *places, int place)
+{
+    if (place == EMPTY)
+        return workload->operation == do_cat_hot || workload->operation == do_read_huge;
+    return place != FOLLOWER && places[place].root;
 }
 
 static void run_workload(const struct workload *workload, struct place *places)
@@ -557,14 +629,46 @@ static void run_workload(const struct workload *workload, struct place *places)
     else if (!is_quick && size > 1)
         blocks *= bench_setting("BENCH_SCALE", 1);
     for (int i = 0; i < PLACES && workload->prepare; i++)
-        workload->prepare(&places[i]);
+        if (i != EMPTY && takes_part(workload, places, i))
+            workload->prepare(&places[i]);
     for (long block = 0; block < blocks; block++)
         for (int i = 0; i < PLACES; i++)
-            run_block(workload, &places[i], block, size, &samples[i]);
+            if (takes_part(workload, places, i))
+                run_block(workload, &places[i], block, size, &samples[i]);
     if (!strncmp(workload->name, "floor", 5))
         print_floor(workload, samples);
     else
         print(workload, samples);
+    for (int i = 0; i < PLACES; i++)
+        samples_release(&samples[i]);
+}
+
+static void run_snapshot_copies(struct place *places)
+{
+    static const struct workload live = {.before_block = clear_copy, .operation = do_copy_live};
+    static const struct workload past = {.before_block = clear_copy, .operation = do_copy_snapshot};
+    struct samples samples[PLACES] = {0}, of_live = {0};
+    static const int copied[] = {OURS, FOLLOWER, BASELINE};
+    for (int round = 0; round < (is_quick ? 2 : 7); round++) {
+        for (size_t i = 0; i < sizeof(copied) / sizeof(copied[0]); i++) {
+            struct place *place = &places[copied[i]];
+            if (!place->root)
+                continue;
+            prepare_project(place);
+            run_block(&past, place, round, 1, &samples[copied[i]]);
+        }
+        run_block(&live, &places[OURS], round, 1, &of_live);
+    }
+    printf("%-16s p50 %8.1f us  cpu %6.1f us", "cp-snapshot", samples_at(&samples[OURS], 0.5), samples_cpu_us(&samples[OURS]));
+    print_other("live", &samples[OURS], &of_live);
+    print_other("baseline", &samples[OURS], &samples[BASELINE]);
+    if (places[FOLLOWER].root) {
+        printf("\n%-16s p50 %8.1f us  cpu %6.1f us", "  on a follower", samples_at(&samples[FOLLOWER], 0.5),
+               samples_cpu_us(&samples[FOLLOWER]));
+        print_other("live", &samples[FOLLOWER], &of_live);
+    }
+    putchar('\n');
+    samples_release(&of_live);
     for (int i = 0; i < PLACES; i++)
         samples_release(&samples[i]);
 }
@@ -593,12 +697,22 @@ int main(int argc, char **argv)
         {.name = "ours", .root = argv[1], .is_ours = true, .daemon = atoi(argv[2])},
         {.name = "ext4", .root = argv[3], .is_disk = true},
         {.name = "tmpfs", .root = argv[4]},
+        {.name = "baseline", .root = getenv("BENCH_BASELINE"), .is_ours = true,
+         .daemon = (pid_t)bench_setting("BENCH_BASELINE_PID", 0)},
+        {.name = "empty", .root = argv[5]},
+        {.name = "follower", .root = getenv("BENCH_FOLLOWER"), .is_ours = true,
+         .daemon = (pid_t)bench_setting("BENCH_FOLLOWER_PID", 0)},
     };
+    scratch = argv[4];
     is_quick = bench_setting("BENCH_QUICK", 0) != 0;
     memset(content, 'x', sizeof(content));
     empty_fd = open(argv[5], O_RDONLY | O_DIRECTORY);
     if (empty_fd < 0)
         bench_die("open %s", argv[5]);
+    if (argc == 7 && !strcmp(argv[6], "cp-snapshot")) {
+        run_snapshot_copies(places);
+        return 0;
+    }
     printf("%d cores, files of %d bytes, %s run\n", bench_cores(), CONTENT_SIZE,
            is_quick ? "quick" : "full");
     for (size_t i = 0; i < sizeof(workloads) / sizeof(workloads[0]); i++)

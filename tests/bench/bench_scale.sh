@@ -9,6 +9,7 @@
 # peak of the memory grows by more than 12 for each factor of 10, another program's save or read waits for more than
 # 100 ms, or the daemon keeps more than 64 MiB. Status 1 then.
 set -eu
+. "$(dirname "$0")/aged.sh"
 here=${BUILDDIR:-.}
 program=${CONCORDFS:-$here/concordfs}
 base=${BENCH_SCALE_DIR:-$here/bench-scale}
@@ -66,6 +67,7 @@ is_done() { grep -q "^$1 " "$results" 2>/dev/null; }
 begin() {
     rm -rf "$data" "$results" "$base/changing"
     "$program" mount --data "$data" "$mnt"
+    age_store "$program" "$data" "$mnt"
     mkdir "$mnt/big" "$mnt/probe"
     echo "$1 keys are written"
     "$here/tests/bench/bench_scale" fill "$data" /big/file- "$1"

@@ -3,6 +3,7 @@
 import argparse
 import datetime
 import hashlib
+import itertools
 import json
 import os
 import random
@@ -12,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from differ.mounts import Mounts
@@ -45,12 +47,25 @@ def read(path: str) -> bytes:
         return file.read()
 
 
+def enter_folders(top: str) -> Iterator[tuple[str, str]]:
+    """Yield each name and its last component, with its folder as the working directory.
+
+    In a cluster, each component of a path costs a quorum round.
+    """
+    before = os.getcwd()
+    try:
+        for folder, names in itertools.groupby(list_tree(top), os.path.dirname):
+            os.chdir(os.path.join(top, folder))
+            yield from ((name, os.path.basename(name)) for name in names)
+    finally:
+        os.chdir(before)
+
+
 def describe(top: str) -> Description:
     """Return content and attributes of each name. Hard links are told by their first name."""
     description: Description = {}
     first_names: dict[int, str] = {}
-    for name in list_tree(top):
-        path = os.path.join(top, name)
+    for name, path in enter_folders(top):
         status = os.lstat(path)
         xattrs = {key: hashlib.sha1(os.getxattr(path, key)).hexdigest()
                   for key in os.listxattr(path, follow_symlinks=False)}
