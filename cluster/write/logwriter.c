@@ -53,16 +53,26 @@ static struct hard_state state_of(const struct raft_message *message)
     return (struct hard_state){message->term, message->vote, message->commit};
 }
 
-static void note_state(struct logwriter *writer, const struct hard_state *state)
-{
-    if (!hard_state_is_empty(state))
-        writer->state_appended = *state;
-    note_commit(writer, state->commit);
-}
-
 static bool is_commit_alone(const struct logwriter *writer, const struct hard_state *state)
 {
     return state->term == writer->state_appended.term && state->vote == writer->state_appended.vote;
+}
+
+/* From here on, all that gathers waits for a flush. */
+static void note_promise(struct logwriter *writer)
+{
+    writer->buffers_promise = true;
+    writer->must_flush |= writer->gathering_count > 0;
+}
+
+static void note_state(struct logwriter *writer, const struct hard_state *state)
+{
+    if (hard_state_is_empty(state))
+        return;
+    if (!is_commit_alone(writer, state))
+        note_promise(writer);
+    writer->state_appended = *state;
+    note_commit(writer, state->commit);
 }
 
 void logwriter_begin(struct logwriter *writer, const struct wal_recovery *recovery)
@@ -108,7 +118,11 @@ static enum err_code append(struct logwriter *writer, struct raft_message *messa
     if (message->entry_count)
         TRACE(writer->trace, "append index=%" PRIu64 " entries=%zu", message->entries[0].index,
               message->entry_count);
-    writer->must_flush |= message->response_count > 0;
+    if (message->entry_count || message->snapshot)
+        note_promise(writer);
+    writer->must_flush |= message->response_count > 0 && writer->buffers_promise;
+    if (!writer->buffers_promise && writer->commit_appended > writer->commit_flushing && !writer->commit_flush_ns)
+        writer->commit_flush_ns = clock_monotonic_ns(writer->clock) + COMMIT_FLUSH_NS;
     push(&writer->gathering, &writer->gathering_count, &writer->gathering_capacity, message);
     return ERR_OK;
 }
@@ -324,7 +338,14 @@ static void swap_lists(struct logwriter *writer)
     writer->gathering = list;
     writer->gathering_count = 0;
     writer->gathering_capacity = capacity;
-    writer->must_flush = false;
+}
+
+static void flush_begin(struct logwriter *writer)
+{
+    writer->flush = wal_flush_begin(writer->wal);
+    swap_lists(writer);
+    writer->must_flush = writer->buffers_promise = false;
+    writer->commit_flush_ns = 0;
     writer->commit_flushing = writer->commit_appended;
 }
 
@@ -341,7 +362,18 @@ int64_t logwriter_next_wake_ns(const struct logwriter *writer)
 {
     if (logwriter_is_stuck(writer))
         return waits_for_room(writer) ? writer->flush_again_ns : INT64_MAX;
-    return writer->prepare_not_before_ns ? writer->prepare_not_before_ns : INT64_MAX;
+    int64_t prepare_ns = writer->prepare_not_before_ns ? writer->prepare_not_before_ns : INT64_MAX;
+    return writer->commit_flush_ns && writer->commit_flush_ns < prepare_ns ? writer->commit_flush_ns : prepare_ns;
+}
+
+/* Delivers the responses that rest on earlier flushes alone. Returns true if there were any. */
+static bool settle_without_flush(struct logwriter *writer)
+{
+    if (!writer->gathering_count || writer->buffers_promise || writer->token.held || writer->installing)
+        return false;
+    swap_lists(writer);
+    settle(writer);
+    return true;
 }
 
 bool logwriter_turn(struct logwriter *writer, size_t waiting)
@@ -352,15 +384,18 @@ bool logwriter_turn(struct logwriter *writer, size_t waiting)
         flush_on_thread(writer);
     if (logwriter_is_stuck(writer))
         return false;
+    if (writer->commit_flush_ns && clock_monotonic_ns(writer->clock) >= writer->commit_flush_ns) {
+        writer->commit_flush_ns = 0;
+        writer->must_flush = true;
+    }
     if (!writer->must_flush || writer->token.held || writer->installing) {
         prepare_turn(writer);
-        return false;
+        return settle_without_flush(writer);
     }
     if (writer->before_flush)
         writer->before_flush(writer, writer->gathering_count > 0);
     size_t bytes = (size_t)wal_pending_bytes(writer->wal);
-    writer->flush = wal_flush_begin(writer->wal);
-    swap_lists(writer);
+    flush_begin(writer);
     if (MUTANT(FLUSH_TOLD_EARLY))
         settle(writer);
     if (!writer->flush) {               /* what was asked for is on disk already */

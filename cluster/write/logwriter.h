@@ -5,6 +5,10 @@
  * order: entries become visible in the raftlog (I4), then the responses that waited for them are
  * stepped or sent (I1, I2).
  *
+ * A response promises entries, term and vote, but not the commit index. If those are durable, it needs no
+ * flush of its own: the commit index goes with the next one, within COMMIT_FLUSH_NS. Otherwise a follower
+ * would flush twice for each write.
+ *
  * A snapshot that the core restored (its payload is durable already) goes the same way: mark, hard
  * state, flush; then the store is replaced, and only then anything behind it is told (I3, I7). While
  * that goes on nothing is flushed: what comes gathers.
@@ -24,6 +28,8 @@
 #include "cluster/write/token.h"
 #include "proto/base/histogram.h"
 #include "wal/wal.h"
+
+#define COMMIT_FLUSH_NS (10 * NS_PER_MS)
 
 struct logwriter {
     struct wal *wal;
@@ -45,6 +51,8 @@ struct logwriter {
     bool installing;                        /* flushing[settled] has a snapshot that is being put in
                                                place */
     bool must_flush;                        /* a response waits in gathering, or a mark */
+    bool buffers_promise;                   /* the log's buffer has entries, a term, a vote or a snapshot */
+    int64_t commit_flush_ns;                /* when its commit index is flushed at the latest; 0: no limit */
     /* The highest commit index that is in the log's buffer, in the flush in flight, and durable: what a
      * restart is sure to know. */
     raft_index commit_appended, commit_flushing, commit_durable;
@@ -91,7 +99,7 @@ bool logwriter_turn(struct logwriter *writer, size_t waiting);
 void logwriter_installed(struct logwriter *writer);
 static inline bool logwriter_is_idle(const struct logwriter *writer)
 {
-    return !writer->flush && !writer->must_flush && !writer->prepare && !writer->installing;
+    return !writer->flush && !writer->must_flush && !writer->commit_flush_ns && !writer->prepare && !writer->installing;
 }
 /* Asks for a flush, although nothing may wait for one. */
 static inline void logwriter_want_flush(struct logwriter *writer) { writer->must_flush = true; }

@@ -168,6 +168,62 @@ static void a_commit_index_is_let_go(void **state)
     expect_after_crash(fixture, (struct hard_state){4, LEADER, 1}, 1);
 }
 
+/* The response to an append without entries. */
+static void queue_commit(struct fixture *fixture, raft_term term, raft_index commit)
+{
+    struct raft_message answer = {.type = RAFT_MSG_APP_RESP, .from = SELF, .to = LEADER, .term = term, .index = commit};
+    assert_ok(logwriter_queue(&fixture->writer,
+                              &(struct raft_message){.type = RAFT_MSG_STORAGE_APPEND, .from = SELF, .term = term,
+                                                     .commit = commit, .responses = &answer, .response_count = 1}));
+}
+
+static void a_commit_index_is_flushed_after_its_response(void **state)
+{
+    struct fixture *fixture = *state;
+    queue_state(fixture, 4, RAFT_NOBODY, 0);
+    queue_entry(fixture, 1, 4);
+    settle(fixture);
+    queue_commit(fixture, 4, 1);
+    assert_true(logwriter_turn(&fixture->writer, 0));
+    assert_int_equal(fixture->told, 2);
+    assert_int_equal(fixture->writer.commit_durable, 0);
+    assert_int_equal(logwriter_next_wake_ns(&fixture->writer), clock_monotonic_ns(&fixture->clock.door) + COMMIT_FLUSH_NS);
+    settle(fixture);
+    assert_int_equal(logwriter_next_wake_ns(&fixture->writer), INT64_MAX);
+    expect_after_crash(fixture, (struct hard_state){4, RAFT_NOBODY, 1}, 1);
+}
+
+/* With two requests waiting, a flush runs on the disk thread. */
+static void a_response_without_entries_waits_for_earlier_ones(void **state)
+{
+    struct fixture *fixture = *state;
+    queue_state(fixture, 4, RAFT_NOBODY, 0);
+    queue_entry(fixture, 1, 4);
+    assert_false(logwriter_turn(&fixture->writer, 2));
+    queue_commit(fixture, 4, 1);
+    assert_false(logwriter_turn(&fixture->writer, 2));
+    assert_int_equal(fixture->told, 0);
+    sim_worker_run_all(&fixture->worker);
+    assert_true(logwriter_turn(&fixture->writer, 2));
+    assert_int_equal(fixture->told, 2);
+    settle(fixture);
+}
+
+static void a_response_without_entries_waits_for_its_term(void **state)
+{
+    struct fixture *fixture = *state;
+    queue_state(fixture, 4, RAFT_NOBODY, 0);
+    queue_commit(fixture, 4, 0);
+    assert_false(logwriter_turn(&fixture->writer, 2));
+    assert_int_equal(fixture->told, 0);
+    settle(fixture);
+    queue_commit(fixture, 4, 0);
+    queue_state(fixture, 5, RAFT_NOBODY, 0);
+    settle(fixture);
+    assert_int_equal(fixture->told, 2);
+    expect_after_crash(fixture, (struct hard_state){5, RAFT_NOBODY, 0}, 0);
+}
+
 #define WRITER(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -176,6 +232,9 @@ int main(void)
         WRITER(a_term_is_not_let_go),
         WRITER(a_vote_is_not_let_go),
         WRITER(a_commit_index_is_let_go),
+        WRITER(a_commit_index_is_flushed_after_its_response),
+        WRITER(a_response_without_entries_waits_for_earlier_ones),
+        WRITER(a_response_without_entries_waits_for_its_term),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
