@@ -77,8 +77,8 @@ static void submit(struct worker *worker, enum worker_lane id, struct worker_job
         CHECK(!failed || lane->thread_count > 0);
         lane->thread_count += !failed;
     }
-    pthread_cond_signal(&lane->filled);
     pthread_mutex_unlock(&lane->mutex);
+    pthread_cond_signal(&lane->filled); /* under the lock, the thread would wake only to wait for it */
 }
 
 struct worker_threads *worker_threads_new(void (*wake)(void *context), void *context)
