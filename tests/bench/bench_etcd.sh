@@ -40,12 +40,14 @@ figure_of() {
     done | awk '{ sum += $1 } END { printf "%.0f\n", sum }'
 }
 
+declare -A only=() # for each side, the one member that gets the load
+
 # One round: rate, p99 in ms, and us of the processors for a request.
 round() { # SIDE KIND CLIENTS TOTAL [OPTION..]
     local before written
     written=$(device_bytes "$work")
     before=$(cpu_us "$1")
-    c bench "$2" --endpoints "$(endpoints "$1")" ${authority:+--cacert "$authority"} --clients "$3" --total "$4" "${@:5}" \
+    c bench "$2" --endpoints "${only[$1]:-$(endpoints "$1")}" ${authority:+--cacert "$authority"} --clients "$3" --total "$4" "${@:5}" \
         >"$work/out" || exit 1
     echo $(($(device_bytes "$work") - written)) >>"$work/$1.written"
     awk -v cpu="$(($(cpu_us "$1") - before))" -v total="$4" '
@@ -69,8 +71,19 @@ measure() { # NAME KIND CLIENTS TOTAL [OPTION..]
         sides=("${sides[1]}" "${sides[0]}")
     done
     echo "$1 $(best "$work/ours.rounds") $(best "$work/etcd.rounds") $(median_ratio)" | awk '{
-        printf "%-12s %8d/s %8d/s %5.2f times | p99 %8.2f %8.2f ms | cpu %6.1f %6.1f us, %4.2f times | median %5.2f\n",
+        printf "%-14s %8d/s %8d/s %5.2f times | p99 %8.2f %8.2f ms | cpu %6.1f %6.1f us, %4.2f times | median %5.2f\n",
             $1, $2, $5, $2 / $5, $3, $6, $4, $7, $4 / $7, $8 }'
+}
+
+# A single client is faster at the leader, so both sides must be measured at the same role.
+single() { # NAME IS_LEADER
+    local side
+    for side in ours etcd; do
+        only[$side]=$(ctl "$side" endpoint status | awk -F ', ' -v role="$2" '$9 == role { print $1; exit }')
+        [ -n "${only[$side]}" ] || { echo "$side: no member has the role for $1" >&2; exit 1; }
+    done
+    measure "$1" put 1 $((total / 10))
+    only=()
 }
 
 steady() {
@@ -142,7 +155,8 @@ run() {
     range-10000) fill leases 30000 "${leases[@]}" ;;
     esac
     case $1 in
-    put-1) measure "$1" put 1 $((total / 10)) ;;
+    put-1) single "$1" true ;;
+    put-1-follower) single "$1" false ;;
     put-64) measure "$1" put 64 "$total" ;;
     put-steady) steady "$1" ;;
     million) million ;;
@@ -169,7 +183,7 @@ if [ -n "${BASELINE:-}" ]; then
     }
 fi
 start_both
-[ $# -gt 0 ] || set -- put-1 put-64 put-steady put-1000 txn-64 get-64 range-10000 watch-1000 \
+[ $# -gt 0 ] || set -- put-1 put-1-follower put-64 put-steady put-1000 txn-64 get-64 range-10000 watch-1000 \
     put-4k put-100k list-5000 page-500 count pages-500
 echo "ours, then $("${BASELINE:-$ETCD}" --version | head -n 1); $(nproc) cores; best of $rounds rounds"
 for workload; do run "$workload"; done
