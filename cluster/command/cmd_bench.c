@@ -1,5 +1,6 @@
 /* concordfs bench: load on a server of etcd's API, ours or etcd's own. */
 #include <getopt.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,6 +8,7 @@
 #include "cluster/command/cmd.h"
 #include "cluster/command/load.h"
 #include "cluster/client/remote.h"
+#include "proto/base/limits.h"
 #include "proto/base/units.h"
 
 static const char help[] =
@@ -190,6 +192,9 @@ static int run(const struct load_options *load)
 {
     struct load_result result;
     struct err err = {0};
+    /* Otherwise the page faults for each large response cost as much as the server's work. */
+    mallopt(M_MMAP_MAX, 0);
+    mallopt(M_TRIM_THRESHOLD, 512 * MIB);
     enum err_code code = load_run(load, &result, &err);
     if (code == ERR_OK)
         print_result(&result);
