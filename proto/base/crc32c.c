@@ -40,11 +40,44 @@ uint32_t crc32c_portable(uint32_t crc, struct bytes from)
 }
 
 #if defined(__x86_64__)
+/* The instruction takes three cycles, but one can begin in each. So three lanes of the input are summed at once. */
+#define LANE_SIZE ((size_t)336)         /* 4 KiB are four rounds and a short rest */
+
+/* What each byte of a state becomes after LANE_SIZE zeros. */
+static uint32_t lane_table[4][256];
+
+/* Each entry is the sum of those of its bits. */
+__attribute__((constructor)) static void lane_table_fill(void)
+{
+    for (unsigned bit = 0; bit < 32; bit++) {
+        uint32_t crc = UINT32_C(1) << bit, *table = lane_table[bit / 8];
+        for (size_t i = 0; i < 8 * LANE_SIZE; i++)
+            crc = (crc >> 1) ^ (CRC32C_POLYNOMIAL & (0 - (crc & 1)));
+        for (unsigned low = 0, high = 1U << bit % 8; low < high; low++)
+            table[high | low] = crc ^ table[low];
+    }
+}
+
+static uint32_t lane_skip(uint64_t state)
+{
+    return lane_table[0][state & 0xff] ^ lane_table[1][state >> 8 & 0xff] ^
+           lane_table[2][state >> 16 & 0xff] ^ lane_table[3][state >> 24 & 0xff];
+}
+
 __attribute__((target("sse4.2"))) static uint32_t crc32c_sse42(uint32_t crc, struct bytes from)
 {
     uint64_t state = ~crc;
     const uint8_t *at = from.data;
     size_t size = from.size;
+    for (; size >= 3 * LANE_SIZE; size -= 3 * LANE_SIZE, at += 3 * LANE_SIZE) {
+        uint64_t second = 0, third = 0;
+        for (size_t i = 0; i < LANE_SIZE; i += 8) {
+            state = _mm_crc32_u64(state, get_le64(at + i));
+            second = _mm_crc32_u64(second, get_le64(at + LANE_SIZE + i));
+            third = _mm_crc32_u64(third, get_le64(at + 2 * LANE_SIZE + i));
+        }
+        state = lane_skip(lane_skip(state) ^ second) ^ third;
+    }
     for (; size >= 8; size -= 8, at += 8)
         state = _mm_crc32_u64(state, get_le64(at));
     for (; size > 0; size--, at++)

@@ -59,7 +59,7 @@ static void crc32c_ways_agree_and_chain(void **state)
     (void)state;
     struct rand rand;
     rand_init(&rand, 1);
-    uint8_t data[300];
+    uint8_t data[3200];                 /* several rounds of the three lanes */
     for (size_t i = 0; i < sizeof data; i++)
         data[i] = (uint8_t)rand_u32(&rand);
     for (size_t size = 0; size < sizeof data; size++) {
