@@ -27,6 +27,13 @@ tests_lossy_home_subject_LDADD = libmvcc.a libproto.a libbase.a $(PROTOBUF_C_LIB
 dist_check_SCRIPTS += tests/lossy/test_home.sh
 TESTS += tests/lossy/test_home.sh
 
+# Value files.
+check_PROGRAMS += tests/lossy/values-subject
+tests_lossy_values_subject_SOURCES = tests/lossy/values_subject.c
+tests_lossy_values_subject_LDADD = libmvcc.a libbase.a $(LEVELDB_LIBS) -lpthread
+dist_check_SCRIPTS += tests/lossy/test_values.sh
+TESTS += tests/lossy/test_values.sh
+
 # Through the mount: one script per subject, and the programs they use.
 MOUNT_HELPERS = tests/mount/asks tests/mount/elsewhere tests/mount/inotify tests/mount/ledger tests/mount/limits \
 	tests/mount/listing tests/mount/once tests/mount/polled tests/mount/posix tests/mount/puts tests/mount/seen \

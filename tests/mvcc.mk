@@ -33,6 +33,10 @@ tests_unit_mvcc_test_backend_LDADD = $(MVCC_LIBS)
 tests_unit_mvcc_test_batch_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_mvcc_test_batch_LDADD = $(MVCC_LIBS)
 
+UNIT += tests/unit/mvcc/test_values
+tests_unit_mvcc_test_values_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_mvcc_test_values_LDADD = $(MVCC_LIBS)
+
 UNIT += tests/unit/mvcc/test_changes
 tests_unit_mvcc_test_changes_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_mvcc_test_changes_LDADD = $(MVCC_LIBS)

@@ -14,6 +14,7 @@
 
 #include "mvcc/backend/values.h"
 #include "proto/base/crc32c.h"
+#include "proto/base/log.h"
 #include "proto/base/mem.h"
 
 #define WRITE_PARTS_MAX 256
@@ -56,6 +57,7 @@ struct value_files {
     struct list holds, retired; /* the latter by epoch */
     uint64_t epoch;
     atomic_bool has_retired;
+    _Atomic uint64_t unreadable; /* the file that was logged last */
 };
 
 /* ---- names ---- */
@@ -450,6 +452,20 @@ static enum err_code fail_damaged(const struct value_files *files,
                         pointer->offset, files->folder, pointer->file, why);
 }
 
+/* Logs the same line as table_fault.c: readers only pass the error on. */
+static enum err_code fail_unreadable(struct value_files *files, const struct value_pointer *pointer,
+                                     struct err *err)
+{
+    struct err line;
+    err_set_path(&line, ERR_CORRUPT,
+                 "the disk cannot read a part of \"%s/%06" PRIu64 ".val\"; the rest is served. "
+                 "Stop this member and run \"concordfs rebuild\", or restore a backup",
+                 files->folder, pointer->file);
+    if (atomic_exchange(&files->unreadable, pointer->file) != pointer->file)
+        log_write(LOG_LEVEL_WARNING, false, line.text);
+    return fail_damaged(files, pointer, "the disk cannot read it", err);
+}
+
 static enum err_code read_value(struct value_files *files, int fd,
                                 const struct value_pointer *pointer, uint8_t *to, struct err *err)
 {
@@ -460,7 +476,7 @@ static enum err_code read_value(struct value_files *files, int fd,
         else if (size == 0)
             return fail_damaged(files, pointer, "the file is too short", err);
         else if (errno == EIO || errno == EBADMSG)
-            return fail_damaged(files, pointer, "the disk cannot read it", err);
+            return fail_unreadable(files, pointer, err);
         else if (errno != EINTR)
             return fail_file(files, "read", pointer->file, err);
     }

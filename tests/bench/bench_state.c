@@ -60,7 +60,7 @@ static double copy_s(const struct rig *rig, size_t place, double *ret_bytes)
 {
     const char *here = rig_data_path(rig, RIG_VOTERS);
     char *size = mem_xformat("cat '%s/links'/* | wc -c", here);
-    run_command(mem_xformat("mkdir '%s/links' '%s/copy' && ln '%s'/store*/*.ldb '%s/links'", here, here,
+    run_command(mem_xformat("mkdir '%s/links' '%s/copy' && ln '%s'/store*/*.[lv][da][bl] '%s/links'", here, here,
                             rig_data_path(rig, place), here));
     int64_t begin = bench_now_ns();
     run_command(mem_xformat("cp '%s/links'/* '%s/copy' && sync '%s/copy'/*", here, here, here));

@@ -26,7 +26,7 @@ serves_around_bad_sectors() {
     grep -q "\"$table\"; the rest is served.*concordfs rebuild" "$log" || wrong "the log does not name the table"
     silent "a file in the rest of the table" cmp "$work/small-1100" "$mnt/small-1100"
     refuses "input/output error" cat "$mnt/3"
-    grep -q "$values.*the disk cannot read it" "$log" || wrong "the log does not name the value file"
+    grep -q "\"$values\"; the rest is served" "$log" || wrong "the log does not name the value file"
     silent "a file in the rest of the value file" cmp "$work/6" "$mnt/6"
     silent "a save" cp "$work/1" "$mnt/new"
 }

@@ -1,0 +1,548 @@
+#include <dirent.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "mvcc/backend/values_internal.h"
+#include "proto/base/mem.h"
+#include "proto/base/wire.h"
+#include "proto/level.h"
+#include "tests/unit/mvcc/home_fixture.h"
+
+#define SIZE ((size_t)10000)
+
+struct rig {
+    char *folder;
+    struct backend *backend;
+};
+
+static void reopen(struct rig *rig)
+{
+    struct backend_leveldb_options options = {.folder = rig->folder, .create = true};
+    backend_close(rig->backend);
+    assert_ok(backend_leveldb_open(&rig->backend, &options, NULL));
+}
+
+static int set_up(void **state)
+{
+    struct rig *rig = *state = mem_xzalloc(sizeof *rig);
+    rig->folder = test_folder_new();
+    reopen(rig);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    struct rig *rig = *state;
+    backend_close(rig->backend);
+    test_folder_remove(rig->folder);
+    free(rig);
+    return 0;
+}
+
+#define KEY(number) bytes_of(((uint8_t[]){'v', (uint8_t)(number)}), 2)
+
+/* The caller frees the bytes. */
+static struct bytes value_of(uint64_t number, size_t size)
+{
+    uint8_t *value = mem_xalloc(size + 8);
+    for (size_t i = 0; i < size; i += 8)
+        put_le64(value + i, hash_u64(number << 32 | i));
+    return bytes_of(value, size);
+}
+
+/* size 0 deletes. */
+static void put(struct backend *backend, unsigned number, size_t size)
+{
+    struct backend_op op = {KEY(number), value_of(number, size), .is_delete = !size};
+    assert_ok(backend->ops->write(backend, &op, 1, NULL));
+    free((void *)(uintptr_t)op.value.data);
+}
+
+static void put_range(struct backend *backend, unsigned first, unsigned end, size_t size)
+{
+    for (unsigned number = first; number < end; number++)
+        put(backend, number, size);
+}
+
+static bool is_value(struct bytes found, unsigned number, size_t size)
+{
+    struct bytes wanted = value_of(number, size);
+    bool is_equal = bytes_equal(found, wanted);
+    free((void *)(uintptr_t)wanted.data);
+    return is_equal;
+}
+
+/* Reads a row in all three ways. */
+static void assert_row(struct backend *backend, const struct backend_snapshot *snapshot,
+                       unsigned number, size_t size, enum err_code code)
+{
+    struct buf appended = {0};
+    struct arena arena = {0};
+    struct bytes found = {0};
+    buf_append_u8(&appended, 7);
+    assert_int_equal(backend->ops->get(backend, snapshot, KEY(number), &appended, NULL), code);
+    assert_true(is_value(bytes_skip(buf_bytes(&appended), 1), number, code ? 0 : size));
+    assert_int_equal(values_get(backend, snapshot, KEY(number), &arena, &found, NULL), code);
+    assert_true(is_value(found, number, code ? 0 : size));
+    struct backend_iterator *rows = backend->ops->iterator_new(backend, snapshot);
+    rows->ops->seek(rows, KEY(number));
+    assert_true(is_value(rows->ops->value(rows), number, code ? 0 : size));
+    assert_int_equal(rows->ops->status(rows, NULL), code);
+    assert_int_equal(rows->ops->valid(rows), !code);
+    rows->ops->free(rows);
+    arena_release(&arena);
+    buf_release(&appended);
+}
+
+static void assert_range(struct backend *backend, unsigned first, unsigned end)
+{
+    for (unsigned number = first; number < end; number++)
+        assert_row(backend, NULL, number, SIZE, ERR_OK);
+}
+
+static enum err_code collect(struct backend *backend)
+{
+    enum err_code code = ERR_OK;
+    values_note_deleted(backend, VALUES_FILE_SIZE);
+    while (!code && values_collect_is_due(backend))
+        code = values_collect_step(backend, NULL);
+    return code;
+}
+
+static void flush(struct backend *backend)
+{
+    assert_ok(backend->ops->flush(backend, NULL));
+}
+
+/* The result lives until the next call. */
+static const char *path_of(const char *folder, uint64_t file)
+{
+    static char path[PATH_SIZE_MAX];
+    char name[VALUE_FILE_NAME_SIZE];
+    value_file_name(file, name);
+    snprintf(path, sizeof path, "%s/%s", folder, name);
+    return path;
+}
+
+static void overwrite(const char *path, off_t offset)
+{
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    assert_int_equal(pwrite(fd, "damage", 6, offset), 6);
+    close(fd);
+}
+
+static size_t count_entries(const char *folder, bool (*counts)(const char *name))
+{
+    size_t count = 0;
+    DIR *dir = opendir(folder);
+    assert_non_null(dir);
+    for (const struct dirent *entry; (entry = readdir(dir));)
+        count += !counts || counts(entry->d_name);
+    closedir(dir);
+    return count;
+}
+
+static bool is_value_file(const char *name)
+{
+    return value_file_number(name) != 0;
+}
+
+/* ---- the backend ---- */
+
+static void only_large_values_go_to_files(void **state)
+{
+    struct backend *backend = ((struct rig *)*state)->backend;
+    const size_t sizes[] = {SIZE, 32, VALUES_SIZE_MIN - 1, VALUES_SIZE_MIN, (size_t)MIB};
+    for (unsigned i = 0; i < ARRAY_COUNT(sizes); i++) {
+        put(backend, i, sizes[i]);
+        values_enable(backend);
+    }
+    assert_int_equal(values_disk_size(backend), VALUES_SIZE_MIN + MIB);
+    for (unsigned i = 0; i < ARRAY_COUNT(sizes); i++)
+        assert_row(backend, NULL, i, sizes[i], ERR_OK);
+}
+
+static void a_value_cannot_pose_as_a_pointer(void **state)
+{
+    struct backend *backend = ((struct rig *)*state)->backend;
+    const uint8_t forged[32] = {0x80, 0, 'v', 'a', 'l', 'u', 'e', 's', 1, [24] = 8};
+    struct backend_op op = {KEY(0), bytes_of(forged, sizeof forged), false};
+    struct buf found = {0};
+    assert_ok(backend->ops->write(backend, &op, 1, NULL));
+    assert_ok(backend->ops->get(backend, NULL, op.key, &found, NULL));
+    assert_true(bytes_equal(buf_bytes(&found), op.value));
+    buf_release(&found);
+}
+
+static void space_returns_when_no_reader_needs_it(void **state)
+{
+    struct backend *backend = ((struct rig *)*state)->backend;
+    values_enable(backend);
+    put_range(backend, 0, 100, SIZE);
+    put_range(backend, 0, 40, 0);
+    assert_ok(collect(backend));
+    assert_int_equal(values_disk_size(backend), 100 * SIZE); /* less than half is garbage */
+
+    struct backend_snapshot *snapshot = backend->ops->snapshot_new(backend, false);
+    put_range(backend, 40, 90, 0);
+    assert_ok(collect(backend));
+    assert_row(backend, snapshot, 50, SIZE, ERR_OK);
+    struct backend_iterator *rows = backend->ops->iterator_new(backend, snapshot);
+    backend->ops->snapshot_free(backend, snapshot);
+    assert_false(values_collect_is_due(backend));
+    rows->ops->seek(rows, KEY(0));
+    assert_true(is_value(rows->ops->value(rows), 40, SIZE));
+    assert_int_equal(values_disk_size(backend), 110 * SIZE);
+
+    snapshot = backend->ops->snapshot_new(backend, false); /* a later one keeps nothing */
+    rows->ops->free(rows);
+    assert_true(values_collect_is_due(backend));
+    assert_ok(values_collect_step(backend, NULL));
+    assert_int_equal(values_disk_size(backend), 10 * SIZE);
+    backend->ops->snapshot_free(backend, snapshot);
+    reopen(*state);
+    assert_range(((struct rig *)*state)->backend, 90, 100);
+}
+
+static void migration_empties_the_tables(void **state)
+{
+    struct backend *backend = ((struct rig *)*state)->backend;
+    put_range(backend, 0, 200, SIZE);
+    flush(backend);
+    assert_false(values_collect_is_due(backend));
+    assert_true(backend->ops->disk_size(backend, KEY(0), KEY(255)) > 190 * SIZE);
+    values_enable(backend);
+    while (values_collect_is_due(backend))
+        assert_ok(values_collect_step(backend, NULL));
+    assert_int_equal(values_disk_size(backend), 200 * SIZE);
+    assert_true(backend->ops->disk_size(backend, KEY(0), KEY(255)) < 2 * SIZE);
+    assert_range(backend, 0, 200);
+}
+
+static void damage_costs_only_the_values_concerned(void **state)
+{
+    struct rig *rig = *state;
+    values_enable(rig->backend);
+    put_range(rig->backend, 0, 10, SIZE);
+    assert_ok(collect(rig->backend)); /* ends the first file */
+    put(rig->backend, 10, SIZE);
+    flush(rig->backend);
+    overwrite(path_of(rig->folder, 1), (off_t)(7 * SIZE + 5));
+    assert_int_equal(truncate(path_of(rig->folder, 1), (off_t)(10 * SIZE - 1)), 0);
+    assert_int_equal(unlink(path_of(rig->folder, 2)), 0);
+    reopen(rig);
+    values_enable(rig->backend);
+    put_range(rig->backend, 0, 6, 0);
+    assert_int_equal(collect(rig->backend), ERR_CORRUPT);
+    assert_false(values_collect_is_due(rig->backend));
+    for (unsigned number = 6; number <= 10; number++)
+        assert_row(rig->backend, NULL, number, SIZE,
+                   number == 6 || number == 8 ? ERR_OK : ERR_CORRUPT);
+
+    put_range(rig->backend, 7, 11, 0);
+    assert_ok(collect(rig->backend));
+    assert_int_equal(values_disk_size(rig->backend), SIZE);
+}
+
+static void values_of_lost_rows_are_deleted_with_the_logs(void **state)
+{
+    struct rig *rig = *state;
+    char *copy = mem_xformat("%s/copy", rig->folder);
+    values_enable(rig->backend);
+    put_range(rig->backend, 0, 3, SIZE);
+    /* The scrub writes rows again as it found them. */
+    const uint8_t stale[16] = {1};
+    struct backend_op op = {BYTES_LITERAL(VALUES_END_ROW), bytes_of(stale, sizeof stale), false};
+    assert_ok(rig->backend->ops->write(rig->backend, &op, 1, NULL));
+    flush(rig->backend);
+    put(rig->backend, 3, SIZE);
+    reopen(rig);
+    values_enable(rig->backend);
+    put(rig->backend, 3, SIZE);
+    assert_int_equal(link(path_of(rig->folder, 1), copy), 0);
+    reopen(rig);
+    assert_int_equal(values_disk_size(rig->backend), 5 * SIZE);
+    assert_ok(rig->backend->ops->forget_logs(rig->backend, NULL));
+    assert_int_equal(values_disk_size(rig->backend), 4 * SIZE); /* the copy does not change */
+
+    assert_int_equal(unlink(copy), 0);
+    reopen(rig);
+    values_enable(rig->backend);
+    put(rig->backend, 3, SIZE);
+    assert_ok(rig->backend->ops->forget_logs(rig->backend, NULL));
+    assert_int_equal(values_disk_size(rig->backend), 4 * SIZE);
+    assert_range(rig->backend, 0, 4);
+    free(copy);
+}
+
+static void descriptors_and_small_files_are_bounded(void **state)
+{
+    enum { COUNT = VALUE_FILES_OPEN_MAX + 8 };
+    struct rig *rig = *state;
+    values_enable(rig->backend);
+    for (unsigned number = 0; number < COUNT; number++) {
+        put(rig->backend, number, SIZE);
+        assert_ok(collect(rig->backend));
+    }
+    assert_true(count_entries(rig->folder, is_value_file) < COUNT / 2);
+    assert_range(rig->backend, 0, COUNT);
+
+    char *folder = test_folder_new();
+    struct value_files *files = NULL;
+    struct value_pointer pointers[COUNT];
+    uint8_t byte;
+    assert_ok(value_files_open(&files, folder, (struct value_extent){0}, NULL));
+    size_t before = count_entries("/proc/self/fd", NULL);
+    for (unsigned i = 0; i < COUNT; i++) {
+        assert_ok(value_files_append(files, &BYTES_LITERAL("x"), 1, &pointers[i], NULL));
+        assert_ok(value_files_sync(files, NULL));
+        value_files_cut(files);
+    }
+    for (unsigned i = 0; i < COUNT; i++)
+        assert_ok(value_files_read(files, &pointers[i], &byte, NULL));
+    assert_true(count_entries("/proc/self/fd", NULL) <= before + VALUE_FILES_OPEN_MAX);
+    value_files_close(files);
+    test_folder_remove(folder);
+}
+
+static void checkpoints_come_after_a_bounded_number_of_bytes(void **state)
+{
+    enum { COUNT = VALUES_CHECKPOINT_BYTES / MIB };
+    struct backend *backend = ((struct rig *)*state)->backend;
+    uint64_t log;
+    values_enable(backend);
+    assert_ok(backend->ops->log_current(backend, &log, NULL));
+    for (unsigned number = 0; number < COUNT; number++) {
+        assert_true(backend->ops->log_exists(backend, log));
+        put(backend, number, (size_t)MIB);
+        values_tend(backend);
+    }
+    assert_false(backend->ops->log_exists(backend, log));
+    assert_ok(backend->ops->log_current(backend, &log, NULL));
+    put_range(backend, 0, 4 * COUNT, (size_t)MIB);
+    assert_false(backend->ops->log_exists(backend, log));
+}
+
+static void erasing_leaves_no_garbage(void **state)
+{
+    struct backend *backend = ((struct rig *)*state)->backend;
+    uint64_t pass = 0;
+    values_enable(backend);
+    put_range(backend, 0, 50, SIZE);
+    assert_ok(collect(backend));
+    put_range(backend, 50, 100, SIZE);
+    put(backend, 0, 0);
+    put(backend, 99, 0);
+    for (bool is_done = false; !is_done;) {
+        assert_ok(values_erase_step(backend, &pass, &is_done, NULL));
+        assert_ok(values_collect_step(backend, NULL));
+    }
+    assert_int_equal(values_disk_size(backend), 98 * SIZE);
+    assert_range(backend, 1, 99);
+}
+
+static struct backend *merging;
+
+static bool never(struct backend *tables)
+{
+    (void)tables;
+    return false;
+}
+
+/* LevelDB may end its log at any moment of this call. */
+static void write_during_merge(struct backend *tables)
+{
+    (void)tables;
+    assert_true(value_files_are_synced(values_of(merging)->files));
+    put(merging, 1, SIZE);
+    assert_true(value_files_are_synced(values_of(merging)->files));
+}
+
+static void writes_sync_only_beside_a_merge(void **state)
+{
+    (void)state;
+    char *folder = test_folder_new();
+    struct backend *tables = backend_memory_lone();
+    struct backend_ops ops = *tables->ops;
+    ops.hasten = write_during_merge;
+    tables->ops = &ops;
+    assert_ok(values_open(&merging, &(struct values_options){folder, tables, never}, NULL));
+    values_enable(merging);
+    for (int round = 0; round < 2; round++) {
+        put(merging, 0, SIZE);
+        assert_false(value_files_are_synced(values_of(merging)->files));
+        merging->ops->hasten(merging);
+    }
+    assert_int_equal(values_disk_size(merging), 4 * SIZE);
+    backend_close(merging);
+    test_folder_remove(folder);
+}
+
+struct race {
+    struct backend *backend;
+    atomic_bool stops;
+    atomic_uint passes, failures;
+};
+
+static void *collect_beside(void *context)
+{
+    struct race *race = context;
+    for (; !race->stops; race->passes++)
+        race->failures += collect(race->backend) != ERR_OK;
+    return NULL;
+}
+
+static void *read_beside(void *context)
+{
+    struct race *race = context;
+    struct buf found = {0};
+    for (unsigned number = 0; !race->stops; number = (number + 1) % 8, usleep(20)) {
+        buf_clear(&found);
+        race->failures += race->backend->ops->get(race->backend, NULL, KEY(number), &found, NULL) ||
+                          !is_value(buf_bytes(&found), number, found.size);
+    }
+    buf_release(&found);
+    return NULL;
+}
+
+static void the_collector_never_undoes_a_write(void **state)
+{
+    struct race race = {.backend = ((struct rig *)*state)->backend};
+    pthread_t collector, reader;
+    size_t sizes[8];
+    values_enable(race.backend);
+    for (unsigned number = 0; number < 8; number++)
+        put(race.backend, number, sizes[number] = SIZE);
+    assert_int_equal(pthread_create(&collector, NULL, collect_beside, &race), 0);
+    assert_int_equal(pthread_create(&reader, NULL, read_beside, &race), 0);
+    for (unsigned turn = 0; turn < 1500 || race.passes < 10; turn++) {
+        unsigned number = (unsigned)(hash_u64(turn) % 8);
+        assert_row(race.backend, NULL, number, sizes[number], ERR_OK);
+        put(race.backend, number, sizes[number] = SIZE - turn % 5000);
+    }
+    race.stops = true;
+    pthread_join(collector, NULL);
+    pthread_join(reader, NULL);
+    assert_int_equal(race.failures, 0);
+}
+
+/* ---- the store ---- */
+
+static void set_level(struct store *store, unsigned level)
+{
+    struct buf membership = {0};
+    struct entry entry = {.term = 1, .index = store_applied(store) + 1};
+    wire_put_some_u64(&membership, LEVEL_FIELD, level);
+    store_begin(store);
+    assert_ok(store_apply_configuration(store, &entry, buf_bytes(&membership), NULL));
+    assert_ok(store_commit(store, NULL));
+    buf_release(&membership);
+}
+
+static size_t count_value_files(const struct home_copy *copy)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < copy->manifest.count; i++)
+        count += is_value_file(copy->manifest.files[i].name);
+    return count;
+}
+
+static void a_store_migrates_at_its_level_and_keeps_its_hash(void **state)
+{
+    (void)state;
+    struct source disk = source_new(true), memory = source_new(false);
+    for (unsigned level = LEVEL_MOUNTS - 1; level <= LEVEL_MOUNTS; level++) {
+        set_level(disk.store, level);
+        set_level(memory.store, level);
+        fill(disk.store, 0, 90);
+        fill(memory.store, 0, 90);
+        uint64_t size = values_disk_size(disk.backend);
+        assert_int_equal(hash_of(disk.store), hash_of(memory.store));
+        assert_ok(collect(disk.backend));
+        assert_int_equal(values_disk_size(disk.backend) > size, level == LEVEL_MOUNTS);
+        assert_int_equal(hash_of(disk.store), hash_of(memory.store));
+        assert_ok(store_validate(disk.store, NULL));
+        struct home_copy *copy = copy_of(&disk.place, disk.store, disk.backend);
+        assert_int_equal(count_value_files(copy) > 0, level == LEVEL_MOUNTS);
+        home_copy_close(copy);
+    }
+    source_free(&disk);
+    source_free(&memory);
+}
+
+static void a_copy_outlives_the_collector(void **state)
+{
+    (void)state;
+    struct source source = source_new(true);
+    struct place place = place_new(true);
+    struct store_options options = receiver_options;
+    struct store_mark mark;
+    set_level(source.store, LEVEL_MOUNTS);
+    assert_ok(collect(source.backend));
+    uint64_t hash = hash_of(source.store), pass = 0;
+    struct home_copy *copy = copy_of(&source.place, source.store, source.backend);
+    fill(source.store, 0, 90); /* the linked file grows */
+    struct backend_op garbage = {KEY(255), value_of(0, SIZE), false};
+    assert_ok(source.backend->ops->write(source.backend, &garbage, 1, NULL));
+    free((void *)(uintptr_t)garbage.value.data);
+    put(source.backend, 255, 0);
+    for (bool is_done = false; !is_done;)
+        assert_ok(values_erase_step(source.backend, &pass, &is_done, NULL));
+
+    send_all(copy, place.home);
+    finish(place.home);
+    adopt(place.home, &options, &mark);
+    assert_ok(home_flip(place.home, NULL));
+    options.level = LEVEL_KNOWN;
+    struct store *store = place_open(&place, &options);
+    assert_int_equal(hash_of(store), hash);
+    store_close(store);
+    store_mark_release(&mark);
+    home_copy_close(copy);
+    place_free(&place);
+    source_free(&source);
+}
+
+static void a_damaged_value_does_not_spread(void **state)
+{
+    (void)state;
+    struct source source = source_new(true);
+    struct place place = place_new(true);
+    char *folder = mem_xformat("%s/store", source.place.folder);
+    set_level(source.store, LEVEL_MOUNTS);
+    assert_ok(collect(source.backend));
+    overwrite(path_of(folder, 1), 100);
+    struct home_copy *copy = copy_of(&source.place, source.store, source.backend);
+    send_all(copy, place.home);
+    assert_int_equal(home_incoming_finish(place.home, NULL), ERR_CORRUPT);
+    home_copy_close(copy);
+    place_free(&place);
+    source_free(&source);
+    free(folder);
+}
+
+#define WITH_BACKEND(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        WITH_BACKEND(only_large_values_go_to_files),
+        WITH_BACKEND(a_value_cannot_pose_as_a_pointer),
+        WITH_BACKEND(space_returns_when_no_reader_needs_it),
+        WITH_BACKEND(migration_empties_the_tables),
+        WITH_BACKEND(damage_costs_only_the_values_concerned),
+        WITH_BACKEND(values_of_lost_rows_are_deleted_with_the_logs),
+        WITH_BACKEND(descriptors_and_small_files_are_bounded),
+        WITH_BACKEND(checkpoints_come_after_a_bounded_number_of_bytes),
+        WITH_BACKEND(erasing_leaves_no_garbage),
+        cmocka_unit_test(writes_sync_only_beside_a_merge),
+        WITH_BACKEND(the_collector_never_undoes_a_write),
+        cmocka_unit_test(a_store_migrates_at_its_level_and_keeps_its_hash),
+        cmocka_unit_test(a_copy_outlives_the_collector),
+        cmocka_unit_test(a_damaged_value_does_not_spread),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
