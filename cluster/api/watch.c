@@ -21,6 +21,7 @@
 #include "cluster/api/services.h"
 #include "cluster/api/watch_quota.h"
 #include "cluster/api/watch_request.h"
+#include "proto/base/block_pool.h"
 #include "proto/base/hash.h"
 #include "proto/base/hash_table.h"
 #include "proto/base/mem.h"
@@ -650,6 +651,7 @@ void api_tick(struct api *api, int64_t now_ms)
     struct kv_status status;
     kv_status_get(api->kv, &status);
     metrics_note_leader(api, &status);
+    block_pool_tick();
     if (api->range_cache)
         range_cache_tick(api->range_cache, now_ms);
     if (!api->watch_streams)

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "proto/base/block_pool.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
@@ -15,9 +16,11 @@ struct arena_chunk {
     _Alignas(ARENA_ALIGN) uint8_t data[];
 };
 
+#define POOLED_SIZE (BLOCK_POOL_BLOCK_SIZE - sizeof(struct arena_chunk))
+
 static void chunk_add(struct arena *arena, size_t size)
 {
-    struct arena_chunk *chunk = mem_xalloc(sizeof *chunk + size);
+    struct arena_chunk *chunk = size == POOLED_SIZE ? block_pool_take() : mem_xalloc(sizeof *chunk + size);
     chunk->next = arena->chunks;
     chunk->size = size;
     arena->chunks = chunk;
@@ -29,6 +32,8 @@ static size_t chunk_size(const struct arena *arena, size_t size)
 {
     if (!arena->chunks && size <= ARENA_FIRST_SIZE)
         return ARENA_FIRST_SIZE;
+    if (arena->taken >= 2 * POOLED_SIZE && size <= POOLED_SIZE / 4)
+        return POOLED_SIZE;
     return size > ARENA_CHUNK_SIZE ? size : ARENA_CHUNK_SIZE;
 }
 
@@ -66,6 +71,8 @@ void arena_clear(struct arena *arena)
         if (!kept && chunk->size <= ARENA_CHUNK_SIZE) {
             kept = chunk;
             kept->next = NULL;
+        } else if (chunk->size == POOLED_SIZE) {
+            block_pool_give(chunk);
         } else {
             free(chunk);
         }

@@ -4,6 +4,8 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "proto/base/arena.h"
+#include "proto/base/block_pool.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/hash.h"
 #include "proto/base/hash_table.h"
@@ -318,11 +320,36 @@ static void free_memory_goes_back(void **state)
     (void)before, (void)kept, (void)after;
 }
 
+static void use_arena(size_t size)
+{
+    struct arena arena = {0};
+    while (arena.taken < size)
+        arena_zalloc(&arena, 4000);
+    arena_release(&arena);
+}
+
+static void large_arenas_keep_their_memory_for_a_moment(void **state)
+{
+    (void)state;
+    use_arena(4 * MIB);
+    assert_int_equal(block_pool_tick(), 0);
+    use_arena(4 * MIB);
+    size_t kept = block_pool_tick();
+    assert_in_range(kept, 3 * MIB, 4 * MIB);
+    use_arena(4 * MIB);
+    assert_int_equal(block_pool_tick(), kept);
+    assert_int_equal(block_pool_tick(), 0);
+    use_arena(BLOCK_POOL_BYTES_MAX + 4 * MIB);
+    assert_in_range(block_pool_tick(), BLOCK_POOL_BYTES_MAX - MIB, BLOCK_POOL_BYTES_MAX);
+    assert_int_equal(block_pool_tick(), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(errors_have_a_row_each),
         cmocka_unit_test(errors_wrap_and_cut),
+        cmocka_unit_test(large_arenas_keep_their_memory_for_a_moment),
         cmocka_unit_test(crc32c_of_known_strings),
         cmocka_unit_test(crc32c_ways_agree_and_chain),
         cmocka_unit_test(varints_round_trip_and_refuse),
