@@ -22,7 +22,7 @@ libmvcc_a_SOURCES += \
 	mvcc/index/unchanged.c mvcc/index/unchanged.h mvcc/index/large.c mvcc/index/large.h \
 	mvcc/index/revision.h mvcc/index/session.c mvcc/index/session.h mvcc/index/settings.h \
 	mvcc/index/recent.c mvcc/index/recent.h mvcc/index/span_cursor.c mvcc/index/span_cursor.h \
-	mvcc/index/spans.c mvcc/index/spans.h \
+	mvcc/index/spans.c mvcc/index/spans.h mvcc/index/value_reader.c mvcc/index/value_reader.h \
 	mvcc/index/system.c mvcc/index/system.h mvcc/index/written.c mvcc/index/written.h
 
 # auth: users, roles, permissions

@@ -30,7 +30,6 @@ enum head_flags {
     HEAD_ALL = (1 << 6) - 1,
 };
 
-#define VALUE_ROW_SIZE (1 + REVISION_SIZE)
 #define STEPS_MAX 8                     /* rows passed over one by one before a seek is cheaper */
 
 /* ---- heads ---- */
@@ -258,10 +257,11 @@ void index_head_set(struct batch *batch, struct bytes key, const struct head *he
 
 /* ---- values ---- */
 
-static void value_row(uint8_t row[VALUE_ROW_SIZE], struct revision place)
+struct bytes index_value_row(uint8_t row[VALUE_ROW_SIZE], struct revision place)
 {
     row[0] = COLUMN_VALUE;
     revision_encode(row + 1, place);
+    return bytes_of(row, VALUE_ROW_SIZE);
 }
 
 enum err_code index_stored(const struct view *view, const struct head *head,
@@ -269,7 +269,7 @@ enum err_code index_stored(const struct view *view, const struct head *head,
 {
     uint8_t row[VALUE_ROW_SIZE];
     struct bytes value;
-    value_row(row, head->place);
+    index_value_row(row, head->place);
     enum err_code code = view_get(view, bytes_of(row, sizeof(row)), arena, &value, err);
     if (code == ERR_NOT_FOUND)
         return err_set(err, ERR_CORRUPT, "the store lacks the value of revision %lld",
@@ -561,7 +561,7 @@ enum err_code index_cursor_value(struct index_cursor *cursor, struct arena *aren
 
 static void owners_row(uint8_t row[VALUE_ROW_SIZE + 1], struct revision place)
 {
-    value_row(row, place);
+    index_value_row(row, place);
     row[VALUE_ROW_SIZE] = 'o';
 }
 
@@ -643,7 +643,7 @@ enum err_code index_put_compacted(struct batch *batch, struct bytes key, const s
             return code;
         owners_set(batch, head->place, owners + 1);
     } else if (!head->is_inline) {
-        value_row(row, head->place);
+        index_value_row(row, head->place);
         batch_put(batch, bytes_of(row, sizeof(row)), value);
     }
     version_put(batch, key, head, head->is_inline ? value : BYTES_EMPTY);
@@ -676,7 +676,7 @@ static enum err_code value_disown(struct batch *batch, struct revision place, bo
     if (code)
         return code;
     *ret_gone = owners == 1;
-    value_row(row, place);
+    index_value_row(row, place);
     if (*ret_gone)
         batch_delete(batch, bytes_of(row, sizeof(row)));
     else

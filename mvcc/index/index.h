@@ -52,6 +52,10 @@ void index_key_append(struct buf *ret, struct bytes key, struct revision revisio
 enum err_code index_key_decode(struct bytes row_key, struct bytes row_value, struct buf *ret_key,
                                struct head *ret, struct bytes *ret_value, struct err *err) MUST_USE;
 
+/* Encodes the key of a row of column v into row, and returns it. */
+#define VALUE_ROW_SIZE (1 + REVISION_SIZE)
+struct bytes index_value_row(uint8_t row[VALUE_ROW_SIZE], struct revision place);
+
 /* ---- the newest version ---- */
 
 /* The head of the live version of key, by a point read: from its name row, or for a key without one

@@ -12,6 +12,7 @@
 #include "mvcc/index/large.h"
 #include "mvcc/index/span_cursor.h"
 #include "mvcc/index/system.h"
+#include "mvcc/index/value_reader.h"
 #include "proto/fleet_range.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
@@ -386,9 +387,18 @@ static enum err_code values_check_steps(const struct gather *gather, struct err 
 static enum err_code values_read(const struct gather *gather, struct err *err)
 {
     enum err_code code = values_check_steps(gather, err);
-    for (size_t i = 0; i < gather->count && !code; i++)
-        if (!gather->items[i].head.is_inline)
-            code = value_finish(gather, &gather->items[i], err);
+    struct value_request *requests = mem_xalloc(gather->count * sizeof *requests);
+    size_t count = 0;
+    for (size_t i = 0; i < gather->count && !code; i++) {
+        struct gathered *one = &gather->items[i];
+        if (one->head.list_size)
+            code = gather_large(gather, one, gather->arena, err);
+        else if (!one->head.is_inline)
+            requests[count++] = (struct value_request){&one->head, &one->item.value};
+    }
+    if (!code)
+        code = value_reader_run(gather->view, requests, count, gather->arena, err);
+    free(requests);
     return code;
 }
 

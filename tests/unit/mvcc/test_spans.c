@@ -12,8 +12,6 @@
 #define ACTIONS 1500
 #define SNAPSHOTS 4
 
-static const uint8_t filler[2 * VALUE_INLINE_MAX] = {1, 2, 3};
-
 /* A reader that took its snapshot a while ago. */
 struct snapshot {
     struct view view;
@@ -106,7 +104,9 @@ static struct kv_op draw_op(struct world *world)
     struct buf other = {0};
     uint64_t kind = below(world, 100);
     if (kind < 60) {
-        struct bytes value = bytes_of(filler, below(world, kind < 10 ? sizeof filler : 9));
+        size_t size = (kind < 25 ? VALUE_INLINE_MAX - 1 : 0) + below(world, 4);
+        struct bytes value =
+            bytes_of(memset(arena_alloc(&world->arena, size), (int)below(world, 256), size), size);
         return (struct kv_op){KV_OP_PUT, .put = {.key = key, .value = value}};
     }
     if (kind < 88)
