@@ -223,11 +223,6 @@ static void note_failure(struct load *load, enum grpc_status status, struct byte
                  "status %d: %.*s", (int)status, (int)text.size, (const char *)text.data);
 }
 
-static void on_message(struct rpc_ask *ask, struct bytes message)
-{
-    (void)ask, (void)message;
-}
-
 /* Returns the last field of that number in message; a zeroed one if there is none. */
 static struct wire_field last_field(struct bytes message, uint32_t number)
 {
@@ -313,7 +308,7 @@ static void workers_start(struct load *load)
     for (long i = 0; i < options->clients; i++) {
         struct worker *worker = &load->workers[i];
         *worker = (struct worker){
-            .ask = {.message = watches ? on_watched : on_message, .ended = on_ended},
+            .ask = {.message = watches ? on_watched : NULL, .ended = on_ended},
             .load = load,
             .connection = &load->connections[i % options->connections]};
         if (options->kind == LOAD_LIST)
@@ -323,7 +318,7 @@ static void workers_start(struct load *load)
         else
             worker_next(worker);
     }
-    load->writer = (struct worker){.ask = {.message = on_message, .ended = on_written},
+    load->writer = (struct worker){.ask = {.ended = on_written},
                                    .load = load,
                                    .connection = &load->connections[0]};
 }

@@ -21,7 +21,7 @@
 struct rpc_client;
 
 struct rpc_ask {
-    /* One message of the answer; borrowed for the call. */
+    /* One message of the answer; borrowed for the call. NULL: messages are discarded. */
     void (*message)(struct rpc_ask *ask, struct bytes message);
     /* The end. text: what the server said; borrowed. UNAVAILABLE: the connection is gone. */
     void (*ended)(struct rpc_ask *ask, enum grpc_status status, struct bytes text);

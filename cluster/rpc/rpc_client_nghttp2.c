@@ -150,7 +150,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, c
     struct rpc_ask *ask = nghttp2_session_get_stream_user_data(session, stream_id);
     struct bytes from = bytes_of(data, size);
     (void)flags, (void)context;
-    if (!ask)
+    if (!ask || !ask->message)
         return 0;
     bool is_kept = ask->in.size > 0;
     if (is_kept) {

@@ -11,7 +11,7 @@
 #
 # Kubernetes' requests use random values, and ranges that differ each time. page-500 (the first page) and count read
 # 100,000 keys of 2 kB in 1,000 namespaces; pages-500 reads all their pages while 200 of them are written each second.
-# list-5000 reads 5,000 keys of 4 kB with ten versions each, in 5 namespaces.
+# list-5000 reads 5,000 keys of 4 kB with ten versions on average, in 5 namespaces.
 TMPDIR=${BENCH_DIR:-${TMPDIR:-/tmp}}
 . "$(dirname "$0")/device.sh"
 . "$(dirname "$0")/../etcd/lib.sh"
@@ -129,11 +129,15 @@ deployments=(--random --prefix /registry/deployments/ --namespaces 5 --keys 5000
 leases=(--random --prefix /registry/leases/ --namespaces 50 --keys 10000)
 declare -A filled=()
 
-fill() { # NAME TOTAL OPTION..: once for each name
+# Writes each key, and then updates random ones. Once for each name.
+fill() { # NAME KEYS UPDATES OPTION..
     local side
     [ -z "${filled[$1]:-}" ] || return 0
     filled[$1]=yes
-    for side in ours etcd; do round "$side" fill 256 "${@:2}" >/dev/null; done
+    for side in ours etcd; do
+        round "$side" fill 256 "$2" "${@:4}"
+        [ "$3" = 0 ] || round "$side" put 256 "$3" "${@:4}"
+    done >/dev/null
 }
 
 pages() {
@@ -150,9 +154,9 @@ pages() {
 
 run() {
     case $1 in
-    page-500 | pages-500 | count) fill pods 100000 "${pods[@]}" ;;
-    list-5000) fill deployments 50000 "${deployments[@]}" ;;
-    range-10000) fill leases 30000 "${leases[@]}" ;;
+    page-500 | pages-500 | count) fill pods 100000 0 "${pods[@]}" ;;
+    list-5000) fill deployments 5000 45000 "${deployments[@]}" ;;
+    range-10000) fill leases 10000 20000 "${leases[@]}" ;;
     esac
     case $1 in
     put-1) single "$1" true ;;
