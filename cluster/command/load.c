@@ -307,10 +307,10 @@ static void workers_start(struct load *load)
     bool watches = options->kind == LOAD_WATCH;
     for (long i = 0; i < options->clients; i++) {
         struct worker *worker = &load->workers[i];
-        *worker = (struct worker){
-            .ask = {.message = watches ? on_watched : NULL, .ended = on_ended},
-            .load = load,
-            .connection = &load->connections[i % options->connections]};
+        *worker =
+            (struct worker){.ask = {.message = watches ? on_watched : NULL, .ended = on_ended},
+                            .load = load,
+                            .connection = &load->connections[i % options->connections]};
         if (options->kind == LOAD_LIST)
             worker->ask.message = on_page;
         if (watches)
@@ -318,9 +318,8 @@ static void workers_start(struct load *load)
         else
             worker_next(worker);
     }
-    load->writer = (struct worker){.ask = {.ended = on_written},
-                                   .load = load,
-                                   .connection = &load->connections[0]};
+    load->writer = (struct worker){
+        .ask = {.ended = on_written}, .load = load, .connection = &load->connections[0]};
 }
 
 /* ---- connections ---- */

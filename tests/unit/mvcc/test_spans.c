@@ -23,6 +23,7 @@ struct world {
     struct store *store;
     struct span_limits limits;
     uint64_t names; /* in a namespace */
+    int name_size;
     struct snapshot snapshots[SNAPSHOTS];
     struct arena arena;
 };
@@ -81,20 +82,21 @@ static uint64_t below(struct world *world, uint64_t bound)
 /* Keys lie on both sides of the system range, and some differ only by a last byte of 0. */
 static struct bytes draw_key(struct world *world)
 {
-    static const char *const folders[] = {"/registry/pods/a/", "/registry/pods/b/",
-                                          "/registry/pods/b-1/", "/registry/", "-", "~"};
-    char text[64];
+    static const char *const folders[] = {
+        "/registry/pods/a/", "/registry/pods/b/", "/registry/pods/b-1/", "/registry/", "-", "~"};
+    char text[256];
     if (below(world, 100) == 0)
         return B("\0");
-    int size = snprintf(text, sizeof text, "%s%u", folders[below(world, ARRAY_COUNT(folders))],
-                        (unsigned)below(world, world->names));
+    int size = snprintf(text, sizeof text, "%s%0*u", folders[below(world, ARRAY_COUNT(folders))],
+                        world->name_size, (unsigned)below(world, world->names));
     return arena_copy(&world->arena, bytes_of(text, (size_t)size + (below(world, 8) == 0)));
 }
 
 static struct bytes draw_bound(struct world *world)
 {
-    const struct bytes special[] = {B("\0"), B("\0"), B("."), B("/registry/"), B("/registry0"),
-                                    B(KV_META_PREFIX "/registry/pods/b/")};
+    const struct bytes special[] = {B("\0"),         B("\0"),
+                                    B("."),          B("/registry/"),
+                                    B("/registry0"), B(KV_META_PREFIX "/registry/pods/b/")};
     return below(world, 2) ? draw_key(world) : special[below(world, ARRAY_COUNT(special))];
 }
 
@@ -137,9 +139,9 @@ static void write_some(struct world *world)
 static void snapshot_renew(struct world *world, struct snapshot *snapshot)
 {
     view_release(&snapshot->view);
-    *snapshot = (struct snapshot){view_open(store_backend(world->store)),
-                                  store_compact_revision(world->store),
-                                  store_revision(world->store)};
+    *snapshot =
+        (struct snapshot){view_open(store_backend(world->store)),
+                          store_compact_revision(world->store), store_revision(world->store)};
 }
 
 static void read_some(struct world *world)
@@ -176,6 +178,7 @@ static void world_init(struct world *world, uint64_t seed)
     *world = (struct world){.store = fixture_open(backend_memory_lone())};
     rand_init(&world->rand, seed);
     world->names = 5 + below(world, 60);
+    world->name_size = below(world, 3) ? 1 : 200;
     world->limits.keys = 1 + below(world, below(world, 2) ? 4 : 40);
     world->limits.steps_min = below(world, 20);
     world->limits.spans_bytes = below(world, 3) ? MIB : 4 * KIB;
