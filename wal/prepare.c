@@ -42,9 +42,17 @@ void wal_release(struct wal *wal, raft_index index)
     }
 }
 
+/* A full segment is usually released early in the next one, and saves writing zeros. */
+static bool expects_release(const struct wal *wal)
+{
+    return wal->segment_count > wal->released_count + 1 && wal->place.offset < wal->limit / 2 &&
+           !wal->erasure.is_active;
+}
+
 static size_t missing_spares(const struct wal *wal)
 {
-    return wal->spare_count < WAL_SPARE_COUNT ? WAL_SPARE_COUNT - wal->spare_count : 0;
+    size_t wanted = WAL_SPARE_COUNT - expects_release(wal);
+    return wal->spare_count < wanted ? wanted - wal->spare_count : 0;
 }
 
 /* Takes the released segments out of the log's list and gives each its future. */

@@ -268,6 +268,24 @@ static void test_mark_beyond_the_log_begins_anew(void **state)
     check_entries(world, 1001, 2);
 }
 
+static void test_zeros_wait_for_a_release_until_half_of_the_segment(void **state)
+{
+    struct world *world = *state;
+    struct wal_stats stats;
+    raft_index index = 1;
+    open_log(world);
+    assert_good(fixture_prepare(world->wal, &world->err), world->err);
+    for (; wal_position(world->wal) < ((uint64_t)2 << 32) + SEGMENT_SIZE_MIN / 2; index++) {
+        assert_false(wal_prepare_is_due(world->wal));
+        assert_good(fixture_append(world->wal, index, 1, 1, 10000, &world->err), world->err);
+        assert_good(wal_flush(world->wal, &world->err), world->err);
+    }
+    assert_true(wal_prepare_is_due(world->wal));
+    assert_good(fixture_prepare(world->wal, &world->err), world->err);
+    wal_get_stats(world->wal, &stats);
+    assert_int_equal(stats.spare_count, WAL_SPARE_COUNT);
+}
+
 static void test_released_segments_come_back_as_spares(void **state)
 {
     struct world *world = *state;
@@ -688,6 +706,7 @@ static const struct CMUnitTest tests[] = {
     cmocka_unit_test_setup_teardown(test_mark_of_another_term_replaces_all, setup, teardown),
     cmocka_unit_test_setup_teardown(test_replaced_entries_keep_no_segment, setup, teardown),
     cmocka_unit_test_setup_teardown(test_mark_beyond_the_log_begins_anew, setup, teardown),
+    cmocka_unit_test_setup_teardown(test_zeros_wait_for_a_release_until_half_of_the_segment, setup, teardown),
     cmocka_unit_test_setup_teardown(test_released_segments_come_back_as_spares, setup, teardown),
     cmocka_unit_test_setup_teardown(test_state_and_mark_outlive_their_segments, setup, teardown),
     cmocka_unit_test_setup_teardown(test_appends_during_a_flush_go_to_the_next, setup, teardown),
