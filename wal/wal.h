@@ -151,7 +151,8 @@ MUST_USE enum err_code wal_flush(struct wal *wal, struct err *err);
 void wal_release(struct wal *wal, raft_index index);
 
 /* Work for a worker: released segments become spare ones (or go, above WAL_SPARE_KEPT), and one
- * segment of zeros is written when fewer than WAL_SPARE_COUNT are ready. NULL: nothing to do, a job
+ * segment of zeros is written when fewer than WAL_SPARE_COUNT are ready; one less while an older segment may
+ * soon be released, until half of the active one is used. NULL: nothing to do, a job
  * is in flight, or the log is dead. Ask after each wal_release and each wal_flush_end. */
 struct wal_prepare_job *wal_prepare_begin(struct wal *wal);
 void wal_prepare_run(struct wal_prepare_job *job);
@@ -166,7 +167,7 @@ MUST_USE enum err_code wal_prepare_end(struct wal *wal, struct wal_prepare_job *
 
 /* One to cut to while the next is being written, and one held back for a full disk. */
 #define WAL_SPARE_COUNT 2
-/* Released segments are kept up to this many spare ones. Above WAL_SPARE_COUNT, because a segment is
+/* Released segments are kept up to this many spare ones. Above WAL_SPARE_COUNT, because a segment may be
  * released later than the one that followed it was prepared: so the log goes round in the files it
  * has, and no more zeros are written. */
 #define WAL_SPARE_KEPT 4
@@ -199,7 +200,7 @@ struct wal_stats {
     uint64_t flush_last_ns;         /* writing and syncing of the last flush; 0 without now_ns */
     uint64_t segment_first, segment_last;
     uint64_t segment_count;         /* those released and not yet reused included */
-    uint64_t spare_count;           /* ready; below WAL_SPARE_COUNT for long means a full disk */
+    uint64_t spare_count;           /* ready; none for long means a full disk */
     uint64_t inline_count;          /* segments made on the owner's thread: a burst, or no worker */
     uint64_t bytes_in_use;          /* on disk, spare segments included */
     raft_index mark_index;          /* of the last mark that is on disk */

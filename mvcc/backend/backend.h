@@ -1,5 +1,6 @@
 /* The door to ordered bytes: rows by key, written in atomic batches, read at snapshots. LevelDB is the
- * real one (backend_leveldb.c); backend_memory.c keeps rows in memory, for tests and the simulator.
+ * real one (backend_leveldb.c), with large values in files beside it (values.h); backend_memory.c keeps rows in memory,
+ * for tests and the simulator.
  *
  * Never: what a row means.
  *
@@ -74,6 +75,7 @@ struct backend_iterator_ops {
     /* False when there is no such row, or on an error: see status. */
     bool (*valid)(const struct backend_iterator *iterator);
     struct bytes (*key)(const struct backend_iterator *iterator);           /* until it moves */
+    /* Empty if it cannot be read from its file: the iteration then ends, see status. */
     struct bytes (*value)(const struct backend_iterator *iterator);
     enum err_code (*status)(const struct backend_iterator *iterator, struct err *err);
     void (*free)(struct backend_iterator *iterator);

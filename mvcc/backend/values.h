@@ -37,7 +37,8 @@
 #include "proto/base/arena.h"
 #include "proto/base/limits.h"
 
-#define VALUES_SIZE_MIN (2 * KIB) /* smaller values stay in the tables */
+/* Smaller values stay in the tables. At 1,200 bytes, a file is faster for puts and ranges. */
+#define VALUES_SIZE_MIN (VALUE_INLINE_MAX + 1)
 #define VALUES_FILE_SIZE (32 * MIB)
 #define VALUES_CHECKPOINT_BYTES WRITE_BUFFER_SIZE
 /* The backend's own row: where the value files end. It is meaningless in another store. */

@@ -33,6 +33,11 @@ print([entry["time"] for entry in map(json.loads, sys.stdin)
     grep -q unknown "$work/out" || wrong "$release, $state: the log names an author"
 }
 
+# Each archive has a file of a million bytes.
+has_migrated() {
+    [ -n "$(find "$data" -name '*.val' -size +900k)" ] && [ -z "$(find "$data" -name '*.ldb' -size +500k)" ]
+}
+
 for archive in "$SRCDIR"/tests/released/*.tar.xz; do
     release=$(basename "$archive" .tar.xz)
     mkdir "$work/$release"
@@ -45,6 +50,11 @@ for archive in "$SRCDIR"/tests/released/*.tar.xz; do
     for state in $states; do
         data=$work/$release/$state
         start_mount
+        for _ in $(seq 600); do
+            ! has_migrated || break
+            sleep 0.1
+        done
+        has_migrated || wrong "$release, $state: large values stay in the tables"
         (list "$mnt") >"$work/now"
         silent "$release, $state: files that differ" diff "$work/now" "$work/$release/now.txt"
         (list "$mnt/.snapshot/$(cat "$work/$release/rev")") >"$work/then"

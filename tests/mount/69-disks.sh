@@ -5,7 +5,7 @@ need_command python3
 
 fill_store() {
     for number in 1 2 3 4 5 6; do head -c 500000 /dev/urandom | tee "$work/$number" >"$mnt/$number"; done
-    head -c 1800000 /dev/urandom | split -d -a 4 -b 1500 - "$work/small-"
+    head -c 1200000 /dev/urandom | split -d -a 4 -b 1000 - "$work/small-"
     cp "$work"/small-* "$mnt"
     stop_mount
     table=$(find "$data" -name '*.ldb' -size +1M)

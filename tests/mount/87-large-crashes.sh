@@ -1,6 +1,7 @@
 #!/bin/sh
 # The daemon is killed, and in the first half of the rounds the power fails too, while large files are rewritten
-# and changed in the middle. Each file is then whole, and no older than what was confirmed.
+# and changed in the middle. Each file is then whole, and no older than what was confirmed. History is short,
+# so value files are collected meanwhile; in the end, their garbage is gone.
 . "$(dirname "$0")/lib.sh"
 need_command python3
 rounds=4 mib=8 longest_ms=700
@@ -24,5 +25,16 @@ for round in $(seq "$rounds"); do
     start_mount
     large check || die "round $round"
 done
+# Less than 4 MiB of garbage is not collected.
+value_bytes() { find "$data" -name '*.val' -printf '%s\n' 2>/dev/null | awk '{ sum += $1 } END { printf "%.0f\n", sum }'; }
+[ "$(value_bytes)" -ge 1048576 ] || wrong "the files are not in value files"
+head -c 6M /dev/urandom >"$mnt/whole"
+rm "$mnt/whole" "$mnt/paged"
+for _ in $(seq 300); do
+    [ "$(value_bytes)" -ge 5242880 ] || break
+    concordfs compact now >"$work/out" 2>&1 || true
+    sleep 0.1
+done
+[ "$(value_bytes)" -lt 5242880 ] || wrong "$(value_bytes) bytes of value files stay without any file"
 figure "$rounds crashes during $(grep -c ^begun "$work/ledger") changes of files of 1 to $mib MiB: every file whole, nothing confirmed lost"
 finish

@@ -2,6 +2,7 @@
 """find_secret.py SECRET FOLDER..: prints each file that contains SECRET.
 
 LevelDB's tables are also decoded, block by block, so that compressed and deleted rows are found.
+Value files and the log are not compressed.
 """
 import sys
 from collections.abc import Iterator
