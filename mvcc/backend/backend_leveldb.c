@@ -50,6 +50,7 @@ struct leveldb_backend {
 struct leveldb_iterator {
     struct backend_iterator iterator;
     leveldb_iterator_t *it;
+    bool is_valid;
 };
 
 static struct leveldb_backend *self_of(struct backend *backend)
@@ -375,29 +376,44 @@ static leveldb_iterator_t *it_of(const struct backend_iterator *iterator)
     return container_of(iterator, const struct leveldb_iterator, iterator)->it;
 }
 
+/* LevelDB skips a damaged block and stays valid. Rows would be missing then, or older ones shown in their place. */
+static void check_position(struct backend_iterator *iterator)
+{
+    struct leveldb_iterator *self = container_of(iterator, struct leveldb_iterator, iterator);
+    char *text = NULL;
+    leveldb_iter_get_error(self->it, &text);
+    self->is_valid = !text && leveldb_iter_valid(self->it);
+    if (text)
+        leveldb_free(text);
+}
+
 static void leveldb_door_iter_seek(struct backend_iterator *iterator, struct bytes key)
 {
     leveldb_iter_seek(it_of(iterator), (const char *)key.data, key.size);
+    check_position(iterator);
 }
 
 static void leveldb_door_iter_seek_last(struct backend_iterator *iterator)
 {
     leveldb_iter_seek_to_last(it_of(iterator));
+    check_position(iterator);
 }
 
 static void leveldb_door_iter_next(struct backend_iterator *iterator)
 {
     leveldb_iter_next(it_of(iterator));
+    check_position(iterator);
 }
 
 static void leveldb_door_iter_previous(struct backend_iterator *iterator)
 {
     leveldb_iter_prev(it_of(iterator));
+    check_position(iterator);
 }
 
 static bool leveldb_door_iter_valid(const struct backend_iterator *iterator)
 {
-    return leveldb_iter_valid(it_of(iterator));
+    return container_of(iterator, const struct leveldb_iterator, iterator)->is_valid;
 }
 
 static struct bytes leveldb_door_iter_key(const struct backend_iterator *iterator)

@@ -172,7 +172,7 @@ static enum err_code scan(struct step *step, struct bytes last, visit_row *visit
             break;
         code = visit(step, rows->ops->key(rows), rows->ops->value(rows), err);
     }
-    if (!code) /* LevelDB skips a damaged block */
+    if (!code)
         code = rows->ops->status(rows, err);
     buf_assign(next_key, code || step->is_at_end ? last : rows->ops->key(rows));
     rows->ops->free(rows);

@@ -229,6 +229,37 @@ static void test_leveldb_corrupt_table(void **state)
     test_folder_remove(folder);
 }
 
+static void test_leveldb_iterator_ends_at_damage(void **state)
+{
+    (void)state;
+    char *folder = test_folder_new(), key[16];
+    struct backend *backend = open_leveldb(folder, true);
+    for (int i = 0; i < 1000; i++) {
+        snprintf(key, sizeof(key), "b%04d", i);
+        put(backend, key, "several blocks of these");
+    }
+    assert_ok(backend->ops->flush(backend, NULL));
+    backend_close(backend);
+    damage_tables(folder);
+    backend = open_leveldb(folder, false);
+    struct backend_iterator *rows = backend->ops->iterator_new(backend, NULL);
+    rows->ops->seek(rows, BYTES_LITERAL("b0000"));
+    assert_false(rows->ops->valid(rows));
+    assert_int_equal(rows->ops->status(rows, NULL), ERR_CORRUPT);
+    rows->ops->free(rows);
+
+    put(backend, "0", "before the damaged block");
+    rows = backend->ops->iterator_new(backend, NULL);
+    rows->ops->seek(rows, BYTES_LITERAL("b0999"));
+    assert_true(rows->ops->valid(rows));
+    for (; rows->ops->valid(rows); rows->ops->previous(rows))
+        assert_int_equal(rows->ops->key(rows).data[0], 'b');
+    assert_int_equal(rows->ops->status(rows, NULL), ERR_CORRUPT);
+    rows->ops->free(rows);
+    backend_close(backend);
+    test_folder_remove(folder);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -240,6 +271,7 @@ int main(void)
         cmocka_unit_test(test_leveldb_missing),
         cmocka_unit_test(test_leveldb_locked),
         cmocka_unit_test(test_leveldb_corrupt_table),
+        cmocka_unit_test(test_leveldb_iterator_ends_at_damage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
