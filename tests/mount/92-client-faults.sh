@@ -109,6 +109,28 @@ done
 mount_client "$web" --data "$own"
 eventually "a copy with a damaged block is replaced" diff -r "$app" "$web"
 
+eventually "a checkpoint" has_reached "$web" durable "$(revision)"
+ends 0 "$program" umount "$web"
+truncate -s 1000 "$own"/copy-?/*.val
+mount_client "$web" --data "$own"
+eventually "a copy with a damaged value file is replaced" diff -r "$app" "$web"
+
+# The space of replaced files returns when their history ends.
+mount_client "$work/roomy" --data "$work/roomy-data" --join "$invitation"
+ends 0 "$program" umount "$web"
+for _ in 1 2 3 4 5 6 7 8; do
+    head -c 16M /dev/urandom >"$app/large"
+    caught_up "$work/roomy"
+done
+is_collected() { [ "$(du -sm "$work/roomy-data" | cut -f 1)" -lt 120 ]; }
+eventually "value files are collected" is_collected
+same "$app" "$work/roomy"
+ends 0 "$program" umount "$work/roomy"
+cp "$work/large" "$app/large"
+concordfs compact "$(revision)" >"$work/out"
+mount_client "$web" --data "$own"
+caught_up "$web"
+
 # The cluster goes back, and reaches the same revision with other contents.
 stop_mount
 cp -a "$data" "$work/earlier"
