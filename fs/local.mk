@@ -27,6 +27,7 @@ libfs_a_SOURCES += \
 libfs_a_SOURCES += \
 	fs/staging/draft.c fs/staging/draft.h fs/staging/share.c fs/staging/share.h \
 	fs/staging/fetch.c fs/staging/fetch.h fs/staging/flat.c fs/staging/flat.h fs/staging/piece.c fs/staging/piece.h \
+	fs/staging/ahead.c fs/staging/ahead.h \
 	fs/staging/edit.c fs/staging/edit.h fs/staging/prefix.c fs/staging/prefix.h \
 	fs/staging/rope.c fs/staging/rope.h fs/staging/upload.c fs/staging/upload.h \
 	fs/staging/spill.c fs/staging/spill.h fs/staging/staging.c fs/staging/staging.h

@@ -17,6 +17,7 @@
 #include "fs/open/handle.h"
 #include "fs/open/image.h"
 #include "fs/open/turns.h"
+#include "fs/staging/ahead.h"
 #include "fs/staging/share.h"
 #include "fs/tree/process.h"
 #include "fs/tree/tree.h"
@@ -124,6 +125,7 @@ struct handle {
     struct lock_request stranger_to;
     int64_t checked_ms;    /* when a save was last found possible (op_file.c) */
     bool reached_end;      /* by its last READ */
+    struct ahead ahead;
     bool is_admitted;      /* its process may use the database that it is a file of (fs/lock) */
     bool has_moved;        /* to a version of another host; fs/lock clears it */
     int64_t asks_since_ms; /* since when it asks there for more; 0: it does not */

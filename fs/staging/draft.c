@@ -15,7 +15,32 @@ struct draft {
     uint8_t *memory;     /* NULL: it is empty, or in the spill */
     struct spill *spill; /* NULL: it is in memory */
     uint32_t slot;
+    struct loan *loan; /* not NULL: it has the bytes at */
+    const uint8_t *borrowed;
 };
+
+/* ---- loans ---- */
+
+struct loan {
+    struct arena arena;
+    uint32_t references;
+};
+
+struct loan *loan_take(struct arena *arena)
+{
+    struct loan *loan = mem_xalloc(sizeof(*loan));
+    *loan = (struct loan){*arena, 1};
+    *arena = (struct arena){0};
+    return loan;
+}
+
+void loan_unref(struct loan *loan)
+{
+    if (!loan || --loan->references > 0)
+        return;
+    arena_release(&loan->arena);
+    free(loan);
+}
 
 /* ---- life ---- */
 
@@ -23,6 +48,16 @@ struct draft *draft_new(struct share *share)
 {
     struct draft *draft = mem_xzalloc(sizeof(*draft));
     draft->share = share_ref(share);
+    return draft;
+}
+
+struct draft *draft_borrow(struct loan *loan, struct bytes bytes)
+{
+    struct draft *draft = draft_new(NULL);
+    loan->references++;
+    draft->loan = loan;
+    draft->borrowed = bytes.data;
+    draft->end = bytes.size;
     return draft;
 }
 
@@ -35,6 +70,7 @@ void draft_free(struct draft *draft)
     share_give(draft->share, draft->spill ? 0 : draft->capacity,
                draft->spill ? draft->capacity : 0);
     share_unref(draft->share);
+    loan_unref(draft->loan);
     free(draft->memory);
     free(draft);
 }
@@ -105,13 +141,15 @@ static enum err_code reserve(struct draft *draft, size_t size)
 
 struct bytes draft_bytes(const struct draft *draft)
 {
+    if (draft->loan)
+        return bytes_of(draft->borrowed, draft->end);
     return bytes_of(draft->spill ? spill_data(draft->spill, draft->slot) : draft->memory,
                     draft->end);
 }
 
 enum err_code draft_write(struct draft *draft, size_t offset, struct bytes data)
 {
-    CHECK(offset <= draft->end);
+    CHECK(offset <= draft->end && !draft->loan);
     size_t end = offset + data.size;
     if (data.size == 0)
         return ERR_OK;

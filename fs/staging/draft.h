@@ -7,13 +7,24 @@
 #define FS_DRAFT_H
 
 #include "fs/staging/share.h"
+#include "proto/base/arena.h"
 
 struct draft;
+
+/* ---- loans: the memory of a response, which drafts show without a copy ---- */
+
+struct loan;
+
+/* Takes the memory of arena, which is empty afterwards. The caller has one reference. */
+struct loan *loan_take(struct arena *arena);
+void loan_unref(struct loan *loan); /* NULL is fine */
 
 /* ---- life ---- */
 
 /* An empty one. share may be NULL: then it is in memory and not counted. */
 struct draft *draft_new(struct share *share);
+/* One that has bytes, which lie in loan. It is not counted, and must not be written to. */
+struct draft *draft_borrow(struct loan *loan, struct bytes bytes);
 void draft_free(struct draft *draft); /* NULL is fine */
 
 /* ---- use ---- */

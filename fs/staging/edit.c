@@ -144,7 +144,7 @@ bool edit_carry(struct edit *edit, struct uploads *uploads, struct rope *content
         struct bytes bytes = bytes_of(piece_bytes(extent.piece).data + extent.offset, extent.size);
         struct piece *piece = piece_get(&uploads->pieces, ++uploads->next_id);
         piece_edit_append_piece(&edit->pieces, piece->id, bytes);
-        piece_cache(piece, bytes);
+        piece_cache(piece, bytes, NULL);
         rope_set(content, (struct extent){extent.start, extent.size, piece, 0});
         piece_unref(piece);
     }

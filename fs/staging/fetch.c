@@ -2,22 +2,31 @@
 
 #include <stdlib.h>
 
+#include "fs/staging/ahead.h"
 #include "proto/base/mem.h"
 #include "proto/pieces.h"
 
 struct fetch {
+    struct fs_task *task;
     fetch_step step;
+    struct ahead_wait wait;
     struct rope missing; /* has the pieces that are still to be read, at their places in bytes */
     size_t next;         /* of its extents */
     size_t size;
+    bool is_one_extent; /* then step gets the bytes of its piece, and bytes is empty */
     uint8_t bytes[];
 };
 
-static void finish(struct fs_task *task, enum err_code code)
+static struct bytes extent_bytes(const struct extent *extent)
+{
+    return bytes_of(piece_bytes(extent->piece).data + extent->offset, extent->size);
+}
+
+static void finish(struct fs_task *task, enum err_code code, struct bytes bytes)
 {
     struct fetch *fetch = task->fetching;
+    fetch->step(task, code, bytes);
     rope_release(&fetch->missing);
-    fetch->step(task, code, bytes_of(fetch->bytes, code ? 0 : fetch->size));
     free(fetch);
 }
 
@@ -35,12 +44,22 @@ static void go_on(struct fs_task *task)
     struct fetch *fetch = task->fetching;
     for (; fetch->next < fetch->missing.count; fetch->next++) {
         const struct extent *extent = &fetch->missing.extents[fetch->next];
+        if (fetch->is_one_extent && extent->piece->draft) {
+            finish(task, ERR_OK, extent_bytes(extent));
+            return;
+        }
         if (!extent->piece || extent_read(extent, fetch->bytes + extent->start))
             continue;
-        fetch_piece(task, extent->piece, on_read);
+        if (!ahead_await(extent->piece, &fetch->wait))
+            fetch_piece(task, extent->piece, on_read);
         return;
     }
-    finish(task, ERR_OK);
+    finish(task, ERR_OK, bytes_of(fetch->bytes, fetch->size));
+}
+
+static void on_loaded(struct ahead_wait *wait)
+{
+    go_on(container_of(wait, struct fetch, wait)->task);
 }
 
 static void on_read(struct fs_task *task, enum err_code code)
@@ -48,10 +67,12 @@ static void on_read(struct fs_task *task, enum err_code code)
     const struct fetch *fetch = task->fetching;
     const struct kv_range_result *range = &task->kv.result.range;
     if (code != ERR_OK || range->count == 0) {
-        finish(task, code ? code : ERR_COMPACTED);
+        finish(task, code ? code : ERR_COMPACTED, BYTES_EMPTY);
         return;
     }
-    piece_cache(fetch->missing.extents[fetch->next].piece, range->items[0].value);
+    struct loan *loan = loan_take(&task->kv.arena);
+    piece_cache(fetch->missing.extents[fetch->next].piece, range->items[0].value, loan);
+    loan_unref(loan);
     go_on(task);
 }
 
@@ -64,12 +85,17 @@ void fetch_range(struct fs_task *task, const struct rope *rope, uint64_t offset,
     }
     size = size < rope->size - offset ? size : rope->size - offset;
     struct extent part = rope_part(rope, offset, size);
-    if (part.size == size && part.piece && part.piece->draft) {
-        step(task, ERR_OK, bytes_of(piece_bytes(part.piece).data + part.offset, size));
+    bool is_one_extent = part.size == size && part.piece;
+    if (is_one_extent && part.piece->draft) {
+        step(task, ERR_OK, extent_bytes(&part));
         return;
     }
-    struct fetch *fetch = task->fetching = mem_xalloc(sizeof(*fetch) + size);
-    *fetch = (struct fetch){.step = step, .size = size};
+    struct fetch *fetch = task->fetching = mem_xalloc(sizeof(*fetch) + (is_one_extent ? 0 : size));
+    *fetch = (struct fetch){.task = task,
+                            .step = step,
+                            .wait.done = on_loaded,
+                            .size = size,
+                            .is_one_extent = is_one_extent};
     for (uint64_t done = 0; done < size; done += part.size) {
         part = rope_part(rope, offset + done, size - done);
         part.start = done;

@@ -7,6 +7,8 @@
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 
+#define BORROWED_SIZE_MIN (64 * KIB) /* a loan has more memory than the bytes that are counted */
+
 static struct piece *make(enum piece_state state, struct draft *draft)
 {
     struct piece *piece = mem_xalloc(sizeof(*piece));
@@ -76,15 +78,25 @@ struct bytes piece_bytes(struct piece *piece)
     return draft_bytes(piece->draft);
 }
 
-void piece_cache(struct piece *piece, struct bytes bytes)
+void piece_uncache(struct piece *piece)
+{
+    if (piece->of && piece->draft && !piece->is_kept)
+        drop_bytes(piece);
+}
+
+void piece_cache(struct piece *piece, struct bytes bytes, struct loan *loan)
 {
     struct pieces *pieces = piece->of;
     if (piece->draft)
         return;
     while (pieces->cached_bytes > PIECES_CACHED_MAX)
         drop_bytes(container_of(pieces->cached.next, struct piece, link));
-    piece->draft = draft_new(NULL);
-    CHECK(draft_write(piece->draft, 0, bytes) == ERR_OK);
+    if (loan && bytes.size >= BORROWED_SIZE_MIN) {
+        piece->draft = draft_borrow(loan, bytes);
+    } else {
+        piece->draft = draft_new(NULL);
+        CHECK(draft_write(piece->draft, 0, bytes) == ERR_OK);
+    }
     pieces->cached_bytes += bytes.size;
     list_push_back(&pieces->cached, &piece->link);
 }

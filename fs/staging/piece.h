@@ -33,6 +33,7 @@ struct pieces {
     struct list cached; /* the longest unused first */
     uint64_t cached_bytes;
     uint64_t sent_count;
+    uint32_t load_count; /* in flight (ahead.h) */
     /* Reports that the piece with this id was sent and is not needed. */
     void (*abandoned)(struct pieces *pieces, uint64_t id);
 };
@@ -43,6 +44,7 @@ struct piece {
     bool is_kept;        /* draft is not in the cache, and stays */
     struct draft *draft; /* NULL: the bytes are not here */
     struct list link;    /* in the queue of upload.c, or in the cache */
+    struct piece_load *load; /* that is reading its bytes (ahead.h), or NULL */
     uint64_t id;
     struct pieces *of; /* NULL until it has an id */
     struct hash_link by_id;
@@ -61,8 +63,10 @@ static inline bool piece_is_stored(const struct piece *piece)
 }
 /* Returns the bytes of a piece that has them; borrowed until any piece is written to or cached. */
 struct bytes piece_bytes(struct piece *piece);
-/* Keeps bytes, which the store has for piece, for a while. */
-void piece_cache(struct piece *piece, struct bytes bytes);
+/* Keeps bytes, which the store has for piece, for a while. They may lie in loan, or that is NULL. */
+void piece_cache(struct piece *piece, struct bytes bytes, struct loan *loan);
+/* Drops the bytes of piece if they are only cached. */
+void piece_uncache(struct piece *piece);
 /* Keeps the bytes of a PUBLISHED piece for its whole life, charged to share. Errors as draft_write.
  */
 enum err_code piece_keep(struct piece *piece, struct share *share, struct bytes bytes) MUST_USE;

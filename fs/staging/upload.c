@@ -224,5 +224,6 @@ void uploads_release(struct uploads *uploads)
 
 bool uploads_are_idle(const struct uploads *uploads)
 {
-    return !uploads->txn_count && !uploads->queued_bytes && mount_lease_is_idle(&uploads->lease);
+    return !uploads->txn_count && !uploads->queued_bytes && !uploads->pieces.load_count &&
+           mount_lease_is_idle(&uploads->lease);
 }
