@@ -17,6 +17,9 @@
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
 
+/* For a larger write, the page cache takes whole free huge pages. In a virtual machine that returns
+ * those to its host, that costs ten times as much as the copy. */
+#define WRITE_BYTES_MAX ((size_t)256 * KIB)
 #define WRITE_PARTS_MAX 256
 /* The kernel begins to write each so many bytes at once. A sync then has little to wait for, and
  * delays the flushes of the log less. */
@@ -293,10 +296,12 @@ static enum err_code write_values(struct value_files *files, const struct bytes 
     struct iovec parts[WRITE_PARTS_MAX];
     size_t done = 0; /* of values[0] */
     while (count) {
-        size_t used = count < WRITE_PARTS_MAX ? count : WRITE_PARTS_MAX;
-        for (size_t i = 0; i < used; i++) {
-            struct bytes rest = bytes_skip(values[i], i ? 0 : done);
-            parts[i] = (struct iovec){(void *)(uintptr_t)rest.data, rest.size};
+        size_t used = 0, left = WRITE_BYTES_MAX;
+        for (; left && used < count && used < WRITE_PARTS_MAX; used++) {
+            struct bytes rest = bytes_skip(values[used], used ? 0 : done);
+            rest.size = rest.size < left ? rest.size : left;
+            parts[used] = (struct iovec){(void *)(uintptr_t)rest.data, rest.size};
+            left -= rest.size;
         }
         ssize_t size = pwritev(files->current->fd, parts, (int)used, (off_t)files->size);
         if (size < 0 && errno == EINTR)
