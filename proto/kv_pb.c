@@ -9,6 +9,7 @@
 
 #include "proto/base/check.h"
 #include "proto/entry_put.h"
+#include "proto/message_pb.h"
 #include "proto/request_pb.h"
 
 static_assert(KV_SORT_VALUE == (int)KV__RANGE_REQUEST__SORT_TARGET__VALUE &&
@@ -353,7 +354,7 @@ struct blob *entry_request_encode(const struct entry_request *request)
     size_t size = protobuf_c_message_get_packed_size(&message.base);
     struct blob *payload = blob_new(ENTRY_STAMP_SIZE + size);
     put_le64(payload->data, 0);
-    protobuf_c_message_pack(&message.base, payload->data + ENTRY_STAMP_SIZE);
+    message_pack(&message.base, size, payload->data + ENTRY_STAMP_SIZE);
     arena_release(arena);
     return payload;
 }

@@ -1,8 +1,10 @@
 #include "proto/message_pb.h"
 
+#include "proto/base/check.h"
 #include "proto/base/limits.h"
 
 #define REQUEST_OVERHEAD_MAX (256 * KIB)
+#define STREAMED_SIZE_MIN (64 * KIB)
 
 struct allowance {
     struct arena *arena;
@@ -40,6 +42,20 @@ void *message_unpack_request(const ProtobufCMessageDescriptor *type, struct byte
                              struct arena *arena)
 {
     return unpack(type, from, (struct allowance){arena, from.size + REQUEST_OVERHEAD_MAX});
+}
+
+/* protobuf_c_message_pack moves a nested message once for each level, to make space for its size.
+ * The streaming form computes those sizes first, which is cheaper if values are large. */
+void message_pack(const ProtobufCMessage *message, size_t size, uint8_t *to)
+{
+    if (size < STREAMED_SIZE_MIN) {
+        protobuf_c_message_pack(message, to);
+        return;
+    }
+    ProtobufCBufferSimple buffer = {
+        .base.append = protobuf_c_buffer_simple_append, .alloced = size, .data = to};
+    protobuf_c_message_pack_to_buffer(message, &buffer.base);
+    CHECK(buffer.data == to && buffer.len == size);
 }
 
 void message_append(const ProtobufCMessage *message, struct buf *ret)

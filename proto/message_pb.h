@@ -14,6 +14,8 @@ void *message_unpack(const ProtobufCMessageDescriptor *type, struct bytes from,
  * that it would take far more memory than its size. */
 void *message_unpack_request(const ProtobufCMessageDescriptor *type, struct bytes from,
                              struct arena *arena);
+/* Writes message, whose packed size is size. */
+void message_pack(const ProtobufCMessage *message, size_t size, uint8_t *to);
 void message_append(const ProtobufCMessage *message, struct buf *ret);
 
 /* These two borrow. */
