@@ -144,10 +144,10 @@ static void ship(struct uploads *uploads, void (*load)(struct shipment *shipment
 
 static void send_all(struct uploads *uploads)
 {
-    while (uploads->txn_count < UPLOAD_TXNS_MAX && uploads->abandoned.size &&
-           !uploads->fs->stopping)
+    uint32_t txns_max = UPLOAD_TXNS_MAX * (fs_status(uploads->fs)->alone ? 2 : 1);
+    while (uploads->txn_count < txns_max && uploads->abandoned.size && !uploads->fs->stopping)
         ship(uploads, load_deletes);
-    while (uploads->txn_count < UPLOAD_TXNS_MAX && !list_is_empty(&uploads->queue) &&
+    while (uploads->txn_count < txns_max && !list_is_empty(&uploads->queue) &&
            mount_lease_want(&uploads->lease))
         ship(uploads, load_puts);
 }

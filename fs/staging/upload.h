@@ -6,7 +6,8 @@
  *   U1  A chunk keeps its bytes until the store has acknowledged it. After a failure, it is sent
  *       again with a new id.
  *   U2  At most UPLOAD_TXNS_MAX transactions of about UPLOAD_TXN_BYTES each are in flight, which
- *       bounds the delay for a small save.
+ *       bounds the delay for a small save. A member that is alone has no network to share, and
+ *       allows twice as many, so that its log and its store are written at the same time.
  *
  * Loop thread only.
  */
@@ -19,7 +20,7 @@
 #define UPLOAD_LEASE_S 3600
 #define UPLOAD_TXN_BYTES (1ULL * MIB)
 #define UPLOAD_TXNS_MAX 4
-#define UPLOAD_AHEAD_BYTES (6ULL * MIB) /* queued, above which writers wait */
+#define UPLOAD_AHEAD_BYTES (10ULL * MIB) /* queued, above which writers wait */
 
 struct uploads {
     struct fs *fs;

@@ -354,6 +354,27 @@ static void a_view_follows_the_merge_of_a_running_save(void **state)
     assert_saved(mount);
 }
 
+static void a_sequential_reader_loads_several_pieces_at_once(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin(mount, O_WRONLY, 20);
+    assert_int_equal(sim_fsync(mount, &file), 0);
+    write_both(mount, &file, 5 * MIB + 100, 4096);
+    assert_int_equal(sim_close(mount, &file), 0);
+    file = open_for_reading(mount, "f");
+    uint64_t before = mount->direct.requests;
+    for (size_t offset = 0; offset < model.size; offset += 128 * KIB)
+        assert_part(mount, &file, offset, 128 * KIB);
+    assert_in_range(mount->direct.requests - before, 20, 30); /* of 81 pieces */
+    assert_true(mount->fs->handles->uploads.pieces.cached_bytes < 2 * MIB);
+
+    /* Loads do not return deleted pieces, and may outlive their reader. */
+    kv_direct_other_delete(&mount->direct, "/f");
+    for (size_t offset = 0; offset < 4 * MIB; offset += 100000)
+        assert_part(mount, &file, offset, 100000);
+    assert_int_equal(sim_close(mount, &file), 0);
+}
+
 /* Saves while the txn with this number, of pieces or of the list, is lost, late, or loses its
  * answer. */
 static void save_with_fault(struct sim_mount *mount, const struct sim_file *file, uint64_t number,
@@ -448,6 +469,7 @@ int main(void)
         WITH_FILES(holes_cost_nothing),
         WITH_FILES(a_file_that_becomes_small_is_one_value_again),
         WITH_FILES(a_view_follows_the_merge_of_a_running_save),
+        WITH_FILES(a_sequential_reader_loads_several_pieces_at_once),
         WITH_FILES(random_changes_with_faults_read_like_a_buffer),
         cmocka_unit_test(malformed_lists_have_no_size),
     };
