@@ -6,7 +6,7 @@ libfs_a_SOURCES =
 # tree: names and keys, one request, txns on the tree
 libfs_a_SOURCES += \
 	fs/tree/access.c fs/tree/access.h fs/tree/cache.c fs/tree/cache.h fs/tree/look.c \
-	fs/tree/past_cache.c fs/tree/past_cache.h fs/tree/task.c fs/tree/task.h \
+	fs/tree/lookup_cache.c fs/tree/lookup_cache.h fs/tree/task.c fs/tree/task.h \
 	fs/tree/fs.c fs/tree/fs.h fs/tree/intent.c fs/tree/intent.h fs/tree/interrupt.c \
 	fs/tree/interrupt.h fs/tree/kernel.h \
 	fs/tree/layout.c fs/tree/layout.h fs/tree/nodes.c fs/tree/nodes.h fs/tree/op.c fs/tree/op.h \
@@ -61,7 +61,8 @@ libfs_a_SOURCES += \
 
 # request: one family of requests a file
 libfs_a_SOURCES += \
-	fs/request/dir.c fs/request/dir.h fs/request/dispatch.c fs/request/filesystem.c fs/request/filesystem.h \
+	fs/request/dir.c fs/request/dir.h \
+	fs/request/dir_cache.c fs/request/dir_cache.h fs/request/dispatch.c fs/request/filesystem.c fs/request/filesystem.h \
 	fs/request/requests.h fs/request/make.c fs/request/make.h fs/request/op_attr.c fs/request/op_dir.c \
 	fs/request/op_file.c fs/request/op_link.c fs/request/op_open.c fs/request/op_lookup.c fs/request/op_rename.c
 

@@ -2,7 +2,7 @@
 
 #include "fs/kernel/notify.h"
 #include "fs/tree/cache.h"
-#include "fs/tree/past_cache.h"
+#include "fs/tree/lookup_cache.h"
 #include "fs/tree/task.h"
 
 static void forget_name(struct fs *fs, const struct node *node)
@@ -137,8 +137,9 @@ static void walk_changed(struct fs *fs, const struct kv_changed *changed)
 static void on_changed(struct kv_observer *observer, const struct kv_changed *changed)
 {
     struct fs *fs = container_of(observer, struct fs, observer);
+    fs->told_revision = changed->revision;
     if (!(changed->changes & KV_CHANGED_LOCK))
-        cache_forget_past(fs);
+        cache_on_change(fs);
     if (changed->own)
         return;
     if (changed->changes & KV_CHANGED_LOCK) {
@@ -223,11 +224,11 @@ static void on_reset(struct kv_observer *observer)
     struct fs *fs = container_of(observer, struct fs, observer);
     struct kv_status status;
     kv_status_get(fs->kv, &status);
-    fs->changed_revision = status.revision;
+    fs->changed_revision = fs->told_revision = status.revision;
     fs->layout.is_guarded = status.is_guarded;
     fs->layout.cluster_id = status.origin_id;       /* a joiner learns it with its first store */
-    past_cache_clear(fs);
-    cache_forget_past(fs);
+    lookup_cache_clear(fs);
+    cache_on_change(fs);
     fs->lock_changed(fs, BYTES_EMPTY);
     notify_everything(fs);
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "fs/open/handle.h"
+#include "fs/request/dir_cache.h"
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
 
@@ -64,6 +65,8 @@ struct fs_dir *dir_new(struct fs_op *op, struct node *node)
     size_t at = whole.size;
     while (node->step == STEP_PARTIAL && at > 0 && whole.data[at - 1] != '/')
         at--;
+    dir->fs = op->task.fs;
+    dir->name_count = UINT64_MAX;
     dir->node = node_ref(node);
     dir->directory = own_copy(bytes_of(whole.data, at));
     dir->beginning = own_copy(bytes_skip(whole, at));
@@ -105,7 +108,8 @@ void dir_free(struct fs *fs, struct fs_dir *dir)
     free(dir->starts);
     past_list_release(&dir->past);
     for (int i = 0; i < 2; i++) {
-        kv_request_release(&dir->chunks[i].request);
+        dir_cache_give(fs, dir, &dir->chunks[i]);
+        arena_release(&dir->chunks[i].listing.arena);
         buf_release(&dir->chunks[i].after);
     }
     free((void *)(uintptr_t)dir->directory.data);
@@ -138,6 +142,7 @@ static struct dir_chunk *chunk_begin(struct fs_dir *dir, int slot, uint32_t sect
                                      struct bytes after)
 {
     struct dir_chunk *chunk = &dir->chunks[slot];
+    dir_cache_give(dir->fs, dir, chunk);
     chunk->loaded = false;
     chunk->section = section;
     chunk->step = step;
@@ -158,7 +163,7 @@ struct dir_chunk *dir_chunk_after(struct fs_dir *dir, const struct dir_chunk *be
         return chunk_begin(dir, slot, before->section + 1, 0,
                            buf_bytes(&dir->starts[before->section + 1]));
     return chunk_begin(dir, slot, before->section, before->step + 1,
-                       before->request.listing.names[before->count - 1].name);
+                       before->listing.result.names[before->count - 1].name);
 }
 
 static uint32_t section_chunks(uint32_t section)
@@ -170,7 +175,7 @@ static uint32_t section_chunks(uint32_t section)
 /* Counts the names up to the begin of the next section, which is known. */
 static void chunk_bound(struct dir_chunk *chunk, struct bytes bound, bool is_last)
 {
-    const struct kv_name *names = chunk->request.listing.names;
+    const struct kv_name *names = chunk->listing.result.names;
     size_t all = chunk->count;
     while (chunk->count && bytes_compare(names[chunk->count - 1].name, bound) > 0)
         chunk->count--;
@@ -178,14 +183,11 @@ static void chunk_bound(struct dir_chunk *chunk, struct bytes bound, bool is_las
     chunk->ends_section = chunk->count < all || (all && bytes_equal(names[all - 1].name, bound));
 }
 
-void dir_chunk_take(struct fs_dir *dir, struct dir_chunk *chunk, struct kv_request *request)
+void dir_chunk_take(struct fs_dir *dir, struct dir_chunk *chunk, const struct dir_listing *taken)
 {
-    struct arena old = chunk->request.arena;
-    chunk->request = *request;
-    arena_clear(&old);
-    request->arena = old;
-    memset(&request->listing, 0, sizeof(request->listing));
-    const struct kv_list_result *listing = &chunk->request.listing;
+    arena_release(&chunk->listing.arena);
+    chunk->listing = *taken;
+    const struct kv_list_result *listing = &chunk->listing.result;
     chunk->loaded = true;
     chunk->count = listing->count;
     while (chunk->count &&
@@ -206,7 +208,7 @@ void dir_chunk_take(struct fs_dir *dir, struct dir_chunk *chunk, struct kv_reque
 bool dir_chunk_place_after(const struct dir_chunk *chunk, uint32_t place, uint32_t hash,
                            size_t *ret_place)
 {
-    const struct kv_name *names = chunk->request.listing.names;
+    const struct kv_name *names = chunk->listing.result.names;
     size_t at = place;
     if (at >= chunk->count || name_hash(names[at].name) != hash)
         for (at = 0; at < chunk->count && name_hash(names[at].name) != hash;)

@@ -22,11 +22,27 @@
 
 #define DIR_CHUNK_NAMES 256             /* names of one KV_LIST */
 
+/* What an earlier READDIR has found out about a name. */
+struct dir_shown {
+    ino_t ino;                          /* 0: nothing yet */
+    mode_t type;
+    int64_t primed_ms;                  /* when the kernel got its node and attributes; 0: never */
+};
+
+/* The result of one KV_LIST. */
+struct dir_listing {
+    struct arena arena;                 /* has all the rest */
+    struct kv_list_result result;
+    struct dir_shown *shown;            /* for each name */
+    kv_rev revision;                    /* of the store */
+    uint64_t epoch;                     /* fs->epoch before it was read */
+};
+
 struct dir_chunk {
     bool loaded;
     uint32_t section, step;             /* step: how many chunks of the section are before it */
     struct buf after;                   /* the raw name it begins after */
-    struct kv_request request;          /* its listing is the chunk */
+    struct dir_listing listing;
     size_t count;                       /* of names that count: fewer when the next section's begin is met */
     bool ends_section, ends_directory;
 };
@@ -39,6 +55,7 @@ struct dir_pending {
 };
 
 struct fs_dir {
+    struct fs *fs;
     struct node *node;                  /* referenced */
     struct bytes directory, beginning;  /* owned: raw directory; of a "x%+" the beginning of the component */
     enum layout_place place;
@@ -46,6 +63,7 @@ struct fs_dir {
     uint32_t start_count;               /* sections whose beginning is known; the first is always */
     struct dir_chunk chunks[2];
     int newest;                         /* which of them was loaded last */
+    uint64_t name_count;                /* that OPENDIR found, of a live directory; else UINT64_MAX */
     bool is_current;                    /* OPENDIR's barrier still counts */
     bool busy;                          /* a chunk is being loaded for an op */
     bool has_own;                       /* "%@" */
@@ -69,8 +87,9 @@ struct dir_chunk *dir_chunk_find(struct fs_dir *dir, uint32_t section, uint32_t 
 /* Makes room for the chunk that begins section, or for the one that follows before. */
 struct dir_chunk *dir_chunk_at(struct fs_dir *dir, uint32_t section);
 struct dir_chunk *dir_chunk_after(struct fs_dir *dir, const struct dir_chunk *before);
-/* Takes request's listing, arena and all, as the chunk, and bounds it by the next section's begin. */
-void dir_chunk_take(struct fs_dir *dir, struct dir_chunk *chunk, struct kv_request *request);
+/* Takes a listing, arena and all, as the chunk, and bounds it by the next section's begin. */
+void dir_chunk_take(struct fs_dir *dir, struct dir_chunk *chunk, const struct dir_listing *taken);
+static inline bool dir_chunk_is_first(const struct dir_chunk *chunk) { return chunk->section == 0 && chunk->step == 0; }
 /* Where to go on in a chunk behind the entry that place and hash name. False: the entry is not there. */
 bool dir_chunk_place_after(const struct dir_chunk *chunk, uint32_t place, uint32_t hash, size_t *ret_place);
 

@@ -95,10 +95,26 @@ static void on_prepared(struct fs_op *op, enum err_code code)
         op_answer_errno(op, op_errno(op, code, false, false));
 }
 
+static bool only_reads(const struct kernel_request *request)
+{
+    switch (request->kind) {
+    case KERNEL_LOOKUP:
+    case KERNEL_GETATTR:
+    case KERNEL_GETXATTR:
+    case KERNEL_LISTXATTR:
+    case KERNEL_OPEN:
+    case KERNEL_OPENDIR:
+        return true;
+    default:
+        return false;
+    }
+}
+
 void op_dispatch(struct fs_op *op)
 {
     if (pager_take(op) || notify_take(op))
         return;
+    op->task.may_reuse = only_reads(&op->request);
     if (is_vain(op))
         op_answer_errno(op, EROFS);
     else if (op->node->kind == NODE_CONTROL_FILE)

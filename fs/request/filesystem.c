@@ -10,11 +10,12 @@
 #include "fs/open/handles.h"
 #include "fs/open/rescue.h"
 #include "fs/lock/op_lock.h"
+#include "fs/request/dir_cache.h"
 #include "fs/request/requests.h"
 #include "fs/special/control.h"
 #include "fs/special/stream.h"
 #include "fs/tree/cache.h"
-#include "fs/tree/past_cache.h"
+#include "fs/tree/lookup_cache.h"
 #include "fs/tree/process.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
@@ -56,7 +57,7 @@ enum err_code fs_open(struct fs **ret, const struct fs_options *options, struct 
     list_init(&fs->streams);
     list_init(&fs->texts);
     list_init(&fs->past.believed);
-    fs->past.epoch = 1;
+    fs->epoch = 1;
     nodes_init(&fs->nodes);
     fs->layout = (struct layout){
         .prefix = bytes_of_text(options->prefix),
@@ -89,7 +90,7 @@ static bool may_compact(struct kv_observer *observer, kv_rev revision)
 {
     struct fs *fs = container_of(observer, struct fs, observer);
     if (revision > fs->handles->rescued_revision)
-        cache_forget_past(fs);
+        cache_on_change(fs);
     return rescue_may_compact(observer, revision);
 }
 
@@ -111,8 +112,8 @@ void fs_forget_versions(struct fs *fs)
 {
     CHECK(fs->options.read_only);
     contents_outdate(fs->handles);
-    past_cache_clear(fs);
-    cache_forget_past(fs);
+    lookup_cache_clear(fs);
+    cache_on_change(fs);
     for (uint32_t slot = 0; slot < fs->nodes.slot_count; slot++) {
         struct node *node = fs->nodes.slots[slot];
         uint8_t room[NAME_SIZE_MAX];
@@ -178,7 +179,8 @@ void fs_close(struct fs *fs)
     if (fs->handles)
         handles_close(fs);
     invalidate_release(fs);
-    past_cache_clear(fs);
+    dir_cache_release(fs);
+    lookup_cache_clear(fs);
     op_pool_release(fs);
     nodes_release(&fs->nodes);
     free(fs);

@@ -9,6 +9,7 @@
 
 #include "fs/open/handle.h"
 #include "fs/open/permits.h"
+#include "fs/request/dir_cache.h"
 #include "fs/request/make.h"
 #include "fs/special/control.h"
 #include "fs/special/partial.h"
@@ -17,12 +18,13 @@
 #include "fs/special/snapshot_pin.h"
 #include "fs/special/versions.h"
 #include "fs/tree/cache.h"
-#include "fs/tree/past_cache.h"
+#include "fs/tree/lookup_cache.h"
 #include "fs/tree/tree.h"
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
 
+#define PRIMED_MS (KV_ALONE_MS / 2)    /* for so long, a listing does not repeat the attributes of a name */
 #define READ_SIZE_MAX (128 * KIB)       /* of one READDIR's answer */
 
 static struct fs_dir *dir_of(const struct fs_op *op)
@@ -39,6 +41,8 @@ static void opendir_answer(struct fs_op *op)
     struct fs *fs = op->task.fs;
     struct fs_dir *dir = dir_new(op, op->node);
     dir->is_current = op->task.kv.kind == KV_LOOKUP || op->task.kv.kind == KV_CURRENT;
+    if (op->keep.dir.name_count)
+        dir->name_count = op->keep.dir.name_count;
     dir->lists_past = op->keep.dir.lists_past;
     if (op->keep.dir.has_own_value) {
         dir->has_own = true;
@@ -102,6 +106,7 @@ static void opendir_on_stat(struct fs_op *op, enum err_code code)
     }
     if (!permits_access(op, op->node, &op->task.file, R_OK))
         return;
+    op->keep.dir.name_count = op->task.file.name_count;
     bool is_root = op->node->parent == NULL || op->task.kv.kind != KV_LOOKUP;
     op->keep.dir.has_own_value = !is_root && layout_file(&op->task.fs->layout, op->task.directory, &op->task.kv.name, true,
                                          op->node->revision, &op->task.arena, &op->task.file);
@@ -119,18 +124,28 @@ static void chunk_load(struct fs_op *op, struct dir_chunk *chunk,
                        void (*next)(struct fs_op *op, struct dir_chunk *chunk))
 {
     struct fs_dir *dir = dir_of(op);
-    bool is_first = chunk->section == 0 && chunk->step == 0;
+    struct fs *fs = op->task.fs;
+    bool is_first = dir_chunk_is_first(chunk);
+    bool is_serializable = !is_first || dir->is_current || dir->node->revision || fs->options.reads == FS_READS_LOCAL;
+    /* The member reads a short listing without handing it to another thread. */
+    bool is_short = is_first && dir->name_count < RANGE_CHUNK_ROWS;
+    struct dir_listing kept;
+    dir->is_current = false;
+    if (is_serializable && dir_cache_take(fs, dir, chunk, &kept)) {
+        dir_chunk_take(dir, chunk, &kept);
+        next(op, chunk);
+        return;
+    }
     dir->busy = true;
+    op->keep.dir.epoch = fs->epoch;
     op->keep.dir.chunk = chunk;
     op->keep.dir.next = next;
     struct kv_request *request = task_prepare(&op->task, KV_LIST);
     request->list = (struct kv_list){
         .directory = dir->directory, .after = buf_bytes(&chunk->after),
         .has_after = !is_first || chunk->after.size > 0,
-        .serializable = !is_first || dir->is_current || dir->node->revision ||
-                        op->task.fs->options.reads == FS_READS_LOCAL,
-        .revision = dir->node->revision, .limit = DIR_CHUNK_NAMES};
-    dir->is_current = false;
+        .serializable = is_serializable,
+        .revision = dir->node->revision, .limit = is_short ? RANGE_CHUNK_ROWS : DIR_CHUNK_NAMES};
     op_submit(op, chunk_on_listed);
 }
 
@@ -153,8 +168,13 @@ static void chunk_on_listed(struct fs_op *op, enum err_code code)
         op_answer_code(op, code, false);
     } else {
         if (dir->node->revision)
-            past_cache_add(op->task.fs, &op->task.kv);
-        dir_chunk_take(dir, chunk, &op->task.kv);
+            lookup_cache_add(op->task.fs, &op->task.kv);
+        struct kv_request *request = &op->task.kv;
+        struct dir_listing listing = {.result = request->listing, .revision = request->revision, .epoch = op->keep.dir.epoch};
+        listing.shown = ARENA_NEW_ARRAY(&request->arena, struct dir_shown, listing.result.count + 1);
+        listing.arena = request->arena;
+        request->arena = (struct arena){0};
+        dir_chunk_take(dir, chunk, &listing);
         op->keep.dir.next(op, chunk);
     }
     if (!dir->busy)
@@ -170,6 +190,7 @@ struct filling {
     size_t size, room;
     bool plus;
     kv_rev read;                    /* what is being emitted was read at that revision */
+    int64_t now_ms;
     struct node **nodes;            /* looked up by this answer */
     size_t node_count;
 };
@@ -247,7 +268,7 @@ static bool emit_partial(struct filling *filling, const char *name, off_t next)
 /* The raw name before the one at place: of the same chunk, or the one it begins after. */
 static struct bytes name_before(const struct dir_chunk *chunk, size_t place)
 {
-    return place ? chunk->request.listing.names[place - 1].name : buf_bytes(&chunk->after);
+    return place ? chunk->listing.result.names[place - 1].name : buf_bytes(&chunk->after);
 }
 
 /* The file name of a raw one in this directory. False: it is shown elsewhere (in another "x%+", or as its
@@ -285,12 +306,12 @@ static bool emit_name(struct filling *filling, const struct dir_chunk *chunk, si
 {
     struct fs_op *op = filling->op;
     struct fs_dir *dir = filling->dir;
-    const struct kv_name *found = &chunk->request.listing.names[place];
+    const struct kv_name *found = &chunk->listing.result.names[place];
     off_t next = dir_offset(chunk->section, (uint32_t)place, found->name);
     uint8_t name[NAME_SIZE_MAX + 1];
     bool partial;
     struct fs_file file;
-    filling->read = chunk->request.revision;
+    filling->read = chunk->listing.revision;
     if (was_pending(dir, found->name))
         return true;
     if (!spell_name(dir, found->name, name_before(chunk, place), name, &partial))
@@ -300,11 +321,19 @@ static bool emit_name(struct filling *filling, const struct dir_chunk *chunk, si
                emit_simple(filling, (const char *)name, versions_ino(dir->node, found->name), S_IFDIR, next);
     if (partial)
         return emit_partial(filling, (const char *)name, next);
+    struct dir_shown *shown = &chunk->listing.shown[place];
+    bool is_primed = shown->primed_ms && filling->now_ms - shown->primed_ms < PRIMED_MS;
+    if (shown->ino && (!filling->plus || is_primed))
+        return emit_simple(filling, (const char *)name, shown->ino, shown->type, next);
     if (!layout_file(&op->task.fs->layout, dir->directory, found, false, dir->node->revision, &op->task.arena,
                      &file))
         return true;
-    return emit_file(filling, (const char *)name, STEP_COMPONENT,
-                     bytes_skip(found->name, dir->beginning.size), &file, next);
+    size_t node_count = filling->node_count;
+    bool fits = emit_file(filling, (const char *)name, STEP_COMPONENT,
+                          bytes_skip(found->name, dir->beginning.size), &file, next);
+    *shown = (struct dir_shown){file.attr.st_ino, file.attr.st_mode & S_IFMT,
+                                filling->node_count > node_count ? filling->now_ms : 0};
+    return fits;
 }
 
 /* "." and "..", "%@"; false when the room is full. Offsets up to DIR_OFFSET_OWN. */
@@ -379,7 +408,7 @@ static void filling_init(struct filling *filling, struct fs_op *op)
 {
     size_t room = op->request.size < READ_SIZE_MAX ? op->request.size : READ_SIZE_MAX;
     *filling = (struct filling){.op = op, .dir = dir_of(op), .room = room,
-                                .plus = op->request.kind == KERNEL_READDIRPLUS};
+                                .plus = op->request.kind == KERNEL_READDIRPLUS, .now_ms = fs_now_ms()};
     filling->to = arena_alloc(&op->task.arena, room + 1);
     filling->nodes = ARENA_NEW_ARRAY(&op->task.arena, struct node *, room / 128 + 8);
 }

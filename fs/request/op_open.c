@@ -299,6 +299,7 @@ static void create_answer(struct fs_op *op, struct handle *handle)
         op_answer_errno(op, ENFILE);
         return;
     }
+    handle->saw_getattr = true; /* truncate(2) may send none; see find_fresh in handle_attr.c */
     struct node *node = handle->node;
     struct kernel_open open = open_of(handle);
     struct fs_file file = op->task.file;

@@ -210,7 +210,7 @@ void past_access_note_public(struct fs_op *op, void (*next)(struct fs_op *op))
                                            .is_current = true,
                                            .for_all = true};
     op->snapshot.next = next;
-    op->snapshot.epoch = fs->past.epoch;
+    op->snapshot.epoch = fs->epoch;
     if (cache_is_public(fs, op->node) || !(fs->capabilities & KV_CAN_OBSERVE))
         next(op);
     else

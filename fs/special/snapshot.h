@@ -17,7 +17,7 @@
  * cached name. For a directory that would break the getcwd(2) of others.)
  *
  * The exception is a public directory: OPENDIR has found that every user may search it. Its names and their attributes
- * are cached as long as attributes of the live tree. The next change of the store ends that (cache_forget_past). */
+ * are cached as long as attributes of the live tree. The next change of the store ends that (cache_on_change). */
 #ifndef FS_SNAPSHOT_H
 #define FS_SNAPSHOT_H
 

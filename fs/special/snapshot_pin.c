@@ -111,7 +111,7 @@ void snapshot_pin_create(struct fs_op *op)
 
 static void release_on_committed(struct fs_op *op, enum err_code code)
 {
-    cache_forget_past(op->task.fs);
+    cache_on_change(op->task.fs);
     op_answer_code(op, code, true);
 }
 

@@ -2,7 +2,7 @@
 
 #include "fs/tree/acl.h"
 #include "fs/tree/op.h"
-#include "fs/tree/past_cache.h"
+#include "fs/tree/lookup_cache.h"
 #include "fs/tree/xattr.h"
 
 #define ALONE_TIMEOUT_NS (KV_ALONE_MS * NS_PER_MS)
@@ -11,8 +11,6 @@
  * still before */
 #define BELIEF_MAX_MS 60000
 #define PAST_BELIEF_MS (2 * KV_ALONE_MS) /* above any timeout of past attributes */
-/* attributes that the walk's own permission checks and stat may use */
-#define GLANCE_TIMEOUT_NS 1
 
 /* ---- how long ---- */
 
@@ -44,7 +42,7 @@ static int64_t public_timeout(struct fs *fs, const struct node *node)
     if (!cache_is_public(fs, node->parent))
         return 0;
     int64_t timeout = live_timeout(fs);
-    return timeout ? timeout : GLANCE_TIMEOUT_NS;
+    return timeout ? timeout : CACHE_GLANCE_NS;
 }
 
 static int64_t past_entry_timeout(struct fs *fs, const struct node *node)
@@ -66,16 +64,16 @@ static int64_t past_attr_timeout(struct fs *fs, struct node *node)
         list_remove(&node->believed);
         list_push_back(&fs->past.believed, &node->believed);
         node->believed_ms = fs_now_ms();
-        return timeout ? timeout : GLANCE_TIMEOUT_NS;
+        return timeout ? timeout : CACHE_GLANCE_NS;
     }
     /* While a file's name may still be cached, no LOOKUP checks the next user. */
-    return is_believed(node) && !S_ISDIR(node->told.attr.st_mode) ? 0 : GLANCE_TIMEOUT_NS;
+    return is_believed(node) && !S_ISDIR(node->told.attr.st_mode) ? 0 : CACHE_GLANCE_NS;
 }
 
-void cache_forget_past(struct fs *fs)
+void cache_on_change(struct fs *fs)
 {
-    fs->past.epoch++;
-    past_cache_expire(fs);
+    fs->epoch++;
+    lookup_cache_expire(fs);
     for (struct list *link; (link = list_pop_front(&fs->past.believed)) != NULL;) {
         const struct node *node = container_of(link, struct node, believed);
         if (is_believed(node))
@@ -122,11 +120,11 @@ int64_t cache_attr_timeout(struct fs *fs, struct node *node, kv_rev read)
     if (node->kind == NODE_CONTROL_DIRECTORY)
         return NS_PER_S;
     if (node->kind == NODE_CONTROL_FILE)
-        return GLANCE_TIMEOUT_NS;
+        return CACHE_GLANCE_NS;
     if (node_is_open(node) || node->open->commits || node_has_links(node) || is_passed(fs, read))
         return 0; /* who asks decides what is shown */
     int64_t timeout = live_timeout(fs);
-    return timeout ? timeout : GLANCE_TIMEOUT_NS;
+    return timeout ? timeout : CACHE_GLANCE_NS;
 }
 
 /* ---- what it was told ---- */

@@ -4,6 +4,9 @@
 
 #include "fs/tree/op.h"
 
+/* Of attributes that the walk's own permission checks and stat may use: one tick of the kernel. */
+#define CACHE_GLANCE_NS 1
+
 /* Timeouts of a name and of attributes answered for node, in ns, when what is answered was read at that
  * revision of the store. */
 int64_t cache_entry_timeout(struct fs *fs, const struct node *node, kv_rev read);
@@ -13,11 +16,11 @@ bool cache_believes_listing(struct fs *fs, const struct node *directory, kv_rev 
 /* Returns true if every user may search directory, of the past, by the newest state too (past_access.h). */
 static inline bool cache_is_public(const struct fs *fs, const struct node *directory)
 {
-    return directory->public_epoch == fs->past.epoch;
+    return directory->public_epoch == fs->epoch;
 }
 /* The store has changed, and with it perhaps who may read the past, or which revisions exist. Makes the kernel ask again
  * for the attributes of past names. Never blocks. */
-void cache_forget_past(struct fs *fs);
+void cache_on_change(struct fs *fs);
 
 /* Whether the kernel may believe a name of the live tree at all. Strict mounts of several members answer none
  * that it may: there is nothing to forget, and no note that would wait for the directory's lock. */

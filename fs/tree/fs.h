@@ -78,7 +78,8 @@ struct fs_locks_table;
 struct notify;
 struct handles;
 struct pager;
-struct past_cache;
+struct dir_cache;
+struct lookup_cache;
 struct tree;
 
 struct fs {
@@ -131,10 +132,12 @@ struct fs {
         kv_rev revision;                /* of the last rename of somebody else */
         struct buf from, to;
     } moving;
+    uint64_t epoch;                     /* cache.c: grows with each change of the store */
+    kv_rev told_revision;               /* of the last change, also of this mount */
+    struct lookup_cache *lookups;       /* NULL: empty, as for the next */
+    struct dir_cache *listings;
     struct {
-        struct past_cache *cache;       /* past_cache.c; NULL: empty */
         struct list believed;           /* cache.c: nodes whose attributes the kernel may believe */
-        uint64_t epoch;                 /* cache.c: grows with each change of the store */
         struct {                        /* snapshot_pin.c: the last lookup behind a read barrier */
             pid_t thread;
             kv_rev revision;

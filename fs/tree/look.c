@@ -1,6 +1,6 @@
 /* Looking up the file at a node or a name: task_look, task_look_below, task_look_key,
  * task_look_history. */
-#include "fs/tree/past_cache.h"
+#include "fs/tree/lookup_cache.h"
 #include "fs/tree/task.h"
 
 static void look_split(struct fs_task *task, struct bytes key)
@@ -26,10 +26,10 @@ static bool has_no_name(const struct fs_task *task, const struct node *node)
     return node_is_root(node) && task->fs->layout.prefix.size == 0;
 }
 
-static void look_on_past(struct fs_task *task, enum err_code code)
+static void look_on_reusable(struct fs_task *task, enum err_code code)
 {
     if (code == ERR_OK)
-        past_cache_add(task->fs, &task->kv);
+        lookup_cache_add(task->fs, &task->kv);
     task->look.found(task, code);
 }
 
@@ -45,13 +45,15 @@ static void look_submit(struct fs_task *task, bool serializable, task_step found
     /* Each path into a revision leads through its view, so that one notices a compaction. */
     bool is_gate = found == look_on_found && node_is_view(task->look.node) &&
                    !kv_is_pin(request->lookup.revision);
+    bool may_reuse = request->lookup.revision || task->may_reuse;
+    task->may_reuse = false;
     task->look.found = found;
-    if (!request->lookup.revision)
+    if (!may_reuse)
         task_submit(task, found);
-    else if (!is_gate && past_cache_get(task->fs, request))
+    else if (!is_gate && lookup_cache_get(task->fs, request))
         found(task, ERR_OK);
     else
-        task_submit(task, look_on_past);
+        task_submit(task, look_on_reusable);
 }
 
 /* ---- by node ---- */

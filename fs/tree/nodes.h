@@ -113,7 +113,7 @@ struct node {
     } told;
 
     /* PAST (cache.c) */
-    uint64_t public_epoch;          /* a directory: every user could search it at this fs->past.epoch; 0: never */
+    uint64_t public_epoch;          /* a directory: every user could search it at this fs->epoch; 0: never */
     struct list believed;           /* in fs->past.believed */
     int64_t believed_ms;            /* when it was put there */
 

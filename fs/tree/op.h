@@ -55,7 +55,7 @@ struct fs_op {
         void (*next)(struct fs_op *op); /* past_access.c */
         struct versions_search *search;
         struct past_load *load;
-        uint64_t epoch;                 /* past_access.c: fs->past.epoch when a check began */
+        uint64_t epoch;                 /* past_access.c: fs->epoch when a check began */
         bool has_barrier;               /* snapshot_pin.c */
     } snapshot;
     union {                             /* what a family keeps between steps */
@@ -73,6 +73,8 @@ struct fs_op {
             bool lists_past;            /* OPENDIR: see fs_dir */
             struct dir_chunk *chunk;    /* READDIR: which is being loaded, and what goes on then */
             void (*next)(struct fs_op *op, struct dir_chunk *chunk);
+            uint64_t epoch;             /* fs->epoch when that began */
+            uint64_t name_count;        /* OPENDIR: see fs_dir; 0: unknown */
             bool was_known;             /* the section that is looked for, before it was */
         } dir;
         struct {                        /* op_file.c */

@@ -15,7 +15,7 @@ void task_clear(struct fs_task *task)
 {
     CHECK(task->kv.owner == NULL);
     task->step = NULL;
-    task->interrupted = task->is_replay = false;
+    task->interrupted = task->is_replay = task->may_reuse = false;
     task->tries = 0;
     task->author.has_uid = false;
     task->kv.revision = task->wait_ms = 0;

@@ -33,6 +33,9 @@ struct fs_task {
     /* of the notifier's own system calls (replay.h): local state is enough, and it waits for
      * nobody */
     bool is_replay;
+    /* its next lookup in the live tree may use lookup_cache.h. One that is repeated must not: it waits
+     * for a change */
+    bool may_reuse;
     uint32_t tries;
     struct author author;         /* of its changes; without has_uid, they have none */
     int64_t wait_ms;              /* how long its requests wait for a quorum; 0: fs_wait_ms */
@@ -41,7 +44,7 @@ struct fs_task {
     struct {                      /* of a task_look that runs */
         struct node *node;
         task_step step;
-        task_step found; /* follows the lookup in the past */
+        task_step found; /* follows a lookup whose result is cached */
         bool own_value;
     } look;
     struct { /* of a task_parent_again that runs */

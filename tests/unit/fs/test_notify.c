@@ -182,8 +182,8 @@ static void test_an_overtaken_answer_is_not_kept(void **state)
     struct kv_changed changed = {.key = BYTES_LITERAL("/f"), .changes = KV_CHANGED_VALUE, .top = 2};
     struct kernel_request request = {.kind = KERNEL_LOOKUP, .node = NODE_ROOT, .pid = P1,
                                      .name = BYTES_LITERAL("f")};
-    kv_direct_other_put(&mount->direct, "/f", "1");
     for (int overtaken = 0; overtaken < 2; overtaken++) {
+        kv_direct_other_put(&mount->direct, "/f", "1");
         struct sim_call *call = sim_mount_send(mount, &request);
         changed.revision = kv_direct_other_put(&mount->direct, "/other", "1") + overtaken;
         mount->direct.observer->changed(mount->direct.observer, &changed);

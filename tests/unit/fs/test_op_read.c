@@ -63,9 +63,16 @@ static void test_compaction_before_the_first_read(void **state)
 }
 
 /* Many readers of one version hold one copy of it. */
+/* Makes each LOOKUP and OPEN one request of the kv. */
+static struct sim_mount *in_company(struct sim_mount *mount)
+{
+    mount->direct.status.alone = false;
+    return mount;
+}
+
 static void test_readers_share(void **state)
 {
-    struct sim_mount *mount = *state;
+    struct sim_mount *mount = in_company(*state);
     struct sim_file files[20];
     kv_direct_other_put(&mount->direct, "/f", "shared");
     uint64_t before = mount->direct.requests;
@@ -92,7 +99,7 @@ static uint64_t read_once(struct sim_mount *mount, const char *name, const char 
 /* A small version is read once, also by those who come one after the other; a new one is seen at once. */
 static void test_small_versions_are_kept(void **state)
 {
-    struct sim_mount *mount = *state;
+    struct sim_mount *mount = in_company(*state);
     kv_direct_other_put(&mount->direct, "/f", "one");
     assert_int_equal(read_once(mount, "f", "one"), 3);          /* LOOKUP, OPEN, and the content */
     assert_int_equal(read_once(mount, "f", "one"), 2);
@@ -107,7 +114,7 @@ static void test_small_versions_are_kept(void **state)
 /* Not more than a few, those used last; nothing large. */
 static void test_few_small_versions_are_kept(void **state)
 {
-    struct sim_mount *mount = *state;
+    struct sim_mount *mount = in_company(*state);
     char key[32];
     struct buf large = {0};
     for (int i = 0; i <= UNUSED_CONTENTS_MAX; i++) {

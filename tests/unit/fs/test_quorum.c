@@ -233,6 +233,7 @@ static void test_the_root_is_not_waited_for_long(void **state)
 {
     struct sim_mount *mount = *state;
     struct places places;
+    mount->direct.status.alone = false;
     make_places(mount, &places);
     assert_int_equal(wait_of_getattr(mount, places.folder), 5000);
     assert_int_equal(wait_of_getattr(mount, NODE_ROOT), 1000);
@@ -274,6 +275,7 @@ static void test_a_quorum_that_goes_meanwhile(void **state)
     struct sim_mount *mount = *state;
     struct places places;
     struct sim_file other;
+    mount->direct.status.alone = false;
     make_places(mount, &places);
     mount->direct.has_no_leader = true;             /* and the status still says that there is one */
     struct kernel_request mode = request_of(KERNEL_SETATTR, places.folder);

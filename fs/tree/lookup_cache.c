@@ -1,4 +1,4 @@
-#include "fs/tree/past_cache.h"
+#include "fs/tree/lookup_cache.h"
 
 #include <stdlib.h>
 
@@ -10,7 +10,8 @@
 #define REVISIONS 4           /* that are in use at the same time */
 
 struct result {
-    kv_rev revision;
+    kv_rev revision;        /* 0: of the live tree */
+    kv_rev newest;          /* of the store when it was read */
     struct bytes directory; /* in bytes, as are those of name */
     struct kv_name name;
     uint8_t bytes[];
@@ -19,22 +20,23 @@ struct result {
 struct readable {
     kv_rev revision;
     kv_rev newest; /* of the store when it was read */
-    int64_t at_ms;
+    int64_t at_ms;    /* 0: never */
+    bool is_current;  /* a read at newest has passed a barrier */
 };
 
-struct past_cache {
+struct lookup_cache {
     struct readable readable[REVISIONS];
     struct result *slots[SLOTS];
 };
 
-static struct result **slot_of(struct past_cache *cache, kv_rev revision, struct bytes directory,
+static struct result **slot_of(struct lookup_cache *cache, kv_rev revision, struct bytes directory,
                                struct bytes name)
 {
     return &cache->slots[hash_bytes(hash_bytes((uint64_t)revision, directory), name) % SLOTS];
 }
 
 /* Returns the place of revision, or else the one that was used least recently. */
-static struct readable *readable_of(struct past_cache *cache, kv_rev revision)
+static struct readable *readable_of(struct lookup_cache *cache, kv_rev revision)
 {
     struct readable *oldest = cache->readable;
     for (struct readable *each = cache->readable; each < cache->readable + REVISIONS; each++) {
@@ -55,50 +57,62 @@ static struct bytes copy_to(uint8_t **place, struct bytes from)
     return copy;
 }
 
-static void add_name(struct past_cache *cache, kv_rev revision, struct bytes directory,
-                     const struct kv_name *name)
+static void add_name(struct lookup_cache *cache, const struct readable *read,
+                     struct bytes directory, const struct kv_name *name)
 {
     size_t size = directory.size + name->name.size + name->meta.size + name->directory_record.size;
     if (size > RESULT_BYTES_MAX)
         return;
     struct result *result = mem_xalloc(sizeof(*result) + size);
     uint8_t *place = result->bytes;
-    result->revision = revision;
+    result->revision = read->revision;
+    result->newest = read->newest;
     result->directory = copy_to(&place, directory);
     result->name = *name;
     result->name.name = copy_to(&place, name->name);
     result->name.meta = copy_to(&place, name->meta);
     result->name.directory_record = copy_to(&place, name->directory_record);
-    struct result **slot = slot_of(cache, revision, directory, name->name);
+    struct result **slot = slot_of(cache, read->revision, directory, name->name);
     free(*slot);
     *slot = result;
 }
 
-void past_cache_add(struct fs *fs, const struct kv_request *request)
+void lookup_cache_add(struct fs *fs, const struct kv_request *request)
 {
-    if (!fs->past.cache)
-        fs->past.cache = mem_xzalloc(sizeof(*fs->past.cache));
-    struct past_cache *cache = fs->past.cache;
+    if (!(fs->capabilities & KV_CAN_OBSERVE) || request->revision < fs->told_revision)
+        return;
+    if (!fs->lookups)
+        fs->lookups = mem_xzalloc(sizeof(*fs->lookups));
+    struct lookup_cache *cache = fs->lookups;
     bool is_list = request->kind == KV_LIST;
     kv_rev revision = is_list ? request->list.revision : request->lookup.revision;
-    *readable_of(cache, revision) = (struct readable){revision, request->revision, fs_now_ms()};
+    struct readable *read = readable_of(cache, revision);
+    bool is_current = !kv_is_serializable(request) ||
+                      (read->is_current && read->revision == revision &&
+                       read->newest == request->revision);
+    *read = (struct readable){revision, request->revision, fs_now_ms(), is_current};
     if (!is_list)
-        add_name(cache, revision, request->lookup.directory, &request->name);
+        add_name(cache, read, request->lookup.directory, &request->name);
     for (size_t i = 0; is_list && i < request->listing.count; i++)
-        add_name(cache, revision, request->list.directory, &request->listing.names[i]);
+        add_name(cache, read, request->list.directory, &request->listing.names[i]);
 }
 
-bool past_cache_get(struct fs *fs, struct kv_request *request)
+bool lookup_cache_get(struct fs *fs, struct kv_request *request)
 {
     const struct kv_lookup *lookup = &request->lookup;
-    struct past_cache *cache = fs->past.cache;
+    struct lookup_cache *cache = fs->lookups;
     if (!cache)
         return false;
     const struct readable *readable = readable_of(cache, lookup->revision);
-    if (readable->revision != lookup->revision || fs_now_ms() - readable->at_ms > KV_STATUS_AGE_MS)
+    if (!readable->at_ms || readable->revision != lookup->revision ||
+        fs_now_ms() - readable->at_ms > KV_STATUS_AGE_MS)
         return false;
-    const struct result *result = *slot_of(cache, lookup->revision, lookup->directory, lookup->name);
+    if (!lookup->serializable && !(readable->is_current && fs_status(fs)->alone))
+        return false;
+    const struct result *result =
+        *slot_of(cache, lookup->revision, lookup->directory, lookup->name);
     if (!result || result->revision != lookup->revision ||
+        (!lookup->revision && result->newest != readable->newest) ||
         !bytes_equal(result->directory, lookup->directory) ||
         !bytes_equal(result->name.name, lookup->name))
         return false;
@@ -110,16 +124,16 @@ bool past_cache_get(struct fs *fs, struct kv_request *request)
     return true;
 }
 
-void past_cache_expire(struct fs *fs)
+void lookup_cache_expire(struct fs *fs)
 {
-    if (fs->past.cache)
-        memset(fs->past.cache->readable, 0, sizeof(fs->past.cache->readable));
+    if (fs->lookups)
+        memset(fs->lookups->readable, 0, sizeof(fs->lookups->readable));
 }
 
-void past_cache_clear(struct fs *fs)
+void lookup_cache_clear(struct fs *fs)
 {
-    for (size_t i = 0; fs->past.cache && i < SLOTS; i++)
-        free(fs->past.cache->slots[i]);
-    free(fs->past.cache);
-    fs->past.cache = NULL;
+    for (size_t i = 0; fs->lookups && i < SLOTS; i++)
+        free(fs->lookups->slots[i]);
+    free(fs->lookups);
+    fs->lookups = NULL;
 }

@@ -1,0 +1,108 @@
+"""Counts the FUSE requests for each file of common operations.
+
+usage: requests.py WORK PLACE FOLDER MOUNT
+
+Runs the operations of PLACE in FOLDER, and reads the counter of MOUNT. Cached names and attributes
+expire with time, so a slow run sends more requests: an operation passes if one of its tries does.
+"""
+
+import os
+import re
+import subprocess
+import sys
+
+FILES = 40
+TRIES = 8
+EACH = f"for i in $(seq {FILES}); do"
+
+# name: (preparation, command)
+OPERATIONS = {
+    "cat": ("", "cd tree && cat $NAMES"),
+    "stat": ("", "cd tree && stat $NAMES"),
+    "ls": ("", "ls tree"),
+    "ls -l": ("", "cd tree && ls -l"),
+    "cp -a out": ('rm -rf "$WORK/copy"', 'cd tree && cp -a . "$WORK/copy"'),
+    "git status": ("", 'cd tree && git --git-dir "$WORK/git" status --short'),
+    "echo": ("mkdir new && cp tree/* new", f"cd new && {EACH} echo $i >$i; done"),
+    "echo, new": ("mkdir new", f"cd new && {EACH} echo $i >$i; done"),
+    "tar x": ("mkdir new", 'cd new && tar -xf "$WORK/tree.tar"'),
+    "cp -a in": ("mkdir new", 'cd new && cp -a "$WORK"/tree/* .'),
+    "rename": ("mkdir -p new/to && cp tree/* new", "cd new && mv $NAMES to"),
+    "rm": ("mkdir new && cp tree/* new", "cd new && rm $NAMES"),
+}
+
+# In the order of OPERATIONS; a place that is read-only ends early.
+COUNTS = {
+    "alone": [6, 1, 0, 2, 8, 1, 7, 6, 10, 10, 3, 1],
+    "follower": [6, 1, 0, 5, 11, 1, 8, 6, 10, 11, 5, 3],
+    "client": [5, 1, 0, 2, 7, 1],
+    "snapshot": [4, 1, 0, 2, 5, 1],
+    "pin": [4, 1, 0, 5, 7, 1],
+    "follower-snapshot": [4, 1, 0, 3, 6, 1],
+}
+KERNEL = "7.3."  # on which they were counted
+
+
+def slack(place: str) -> float:
+    """Return what a place may send beyond its counts.
+
+    Older kernels always send FLUSH, and ask for a folder's attributes after each change in it.
+    Where attributes last for one tick of the kernel, a slow run asks for them more often.
+    """
+    by_kernel = 0 if os.uname().release.startswith(KERNEL) else 3
+    return by_kernel + (0.8 if place in ("alone", "client", "snapshot") else 2.5)
+
+
+def run(command: str) -> None:
+    subprocess.run(["sh", "-ec", command], check=True, stdout=subprocess.DEVNULL)
+
+
+def read_counter(mount: str) -> int:
+    with open(f"{mount}/.fs/status", encoding="utf-8") as status:
+        found = re.search(r"^requests: (\d+)", status.read(), re.MULTILINE)
+    assert found
+    return int(found[1])
+
+
+def measure(name: str, mount: str) -> float:
+    preparation, command = OPERATIONS[name]
+    run(preparation)
+    first, second = read_counter(mount), read_counter(mount)
+    run(command)
+    requests = read_counter(mount) - second - (second - first)
+    if os.path.exists("new"):
+        run("rm -r new")
+    return requests / FILES
+
+
+def prepare() -> None:
+    run(f'mkdir "$WORK/tree"; cd "$WORK/tree"; {EACH} echo $i >$i; done; touch -d 2020-01-01 *')
+    run('cd "$WORK/tree"; tar -cf ../tree.tar *')
+    run('cp -a "$WORK/tree" .; cd tree; export GIT_DIR="$WORK/git" GIT_WORK_TREE=.; git init -q;'
+        "git config core.checkStat minimal; git config core.trustctime false;"
+        "git config core.preloadIndex false; git add .; git config --unset core.worktree")
+
+
+def main() -> int:
+    work, place, folder, mount = sys.argv[1:]
+    os.environ.update(WORK=work, NAMES=" ".join(str(i + 1) for i in range(FILES)))
+    os.chdir(folder)
+    if place == "prepare":
+        prepare()
+        return 0
+    counts, failures = [], 0
+    for name, expected in zip(OPERATIONS, COUNTS[place]):
+        limit = expected + slack(place)
+        for _ in range(TRIES):
+            if (count := measure(name, mount)) <= limit:
+                break
+        else:
+            print(f"wrong: {place}: {name} sends {count:.1f} requests a file, above {limit}")
+            failures += 1
+        counts.append(f"{name} {count:.1f}")
+    print(f"figure: requests a file, {place}: {'; '.join(counts)}")
+    return 1 if failures else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
