@@ -70,15 +70,32 @@ static ssize_t on_read(nghttp2_session *session, int32_t stream_id, uint8_t *roo
     return (ssize_t)call->unsent;
 }
 
+/* Grows the output once for the frames of a large response, as far as the client's windows admit.
+ */
+static void reserve_frames(struct rpc *rpc, const struct rpc_call *call, size_t frame_size)
+{
+    int32_t stream = nghttp2_session_get_stream_remote_window_size(rpc->session, call->stream_id);
+    int32_t connection = nghttp2_session_get_remote_window_size(rpc->session);
+    int32_t window = stream < connection ? stream : connection;
+    size_t size = rpc->to_size - rpc->to->size + frame_size;
+    if (size > call->unsent)
+        size = call->unsent;
+    if (window > 0)
+        buf_reserve(rpc->to, size < (size_t)window ? size : (size_t)window);
+}
+
 static int on_send_data(nghttp2_session *session, nghttp2_frame *frame, const uint8_t *head,
                         size_t size, nghttp2_data_source *source, void *context)
 {
     (void)session, (void)frame;
     struct rpc *rpc = context;
+    struct rpc_call *call = source->ptr;
     if (rpc->to->size >= rpc->to_size)
         return NGHTTP2_ERR_WOULDBLOCK;
+    if (size < call->unsent)
+        reserve_frames(rpc, call, size);
     buf_append(rpc->to, bytes_of(head, FRAME_HEAD_SIZE));
-    rpc_call_take(source->ptr, rpc->to, size);
+    rpc_call_take(call, rpc->to, size);
     return 0;
 }
 
