@@ -14,6 +14,7 @@
 # list-5000 reads 5,000 keys of 4 kB with ten versions on average, in 5 namespaces.
 TMPDIR=${BENCH_DIR:-${TMPDIR:-/tmp}}
 . "$(dirname "$0")/device.sh"
+. "$(dirname "$0")/aged.sh"
 . "$(dirname "$0")/../etcd/lib.sh"
 rounds=${BENCH_ROUNDS:-3}
 total=${BENCH_TOTAL:-20000}
@@ -187,6 +188,7 @@ if [ -n "${BASELINE:-}" ]; then
     }
 fi
 start_both
+age_store "$program" "$(data a)" || exit 1 # only our side
 [ $# -gt 0 ] || set -- put-1 put-1-follower put-64 put-steady put-1000 txn-64 get-64 range-10000 watch-1000 \
     put-4k put-100k list-5000 page-500 count pages-500
 echo "ours, then $("${BASELINE:-$ETCD}" --version | head -n 1); $(nproc) cores; best of $rounds rounds"
