@@ -8,8 +8,8 @@
 #define RUN_MIN (512 * KIB) /* read without a seek before anything is loaded */
 #define LOAD_PIECES_MAX 4
 #define LOAD_BYTES (LOAD_PIECES_MAX * PIECE_SIZE)
-#define DISTANCE (2 * LOAD_BYTES)   /* a load begins at most so far ahead of the reader */
-#define LOADS_MAX 4                 /* of a mount at one time */
+#define DISTANCE (2 * LOAD_BYTES)  /* a load begins at most so far ahead of the reader */
+#define LOADS_MAX 4                /* of a mount at one time */
 #define EXTENT_SIZE_MIN (32 * KIB) /* smaller ones are later changes, with other ids */
 
 static_assert((LOADS_MAX + 1) * LOAD_BYTES < PIECES_CACHED_MAX, "loads do not displace each other");

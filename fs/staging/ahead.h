@@ -1,9 +1,9 @@
 /* Read-ahead: loads the chunks that a sequential reader needs next into the cache (piece.h).
  *
  * A file that was written in one go has chunks with consecutive ids, so one range request loads
- * several. A member serves a range on a worker, which reads and verifies them while the loop answers
- * the reader. Chunks that no such range covers, or that a load does not return, are left to fetch.h.
- * So a load can fail without consequence.
+ * several. A member serves a range on a worker, which reads and verifies them while the loop
+ * answers the reader. Chunks that no such range covers, or that a load does not return, are left to
+ * fetch.h. So a load can fail without consequence.
  *
  * Loop thread only.
  */

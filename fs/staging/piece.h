@@ -41,9 +41,9 @@ struct pieces {
 struct piece {
     enum piece_state state;
     uint32_t references;
-    bool is_kept;        /* draft is not in the cache, and stays */
-    struct draft *draft; /* NULL: the bytes are not here */
-    struct list link;    /* in the queue of upload.c, or in the cache */
+    bool is_kept;            /* draft is not in the cache, and stays */
+    struct draft *draft;     /* NULL: the bytes are not here */
+    struct list link;        /* in the queue of upload.c, or in the cache */
     struct piece_load *load; /* that is reading its bytes (ahead.h), or NULL */
     uint64_t id;
     struct pieces *of; /* NULL until it has an id */
@@ -63,7 +63,8 @@ static inline bool piece_is_stored(const struct piece *piece)
 }
 /* Returns the bytes of a piece that has them; borrowed until any piece is written to or cached. */
 struct bytes piece_bytes(struct piece *piece);
-/* Keeps bytes, which the store has for piece, for a while. They may lie in loan, or that is NULL. */
+/* Keeps bytes, which the store has for piece, for a while. They may lie in loan, or that is NULL.
+ */
 void piece_cache(struct piece *piece, struct bytes bytes, struct loan *loan);
 /* Drops the bytes of piece if they are only cached. */
 void piece_uncache(struct piece *piece);

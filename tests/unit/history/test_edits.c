@@ -271,7 +271,8 @@ static void wrong_edits_change_nothing(void **state)
     assert_ok(put_file(tree, "/f", B("hello")));
     kv_rev revision = newest(tree);
     /* The value becomes chunk 100, and chunk 101 is appended. */
-    const struct piece_edit good = {revision, 100, piece_list_hash(B("\xc8\x01\x01\x05\x02\x01\x01")),
+    const struct piece_edit good = {revision, 100,
+                                    piece_list_hash(B("\xc8\x01\x01\x05\x02\x01\x01")),
                                     B("\x05\xca\x01\x01\x01"), B("\x65\x01!")};
     struct piece_edit bad[] = {good, good, good, good, good, good, good, good};
     bad[0].base--;
@@ -283,7 +284,8 @@ static void wrong_edits_change_nothing(void **state)
     bad[6].patch = B("\x05\xca\x01\x01\x02");
     bad[6].list_hash = piece_list_hash(B("\xc8\x01\x01\x05\x02\x01\x02"));
     const uint8_t list[] = {(uint8_t)(2 * taken), 1, 5};
-    bad[7] = (struct piece_edit){revision, taken, piece_list_hash(bytes_of(list, 3)), B("\x05"), {0}};
+    bad[7] =
+        (struct piece_edit){revision, taken, piece_list_hash(bytes_of(list, 3)), B("\x05"), {0}};
     const enum err_code codes[] = {ERR_CONFLICT, ERR_INVALID,  ERR_INVALID, ERR_INVALID,
                                    ERR_INVALID,  ERR_CONFLICT, ERR_INVALID, ERR_EXISTS};
     for (size_t i = 0; i < ARRAY_COUNT(bad); i++)

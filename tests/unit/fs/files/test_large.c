@@ -354,6 +354,24 @@ static void a_view_follows_the_merge_of_a_running_save(void **state)
     assert_saved(mount);
 }
 
+static void the_twin_of_mapped_pages_does_not_keep_saved_bytes(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin(mount, O_RDWR, 2);
+    assert_int_equal(sim_fsync(mount, &file), 0);
+    write_both(mount, &file, 8192, 4096);
+    struct image *image = container_of(mount->fs->handles->images.next, struct image, all);
+    struct rope twin = {0};
+    rope_assign(&twin, staging_view(&image->staging));
+    image->node->inode.twin = &twin;
+    assert_int_equal(sim_fsync(mount, &file), 0);
+    image->node->inode.twin = NULL;
+    assert_int_equal(kept_bytes(mount), 0);
+    assert_true(rope_is_same(&twin, &image->content->rope));
+    rope_release(&twin);
+    assert_int_equal(sim_close(mount, &file), 0);
+}
+
 static void a_sequential_reader_loads_several_pieces_at_once(void **state)
 {
     struct sim_mount *mount = *state;
@@ -469,6 +487,7 @@ int main(void)
         WITH_FILES(holes_cost_nothing),
         WITH_FILES(a_file_that_becomes_small_is_one_value_again),
         WITH_FILES(a_view_follows_the_merge_of_a_running_save),
+        WITH_FILES(the_twin_of_mapped_pages_does_not_keep_saved_bytes),
         WITH_FILES(a_sequential_reader_loads_several_pieces_at_once),
         WITH_FILES(random_changes_with_faults_read_like_a_buffer),
         cmocka_unit_test(malformed_lists_have_no_size),
