@@ -336,20 +336,18 @@ static void a_view_follows_the_merge_of_a_running_save(void **state)
 {
     struct sim_mount *mount = *state;
     struct sim_file file = begin_whole(mount, O_RDWR | O_APPEND, 100000);
-    for (int i = 0; i < 16; i++) {
+    for (int i = 0; i < 7; i++) {
         write_both(mount, &file, model.size, 100);
-        if (i < 7) {
-            assert_int_equal(sim_fsync(mount, &file), 0);
-            continue;
-        }
-        struct image *image = container_of(mount->fs->handles->images.next, struct image, all);
-        image_save(image, NULL, NULL);
-        assert_ok(staging_append(&image->staging, BYTES_LITERAL("!")));
-        buf_append_u8(&model, '!');
-        image->staging.live.kind = STAGING_FIXED;
-        sim_mount_settle(mount);
         assert_int_equal(sim_fsync(mount, &file), 0);
     }
+    write_both(mount, &file, model.size, 100);
+    struct image *image = container_of(mount->fs->handles->images.next, struct image, all);
+    image_save(image, NULL, NULL);
+    assert_ok(staging_write(&image->staging, 0, BYTES_LITERAL("!")));
+    model.data[0] = '!';
+    image->staging.live.kind = STAGING_FIXED;
+    sim_mount_settle(mount);
+    assert_int_equal(count_keys(mount, KV_PIECE_PREFIX, NULL), 2);
     assert_int_equal(sim_close(mount, &file), 0);
     assert_saved(mount);
 }
