@@ -21,7 +21,8 @@
 #define END_SIZE 16
 #define DURABLE_TRIES_MAX 16
 /* A sync for a nearly full write buffer counts as so many bytes: a checkpoint ends that state. */
-#define FORCED_SYNC_BYTES (VALUES_CHECKPOINT_BYTES / 8)
+#define FORCED_SYNC_BYTES (VALUES_CHECKPOINT_MAX / 8)
+#define CHECKPOINT_BYTES_PER_TABLE_BYTE 8
 
 struct held_snapshot {
     struct backend_snapshot *tables;
@@ -427,7 +428,7 @@ static enum err_code write_batch(struct backend *backend, const struct backend_o
     pthread_mutex_lock(&values->write_lock);
     enum err_code code = write_unless_failed(values, ops, count, err);
     pthread_mutex_unlock(&values->write_lock);
-    if (!code && count && has_backlog(values, 4 * (uint64_t)VALUES_CHECKPOINT_BYTES))
+    if (!code && count && has_backlog(values, 2 * VALUES_CHECKPOINT_MAX))
         (void)try_checkpoint(values);
     return code;
 }
@@ -468,12 +469,23 @@ enum err_code values_make_durable(struct values *values, struct err *err)
     return err_set(err, ERR_BUSY, "the store does not become durable beside its writer");
 }
 
+/* LevelDB merges even a tiny new table with all of its level 1, which has up to 10 MiB. */
+static bool is_checkpoint_due(struct values *values)
+{
+    struct backend *tables = values->tables;
+    if (!has_backlog(values, VALUES_CHECKPOINT_MIN))
+        return false;
+    uint64_t size = tables->ops->disk_size(tables, BYTES_LITERAL("\0"), BYTES_LITERAL("\xff"));
+    return has_backlog(values, VALUES_CHECKPOINT_MAX) ||
+           has_backlog(values, CHECKPOINT_BYTES_PER_TABLE_BYTE * size);
+}
+
 void values_tend(struct backend *backend)
 {
     struct values *values = values_of(backend);
     if (!values)
         return;
-    if (has_backlog(values, VALUES_CHECKPOINT_BYTES))
+    if (is_checkpoint_due(values))
         (void)!values_make_durable(values, NULL);
     collector_resume(values);
 }

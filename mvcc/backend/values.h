@@ -12,8 +12,8 @@
  * Invariants
  *   V1  Durability. A value and the name of its file are synced before a table with its pointer can
  *       be written. So backend.h's rule holds: when a log is gone, its rows are durable.
- *   V2  Checkpoints. Values do not fill the write buffer. Its rows are made durable after
- *       VALUES_CHECKPOINT_BYTES of values by values_tend, or by the writer at four times as much.
+ *   V2  Checkpoints. Values do not fill the write buffer. values_tend makes its rows durable after
+ *       at most VALUES_CHECKPOINT_MAX bytes of values; otherwise the writer does, at twice as much.
  *   V3  Deletion. A file is deleted only when no row points into it, that state is durable, and all
  *       older snapshots, iterators and gets have ended.
  *   V4  Collection and migration change no row's value. They keep no state on disk, so after a
@@ -40,7 +40,9 @@
 /* Smaller values stay in the tables. At 1,200 bytes, a file is faster for puts and ranges. */
 #define VALUES_SIZE_MIN (VALUE_INLINE_MAX + 1)
 #define VALUES_FILE_SIZE (32 * MIB)
-#define VALUES_CHECKPOINT_BYTES WRITE_BUFFER_SIZE
+/* Bytes of values between checkpoints: the more, the larger the tables are. */
+#define VALUES_CHECKPOINT_MIN ((uint64_t)WRITE_BUFFER_SIZE)
+#define VALUES_CHECKPOINT_MAX (3 * VALUES_CHECKPOINT_MIN)
 /* The backend's own row: where the value files end. It is meaningless in another store. */
 #define VALUES_END_ROW "m_values"
 

@@ -8,7 +8,7 @@
  *
  * A worker determines A once a second while entries are being applied, and after every 2 MiB of
  * entries. A advances when the write buffer (16 MiB) rolls over, which the job itself causes after
- * as many bytes of value files (values_tend). A mark costs one record in a flush that is already due
+ * up to 48 MiB of value files (values_tend). A mark costs one record in a flush that is already due
  * or soon will be. The same job measures disk space for space.h and reopen.h.
  *
  * The snapshotter also tracks the index from which each configuration is in effect, as far back as

@@ -308,22 +308,30 @@ static void descriptors_and_small_files_are_bounded(void **state)
     test_folder_remove(folder);
 }
 
+static uint64_t count_bytes_until_checkpoint(struct backend *backend, bool is_tended)
+{
+    uint64_t log, bytes = 0;
+    assert_ok(backend->ops->log_current(backend, &log, NULL));
+    for (; backend->ops->log_exists(backend, log) && bytes <= 2 * VALUES_CHECKPOINT_MAX;
+         bytes += (size_t)MIB) {
+        put(backend, 0, (size_t)MIB);
+        if (is_tended)
+            values_tend(backend);
+    }
+    return bytes;
+}
+
 static void checkpoints_come_after_a_bounded_number_of_bytes(void **state)
 {
-    enum { COUNT = VALUES_CHECKPOINT_BYTES / MIB };
     struct backend *backend = ((struct rig *)*state)->backend;
-    uint64_t log;
+    struct backend_op row = {BYTES_LITERAL("k"), value_of(0, VALUES_CHECKPOINT_MIN / 2), false};
     values_enable(backend);
-    assert_ok(backend->ops->log_current(backend, &log, NULL));
-    for (unsigned number = 0; number < COUNT; number++) {
-        assert_true(backend->ops->log_exists(backend, log));
-        put(backend, number, (size_t)MIB);
-        values_tend(backend);
-    }
-    assert_false(backend->ops->log_exists(backend, log));
-    assert_ok(backend->ops->log_current(backend, &log, NULL));
-    put_range(backend, 0, 4 * COUNT, (size_t)MIB);
-    assert_false(backend->ops->log_exists(backend, log));
+    assert_int_equal(count_bytes_until_checkpoint(backend, true), VALUES_CHECKPOINT_MIN);
+    assert_int_equal(count_bytes_until_checkpoint(backend, false), 2 * VALUES_CHECKPOINT_MAX);
+    assert_ok(backend->ops->write(backend, &row, 1, NULL));
+    flush(backend);
+    assert_int_equal(count_bytes_until_checkpoint(backend, true), VALUES_CHECKPOINT_MAX);
+    free((void *)(uintptr_t)row.value.data);
 }
 
 static void erasing_leaves_no_garbage(void **state)
