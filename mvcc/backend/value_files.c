@@ -135,7 +135,7 @@ enum err_code value_files_list(const char *folder, struct value_extent **ret, si
 
 static struct open_file *find_open(struct value_files *files, uint64_t number)
 {
-    LIST_FOR_EACH (link, &files->open) {
+    LIST_FOR_EACH(link, &files->open) {
         struct open_file *file = container_of(link, struct open_file, link);
         if (file->number == number)
             return file;
@@ -155,6 +155,7 @@ static bool close_least_used(struct value_files *files)
 {
     for (struct list *link = files->open.previous; link != &files->open; link = link->previous) {
         struct open_file *file = container_of(link, struct open_file, link);
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a closed file has left the list */
         if (!file->users && !file->is_dirty) {
             close_file(files, file);
             return true;
@@ -262,8 +263,10 @@ void value_files_close(struct value_files *files)
     CHECK(list_is_empty(&files->holds));
     while (value_files_can_delete(files))
         (void)!value_files_delete(files, NULL); /* the next opening's pass finds what stays */
-    while (files->open_count)
-        close_file(files, container_of(files->open.next, struct open_file, link));
+    for (struct list *link = files->open.next, *next; link != &files->open; link = next) {
+        next = link->next;
+        close_file(files, container_of(link, struct open_file, link));
+    }
     close(files->folder_fd);
     pthread_mutex_destroy(&files->sync_lock);
     pthread_mutex_destroy(&files->lock);
@@ -399,7 +402,7 @@ static struct open_file *take_dirty_file(struct value_files *files, uint64_t aft
 {
     struct open_file *lowest = NULL;
     pthread_mutex_lock(&files->lock);
-    LIST_FOR_EACH (link, &files->open) {
+    LIST_FOR_EACH(link, &files->open) {
         struct open_file *file = container_of(link, struct open_file, link);
         if (file->is_dirty && file->number > after && (!lowest || file->number < lowest->number))
             lowest = file;
@@ -524,7 +527,7 @@ void value_files_retire(struct value_files *files, uint64_t file)
 {
     bool is_retired = false;
     pthread_mutex_lock(&files->lock);
-    LIST_FOR_EACH (link, &files->retired)
+    LIST_FOR_EACH(link, &files->retired)
         is_retired |= container_of(link, struct retired_file, link)->number == file;
     if (!is_retired) {
         struct retired_file *retired = mem_xalloc(sizeof *retired);
@@ -541,7 +544,7 @@ static struct retired_file *find_deletable(struct value_files *files)
     if (list_is_empty(&files->retired))
         return NULL;
     struct retired_file *oldest = container_of(files->retired.next, struct retired_file, link);
-    LIST_FOR_EACH (link, &files->holds)
+    LIST_FOR_EACH(link, &files->holds)
         if (container_of(link, struct value_hold, link)->epoch < oldest->epoch)
             return NULL;
     return oldest;

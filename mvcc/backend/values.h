@@ -70,8 +70,8 @@ bool values_may_hold(const struct backend *backend, struct bytes key);
 /* Returns the size of all value files, garbage included; 0 if it is unknown. */
 uint64_t values_disk_size(struct backend *backend);
 
-/* Makes a checkpoint if one is due (V2), and resumes a collection that lacked space. May block. Call
- * it regularly while rows are written. A failure is an error of the next write. */
+/* Makes a checkpoint if one is due (V2), and resumes a collection that lacked space. May block.
+ * Call it regularly while rows are written. A failure is an error of the next write. */
 void values_tend(struct backend *backend);
 
 /* ---- the collector (values_collect.c) ----

@@ -20,7 +20,8 @@
 #define STEP_BYTES ((uint64_t)32 * MIB) /* read in one step; also the live bytes of a group */
 #define MOVE_ROWS 256                   /* the writer waits for one batch of moves */
 #define MOVE_BYTES ((size_t)MIB)
-#define DELETED_MIN ((uint64_t)4 * MIB) /* less is not worth a pass */
+#define DELETED_MIN ((uint64_t)4 * MIB)  /* less is not worth a pass */
+#define DELETED_MAX ((uint64_t)64 * MIB) /* more always is */
 #define TABLE_GARBAGE_MIN ((uint64_t)MIB)
 #define SMALL_FILE_SIZE (VALUES_FILE_SIZE / 8) /* each opening and each pass ends a file early */
 #define SMALL_FILES_MAX 16
@@ -343,7 +344,8 @@ static enum err_code survey_step(struct values *values, bool *ret_is_last, struc
     pass->table_bytes += kept;
     if (code || !step.is_at_end)
         return code;
-    collector->deleted_max = pass->table_bytes > DELETED_MIN ? pass->table_bytes : DELETED_MIN;
+    uint64_t cost = pass->table_bytes < DELETED_MAX ? pass->table_bytes : DELETED_MAX;
+    collector->deleted_max = cost > DELETED_MIN ? cost : DELETED_MIN;
     choose_files(pass);
     pass->phase = PHASE_MOVE;
     *ret_is_last = !choose_group(values);

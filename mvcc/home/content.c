@@ -65,6 +65,8 @@ static enum err_code describe_store(const char *store, raft_index bootstrap_inde
     bool has_data = false, has_tables = false;
     enum err_code code = find_file(store, "*.log", BOOTSTRAP_LOG_SIZE_MAX, &has_data, err);
     if (!code)
+        code = find_file(store, "*.val", 1, &has_data, err);
+    if (!code)
         code = find_file(store, "*.ldb", 0, &has_tables, err);
     if (code)
         return code;
