@@ -81,8 +81,7 @@ static bool find_merge(struct save *save, bool is_replayed)
         return false;
     if (!save->edit.has_begun)
         return is_replayed && rope_find_crowd(content, 0, UINT64_MAX, false, &save->crowd);
-    save->crowd = (struct extent){.size = content->size};
-    return content->size <= EDIT_WHOLE_MAX || edit_find_merge(&save->edit, content, &save->crowd);
+    return edit_find_merge(&save->edit, content, &save->crowd);
 }
 
 static void make_value(struct image *image, bool is_replayed);

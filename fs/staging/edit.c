@@ -113,12 +113,26 @@ static bool find_tail(const struct rope *content, struct extent *ret)
     return ret->size > 0;
 }
 
+/* A chunk stays in the store with all its bytes while one of them is used. So a file that fits into
+ * one value becomes one again when most of it is new, or it shrinks below a power of two. */
+static bool is_better_whole(const struct edit *edit, const struct rope *content)
+{
+    uint64_t size = content->size, unsaved = 0;
+    if (size > FILE_SIZE_WHOLE || rope_hole_bytes(content) > EDIT_WHOLE_MAX)
+        return false;
+    for (size_t i = 0; i < content->count; i++)
+        unsaved += is_unsaved(&content->extents[i]) ? content->extents[i].size : 0;
+    bool has_shrunk = size < edit->base_size && size < (size ^ edit->base_size);
+    return size <= EDIT_WHOLE_MAX || has_shrunk || size < 2 * unsaved;
+}
+
 bool edit_find_merge(const struct edit *edit, const struct rope *content, struct extent *ret)
 {
     bool has_grown = content->size > edit->base_size;
     if (edit->value_id) /* it cannot be read as a chunk yet */
         return false;
-    if (has_grown && find_tail(content, ret))
+    *ret = (struct extent){.size = content->size};
+    if (is_better_whole(edit, content) || (has_grown && find_tail(content, ret)))
         return true;
     for (size_t i = 0; i < content->count; i++) {
         const struct extent *extent = &content->extents[i];

@@ -31,7 +31,8 @@ void edit_release(struct edit *edit);
  * kept most of it, content then refers to that value as a stored chunk. */
 void edit_begin(struct edit *edit, struct uploads *uploads, struct rope *content,
                 const struct rope *base, kv_rev revision);
-/* Finds a range of content that should become one chunk, so that its list stays short. */
+/* Finds a range of content that should become one chunk, so that its list stays short and
+ * few unused bytes are kept. The range may be all of content. */
 bool edit_find_merge(const struct edit *edit, const struct rope *content, struct extent *ret);
 /* Moves the bytes of content that are not stored into the edit. Returns false and changes nothing
  * if there are too many, or some are being uploaded. */

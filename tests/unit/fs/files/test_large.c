@@ -318,17 +318,25 @@ static void holes_cost_nothing(void **state)
     assert_int_equal(sim_close(mount, &file), 0);
 }
 
-static void a_file_that_becomes_small_is_one_value_again(void **state)
+static void a_file_that_loses_much_is_one_value_again(void **state)
 {
     struct sim_mount *mount = *state;
     struct sim_file file = begin_whole(mount, O_RDWR, 900000);
-    write_both(mount, &file, model.size, 100);
-    assert_int_equal(sim_fsync(mount, &file), 0);
-    assert_int_equal(sim_truncate(mount, file.node, &file, 5000, FIRST), 0);
-    model_resize(5000);
+    const size_t sizes[] = {500000, 20000, 0, 5000}; /* 0: most of it is overwritten */
+    for (size_t i = 0; i < ARRAY_COUNT(sizes); i++) {
+        write_both(mount, &file, model.size, 100);
+        assert_in_range(cost_of_save(mount, &file), 100, 500);
+        if (sizes[i]) {
+            assert_int_equal(sim_truncate(mount, file.node, &file, (off_t)sizes[i], FIRST), 0);
+            model_resize(sizes[i]);
+        } else {
+            write_both(mount, &file, 0, model.size - 1);
+        }
+        assert_int_equal(sim_fsync(mount, &file), 0);
+        assert_int_equal(count_keys(mount, KV_PIECE_PREFIX, NULL), 0);
+        assert_saved(mount);
+    }
     assert_int_equal(sim_close(mount, &file), 0);
-    assert_int_equal(count_keys(mount, KV_PIECE_PREFIX, NULL), 0);
-    assert_saved(mount);
 }
 
 /* The list of what is written meanwhile is too long to be replayed (STAGING_FIXED). */
@@ -483,7 +491,7 @@ int main(void)
         WITH_FILES(below_level_mounts_a_value_is_saved_whole),
         WITH_FILES(appends_cost_little_and_leave_few_pieces),
         WITH_FILES(holes_cost_nothing),
-        WITH_FILES(a_file_that_becomes_small_is_one_value_again),
+        WITH_FILES(a_file_that_loses_much_is_one_value_again),
         WITH_FILES(a_view_follows_the_merge_of_a_running_save),
         WITH_FILES(the_twin_of_mapped_pages_does_not_keep_saved_bytes),
         WITH_FILES(a_sequential_reader_loads_several_pieces_at_once),
