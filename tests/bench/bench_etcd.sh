@@ -148,7 +148,7 @@ pages() {
             --rate 200 --total 60000 "${pods[@]}" >/dev/null 2>&1 &
         writers+=($!)
     done
-    measure "$1" list 3 $((total * 3 / 100)) "${pods[@]}"
+    measure "$1" list 1 $((total / 100)) "${pods[@]}"
     kill "${writers[@]}"
     wait "${writers[@]}" 2>/dev/null
 }
@@ -169,10 +169,10 @@ run() {
     txn-64) measure "$1" txn 64 "$total" ;;
     get-64) measure "$1" get 64 $((2 * total)) ;;
     range-10000) measure "$1" range 4 $((total / 200)) "${leases[@]}" ;;
-    page-500) measure "$1" range 4 $((total / 50)) --limit 500 "${pods[@]}" ;;
+    page-500) measure "$1" range 4 $((total / 200)) --limit 500 "${pods[@]}" ;;
     pages-500) pages "$1" ;;
-    count) measure "$1" count 4 $((total / 20)) "${pods[@]}" ;;
-    list-5000) measure "$1" range 4 $((total / 500)) "${deployments[@]}" ;;
+    count) measure "$1" count 4 $((total / 200)) "${pods[@]}" ;;
+    list-5000) measure "$1" range 4 $((total / 600)) "${deployments[@]}" ;;
     put-4k) measure "$1" put 64 $((total / 4)) --random --prefix /registry/secrets/ --namespaces 50 --val-size 4000 ;;
     put-100k) measure "$1" put 16 $((total / 40)) --random --prefix /registry/configmaps/ --namespaces 50 --val-size 100000 ;;
     watch-1000) measure "$1" watch 1000 $((5 * total)) ;;
