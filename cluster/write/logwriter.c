@@ -191,6 +191,21 @@ enum err_code logwriter_mark(struct logwriter *writer, const struct snapshot_mar
     return code;
 }
 
+/* A leader that only announces its commit index needs no second acknowledgement of the same entries. Should
+ * it lack the first one, it asks again after the next heartbeat. */
+static void send_response(struct logwriter *writer, const struct raft_message *message,
+                          const struct raft_message *response)
+{
+    struct acknowledgement *last = &writer->acknowledged;
+    if (response->type == RAFT_MSG_APP_RESP && !response->reject) {
+        bool is_repeated = response->to == last->to && response->term == last->term && response->index == last->index;
+        if (is_repeated && message->commit && !message->entry_count && !message->snapshot)
+            return;
+        *last = (struct acknowledgement){response->to, response->term, response->index};
+    }
+    writer->send(writer, response);
+}
+
 static void deliver(struct logwriter *writer, const struct raft_message *message)
 {
     for (size_t i = 0; i < message->response_count; i++) {
@@ -199,7 +214,7 @@ static void deliver(struct logwriter *writer, const struct raft_message *message
         if (response->to == message->from)
             code = raft_step(writer->raft, response);
         else
-            writer->send(writer, response);
+            send_response(writer, message, response);
         if (code != ERR_OK && err_kind(code) == ERR_KIND_FAULT)
             fault(writer, code, &(struct err){.text = "the core refused an answer of the log"});
     }

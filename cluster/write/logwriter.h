@@ -58,6 +58,11 @@ struct logwriter {
     raft_index commit_appended, commit_flushing, commit_durable;
     struct hard_state state_appended;       /* the last that is in the log's buffer, or beyond it */
     raft_index mark_appended;               /* likewise */
+    struct acknowledgement {
+        raft_id to;
+        raft_term term;
+        raft_index index;
+    } acknowledged;                         /* the last one that was sent to a leader */
     struct raft_message **stalled;          /* taken over while the disk had no room for a segment:
                                                appended, in order, once there is */
     size_t stalled_count, stalled_capacity;

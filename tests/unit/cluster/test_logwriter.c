@@ -168,10 +168,10 @@ static void a_commit_index_is_let_go(void **state)
     expect_after_crash(fixture, (struct hard_state){4, LEADER, 1}, 1);
 }
 
-/* The response to an append without entries. */
+/* A response without entries, which is no repeated acknowledgement. */
 static void queue_commit(struct fixture *fixture, raft_term term, raft_index commit)
 {
-    struct raft_message answer = {.type = RAFT_MSG_APP_RESP, .from = SELF, .to = LEADER, .term = term, .index = commit};
+    struct raft_message answer = {.type = RAFT_MSG_APP_RESP, .from = SELF, .to = LEADER, .term = term, .reject = true};
     assert_ok(logwriter_queue(&fixture->writer,
                               &(struct raft_message){.type = RAFT_MSG_STORAGE_APPEND, .from = SELF, .term = term,
                                                      .commit = commit, .responses = &answer, .response_count = 1}));
@@ -224,6 +224,29 @@ static void a_response_without_entries_waits_for_its_term(void **state)
     expect_after_crash(fixture, (struct hard_state){5, RAFT_NOBODY, 0}, 0);
 }
 
+/* The core passes the state only when it has changed. */
+static void only_a_new_commit_index_is_not_acknowledged_again(void **state)
+{
+    struct fixture *fixture = *state;
+    struct raft_message answer = {.type = RAFT_MSG_APP_RESP, .from = SELF, .to = LEADER, .term = 4, .index = 1};
+    struct raft_message probe = {.type = RAFT_MSG_STORAGE_APPEND, .from = SELF, .responses = &answer, .response_count = 1};
+    struct raft_message commit = probe;
+    commit.term = 4;
+    commit.commit = 1;
+    queue_state(fixture, 4, RAFT_NOBODY, 0);
+    queue_entry(fixture, 1, 4);
+    assert_ok(logwriter_queue(&fixture->writer, &commit));
+    settle(fixture);
+    assert_int_equal(fixture->told, 1);
+    assert_ok(logwriter_queue(&fixture->writer, &probe));
+    settle(fixture);
+    assert_int_equal(fixture->told, 2);
+    answer.term = commit.term = 5;
+    assert_ok(logwriter_queue(&fixture->writer, &commit));
+    settle(fixture);
+    assert_int_equal(fixture->told, 3);
+}
+
 #define WRITER(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -235,6 +258,7 @@ int main(void)
         WRITER(a_commit_index_is_flushed_after_its_response),
         WRITER(a_response_without_entries_waits_for_earlier_ones),
         WRITER(a_response_without_entries_waits_for_its_term),
+        WRITER(only_a_new_commit_index_is_not_acknowledged_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
