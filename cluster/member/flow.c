@@ -11,7 +11,7 @@
 #include "cluster/member/storage/transfer.h"
 #include "proto/kv_pb.h"
 
-#define INLINE_TIMER_NS (10 * NS_PER_MS) /* no inline work with a tick due so soon */
+#define INLINE_TIMER_NS (2 * INLINE_SLOW_NS) /* no inline work with a tick due so soon */
 
 /* ---- what the core hands out ---- */
 
