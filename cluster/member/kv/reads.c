@@ -175,6 +175,22 @@ static void serve_lengthy(struct reads *reads)
     read_submit(reads, request_of(list_pop_front(&reads->lengthy)), 0, 0);
 }
 
+static bool is_long_query(const struct history_query *query)
+{
+    switch (query->kind) {
+    case HISTORY_TIMES:
+        return query->time_count != 1;
+    case HISTORY_LOG:
+    case HISTORY_DIFF:
+    case HISTORY_PLAN:
+        return true;
+    case HISTORY_PINS:
+    case HISTORY_FEED:
+        break;
+    }
+    return false;
+}
+
 /* Returns true if the loop need not try: many rows are asked for, and are not known already. */
 static bool is_long(struct store *store, const struct kv_request *request)
 {
@@ -182,7 +198,7 @@ static bool is_long(struct store *store, const struct kv_request *request)
         store_revision(store) - request->range.known_revision < RANGE_CHUNK_ROWS)
         return false;
     if (request->kind == KV_HISTORY_QUERY)
-        return request->query->kind < HISTORY_PINS && request->query->time_count != 1;
+        return is_long_query(request->query);
     if (request->kind == KV_LEASE_LIST || request->kind == KV_LEASE_TIME_TO_LIVE)
         return request->kind == KV_LEASE_LIST || request->lease.want_keys;
     if (request->kind != KV_RANGE || request->range.range_end.size == 0)
