@@ -417,6 +417,7 @@ static struct raft_config core_config(struct common *common, const struct node_o
             options->inflight_bytes_max ? options->inflight_bytes_max : INFLIGHT_BYTES_MAX,
         .step_down_on_removal = true,
         .commit_in_votes = true,
+        .short_read_index = true,
         .check_quorum = true,
         .pre_vote = true,
         .seed = options->seed,

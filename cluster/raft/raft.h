@@ -269,6 +269,9 @@ struct raft_config {
      * so of those that a change leaves some may not know yet that it is committed, and those who know may
      * have a longer log and be no voters any more: nobody could be elected. Not etcd's; raft-rs has it. */
     bool commit_in_votes;
+    /* If a leader and the voter that asks for a ReadIndex are a majority, the leader responds at once. The
+     * voter's term was not above the leader's when it asked, so no later leader had been elected. Not etcd's. */
+    bool short_read_index;
     /* Requests for votes leave at once, as etcd's do, instead of after the write of term and vote.
      * Only safe where whoever writes first and then sends everything does so anyway: a candidate
      * that crashes before that write may stand in the same term again with a shorter log, and be
@@ -442,6 +445,10 @@ enum raft_role raft_role(const struct raft *raft);
 raft_term raft_current_term(const struct raft *raft);
 raft_index raft_committed(const struct raft *raft);
 raft_index raft_applied(const struct raft *raft);
+/* Includes the entries that are still being written. */
+raft_index raft_last_index(const struct raft *raft);
+/* Of a leader: the last entry that this member has acknowledged; 0 if it is no member. */
+raft_index raft_match(const struct raft *raft, raft_id id);
 void raft_configuration(const struct raft *raft, struct raft_conf_state *ret_state);
 /* A leader whose own term has a committed entry: what it applied is current (ReadIndex works). */
 bool raft_committed_in_term(const struct raft *raft);

@@ -4,6 +4,7 @@
  * serves everyone who waits: it carries the position of the newest request, and the position that a
  * quorum has confirmed answers all requests up to it. Positions count from the start of the term of
  * office, so an answer from another one (another term) cannot be mistaken for it.
+ * With short_read_index, a voter of two or three is itself the confirmation that the leader needs.
  * LEASE_BASED: the quorum heard of within the election timeout is taken for the answer.
  *
  * A leader that has not committed in its own term does not know what is committed: requests
@@ -65,6 +66,17 @@ struct bytes raft_read_heartbeat_context(struct raft *raft)
     return outbox_bytes(raft, bytes_of(position, sizeof(position)));
 }
 
+/* See raft_config.short_read_index. */
+static bool is_majority_with(const struct raft *raft, raft_id asker)
+{
+    const struct raft_conf_state *config = &raft->tracker.config;
+    if (config_is_joint(config) || asker == raft->config.id ||
+        !config_has_voter(config, raft->config.id))
+        return false;
+    return (config->voters.count <= 3 || MUTANT(SHORT_READ_OF_MANY)) &&
+           (config_has_voter(config, asker) || (MUTANT(SHORT_READ_OF_LEARNER) && asker));
+}
+
 static void begin(struct raft *raft, struct read_request request)
 {
     const struct raft_conf_state *config = &raft->tracker.config;
@@ -72,6 +84,7 @@ static void begin(struct raft *raft, struct read_request request)
                          config_has_voter(config, raft->config.id);
     request.index = raft->log.committed;
     if (is_only_voter || raft->config.read_only == RAFT_READ_LEASE_BASED ||
+        (raft->config.short_read_index && is_majority_with(raft, request.from)) ||
         MUTANT(READ_WITHOUT_QUORUM)) {
         answer(raft, &request);
         return;

@@ -163,17 +163,16 @@ void raft_broadcast_heartbeat(struct raft *raft)
 
 static uint64_t match_of(const void *context, raft_id id)
 {
-    const struct progress *progress = tracker_find((struct tracker *)(uintptr_t)context, id);
-    return progress ? progress->match : 0;
+    return raft_match(context, id);
 }
 
 /* What the majority has, and everyone of the required set. Of an earlier term nothing is committed
  * by count (paper 5.4.2, figure 8). */
 bool raft_maybe_commit(struct raft *raft)
 {
-    uint64_t index = quorum_joint_committed(&raft->tracker.config, match_of, &raft->tracker);
+    uint64_t index = quorum_joint_committed(&raft->tracker.config, match_of, raft);
     for (size_t i = 0; i < raft->required.count; i++)
-        index = min_u64(index, match_of(&raft->tracker, raft->required.ids[i]));
+        index = min_u64(index, raft_match(raft, raft->required.ids[i]));
     if (index <= raft->log.committed)
         return false;
     if (raft_log_term_within(&raft->log, index) != raft->term && !MUTANT(OLD_TERM_BY_COUNT))

@@ -54,6 +54,17 @@ raft_index raft_applied(const struct raft *raft)
     return raft->log.applied;
 }
 
+raft_index raft_last_index(const struct raft *raft)
+{
+    return raft_log_last_index(&raft->log);
+}
+
+raft_index raft_match(const struct raft *raft, raft_id id)
+{
+    const struct progress *progress = tracker_find((struct tracker *)(uintptr_t)&raft->tracker, id);
+    return progress ? progress->match : 0;
+}
+
 void raft_configuration(const struct raft *raft, struct raft_conf_state *ret_state)
 {
     *ret_state = raft->tracker.config;

@@ -165,6 +165,7 @@ static struct raft_config read_config(const struct script_command *command)
         .disable_proposal_forwarding = script_flag(command, "disable-proposal-forwarding"),
         .disable_conf_change_validation = script_flag(command, "disable-conf-change-validation"),
         .commit_in_votes = script_flag(command, "commit-in-votes"),
+        .short_read_index = script_flag(command, "short-read-index"),
         .step_down_on_removal = script_flag(command, "step-down-on-removal"),
         .eager_vote_requests = !script_flag(command, "vote-requests-wait"),
     };
