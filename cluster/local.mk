@@ -113,6 +113,8 @@ libcluster_a_SOURCES += \
 	cluster/member/kv/deletion.c \
 	cluster/member/kv/large_values.c cluster/member/kv/large_values.h \
 	cluster/member/kv/leases.c cluster/member/kv/leases.h \
+	cluster/member/kv/read_grants.c cluster/member/kv/read_grants.h \
+	cluster/member/kv/read_lease.c cluster/member/kv/read_lease.h \
 	cluster/member/kv/reads.c cluster/member/kv/reads.h \
 	cluster/member/kv/requests.c cluster/member/kv/requests.h \
 	cluster/member/kv/watches.c cluster/member/kv/watches.h
@@ -127,6 +129,7 @@ libcluster_a_SOURCES += \
 	cluster/member/fleet_link.c cluster/member/fleet_link.h \
 	cluster/member/flow.c cluster/member/flow.h \
 	cluster/member/forming.c cluster/member/forming.h \
+	cluster/member/lease_mark.c cluster/member/lease_mark.h \
 	cluster/member/transport.c cluster/member/transport.h \
 	cluster/member/node.c cluster/member/node.h \
 	cluster/member/node_internal.h \

@@ -366,6 +366,7 @@ struct kv_request {
     bool privileged;                            /* may write inside the system range */
     bool is_guest;                              /* asked for beside the observer's owner (the local
                                                    socket): its changes are told as somebody else's */
+    bool allows_read_lease;                     /* a read may rely on the member's read lease, and so on clocks */
     const struct auth_client *client;           /* who asks over the network: what is written, and LEASE_LIST, is done
                                                    if it may (mvcc/store/permit.c); what is read, who answers it
                                                    checks. NULL: the member's own host */
@@ -425,6 +426,7 @@ struct kv_member_status {
     char name[64];
     bool is_voter, is_leader, is_self;
     bool is_low;                                /* its disk is nearly full */
+    bool is_lease_reader;                       /* it may hold read leases */
     enum kv_scrub_phase scrub;
     unsigned scrub_percent;                     /* of KV_SCRUB_STORE */
     uint64_t match_index;
@@ -440,6 +442,23 @@ struct kv_member_status {
 
 /* What an operator must know, beside the log. Of each kind the last one is shown. */
 enum kv_notice { KV_NOTICE_OLDER, KV_NOTICE_WAITING, KV_NOTICE_REFUSED, KV_NOTICE_TRANSFER, KV_NOTICE_COUNT };
+
+enum kv_read_lease_state {
+    KV_READ_LEASE_OFF,                          /* the member was started without reads=lease */
+    KV_READ_LEASE_ALONE,                        /* it needs none */
+    KV_READ_LEASE_LOW_LEVEL,                    /* some member's program does not know them */
+    KV_READ_LEASE_NOT_HELD,
+    KV_READ_LEASE_HELD,
+};
+
+/* Linearizable reads. The counters are since the start. */
+struct kv_read_status {
+    enum kv_read_lease_state lease;
+    uint64_t lease_reads;                       /* served under a lease */
+    uint64_t rounds;                            /* ReadIndex requests; of them: */
+    uint64_t grants, refusals;
+    uint64_t exclusions;                        /* of holders that lagged, by this member as the leader */
+};
 
 struct kv_status {
     uint64_t cluster_id, member_id, leader_id;
@@ -464,6 +483,7 @@ struct kv_status {
     bool has_quorum;
     int64_t quorum_lost_ns;                     /* how long ago; 0 when has_quorum */
     uint64_t flushes, log_bytes, entries;       /* since start */
+    struct kv_read_status reads;
     kv_time clock;                              /* highest stamp */
     int64_t clock_behind_ns;                    /* this host's clock is so far behind the highest stamp; or 0 */
     unsigned level;                             /* that the cluster uses (proto/level.h) */

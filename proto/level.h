@@ -40,7 +40,7 @@ enum level {
     LEVEL_FILES = 3,
     /* the leases of mounts are protected from clients; locks work when space is short; clients
      * raise alarms, and their puts clear set-id bits; the settings client_keys and
-     * client_compaction; notes, restores, pins and scrubs */
+     * client_compaction; notes, restores, pins and scrubs; read leases */
     LEVEL_MOUNTS = 4,
 
     LEVEL_KNOWN = LEVEL_MOUNTS /* the highest one that this program knows */

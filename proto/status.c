@@ -221,6 +221,24 @@ static void format_log(const struct status_writer *to, const struct kv_status *s
     status_write_number(to, "log_bytes", status->log_bytes);
 }
 
+/* "read lease: held" and its counters, on a member with reads=lease */
+static void format_reads(const struct status_writer *to, const struct kv_read_status *reads)
+{
+    static const char *const states[] = {
+        [KV_READ_LEASE_ALONE] = "not needed, this member is alone",
+        [KV_READ_LEASE_LOW_LEVEL] = "not available until all members are upgraded",
+        [KV_READ_LEASE_NOT_HELD] = "not held",
+        [KV_READ_LEASE_HELD] = "held",
+    };
+    if (reads->lease == KV_READ_LEASE_OFF)
+        return;
+    status_write_text(to, "read lease", states[reads->lease]);
+    status_write_number(to, "lease_reads", reads->lease_reads);
+    status_write_number(to, "lease_grants", reads->grants);
+    status_write_number(to, "lease_refusals", reads->refusals);
+    status_write_number(to, "read_rounds", reads->rounds);
+}
+
 static void format_member(struct buf *ret, const struct kv_member_status *member, bool is_leader_known)
 {
     buf_append_format(ret, "member %016" PRIx64 ": %.*s %s", member->id, (int)sizeof(member->name),
@@ -233,6 +251,8 @@ static void format_member(struct buf *ret, const struct kv_member_status *member
         buf_append_format(ret, " match %" PRIu64, member->match_index);
     if (!member->is_self && member->last_contact_ns)
         buf_append_format(ret, " heard %" PRId64 " ms ago", member->last_contact_ns / NS_PER_MS);
+    if (member->is_lease_reader)
+        buf_append_format(ret, " reads=lease");
     if (member->is_low)
         buf_append_format(ret, " low on disk");
     buf_append_u8(ret, '\n');
@@ -271,6 +291,7 @@ void status_write(const struct status_writer *to, const struct kv_status *status
         status_write_text(to, "warning", STATUS_EXPOSED);
     format_store(to, status);
     format_log(to, status);
+    format_reads(to, &status->reads);
     format_clock(to, status);
     status_write_number(to, "level", status->level);
     for (size_t i = 0; i < status->member_count; i++)

@@ -119,7 +119,8 @@ MOUNT_TESTS = \
 	tests/mount/86-no-quorum.sh \
 	tests/mount/87-large-crashes.sh \
 	tests/mount/88-lock-faults.sh \
-	tests/mount/90-fleet-check.sh
+	tests/mount/90-fleet-check.sh \
+	tests/mount/94-read-leases.sh
 dist_check_SCRIPTS += $(MOUNT_TESTS)
 EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/b54eea7.tar.xz tests/released/README.md tests/README.md tests/mount/hold.py tests/mount/sqlite.py tests/mount/lib.sh tests/mount/three.sh tests/released/levels.sh tests/mount/tree.sh tests/mount/crash-loop \
 	tests/mount/fleet-kills tests/mount/full tests/mount/upgrade \

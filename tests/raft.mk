@@ -110,6 +110,7 @@ EXTRA_DIST += \
 	tests/script/raft/removing_commits.txt \
 	tests/script/raft/required_ids.txt \
 	tests/script/raft/restart.txt \
+	tests/script/raft/short_read_index.txt \
 	tests/script/raft/snapshot_async.txt \
 	tests/script/raft/snapshot_inactive.txt \
 	tests/script/raft/snapshot_lost.txt \

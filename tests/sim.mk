@@ -4,6 +4,8 @@ SIM_SOURCES = \
 	tests/sim/check/check_asks.c tests/sim/check/check_change.c tests/sim/check/check_emptied.c tests/sim/check/check_join.c tests/sim/check/check_count.c tests/sim/check/check_history.c tests/sim/check/check_leader.c \
 	tests/sim/check/check_lease.c tests/sim/check/check_log.c tests/sim/check/check_state.c tests/sim/check/check_stop.c \
 	tests/sim/check/check_past.c tests/sim/check/check_scrub.c tests/sim/world/clients_past.c \
+	tests/sim/check/check_stall.c tests/sim/fault/ambush.c tests/sim/fault/ambush.h \
+	tests/sim/world/readers.c tests/sim/world/readers.h \
 	tests/sim/check/check_vote.c tests/sim/check/check_watch.c \
 	tests/sim/check/checks.c tests/sim/check/checks.h tests/sim/check/checks_internal.h \
 	tests/sim/world/clients.c tests/sim/world/clients.h tests/sim/world/clients_internal.h tests/sim/world/watchers.c \
@@ -52,6 +54,10 @@ sim-mutants:
 	@$(SHELL) $(srcdir)/contrib/variant mutants --enable-debug CFLAGS='-O2 -g' CC='$(CC)' -- \
 	  tests/sim/simulate
 	mutants/tests/sim/simulate --mutants $(MUTANTS) $(SIM_FLAGS)
+# Those of reads and read leases; about half a minute after the build.
+.PHONY: sim-read-mutants
+sim-read-mutants:
+	@$(MAKE) sim-mutants MUTANTS="$$(sed -n 's/^ *X(\(READ_[A-Z_]*\),.*/\1/p' $(srcdir)/proto/base/mutant.h | tr '\n' ' ')"
 soak: tests/sim/simulate
 	@$(SHELL) $(srcdir)/tests/sim/soak tests/sim/simulate $$(($(HOURS) * 3600)) soak.state $(SIM_FLAGS)
 
@@ -61,6 +67,12 @@ tests_unit_cluster_test_forming_SOURCES = tests/unit/cluster/test_forming.c test
 	tests/sim/door/sim_folder.h tests/sim/world/sim_host.c tests/sim/world/sim_host.h tests/sim/world/sim_join.c tests/sim/world/sim_join.h
 tests_unit_cluster_test_forming_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_forming_LDADD = libsimnet.a libsimdisk.a $(CLUSTER_LDADD)
+
+UNIT += tests/unit/cluster/test_read_leases
+tests_unit_cluster_test_read_leases_SOURCES = tests/unit/cluster/test_read_leases.c tests/sim/door/sim_home.c \
+	tests/sim/door/sim_folder.c tests/sim/world/sim_host.c tests/sim/world/sim_join.c
+tests_unit_cluster_test_read_leases_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_cluster_test_read_leases_LDADD = $(tests_unit_cluster_test_forming_LDADD)
 
 UNIT += tests/unit/cluster/test_sim_folder
 tests_unit_cluster_test_sim_folder_SOURCES = tests/unit/cluster/test_sim_folder.c tests/sim/door/sim_folder.c \

@@ -92,6 +92,25 @@ static void store_write(const struct kv_status *status, struct buf *ret)
                        status->is_quota_full);
 }
 
+static void reads_write(const struct kv_read_status *reads, struct buf *ret)
+{
+    metrics_text_counter(ret, "concordfs_read_rounds_total",
+                         "Requests to the leader for linearizable reads.", (double)reads->rounds);
+    metrics_text_gauge(ret, "concordfs_read_lease_held", "Whether this member holds a read lease.",
+                       reads->lease == KV_READ_LEASE_HELD);
+    metrics_text_counter(ret, "concordfs_read_lease_reads_total", "Reads served under a lease.",
+                         (double)reads->lease_reads);
+    metrics_text_counter(ret, "concordfs_read_lease_grants_total",
+                         "Read leases and renewals that this member received.",
+                         (double)reads->grants);
+    metrics_text_counter(ret, "concordfs_read_lease_refusals_total",
+                         "Its requests for a read lease that were refused.",
+                         (double)reads->refusals);
+    metrics_text_counter(ret, "concordfs_read_lease_exclusions_total",
+                         "Slow lease holders that this member excluded as the leader.",
+                         (double)reads->exclusions);
+}
+
 static void history_write(const struct node *node, const struct kv_status *status, struct buf *ret)
 {
     const char *name = "concordfs_history_cut_short";
@@ -153,6 +172,7 @@ static void member_write(struct node *node, const struct kv_status *status, stru
     write_disk_times(ret, "etcd_disk_backend_commit_duration_seconds",
                      "Batches of applied entries.", node_batches(node));
     history_write(node, status, ret);
+    reads_write(&status->reads, ret);
     metrics_peers_write(node_peers(node), status->member_id, ret);
     if (mount)
         mount_write(mount, ret);

@@ -22,8 +22,14 @@ static int64_t system_wall_ns(struct clock *clock)
     return read_clock(CLOCK_REALTIME);
 }
 
+static int64_t system_boot_ns(struct clock *clock)
+{
+    (void)clock;
+    return read_clock(CLOCK_BOOTTIME);
+}
+
 struct clock *clock_system(void)
 {
-    static struct clock system = {system_monotonic_ns, system_wall_ns};
+    static struct clock system = {system_monotonic_ns, system_wall_ns, system_boot_ns};
     return &system;
 }

@@ -197,12 +197,18 @@ static bool is_early(const struct asks *asks, uint32_t kind)
     return kind == NODE_ASK_INVITE && trust_delays_invitation(asks->trust);
 }
 
+/* Returns true for the kinds that members request by themselves, often all at once. They yield to other changes. */
+static bool is_routine(uint32_t kind)
+{
+    return kind == NODE_ASK_PUBLISH || kind == NODE_ASK_ADD_LEASE_READER || kind == NODE_ASK_REMOVE_LEASE_READER;
+}
+
 static void asked(struct asks *asks, raft_id from, const struct ask_frame *ask)
 {
     struct ask_verdict verdict;
     struct err err = {0};
     bool is_about_trust = ask->kind >= NODE_ASK_INVITE;
-    bool would_be_overtaken = ask->kind == NODE_ASK_PUBLISH && asks->work_count > 0;
+    bool would_be_overtaken = is_routine(ask->kind) && asks->work_count > 0;
     if (!is_sure(asks) || is_at_work(asks, from, ask->number) || is_early(asks, ask->kind) || would_be_overtaken ||
         (is_about_trust && trust_is_beginning(asks->trust)))
         return;
@@ -239,12 +245,12 @@ static void watch_transfers(struct asks *asks, int64_t now)
 
 /* ---- turns ---- */
 
-/* The members of a new cluster all publish at once, and the leader takes one at a time. */
-#define PUBLISH_RETRY_MS 25
+/* The leader takes one routine request at a time. */
+#define ROUTINE_RETRY_MS 25
 
 static int64_t retry_ns(const struct node_ask *ask)
 {
-    int64_t delay_ms = ask->kind == NODE_ASK_PUBLISH ? PUBLISH_RETRY_MS : ASK_RETRY_MS;
+    int64_t delay_ms = is_routine(ask->kind) ? ROUTINE_RETRY_MS : ASK_RETRY_MS;
     return ask->tried_ns == INT64_MIN ? INT64_MIN : ask->tried_ns + delay_ms * NS_PER_MS;
 }
 

@@ -208,6 +208,22 @@ static enum err_code judge_publish(const struct common *common, const struct ask
     return ERR_OK;
 }
 
+static enum err_code judge_lease_reader(const struct common *common, const struct ask_frame *ask,
+                                        struct ask_verdict *ret, struct err *err)
+{
+    raft_id id = ask->member.id;
+    bool adds = ask->kind == NODE_ASK_ADD_LEASE_READER;
+    if (common->membership.level < LEVEL_MOUNTS)
+        return err_set(err, ERR_NOT_CAPABLE, "read leases need feature level %d", LEVEL_MOUNTS);
+    if (adds)
+        ret->members.lease_reader_added = id;
+    else
+        ret->members.lease_reader_removed = id;
+    if (adds != membership_is_lease_reader(&common->membership, id))
+        want(ret, RAFT_CHANGE_UPDATE, id);
+    return ERR_OK;
+}
+
 /* ---- trust ---- */
 
 static enum err_code check_level(const struct asks *asks, struct err *err)
@@ -305,6 +321,10 @@ enum err_code ask_judge(const struct asks *asks, const struct ask_frame *from,
         break;
     case NODE_ASK_PUBLISH:
         code = judge_publish(common, ask, ret, err);
+        break;
+    case NODE_ASK_ADD_LEASE_READER:
+    case NODE_ASK_REMOVE_LEASE_READER:
+        code = judge_lease_reader(common, ask, ret, err);
         break;
     case NODE_ASK_TRANSFER:
         return change_check_transfer(&view, ask->member.id, err);

@@ -78,6 +78,7 @@ static void hand_out(struct flow *flow)
     struct common *common = flow->common;
     struct raft_ready ready;
     while (common->fault_code == ERR_OK && raft_has_ready(common->raft)) {
+        read_grants_follow_role(flow->read_grants);
         if (common_failed(common, raft_ready(common->raft, &ready)) != ERR_OK)
             return;
         trace_ready(common, &ready);

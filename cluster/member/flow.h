@@ -18,6 +18,7 @@
 
 struct leases;
 struct transport;
+struct read_grants;
 struct reads;
 struct requests;
 struct snapshotter;
@@ -33,6 +34,7 @@ struct flow {
     struct transport *transport;
     struct requests *requests;
     struct reads *reads;
+    struct read_grants *read_grants;
     struct leases *leases;
     struct snapshotter *snapshotter;
     struct transfer *transfer;

@@ -85,6 +85,7 @@ struct node_options {
     const struct wal_recovery *recovery;/* borrowed for the call */
     const char *data_path;              /* for messages to the operator; copied; may be NULL */
     int64_t timeo_ms;                   /* 0: TIMEO_DEFAULT_MS */
+    bool read_leases;                   /* it requests leases for the reads that allow them (kv/read_lease.h) */
     uint64_t seed;                      /* of election timeouts and nonces */
     struct trace *trace;                /* may be NULL */
     void (*wake)(void *context);        /* a turn is wanted; called on the loop */
@@ -170,6 +171,8 @@ enum node_ask_kind {
     NODE_ASK_KEY,       /* it proves member.key from now on */
     NODE_ASK_DEMOTE,    /* it is a learner until an operator promotes it. A leader transfers its leadership first */
     NODE_ASK_PUBLISH,   /* its client_url */
+    NODE_ASK_ADD_LEASE_READER,      /* it may hold read leases */
+    NODE_ASK_REMOVE_LEASE_READER,
 };
 
 struct node_ask {

@@ -14,6 +14,7 @@
 #include "cluster/member/flow.h"
 #include "cluster/member/forming.h"
 #include "cluster/member/kv/leases.h"
+#include "cluster/member/lease_mark.h"
 #include "cluster/member/transport.h"
 #include "cluster/member/node.h"
 #include "cluster/member/kv/reads.h"
@@ -39,7 +40,7 @@ struct part_calls {
     struct part_call {
         bool (*run)(void *part);
         void *part;
-    } calls[32];
+    } calls[40];
     size_t count;
 };
 
@@ -60,6 +61,7 @@ struct node {
     struct removal removal;
     struct trust trust;
     struct leases leases;
+    struct lease_mark lease_mark;
     struct asks asks;
     struct changes changes;
     int64_t shared_until_ns;    /* see SOCKET_LEASE_LOCKS_S */
@@ -67,6 +69,7 @@ struct node {
     struct transfer transfer;
     struct reopen reopen;
     struct reads reads;
+    struct read_grants read_grants;
     struct snapshotter snapshotter;
     struct compaction compaction;
     struct upgrade upgrade;

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "cluster/member/node_internal.h"
+#include "proto/level.h"
 
 static struct node *node_of(struct kv *kv)
 {
@@ -45,6 +46,7 @@ static void member_status(const struct node *node, const struct membership_membe
         .is_self = member->id == common->identity.member_id,
         .is_low = space_is_low(&node->space, member->id),
         .mismatch = mismatches_get(&node->mismatches, member->id),
+        .is_lease_reader = membership_is_lease_reader(&common->membership, member->id),
     };
     scrub_progress_get(&node->scrub_progress, ret);
     memcpy(ret->name, member->name, sizeof ret->name);
@@ -97,6 +99,30 @@ static void history_status(struct store *store, struct kv_status *ret)
     ret->history_reason = history.reason;
 }
 
+static enum kv_read_lease_state read_lease_state(const struct node *node)
+{
+    const struct common *common = &node->common;
+    if (!node->lease_mark.is_enabled)
+        return KV_READ_LEASE_OFF;
+    if (common->is_alone)
+        return KV_READ_LEASE_ALONE;
+    if (common->membership.level < LEVEL_MOUNTS)
+        return KV_READ_LEASE_LOW_LEVEL;
+    return read_lease_is_held(&node->reads.lease, common) ? KV_READ_LEASE_HELD
+                                                          : KV_READ_LEASE_NOT_HELD;
+}
+
+static struct kv_read_status read_status(const struct node *node)
+{
+    const struct read_lease *lease = &node->reads.lease;
+    return (struct kv_read_status){.lease = read_lease_state(node),
+                                   .lease_reads = lease->reads,
+                                   .rounds = node->reads.context_count,
+                                   .grants = lease->grants,
+                                   .refusals = lease->refusals,
+                                   .exclusions = node->read_grants.exclusions};
+}
+
 static void status(struct kv *kv, struct kv_status *ret)
 {
     struct node *node = node_of(kv);
@@ -128,6 +154,7 @@ static void status(struct kv *kv, struct kv_status *ret)
         .flushes = log.flush_count,
         .log_bytes = log.flushed_bytes,
         .entries = node->applier.queued,
+        .reads = read_status(node),
         .clock = store_clock(common->store),
         .clock_behind_ns = clock_behind_ns(common),
         .level = common->membership.level,

@@ -185,6 +185,7 @@ static void wire_upper_parts(struct node *node, const struct node_options *optio
                                          .transfer = &node->transfer,
                                          .asks = &node->asks,
                                          .forming = &node->forming,
+                                         .read_grants = &node->read_grants,
                                          .removal = &node->removal,
                                          .ticks = &node->ticks,
                                          .trust = &node->trust,
@@ -218,6 +219,7 @@ static void wire_upper_parts(struct node *node, const struct node_options *optio
                                .requests = &node->requests,
                                .reads = &node->reads,
                                .leases = &node->leases,
+                               .read_grants = &node->read_grants,
                                .snapshotter = &node->snapshotter,
                                .transfer = &node->transfer,
                                .ticks = &node->ticks,
@@ -225,7 +227,11 @@ static void wire_upper_parts(struct node *node, const struct node_options *optio
     node->reads = (struct reads){.common = common,
                                  .proposer = &node->proposer,
                                  .leases = &node->leases,
-                                 .applier = &node->applier};
+                                 .applier = &node->applier,
+                                 .grants = &node->read_grants};
+    node->read_grants.common = common;
+    node->lease_mark = (struct lease_mark){
+        .common = common, .asks = &node->asks, .is_enabled = options->read_leases};
     node->watches = (struct watches){.common = common};
 }
 

@@ -25,12 +25,14 @@ static const struct {
     PART(witness),           /* of older disks and clones */
     PART(recovery_notifier), /* of a recovery */
     PART(leases),
+    PART(lease_mark),
     PART(asks),     /* for changes of the membership */
     PART(changes),  /* of the membership */
     PART(flow),     /* core, log, store */
     PART(transfer), /* of a whole store */
     PART(reopen),   /* of the store, after a full disk */
     PART(reads),
+    PART(read_grants),
     PART(snapshotter), /* marks, and release of the log */
     PART(compaction),
     PART(upgrade),   /* of the cluster's level */

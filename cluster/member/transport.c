@@ -5,6 +5,7 @@
 
 #include "cluster/member/ask.h"
 #include "cluster/member/forming.h"
+#include "cluster/member/kv/read_grants.h"
 #include "cluster/member/removal.h"
 #include "cluster/member/ticks.h"
 #include "cluster/member/trust.h"
@@ -67,6 +68,17 @@ static enum err_code step_proposal(struct transport *transport, const struct raf
     return code;
 }
 
+static enum err_code step_read(struct transport *transport, const struct raft_message *message)
+{
+    struct raft_message decided = *message;
+    struct entry entry = message->entries[0];
+    entry.payload = read_grants_decide(transport->read_grants, message->from, entry.payload);
+    decided.entries = &entry;
+    enum err_code code = raft_step(transport->common->raft, &decided);
+    blob_unref(entry.payload);
+    return code;
+}
+
 static bool is_from_leader(const struct transport *transport, const struct raft_message *message)
 {
     return message->from == raft_leader(transport->common->raft) &&
@@ -82,6 +94,8 @@ static void step(struct transport *transport, const struct raft_message *message
         code = transfer_offered(transport->transfer, message);
     else if (message->type == RAFT_MSG_PROP && raft_role(common->raft) == RAFT_LEADER)
         code = step_proposal(transport, message);
+    else if (message->type == RAFT_MSG_READ_INDEX && message->entry_count == 1)
+        code = step_read(transport, message);
     else
         code = raft_step(common->raft, message);
     if (code == ERR_CORRUPT && message->type == RAFT_MSG_HEARTBEAT)

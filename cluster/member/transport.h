@@ -20,6 +20,7 @@
 
 struct asks;
 struct forming;
+struct read_grants;
 struct recovery_notifier;
 struct removal;
 struct ticks;
@@ -35,6 +36,7 @@ struct transport {
     struct transfer *transfer; /* these hear what peers say of their business */
     struct asks *asks;
     struct forming *forming;
+    struct read_grants *read_grants;
     struct removal *removal;
     struct ticks *ticks;
     struct trust *trust;

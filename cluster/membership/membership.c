@@ -267,6 +267,19 @@ static void update_demoted(struct membership *membership, raft_id added)
     membership->demoted = demoted;
 }
 
+/* M12. */
+static void update_lease_readers(struct membership *membership, const struct membership_context *context)
+{
+    struct raft_id_set readers = {0};
+    for (size_t i = 0; i < membership->count; i++) {
+        raft_id id = membership->members[i].id;
+        if (id == context->lease_reader_added ||
+            (id != context->lease_reader_removed && membership_is_lease_reader(membership, id)))
+            CHECK(raft_id_set_add(&readers, id));
+    }
+    membership->lease_readers = readers;
+}
+
 void membership_apply(struct membership *membership, raft_index index,
                       const struct membership_context *context,
                       const struct raft_conf_state *configuration)
@@ -283,6 +296,7 @@ void membership_apply(struct membership *membership, raft_index index,
     add_all(membership, &configuration->voters_outgoing, context);
     add_all(membership, &configuration->learners, context);
     update_demoted(membership, context->demoted);
+    update_lease_readers(membership, context);
 }
 
 /* ---- the wire form ---- */
@@ -318,6 +332,8 @@ void membership_encode(const struct membership *membership, struct buf *ret)
     invitations_encode(&membership->invitations, 7, ret);
     for (size_t i = 0; i < membership->demoted.count; i++)
         wire_put_u64(ret, 8, membership->demoted.ids[i]);
+    for (size_t i = 0; i < membership->lease_readers.count; i++)
+        wire_put_u64(ret, 9, membership->lease_readers.ids[i]);
 }
 
 void membership_context_encode(const struct membership_context *context, struct buf *ret)
@@ -332,6 +348,8 @@ void membership_context_encode(const struct membership_context *context, struct 
     wire_put_some_u64(ret, 7, context->replaces_key);
     invitation_change_encode(&context->invitation, 8, ret);
     wire_put_some_u64(ret, 9, context->demoted);
+    wire_put_some_u64(ret, 10, context->lease_reader_added);
+    wire_put_some_u64(ret, 11, context->lease_reader_removed);
 }
 
 static void text_take(struct cursor *cursor, const struct wire_field *field, char *to, size_t size)
@@ -393,10 +411,10 @@ static void take_removed(struct cursor *cursor, const struct wire_field *field,
         note_removed(ret, id);
 }
 
-static void take_demoted(struct cursor *cursor, const struct wire_field *field, struct membership *ret)
+static void take_id(struct cursor *cursor, const struct wire_field *field, struct raft_id_set *ret)
 {
     raft_id id = wire_u64(cursor, field);
-    if (id == 0 || !raft_id_set_add(&ret->demoted, id))
+    if (id == 0 || !raft_id_set_add(ret, id))
         cursor->failed = true;
 }
 
@@ -438,7 +456,8 @@ enum err_code membership_decode(struct bytes from, struct membership *ret, struc
         case LEVEL_FIELD: ret->level = wire_below(&cursor, &field, UINT32_MAX); break;
         case 6: ret->encryption = (enum encryption)wire_below(&cursor, &field, ENCRYPTION_COUNT - 1); break;
         case 7: invitations_take(&cursor, &field, &ret->invitations); break;
-        case 8: take_demoted(&cursor, &field, ret); break;
+        case 8: take_id(&cursor, &field, &ret->demoted); break;
+        case 9: take_id(&cursor, &field, &ret->lease_readers); break;
         }
     if (!cursor.failed && is_sound(ret))
         return ERR_OK;
@@ -464,6 +483,8 @@ enum err_code membership_context_decode(struct bytes from, struct membership_con
         case 7: ret->replaces_key = wire_bool(&cursor, &field); break;
         case 8: invitation_change_take(&cursor, &field, &ret->invitation); break;
         case 9: ret->demoted = wire_u64(&cursor, &field); break;
+        case 10: ret->lease_reader_added = wire_u64(&cursor, &field); break;
+        case 11: ret->lease_reader_removed = wire_u64(&cursor, &field); break;
         }
     return cursor.failed ? ERR_CORRUPT : ERR_OK;
 }

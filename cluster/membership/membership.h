@@ -24,6 +24,8 @@
  *   M9  an invitation admits one member, once, within INVITATION_MAX_NS (invitation.h).
  *   M10 from LEVEL_FILES on, an update may take the address of the member in its second record, which gets the old one.
  *   M11 from LEVEL_MOUNTS on, a change may mark a learner as demoted. The mark ends when it votes again or is removed.
+ *   M12 from LEVEL_MOUNTS on, a change may mark a member as a lease reader, or remove that mark. Only marked members
+ *       hold read leases (cluster/member/kv/read_lease.h).
  *
  * Threads: none of its own; a struct belongs to whoever holds it.
  */
@@ -69,6 +71,7 @@ struct membership {
     enum encryption encryption;     /* this one and the next are stored likewise */
     struct invitations invitations;
     struct raft_id_set demoted;     /* learners that do not request a vote themselves (M11) */
+    struct raft_id_set lease_readers;   /* M12 */
 };
 
 void membership_release(struct membership *membership);
@@ -87,6 +90,10 @@ static inline bool membership_is_demoted(const struct membership *membership, ra
 {
     return raft_id_set_contains(&membership->demoted, id);
 }
+static inline bool membership_is_lease_reader(const struct membership *membership, raft_id id)
+{
+    return raft_id_set_contains(&membership->lease_readers, id);
+}
 
 /* What a configuration entry's context says beside the change itself. */
 struct membership_context {
@@ -96,6 +103,7 @@ struct membership_context {
     enum encryption encryption;     /* UNDECIDED: stays as it is */
     bool replaces_key;              /* M8 */
     raft_id demoted;                /* M11; 0: nobody */
+    raft_id lease_reader_added, lease_reader_removed;   /* M12; 0: nobody */
     struct invitation_change invitation;    /* USE: by the member that it adds or updates, the first record */
     size_t count;                   /* of those it adds or updates: others are passed over */
     struct membership_member members[RAFT_CHANGES_MAX];

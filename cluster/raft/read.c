@@ -73,8 +73,8 @@ static bool is_majority_with(const struct raft *raft, raft_id asker)
     if (config_is_joint(config) || asker == raft->config.id ||
         !config_has_voter(config, raft->config.id))
         return false;
-    return (config->voters.count <= 3 || MUTANT(SHORT_READ_OF_MANY)) &&
-           (config_has_voter(config, asker) || (MUTANT(SHORT_READ_OF_LEARNER) && asker));
+    return (config->voters.count <= 3 || MUTANT(READ_SHORT_AMONG_MANY)) &&
+           (config_has_voter(config, asker) || (MUTANT(READ_SHORT_FOR_LEARNER) && asker));
 }
 
 static void begin(struct raft *raft, struct read_request request)

@@ -22,6 +22,7 @@ struct member_options {
     const char *data_path;      /* created when it is missing; may be the route of an anchor */
     struct start_options start; /* who it is among others, and where it listens */
     int64_t timeo_ms;           /* 0: TIMEO_DEFAULT_MS */
+    bool read_leases;           /* see node_options */
     bool socket;                /* serve DATA/sock */
     const char *reported_prefix; /* of its mount, if that has --on-change; otherwise NULL */
     uint64_t segment_size;      /* of a new log; 0: SEGMENT_SIZE_DEFAULT */

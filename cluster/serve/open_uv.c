@@ -83,6 +83,7 @@ static enum err_code finish(struct member *member, const struct member_options *
                                                 .net = member->net,
                                                 .is_founder = member->key.is_founder,
                                                 .timeo_ms = options->timeo_ms,
+                                                .read_leases = options->read_leases,
                                                 .seed = rand_system_seed(),
                                                 .say = loop_say,
                                                 .say_context = member,

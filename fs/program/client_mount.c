@@ -468,6 +468,8 @@ int client_mount_start(struct mount_arguments *arguments, const char *mountpoint
     options->fs.locks = FS_LOCKS_LOCAL;
     if (!options->has_reads)
         options->fs.reads = FS_READS_LOCAL;
+    if (options->fs.reads == FS_READS_LEASE) /* only members hold leases */
+        options->fs.reads = FS_READS_STRICT;
     enum err_code code = try_folder(&self, data_path, &err);
     int status = code ? supervisor_status(code, cmd_fail("mount", code, &err))
                       : daemon_run(&self.daemon, run, &self);

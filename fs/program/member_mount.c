@@ -91,6 +91,7 @@ static enum err_code serve(struct member_mount *self, struct err *err)
         .data_path = self->daemon.data->route,
         .start = *self->start,
         .timeo_ms = mount->options->fs.timeo_ms,
+        .read_leases = mount->options->fs.reads == FS_READS_LEASE,
         .socket = true,
         .reported_prefix = mount->options->on_change ? mount->options->fs.prefix : NULL,
         .log = mount_say,

@@ -213,7 +213,7 @@ static void open_hook(struct mount *mount)
         .prefix = options->fs.prefix,
         .mountpoint = mount->mountpoint,
         .data_path = mount->daemon->data->route,
-        .is_strict = options->fs.reads == FS_READS_STRICT,
+        .is_strict = options->fs.reads != FS_READS_LOCAL,
         .loop = event_loop_uv(mount->events),
         .settle = settle_for_hook,
         .changed = on_hook_changed,

@@ -26,7 +26,7 @@ struct option {
 static const struct option options_table[] = {
     {"prefix", TEXT, AT(fs.prefix), 0, NULL},
     {"timeo", DURATION, AT(fs.timeo_ms), 0, NULL},
-    {"reads", CHOICE, AT(fs.reads), 0, "strict|local"},
+    {"reads", CHOICE, AT(fs.reads), 0, "strict|local|lease"},
     {"locks", CHOICE, AT(fs.locks), 0, "cluster|local"},
     {"fence", CHOICE, AT(fs.fence), 0, "file|mount"},
     {"uid", NUMBER, AT(fs.uid), 0, NULL},

@@ -83,7 +83,7 @@ static bool is_vain(const struct fs_op *op)
 {
     struct fs *fs = op->task.fs;
     bool looks = op->request.kind == KERNEL_LOOKUP || op->request.kind == KERNEL_GETATTR;
-    return looks && op->node->kind == NODE_LIVE && fs->options.reads == FS_READS_STRICT &&
+    return looks && op->node->kind == NODE_LIVE && fs->options.reads != FS_READS_LOCAL &&
            fs_quorum_is_lost(fs) && is_changing(fs, op->request.pid);
 }
 

@@ -40,6 +40,8 @@ static const struct control_file control_files[] = {
 
 static void status_text(struct fs *fs, struct buf *ret)
 {
+    static const char *const reads[] = {
+        [FS_READS_STRICT] = "strict", [FS_READS_LOCAL] = "local", [FS_READS_LEASE] = "lease"};
     struct kv_status status;
     kv_status_get(fs->kv, &status);
     if (fs->loop->status)
@@ -47,7 +49,7 @@ static void status_text(struct fs *fs, struct buf *ret)
     else
         status_format(ret, &status, fs->options.data_path ? anchor_show(fs->options.data_path).text : NULL);
     buf_append_format(ret, "mount: %s, reads %s, prefix \"%s\"\n", fs->options.mountpoint,
-                      fs->options.reads == FS_READS_LOCAL ? "local" : "strict", fs->options.prefix);
+                      reads[fs->options.reads], fs->options.prefix);
     buf_append_format(ret, "requests: %" PRIu64 ", %" PRIu64 " of them refused, %" PRIu32
                       " in flight\n", fs->requests, fs->errors, fs->op_count);
     buf_append_format(ret, "nodes: %" PRIu32 "\n", fs->nodes.node_count);

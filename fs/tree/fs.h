@@ -24,7 +24,7 @@
 #define FS_ELECTION_WAIT_MS 1000        /* longer than an election */
 #define FS_PROBE_REST_MS 4000           /* after a wait in vain for a quorum that has been lost for long */
 
-enum fs_reads { FS_READS_STRICT, FS_READS_LOCAL };
+enum fs_reads { FS_READS_STRICT, FS_READS_LOCAL, FS_READS_LEASE };
 enum fs_locks { FS_LOCKS_CLUSTER, FS_LOCKS_LOCAL };
 enum fs_fence { FS_FENCE_FILE, FS_FENCE_MOUNT };
 

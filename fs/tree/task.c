@@ -61,6 +61,7 @@ void task_submit(struct fs_task *task, task_step step)
     task->step = step;
     task->kv.done = on_kv_done;
     task->kv.timeout_ms = wait_of(task);
+    task->kv.allows_read_lease = task->fs->options.reads == FS_READS_LEASE;
     kv_submit(task->fs->kv, &task->kv);
     if (task->interrupted)
         kv_cancel(task->fs->kv, &task->kv);

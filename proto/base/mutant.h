@@ -72,20 +72,19 @@
     X(READ_BEFORE_OWN_COMMIT, "a leader answers reads before it commits in its term")              \
     X(READ_WITHOUT_QUORUM, "a leader answers reads without asking whether it leads")               \
     X(READ_BEFORE_APPLIED, "a read does not wait until its index is applied")                      \
-    X(SHORT_READ_OF_LEARNER, "a leader and an asking learner count as a majority")                 \
-    X(SHORT_READ_OF_MANY, "a leader and an asking voter count as a majority of five")              \
+    X(READ_SHORT_FOR_LEARNER, "a leader and an asking learner count as a majority")                \
+    X(READ_SHORT_AMONG_MANY, "a leader and an asking voter count as a majority of five")           \
     /* read leases */                                                                              \
     X(READ_LEASE_FROM_RESPONSE, "a lease counts from the arrival of the response")                 \
     X(READ_LEASE_IGNORES_SUSPEND, "a lease does not expire while its host is suspended")           \
     X(READ_LEASE_WITHOUT_MARK, "a member that is not marked gets a lease")                         \
-    X(GRANT_WITHOUT_MARGIN, "a holder is required without a margin for clock drift")               \
+    X(READ_LEASE_WITHOUT_MARGIN, "a holder is required without a margin for clock drift")          \
     X(READ_LEASE_BEFORE_GRANT, "a holder reads before it has applied the index of the grant")      \
     X(READ_LEASE_IGNORES_LOG, "a holder reads before it has applied its whole log")                \
-    X(HOLDER_NOT_REQUIRED, "an entry is committed without a holder")                               \
+    X(READ_LEASE_NOT_REQUIRED, "an entry is committed without a holder")                           \
     X(READ_LEASE_NEVER_REFUSED, "a holder that acknowledges nothing renews its lease")             \
     X(READ_LEASE_DESPITE_REFUSAL, "a refusal counts as a grant")                                   \
-    X(LEADER_IGNORES_MARKS, "a new leader does not wait for marked members")                       \
-    X(LEADER_IGNORES_LOGGED_MARK, "a new leader overlooks a mark that it has not applied")         \
+    X(READ_LEASE_FORGOTTEN, "a new leader does not wait for marked members")                       \
     X(READ_LEASE_OUTLIVES_MARK, "a member keeps its lease when its mark is removed")               \
     /* log and recovery */                                                                         \
     X(LOG_NOT_SYNCED, "writes to the log are not synced")                                          \

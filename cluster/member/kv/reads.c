@@ -118,6 +118,9 @@ static void read_run(struct worker_job *base)
 static void read_end(struct reads *reads, struct kv_request *request, enum err_code code)
 {
     if (!applier_has_told(reads->applier, request->revision)) {
+        raft_index applied = store_applied(reads->common->store);
+        if (applied > reads->index) /* the store may be opened again, with less in it */
+            reads->index = applied;
         request->stage = STAGE_READ;
         request->err = (struct err){0};
         list_push_back(&reads->early, &request->link);
@@ -260,10 +263,13 @@ static void serve_list(struct reads *reads, struct list *list)
 static void ask(struct reads *reads)
 {
     struct common *common = reads->common;
+    uint8_t id[READ_CONTEXT_ID_SIZE];
+    put_le64(id, common->identity.generation ^ rand_u64(&common->rand));
+    put_le64(id + 8, ++reads->context_count);
+    struct blob *context = read_context_new(id, read_lease_request(&reads->lease, common));
     blob_unref(reads->context);
-    reads->context = blob_new(16);
-    put_le64(reads->context->data, common->identity.generation ^ rand_u64(&common->rand));
-    put_le64(reads->context->data + 8, ++reads->context_count);
+    reads->context = read_grants_decide(reads->grants, common->identity.member_id, context);
+    blob_unref(context);
     reads->asked_ns = common_now(common);
     if (raft_read_index(common->raft, reads->context) != ERR_OK) {
         blob_unref(reads->context); /* no leader: the next turn tries again */
@@ -274,11 +280,15 @@ static void ask(struct reads *reads)
 
 void reads_state(struct reads *reads, const struct raft_read_state *state)
 {
-    if (!reads->context || !bytes_equal(blob_bytes(reads->context), blob_bytes(state->context)))
+    if (!reads->context || !read_context_matches(reads->context, state->context))
         return;
+    read_lease_on_response(&reads->lease, reads->common, state);
     blob_unref(reads->context);
     reads->context = NULL;
-    if (list_is_empty(&reads->confirmed) || state->index > reads->index)
+    if (list_is_empty(&reads->asking)) /* a renewal */
+        return;
+    if ((list_is_empty(&reads->confirmed) && list_is_empty(&reads->early)) ||
+        state->index > reads->index)
         reads->index = state->index;
     list_splice_back(&reads->confirmed, &reads->asking);
 }
@@ -309,7 +319,7 @@ static bool answer(void *part)
         list_splice_back(&reads->waiting, &reads->asking);
     /* A member that is alone never asks: raft would answer at once, with a commit index that a
      * restart may have found too low; is_current knows better. */
-    if ((!reads->context || stale) && !list_is_empty(&reads->waiting) &&
+    if ((!reads->context || stale) && (!list_is_empty(&reads->waiting) || reads->lease.is_wanted) &&
         raft_leader(common->raft) != RAFT_NOBODY && !common->is_alone) {
         list_splice_back(&reads->asking, &reads->waiting);
         ask(reads);
@@ -355,15 +365,23 @@ static void fail(void *part)
     }
 }
 
+/* Returns true if a linearizable read that has just arrived needs no round. */
+static bool may_serve_now(struct reads *reads, const struct kv_request *request)
+{
+    if (reads->proposer->awaits_level)
+        return false;
+    if (is_current(reads))
+        return list_is_empty(&reads->confirmed);
+    return request->allows_read_lease && read_lease_admit(&reads->lease, reads->common);
+}
+
 void reads_submit(struct reads *reads, struct kv_request *request)
 {
     bool is_held = common_store_is_held(reads->common);
     struct list *list = &reads->waiting;
     if (kv_is_serializable(request) && is_held) {
         list = &reads->confirmed;
-    } else if (kv_is_serializable(request) ||
-               (!is_held && is_current(reads) && list_is_empty(&reads->confirmed) &&
-                !reads->proposer->awaits_level)) {
+    } else if (kv_is_serializable(request) || (!is_held && may_serve_now(reads, request))) {
         serve(reads, request);
         return;
     }

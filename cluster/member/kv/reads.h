@@ -5,7 +5,7 @@
  *
  * One round is in flight at a time; requests that arrive during it wait for the next (etcd
  * server/etcdserver/read). A sole member that is the leader needs no round. Serializable reads are
- * served immediately.
+ * served immediately, and so are reads that a read lease covers (read_lease.h).
  *
  * A long read never blocks short ones. The cost of a read is known only afterwards, so it is tried
  * in up to three stages, and restarts in the next stage when it exceeds the step limit:
@@ -22,6 +22,7 @@
 #define CLUSTER_READS_H
 
 #include "cluster/member/kv/leases.h"
+#include "cluster/member/kv/read_grants.h"
 #include "cluster/member/part/common.h"
 #include "cluster/member/part/part.h"
 #include "cluster/write/apply.h"
@@ -31,6 +32,7 @@ struct reads {
     struct proposer *proposer;     /* answers */
     const struct leases *leases;   /* the time that is left */
     const struct applier *applier; /* what observers were told of */
+    struct read_grants *grants;    /* decides on the requests of a leader itself */
 
     struct list waiting;     /* kv_requests for the next round */
     struct list asking;      /* those of the round in flight */
@@ -42,6 +44,7 @@ struct reads {
     raft_term current_term;  /* the term that current_from belongs to */
     raft_index current_from; /* a leader that is alone is current once this is applied */
     int64_t asked_ns;
+    struct read_lease lease;
     int64_t slow_until_ns; /* long reads go to a worker until then */
     size_t jobs;           /* reads on a worker */
     struct list lengthy; /* wait until no other long read runs, and for applied >= lengthy_index */

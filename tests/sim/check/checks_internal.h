@@ -36,6 +36,10 @@ struct seen_host {              /* by number - 1 */
     raft_index state_checked;   /* applied index whose state was compared last */
     raft_index scrubbed;        /* the scrub that it had finished a step ago */
     uint64_t reopenings;        /* of its store, since it was started */
+    struct seen_stall {         /* as the leader: an entry that only read leases keep from being committed */
+        raft_index index;
+        int64_t seen_ns, total_ns;
+    } stall;
 };
 
 struct seen_term {
@@ -130,6 +134,7 @@ void check_leases_end(struct world *world, bool is_quiet);
 int64_t check_lease_bound_ns(const struct world *world, int64_t ttl_s);
 /* True: it was emptied, and nothing else is to be asked of it. */
 bool check_emptied(struct world *world, struct sim_host *host);
+void check_stall(struct world *world, struct sim_host *host);
 void check_change(struct world *world, struct sim_host *host);
 void check_asks(struct world *world);
 /* A host that joins has been started. */

@@ -51,7 +51,7 @@ static int64_t wall_ns(struct clock *door)
 
 void sim_clock_init(struct sim_clock *clock)
 {
-    *clock = (struct sim_clock){{monotonic_ns, wall_ns}, NS_PER_S, 1700000000 * NS_PER_S};
+    *clock = (struct sim_clock){{monotonic_ns, wall_ns, monotonic_ns}, NS_PER_S, 1700000000 * NS_PER_S};
 }
 
 void sim_clock_advance(struct sim_clock *clock, int64_t ns)

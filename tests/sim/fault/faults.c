@@ -101,6 +101,14 @@ static void die_in_io(struct world *world)
     sim_disk_stop(host->disk, sim_disk_calls(host->disk) + 1 + faults_below(world, 30));
 }
 
+void faults_pause(struct world *world, struct sim_host *host, bool suspends, int64_t span_ns)
+{
+    sim_host_pause(host, suspends);
+    faults_count(world, host->suspended_at_ns ? WORLD_suspends : WORLD_pauses);
+    faults_timers(world, host)->resume_ns = world->now_ns + span_ns;
+    world_refresh_cuts(world);
+}
+
 static void pause_one(struct world *world)
 {
     struct sim_host *host = faults_draw_host(world, faults_runs);
@@ -108,10 +116,8 @@ static void pause_one(struct world *world)
         host = world_leader(world);
     if (!host || host->is_paused)
         return;
-    faults_count(world, WORLD_pauses);
-    host->is_paused = true;
-    faults_timers(world, host)->resume_ns = world->now_ns + faults_ms(world, 5, faults_below(world, 2) ? 1000 : 10000);
-    world_refresh_cuts(world);
+    bool suspends = faults_below(world, 3) == 0;
+    faults_pause(world, host, suspends, faults_ms(world, 5, faults_below(world, 2) ? 1000 : 10000));
 }
 
 /* ---- the net ---- */
@@ -273,15 +279,21 @@ static void fail_call(struct world *world)
         sim_disk_fail_next(down->disk, false, 1 + faults_below(world, 20), ERR_IO, false);
 }
 
+void faults_fill(struct world *world, struct sim_host *host, bool copies_on_write, int64_t span_ns)
+{
+    world->was_full |= bit(host->number);
+    sim_host_fill(host, true);
+    sim_disk_copy_on_write(host->disk, copies_on_write);
+    faults_timers(world, host)->room_ns = world->now_ns + span_ns;
+}
+
 static void fill_disk(struct world *world)
 {
     struct sim_host *host = faults_draw_host(world, faults_runs);
     if (!host)
         return;
-    world->was_full |= bit(host->number);
-    sim_host_fill(host, true);
-    sim_disk_copy_on_write(host->disk, faults_below(world, 2));
-    faults_timers(world, host)->room_ns = world->now_ns + faults_ms(world, 100, 5000);
+    bool copies_on_write = faults_below(world, 2);
+    faults_fill(world, host, copies_on_write, faults_ms(world, 100, 5000));
 }
 
 static void slow_disk(struct world *world)
@@ -368,7 +380,7 @@ static void next_fault(struct world *world)
 static void resume(struct world *world, struct sim_host *host)
 {
     faults_timers(world, host)->resume_ns = INT64_MAX;
-    host->is_paused = false;
+    sim_host_resume(host);
     world_refresh_cuts(world);
 }
 
@@ -433,6 +445,7 @@ int64_t faults_next_ns(const struct world *world)
 {
     int64_t next = world->is_healed ? INT64_MAX : world->next_fault_ns;
     next = earliest(next, earliest(world->flapping.next_ns, operator_next_ns(world)));
+    next = earliest(next, ambush_next_ns(world));
     for (size_t i = 0; i < world->host_count; i++) {
         const struct world_timers *timers = &world->timers[i];
         next = earliest(next, earliest(timers->restart_ns, timers->resume_ns));
@@ -448,6 +461,7 @@ void faults_step(struct world *world)
     for (size_t i = 0; i < world->host_count; i++)
         step_timers(world, &world->hosts[i]);
     operator_step(world);
+    ambush_step(world);
     if (!world->is_healed && due(world->next_fault_ns, world))
         next_fault(world);
 }
@@ -473,7 +487,7 @@ static void begin_to_heal(struct world *world, struct sim_host *host)
     if (sim_host_is_stopping(host))     /* whoever asked it does not wait for it */
         world_crash_host(world, host, false);
     *timers = (struct world_timers){INT64_MAX, INT64_MAX, INT64_MAX, INT64_MAX, INT64_MAX};
-    host->is_paused = false;
+    sim_host_resume(host);
     make_quick(world, host);
     make_room(world, host);
     sim_disk_fail(host->disk, 0, ERR_OK, false);

@@ -50,10 +50,18 @@ static int64_t real_ns(void) { return clock_monotonic_ns(clock_system()); }
 
 /* ---- children ---- */
 
+/* These are searched for with the seeds that concentrate on reads. */
+static bool is_of_reads(enum mutant mutant)
+{
+    return strncmp(mutant_name(mutant), "READ_", strlen("READ_")) == 0;
+}
+
 /* With the bug, and with a stderr of its own: a CHECK says there what does not hold. */
 static void start(struct hunt *hunt, size_t place)
 {
     struct sim_params params;
+    while (is_of_reads(hunt->mutant) && hunt->next_seed % SIM_READ_SEED_STEP)
+        hunt->next_seed++;
     sim_params_draw(&params, hunt->next_seed++);
     int own = dup(STDERR_FILENO), says = memfd_create("stderr", MFD_CLOEXEC);
     CHECK(own >= 0 && says >= 0 && dup2(says, STDERR_FILENO) >= 0);

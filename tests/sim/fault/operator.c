@@ -83,6 +83,8 @@ static void note_answer(struct world *world, const struct node_ask *ask)
     case NODE_ASK_ENCRYPT:
     case NODE_ASK_KEY:
     case NODE_ASK_PUBLISH:
+    case NODE_ASK_ADD_LEASE_READER:
+    case NODE_ASK_REMOVE_LEASE_READER:
     case NODE_ASK_TRANSFER: break;
     }
 }

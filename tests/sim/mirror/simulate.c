@@ -152,7 +152,7 @@ static void run_faults(struct run *run)
 
 static void run_seed(uint64_t seed, struct totals *totals)
 {
-    struct run run = {.clock = {monotonic_ns, wall_ns}, .totals = totals};
+    struct run run = {.clock = {monotonic_ns, wall_ns, monotonic_ns}, .totals = totals};
     struct kv_op everything = {.kind = KV_OP_DELETE,
                                .del = {.key = BYTES_LITERAL("/"), .range_end = BYTES_LITERAL("0")}};
     rand_init(&run.rand, seed);

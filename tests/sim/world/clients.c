@@ -393,6 +393,7 @@ static void ask(struct world *world, struct client *client, struct sim_host *hos
     operation->world = world;
     operation->asked_ns = world->now_ns;
     operation->request.done = answered;
+    operation->request.allows_read_lease = operation->tag % 4 != 0;
     operation->newest = store_revision(node_store(host->node));
     operation->reopenings = host->node->reopen.times;
     operation->store_changed = is_reopening(host);
@@ -447,6 +448,13 @@ void clients_step(struct world *world)
             watcher_step(&clients->watchers[i]);
             return;
         }
+}
+
+void clients_delay(struct world *world, int64_t span_ns)
+{
+    for (size_t i = 0; i < world->clients->client_count; i++)
+        if (!world->clients->clients[i].open)
+            world->clients->clients[i].next_ns += span_ns;
 }
 
 bool clients_are_done(const struct clients *clients)

@@ -24,6 +24,8 @@ void clients_free(struct clients *clients);
 /* When a client wants to do something; INT64_MAX: never. */
 int64_t clients_next_ns(const struct clients *clients);
 void clients_step(struct world *world);
+/* Clients without an open request send none for so long. */
+void clients_delay(struct world *world, int64_t span_ns);
 /* All operations have been asked for, none is open, and clients_have_written where all was healed. */
 bool clients_are_done(const struct clients *clients);
 /* After world_heal: they turn to hosts of the core alone, and nobody waits for what was asked before. */

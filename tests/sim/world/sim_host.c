@@ -26,10 +26,15 @@ static int64_t draw(struct rand *rand, int64_t min, int64_t max)
 
 /* ---- clocks ---- */
 
-static int64_t monotonic_at(const struct sim_host *host, int64_t world_ns)
+static int64_t boot_at(const struct sim_host *host, int64_t world_ns)
 {
     int64_t passed = world_ns - host->base_ns;
     return host->offset_ns + passed / 1000000 * host->rate + passed % 1000000 * host->rate / 1000000;
+}
+
+static int64_t monotonic_at(const struct sim_host *host, int64_t world_ns)
+{
+    return boot_at(host, host->suspended_at_ns ? host->suspended_at_ns : world_ns) - host->suspended_ns;
 }
 
 int64_t sim_host_monotonic_ns(const struct sim_host *host)
@@ -43,6 +48,14 @@ static int64_t monotonic_ns(struct clock *door)
     return monotonic_at(host, *host->world_now_ns + host->spent_ns);
 }
 
+/* Without spent_ns: all that a turn sends and answers takes effect at the turn's beginning, and read leases are compared
+ * with that. */
+static int64_t boot_ns(struct clock *door)
+{
+    struct sim_host *host = container_of(door, struct sim_host, clock);
+    return boot_at(host, *host->world_now_ns);
+}
+
 static int64_t wall_ns(struct clock *door)
 {
     struct sim_host *host = container_of(door, struct sim_host, clock);
@@ -51,9 +64,9 @@ static int64_t wall_ns(struct clock *door)
 
 int64_t sim_host_world_ns(const struct sim_host *host, int64_t ns)
 {
-    int64_t wanted = ns - host->offset_ns;
     if (ns == INT64_MAX)
         return INT64_MAX;
+    int64_t wanted = ns + host->suspended_ns - host->offset_ns;
     if (wanted <= 0)
         return *host->world_now_ns;
     int64_t passed = wanted / host->rate * 1000000 + wanted % host->rate * 1000000 / host->rate;
@@ -62,9 +75,24 @@ int64_t sim_host_world_ns(const struct sim_host *host, int64_t ns)
 
 void sim_host_set_rate(struct sim_host *host, int64_t rate)
 {
-    host->offset_ns = sim_host_monotonic_ns(host);
+    host->offset_ns = boot_at(host, *host->world_now_ns);
     host->base_ns = *host->world_now_ns;
     host->rate = rate;
+}
+
+void sim_host_pause(struct sim_host *host, bool suspends)
+{
+    host->is_paused = true;
+    if (suspends)       /* not in the middle of a turn */
+        host->suspended_at_ns = host->busy_until_ns > *host->world_now_ns ? 0 : *host->world_now_ns;
+}
+
+void sim_host_resume(struct sim_host *host)
+{
+    if (host->suspended_at_ns)
+        host->suspended_ns += boot_at(host, *host->world_now_ns) - boot_at(host, host->suspended_at_ns);
+    host->suspended_at_ns = 0;
+    host->is_paused = false;
 }
 
 /* ---- a disk that takes time ---- */
@@ -318,7 +346,7 @@ void sim_host_init(struct sim_host *host, const struct sim_host_options *options
         .inflight_messages_max = options->inflight_messages_max,
         .inflight_bytes_max = options->inflight_bytes_max,
         .uncommitted_bytes_max = options->uncommitted_bytes_max,
-        .clock = {monotonic_ns, wall_ns},
+        .clock = {monotonic_ns, wall_ns, boot_ns},
         .worker = {submit},
         .slow_disk = {&slow_calls},
         .rate = 1000000,
@@ -433,7 +461,7 @@ static void end_process(struct sim_host *host)
     if (host->join)
         sim_join_end(host);
     host->due_ns = INT64_MAX;
-    host->is_paused = false;
+    sim_host_resume(host);
 }
 
 void sim_host_release(struct sim_host *host)
@@ -536,6 +564,7 @@ bool sim_host_start(struct sim_host *host, const struct membership_member *known
         .home = host->home,
         .net = sim_net_host(host->net, host->number),
         .listen_address = host->address,
+        .read_leases = host->read_leases,
         .generations = host->generations,
         .former = host->former,
         .known = known,

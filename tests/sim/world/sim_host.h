@@ -64,6 +64,7 @@ struct sim_host {
     struct sim_home home_faults;
     struct former *former;              /* of its owner, if it was recovered */
     unsigned level;             /* the highest one that its program knows (proto/level.h) */
+    bool read_leases;           /* see node_options */
     bool was_old;               /* it began without levels, and no other one is in use yet */
     struct home_memory *memory; /* NULL: LevelDB in folder */
     char *folder;
@@ -93,6 +94,8 @@ struct sim_host {
     int64_t busy_until_ns;      /* of the world */
     int64_t due_ns;             /* of the world: the next turn; INT64_MAX: never */
     bool is_paused;
+    int64_t suspended_at_ns;    /* of the world: its monotonic clock stands still since then; 0: it runs */
+    int64_t suspended_ns;       /* of its own time: how long it stood still before */
     struct sim_host_costs costs;
     int64_t slow_above_ns;      /* its disk became slow, and no flush has taken longer than this yet; or 0 */
     bool full_unmet;            /* its disk became full, and nothing was refused yet */
@@ -192,5 +195,8 @@ int64_t sim_host_world_ns(const struct sim_host *host, int64_t ns);
 /* A turn is wanted; context is the host. */
 void sim_host_wake(void *context);
 void sim_host_set_rate(struct sim_host *host, int64_t rate);
+/* It makes no step until it is resumed or dies. suspends: meanwhile its monotonic clock stands still. */
+void sim_host_pause(struct sim_host *host, bool suspends);
+void sim_host_resume(struct sim_host *host);
 
 #endif

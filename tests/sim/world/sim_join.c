@@ -48,7 +48,7 @@ static bool fail(struct sim_host *host, enum err_code code, const struct err *er
     sim_join_end(host);
     sim_host_disks_crash(host, rand_below(&host->rand, 2), KEEP_UNSYNCED, TORN);
     host->join->code = code;
-    host->is_paused = false;
+    sim_host_resume(host);
     host->due_ns = INT64_MAX;
     host->spent_ns = 0;
     return sim_host_refused(host, code, err);
@@ -100,6 +100,7 @@ static bool finish(struct sim_host *host)
                                             .clock = &host->clock,
                                             .worker = &host->worker,
                                             .home = host->home,
+                                            .read_leases = host->read_leases,
                                             .net = sim_net_host(host->net, host->number),
                                             .log_keep_entries = join->log_keep_entries,
                                             .message_size_max = host->message_size_max,

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/check.h"
 #include "proto/base/rand.h"
 
 static const struct {
@@ -25,6 +26,33 @@ static int64_t draw(struct rand *rand, int64_t low, int64_t high)
     return low + (int64_t)((uint64_t)(high - low) * part / 1000 * part / 1000);
 }
 
+/* The usual faults keep a cluster without a leader for much of a run, and reads go stale only beside one that commits.
+ * So these runs have no lasting partitions or damage. They keep crashes, pauses, full and slow disks, and changes of the
+ * membership. */
+static void focus_on_reads(struct sim_params *params, struct rand *rand)
+{
+    static const enum sim_param absent[] = {
+        SIM_half, SIM_bridge, SIM_one_way, SIM_isolate, SIM_flap, SIM_power_all, SIM_bit_flip, SIM_latent_error,
+        SIM_silent_flip, SIM_emptied, SIM_ruin, SIM_corrupt, SIM_reset, SIM_old, SIM_large_bytes, SIM_past, SIM_scrubs,
+        SIM_watchers, SIM_disaster,
+    };
+    int64_t *value = params->value;
+    for (size_t i = 0; i < ARRAY_COUNT(absent); i++)
+        value[absent[i]] = 0;
+    value[SIM_members] = 3 + (int64_t)rand_below(rand, 3);
+    value[SIM_operations] = 300 + value[SIM_operations] / 4;
+    value[SIM_value_bytes] = 8 + value[SIM_value_bytes] / 16;
+    value[SIM_think_us] = 100000 + value[SIM_think_us];
+    value[SIM_fault_gap_ms] += 1000;
+    value[SIM_delay_spread_us] /= 4;
+    value[SIM_sync_spread_us] /= 4;
+    value[SIM_late] /= 8;
+    value[SIM_clock_rate] = table[SIM_clock_rate].high;
+    value[SIM_readers] = 1000;
+    value[SIM_read_leases] = rand_below(rand, 4) ? 800 : 0;
+    value[SIM_ambushes] = 300;
+}
+
 void sim_params_draw(struct sim_params *params, uint64_t seed)
 {
     struct rand rand;
@@ -38,6 +66,8 @@ void sim_params_draw(struct sim_params *params, uint64_t seed)
     /* Restores and pins need the default quota (past_draw_kind). */
     if (params->value[SIM_past] && rand_below(&rand, 3) == 0)
         params->value[SIM_large_bytes] = 0;
+    if (seed % SIM_READ_SEED_STEP == 0)
+        focus_on_reads(params, &rand);
 }
 
 bool sim_params_set(struct sim_params *params, const char *text)

@@ -84,10 +84,16 @@
     X(store_error, 0, 100, "of the disk under a store")                                            \
     X(disaster, 0, 3000, "chance, of 1000, of a rollback, clone or recovery in the end")         \
     X(past, 0, 400, "of 1000 operations: restores, pins, secrets, queries of history")             \
-    X(scrubs, 0, 30, "of 1000 operations")
+    X(scrubs, 0, 30, "of 1000 operations")                                                         \
+    X(readers, 0, 6000, "of 1000 hosts, those on which a process only reads")                      \
+    X(read_leases, 0, 3000, "of 1000 starts, those with reads=lease")                              \
+    X(ambushes, 0, 200, "a minute: partitions at the instants that endanger reads")
 
 /* With a small quota one key has values of this size: some written at once need more than is free. */
 #define SIM_HUGE_BYTES 100000
+
+/* Multiples of this are the seeds of runs that concentrate on reads. */
+#define SIM_READ_SEED_STEP 4
 
 enum sim_param {
 #define X(name, low, high, text) SIM_##name,

@@ -118,6 +118,7 @@ static bool core_is_changing(const struct world *world)
  *   2 for each round of appends that bring up who is behind, so that the leader can commit: an entry in each
  *     append at worst, as many at a time as may be unanswered;
  *   one try to connect to a voter that stays away: it might know that a disk is older;
+ *   with read leases, what a new leader waits for a marked member that stays away, and then for a holder that lags;
  *   the pause of a client between the two;
  *   what a member waits that sees nothing of what it sent on, twice, where a leader may have to refuse some;
  *   what a writer waits that has found a disk full; meanwhile a leader forgets what it was told of one.
@@ -141,6 +142,7 @@ static int64_t progress_bound_ns(struct world *world)
            (STEPS_TO_PROGRESS + 2 * rounds) * (message + flush) + PARAM(params, think_us) * 1000 +
            (entry * PARAM(params, clients) > (int64_t)sim_uncommitted_bytes(params) ? 2 * PROPOSAL_PATIENCE_NS : 0) +
            (has_full_disk(world) ? FULL_DISK_NS : 0) + (world->silent ? ARRIVAL_NS : 0) +
+           (PARAM(params, read_leases) ? 2 * READ_GRANT_NS : 0) +
            (damage_is_forming(world) ? FORMING_NS : 0) + (world->moved ? MOVED_NS : 0) + PEER_HELLO_MAX_MS * NS_PER_MS;
 }
 

@@ -12,6 +12,7 @@
 #include "tests/sim/check/checks.h"
 #include "tests/sim/fault/faults_internal.h"
 #include "tests/sim/world/clients.h"
+#include "tests/sim/world/readers.h"
 
 #include "cluster/peer/frame.h"
 
@@ -158,6 +159,7 @@ bool world_start_host(struct world *world, struct sim_host *host)
         joiners_prepare(world, host);
     if (host->counters.starts && host->level < LEVEL_KNOWN && rand_below(&world->rand, 2))
         host->level = LEVEL_KNOWN;
+    host->read_leases = (int64_t)rand_below(&world->rand, 1000) < PARAM(world->params, read_leases);
     bool started =
         sim_host_start(host, known, count, (size_t)PARAM(world->params, log_keep));
     world_note(world, host->number, started);
@@ -276,6 +278,8 @@ void world_init(struct world *world, const struct sim_params *params, struct tra
     set_weather(world);
     world->checks = checks_new(world);
     world->clients = clients_new(world);
+    world->readers = readers_new(world);
+    world->ambush.until_ns = world->now_ns + NS_PER_S;
     struct membership_member members[WORLD_HOSTS_MAX];
     size_t count = (size_t)PARAM(params, members);
     bool forms = (int64_t)rand_below(&world->rand, 1000) < PARAM(params, forming);
@@ -299,6 +303,7 @@ void world_release(struct world *world)
     for (size_t i = 0; i < world->host_count; i++)
         sim_host_release(&world->hosts[i]);
     clients_free(world->clients);
+    readers_free(world->readers);
     checks_free(world->checks);
     sim_net_free(world->net);
 }
@@ -400,6 +405,8 @@ static void step_host(struct world *world, struct sim_host *host)
             faults_host_ended(world, host);
         }
     } else {
+        readers_after(world, host);
+        ambush_after(world, host);
         stops_after(world, host);
     }
 }
@@ -411,8 +418,8 @@ bool world_step(struct world *world)
     int64_t host_ns;
     struct sim_host *host = world_next_host(world, &host_ns);
     int64_t net_ns = sim_net_next_ns(world->net), client_ns = clients_next_ns(world->clients);
-    int64_t fault_ns = faults_next_ns(world);
-    int64_t next = earliest(earliest(host_ns, net_ns), earliest(client_ns, fault_ns));
+    int64_t fault_ns = faults_next_ns(world), reader_ns = readers_next_ns(world);
+    int64_t next = earliest(earliest(host_ns, net_ns), earliest(client_ns, earliest(fault_ns, reader_ns)));
     if (next == INT64_MAX || world->has_failed)
         return false;
     if (next > world->now_ns) {
@@ -431,6 +438,8 @@ bool world_step(struct world *world)
         step_host(world, host);
     else if (next == client_ns)
         clients_step(world);
+    else if (next == reader_ns)
+        readers_step(world);
     else
         faults_step(world);
     return !world->has_failed;

@@ -12,6 +12,7 @@
 #ifndef TESTS_SIM_SIM_WORLD_H
 #define TESTS_SIM_SIM_WORLD_H
 
+#include "tests/sim/fault/ambush.h"
 #include "tests/sim/world/sim_host.h"
 #include "tests/sim/world/sim_params.h"
 
@@ -32,7 +33,8 @@
     X(upgrades) X(shortened_histories) X(crowded_writes) X(moves) X(refused_flushes) X(bad_tables)   \
     X(failed_links) X(lost_writes) X(unreadable_arrivals) X(rollbacks) X(resumed_machines) X(clones)  \
     X(moved_disks) X(recoveries) X(deaths_recovering) X(demotions) X(stopped_copies) X(stopped_majorities) \
-    X(notes) X(restores) X(pins) X(released_pins) X(resolved_times) X(scrubs)
+    X(notes) X(restores) X(pins) X(released_pins) X(resolved_times) X(scrubs) \
+    X(suspends) X(ambushes) X(lease_reads) X(lease_stalls)
 
 enum world_fault {
 #define X(name) WORLD_##name,
@@ -61,6 +63,7 @@ struct world_totals {
 
 struct checks;
 struct clients;
+struct readers;
 
 struct world {
     const struct sim_params *params;
@@ -112,6 +115,8 @@ struct world {
     uint64_t kept_learners;         /* the others of which an operator was told that they are demoted */
     struct checks *checks;
     struct clients *clients;
+    struct readers *readers;
+    struct ambush ambush;
     struct world_totals totals;
     uint64_t hash;              /* of everything that happened */
     uint64_t steps_now;         /* at this instant */

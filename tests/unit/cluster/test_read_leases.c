@@ -1,0 +1,348 @@
+/* Read leases in three whole members on simulated time: what they save, and how long they delay
+ * writes. tests/sim checks under faults that no read is stale. */
+#include "tests/test.h"
+
+#include "cluster/member/node_internal.h"
+#include "proto/level.h"
+#include "tests/sim/world/sim_host.h"
+
+#define HOSTS 3
+#define PROMPT_NS (20 * NS_PER_MS) /* more than any request takes that waits for no lease */
+#define CLUSTER_TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
+
+static struct sim_host hosts[HOSTS];
+static struct sim_net *net;
+static int64_t now_ns;
+
+/* ---- the cluster ---- */
+
+/* Runs the next event, if it is due by until_ns. */
+static void step(int64_t until_ns)
+{
+    struct sim_host *next = NULL;
+    int64_t at = sim_net_next_ns(net);
+    for (size_t i = 0; i < HOSTS; i++)
+        if (sim_host_next_ns(&hosts[i]) < at) {
+            next = &hosts[i];
+            at = sim_host_next_ns(next);
+        }
+    if (at > now_ns)
+        now_ns = at < until_ns ? at : until_ns;
+    if (at <= until_ns && next)
+        sim_host_advance(next);
+    else if (at <= until_ns)
+        sim_net_advance(net, now_ns);
+}
+
+static void run_for(int64_t span_ns)
+{
+    for (int64_t until_ns = now_ns + span_ns; now_ns < until_ns;)
+        step(until_ns);
+}
+
+static struct sim_host *await_leader(void)
+{
+    for (int64_t until_ns = now_ns + 10 * NS_PER_S; now_ns < until_ns; step(until_ns))
+        for (size_t i = 0; i < HOSTS; i++)
+            if (hosts[i].node && raft_role(node_raft(hosts[i].node)) == RAFT_LEADER)
+                return &hosts[i];
+    fail_msg("no leader");
+    return NULL;
+}
+
+static struct sim_host *follower(size_t number)
+{
+    return &hosts[((size_t)(await_leader() - hosts) + number) % HOSTS];
+}
+
+static void crash(struct sim_host *host)
+{
+    sim_host_crash(host, false, 1000, 0);
+}
+
+static void start(struct sim_host *host)
+{
+    assert_true(sim_host_start(host, NULL, 0, 0));
+}
+
+static void restart(struct sim_host *host, bool read_leases)
+{
+    crash(host);
+    host->read_leases = read_leases;
+    start(host);
+    run_for(3 * NS_PER_S);
+}
+
+static void form(unsigned level_of_last)
+{
+    struct membership_member members[HOSTS];
+    now_ns = NS_PER_S;
+    net = sim_net_new(1);
+    sim_net_set_faults(net,
+                       &(struct sim_net_faults){.delay_min_ns = 50000, .delay_max_ns = 400000});
+    for (size_t i = 0; i < HOSTS; i++)
+        members[i] = sim_host_record(i + 1);
+    for (size_t i = 0; i < HOSTS; i++) {
+        sim_host_init(&hosts[i], &(struct sim_host_options){.number = i + 1,
+                                                            .seed = i + 1,
+                                                            .cluster_id = 1,
+                                                            .world_now_ns = &now_ns,
+                                                            .net = net,
+                                                            .log_size_max = 65536});
+        hosts[i].costs = (struct sim_host_costs){10000, 200000, 10000, 200000};
+        hosts[i].level = i + 1 == HOSTS ? level_of_last : LEVEL_KNOWN;
+        sim_host_format(&hosts[i], members, HOSTS);
+        start(&hosts[i]);
+    }
+    run_for(3 * NS_PER_S);
+}
+
+static int setup(void **state)
+{
+    (void)state;
+    form(LEVEL_KNOWN);
+    return 0;
+}
+
+static int setup_mixed(void **state)
+{
+    (void)state;
+    form(LEVEL_FILES);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < HOSTS; i++)
+        sim_host_release(&hosts[i]);
+    sim_net_free(net);
+    return 0;
+}
+
+/* ---- requests ---- */
+
+static void on_done(struct kv_request *request, enum err_code code)
+{
+    assert_ok(code);
+    kv_request_release(request);
+}
+
+/* Returns how long the request took. */
+static int64_t call(struct sim_host *host, struct kv_request request)
+{
+    int64_t began_ns = now_ns;
+    request.done = on_done;
+    kv_submit(node_kv(host->node), &request);
+    while (request.owner)
+        step(INT64_MAX);
+    return now_ns - began_ns;
+}
+
+static int64_t read_on(struct sim_host *host)
+{
+    return call(host, (struct kv_request){.kind = KV_CURRENT, .allows_read_lease = true});
+}
+
+static int64_t write_on(struct sim_host *host)
+{
+    struct kv_op put = {.kind = KV_OP_PUT, .put.key = BYTES_LITERAL("/key")};
+    return call(host,
+                (struct kv_request){.kind = KV_TXN, .txn = {.success = &put, .success_count = 1}});
+}
+
+static struct kv_read_status reads_of(struct sim_host *host)
+{
+    static struct kv_status status;
+    kv_status_get(node_kv(host->node), &status);
+    return status.reads;
+}
+
+static bool is_marked(const struct sim_host *host)
+{
+    return membership_is_lease_reader(node_membership(await_leader()->node), host->number);
+}
+
+/* Returns a follower that has just got a lease. */
+static struct sim_host *new_holder(void)
+{
+    struct sim_host *holder = follower(1);
+    restart(holder, true);
+    write_on(await_leader()); /* opens the leader's session */
+    read_on(holder);
+    assert_int_equal(reads_of(holder).lease, KV_READ_LEASE_HELD);
+    return holder;
+}
+
+/* ---- tests ---- */
+
+static void steady_reads_send_only_renewals(void **state)
+{
+    (void)state;
+    struct sim_host *holder = new_holder();
+    for (int i = 0; i < 200; i++) {
+        run_for(10 * NS_PER_MS);
+        assert_int_equal(read_on(holder), 0);
+    }
+    struct kv_read_status reads = reads_of(holder);
+    assert_int_equal(reads.lease_reads, 200);
+    assert_int_equal(reads.rounds, reads.grants);
+    assert_in_range(reads.rounds, 10, 11);
+}
+
+static void other_reads_do_not_use_the_lease(void **state)
+{
+    (void)state;
+    struct sim_host *holder = new_holder();
+    assert_true(call(holder, (struct kv_request){.kind = KV_CURRENT}) > 0);
+    assert_int_equal(reads_of(holder).lease_reads, 0);
+    assert_int_equal(reads_of(holder).grants, 1);
+}
+
+static void a_dead_holder_delays_writes_until_its_grant_ends(void **state)
+{
+    (void)state;
+    crash(new_holder());
+    assert_in_range(write_on(await_leader()), READ_GRANT_NS - PROMPT_NS, READ_GRANT_NS + PROMPT_NS);
+    assert_in_range(write_on(await_leader()), 0, PROMPT_NS);
+}
+
+static void an_idle_reader_delays_no_write(void **state)
+{
+    (void)state;
+    struct sim_host *holder = new_holder();
+    run_for(READ_GRANT_NS);
+    assert_int_equal(reads_of(holder).lease, KV_READ_LEASE_NOT_HELD);
+    crash(holder);
+    assert_in_range(write_on(await_leader()), 0, PROMPT_NS);
+}
+
+static void a_slow_holder_is_excluded_for_longer_each_time(void **state)
+{
+    (void)state;
+    static const int64_t seconds[] = {1, 2, 4, 8, 16, 32, 60, 60};
+    struct sim_host *holder = new_holder(), *leader = await_leader();
+    for (size_t i = 0; i < ARRAY_COUNT(seconds); i++) {
+        node_hold_commit(holder->node, true);
+        write_on(leader);
+        node_hold_commit(holder->node, false);
+        int64_t excluded_ns = now_ns - READ_GRANT_NS + READ_LAG_MAX_NS;
+        uint64_t grants = reads_of(holder).grants;
+        while (reads_of(holder).grants == grants) {
+            run_for(50 * NS_PER_MS);
+            read_on(holder);
+        }
+        assert_int_equal((now_ns - excluded_ns + NS_PER_S / 2) / NS_PER_S, seconds[i]);
+        assert_int_equal(reads_of(leader).exclusions, i + 1);
+    }
+    assert_true(reads_of(holder).refusals > 0);
+}
+
+static void the_mark_follows_the_option(void **state)
+{
+    (void)state;
+    struct sim_host *host = follower(1);
+    assert_false(is_marked(host));
+    restart(host, true);
+    assert_true(is_marked(host));
+    for (size_t i = 0; i < HOSTS; i++)
+        restart(&hosts[i], hosts[i].read_leases);
+    assert_true(is_marked(host));
+    restart(host, false);
+    assert_false(is_marked(host));
+    assert_true(read_on(host) > 0 && read_on(host) > 0);
+    assert_int_equal(reads_of(host).lease, KV_READ_LEASE_OFF);
+}
+
+static void reads_are_strict_until_all_members_know_leases(void **state)
+{
+    (void)state;
+    restart(&hosts[0], true);
+    assert_true(read_on(&hosts[0]) > 0 && read_on(&hosts[0]) > 0);
+    assert_int_equal(reads_of(&hosts[0]).lease, KV_READ_LEASE_LOW_LEVEL);
+    hosts[HOSTS - 1].level = LEVEL_KNOWN;
+    restart(&hosts[HOSTS - 1], false);
+    read_on(&hosts[0]);
+    assert_int_equal(read_on(&hosts[0]), 0);
+}
+
+/* Returns the time from the next election to the new leader's first commit. */
+static int64_t time_first_commit(void)
+{
+    struct sim_host *leader = await_leader();
+    int64_t elected_ns = now_ns;
+    while (!raft_committed_in_term(node_raft(leader->node)) && now_ns - elected_ns < NS_PER_S)
+        step(INT64_MAX);
+    return now_ns - elected_ns;
+}
+
+static void a_new_leader_waits_only_for_marked_members_that_are_missing(void **state)
+{
+    (void)state;
+    struct sim_host *holder = new_holder(), *leader = await_leader();
+    crash(leader);
+    assert_in_range(time_first_commit(), 0, PROMPT_NS);
+    start(leader);
+    run_for(3 * NS_PER_S);
+    node_transfer_leader(holder->node, holder->number);
+    run_for(NS_PER_S);
+    assert_ptr_equal(await_leader(), holder);
+    crash(holder);
+    assert_in_range(time_first_commit(), READ_GRANT_NS, READ_GRANT_NS + PROMPT_NS);
+}
+
+/* The new leader cannot know whether the old one has committed the mark. */
+static void a_new_leader_waits_for_a_member_that_its_log_marks(void **state)
+{
+    (void)state;
+    struct sim_host *leader = await_leader(), *missing = follower(1), *next = follower(2);
+    struct membership_context context = {.lease_reader_added = missing->number};
+    crash(missing);
+    node_hold_commit(leader->node, true);
+    common_update_membership(&leader->node->common, missing->number, &context);
+    run_for(PROMPT_NS);
+    crash(leader);
+    start(leader);
+    assert_ptr_equal(await_leader(), next);
+    assert_false(is_marked(missing));
+    assert_in_range(time_first_commit(), READ_GRANT_NS, READ_GRANT_NS + PROMPT_NS);
+}
+
+static void only_well_formed_contexts_have_a_flag(void **state)
+{
+    (void)state;
+    uint8_t id[READ_CONTEXT_ID_SIZE] = {1};
+    struct blob *plain = read_context_new(id, READ_LEASE_NONE);
+    struct blob *request = read_context_new(id, READ_LEASE_REQUESTED);
+    struct blob *response = read_context_new(id, READ_LEASE_GRANTED);
+    assert_int_equal(read_context_flag(NULL), READ_LEASE_NONE);
+    assert_int_equal(read_context_flag(plain), READ_LEASE_NONE);
+    assert_int_equal(read_context_flag(request), READ_LEASE_REQUESTED);
+    assert_true(read_context_matches(request, response));
+    assert_false(read_context_matches(request, plain) || read_context_matches(request, NULL));
+    response->data[0]++;
+    response->data[response->size - 1]++;
+    assert_false(read_context_matches(request, response));
+    assert_int_equal(read_context_flag(response), READ_LEASE_NONE);
+    blob_unref(plain);
+    blob_unref(request);
+    blob_unref(response);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        CLUSTER_TEST(steady_reads_send_only_renewals),
+        CLUSTER_TEST(other_reads_do_not_use_the_lease),
+        CLUSTER_TEST(a_dead_holder_delays_writes_until_its_grant_ends),
+        CLUSTER_TEST(an_idle_reader_delays_no_write),
+        CLUSTER_TEST(a_slow_holder_is_excluded_for_longer_each_time),
+        CLUSTER_TEST(the_mark_follows_the_option),
+        cmocka_unit_test_setup_teardown(reads_are_strict_until_all_members_know_leases, setup_mixed,
+                                        teardown),
+        CLUSTER_TEST(a_new_leader_waits_only_for_marked_members_that_are_missing),
+        CLUSTER_TEST(a_new_leader_waits_for_a_member_that_its_log_marks),
+        cmocka_unit_test(only_well_formed_contexts_have_a_flag),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
