@@ -20,11 +20,11 @@ tests_fleet_fleet_judge_SOURCES = tests/fleet/judge.c
 tests_fleet_fleet_judge_LDADD = libfleet.a libbase.a
 
 # make fleet-check MINUTES=30 goes on where it was stopped, with the same program and commit; a fresh start is
-# after "rm fleet-check.state". SEED=7 draws other faults and operations.
+# after "rm fleet-check.state". SEED=7 draws other faults and operations. READS=lease mounts with reads=lease.
 MINUTES = 30
 EXTRA_DIST += tests/fleet/rounds tests/fleet/README.md
 .PHONY: fleet-check
 fleet-check: all $(FLEET_HELPERS)
 	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' MOUNT_TEST_SECONDS=86400 \
-	  SEED='$(or $(SEED),1)' FAULTS='' $(SHELL) $(srcdir)/tests/fleet/rounds "$$(($(MINUTES) * 60))" \
+	  SEED='$(or $(SEED),1)' READS='$(READS)' FAULTS='' $(SHELL) $(srcdir)/tests/fleet/rounds "$$(($(MINUTES) * 60))" \
 	  '$(abs_top_builddir)/fleet-check.state'
