@@ -43,6 +43,12 @@ EXTRA_DIST += tests/bench/bench_cluster.sh
 bench-cluster: concordfs tests/bench/bench_cluster tests/bench/bench_visibility
 	BUILDDIR='$(abs_top_builddir)' $(SHELL) $(srcdir)/tests/bench/bench_cluster.sh $(WORKLOADS)
 
+# Files on a follower with reads=lease and reads=strict; BASELINE=PROGRAM adds another build, and the goals.
+EXTRA_DIST += tests/bench/bench_leases.sh tests/bench/bench_leases.py
+.PHONY: bench-leases
+bench-leases: concordfs
+	BUILDDIR='$(abs_top_builddir)' BASELINE='$(BASELINE)' $(SHELL) $(srcdir)/tests/bench/bench_leases.sh $(WORKLOADS)
+
 EXTRA_PROGRAMS += tests/bench/bench_scale
 tests_bench_bench_scale_SOURCES = tests/bench/bench_scale.c tests/bench/bench.c tests/bench/bench.h
 tests_bench_bench_scale_LDADD = $(CLUSTER_LIBS) $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) $(NET_LIBS) -lpthread

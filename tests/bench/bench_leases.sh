@@ -1,0 +1,52 @@
+#!/bin/sh
+# usage: bench_leases.sh [WORKLOAD..]      (make bench-leases BASELINE=PROGRAM)
+#
+# Times file operations on a follower of three, in three clusters: with reads=lease, with
+# reads=strict, and of the program BASELINE with its defaults. Without BASELINE, the second one is
+# the baseline. BENCH_DIR chooses the disk (default: $TMPDIR or /tmp). See bench_leases.py.
+set -eu
+program=${CONCORDFS:-${BUILDDIR:-.}/concordfs}
+base=$(mktemp -d "${BENCH_DIR:-${TMPDIR:-/tmp}}/concordfs-bench-XXXXXX")
+daemons=
+port=$((10000 + $$ % 15000))
+
+finish() {
+    {
+        for pid in $daemons; do kill -9 "$pid" || :; done
+        for mount in "$base"/*/?; do fusermount3 -uz "$mount" || :; done
+        wait
+    } 2>/dev/null
+    rm -rf "$base"
+}
+trap finish EXIT
+trap 'exit 1' INT TERM
+
+# Starts three members, with the mounts NAME/a, NAME/b and NAME/c.
+form() { # NAME PROGRAM OPTIONS
+    list=
+    for host in a b c; do
+        port=$((port + 1))
+        while grep -qi ":$(printf %04X $port) " /proc/net/tcp; do port=$((port + 1)); done
+        list="$list${list:+,}$host=127.0.0.1:$port"
+    done
+    for host in a b c; do
+        mkdir -p "$base/$1/$host"
+        "$2" mount -f -o "$3" --data "$base/$1/data-$host" --name $host --cluster "$list" \
+            "$base/$1/$host" 2>>"$base/$1/log" &
+        daemons="$daemons $!"
+    done
+    tries=0
+    for host in a b c; do
+        until [ -f "$base/$1/$host/.fs/status" ] && echo >"$base/$1/$host/serves"; do
+            tries=$((tries + 1))
+            [ $tries -lt 300 ] || { cat "$base/$1/log" && exit 1; }
+            sleep 0.1
+        done 2>/dev/null
+    done
+}
+
+form lease "$program" reads=lease
+form strict "$program" reads=strict
+[ -z "${BASELINE:-}" ] || form baseline "$BASELINE" reads=strict
+echo "$(nproc) cores, load $(cut -d' ' -f1-3 /proc/loadavg), $(stat -f -c %T "$base")"
+python3 "$(dirname "$0")/bench_leases.py" "$base" "$@"
