@@ -151,7 +151,7 @@ void flow_gather_faults(struct flow *flow)
 static int64_t next_wake_ns(const void *part)
 {
     const struct flow *flow = part;
-    return logwriter_next_wake_ns(flow->writer);
+    return flow->hold_commit ? INT64_MAX : logwriter_next_wake_ns(flow->writer);
 }
 
 /* ---- the end ---- */
