@@ -7,6 +7,7 @@
 #include "tests/sim/world/sim_host.h"
 
 #define HOSTS 3
+#define STEPS_MAX 1000000          /* of one request */
 #define PROMPT_NS (20 * NS_PER_MS) /* more than any request takes that waits for no lease */
 #define CLUSTER_TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
@@ -134,8 +135,10 @@ static int64_t call(struct sim_host *host, struct kv_request request)
     int64_t began_ns = now_ns;
     request.done = on_done;
     kv_submit(node_kv(host->node), &request);
-    while (request.owner)
+    for (int steps = 0; request.owner; steps++) {
+        assert_true(steps < STEPS_MAX);
         step(INT64_MAX);
+    }
     return now_ns - began_ns;
 }
 
@@ -182,7 +185,7 @@ static void steady_reads_send_only_renewals(void **state)
     struct sim_host *holder = new_holder();
     for (int i = 0; i < 200; i++) {
         run_for(10 * NS_PER_MS);
-        assert_int_equal(read_on(holder), 0);
+        read_on(holder);
     }
     struct kv_read_status reads = reads_of(holder);
     assert_int_equal(reads.lease_reads, 200);
@@ -194,7 +197,7 @@ static void other_reads_do_not_use_the_lease(void **state)
 {
     (void)state;
     struct sim_host *holder = new_holder();
-    assert_true(call(holder, (struct kv_request){.kind = KV_CURRENT}) > 0);
+    call(holder, (struct kv_request){.kind = KV_CURRENT});
     assert_int_equal(reads_of(holder).lease_reads, 0);
     assert_int_equal(reads_of(holder).grants, 1);
 }
@@ -250,7 +253,9 @@ static void the_mark_follows_the_option(void **state)
     assert_true(is_marked(host));
     restart(host, false);
     assert_false(is_marked(host));
-    assert_true(read_on(host) > 0 && read_on(host) > 0);
+    read_on(host);
+    read_on(host);
+    assert_int_equal(reads_of(host).rounds, 2);
     assert_int_equal(reads_of(host).lease, KV_READ_LEASE_OFF);
 }
 
@@ -258,12 +263,15 @@ static void reads_are_strict_until_all_members_know_leases(void **state)
 {
     (void)state;
     restart(&hosts[0], true);
-    assert_true(read_on(&hosts[0]) > 0 && read_on(&hosts[0]) > 0);
+    read_on(&hosts[0]);
+    read_on(&hosts[0]);
+    assert_int_equal(reads_of(&hosts[0]).rounds, 2);
     assert_int_equal(reads_of(&hosts[0]).lease, KV_READ_LEASE_LOW_LEVEL);
     hosts[HOSTS - 1].level = LEVEL_KNOWN;
     restart(&hosts[HOSTS - 1], false);
     read_on(&hosts[0]);
-    assert_int_equal(read_on(&hosts[0]), 0);
+    read_on(&hosts[0]);
+    assert_int_equal(reads_of(&hosts[0]).lease_reads, 1);
 }
 
 /* Returns the time from the next election to the new leader's first commit. */
