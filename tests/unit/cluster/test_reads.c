@@ -29,12 +29,13 @@ static int setup_full(void **state)
     return failed;
 }
 
-/* Asks for a few of all keys, and for their number. */
+/* Asks for the last few of all keys, and for their number. No index serves this order. */
 static void submit_count(struct fixture *fixture, struct call *call)
 {
     *call = (struct call){.request = {.kind = KV_RANGE, .done = on_done}};
     call->request.range =
         (struct kv_range){.key = BYTES_LITERAL("/"), .range_end = BYTES_LITERAL("0"), .limit = 3};
+    call->request.range.sort_order = KV_SORT_DESCEND;
     kv_submit(node_kv(fixture->node), &call->request);
 }
 
