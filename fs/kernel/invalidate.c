@@ -137,7 +137,6 @@ static void walk_changed(struct fs *fs, const struct kv_changed *changed)
 static void on_changed(struct kv_observer *observer, const struct kv_changed *changed)
 {
     struct fs *fs = container_of(observer, struct fs, observer);
-    fs->told_revision = changed->revision;
     if (!(changed->changes & KV_CHANGED_LOCK))
         cache_on_change(fs);
     if (changed->own)
@@ -224,7 +223,7 @@ static void on_reset(struct kv_observer *observer)
     struct fs *fs = container_of(observer, struct fs, observer);
     struct kv_status status;
     kv_status_get(fs->kv, &status);
-    fs->changed_revision = fs->told_revision = status.revision;
+    fs->changed_revision = status.revision;
     fs->layout.is_guarded = status.is_guarded;
     fs->layout.cluster_id = status.origin_id;       /* a joiner learns it with its first store */
     lookup_cache_clear(fs);

@@ -5,7 +5,6 @@
 
 #include "fs/special/past_access.h"
 #include "fs/special/snapshot.h"
-#include "fs/tree/cache.h"
 #include "proto/base/mem.h"
 #include "proto/when.h"
 
@@ -111,7 +110,6 @@ void snapshot_pin_create(struct fs_op *op)
 
 static void release_on_committed(struct fs_op *op, enum err_code code)
 {
-    cache_on_change(op->task.fs);
     op_answer_code(op, code, true);
 }
 

@@ -2,7 +2,6 @@
 
 #include "fs/tree/acl.h"
 #include "fs/tree/op.h"
-#include "fs/tree/lookup_cache.h"
 #include "fs/tree/xattr.h"
 
 #define ALONE_TIMEOUT_NS (KV_ALONE_MS * NS_PER_MS)
@@ -73,7 +72,6 @@ static int64_t past_attr_timeout(struct fs *fs, struct node *node)
 void cache_on_change(struct fs *fs)
 {
     fs->epoch++;
-    lookup_cache_expire(fs);
     for (struct list *link; (link = list_pop_front(&fs->past.believed)) != NULL;) {
         const struct node *node = container_of(link, struct node, believed);
         if (is_believed(node))

@@ -133,7 +133,6 @@ struct fs {
         struct buf from, to;
     } moving;
     uint64_t epoch;                     /* cache.c: grows with each change of the store */
-    kv_rev told_revision;               /* of the last change, also of this mount */
     struct lookup_cache *lookups;       /* NULL: empty, as for the next */
     struct dir_cache *listings;
     struct {

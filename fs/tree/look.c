@@ -42,15 +42,12 @@ static void look_submit(struct fs_task *task, bool serializable, task_step found
                                          .name = task->base,
                                          .revision = task->look.node->revision,
                                          .serializable = serializable};
-    /* Each path into a revision leads through its view, so that one notices a compaction. */
-    bool is_gate = found == look_on_found && node_is_view(task->look.node) &&
-                   !kv_is_pin(request->lookup.revision);
     bool may_reuse = request->lookup.revision || task->may_reuse;
     task->may_reuse = false;
     task->look.found = found;
     if (!may_reuse)
         task_submit(task, found);
-    else if (!is_gate && lookup_cache_get(task->fs, request))
+    else if (lookup_cache_get(task->fs, request))
         found(task, ERR_OK);
     else
         task_submit(task, look_on_reusable);

@@ -7,7 +7,6 @@
 
 #define SLOTS 2048
 #define RESULT_BYTES_MAX 2048 /* of key and records; larger results are not kept */
-#define REVISIONS 4           /* that are in use at the same time */
 
 struct result {
     kv_rev revision;        /* 0: of the live tree */
@@ -17,15 +16,8 @@ struct result {
     uint8_t bytes[];
 };
 
-struct readable {
-    kv_rev revision;
-    kv_rev newest; /* of the store when it was read */
-    int64_t at_ms;    /* 0: never */
-    bool is_current;  /* a read at newest has passed a barrier */
-};
-
 struct lookup_cache {
-    struct readable readable[REVISIONS];
+    kv_rev current; /* the store's revision at the last lookup behind a read barrier */
     struct result *slots[SLOTS];
 };
 
@@ -33,19 +25,6 @@ static struct result **slot_of(struct lookup_cache *cache, kv_rev revision, stru
                                struct bytes name)
 {
     return &cache->slots[hash_bytes(hash_bytes((uint64_t)revision, directory), name) % SLOTS];
-}
-
-/* Returns the place of revision, or else the one that was used least recently. */
-static struct readable *readable_of(struct lookup_cache *cache, kv_rev revision)
-{
-    struct readable *oldest = cache->readable;
-    for (struct readable *each = cache->readable; each < cache->readable + REVISIONS; each++) {
-        if (each->revision == revision)
-            return each;
-        if (each->at_ms < oldest->at_ms)
-            oldest = each;
-    }
-    return oldest;
 }
 
 static struct bytes copy_to(uint8_t **place, struct bytes from)
@@ -57,7 +36,7 @@ static struct bytes copy_to(uint8_t **place, struct bytes from)
     return copy;
 }
 
-static void add_name(struct lookup_cache *cache, const struct readable *read,
+static void add_name(struct lookup_cache *cache, kv_rev revision, kv_rev newest,
                      struct bytes directory, const struct kv_name *name)
 {
     size_t size = directory.size + name->name.size + name->meta.size + name->directory_record.size;
@@ -65,69 +44,66 @@ static void add_name(struct lookup_cache *cache, const struct readable *read,
         return;
     struct result *result = mem_xalloc(sizeof(*result) + size);
     uint8_t *place = result->bytes;
-    result->revision = read->revision;
-    result->newest = read->newest;
+    result->revision = revision;
+    result->newest = newest;
     result->directory = copy_to(&place, directory);
     result->name = *name;
     result->name.name = copy_to(&place, name->name);
     result->name.meta = copy_to(&place, name->meta);
     result->name.directory_record = copy_to(&place, name->directory_record);
-    struct result **slot = slot_of(cache, read->revision, directory, name->name);
+    struct result **slot = slot_of(cache, revision, directory, name->name);
     free(*slot);
     *slot = result;
 }
 
 void lookup_cache_add(struct fs *fs, const struct kv_request *request)
 {
-    if (!(fs->capabilities & KV_CAN_OBSERVE) || request->revision < fs->told_revision)
+    if (!(fs->capabilities & KV_CAN_OBSERVE))
         return;
     if (!fs->lookups)
         fs->lookups = mem_xzalloc(sizeof(*fs->lookups));
     struct lookup_cache *cache = fs->lookups;
-    bool is_list = request->kind == KV_LIST;
-    kv_rev revision = is_list ? request->list.revision : request->lookup.revision;
-    struct readable *read = readable_of(cache, revision);
-    bool is_current = !kv_is_serializable(request) ||
-                      (read->is_current && read->revision == revision &&
-                       read->newest == request->revision);
-    *read = (struct readable){revision, request->revision, fs_now_ms(), is_current};
-    if (!is_list)
-        add_name(cache, read, request->lookup.directory, &request->name);
-    for (size_t i = 0; is_list && i < request->listing.count; i++)
-        add_name(cache, read, request->list.directory, &request->listing.names[i]);
+    if (request->kind == KV_LIST) {
+        for (size_t i = 0; i < request->listing.count; i++)
+            add_name(cache, request->list.revision, request->revision, request->list.directory,
+                     &request->listing.names[i]);
+        return;
+    }
+    if (!request->lookup.serializable)
+        cache->current = request->revision;
+    add_name(cache, request->lookup.revision, request->revision, request->lookup.directory,
+             &request->name);
+}
+
+/* Returns true if the store would give the same result now. */
+static bool is_valid(struct fs *fs, const struct kv_lookup *lookup, const struct result *result)
+{
+    struct kv_status status;
+    if (!lookup->serializable && (fs->lookups->current != result->newest || !fs_status(fs)->alone))
+        return false;
+    kv_status_get(fs->kv, &status);
+    if (lookup->revision && !kv_is_pin(lookup->revision))
+        return lookup->revision >= status.compact_revision;
+    return result->newest == status.revision;
 }
 
 bool lookup_cache_get(struct fs *fs, struct kv_request *request)
 {
     const struct kv_lookup *lookup = &request->lookup;
-    struct lookup_cache *cache = fs->lookups;
-    if (!cache)
-        return false;
-    const struct readable *readable = readable_of(cache, lookup->revision);
-    if (!readable->at_ms || readable->revision != lookup->revision ||
-        fs_now_ms() - readable->at_ms > KV_STATUS_AGE_MS)
-        return false;
-    if (!lookup->serializable && !(readable->is_current && fs_status(fs)->alone))
+    if (!fs->lookups)
         return false;
     const struct result *result =
-        *slot_of(cache, lookup->revision, lookup->directory, lookup->name);
+        *slot_of(fs->lookups, lookup->revision, lookup->directory, lookup->name);
     if (!result || result->revision != lookup->revision ||
-        (!lookup->revision && result->newest != readable->newest) ||
         !bytes_equal(result->directory, lookup->directory) ||
-        !bytes_equal(result->name.name, lookup->name))
+        !bytes_equal(result->name.name, lookup->name) || !is_valid(fs, lookup, result))
         return false;
     request->name = result->name;
     request->name.name = arena_copy(&request->arena, result->name.name);
     request->name.meta = arena_copy(&request->arena, result->name.meta);
     request->name.directory_record = arena_copy(&request->arena, result->name.directory_record);
-    request->revision = readable->newest;
+    request->revision = result->newest;
     return true;
-}
-
-void lookup_cache_expire(struct fs *fs)
-{
-    if (fs->lookups)
-        memset(fs->lookups->readable, 0, sizeof(fs->lookups->readable));
 }
 
 void lookup_cache_clear(struct fs *fs)

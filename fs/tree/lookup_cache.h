@@ -5,10 +5,10 @@
  * first request reads the store, or none if a listing came before.
  *
  * Invariants
- *   - A result is used only if the store could read its revision at most KV_STATUS_AGE_MS ago, and
- *     lookup_cache_expire was not called since. So compacted revisions and released pins go away.
- *   - A result for the live tree is used only while no newer revision has been observed. It replaces
- *     a read barrier only on a member that is alone, and that has passed one at that revision.
+ *   - A result for an old revision is used only until that revision is compacted.
+ *   - A result for the live tree or a pin is used only while the store is at the same revision.
+ *   - A result replaces a read barrier only on a member that is alone, and that has passed one at
+ *     this revision.
  *   - The size is fixed: a new result replaces the one in its slot.
  *
  * Loop thread only.
@@ -22,8 +22,6 @@
 void lookup_cache_add(struct fs *fs, const struct kv_request *request);
 /* Fills in the result of request, a KV_LOOKUP. Returns false if it is not known. */
 bool lookup_cache_get(struct fs *fs, struct kv_request *request);
-/* Makes the next lookup of each revision read the store. */
-void lookup_cache_expire(struct fs *fs);
 /* Frees all results. Needed when a revision may get other content. */
 void lookup_cache_clear(struct fs *fs);
 

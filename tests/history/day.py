@@ -54,7 +54,8 @@ def enter_folders(top: str) -> Iterator[tuple[str, str]]:
     """
     before = os.getcwd()
     try:
-        for folder, names in itertools.groupby(list_tree(top), os.path.dirname):
+        groups = itertools.groupby(list_tree(top), lambda name: name.rpartition("/")[0])
+        for folder, names in groups:
             os.chdir(os.path.join(top, folder))
             yield from ((name, os.path.basename(name)) for name in names)
     finally:

@@ -1,7 +1,7 @@
 #!/bin/sh
 # The FUSE requests of common operations: on a member that is alone, on one of two, in snapshots and
 # on a client mount. requests.py has the limits, and prints the counts.
-# shellcheck source=tests/mount/lib.sh
+# shellcheck disable=SC2154 source=tests/mount/lib.sh
 [ -n "${IS_APART-}" ] || ! unshare -mn true 2>/dev/null || IS_APART=yes exec unshare -mn sh "$0"
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/client.sh"

@@ -1,22 +1,18 @@
 /* Lookups and listings that are served from memory, and the changes that end that. */
 #include "tests/unit/fs/history/fixture.h"
 
-#define TRIES 100 /* results expire with time, so one of the tries must be fast enough */
+#define TRIES 100 /* the barrier of a pin expires with time: one of the tries must be fast enough  \
+                   */
 
 static struct listed listed;
 
-/* Returns the least number of kv requests that a walk takes after a first one. */
+/* Returns the number of kv requests that a walk takes after a first one. */
 static uint64_t requests_of_walk(struct sim_mount *mount, const char *path)
 {
-    uint64_t least = UINT64_MAX;
-    for (int i = 0; i < TRIES; i++) {
-        node_at(mount, path);
-        uint64_t before = mount->direct.requests;
-        node_at(mount, path);
-        if (mount->direct.requests - before < least)
-            least = mount->direct.requests - before;
-    }
-    return least;
+    node_at(mount, path);
+    uint64_t before = mount->direct.requests;
+    node_at(mount, path);
+    return mount->direct.requests - before;
 }
 
 static void test_only_a_member_that_is_alone_skips_the_barrier(void **state)
@@ -49,14 +45,18 @@ static void test_a_change_is_seen_at_once(void **state)
     assert_int_equal(walk(mount, ROOT, "d/f"), -ENOENT);
 }
 
-/* The change is observed between the read and its response. */
-static void test_an_overtaken_result_is_not_kept(void **state)
+/* Another thread applies entries, so the store may be ahead of what the mount has observed. */
+static void test_a_change_counts_before_it_is_observed(void **state)
 {
     struct sim_mount *mount = *state;
-    struct kv_changed changed = {.key = BYTES_LITERAL("/f"), .changes = KV_CHANGED_VALUE};
-    changed.revision = kv_direct_other_put(&mount->direct, "/f", "1") + 1;
-    mount->direct.observer->changed(mount->direct.observer, &changed);
-    assert_int_equal(requests_of_walk(mount, "f"), 1);
+    struct kv_observer *observer = mount->direct.observer;
+    kv_direct_other_put(&mount->direct, "/f", "1");
+    node_at(mount, "f");
+    mount->direct.observer = NULL;
+    kv_direct_other_put(&mount->direct, "/f", "22");
+    mount->direct.observer = observer;
+    node_at(mount, "f");
+    assert_int_equal(mount->attr.st_size, 2);
 }
 
 static void test_a_listing_is_read_once(void **state)
@@ -80,17 +80,16 @@ static void test_a_listing_of_the_past_serves_its_lookups(void **state)
 {
     struct sim_mount *mount = *state;
     char path[64];
-    uint64_t least = UINT64_MAX;
-    for (int i = 0; i < TRIES && least; i++) {
-        snprintf(path, sizeof(path), ".snapshot/%" PRId64 "/d",
-                 kv_direct_other_put(&mount->direct, "/d/f", ""));
-        uint64_t folder = node_at(mount, path);
-        assert_int_equal(list(mount, ROOT, path, &listed), 1);
-        uint64_t before = mount->direct.requests;
-        assert_int_equal(ask_name(mount, ROOT, KERNEL_LOOKUP, folder, "f"), 0);
-        least = mount->direct.requests - before;
-    }
-    assert_int_equal(least, 0);
+    snprintf(path, sizeof(path), ".snapshot/%" PRId64 "/d",
+             kv_direct_other_put(&mount->direct, "/d/f", ""));
+    uint64_t folder = node_at(mount, path);
+    assert_int_equal(list(mount, ROOT, path, &listed), 1);
+    kv_rev later = kv_direct_other_delete(&mount->direct, "/d/f");
+    uint64_t before = mount->direct.requests;
+    assert_int_equal(ask_name(mount, ROOT, KERNEL_LOOKUP, folder, "f"), 0);
+    assert_int_equal(mount->direct.requests, before);
+    kv_direct_announce_compaction(&mount->direct, later);
+    assert_int_equal(ask_name(mount, ROOT, KERNEL_LOOKUP, folder, "f"), -ENOENT);
 }
 
 /* Returns the result of a lookup of the pin without a quorum, right after one with a quorum. */
@@ -127,7 +126,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WITH_HISTORY(test_only_a_member_that_is_alone_skips_the_barrier),
         WITH_HISTORY(test_a_change_is_seen_at_once),
-        WITH_HISTORY(test_an_overtaken_result_is_not_kept),
+        WITH_HISTORY(test_a_change_counts_before_it_is_observed),
         WITH_HISTORY(test_a_listing_is_read_once),
         WITH_HISTORY(test_a_listing_of_the_past_serves_its_lookups),
         WITH_HISTORY(test_one_thread_shares_the_barrier_of_a_pin)};
