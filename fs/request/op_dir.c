@@ -167,7 +167,7 @@ static void chunk_on_listed(struct fs_op *op, enum err_code code)
     if (code != ERR_OK) {
         op_answer_code(op, code, false);
     } else {
-        if (dir->node->revision)
+        if (dir->node->revision && op->keep.dir.epoch == op->task.fs->epoch)
             lookup_cache_add(op->task.fs, &op->task.kv);
         struct kv_request *request = &op->task.kv;
         struct dir_listing listing = {.result = request->listing, .revision = request->revision, .epoch = op->keep.dir.epoch};

@@ -28,7 +28,7 @@ static bool has_no_name(const struct fs_task *task, const struct node *node)
 
 static void look_on_reusable(struct fs_task *task, enum err_code code)
 {
-    if (code == ERR_OK)
+    if (code == ERR_OK && task->look.epoch == task->fs->epoch)
         lookup_cache_add(task->fs, &task->kv);
     task->look.found(task, code);
 }
@@ -45,6 +45,7 @@ static void look_submit(struct fs_task *task, bool serializable, task_step found
     bool may_reuse = request->lookup.revision || task->may_reuse;
     task->may_reuse = false;
     task->look.found = found;
+    task->look.epoch = task->fs->epoch;
     if (!may_reuse)
         task_submit(task, found);
     else if (lookup_cache_get(task->fs, request))

@@ -18,7 +18,8 @@
 
 #include "fs/tree/fs.h"
 
-/* Notes what request, a successful KV_LOOKUP or a KV_LIST with a revision, has found. */
+/* Notes what request, a successful KV_LOOKUP or a KV_LIST with a revision, has found. fs->epoch
+ * must not have changed since it was submitted: the store may have been replaced. */
 void lookup_cache_add(struct fs *fs, const struct kv_request *request);
 /* Fills in the result of request, a KV_LOOKUP. Returns false if it is not known. */
 bool lookup_cache_get(struct fs *fs, struct kv_request *request);

@@ -45,6 +45,7 @@ struct fs_task {
         struct node *node;
         task_step step;
         task_step found; /* follows a lookup whose result is cached */
+        uint64_t epoch;  /* fs->epoch when that was submitted */
         bool own_value;
     } look;
     struct { /* of a task_parent_again that runs */
