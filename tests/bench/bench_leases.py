@@ -36,13 +36,17 @@ def make_sources(base: Path) -> None:
     run("git", "-C", tree, "repack", "-adq")
 
 
+def leads(mount: Path) -> bool:
+    return " leader self" in (mount / ".fs/status").read_text()
+
+
 def follower(cluster: Path) -> Path:
-    status = (cluster / "a/.fs/status").read_text()
-    return cluster / ("b" if " leader self" in status else "a")
+    return cluster / ("b" if leads(cluster / "a") else "a")
 
 
 def populate(cluster: Path) -> None:
-    mount = follower(cluster)
+    """Writes through the leader, so that a slow flush excludes no follower from leases."""
+    mount = next((cluster / host for host in "bc" if leads(cluster / host)), cluster / "a")
     run("cp", "-r", cluster.parent / "repository", mount)
     run("git", "-C", mount / "repository", "status")  # refreshes the index
     (mount / "list").mkdir()
@@ -141,7 +145,7 @@ def main() -> int:
     make_sources(base)
     for cluster in clusters:
         populate(cluster)
-    print(" " * 11 + "".join(f"{cluster.name:>22}" for cluster in clusters))
+    print(" " * 11 + "".join(f"{cluster.name:>22}" for cluster in clusters), flush=True)
     results = [compare(clusters, name) for name in names]
     print(*(line for line in (follower(clusters[0]) / ".fs/status").read_text().splitlines()
             if line.startswith(("lease_", "read_rounds"))), sep=", ")
