@@ -29,7 +29,7 @@ struct readers {
     struct reader {
         struct read reads[READS_AT_ONCE];
         uint64_t grants;       /* of its host, as last seen */
-        int64_t idle_until_ns; /* it lets its lease expire */
+        int64_t idle_until_ns; /* it lets its lease expire, then waits for news; 0: not idle */
     } readers[WORLD_HOSTS_MAX];
 };
 
@@ -68,6 +68,7 @@ static void send_read(struct world *world, struct sim_host *host)
         read++;
     if (read == end || world->now_ns < reader->idle_until_ns)
         return;
+    reader->idle_until_ns = 0;
     *read = (struct read){.request = {.kind = KV_CURRENT,
                                       .allows_read_lease = true,
                                       .timeout_ms = READ_TIMEOUT_MS,
@@ -94,7 +95,7 @@ static void draw_round(struct world *world)
 {
     struct readers *readers = world->readers;
     for (size_t i = 0; i < world->host_count; i++) {
-        if (!world->hosts[i].is_paused)
+        if (!world->hosts[i].is_paused && !readers->readers[i].idle_until_ns)
             readers->due |= bit(world->hosts[i].number);
         if (rand_below(&readers->rand, ROUNDS_PER_IDLE) == 0)
             readers->readers[i].idle_until_ns = world->now_ns + IDLE_NS;

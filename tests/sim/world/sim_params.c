@@ -49,8 +49,14 @@ static void focus_on_reads(struct sim_params *params, struct rand *rand)
     value[SIM_late] /= 8;
     value[SIM_clock_rate] = table[SIM_clock_rate].high;
     value[SIM_readers] = 1000;
-    value[SIM_read_leases] = rand_below(rand, 4) ? 800 : 0;
     value[SIM_ambushes] = 300;
+    value[SIM_read_leases] = rand_below(rand, 3) ? 800 : 0;
+    if (value[SIM_read_leases]) {
+        value[SIM_lost] = 40 + value[SIM_lost] / 2;     /* so that a grant overtakes entries */
+    } else {                                            /* five voters, and soon a learner */
+        value[SIM_members] = 5;
+        value[SIM_demote] = 300;
+    }
 }
 
 void sim_params_draw(struct sim_params *params, uint64_t seed)
