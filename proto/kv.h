@@ -338,6 +338,7 @@ struct kv_lease {
     int64_t id;                                 /* GRANT: 0 lets the member pick a positive one */
     int64_t ttl_s;                              /* GRANT: raised to the least there is, see leased */
     bool want_keys;                             /* TIME_TO_LIVE */
+    bool publishes_locks;                       /* GRANT: see SOCKET_LEASE_LOCKS_S */
     uint64_t owner;                             /* 0: a client asks. LIST: the leases of this owner */
 };
 

@@ -12,8 +12,7 @@ static struct node *node_of(struct kv *kv)
 static void submit(struct kv *kv, struct kv_request *request)
 {
     struct node *node = node_of(kv);
-    if (request->is_guest && request->kind == KV_LEASE_GRANT && request->lease.owner &&
-        request->lease.owner != SOCKET_LEASE_STAGE_OWNER)
+    if (request->kind == KV_LEASE_GRANT && request->lease.publishes_locks)
         node->shared_until_ns =
             common_now(&node->common) + SOCKET_LEASE_LOCKS_S * (int64_t)NS_PER_S;
     requests_submit(&node->requests, kv, request);

@@ -486,6 +486,7 @@ static void call_lease(struct call *call)
     enum socket_lease_use use = call->request.lease_use;
     /* An owner hides it from etcd's clients. */
     call->kv.lease.owner = use == SOCKET_LEASE_REPACK ? (uint64_t)call->kv.lease.id : SOCKET_LEASE_STAGE_OWNER;
+    call->kv.lease.publishes_locks = use == SOCKET_LEASE_REPACK;
     if (use == SOCKET_LEASE_RENEW)
         call_submit(call, KV_LEASE_KEEP_ALIVE);
     else
