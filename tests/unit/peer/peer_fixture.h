@@ -202,7 +202,7 @@ static int setup_empty(void **state)
     sim = sim_net_new(7);
     sim_net_set_faults(sim, &good_net);
     sim_net_on_frames(sim, frame_measure);
-    test_clock = (struct fixture_clock){{fixture_now, fixture_now}, NS_PER_S};
+    test_clock = (struct fixture_clock){{fixture_now, fixture_now, fixture_now}, NS_PER_S};
     sim_net_advance(sim, test_clock.now_ns);
     return 0;
 }
