@@ -38,9 +38,9 @@ enum level {
     /* values in pieces, hard links, locks; every mount enforces ACLs; a default quota; swapped
      * addresses; all members hear each other */
     LEVEL_FILES = 3,
-    /* the leases of mounts are protected from clients; locks work when space is short; clients
-     * raise alarms, and their puts clear set-id bits; the settings client_keys and
-     * client_compaction; notes, restores, pins and scrubs; read leases */
+    /* protected leases of mounts; locks when space is short; clients raise alarms, and their puts
+     * clear set-id bits; the settings client_keys and client_compaction; notes, restores, pins and
+     * scrubs; read leases; edits of values; value files */
     LEVEL_MOUNTS = 4,
 
     LEVEL_KNOWN = LEVEL_MOUNTS /* the highest one that this program knows */
