@@ -13,6 +13,7 @@
 #include "fs/open/handles.h"
 #include "fs/open/permits.h"
 #include "fs/special/control.h"
+#include "fs/special/past_access.h"
 #include "fs/special/snapshot.h"
 #include "fs/tree/acl.h"
 #include "fs/tree/cache.h"
@@ -146,6 +147,8 @@ static void getattr_on_stat(struct fs_op *op, enum err_code code)
             op_answer_errno(op, ESTALE);
         else
             answer_gone(op);
+    } else if (past_access_is_kept_open(op, code)) {
+        op_answer_attr(op, node, &node->told.attr);
     } else if (code != ERR_OK) {
         op_answer_code(op, code, false);
     } else {

@@ -217,9 +217,15 @@ void past_access_note_public(struct fs_op *op, void (*next)(struct fs_op *op))
         past_access_test(op, &question, public_on_checked);
 }
 
+bool past_access_is_kept_open(const struct fs_op *op, enum err_code code)
+{
+    return code == ERR_COMPACTED && op->request.kind == KERNEL_GETATTR &&
+           op->node->kind == NODE_PAST && node_is_open(op->node);
+}
+
 static void request_on_checked(struct fs_op *op, enum err_code code)
 {
-    if (code == ERR_OK)
+    if (code == ERR_OK || past_access_is_kept_open(op, code))
         op->snapshot.next(op);
     else
         op_answer_code(op, code, op->request.kind == KERNEL_LOOKUP);

@@ -46,6 +46,11 @@ void past_access_test(struct fs_op *op, const struct past_question *question, op
  * op->task.file. */
 void past_access_note_public(struct fs_op *op, void (*next)(struct fs_op *op));
 
+/* Returns true if op is the GETATTR of an open file whose revision was compacted, as code says. Its
+ * attributes stay available, because the kernel asks for them before it reads (fs/open/rescue.h).
+ * No path leads to the file any more. */
+bool past_access_is_kept_open(const struct fs_op *op, enum err_code code);
+
 /* Returns true if the caller may create, release, list and enter pins. */
 bool past_access_allows_pins(const struct fs_op *op);
 

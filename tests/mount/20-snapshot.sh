@@ -162,4 +162,15 @@ if "$program" compact --data "$data" "$middle" >"$work/compact" 2>&1; then
 else
     wrong "compact: $(cat "$work/compact")"
 fi
+
+# An open file of a snapshot outlives the compaction of its revision. Its name does not.
+echo old >"$mnt/held"
+held=$mnt/.snapshot/$(revision)/held
+exec 5<"$held"
+echo newer >"$mnt/held"
+"$program" compact --data "$data" "$(revision)" >/dev/null
+is 4 "$(stat -c %s - <&5)" "the size of an open file of a compacted snapshot"
+is old "$(cat <&5)" "an open file of a compacted snapshot"
+! stat "$held" >/dev/null 2>&1 || wrong "the name of an open file of a compacted snapshot"
+exec 5<&-
 finish
