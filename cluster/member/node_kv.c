@@ -70,12 +70,15 @@ static void error_status(const struct node *node, struct kv_status *ret)
 {
     const struct common *common = &node->common;
     const char *text = NULL;
+    struct err damage;
     if (common->fault_code != ERR_OK)
         text = common->fault.text;
     else if (common->is_removed)
         text = node->removal.err.text;
     else if (node_was_refused_room(node))
         text = "the disk is full: only deleting works";
+    else if (!common->stopping && reclaimer_find_damage(&node->reclaimer, &damage))
+        text = damage.text;
     if (text)
         snprintf(ret->last_error, sizeof ret->last_error, "%s", text);
     for (size_t i = 0; i < KV_NOTICE_COUNT; i++)

@@ -61,6 +61,8 @@ struct value_files {
     uint64_t epoch;
     atomic_bool has_retired;
     _Atomic uint64_t unreadable; /* the file that was logged last */
+    _Atomic uint64_t damaged;    /* the file of damage; 0: none */
+    struct err damage;
 };
 
 /* ---- names ---- */
@@ -220,6 +222,8 @@ static enum err_code delete_file(struct value_files *files, uint64_t number, str
     struct open_file *file = find_open(files, number);
     if (file && !file->users)
         close_file(files, file);
+    if (files->damaged == number)
+        files->damaged = 0;
     pthread_mutex_unlock(&files->lock);
     value_file_name(number, name);
     if (unlinkat(files->folder_fd, name, 0) == 0 || errno == ENOENT)
@@ -451,13 +455,33 @@ enum err_code value_files_sync(struct value_files *files, struct err *err)
 
 /* ---- reading ---- */
 
-static enum err_code fail_damaged(const struct value_files *files,
-                                  const struct value_pointer *pointer, const char *why,
-                                  struct err *err)
+static enum err_code fail_damaged(struct value_files *files, const struct value_pointer *pointer,
+                                  const char *why, struct err *err)
 {
-    return err_set_path(err, ERR_CORRUPT,
-                        "the value at byte %" PRIu64 " of '%s/%06" PRIu64 ".val' is damaged: %s",
-                        pointer->offset, files->folder, pointer->file, why);
+    struct err damage = {0};
+    err_set_path(&damage, ERR_CORRUPT,
+                 "the value at byte %" PRIu64 " of '%s/%06" PRIu64 ".val' is damaged: %s",
+                 pointer->offset, files->folder, pointer->file, why);
+    pthread_mutex_lock(&files->lock);
+    if (!files->damaged) {
+        files->damage = damage;
+        files->damaged = pointer->file;
+    }
+    pthread_mutex_unlock(&files->lock);
+    if (err)
+        *err = damage;
+    return ERR_CORRUPT;
+}
+
+bool value_files_damage(struct value_files *files, struct err *ret)
+{
+    if (!files->damaged)
+        return false;
+    pthread_mutex_lock(&files->lock);
+    if (ret)
+        *ret = files->damage;
+    pthread_mutex_unlock(&files->lock);
+    return true;
 }
 
 /* Logs the same line as table_fault.c: readers only pass the error on. */
@@ -548,6 +572,11 @@ static struct retired_file *find_deletable(struct value_files *files)
         if (container_of(link, struct value_hold, link)->epoch < oldest->epoch)
             return NULL;
     return oldest;
+}
+
+bool value_files_has_retired(const struct value_files *files)
+{
+    return files->has_retired;
 }
 
 bool value_files_can_delete(struct value_files *files)

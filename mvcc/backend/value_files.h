@@ -64,6 +64,10 @@ enum err_code value_files_sync(struct value_files *files, struct err *err) MUST_
 enum err_code value_files_read(struct value_files *files, const struct value_pointer *pointer,
                                uint8_t *to, struct err *err) MUST_USE;
 
+/* Returns true if a read has found damage in a file that was not deleted since. ret: NULL, or
+ * receives the error of the first such read. */
+bool value_files_damage(struct value_files *files, struct err *ret);
+
 /* Keeps files from being deleted if they are retired after it was taken. */
 struct value_hold {
     struct list link;
@@ -77,6 +81,7 @@ void value_files_release(struct value_files *files, struct value_hold *hold);
 
 /* Marks a file, to which no durable pointer leads, for deletion. */
 void value_files_retire(struct value_files *files, uint64_t file);
+bool value_files_has_retired(const struct value_files *files);
 bool value_files_can_delete(struct value_files *files);
 /* Deletes the retired files that are not held; not durably. IO: one of them stays. */
 enum err_code value_files_delete(struct value_files *files, struct err *err) MUST_USE;

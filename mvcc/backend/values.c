@@ -553,6 +553,24 @@ uint64_t values_disk_size(struct backend *backend)
     return size;
 }
 
+bool values_damage(struct backend *backend, struct err *ret)
+{
+    struct values *values = values_of(backend);
+    return values && value_files_damage(values->files, ret);
+}
+
+enum err_code values_verify(struct backend *backend, struct err *err)
+{
+    struct backend_snapshot *snapshot = backend->ops->snapshot_new(backend, true);
+    struct backend_iterator *rows = backend->ops->iterator_new(backend, snapshot);
+    for (rows->ops->seek(rows, BYTES_EMPTY); rows->ops->valid(rows); rows->ops->next(rows))
+        (void)rows->ops->value(rows);
+    enum err_code code = rows->ops->status(rows, err);
+    rows->ops->free(rows);
+    backend->ops->snapshot_free(backend, snapshot);
+    return code;
+}
+
 /* The tables come last: they hold the lock of the folder. */
 static void close_values(struct backend *backend)
 {

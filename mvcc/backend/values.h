@@ -67,17 +67,25 @@ enum err_code values_get(struct backend *backend, const struct backend_snapshot 
 /* Returns true if values_get is the better way to read this row. */
 bool values_may_hold(const struct backend *backend, struct bytes key);
 
+/* Returns true if a damaged value was found since the opening, by a read or by the collector, and
+ * its file still belongs to the store. ret: NULL, or receives the error. Does not block. */
+bool values_damage(struct backend *backend, struct err *ret);
+/* Reads all rows of any backend, and thus verifies their checksums. CORRUPT, IO. */
+enum err_code values_verify(struct backend *backend, struct err *err) MUST_USE;
+
 /* Returns the size of all value files, garbage included; 0 if it is unknown. */
 uint64_t values_disk_size(struct backend *backend);
 
-/* Makes a checkpoint if one is due (V2), and resumes a collection that lacked space. May block.
- * Call it regularly while rows are written. A failure is an error of the next write. */
+/* Makes a checkpoint if one is due (V2), and lets the collector react to the free space. May block.
+ * Call it regularly while rows are written or the disk is low. A failure is an error of the next
+ * write. */
 void values_tend(struct backend *backend);
 
 /* ---- the collector (values_collect.c) ----
  *
  * A pass runs after each opening, and when enough was deleted. It moves large values from tables to
- * files, and frees the files of which at least half is garbage. */
+ * files, and frees the files of which at least half is garbage. While less than twice SPACE_LOW is
+ * free, a sixteenth is enough. */
 
 /* Reports that rows of about this size were deleted. */
 void values_note_deleted(struct backend *backend, uint64_t bytes);

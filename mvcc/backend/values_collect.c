@@ -6,6 +6,8 @@
  *     MOVE      Choose a group of files, the emptiest first, and append their live values again.
  *               Make that durable, retire the group, and choose the next one.
  *
+ * A file is worth moving if half of it is garbage. While the disk is tight, far less is enough.
+ *
  * Rows change during a pass, but those that point into the listed files only become fewer. So the
  * survey needs no single snapshot, and never counts too little.
  */
@@ -29,6 +31,10 @@
 /* Free space that moving leaves. Migration can wait, so it must not make the disk low. */
 #define SPACE_KEPT ((uint64_t)WRITE_BUFFER_SIZE)
 #define MIGRATION_SPACE (2 * (uint64_t)SPACE_LOW + 2 * STEP_BYTES)
+/* Below this, a member that was low still refuses writes, and a leader deletes history. */
+#define TIGHT_SPACE (2 * (uint64_t)SPACE_LOW)
+#define TIGHT_DELETED_MIN ((uint64_t)MIB)
+#define TIGHT_GARBAGE_PARTS 16 /* one of them must be garbage; this bounds the cost of copying */
 
 static const uint8_t column_bounds[] = {COLUMN_VALUE, COLUMN_VALUE + 1};
 #define COLUMN_START bytes_of(column_bounds, 1)
@@ -41,12 +47,14 @@ struct candidate {
     uint64_t live;
     struct buf first_key, last_key; /* of the rows that point into it */
     bool is_wanted, is_in_group;
+    bool is_optional; /* it is wanted only while the disk is tight */
 };
 
 /* Zeroed when a pass begins. */
 struct pass {
     enum phase phase;
     bool is_erasing;
+    uint64_t first_new;      /* the files from this number on were begun during the pass */
     struct candidate *files; /* ascending */
     size_t count;
     struct buf next_key, last_key; /* what is left to read in this phase; the latter in MOVE */
@@ -59,6 +67,7 @@ struct collector {
     _Atomic uint64_t deleted;       /* since the last pass began */
     _Atomic uint64_t deleted_max;   /* rises with the cost of a survey */
     _Atomic uint64_t space_awaited; /* free bytes that the last pass lacked; 0: none */
+    atomic_bool has_optional;       /* the last pass left optional files */
 
     pthread_mutex_t lock; /* of the rest; held for a step */
     struct pass pass;
@@ -116,11 +125,19 @@ static bool claim_space(struct values *values, uint64_t bytes)
     return false;
 }
 
+/* While readers hold retired files, more copying would only take space. */
+static bool wants_optional(const struct values *values)
+{
+    return !value_files_has_retired(values->files) && !has_space(values, TIGHT_SPACE);
+}
+
 void collector_resume(struct values *values)
 {
     struct collector *collector = values->collector;
     uint64_t awaited = collector->space_awaited;
-    if (awaited && !collector->is_due && has_space(values, awaited))
+    bool may_gain = collector->has_optional || collector->deleted >= TIGHT_DELETED_MIN;
+    if (!collector->is_due &&
+        ((awaited && has_space(values, awaited)) || (may_gain && wants_optional(values))))
         collector->is_due = true;
 }
 
@@ -196,11 +213,12 @@ static struct candidate *find_candidate(const struct pass *pass, uint64_t file)
 
 /* ---- MOVE ---- */
 
-static struct candidate *find_emptiest_wanted(const struct pass *pass)
+static struct candidate *find_emptiest_wanted(const struct pass *pass, bool with_optional)
 {
     struct candidate *best = NULL;
     for (struct candidate *file = pass->files; file < pass->files + pass->count; file++)
-        if (file->is_wanted && (!best || file->live < best->live))
+        if (file->is_wanted && (with_optional || !file->is_optional) &&
+            (!best || file->live < best->live))
             best = file;
     return best;
 }
@@ -221,10 +239,10 @@ static bool choose_group(struct values *values)
 {
     struct pass *pass = &values->collector->pass;
     uint64_t live = 0;
-    bool is_empty = true;
+    bool is_empty = true, is_tight = wants_optional(values);
     buf_assign(&pass->next_key, COLUMN_END);
     buf_assign(&pass->last_key, COLUMN_START);
-    for (struct candidate *file; (file = find_emptiest_wanted(pass)); is_empty = false) {
+    for (struct candidate *file; (file = find_emptiest_wanted(pass, is_tight)); is_empty = false) {
         live += file->live;
         if (!is_empty && live && (live > STEP_BYTES || !has_space(values, live + SPACE_KEPT)))
             break;
@@ -232,6 +250,9 @@ static bool choose_group(struct values *values)
             break;
         add_to_group(pass, file);
     }
+    /* If space was lacking, space_awaited asks for the next pass. */
+    values->collector->has_optional =
+        is_empty && !find_emptiest_wanted(pass, is_tight) && find_emptiest_wanted(pass, true);
     return !is_empty;
 }
 
@@ -285,6 +306,16 @@ static enum err_code move_step(struct values *values, bool *ret_is_last, struct 
 
 /* ---- SURVEY ---- */
 
+/* A failed read records the damage. */
+static void report_lost(struct values *values, const struct value_pointer *pointer)
+{
+    if (value_files_damage(values->files, NULL))
+        return;
+    uint8_t *value = mem_xalloc(pointer->size);
+    (void)!value_files_read(values->files, pointer, value, NULL);
+    free(value);
+}
+
 static enum err_code survey_row(struct step *step, struct bytes key, struct bytes stored,
                                 struct err *err)
 {
@@ -298,9 +329,11 @@ static enum err_code survey_row(struct step *step, struct bytes key, struct byte
     }
     if (stored.size >= VALUES_SIZE_MIN && step->values->is_enabled)
         collector->space_awaited = MIGRATION_SPACE;
-    struct candidate *file = values_decode_pointer(key, stored, &pointer)
-                                 ? find_candidate(&collector->pass, pointer.file)
-                                 : NULL;
+    if (!values_decode_pointer(key, stored, &pointer) || pointer.file >= collector->pass.first_new)
+        return ERR_OK;
+    struct candidate *file = find_candidate(&collector->pass, pointer.file);
+    if (!file || pointer.offset + pointer.size > file->extent.size)
+        report_lost(step->values, &pointer);
     if (!file)
         return ERR_OK;
     if (!file->live)
@@ -319,6 +352,9 @@ static void choose_files(struct pass *pass)
         uint64_t size = file->extent.size;
         file->is_wanted = 2 * file->live <= size || (pass->is_erasing && file->live < size) ||
                           (size < SMALL_FILE_SIZE && small_count > SMALL_FILES_MAX);
+        file->is_optional = !file->is_wanted && file->live < size &&
+                            TIGHT_GARBAGE_PARTS * (size - file->live) >= size;
+        file->is_wanted |= file->is_optional;
     }
 }
 
@@ -363,14 +399,15 @@ static enum err_code begin_pass(struct values *values, bool is_erasing, struct e
     end_pass(collector);
     collector->passes++;
     collector->deleted = collector->space_awaited = 0;
+    collector->has_optional = false;
     pthread_mutex_lock(&values->write_lock);
-    uint64_t first_new = value_files_cut(values->files);
+    pass->first_new = value_files_cut(values->files);
     pthread_mutex_unlock(&values->write_lock);
     enum err_code code = value_files_list(values->folder, &list, &count, err);
     if (code)
         return code;
     pass->files = mem_xzalloc((count + 1) * sizeof *pass->files);
-    for (; pass->count < count && list[pass->count].file < first_new; pass->count++)
+    for (; pass->count < count && list[pass->count].file < pass->first_new; pass->count++)
         pass->files[pass->count].extent = list[pass->count];
     free(list);
     pass->phase = PHASE_SURVEY;
@@ -384,7 +421,7 @@ static enum err_code finish_pass(struct collector *collector, struct err *err)
     const struct pass *pass = &collector->pass;
     if (pass->damage.code)
         return err_set(err, pass->damage.code, "%s", pass->damage.text);
-    if (pass->is_erasing && find_emptiest_wanted(pass))
+    if (pass->is_erasing && find_emptiest_wanted(pass, false))
         return err_set(err, ERR_BUSY, "the disk has too little space to rewrite the store");
     if (pass->is_erasing)
         collector->last_erasing_pass = collector->passes;

@@ -51,7 +51,8 @@ enum err_code values_make_durable(struct values *values, struct err *err) MUST_U
 
 struct collector *collector_new(void);
 void collector_free(struct collector *collector);
-/* Makes a pass due if the last one lacked space that is free now. */
+/* Makes a pass due if the last one lacked space that is free now, or if the disk is tight and a
+ * pass can free some of it. */
 void collector_resume(struct values *values);
 
 #endif

@@ -28,6 +28,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "mvcc/backend/values.h"
 #include "mvcc/home/home_files.h"
 #include "mvcc/home/home_internal.h"
 #include "mvcc/home/room.h"
@@ -458,17 +459,6 @@ static enum err_code file_compare(const struct leveldb_home *self, size_t i, str
 }
 
 /* What the sender's disk has damaged passes every comparison; the checksums of tables and values tell. */
-static enum err_code rows_read(struct backend *backend, struct err *err)
-{
-    struct backend_iterator *iterator = backend->ops->iterator_new(backend, NULL);
-    iterator->ops->seek(iterator, BYTES_EMPTY);
-    for (; iterator->ops->valid(iterator); iterator->ops->next(iterator))
-        (void)iterator->ops->value(iterator);
-    enum err_code code = iterator->ops->status(iterator, err);
-    iterator->ops->free(iterator);
-    return code;
-}
-
 static enum err_code arrival_verify(struct leveldb_home *self, const char *folder, struct err *err)
 {
     struct backend *backend = NULL;
@@ -481,7 +471,7 @@ static enum err_code arrival_verify(struct leveldb_home *self, const char *folde
     if (!code)
         code = backend_leveldb_open(&backend, &options, err);
     if (!code)
-        code = rows_read(backend, err);
+        code = values_verify(backend, err);
     backend_close(backend);
     if (code == ERR_NOT_FOUND)
         code = err_set_path(err, ERR_CORRUPT, "what has arrived in '%s' is no store", folder);

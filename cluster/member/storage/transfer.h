@@ -85,6 +85,9 @@ struct transfer_out {
     struct blob *configuration, *manifest;      /* of the snapshot */
     raft_id to;
     uint32_t failures;                          /* copies in a row that could not be made or stored */
+    bool must_verify;                           /* the last copy did not arrive: the store may be damaged */
+    bool is_damaged;                            /* the job's: it is */
+    int64_t hand_over_ns;                       /* not tried again before */
     bool needs_token;                           /* the checkpoint did not come about without it */
     int64_t again_ns;                           /* no copy is begun before */
     int64_t since_ns;                           /* of the state; in SENDING: last heard of */

@@ -3,10 +3,17 @@
  * When the receiver is silent for TRANSFER_PATIENCE_NS, the copy is closed and the core learns that
  * the snapshot failed. A copy that the core asked for and did not use is closed after the same
  * time.
+ *
+ * After a receiver has given up, the store is verified before the next copy. If it is damaged, the
+ * member goes on serving, but hands the leadership over so that another member sends its store.
  */
 #include "cluster/member/storage/transfer_internal.h"
 
 #include <inttypes.h>
+
+#include "mvcc/backend/values.h"
+
+#define HAND_OVER_PAUSE_NS (30 * NS_PER_S) /* the next leader's store may be damaged too */
 
 static struct transfer *of_out(struct worker_job *job)
 {
@@ -76,8 +83,10 @@ static void copy_run(struct worker_job *job)
     struct transfer *transfer = of_out(job);
     struct common *common = transfer->common;
     struct transfer_out *out = &transfer->out;
-    out->work.code =
-        home_copy_open(common->home, store_backend(common->store), &out->copy, &out->work.err);
+    struct backend *backend = store_backend(common->store);
+    out->is_damaged = out->must_verify && values_verify(backend, &out->work.err) == ERR_CORRUPT;
+    if (!out->is_damaged)
+        out->work.code = home_copy_open(common->home, backend, &out->copy, &out->work.err);
 }
 
 /* Waits longer after each failure, up to 1.6 s, and tells of the first, second, fourth and so
@@ -129,15 +138,63 @@ static enum err_code describe(struct transfer_out *out, struct err *err)
     return code;
 }
 
+/* Returns the voter that has most of the log, except the last receiver; RAFT_NOBODY: none answers. */
+static raft_id find_other_sender(const struct transfer *transfer)
+{
+    const struct common *common = transfer->common;
+    struct raft_status status;
+    struct peer_status peer;
+    const struct raft_progress_status *best = NULL;
+    raft_status(common->raft, &status);
+    for (size_t i = 0; i < status.progress_count; i++) {
+        const struct raft_progress_status *other = &status.progress[i];
+        if (other->id != status.id && other->id != transfer->out.to && !other->learner &&
+            common_hears(common, other->id, &peer) && (!best || other->match > best->match))
+            best = other;
+    }
+    return best ? best->id : RAFT_NOBODY;
+}
+
+static void hand_over(struct transfer *transfer)
+{
+    struct common *common = transfer->common;
+    struct transfer_out *out = &transfer->out;
+    if (common->stopping || raft_role(common->raft) != RAFT_LEADER ||
+        common_now(common) < out->hand_over_ns)
+        return;
+    raft_id to = find_other_sender(transfer);
+    if (to == RAFT_NOBODY)
+        return;
+    out->hand_over_ns = common_now(common) + HAND_OVER_PAUSE_NS;
+    common_say(common, LOG_LEVEL_NOTICE, "handing the leadership to %s, which can send its store",
+               common_name_of(common, to));
+    common_failed(common, raft_transfer_leader(common->raft, to));
+}
+
+static void refuse_damaged(struct transfer *transfer)
+{
+    struct transfer_out *out = &transfer->out;
+    out->again_ns = common_now(transfer->common) + TRANSFER_PATIENCE_NS;
+    common_notice(transfer->common, KV_NOTICE_TRANSFER,
+                  "the store of this member is damaged and cannot be sent; run \"concordfs "
+                  "rebuild\" here if another member has a store, or restore a backup: %s",
+                  out->work.err.text);
+    forget_copy(transfer);
+    hand_over(transfer);
+}
+
 static void copy_done(struct worker_job *job)
 {
     struct transfer *transfer = of_out(job);
     struct common *common = transfer->common;
     struct transfer_out *out = &transfer->out;
     out->work.in_flight = false;
-    if (out->work.code == ERR_OK)
+    out->must_verify = out->is_damaged;
+    if (out->work.code == ERR_OK && !out->is_damaged)
         out->work.code = describe(out, &out->work.err);
-    if (!copy_failed(transfer)) {
+    if (out->is_damaged) {
+        refuse_damaged(transfer);
+    } else if (!copy_failed(transfer)) {
         raftlog_hold(&common->raftlog, out->copy->mark.applied);
         to_state(transfer, OUT_READY);
         TRACE(common->trace, "transfer copy index=%" PRIu64 " bytes=%" PRIu64,
@@ -348,6 +405,7 @@ void transfer_on_done(struct transfer *transfer, raft_id from, struct cursor *cu
     if (cursor->failed || out->state != OUT_SENDING || from != out->to || !out->copy ||
         id != out->copy->manifest.id)
         return;
+    out->must_verify = !arrived;
     if (arrived) {
         out->failures = 0;
         common_end_notice(transfer->common, KV_NOTICE_TRANSFER);

@@ -1,8 +1,11 @@
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "mvcc/backend/values_internal.h"
@@ -12,6 +15,42 @@
 #include "tests/unit/mvcc/home_fixture.h"
 
 #define SIZE ((size_t)10000)
+
+#define PLENTY ((uint64_t)MIB * MIB)
+
+/* ---- the disk: these functions replace those of the C library ---- */
+
+static _Atomic uint64_t free_bytes = PLENTY;
+static atomic_bool fails_file_sync, fails_folder_sync;
+
+int statvfs(const char *restrict path, struct statvfs *restrict ret)
+{
+    (void)path;
+    *ret = (struct statvfs){.f_frsize = KIB, .f_blocks = PLENTY / KIB, .f_bavail = free_bytes / KIB};
+    return 0;
+}
+
+static int sync_unless(bool fails, long call, int fd)
+{
+    if (!fails)
+        return (int)syscall(call, fd);
+    errno = EIO;
+    return -1;
+}
+
+int fdatasync(int fd)
+{
+    return sync_unless(fails_file_sync, SYS_fdatasync, fd);
+}
+
+int fsync(int fd)
+{
+    struct stat status;
+    bool fails = fails_folder_sync && fstat(fd, &status) == 0 && S_ISDIR(status.st_mode);
+    return sync_unless(fails, SYS_fsync, fd);
+}
+
+/* ---- helpers ---- */
 
 struct rig {
     char *folder;
@@ -36,6 +75,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     struct rig *rig = *state;
+    free_bytes = PLENTY;
     backend_close(rig->backend);
     test_folder_remove(rig->folder);
     free(rig);
@@ -207,6 +247,85 @@ static void space_returns_when_no_reader_needs_it(void **state)
     assert_range(((struct rig *)*state)->backend, 90, 100);
 }
 
+/* Returns the size of the files after the collector has reacted to that much free space. */
+static uint64_t size_with_free(struct backend *backend, uint64_t bytes)
+{
+    free_bytes = bytes;
+    values_tend(backend);
+    while (values_collect_is_due(backend))
+        assert_ok(values_collect_step(backend, NULL));
+    values_tend(backend);
+    assert_false(values_collect_is_due(backend)); /* it does not spin */
+    return values_disk_size(backend);
+}
+
+static void a_tight_disk_gets_back_small_garbage(void **state)
+{
+    struct backend *backend = ((struct rig *)*state)->backend;
+    values_enable(backend);
+    put_range(backend, 0, 100, SIZE);
+    put_range(backend, 0, 10, 0);
+    assert_ok(collect(backend));
+    assert_int_equal(size_with_free(backend, 2 * (uint64_t)SPACE_LOW), 100 * SIZE);
+    assert_int_equal(size_with_free(backend, 50 * SIZE), 100 * SIZE); /* no space for the copies */
+    assert_int_equal(size_with_free(backend, SPACE_LOW), 90 * SIZE);
+
+    put(backend, 10, 0);
+    values_note_deleted(backend, MIB);
+    assert_int_equal(size_with_free(backend, SPACE_LOW), 90 * SIZE); /* not worth it */
+    struct backend_snapshot *snapshot = backend->ops->snapshot_new(backend, false);
+    put_range(backend, 11, 20, 0);
+    values_note_deleted(backend, MIB);
+    assert_int_equal(size_with_free(backend, SPACE_LOW), (90 + 80) * SIZE);
+    put_range(backend, 20, 30, 0);
+    assert_ok(collect(backend));
+    assert_int_equal(size_with_free(backend, SPACE_LOW), (90 + 80) * SIZE); /* the reader first */
+    backend->ops->snapshot_free(backend, snapshot);
+    assert_ok(values_collect_step(backend, NULL));
+    assert_int_equal(size_with_free(backend, SPACE_LOW), 70 * SIZE);
+    assert_range(backend, 30, 100);
+}
+
+static void a_failed_sync_is_never_forgotten(void **state)
+{
+    (void)state;
+    atomic_bool *const faults[] = {&fails_file_sync, &fails_folder_sync};
+    for (size_t i = 0; i < ARRAY_COUNT(faults); i++) {
+        char *folder = test_folder_new();
+        struct value_files *files = NULL;
+        struct value_pointer pointer;
+        assert_ok(value_files_open(&files, folder, (struct value_extent){0}, NULL));
+        assert_ok(value_files_append(files, &BYTES_LITERAL("x"), 1, &pointer, NULL));
+        *faults[i] = true;
+        enum err_code code = value_files_sync(files, NULL);
+        *faults[i] = false;
+        assert_int_equal(code, ERR_IO);
+        assert_int_equal(value_files_sync(files, NULL), ERR_IO);
+        assert_false(value_files_are_synced(files));
+        value_files_close(files);
+        test_folder_remove(folder);
+    }
+}
+
+static void a_lost_file_is_found_without_a_read(void **state)
+{
+    struct rig *rig = *state;
+    struct err damage;
+    values_enable(rig->backend);
+    put_range(rig->backend, 0, 2, SIZE);
+    flush(rig->backend);
+    for (int round = 0; round < 3; round++) { /* intact, short, missing */
+        const char *path = path_of(rig->folder, 1);
+        if (round)
+            assert_int_equal(round == 1 ? truncate(path, (off_t)(2 * SIZE - 1)) : unlink(path), 0);
+        reopen(rig);
+        values_enable(rig->backend);
+        assert_ok(collect(rig->backend));
+        assert_int_equal(values_damage(rig->backend, &damage), round > 0);
+    }
+    assert_non_null(strstr(damage.text, "000001.val' is damaged: the file is missing"));
+}
+
 static void migration_empties_the_tables(void **state)
 {
     struct backend *backend = ((struct rig *)*state)->backend;
@@ -242,8 +361,10 @@ static void damage_costs_only_the_values_concerned(void **state)
         assert_row(rig->backend, NULL, number, SIZE,
                    number == 6 || number == 8 ? ERR_OK : ERR_CORRUPT);
 
+    assert_true(values_damage(rig->backend, NULL));
     put_range(rig->backend, 7, 11, 0);
     assert_ok(collect(rig->backend));
+    assert_false(values_damage(rig->backend, NULL));
     assert_int_equal(values_disk_size(rig->backend), SIZE);
 }
 
@@ -540,6 +661,9 @@ int main(void)
         WITH_BACKEND(only_large_values_go_to_files),
         WITH_BACKEND(a_value_cannot_pose_as_a_pointer),
         WITH_BACKEND(space_returns_when_no_reader_needs_it),
+        WITH_BACKEND(a_tight_disk_gets_back_small_garbage),
+        cmocka_unit_test(a_failed_sync_is_never_forgotten),
+        WITH_BACKEND(a_lost_file_is_found_without_a_read),
         WITH_BACKEND(migration_empties_the_tables),
         WITH_BACKEND(damage_costs_only_the_values_concerned),
         WITH_BACKEND(values_of_lost_rows_are_deleted_with_the_logs),
