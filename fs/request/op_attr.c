@@ -516,10 +516,25 @@ static void xattr_answer_list(struct fs_op *op)
     answer_sized(op, bytes_of(to, (size_t)(place - to)));
 }
 
+/* A file that was renamed or removed keeps the ACLs that it last had. Without them the kernel would
+ * grant access by the mode alone, and remember that. */
+static void xattr_take_last_acls(struct fs_op *op)
+{
+    const struct node *node = op->node;
+    struct meta *meta = &op->task.file.meta;
+    memset(&op->task.file, 0, sizeof(op->task.file));
+    meta->mode = node->told.attr.st_mode & 07777;
+    meta->xattrs = ARENA_NEW_ARRAY(&op->task.arena, struct meta_xattr, 2);
+    if (node->told.acl)
+        meta->xattrs[meta->xattr_count++] = (struct meta_xattr){ACL_ACCESS, blob_bytes(node->told.acl)};
+    if (node->told.default_acl)
+        meta->xattrs[meta->xattr_count++] = (struct meta_xattr){ACL_DEFAULT, blob_bytes(node->told.default_acl)};
+}
+
 static void xattr_on_stat(struct fs_op *op, enum err_code code)
 {
     if (code == ERR_NOT_FOUND && !walks_again(op)) {
-        memset(&op->task.file, 0, sizeof(op->task.file));
+        xattr_take_last_acls(op);
         code = ERR_OK;
     }
     if (code != ERR_OK) {

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Permissions that root changes on one host count at once for a user on another, whose kernel has not heard of them.
 . "$(dirname "$0")/lib.sh"
-need_command setpriv
+need_command setpriv setfacl
 . "$(dirname "$0")/three.sh"
 # shellcheck disable=SC2034
 options="-o allow_other"
@@ -43,6 +43,17 @@ is 755 "$(stat -c %a "$there/open/tool")" "the mode of root's file"
 # A folder that is closed while the user is in it.
 meanwhile open 'exec 3<.' 'mkdir made; echo x >file; ls' 'chmod 700 .'
 is "new tool" "$(cd "$there/open" && echo ./* | sed 's#\./##g')" "names in the closed folder"
+
+# An ACL still counts when another host has replaced the file.
+echo secret >"$there/tmp/denied"
+setfacl -m u:1000:0 "$there/tmp/denied"
+exec 7<"$here/tmp/denied"
+echo other >"$there/tmp/next"
+mv "$there/tmp/next" "$there/tmp/denied"
+is other "$(cat "$here/tmp/denied")" "the replacement of a file with an ACL"
+! user tmp 'cat /proc/self/fd/7' 2>/dev/null || wrong "the user reopens a replaced file against its ACL"
+is secret "$(cat <&7)" "the replaced file, for root"
+exec 7<&-
 
 # Root replaces a file while the user removes it.
 round=0
