@@ -81,7 +81,11 @@ static bool find_merge(struct save *save, bool is_replayed)
         return false;
     if (!save->edit.has_begun)
         return is_replayed && rope_find_crowd(content, 0, UINT64_MAX, false, &save->crowd);
-    return edit_find_merge(&save->edit, content, &save->crowd);
+    if (!edit_find_merge(&save->edit, content, &save->crowd))
+        return false;
+    /* Storing the whole file again can wait. Truncating must work while the quota is full. */
+    return save->crowd.size < content->size ||
+           fs_has_room(image_of(save)->handles->fs, save_key(image_of(save)), content->size, true);
 }
 
 static void make_value(struct image *image, bool is_replayed);

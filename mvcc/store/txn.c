@@ -303,6 +303,10 @@ static enum err_code one_holds(struct txn *txn, const struct kv_compare *compare
     *ret = false;
     if (!head)
         return ERR_OK;
+    if (head->size != compare->value.size && (compare->result == KV_EQUAL || compare->result == KV_NOT_EQUAL)) {
+        *ret = compare->result == KV_NOT_EQUAL;
+        return ERR_OK;
+    }
     enum err_code code = head->list_size ? large_read(&txn->view, head, compare->value.size + 1, &txn->arena, &value, err)
                                          : index_value(&txn->view, key, head, &txn->arena, &value, err);
     if (!code)

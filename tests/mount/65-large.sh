@@ -57,4 +57,12 @@ start_mount
 silent "the restored file" cmp "$a/link" "$mnt/moved/file"
 echo short >"$mnt/link"
 is short "$(cat "$mnt/moved/file")" "the restored link"
+
+head -c 3000000 /dev/urandom >"$work/long"
+cp "$work/long" "$mnt/long"
+used=$(($(stat -f -c '(%b - %a) * %S' "$mnt")))
+ends 0 "$program" put --data "$data" .concordfs/config/quota $((used + 100000))
+sleep 0.2
+ends 0 truncate -s 900000 "$mnt/long" "$work/long"
+silent "the file that was truncated at a full quota" cmp "$work/long" "$mnt/long"
 finish

@@ -128,6 +128,40 @@ static enum err_code check_corrupt(struct requests *requests, struct kv_request 
     return writes ? err_set(&request->err, ERR_CORRUPT, "corrupt cluster") : ERR_OK;
 }
 
+/* Returns true if applying compare may read a value file. Values of another size are unequal
+ * without a read. */
+static bool may_read_large(const struct kv_compare *compare)
+{
+    return compare->target == KV_COMPARE_VALUE && !compare->range_end.size &&
+           (compare->value.size > VALUE_INLINE_MAX ||
+            (compare->result != KV_EQUAL && compare->result != KV_NOT_EQUAL));
+}
+
+/* An entry that needs a damaged value stops the member, again at each start. The only member cannot
+ * fetch another store, so it refuses to compare such a value. */
+static enum err_code check_compared(struct requests *requests, struct kv_request *request)
+{
+    const struct common *common = requests->common;
+    enum err_code code = ERR_OK;
+    if (request->kind != KV_TXN || !common->is_alone)
+        return ERR_OK;
+    for (size_t i = 0; i < request->txn.compare_count && code != ERR_CORRUPT; i++) {
+        const struct kv_compare *compare = &request->txn.compares[i];
+        if (!may_read_large(compare) || common_store_is_held(common))
+            continue;
+        struct kv_range range = {.key = compare->key, .want_lists = true};
+        struct kv_range_result result;
+        struct arena arena = {0};
+        struct err err;
+        kv_rev revision;
+        code = store_range(common->store, &range, &arena, &result, &revision, &err);
+        if (code == ERR_CORRUPT)
+            request->err = err;
+        arena_release(&arena);
+    }
+    return code == ERR_CORRUPT ? code : ERR_OK;
+}
+
 static enum err_code check_history_change(const struct requests *requests,
                                           struct kv_request *request)
 {
@@ -160,6 +194,8 @@ static enum err_code refuse(struct requests *requests, struct kv_request *reques
         code = check_corrupt(requests, request);
     if (!code)
         code = check_leases(requests, request);
+    if (!code)
+        code = check_compared(requests, request);
     return code ? code : check_room(requests, request);
 }
 
