@@ -370,6 +370,9 @@ static void end_send(struct watching *watching, enum err_code code, kv_rev compa
             send(stream, &(struct head){.id = watching->id, .created = true}, NULL);
         head = (struct head){
             .id = watching->id, .canceled = true, .compact_revision = compact_revision};
+    } else if (code == ERR_CORRUPT && watching->is_created) {
+        head.id = watching->id;
+        head.created = false;
     }
     send(stream, &head, NULL);
 }

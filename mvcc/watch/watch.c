@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "mvcc/backend/values.h"
 #include "mvcc/store/store_internal.h"
 #include "mvcc/watch/watch_read.h"
 #include "proto/base/check.h"
@@ -449,6 +450,11 @@ static void groups_clear(struct watch_tell *tell)
     tell->group_count = 0;
 }
 
+bool watch_hub_survives(const struct watch_hub *hub, enum err_code code)
+{
+    return code == ERR_CORRUPT && values_damage(hub->store->backend, NULL);
+}
+
 static enum err_code batch_tell(struct watch_hub *hub, kv_rev from, struct err *err)
 {
     drafts_gather(hub);
@@ -456,6 +462,10 @@ static enum err_code batch_tell(struct watch_hub *hub, kv_rev from, struct err *
     if (hub->tell.group_count == 0)
         return ERR_OK;
     enum err_code code = drafts_build(hub, err);
+    if (watch_hub_survives(hub, code)) {    /* their reading meets the damage again, and ends them */
+        groups_defer(hub, &hub->tell, false, from);
+        return ERR_OK;
+    }
     if (code)
         groups_clear(&hub->tell);
     else
@@ -560,6 +570,12 @@ static enum err_code reading_finish(struct watch_hub *hub, struct err *err)
         groups_clear(&reading->tell);
     }
     tell_all(hub, &reading->tell, reading->from, reading->covered);
+    if (watch_hub_survives(hub, reading->code))
+        LIST_FOR_EACH_SAFE(link, &hub->watchers[READ]) {
+            struct watcher *watcher = watcher_of(link);
+            leave(hub, watcher);
+            end(hub, watcher, ERR_CORRUPT);
+        }
     reading_sort(hub);
     enum err_code code = reading->code == ERR_COMPACTED ? ERR_OK : reading->code;
     reading_end(hub);

@@ -27,7 +27,7 @@ static void read_done(struct worker_job *job)
     struct common *common = watches->common;
     struct err err = {0};
     enum err_code code = watch_hub_read_done(watches->hub, &err);
-    if (code != ERR_OK)
+    if (code != ERR_OK && !watch_hub_survives(watches->hub, code))
         common_fail(common, code, &err);
     common_wake(common);
 }
@@ -43,7 +43,7 @@ static bool end(void *part)
     int64_t start = common_now(common);
     enum err_code code =
         watch_hub_turn(watches->hub, start >= watches->slow_until_ns, &work, &err);
-    if (code != ERR_OK) {
+    if (code != ERR_OK && !watch_hub_survives(watches->hub, code)) {
         common_fail(common, code, &err);
         return true;
     }
