@@ -123,8 +123,8 @@ struct handle {
     pid_t locker;          /* the process that locked through it last; 0: none has */
     /* the last lock that was found not to concern it, which spares reading /proc again */
     struct lock_request stranger_to;
-    int64_t checked_ms;    /* when a save was last found possible (op_file.c) */
-    bool reached_end;      /* by its last READ */
+    int64_t checked_ms; /* when a save was last found possible (op_file.c) */
+    bool reached_end;   /* by its last READ */
     struct ahead ahead;
     bool is_admitted;      /* its process may use the database that it is a file of (fs/lock) */
     bool has_moved;        /* to a version of another host; fs/lock clears it */

@@ -33,8 +33,8 @@ struct fs_task {
     /* of the notifier's own system calls (replay.h): local state is enough, and it waits for
      * nobody */
     bool is_replay;
-    /* its next lookup in the live tree may use lookup_cache.h. One that is repeated must not: it waits
-     * for a change */
+    /* its next lookup in the live tree may use lookup_cache.h. One that is repeated must not: it
+     * waits for a change */
     bool may_reuse;
     uint32_t tries;
     struct author author;         /* of its changes; without has_uid, they have none */

@@ -138,7 +138,8 @@ static enum err_code describe(struct transfer_out *out, struct err *err)
     return code;
 }
 
-/* Returns the voter that has most of the log, except the last receiver; RAFT_NOBODY: none answers. */
+/* Returns the voter that has most of the log, except the last receiver; RAFT_NOBODY: none answers.
+ */
 static raft_id find_other_sender(const struct transfer *transfer)
 {
     const struct common *common = transfer->common;

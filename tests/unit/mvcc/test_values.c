@@ -26,7 +26,8 @@ static atomic_bool fails_file_sync, fails_folder_sync;
 int statvfs(const char *restrict path, struct statvfs *restrict ret)
 {
     (void)path;
-    *ret = (struct statvfs){.f_frsize = KIB, .f_blocks = PLENTY / KIB, .f_bavail = free_bytes / KIB};
+    *ret =
+        (struct statvfs){.f_frsize = KIB, .f_blocks = PLENTY / KIB, .f_bavail = free_bytes / KIB};
     return 0;
 }
 

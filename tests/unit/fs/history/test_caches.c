@@ -1,8 +1,9 @@
 /* Lookups and listings that are served from memory, and the changes that end that. */
 #include "tests/unit/fs/history/fixture.h"
 
-#define TRIES 100 /* the barrier of a pin expires with time: one of the tries must be fast enough  \
-                   */
+#define TRIES                                                                                      \
+    100 /* the barrier of a pin expires with time: one of the tries must be fast enough            \
+         */
 
 static struct listed listed;
 
