@@ -57,9 +57,9 @@ struct value_files {
     struct list open;     /* most recently used first */
     size_t open_count;
     bool is_folder_dirty;
+    atomic_bool has_retired;
     struct list holds, retired; /* the latter by epoch */
     uint64_t epoch;
-    atomic_bool has_retired;
     _Atomic uint64_t unreadable; /* the file that was logged last */
     _Atomic uint64_t damaged;    /* the file of damage; 0: none */
     struct err damage;
