@@ -98,6 +98,10 @@ static enum err_code append(struct logwriter *writer, struct raft_message *messa
     struct hard_state state = state_of(message);
     struct err err = {0};
     enum err_code code = ERR_OK;
+    if (writer->code != ERR_OK) {           /* an earlier message may be missing in the log */
+        raft_message_free(writer->mem, message);
+        return ERR_IO;
+    }
     if (message->snapshot)
         code = wal_mark(writer->wal, &message->snapshot->mark, &err);
     if (code == ERR_OK)

@@ -5,6 +5,8 @@ simulate=$BUILDDIR/tests/sim/simulate
 "$simulate" --seeds 40 --from 1 --no-shrink && "$simulate" --twice 5 --from 1 || exit 1
 # A configuration entry is still queued when the core restores a newer snapshot.
 "$simulate" --seeds 1 --from 978403132 --no-shrink || exit 1
+# The log fails while several appends wait for space.
+"$simulate" --seeds 1 --from 182469983 --no-shrink || exit 1
 folder=$(mktemp -d "$BUILDDIR/tests/sim/leveldb-XXXXXX") || exit 1
 trap 'rm -rf "$folder"' EXIT
 "$simulate" --seeds 8 --from 1 --leveldb "$folder" --no-shrink &&
