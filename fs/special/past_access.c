@@ -127,11 +127,11 @@ static void check_parent(struct fs_op *op)
 {
     struct bytes key = op->keep.past.key;
     size_t base = task_base_at(key);
-    if (op->keep.past.for_all && cache_is_public(op->task.fs, op->keep.past.node->parent))
-        check_not_moved(op);
-    else if (!op->keep.past.is_directory && op->keep.past.node->step == STEP_OWN_VALUE)
+    bool is_known =
+        op->keep.past.for_all && cache_is_public(op->task.fs, op->keep.past.node->parent);
+    if (!is_known && !op->keep.past.is_directory && op->keep.past.node->step == STEP_OWN_VALUE)
         check_folder(op, key, X_OK);
-    else if (base > 0 && base >= op->task.fs->layout.prefix.size)
+    else if (!is_known && base > 0 && base >= op->task.fs->layout.prefix.size)
         check_folder(op, task_folder_of(key), X_OK);
     else
         check_not_moved(op);
