@@ -24,7 +24,7 @@
 #define LOG_FILE "wal/(seal|seal\\.tmp|[0-9a-f]{16}\\.(seg|zero|used|tmp))"
 #define STORE_FILE                                                                                 \
     "(" STORES "|copies/[0-9]+)/(OWNER|LOCK|LOG|LOG\\.old|CURRENT|MANIFEST-[0-9]+|"                \
-    "(aside/[0-9]+-)?[0-9]{6,}\\.(log|ldb|sst|dbtmp))(\\.new)?"
+    "(aside/[0-9]+-)?[0-9]{6,}\\.(log|ldb|sst|val|dbtmp))(\\.new)?"
 
 #define TEXT_TITLE "concordfs "
 
