@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "fs/open/handle.h"
+#include "fs/open/handles.h"
 #include "fs/open/image.h"
 #include "fs/open/permits.h"
 #include "fs/request/make.h"
@@ -99,6 +100,28 @@ void op_symlink(struct fs_op *op)
         make_start(op, META_SYMLINK, 0777, 0, op->request.data);
 }
 
+static void readlink_on_old(struct fs_op *op, enum err_code code)
+{
+    const struct kv_range_result *range = &op->task.kv.result.range;
+    if (code == ERR_OK && range->count && range->items[0].create_revision == op->node->told.create_revision)
+        op_answer_data(op, range->items[0].value);
+    else
+        op_answer_errno(op, ESTALE);
+}
+
+/* Another file has the link's name. The kernel walks again only once; after that the caller gets the link that it found. */
+static void readlink_replaced(struct fs_op *op)
+{
+    struct node *node = op->node;
+    if (node->kind != NODE_LIVE || !node->told.mod_revision || estale_may_answer(op->task.fs->handles, op->request.pid)) {
+        op_answer_errno(op, ESTALE);
+        return;
+    }
+    task_prepare(&op->task, KV_RANGE)->range = (struct kv_range){
+        .key = task_key(&op->task, node), .revision = node->told.mod_revision, .limit = 1, .serializable = true};
+    op_submit(op, readlink_on_old);
+}
+
 static void readlink_on_read(struct fs_op *op, enum err_code code)
 {
     const struct kv_range_result *range = &op->task.kv.result.range;
@@ -107,7 +130,7 @@ static void readlink_on_read(struct fs_op *op, enum err_code code)
         op_answer_code(op, code, false);
     else if (range->count == 0 ||
              (node->told.known && range->items[0].create_revision != node->told.create_revision))
-        op_answer_errno(op, ESTALE);            /* another one has its name: the kernel walks again */
+        readlink_replaced(op);
     else
         op_answer_data(op, range->items[0].value);
 }
@@ -115,8 +138,12 @@ static void readlink_on_read(struct fs_op *op, enum err_code code)
 void op_readlink(struct fs_op *op)
 {
     struct node *node = op->node;
-    if ((node->kind != NODE_LIVE && node->kind != NODE_PAST) || node->removed) {
-        op_answer_errno(op, node->removed ? ESTALE : EINVAL);
+    if (node->removed) {
+        readlink_replaced(op);
+        return;
+    }
+    if (node->kind != NODE_LIVE && node->kind != NODE_PAST) {
+        op_answer_errno(op, EINVAL);
         return;
     }
     struct kv_request *request = task_prepare(&op->task, KV_RANGE);

@@ -156,6 +156,25 @@ static void test_unlink_of_what_stands_there_now(void **state)
     assert_int_equal(mount->attr.st_nlink, 0);
 }
 
+static void make_link(struct sim_mount *mount, const char *target)
+{
+    assert_int_equal(ask(mount, (struct kernel_request){.kind = KERNEL_SYMLINK, .node = NODE_ROOT,
+                                                        .name = NAME("l"), .data = NAME(target)}), 0);
+}
+
+/* The kernel repeats a walk once. A second ESTALE would reach the program. */
+static void test_replaced_link(void **state)
+{
+    struct sim_mount *mount = *state;
+    make_link(mount, "old");
+    struct kernel_request request = {.kind = KERNEL_READLINK, .node = found(mount, NODE_ROOT, "l")};
+    assert_int_equal(take_away(mount, KERNEL_UNLINK, NODE_ROOT, "l"), 0);
+    make_link(mount, "new");
+    assert_int_equal(ask(mount, request), -ESTALE);
+    assert_int_equal(ask(mount, request), 0);
+    assert_true(sim_data_is(mount, "old"));
+}
+
 static void test_links_and_nodes(void **state)
 {
     struct sim_mount *mount = *state;
@@ -731,7 +750,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(test_##name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(directories), TEST(directories_of_keys), TEST(unlink_of_what_stands_there_now),
-        TEST(links_and_nodes), TEST(names_that_cannot_be_made), TEST(a_key_that_is_a_directory),
+        TEST(links_and_nodes), TEST(replaced_link), TEST(names_that_cannot_be_made), TEST(a_key_that_is_a_directory),
         TEST(rename_files), TEST(rename_directories), TEST(rename_keeps_the_parent),
         TEST(modes_die_with_their_key), TEST(times), TEST(xattrs),
         TEST(listing_with_names_coming_and_going), TEST(what_a_listing_shows),
