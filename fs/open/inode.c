@@ -262,8 +262,7 @@ static void twin_set(struct node *node, const struct rope *content, uint64_t off
     while (offset < end && offset < content->size) {
         struct extent part = rope_part(content, offset, end - offset);
         if (content->size <= FILE_SIZE_WHOLE && part.piece && part.piece->draft) {
-            struct bytes bytes = bytes_of(piece_bytes(part.piece).data + part.offset, part.size);
-            CHECK(rope_write(twin, NULL, offset, bytes) == ERR_OK);
+            CHECK(rope_write(twin, NULL, offset, extent_bytes(&part)) == ERR_OK);
         } else {
             rope_copy(twin, offset, content, offset, part.size);
         }

@@ -29,6 +29,11 @@ off_t dir_offset(uint32_t section, uint32_t place, struct bytes name)
                    (uint64_t)place << HASH_BITS | name_hash(name));
 }
 
+off_t dir_offset_in(uint32_t section, off_t in_first)
+{
+    return in_first + (off_t)((uint64_t)section << (PLACE_BITS + HASH_BITS));
+}
+
 bool dir_offset_split(off_t offset, uint32_t *ret_section, uint32_t *ret_place, uint32_t *ret_hash)
 {
     uint64_t bits = (uint64_t)offset;

@@ -26,6 +26,7 @@
 struct dir_shown {
     ino_t ino;                          /* 0: nothing yet */
     mode_t type;
+    off_t plain_offset;                 /* its offset in section 0, if its file name is the raw name; else 0 */
     int64_t primed_ms;                  /* when the kernel got its node and attributes; 0: never */
 };
 
@@ -101,6 +102,8 @@ bool dir_chunk_place_after(const struct dir_chunk *chunk, uint32_t place, uint32
 
 /* The offset behind the entry at place of a chunk of section. */
 off_t dir_offset(uint32_t section, uint32_t place, struct bytes name);
+/* The same, from the offset that the entry would have in section 0. */
+off_t dir_offset_in(uint32_t section, off_t in_first);
 /* Its parts; false: not an offset of ours. */
 bool dir_offset_split(off_t offset, uint32_t *ret_section, uint32_t *ret_place, uint32_t *ret_hash);
 

@@ -307,13 +307,21 @@ static bool emit_name(struct filling *filling, const struct dir_chunk *chunk, si
     struct fs_op *op = filling->op;
     struct fs_dir *dir = filling->dir;
     const struct kv_name *found = &chunk->listing.result.names[place];
-    off_t next = dir_offset(chunk->section, (uint32_t)place, found->name);
+    struct dir_shown *shown = &chunk->listing.shown[place];
+    bool is_primed = shown->primed_ms && filling->now_ms - shown->primed_ms < PRIMED_MS;
+    bool is_known = shown->ino && (!filling->plus || is_primed);
     uint8_t name[NAME_SIZE_MAX + 1];
     bool partial;
     struct fs_file file;
     filling->read = chunk->listing.revision;
     if (was_pending(dir, found->name))
         return true;
+    if (is_known && shown->plain_offset && dir->node->kind != NODE_VERSIONS) {
+        *(uint8_t *)mempcpy(name, found->name.data, found->name.size) = 0;
+        return emit_simple(filling, (const char *)name, shown->ino, shown->type,
+                           dir_offset_in(chunk->section, shown->plain_offset));
+    }
+    off_t in_first = dir_offset(0, (uint32_t)place, found->name), next = dir_offset_in(chunk->section, in_first);
     if (!spell_name(dir, found->name, name_before(chunk, place), name, &partial))
         return true;
     if (dir->node->kind == NODE_VERSIONS)
@@ -321,9 +329,7 @@ static bool emit_name(struct filling *filling, const struct dir_chunk *chunk, si
                emit_simple(filling, (const char *)name, versions_ino(dir->node, found->name), S_IFDIR, next);
     if (partial)
         return emit_partial(filling, (const char *)name, next);
-    struct dir_shown *shown = &chunk->listing.shown[place];
-    bool is_primed = shown->primed_ms && filling->now_ms - shown->primed_ms < PRIMED_MS;
-    if (shown->ino && (!filling->plus || is_primed))
+    if (is_known)
         return emit_simple(filling, (const char *)name, shown->ino, shown->type, next);
     if (!layout_file(&op->task.fs->layout, dir->directory, found, false, dir->node->revision, &op->task.arena,
                      &file))
@@ -332,6 +338,7 @@ static bool emit_name(struct filling *filling, const struct dir_chunk *chunk, si
     bool fits = emit_file(filling, (const char *)name, STEP_COMPONENT,
                           bytes_skip(found->name, dir->beginning.size), &file, next);
     *shown = (struct dir_shown){file.attr.st_ino, file.attr.st_mode & S_IFMT,
+                                bytes_equal(bytes_of_text((const char *)name), found->name) ? in_first : 0,
                                 filling->node_count > node_count ? filling->now_ms : 0};
     return fits;
 }

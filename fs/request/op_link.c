@@ -100,26 +100,26 @@ void op_symlink(struct fs_op *op)
         make_start(op, META_SYMLINK, 0777, 0, op->request.data);
 }
 
-static void readlink_on_old(struct fs_op *op, enum err_code code)
+static void readlink_on_read(struct fs_op *op, enum err_code code);
+
+/* revision 0: the newest one. */
+static void readlink_at(struct fs_op *op, kv_rev revision)
 {
-    const struct kv_range_result *range = &op->task.kv.result.range;
-    if (code == ERR_OK && range->count && range->items[0].create_revision == op->node->told.create_revision)
-        op_answer_data(op, range->items[0].value);
-    else
-        op_answer_errno(op, ESTALE);
+    task_prepare(&op->task, KV_RANGE)->range = (struct kv_range){
+        .key = task_key(&op->task, op->node), .revision = revision, .limit = 1,
+        .serializable = revision || op->task.fs->options.reads == FS_READS_LOCAL};
+    op_submit(op, readlink_on_read);
 }
 
 /* Another file has the link's name. The kernel walks again only once; after that the caller gets the link that it found. */
 static void readlink_replaced(struct fs_op *op)
 {
     struct node *node = op->node;
-    if (node->kind != NODE_LIVE || !node->told.mod_revision || estale_may_answer(op->task.fs->handles, op->request.pid)) {
+    if (node->kind != NODE_LIVE || !node->told.mod_revision || op->task.tries++ > 0 ||
+        estale_may_answer(op->task.fs->handles, op->request.pid))
         op_answer_errno(op, ESTALE);
-        return;
-    }
-    task_prepare(&op->task, KV_RANGE)->range = (struct kv_range){
-        .key = task_key(&op->task, node), .revision = node->told.mod_revision, .limit = 1, .serializable = true};
-    op_submit(op, readlink_on_old);
+    else
+        readlink_at(op, node->told.mod_revision);
 }
 
 static void readlink_on_read(struct fs_op *op, enum err_code code)
@@ -138,19 +138,12 @@ static void readlink_on_read(struct fs_op *op, enum err_code code)
 void op_readlink(struct fs_op *op)
 {
     struct node *node = op->node;
-    if (node->removed) {
+    if (node->removed)
         readlink_replaced(op);
-        return;
-    }
-    if (node->kind != NODE_LIVE && node->kind != NODE_PAST) {
+    else if (node->kind != NODE_LIVE && node->kind != NODE_PAST)
         op_answer_errno(op, EINVAL);
-        return;
-    }
-    struct kv_request *request = task_prepare(&op->task, KV_RANGE);
-    request->range = (struct kv_range){
-        .key = task_key(&op->task, node), .revision = node->revision, .limit = 1,
-        .serializable = node->revision || op->task.fs->options.reads == FS_READS_LOCAL};
-    op_submit(op, readlink_on_read);
+    else
+        readlink_at(op, node->revision);
 }
 
 /* ---- MKNOD, LINK ---- */

@@ -25,19 +25,26 @@ static bool is_unsaved(const struct extent *extent)
     return extent->piece && !piece_is_stored(extent->piece);
 }
 
+static uint64_t unsaved_bytes(const struct rope *content)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < content->count; i++)
+        bytes += is_unsaved(&content->extents[i]) ? content->extents[i].size : 0;
+    return bytes;
+}
+
 static bool can_carry(const struct rope *content)
 {
-    uint64_t bytes = 0, count = 0;
+    uint64_t count = 0;
     for (size_t i = 0; i < content->count; i++) {
         const struct extent *extent = &content->extents[i];
         if (!is_unsaved(extent))
             continue;
         if (extent->piece->state == PIECE_QUEUED)
             return false;
-        bytes += extent->size;
         count++;
     }
-    return bytes <= CARRIED_BYTES_MAX && count <= CARRIED_PIECES_MAX;
+    return count <= CARRIED_PIECES_MAX && unsaved_bytes(content) <= CARRIED_BYTES_MAX;
 }
 
 /* ---- a base that is one value ---- */
@@ -117,13 +124,11 @@ static bool find_tail(const struct rope *content, struct extent *ret)
  * one value becomes one again when most of it is new, or it shrinks below a power of two. */
 static bool is_better_whole(const struct edit *edit, const struct rope *content)
 {
-    uint64_t size = content->size, unsaved = 0;
+    uint64_t size = content->size;
     if (size > FILE_SIZE_WHOLE || rope_hole_bytes(content) > EDIT_WHOLE_MAX)
         return false;
-    for (size_t i = 0; i < content->count; i++)
-        unsaved += is_unsaved(&content->extents[i]) ? content->extents[i].size : 0;
     bool has_shrunk = size < edit->base_size && size < (size ^ edit->base_size);
-    return size <= EDIT_WHOLE_MAX || has_shrunk || size < 2 * unsaved;
+    return size <= EDIT_WHOLE_MAX || has_shrunk || size < 2 * unsaved_bytes(content);
 }
 
 bool edit_find_merge(const struct edit *edit, const struct rope *content, struct extent *ret)
@@ -155,7 +160,7 @@ bool edit_carry(struct edit *edit, struct uploads *uploads, struct rope *content
         struct extent extent = content->extents[i];
         if (!is_unsaved(&extent))
             continue;
-        struct bytes bytes = bytes_of(piece_bytes(extent.piece).data + extent.offset, extent.size);
+        struct bytes bytes = extent_bytes(&extent);
         struct piece *piece = piece_get(&uploads->pieces, ++uploads->next_id);
         piece_edit_append_piece(&edit->pieces, piece->id, bytes);
         piece_cache(piece, bytes, NULL);

@@ -17,11 +17,6 @@ struct fetch {
     uint8_t bytes[];
 };
 
-static struct bytes extent_bytes(const struct extent *extent)
-{
-    return bytes_of(piece_bytes(extent->piece).data + extent->offset, extent->size);
-}
-
 static void finish(struct fs_task *task, enum err_code code, struct bytes bytes)
 {
     struct fetch *fetch = task->fetching;

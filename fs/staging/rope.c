@@ -231,7 +231,7 @@ bool extent_read(const struct extent *extent, uint8_t *to)
     if (!extent->piece)
         memset(to, 0, extent->size);
     else if (extent->piece->draft)
-        memcpy(to, piece_bytes(extent->piece).data + extent->offset, extent->size);
+        memcpy(to, extent_bytes(extent).data, extent->size);
     return !extent->piece || extent->piece->draft;
 }
 

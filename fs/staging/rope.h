@@ -66,6 +66,11 @@ size_t rope_index(const struct rope *rope, uint64_t offset);
 /* Returns what is left of that extent from offset on, up to size bytes. offset is below the rope's
  * size. */
 struct extent rope_part(const struct rope *rope, uint64_t offset, uint64_t size);
+/* Returns the bytes of an extent whose piece is here. */
+static inline struct bytes extent_bytes(const struct extent *extent)
+{
+    return bytes_of(piece_bytes(extent->piece).data + extent->offset, extent->size);
+}
 /* Copies the bytes of extent. Returns false if they are not here (fetch.h). */
 bool extent_read(const struct extent *extent, uint8_t *to);
 /* Returns true if a piece of rope is in the store. */

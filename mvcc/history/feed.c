@@ -78,15 +78,11 @@ static enum err_code read_extents(struct reading *reading, const struct head *he
 static enum err_code emit_piece(struct reading *reading, const struct piece_extent *extent,
                                 uint64_t remaining)
 {
-    kv_rev revision = reading->cursor.point.revision;
     struct arena arena = {0};
-    struct head head;
     struct bytes piece;
-    enum err_code code = index_get(reading->view, piece_key(extent->id, &arena), revision, &arena,
-                                   &head, &piece, reading->err);
-    if (code == ERR_NOT_FOUND || (!code && piece.size < extent->offset + extent->size))
-        code = err_set(reading->err, ERR_CORRUPT, "the store lacks piece %016" PRIx64, extent->id);
-    else if (!code)
+    enum err_code code = large_piece(reading->view, reading->cursor.point.revision, extent, &arena,
+                                     &piece, reading->err);
+    if (!code)
         emit(reading, &(struct feed_item){.kind = FEED_PIECE,
                                           .piece_id = extent->id,
                                           .offset = extent->offset,

@@ -6,19 +6,21 @@
 
 #include "proto/piece_edit.h"
 
-static enum err_code piece_lacks(uint64_t id, const struct head *head, struct err *err)
+static enum err_code piece_lacks(uint64_t id, kv_rev revision, struct err *err)
 {
     return err_set(err, ERR_CORRUPT, "the store lacks piece %016" PRIx64 " of revision %" PRId64,
-                   id, head->mod.main);
+                   id, revision);
 }
 
-static enum err_code piece_read(const struct view *view, const struct head *head, uint64_t id,
-                                struct arena *arena, struct bytes *ret, struct err *err)
+enum err_code large_piece(const struct view *view, kv_rev revision,
+                          const struct piece_extent *extent, struct arena *arena, struct bytes *ret,
+                          struct err *err)
 {
     struct head found;
     enum err_code code =
-        index_get(view, piece_key(id, arena), head->mod.main, arena, &found, ret, err);
-    return code == ERR_NOT_FOUND ? piece_lacks(id, head, err) : code;
+        index_get(view, piece_key(extent->id, arena), revision, arena, &found, ret, err);
+    bool is_short = !code && ret->size < extent->offset + extent->size;
+    return code == ERR_NOT_FOUND || is_short ? piece_lacks(extent->id, revision, err) : code;
 }
 
 /* ---- lists ---- */
@@ -32,7 +34,8 @@ enum err_code large_list_read(const struct view *view, const struct head *head, 
     enum err_code code = index_stored(view, head, arena, &ret->list, err);
     if (code || !piece_patched_decode(ret->list, &ret->base_id, &patch))
         return code;
-    code = piece_read(view, head, ret->base_id, arena, &ret->base, err);
+    code = large_piece(view, head->mod.main, &(struct piece_extent){.id = ret->base_id}, arena,
+                       &ret->base, err);
     if (!code && !piece_patch_apply(ret->base, patch, &list))
         code = err_set(err, ERR_CORRUPT, "the list of revision %" PRId64 " does not fit its base",
                        head->mod.main);
@@ -95,10 +98,10 @@ static enum err_code parts_read(const struct view *view, const struct head *head
         const struct piece_extent *extent = &parts[i].extent;
         if (i == 0 || extent->id != parts[i - 1].extent.id) {
             arena_clear(&arena);
-            code = piece_read(view, head, extent->id, &arena, &piece, err);
+            code = large_piece(view, head->mod.main, extent, &arena, &piece, err);
         }
         if (!code && piece.size < extent->offset + extent->size)
-            code = piece_lacks(extent->id, head, err);
+            code = piece_lacks(extent->id, head->mod.main, err);
         else if (!code)
             memcpy(value + parts[i].start, piece.data + extent->offset, extent->size);
     }

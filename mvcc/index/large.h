@@ -3,6 +3,7 @@
 #define MVCC_LARGE_H
 
 #include "mvcc/index/index.h"
+#include "proto/pieces.h"
 
 /* The placeholder has the size between these. */
 #define LARGE_TEXT_START "concordfs: large value of "
@@ -14,6 +15,10 @@ struct large_list {
     struct bytes base; /* the content of that chunk */
 };
 
+/* Reads the whole chunk that extent is a part of. CORRUPT: it is missing, or too short. */
+enum err_code large_piece(const struct view *view, kv_rev revision,
+                          const struct piece_extent *extent, struct arena *arena, struct bytes *ret,
+                          struct err *err) MUST_USE;
 /* Reads the whole list of a version in chunks, however it is stored. */
 enum err_code large_list_read(const struct view *view, const struct head *head, struct arena *arena,
                               struct large_list *ret, struct err *err) MUST_USE;

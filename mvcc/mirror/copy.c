@@ -459,15 +459,14 @@ enum err_code copy_compact_step(struct copy *copy, struct err *err)
 static enum err_code open_store(struct copy **ret, struct backend *backend, bool create,
                                 struct err *err)
 {
-    struct store_options options = {.backend = backend, .level = LEVEL_KNOWN, .create = create};
+    struct store_options options = {
+        .backend = backend, .level = LEVEL_KNOWN, .create = create, .is_unordered = true};
     *ret = mem_xzalloc(sizeof **ret);
     (*ret)->next_sub = FIRST_PIECE_SUB;
     enum err_code code = store_open(&(*ret)->store, &options, err);
     if (code)
         return code;
     batch_drop_cache((*ret)->store->batch);
-    spans_free((*ret)->store->spans); /* a seed does not write in the order of revisions */
-    (*ret)->store->spans = NULL;
     return store_forget_logs((*ret)->store, err);
 }
 

@@ -302,7 +302,8 @@ enum err_code store_open(struct store **ret, const struct store_options *options
         store_close(store);
         return code;
     }
-    store->spans = spans_new(store->state.revision, SPAN_LIMITS_DEFAULT);
+    if (!options->is_unordered)
+        store->spans = spans_new(store->state.revision, SPAN_LIMITS_DEFAULT);
     store_publish(store);
     store->durable = store->state.applied;  /* it was read from tables alone */
     TRACE(store->trace, "store open applied=%llu revision=%lld",

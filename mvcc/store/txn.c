@@ -621,8 +621,9 @@ static enum err_code do_range(struct txn *txn, const struct kv_range *range, boo
 {
     if (!want)
         return ERR_OK;
-    kv_rev at = range->revision ? range->revision : txn->main;
-    return range_read(&txn->view, range, at, arena, &ret->range, err);
+    if (range->revision)
+        return range_read(&txn->view, range, range->revision, arena, &ret->range, err);
+    return range_read_newest(&txn->view, range, txn->main, arena, &ret->range, err);
 }
 
 /* Responses are built before the memory budget of the clients sees them, so a batch has its own limit. Small ones are

@@ -4,7 +4,9 @@
 # Times file operations on a follower of three, in three clusters: with reads=lease, with
 # reads=strict, and of the program BASELINE with its defaults. Without BASELINE, the second one is
 # the baseline. BENCH_DIR chooses the disk (default: $TMPDIR or /tmp). See bench_leases.py.
+# AGED=yes ages the stores first (aged.sh).
 set -eu
+. "$(dirname "$0")/aged.sh"
 program=${CONCORDFS:-${BUILDDIR:-.}/concordfs}
 base=$(mktemp -d "${BENCH_DIR:-${TMPDIR:-/tmp}}/concordfs-bench-XXXXXX")
 daemons=
@@ -43,6 +45,7 @@ form() { # NAME PROGRAM OPTIONS
             sleep 0.1
         done 2>/dev/null
     done
+    age_store "$2" "$base/$1/data-a" "$base/$1/a"
 }
 
 form lease "$program" reads=lease
