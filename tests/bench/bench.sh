@@ -64,6 +64,7 @@ mkdir -p "$base/source/project/src"
 export BENCH_PROJECT="$base/source/project" BENCH_TAR="$base/source/tree.tar" BENCH_GIT="$base/source/repository" BENCH_HUGE="$memory/source"
 
 # Prints what a copy of 200 MiB costs a new daemon in memory, and the device in bytes until it is quiet again.
+# The first copy also pays for the new segments of the log, which are filled with zeros once.
 copy_costs() {
     "$program" umount "$base/ours"
     rm -r "$base/data"
@@ -74,13 +75,15 @@ copy_costs() {
     sync
     echo 5 >"/proc/$daemon/clear_refs"      # resets the peak
     resident=$(awk '/^VmRSS/ { print $2 }' "/proc/$daemon/status")
-    written=$(device_bytes "$base")
-    cp "$BENCH_HUGE" "$base/ours/costs"
-    sleep 5
-    sync
-    awk -v resident="$resident" -v written="$(($(device_bytes "$base") - written))" '/^VmHWM/ {
-        printf "cp-200m-costs    %.0f MiB of extra memory, %.2f bytes to the device for each byte\n",
-            ($2 - resident) / 1024, written / 209715200 }' "/proc/$daemon/status"
+    for copy in first second third; do
+        written=$(device_bytes "$base")
+        cp "$BENCH_HUGE" "$base/ours/$copy"
+        sleep 3
+        sync
+        awk -v copy=$copy -v resident="$resident" -v written="$(($(device_bytes "$base") - written))" '/^VmHWM/ {
+            printf "cp-200m-costs    %s copy: %.0f MiB of extra memory, %.2f bytes to the device for each byte\n",
+                copy, ($2 - resident) / 1024, written / 209715200 }' "/proc/$daemon/status"
+    done
 }
 
 # Starts three members, of which a leads.
