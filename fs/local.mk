@@ -11,6 +11,7 @@ libfs_a_SOURCES += \
 	fs/tree/interrupt.h fs/tree/kernel.h \
 	fs/tree/layout.c fs/tree/layout.h fs/tree/nodes.c fs/tree/nodes.h fs/tree/op.c fs/tree/op.h \
 	fs/tree/process.c fs/tree/process.h fs/tree/tree.c fs/tree/tree.h \
+	fs/tree/ids.c fs/tree/ids.h fs/tree/record.c fs/tree/record.h \
 	fs/tree/acl.c fs/tree/acl.h fs/tree/mount_lease.c fs/tree/mount_lease.h fs/tree/xattr.c fs/tree/xattr.h
 
 # kernel: the FUSE descriptor, invalidation, inotify
@@ -19,7 +20,7 @@ libfs_a_SOURCES += \
 	fs/kernel/device.c fs/kernel/device.h \
 	fs/kernel/follow.c fs/kernel/follow.h fs/kernel/kernel_fuse.c \
 	fs/kernel/mount_error.c fs/kernel/mount_error.h \
-	fs/kernel/pager.c fs/kernel/pager.h \
+	fs/kernel/pager.c fs/kernel/pager.h fs/kernel/separate.c fs/kernel/separate.h \
 	fs/kernel/notify.c fs/kernel/notify.h fs/kernel/remount.c fs/kernel/remount.h \
 	fs/kernel/replay.c fs/kernel/replay.h fs/kernel/watchers.c fs/kernel/watchers.h
 
@@ -66,6 +67,12 @@ libfs_a_SOURCES += \
 	fs/request/requests.h fs/request/make.c fs/request/make.h fs/request/op_attr.c fs/request/op_dir.c \
 	fs/request/op_file.c fs/request/op_link.c fs/request/op_open.c fs/request/op_lookup.c fs/request/op_rename.c
 
+# restart: the state that the next daemon goes on with
+libfs_a_SOURCES += \
+	fs/restart/encode.c fs/restart/format.h fs/restart/gap.c fs/restart/load.c fs/restart/load.h \
+	fs/restart/lost.c fs/restart/lost.h fs/restart/pause.c fs/restart/restart.c fs/restart/restart.h \
+	fs/restart/state.h fs/restart/table.c fs/restart/table.h
+
 # program: mount and main
 libfs_a_SOURCES += \
 	fs/program/mount_note.c fs/program/mount_note.h \
@@ -73,7 +80,7 @@ libfs_a_SOURCES += \
 	fs/program/mountpoint.c fs/program/mountpoint.h
 
 EXTRA_DIST += fs/README.md fs/tree/README.md fs/kernel/README.md fs/staging/README.md fs/open/README.md fs/lock/README.md fs/special/README.md \
-	fs/request/README.md fs/program/README.md
+	fs/request/README.md fs/restart/README.md fs/program/README.md
 
 dist_man_MANS += fs/concordfs.7
 
@@ -83,7 +90,9 @@ concordfs_SOURCES = fs/program/main.c fs/program/cmd_mount.c fs/program/cmd_moun
 	fs/program/client_mount.c fs/program/client_mount.h fs/program/client_status.c fs/program/client_status.h \
 	fs/program/cmd_umount.c fs/program/member_mount.c fs/program/member_mount.h \
 	fs/program/mount.c fs/program/mount.h fs/program/mount_arguments.c fs/program/mount_arguments.h \
-	fs/program/cmd_conflicts.c
+	fs/program/cmd_conflicts.c fs/program/cmd_upgrade.c fs/program/handover.c fs/program/handover.h \
+	fs/program/keeper.c fs/program/keeper.h fs/program/mount_restart.c fs/program/mount_restart.h \
+	fs/program/mount_upgrade.c fs/program/mount_upgrade.h
 concordfs_LDADD = \
 	libfs.a libcluster.a libraft.a libmvcc.a libwal.a libproto.a libbase.a \
 	$(FUSE_LIBS) $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) $(NET_LIBS) -lpthread

@@ -77,7 +77,10 @@ static enum err_code scope_validate(const struct history_scope *scope, struct er
 enum err_code history_query_validate(const struct history_query *query, struct err *err)
 {
     bool needs_revision = query->kind == HISTORY_PLAN;
-    if (query->kind < HISTORY_TIMES || query->kind > (query->feed ? HISTORY_FEED : HISTORY_PINS))
+    bool is_known = (query->kind >= HISTORY_TIMES && query->kind <= HISTORY_PINS) ||
+                    (query->kind == HISTORY_FEED && query->feed) ||
+                    (query->kind == HISTORY_EVENTS && query->is_internal);
+    if (!is_known)
         return err_set(err, ERR_INVALID, "unknown kind of query %u", (unsigned)query->kind);
     if (query->time_count > HISTORY_TIMES_MAX || query->limit > HISTORY_PAGE_MAX ||
         query->name.size > NAME_SIZE_MAX || query->after.size > KEY_SIZE_MAX)

@@ -110,6 +110,10 @@ enum history_query_kind {
     HISTORY_PINS,
     /* Reads one page of the feed (feed.h). Only within the member's process. */
     HISTORY_FEED,
+    /* Returns what an observer (kv.h) is told of the revisions after revision, up to other, without
+     * locks and KV_CHANGED_TIME. A page has whole revisions; continue after result.next. Only
+     * within the member's process. */
+    HISTORY_EVENTS,
 };
 
 struct history_query {
@@ -130,6 +134,7 @@ struct history_query {
      * has not reached the time. No read barrier is needed, so set serializable too. */
     bool must_be_final;
     const struct feed_query *feed;
+    bool is_internal; /* required for EVENTS; it is never encoded */
 };
 
 struct history_point {
@@ -179,6 +184,11 @@ struct history_pin {
     kv_time created;
 };
 
+struct history_event {
+    struct kv_changed changed;  /* of a rename only the revision */
+    const struct kv_move *move; /* NULL unless a rename begins */
+};
+
 /* Lives in the request's arena. Errors of queries: COMPACTED, FUTURE, INVALID, and those of any
  * read (kv.h). */
 struct history_result {
@@ -189,6 +199,7 @@ struct history_result {
     struct history_difference *differences;
     struct history_pin *pins;
     struct feed_page *feed;
+    struct history_event *events;
     kv_rev next; /* LOG: the revision of the next query; 0: no older change exists */
     bool more;   /* DIFF */
 };

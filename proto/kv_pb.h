@@ -86,7 +86,16 @@ enum socket_kind { SOCKET_RANGE = 1, SOCKET_TXN, SOCKET_COMPACT, SOCKET_STATUS, 
                    SOCKET_LEASE,
                    SOCKET_MOUNT = 16 };
 
-enum socket_mount_action { SOCKET_MOUNT_ADOPT = 1, SOCKET_MOUNT_RETRY };
+enum socket_mount_action { SOCKET_MOUNT_ADOPT = 1, SOCKET_MOUNT_RETRY, SOCKET_MOUNT_UPGRADE };
+
+/* UPGRADE does not wait. Repeat it with the same token, also on a new connection, until it fails or
+ * its text is this: */
+#define SOCKET_UPGRADED "upgraded"
+struct socket_mount {
+    enum socket_mount_action action;
+    uint64_t token;       /* UPGRADE: random, not 0 */
+    struct bytes program; /* UPGRADE: an absolute path */
+};
 
 enum socket_lease_use {
     SOCKET_LEASE_REPACK,
@@ -129,7 +138,7 @@ struct socket_request {
         struct kv_txn txn;
         struct kv_compact compact;
         struct socket_member member;
-        enum socket_mount_action mount;
+        struct socket_mount mount;
         struct {
             struct kv_lease lease;
             enum socket_lease_use lease_use;

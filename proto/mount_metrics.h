@@ -24,7 +24,8 @@ struct mount_metrics {
     struct histogram requests[MOUNT_OPERATION_COUNT];
     uint64_t requests_in_flight;
     uint64_t conflicts;                            /* in .fs/conflicts now */
-    uint64_t conflicts_created, conflicts_evicted; /* since the mount began */
+    uint64_t conflicts_created, conflicts_evicted; /* since the daemon began */
+    uint64_t crashes, upgrades; /* after which another daemon went on with the mount */
 };
 
 #endif

@@ -56,10 +56,13 @@ static Kv__SocketLease *socket_lease_build(struct arena *arena, const struct kv_
     return message;
 }
 
-static Kv__SocketMount *mount_build(struct arena *arena, enum socket_mount_action action)
+static Kv__SocketMount *mount_build(struct arena *arena, const struct socket_mount *mount)
 {
     BUILD(arena, Kv__SocketMount, KV__SOCKET_MOUNT__INIT);
-    message->action = action;
+    message->action = mount->action;
+    message->token = mount->token;
+    message->program =
+        (ProtobufCBinaryData){mount->program.size, (uint8_t *)(uintptr_t)mount->program.data};
     return message;
 }
 
@@ -102,7 +105,7 @@ void socket_request_encode(const struct socket_request *request, struct buf *ret
         break;
     case SOCKET_MOUNT:
         message.request_case = KV__SOCKET_REQUEST__REQUEST_MOUNT;
-        message.mount = mount_build(arena, request->mount);
+        message.mount = mount_build(arena, &request->mount);
         break;
     case SOCKET_HISTORY_QUERY: {
         struct buf encoded = {0};
@@ -154,14 +157,26 @@ static enum err_code member_decode(struct decoder *decoder, struct bytes from,
     return cursor.failed || !ret->action ? broken(decoder, "question about members") : ERR_OK;
 }
 
-static enum err_code mount_decode(struct decoder *decoder, struct bytes from, enum socket_mount_action *ret)
+static enum err_code mount_decode(struct decoder *decoder, struct bytes from,
+                                  struct socket_mount *ret)
 {
     struct cursor cursor = cursor_of(from);
     struct wire_field field;
-    while (wire_next(&cursor, &field))
-        if (field.number == 1)
-            *ret = wire_below(&cursor, &field, SOCKET_MOUNT_RETRY);
-    return cursor.failed || !*ret ? broken(decoder, "action of a mount") : ERR_OK;
+    *ret = (struct socket_mount){0};
+    while (wire_next(&cursor, &field)) {
+        switch (field.number) {
+        case 1:
+            ret->action = wire_below(&cursor, &field, SOCKET_MOUNT_UPGRADE);
+            break;
+        case 2:
+            ret->token = wire_u64(&cursor, &field);
+            break;
+        case 3:
+            ret->program = wire_bytes(&cursor, &field);
+            break;
+        }
+    }
+    return cursor.failed || !ret->action ? broken(decoder, "action of a mount") : ERR_OK;
 }
 
 static enum err_code scan_decode(struct decoder *decoder, struct bytes from, struct kv_range *ret)

@@ -67,3 +67,4 @@ include tests/rollout.mk
 include tests/client_mount.mk
 include tests/hook.mk
 include tests/publish.mk
+include tests/restart.mk

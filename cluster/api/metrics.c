@@ -161,6 +161,11 @@ static void mount_write(const struct mount_metrics *mount, struct buf *ret)
     metrics_text_counter(ret, "concordfs_mount_conflicts_evicted_total",
                          "Conflicts that were discarded for newer ones.",
                          (double)mount->conflicts_evicted);
+    metrics_text_counter(ret, "concordfs_mount_restarts_total",
+                         "Crashes of the daemon that the mount has survived.",
+                         (double)mount->crashes);
+    metrics_text_counter(ret, "concordfs_mount_upgrades_total", "Upgrades of the running mount.",
+                         (double)mount->upgrades);
 }
 
 static void member_write(struct node *node, const struct kv_status *status, struct buf *ret)

@@ -13,9 +13,12 @@
 
 #include "cluster/client/bounded.h"
 #include "cluster/client/patience.h"
+#include "cluster/host/datadir.h"
 #include "cluster/client/remote.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
+
+#define RECONNECT_MS 5
 
 #define CHUNK_ITEMS_FIRST 16
 #define CHUNK_ITEMS_MAX 4096
@@ -109,6 +112,20 @@ enum err_code client_find(const char *place, char **ret_folder, struct err *err)
     return client_find_within(place, 0, ret_folder, err);
 }
 
+/* Waits for a daemon that is being restarted or upgraded. */
+static int connect_patiently(const char *folder, const char *path, int timeout_ms)
+{
+    int64_t until_ms = deadline_after_ms(timeout_ms);
+    for (;;) {
+        bool is_kept = datadir_is_kept(folder);
+        int fd = client_connect(path, timeout_ms);
+        if (fd >= 0 || !is_kept || (errno != ENOENT && errno != ECONNREFUSED) ||
+            deadline_left_ms(until_ms) == 0)
+            return fd;
+        (void)poll(NULL, 0, RECONNECT_MS);
+    }
+}
+
 static enum err_code open_socket(struct client *client, const char *place, int timeout_ms, struct err *err)
 {
     char *folder = NULL;
@@ -116,7 +133,7 @@ static enum err_code open_socket(struct client *client, const char *place, int t
     if (code != ERR_OK)
         return code;
     char *path = mem_xformat("%s/sock", folder);
-    int fd = client_connect(path, patience_ms(timeout_ms));
+    int fd = connect_patiently(folder, path, patience_ms(timeout_ms));
     if (fd < 0) {
         code = refuse(folder, errno, err);
         free(path);

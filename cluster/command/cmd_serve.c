@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 #include <sys/stat.h>
 
 #include "cluster/command/daemon.h"
@@ -78,7 +79,7 @@ static void on_first_answer(struct kv_request *request, enum err_code code)
     say(serve, code == ERR_OK ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING, line);
     free(line);
     if (!serve->stopping)
-        supervisor_ready();
+        supervisor_ready(getpid());
     daemon_tell(&serve->daemon, CMD_OK, member_warning(serve->member));
 }
 

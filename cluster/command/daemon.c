@@ -90,6 +90,14 @@ void daemon_tell(struct daemon *daemon, int status, const char *sentence)
         daemon_say(daemon, LOG_LEVEL_WARNING, "the working directory stays in use");
 }
 
+void daemon_leave_to_child(struct daemon *daemon)
+{
+    if (daemon->ready_fd >= 0)
+        close(daemon->ready_fd);
+    daemon->ready_fd = -1;
+    (void)!chdir("/");
+}
+
 /* From here on stderr is DATA/log. */
 static void say_into_log(const struct daemon *daemon)
 {
@@ -184,7 +192,7 @@ int daemon_run(struct daemon *daemon, int (*run)(void *context), void *context)
     signal(SIGHUP, SIG_IGN);
     table_fault_catch(daemon->data->route);
     daemon->ready_fd = -1;
-    if (daemon->foreground)
+    if (daemon->foreground || daemon->is_successor)
         return run(context);
     if (pipe2(ends, O_CLOEXEC) != 0 || (child = fork()) < 0) {
         fprintf(stderr, "concordfs %s: %s\n", daemon->command, strerror(errno));

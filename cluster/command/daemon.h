@@ -17,6 +17,8 @@ struct daemon {
     struct anchor *data;        /* the data folder, from daemon_try_folder; the caller closes it */
     struct bytes joined;        /* the text that --join names, if the command has read it already */
     bool foreground;
+    bool is_successor; /* it has the process, or the parent, of an earlier daemon, and so needs no
+                          fork */
     bool keeps_group;           /* until it serves: an automounter lets only its own process group reach the mount point */
     int ready_fd;               /* the parent waits on its other end; -1: nobody does */
 };
@@ -34,6 +36,10 @@ void daemon_progress(const struct daemon *daemon, const char *line);
 /* It serves (CMD_OK; a sentence is a warning), or ends with that status and sentence: the parent goes. Once; later calls are passed
  * over. */
 void daemon_tell(struct daemon *daemon, int status, const char *sentence);
+
+/* For a process that has forked the daemon: leaves telling to that, and releases the working
+ * directory. */
+void daemon_leave_to_child(struct daemon *daemon);
 
 /* ---- what their command lines share ---- */
 

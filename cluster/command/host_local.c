@@ -7,7 +7,7 @@
 static int ask_mount(const char *dir, enum socket_mount_action action)
 {
     struct client client = {0};
-    struct socket_request request = {.kind = SOCKET_MOUNT, .mount = action};
+    struct socket_request request = {.kind = SOCKET_MOUNT, .mount.action = action};
     struct socket_response response;
     struct err err = {0};
     enum err_code code = client_open(&client, dir, &err);

@@ -42,13 +42,13 @@ static bool notify(const char *path, const char *message)
     return sent >= 0;
 }
 
-void supervisor_ready(void)
+void supervisor_ready(pid_t main_process)
 {
     const char *path = getenv("NOTIFY_SOCKET");
     char message[64];
     has_served = true;
     /* Without --foreground, this is a child of the process that the service manager started. */
-    snprintf(message, sizeof(message), "MAINPID=%ld\nREADY=1\n", (long)getpid());
+    snprintf(message, sizeof(message), "MAINPID=%ld\nREADY=1\n", (long)main_process);
     if (is_supervised() && path && !notify(path, message))
         log_write(LOG_LEVEL_WARNING, false, "cannot notify the service manager at NOTIFY_SOCKET");
 }

@@ -7,13 +7,16 @@
 #ifndef CLUSTER_SUPERVISOR_H
 #define CLUSTER_SUPERVISOR_H
 
+#include <sys/types.h>
+
 #include "proto/base/err.h"
 
 #define SUPERVISOR_PERMANENT 78 /* EX_CONFIG of sysexits.h; the units of contrib/debian name it */
 
 /* Reports to NOTIFY_SOCKET that this process serves (sd_notify(3)). Does so only if it is
- * supervised: a command in the script of another service inherits that service's socket. */
-void supervisor_ready(void);
+ * supervised: a command in the script of another service inherits that service's socket.
+ * main_process is the one whose end is the end of the service. */
+void supervisor_ready(pid_t main_process);
 
 /* Returns the exit status of a daemon that ends with code: SUPERVISOR_PERMANENT if it is supervised
  * and another start would fail in the same way, otherwise status. */

@@ -166,6 +166,26 @@ bool datadir_is_of_client(const char *path)
     return is_marked && !datadir_may_have_identity(path);
 }
 
+static bool is_held(const char *folder, const char *name)
+{
+    char *path = mem_xformat("%s/%s", folder, name);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool is_locked = fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+    if (fd >= 0)
+        close(fd);
+    free(path);
+    return is_locked;
+}
+
+bool datadir_is_kept(const char *path)
+{
+    return is_held(path, DATADIR_MOUNT_NOTE);
+}
+bool datadir_is_locked(const char *path)
+{
+    return is_held(path, "lock");
+}
+
 enum err_code datadir_refuse_client(const char *path, struct err *err)
 {
     if (!datadir_is_of_client(path))

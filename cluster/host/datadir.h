@@ -4,30 +4,30 @@
  *   DATA/identity   text: format, cluster, member, generation, name, each a line, a checksum last
  *   DATA/key        the secret half of the member's key pair (cluster/start/own_key.h)
  *   DATA/generations  which folder each other member has (cluster/membership/generations.h)
- *   DATA/options    text: where it listens and is reached, whether it stays a learner (cluster/start/start.h)
- *   DATA/joining    text: what a member that is yet to join asks for, until its identity stands
- *   DATA/restoring  a restore has begun and not finished (cluster/host/founding.h)
- *   DATA/join-failed  an invitation could not be read (likewise)
- *   DATA/former     text: the cluster that a recovery has replaced (cluster/member/rollback/former.h)
- *   DATA/aside-ID/  the data folder of the member that this host was before it joined again
- *   DATA/wal/       the log
- *   DATA/store/     the store: LevelDB's folder, until a store arrives from another member; that one has
- *                   a folder store-N, which the file DATA/current names then (mvcc/home/home.h, which also
- *                   has DATA/arrival, DATA/verdict and DATA/copies/)
- *   DATA/discarded/ the store of an unfinished first start, while it is being removed
+ *   DATA/options    text: where it listens and is reached, whether it stays a learner
+ * (cluster/start/start.h) DATA/joining    text: what a member that is yet to join asks for, until
+ * its identity stands DATA/restoring  a restore has begun and not finished
+ * (cluster/host/founding.h) DATA/join-failed  an invitation could not be read (likewise)
+ *   DATA/former     text: the cluster that a recovery has replaced
+ * (cluster/member/rollback/former.h) DATA/aside-ID/  the data folder of the member that this host
+ * was before it joined again DATA/wal/       the log DATA/store/     the store: LevelDB's folder,
+ * until a store arrives from another member; that one has a folder store-N, which the file
+ * DATA/current names then (mvcc/home/home.h, which also has DATA/arrival, DATA/verdict and
+ * DATA/copies/) DATA/discarded/ the store of an unfinished first start, while it is being removed
  *   DATA/conflicts/ content that could not be saved (fs/open/conflict_store.h)
- *   DATA/mount      who serves which mount (fs/program/mount_note.h)
+ *   DATA/mount      who serves which mount (fs/program/mount_note.h); see also datadir_is_kept
+ *   DATA/restarted  its daemon was restarted after a crash (likewise)
  *   DATA/sock       the local socket   DATA/log      what the daemon says when in the background
  *
  * A folder counts as a member's once its identity stands; before that nothing in it was promised to
- * anyone, so a first start that died halfway is cleared and begun again. A folder that has lost its identity is
- * not (remains.h). Any thread, no state kept.
+ * anyone, so a first start that died halfway is cleared and begun again. A folder that has lost its
+ * identity is not (remains.h). Any thread, no state kept.
  *
- * The path is resolved once. All files are opened through that open folder (proto/base/anchor.h), so a member never
- * touches a folder that is later mounted, moved or linked there.
+ * The path is resolved once. All files are opened through that open folder (proto/base/anchor.h),
+ * so a member never touches a folder that is later mounted, moved or linked there.
  *
- * The small files and the log are reached by the door to the disk alone, so that the simulator can lose what
- * was not synced of them; folder, lock and stores are the system's.
+ * The small files and the log are reached by the door to the disk alone, so that the simulator can
+ * lose what was not synced of them; folder, lock and stores are the system's.
  */
 #ifndef CLUSTER_DATADIR_H
 #define CLUSTER_DATADIR_H
@@ -73,6 +73,12 @@ enum err_code datadir_lock(struct datadir *dir, const char *path, struct err *er
 bool datadir_is_of_client(const char *path);
 /* Fails with INVALID if it is. */
 enum err_code datadir_refuse_client(const char *path, struct err *err) MUST_USE;
+/* Returns true if a daemon serves the folder, or is about to: the keeper of its mount runs, or the
+ * mount is being upgraded. They hold a flock on this file. */
+#define DATADIR_MOUNT_NOTE "mount"
+bool datadir_is_kept(const char *path);
+/* Returns true if a process holds DATA/lock. */
+bool datadir_is_locked(const char *path);
 /* Gives up the lock. Harmless on a zeroed or closed one. */
 void datadir_close(struct datadir *dir);
 /* Does the same, but gives the caller the anchor, so that the same folder can be opened again. NULL: it was not open. */

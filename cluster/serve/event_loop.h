@@ -44,6 +44,8 @@ struct budgets event_loop_budgets(const struct event_loop *loop);
 
 /* Runs call(context) on the loop, soon, once. Any thread. */
 void event_loop_post(struct event_loop *loop, void (*call)(void *context), void *context);
+/* Returns the only descriptor that event_loop_post uses. */
+int event_loop_post_fd(const struct event_loop *loop);
 
 /* Embedded in its owner, who stops it before the descriptor is closed. */
 struct event_poll {

@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <sched.h>
 #include <stdlib.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -46,7 +47,9 @@ struct spin {
 
 struct event_loop {
     uv_loop_t uv;
-    uv_async_t async; /* the mailbox has something, or a worker is done */
+    uv_async_t async; /* a worker is done */
+    uv_poll_t posted; /* the mailbox has something */
+    int post_fd;
     uv_check_t check; /* the end of an iteration */
     uv_idle_t idle;   /* active: the loop must not sleep */
     uv_timer_t timer; /* the next turn */
@@ -152,7 +155,22 @@ static void on_async(uv_async_t *async)
     spin_hit(loop);
     if (loop->workers) /* gone first where a start was refused: a wake may be under way */
         worker_threads_complete(loop->workers);
+}
+
+static void on_posted(uv_poll_t *handle, int status, int events)
+{
+    struct event_loop *loop = container_of(handle, struct event_loop, posted);
+    eventfd_t count;
+    (void)status;
+    (void)events;
+    (void)eventfd_read(loop->post_fd, &count);
+    spin_hit(loop);
     mailbox_drain(loop);
+}
+
+int event_loop_post_fd(const struct event_loop *loop)
+{
+    return loop->post_fd;
 }
 
 void event_loop_post(struct event_loop *loop, void (*call)(void *context), void *context)
@@ -163,7 +181,7 @@ void event_loop_post(struct event_loop *loop, void (*call)(void *context), void 
     pthread_mutex_lock(&loop->mutex);
     list_push_back(&loop->mailbox, &post->link);
     pthread_mutex_unlock(&loop->mutex);
-    uv_async_send(&loop->async);
+    (void)eventfd_write(loop->post_fd, 1);
 }
 
 /* ---- an iteration ---- */
@@ -245,6 +263,9 @@ struct event_loop *event_loop_new(const struct event_loop_owner *owner)
     list_init(&loop->mailbox);
     CHECK(uv_loop_init(&loop->uv) == 0);
     CHECK(uv_async_init(&loop->uv, &loop->async, on_async) == 0);
+    loop->post_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    CHECK(loop->post_fd >= 0 && uv_poll_init(&loop->uv, &loop->posted, loop->post_fd) == 0);
+    CHECK(uv_poll_start(&loop->posted, UV_READABLE, on_posted) == 0);
     uv_check_init(&loop->uv, &loop->check);
     uv_idle_init(&loop->uv, &loop->idle);
     uv_timer_init(&loop->uv, &loop->timer);
@@ -279,6 +300,7 @@ void event_loop_free(struct event_loop *loop)
     while (uv_run(&loop->uv, UV_RUN_DEFAULT))
         continue; /* a stop was pending */
     CHECK(uv_loop_close(&loop->uv) == 0);
+    close(loop->post_fd);
     budget_free(loop->budgets.clients);
     budget_free(loop->budgets.reserve);
     pthread_mutex_destroy(&loop->mutex);

@@ -41,7 +41,7 @@ struct member {
     void (*asked_to_stop)(void *context);
     void *asked_context;
     bool stopping, socket_closed, node_told_to_stop;
-    bool net_closed;
+    bool net_closed, has_resigned;
 };
 
 /* ---- loop_uv.c ---- */

@@ -221,6 +221,25 @@ enum err_code member_run(struct member *member, struct err *err)
     return node_fault(member->node, err);
 }
 
+bool member_resign(struct member *member)
+{
+    struct kv_status status;
+    const struct kv_member_status *best = NULL;
+    kv_status_get(node_kv(member->node), &status);
+    for (size_t i = 0; status.leader_id == status.member_id && i < status.member_count; i++) {
+        const struct kv_member_status *other = &status.members[i];
+        bool is_heard =
+            other->last_contact_ns > 0 && other->last_contact_ns < ELECTION_DEFAULT_MS * NS_PER_MS;
+        if (other->is_voter && !other->is_self && !other->is_low && is_heard &&
+            (!best || other->match_index > best->match_index))
+            best = other;
+    }
+    if (best && !member->has_resigned)
+        node_transfer_leader(member->node, best->id);
+    member->has_resigned |= best != NULL;
+    return best != NULL;
+}
+
 static void stop_posted(void *context) { begin_stop(context); }
 
 void member_stop(struct member *member) { event_loop_post(member->events, stop_posted, member); }

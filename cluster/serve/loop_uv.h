@@ -13,6 +13,7 @@
 #include "proto/base/log.h"
 #include "proto/base/trace.h"
 #include "proto/kv_pb.h"
+#include "proto/status_report.h"
 
 struct member;
 struct reports;
@@ -56,6 +57,9 @@ const char *member_warning(struct member *member);
 /* Runs until member_stop, or until a fault ends the member: then its code, and err says why (REMOVED: it is
  * no member any more). On return every request has been answered. */
 enum err_code member_run(struct member *member, struct err *err) MUST_USE;
+/* Hands the leadership to the voter that has most of the log. Returns true while this member leads
+ * and has such a successor; it may be repeated. */
+bool member_resign(struct member *member);
 /* Makes member_run return soon: open requests are finished first. Any thread; not a signal handler. */
 void member_stop(struct member *member);
 /* Ends what was opened, in order, and returns when the node is stopped: in place of member_run. */
@@ -69,7 +73,9 @@ struct member_mount_calls {
     settle_call all;                            /* kernel and watchers have been told of every change so far */
     settle_call kernel;                         /* the kernel has */
     bool (*is_told)(void *context);             /* it has already */
-    enum err_code (*act)(void *context, enum socket_mount_action action, struct buf *ret, struct err *err);
+    enum err_code (*act)(void *context, const struct socket_mount *request, struct buf *ret,
+                         struct err *err);
+    void (*status)(void *context, const struct status_writer *to);
     void *context;
 };
 /* Copied. */

@@ -112,12 +112,20 @@ static void socket_stop(void *context)
         member_stop(member);
 }
 
-static enum err_code socket_mount(void *context, enum socket_mount_action action, struct buf *ret, struct err *err)
+static enum err_code socket_mount(void *context, const struct socket_mount *request,
+                                  struct buf *ret, struct err *err)
 {
     const struct member *member = context;
     if (!member->mount.act)
         return err_set(err, ERR_NOT_CAPABLE, "this member has no mount");
-    return member->mount.act(member->mount.context, action, ret, err);
+    return member->mount.act(member->mount.context, request, ret, err);
+}
+
+static void socket_mount_status(void *context, const struct status_writer *to)
+{
+    const struct member *member = context;
+    if (member->mount.status)
+        member->mount.status(member->mount.context, to);
 }
 
 static void socket_member(void *context, struct socket_member_call *call)
@@ -158,6 +166,7 @@ static enum err_code open_socket(struct member *member, struct err *err)
         .context = member,
         .stop = socket_stop,
         .mount = socket_mount,
+        .mount_status = socket_mount_status,
         .settle = socket_settle,
         .member = socket_member,
         .member_cancel = socket_member_cancel,

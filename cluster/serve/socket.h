@@ -57,8 +57,11 @@ struct socket_options {
     const char *refusal;
     /* Writes the screen for "concordfs status". NULL: status_write of kv_status_get. */
     void (*status)(void *context, const struct status_writer *to);
+    /* Adds the lines of the mount to it. May be NULL. */
+    void (*mount_status)(void *context, const struct status_writer *to);
     /* Performs an action of the mount for a privileged peer, and appends the text for the user. NULL: refused. */
-    enum err_code (*mount)(void *context, enum socket_mount_action action, struct buf *ret, struct err *err);
+    enum err_code (*mount)(void *context, const struct socket_mount *request, struct buf *ret,
+                           struct err *err);
     /* A privileged peer asked the member to stop; the answer is sent when it returns. It only begins
      * the stop: socket_close comes later. NULL: refused with NOT_CAPABLE. */
     void (*stop)(void *context);

@@ -360,6 +360,8 @@ static void call_status(struct call *call)
         options->status(options->context, &to);
     else
         format_own_status(options, &to);
+    if (options->mount_status)
+        options->mount_status(options->context, &to);
     call->response.status = arena_copy(&call->arena, buf_bytes(&text));
     buf_release(&text);
     call_answer(call);
@@ -393,7 +395,7 @@ static void call_mount(struct call *call)
     else if (!options->mount)
         code = err_set(&err, ERR_NOT_CAPABLE, "this member has no mount");
     else
-        code = options->mount(options->context, call->request.mount, &text, &err);
+        code = options->mount(options->context, &call->request.mount, &text, &err);
     call->response.status = arena_copy(&call->arena, buf_bytes(&text));
     buf_release(&text);
     if (code == ERR_OK)

@@ -1,4 +1,4 @@
-/* The structs are those of linux/fuse.h, protocol 7.39; the system's header may be older. */
+/* The structs are those of linux/fuse.h, protocol 7.40; the system's header may be older. */
 #include "fs/kernel/device.h"
 
 #include <errno.h>
@@ -10,11 +10,18 @@
 
 enum {
     OPCODE_STATX = 52,
+    NOTIFY_POLL = 1,
+    NOTIFY_INVAL_INODE = 2,
     NOTIFY_INVAL_ENTRY = 3,
+    NOTIFY_RESEND = 7,
     EXPIRE_ONLY = 1,
     INIT_EXT = 1 << 30,
-    ALLOW_MMAP = 1 << 4
+    ALLOW_MMAP = 1 << 4,
+    HAS_RESEND = 1 << 7
 };
+
+/* Offsets in requests. */
+enum { UNIQUE_AT = 8, POLL_ID_AT = 48, INIT_FLAGS_AT = 52 };
 
 struct out_header {
     uint32_t size;
@@ -38,7 +45,7 @@ static void pass_on(int from, int fd)
     }
 }
 
-void device_greet(int fd, void (*answer)(void *context), void *context)
+static void greet(int fd, void (*answer)(void *context), void *context, bool is_first)
 {
     int ends[2], device = fcntl(fd, F_DUPFD_CLOEXEC, 0);
     bool is_caught = device >= 0 && pipe2(ends, O_DIRECT | O_NONBLOCK | O_CLOEXEC) == 0;
@@ -47,12 +54,75 @@ void device_greet(int fd, void (*answer)(void *context), void *context)
     answer(context);
     if (is_caught) {
         CHECK(dup3(device, fd, O_CLOEXEC) == fd);
-        pass_on(ends[0], fd);
+        if (is_first)
+            pass_on(ends[0], fd);
         close(ends[0]);
         close(ends[1]);
     }
     if (device >= 0)
         close(device);
+}
+
+void device_greet(int fd, void (*answer)(void *context), void *context)
+{
+    greet(fd, answer, context, true);
+}
+
+void device_greet_again(int fd, void (*answer)(void *context), void *context)
+{
+    greet(fd, answer, context, false);
+}
+
+/* Copies a field of a request to ret, which stays as it is if the request is too short. */
+static void read_field(struct bytes request, size_t offset, void *ret, size_t size)
+{
+    if (request.size >= offset + size)
+        memcpy(ret, request.data + offset, size);
+}
+
+bool device_can_resend(struct bytes init)
+{
+    uint32_t flags[2] = {0};
+    read_field(init, INIT_FLAGS_AT, flags, sizeof(flags));
+    return flags[0] & INIT_EXT && flags[1] & HAS_RESEND;
+}
+
+uint64_t device_number_of(struct bytes request, bool *ret_is_resent)
+{
+    uint64_t unique = 0;
+    read_field(request, UNIQUE_AT, &unique, sizeof(unique));
+    *ret_is_resent = unique >> 63U;
+    return unique & INT64_MAX;
+}
+
+uint64_t device_poll_id_of(struct bytes request)
+{
+    uint64_t id = 0;
+    read_field(request, POLL_ID_AT, &id, sizeof(id));
+    return id;
+}
+
+static int notify(int fd, int kind, const int64_t *words, size_t count)
+{
+    struct out_header header = {(uint32_t)(sizeof(header) + count * sizeof(*words)), kind, 0};
+    struct iovec parts[] = {{&header, sizeof(header)}, {(void *)words, count * sizeof(*words)}};
+    return writev(fd, parts, count ? 2 : 1) < 0 ? errno : 0;
+}
+
+int device_resend(int fd)
+{
+    return notify(fd, NOTIFY_RESEND, NULL, 0);
+}
+
+int device_wake_poll(int fd, uint64_t poll_id)
+{
+    return notify(fd, NOTIFY_POLL, &(int64_t){(int64_t)poll_id}, 1);
+}
+
+int device_invalidate(int fd, uint64_t node, bool with_pages)
+{
+    const int64_t range[] = {(int64_t)node, with_pages ? 0 : -1, 0};
+    return notify(fd, NOTIFY_INVAL_INODE, range, ARRAY_COUNT(range));
 }
 
 int device_expire(int fd, uint64_t parent, struct bytes name)

@@ -1,5 +1,5 @@
 /* Direct writes to /dev/fuse, for protocol features that only some versions of libfuse support.
- * Older kernels ignore both flags used here (FUSE_DIRECT_IO_ALLOW_MMAP, FUSE_EXPIRE_ONLY). */
+ * Older kernels ignore the flags set here (FUSE_DIRECT_IO_ALLOW_MMAP, FUSE_EXPIRE_ONLY). */
 #ifndef FS_KERNEL_DEVICE_H
 #define FS_KERNEL_DEVICE_H
 
@@ -9,10 +9,23 @@
  * (Linux 6.6). Notifications that are sent meanwhile are dropped: the kernel has cached nothing
  * yet. */
 void device_greet(int fd, void (*answer)(void *context), void *context);
+/* The same for an INIT that an earlier daemon has answered: the answer is discarded. */
+void device_greet_again(int fd, void (*answer)(void *context), void *context);
+/* Returns true if the kernel that has sent this INIT can resend requests. */
+bool device_can_resend(struct bytes init);
+
+/* These return 0 or an errno. Any thread. */
+int device_resend(int fd);
+int device_wake_poll(int fd, uint64_t poll_id);
+int device_invalidate(int fd, uint64_t node, bool with_pages);
 /* Makes the kernel look up a name again at its next use. From Linux 6.2 on it is not dropped for
- * that: what is mounted there stays, and so does a working directory. Returns 0 or an errno. Any
- * thread. */
+ * that: what is mounted there stays, and so does a working directory. */
 int device_expire(int fd, uint64_t parent, struct bytes name);
+
+/* Returns the number of a request, and whether the kernel has resent it. */
+uint64_t device_number_of(struct bytes request, bool *ret_is_resent);
+/* Returns what a POLL request has for device_wake_poll. */
+uint64_t device_poll_id_of(struct bytes request);
 /* Answers request with ENOSYS, and returns true, if it is a STATX; the kernel then sends GETATTR.
  * Some builds of libfuse 3.18 never answer it. */
 bool device_refuse_statx(int fd, const void *request);

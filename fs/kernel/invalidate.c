@@ -109,6 +109,12 @@ static void own_value_changed(struct fs *fs, struct node *directory, unsigned ch
     notify_attr(fs, node->id);
 }
 
+static void note_ended(struct node *node)
+{
+    node->has_ended = true;
+    record_touch(&node->record);
+}
+
 /* Walks the key down as far as there are nodes. */
 static void walk_changed(struct fs *fs, const struct kv_changed *changed)
 {
@@ -124,7 +130,7 @@ static void walk_changed(struct fs *fs, const struct kv_changed *changed)
         place.has_ended = changed->changes & KV_CHANGED_NAME && (is_last || place.key.size == top) &&
                           !is_moving(fs, changed) && is_older(node, changed->revision);
         if (place.has_ended)
-            node->has_ended = true;
+            note_ended(node);
         step_changed(fs, &place, top, changed);
         if (is_last || !node)
             break;
@@ -199,6 +205,17 @@ static void move_nodes(struct fs *fs, const struct notify_place *from, const str
     node_unref(&fs->nodes, new_folder);
 }
 
+/* An earlier daemon has moved the nodes, but may not have told the watchers. A file is not named,
+ * because one that has been renamed already would report that again. */
+static void replay_followed(struct fs *fs, struct notify_place from, struct notify_place to,
+                            bool is_exchange)
+{
+    struct node *arrived = to.node, *returned = from.node;
+    from.node = arrived && (is_exchange || S_ISDIR(arrived->told.attr.st_mode)) ? arrived : NULL;
+    to.node = is_exchange ? returned : NULL;
+    notify_move(fs, &from, &to, is_exchange);
+}
+
 static void on_moved(struct kv_observer *observer, const struct kv_move *move, kv_rev revision,
                         bool own)
 {
@@ -206,15 +223,24 @@ static void on_moved(struct kv_observer *observer, const struct kv_move *move, k
     struct bytes prefix = fs->layout.prefix;
     if (!bytes_starts_with(move->from, prefix) || !bytes_starts_with(move->to, prefix))
         return;                         /* to or from outside: a name that came, or one that went */
-    fs->renamed(fs, move, revision);
+    bool is_followed = revision <= fs->moved_before;
+    if (!is_followed)
+        fs->renamed(fs, move, revision);
     if (own)
         return;
-    fs->moving.revision = revision;
+    fs->changed_revision = fs->moving.revision = revision;
     buf_assign(&fs->moving.from, move->from);
     buf_assign(&fs->moving.to, move->to);
     struct notify_place from = place_of(fs, move->from), to = place_of(fs, move->to);
+    if (is_followed) {
+        replay_followed(fs, from, to, move->exchange);
+        return;
+    }
     to.has_ended = !move->exchange && is_older(to.node, revision);
     notify_move(fs, &from, &to, move->exchange);
+    if (to.has_ended && !(from.node && from.node->pending))
+        note_ended(to.node);
+    fs->moved_revision = revision;
     move_nodes(fs, &from, &to, move->exchange, revision);
 }
 
@@ -224,6 +250,8 @@ static void on_reset(struct kv_observer *observer)
     struct kv_status status;
     kv_status_get(fs->kv, &status);
     fs->changed_revision = status.revision;
+    if (fs->moved_revision > status.revision) /* a client mount has adopted an older state */
+        fs->moved_revision = fs->moved_before = 0;
     fs->layout.is_guarded = status.is_guarded;
     fs->layout.cluster_id = status.origin_id;       /* a joiner learns it with its first store */
     lookup_cache_clear(fs);

@@ -22,6 +22,7 @@
 #include "fs/kernel/follow.h"
 #include "fs/kernel/mount_error.h"
 #include "fs/kernel/remount.h"
+#include "fs/kernel/separate.h"
 #include "fs/tree/fs.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
@@ -38,9 +39,11 @@ struct kernel_fuse {
     struct fuse_buf buf;
     struct follow follow;
     struct kernel_options options;
+    struct bytes request;                /* that is being processed */
+    struct kernel_connection connection; /* the minor of its device names it in /sys; 0: unknown */
     bool mounted;
-    bool is_greeted;                /* INIT has been answered */
-    dev_t device;                   /* of the mount; its minor names the connection in /sys; 0: unknown */
+    bool is_resumed; /* libfuse does not know the mount point */
+    bool is_left;    /* to the next daemon */
 };
 
 /* ---- arrival ---- */
@@ -50,8 +53,16 @@ static struct kernel_fuse *door_of(fuse_req_t req) { return fuse_req_userdata(re
 static struct kernel_request request_of(fuse_req_t req, enum kernel_kind kind, fuse_ino_t node)
 {
     const struct fuse_ctx *ctx = fuse_req_ctx(req);
-    return (struct kernel_request){.kind = kind, .token = req, .node = node, .uid = ctx->uid,
-                                   .gid = ctx->gid, .pid = ctx->pid, .umask = ctx->umask};
+    struct kernel_request request = {.kind = kind,
+                                     .token = req,
+                                     .raw = door_of(req)->request,
+                                     .node = node,
+                                     .uid = ctx->uid,
+                                     .gid = ctx->gid,
+                                     .pid = ctx->pid,
+                                     .umask = ctx->umask};
+    request.number = device_number_of(request.raw, &request.is_resent);
+    return request;
 }
 
 static void deliver(fuse_req_t req, const struct kernel_request *request)
@@ -411,6 +422,7 @@ static void on_poll(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi,
     struct kernel_request request = request_of(req, KERNEL_POLL, node);
     take_handle(&request, fi);
     request.poll = poll;
+    request.poll_id = device_poll_id_of(request.raw);
     deliver(req, &request);
 }
 
@@ -496,8 +508,8 @@ static bool fuse_answer(struct kernel *kernel, void *token, enum kernel_kind kin
 {
     fuse_req_t req = token;
     int result = 0;
-    (void)kernel;
-    switch (answer->kind) {
+    switch (container_of(kernel, struct kernel_fuse, kernel)->is_left ? KERNEL_ANSWER_NONE
+                                                                      : answer->kind) {
     case KERNEL_ANSWER_ERROR: result = fuse_reply_err(req, answer->error); break;
     case KERNEL_ANSWER_NONE: fuse_reply_none(req); break;
     case KERNEL_ANSWER_ENTRY: result = answer_entry(req, &answer->entry); break;
@@ -538,8 +550,7 @@ static size_t fuse_add_entry(struct kernel *kernel, void *token, uint8_t *to, si
 
 static void fuse_poll_end(struct kernel *kernel, void *poll, bool wake)
 {
-    (void)kernel;
-    if (wake)
+    if (wake && !container_of(kernel, struct kernel_fuse, kernel)->is_left)
         (void)fuse_lowlevel_notify_poll(poll);  /* whom it would wake may have gone */
     fuse_pollhandle_destroy(poll);
 }
@@ -547,21 +558,40 @@ static void fuse_poll_end(struct kernel *kernel, void *poll, bool wake)
 static int fuse_note(struct kernel *kernel, const struct kernel_note *note)
 {
     const struct kernel_fuse *door = container_of(kernel, struct kernel_fuse, kernel);
-    struct fuse_session *session = door->session;
-    const char *name = (const char *)note->name.data;
+    int fd = separate_borrow(fuse_session_fd(door->session)), error = EINVAL;
     switch (note->kind) {
-    case KERNEL_NOTE_ENTRY: return device_expire(fuse_session_fd(session), note->node, note->name);
-    case KERNEL_NOTE_ATTR: return -fuse_lowlevel_notify_inval_inode(session, note->node, -1, 0);
-    case KERNEL_NOTE_PAGES: return -fuse_lowlevel_notify_inval_inode(session, note->node, 0, 0);
-    case KERNEL_NOTE_DELETE:
-        return -fuse_lowlevel_notify_delete(session, note->node, note->child, name, note->name.size);
+    case KERNEL_NOTE_ENTRY:
+        error = device_expire(fd, note->node, note->name);
+        break;
+    case KERNEL_NOTE_ATTR:
+        error = device_invalidate(fd, note->node, false);
+        break;
+    case KERNEL_NOTE_PAGES:
+        error = device_invalidate(fd, note->node, true);
+        break;
+    case KERNEL_NOTE_POLL:
+        error = device_wake_poll(fd, note->node);
+        break;
     }
-    return EINVAL;
+    separate_return(fd);
+    return error;
+}
+
+static void fuse_separate_thread(struct kernel *kernel)
+{
+    const struct kernel_options *options =
+        &container_of(kernel, struct kernel_fuse, kernel)->options;
+    if (options->is_kept)
+        separate_thread(options->wake_fd);
 }
 
 static const struct kernel_ops fuse_ops = {
-    .answer = fuse_answer, .expect_interrupt = fuse_expect_interrupt, .add_entry = fuse_add_entry,
-    .poll_end = fuse_poll_end, .note = fuse_note,
+    .answer = fuse_answer,
+    .expect_interrupt = fuse_expect_interrupt,
+    .add_entry = fuse_add_entry,
+    .poll_end = fuse_poll_end,
+    .note = fuse_note,
+    .separate_thread = fuse_separate_thread,
 };
 
 /* ---- the session ---- */
@@ -634,8 +664,8 @@ static dev_t device_of(const char *path)
     return statx(AT_FDCWD, path, flags, STATX_TYPE, &found) == 0 ? makedev(found.stx_dev_major, found.stx_dev_minor) : 0;
 }
 
-enum err_code kernel_open(struct kernel **ret, const struct kernel_options *options, struct fs *fs,
-                          struct err *err)
+static struct kernel_fuse *door_new(const struct kernel_options *options, struct fs *fs,
+                                    struct err *err)
 {
     struct kernel_fuse *door = mem_xzalloc(sizeof(*door));
     door->kernel.ops = &fuse_ops;
@@ -643,10 +673,19 @@ enum err_code kernel_open(struct kernel **ret, const struct kernel_options *opti
     door->options = *options;
     follow_init(&door->follow, follow_system());
     door->session = session_new(door);
-    if (!door->session) {
-        free(door);
-        return err_set(err, ERR_INVALID, "the mount options of \"%s\" were refused", options->mountpoint);
-    }
+    if (door->session)
+        return door;
+    free(door);
+    err_set(err, ERR_INVALID, "the mount options of \"%s\" were refused", options->mountpoint);
+    return NULL;
+}
+
+enum err_code kernel_open(struct kernel **ret, const struct kernel_options *options, struct fs *fs,
+                          struct err *err)
+{
+    struct kernel_fuse *door = door_new(options, fs, err);
+    if (!door)
+        return ERR_INVALID;
     struct mount_error capture;
     mount_error_begin(&capture);
     enum err_code code = mount_error_end(&capture, mount_session(door), options->mountpoint, err);
@@ -655,7 +694,7 @@ enum err_code kernel_open(struct kernel **ret, const struct kernel_options *opti
         return code;
     }
     door->mounted = true;
-    door->device = device_of(options->mountpoint);
+    door->connection.device = device_of(options->mountpoint);
     int fd = fuse_session_fd(door->session);
     int flags = fcntl(fd, F_GETFL);
     if (flags < 0 || fcntl(fd, F_SETFL, flags | O_NONBLOCK) != 0) {
@@ -675,8 +714,68 @@ int kernel_fd(struct kernel *kernel)
 static void process(void *context)
 {
     struct kernel_fuse *door = context;
-    if (!device_refuse_statx(kernel_fd(&door->kernel), door->buf.mem))
-        fuse_session_process_buf(door->session, &door->buf);
+    const struct fuse_buf buf = {.size = door->request.size,
+                                 .mem = (void *)(uintptr_t)door->request.data};
+    if (!device_refuse_statx(kernel_fd(&door->kernel), buf.mem))
+        fuse_session_process_buf(door->session, &buf);
+}
+
+enum err_code kernel_resume(struct kernel **ret, const struct kernel_options *options,
+                            struct fs *fs, int fd, const struct kernel_connection *connection,
+                            struct err *err)
+{
+    struct kernel_fuse *door = door_new(options, fs, err);
+    char path[32];
+    if (!door)
+        return ERR_INVALID;
+    int copy = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    snprintf(path, sizeof(path), "/dev/fd/%d", copy);
+    if (copy < 0 || fuse_session_mount(door->session, path) != 0) {
+        if (copy >= 0)
+            close(copy);
+        kernel_close(&door->kernel);
+        return err_set(err, ERR_IO, "cannot take over the connection of \"%s\"",
+                       options->mountpoint);
+    }
+    door->mounted = door->is_resumed = true;
+    door->connection.device = connection->device;
+    buf_assign(&door->connection.init, buf_bytes(&connection->init));
+    door->request = buf_bytes(&door->connection.init);
+    device_greet_again(copy, process, door);
+    *ret = &door->kernel;
+    return ERR_OK;
+}
+
+const struct kernel_connection *kernel_connection(struct kernel *kernel)
+{
+    return &container_of(kernel, struct kernel_fuse, kernel)->connection;
+}
+
+bool kernel_can_resend(struct kernel *kernel)
+{
+    return device_can_resend(buf_bytes(&kernel_connection(kernel)->init));
+}
+
+int kernel_resend(struct kernel *kernel)
+{
+    return device_resend(kernel_fd(kernel));
+}
+
+void kernel_repeat(struct kernel *kernel, struct bytes raw)
+{
+    struct kernel_fuse *door = container_of(kernel, struct kernel_fuse, kernel);
+    struct buf aligned = {0};
+    buf_assign(&aligned, raw);
+    door->request = buf_bytes(&aligned);
+    process(door);
+    buf_release(&aligned);
+}
+
+void kernel_leave(struct kernel *kernel)
+{
+    struct kernel_fuse *door = container_of(kernel, struct kernel_fuse, kernel);
+    door->is_left = true;
+    door->mounted = false;
 }
 
 bool kernel_readable(struct kernel *kernel)
@@ -690,11 +789,13 @@ bool kernel_readable(struct kernel *kernel)
             break;
         if (size <= 0)
             return false;
-        if (door->is_greeted)
+        door->request = bytes_of(door->buf.mem, (size_t)size);
+        if (door->connection.init.size) {
             process(door);
-        else
+        } else {
+            buf_assign(&door->connection.init, door->request);
             device_greet(kernel_fd(kernel), process, door);
-        door->is_greeted = true;
+        }
     }
     return !fuse_session_exited(door->session);
 }
@@ -717,8 +818,8 @@ void kernel_unmount(struct kernel *kernel)
         return;
     door->mounted = false;
     /* libfuse unmounts by path, and another filesystem may be there by now. */
-    dev_t there = device_of(door->options.mountpoint);
-    if (there != 0 && door->device != 0 && there != door->device)
+    dev_t there = device_of(door->options.mountpoint), device = door->connection.device;
+    if (door->is_resumed || (there != 0 && device != 0 && there != device))
         disconnect(kernel);
     fuse_session_unmount(door->session);
 }
@@ -731,8 +832,8 @@ void kernel_abort(struct kernel *kernel)
     door->mounted = false;
     /* Closing the device is not enough while a thread of ours is blocked in a write to it. If the connection has ended
      * already, its number may belong to another mount by now. */
-    if (door->device != 0 && poll(&(struct pollfd){.fd = kernel_fd(kernel)}, 1, 0) == 0)
-        (void)remount_abort(door->options.mountpoint, minor(door->device));
+    if (door->connection.device != 0 && poll(&(struct pollfd){.fd = kernel_fd(kernel)}, 1, 0) == 0)
+        (void)remount_abort(door->options.mountpoint, minor(door->connection.device));
     disconnect(kernel);
     fuse_session_unmount(door->session);
 }
@@ -744,6 +845,7 @@ void kernel_close(struct kernel *kernel)
     struct kernel_fuse *door = container_of(kernel, struct kernel_fuse, kernel);
     kernel_unmount(kernel);
     fuse_session_destroy(door->session);
+    buf_release(&door->connection.init);
     free(door->buf.mem);
     free(door);
 }

@@ -11,7 +11,9 @@
 
 #include <pthread.h>
 #include <stdlib.h>
+#include <sys/syscall.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "fs/kernel/replay.h"
 #include "fs/tree/cache.h"
@@ -27,6 +29,7 @@ enum item_kind { ITEM_ENTRY, ITEM_ATTR, ITEM_CHANGE, ITEM_SETTLE };
 struct item {
     struct list link;
     enum item_kind kind;
+    kv_rev revision; /* of the change that it tells of; SETTLE: 0 */
     uint64_t node, parent;
     struct replay_change change;        /* its bytes lie in name */
     void (*settled)(void *context);
@@ -45,7 +48,10 @@ struct notify {
     struct list queue;
     size_t count;
     size_t untold;                      /* notes that are queued or being made */
+    kv_rev first_taken; /* the oldest revision that has left the queue and is not told; 0: none */
     bool stopping;
+    bool should_pause, is_paused;
+    pid_t thread_id;                    /* 0: it has not begun */
     struct replay *replay;              /* NULL: not wanted. The thread's, but for replay_take */
     /* the loop's own: OPENs that wait */
     struct fs_job round;                /* posted when the queue has passed the point at which it began */
@@ -182,12 +188,29 @@ static bool wait_for_more(struct notify *notify)
            pthread_cond_timedwait(&notify->wake, &notify->mutex, &until) == 0;
 }
 
+static kv_rev earlier_revision(kv_rev one, kv_rev other)
+{
+    return !one || (other && other < one) ? other : one;
+}
+
+static kv_rev first_revision(const struct list *items)
+{
+    LIST_FOR_EACH(link, items)
+        if (container_of(link, struct item, link)->revision)
+            return container_of(link, struct item, link)->revision;
+    return 0;
+}
+
 static void *notify_main(void *argument)
 {
     struct notify *notify = argument;
+    if (notify->kernel->ops->separate_thread)
+        notify->kernel->ops->separate_thread(notify->kernel);
     if (notify->replay)
         replay_begin(notify->replay);
     pthread_mutex_lock(&notify->mutex);
+    notify->thread_id = (pid_t)syscall(SYS_gettid);
+    pthread_cond_signal(&notify->wake);
     for (;;) {
         struct list *link = list_pop_front(&notify->queue);
         if (!link && notify->stopping)
@@ -196,6 +219,9 @@ static void *notify_main(void *argument)
             continue;
         bool stopping = notify->stopping, tells = link && is_note(container_of(link, struct item, link));
         notify->count -= link != NULL;
+        if (link)
+            notify->first_taken = earlier_revision(notify->first_taken,
+                                                   container_of(link, struct item, link)->revision);
         pthread_mutex_unlock(&notify->mutex);
         if (link)
             run(notify, container_of(link, struct item, link), stopping);
@@ -203,6 +229,7 @@ static void *notify_main(void *argument)
             look(notify);
         pthread_mutex_lock(&notify->mutex);
         notify->untold -= tells;
+        notify->first_taken = first_revision(&notify->later);
     }
     pthread_mutex_unlock(&notify->mutex);
     later_drop(notify);
@@ -239,6 +266,10 @@ enum err_code notify_open(struct fs *fs, struct err *err)
         free(notify);
         return err_set_errno(err, error, "cannot start the notifier");
     }
+    pthread_mutex_lock(&notify->mutex);
+    while (!notify->thread_id)
+        pthread_cond_wait(&notify->wake, &notify->mutex);
+    pthread_mutex_unlock(&notify->mutex);
     fs->notify = notify;
     return ERR_OK;
 }
@@ -292,6 +323,8 @@ static struct item *item_new(enum item_kind kind, uint64_t node, uint64_t parent
 /* With the mutex held. */
 static void push_locked(struct notify *notify, struct item *item)
 {
+    if (item->kind != ITEM_SETTLE && !item->revision)
+        item->revision = NOTIFY_EVERYTHING;
     list_push_back(&notify->queue, &item->link);
     notify->count++;
     notify->untold += is_note(item);
@@ -343,8 +376,8 @@ static void push_everything_locked(struct notify *notify)
     struct list settles;
     list_init(&settles);
     clear_locked(notify, &settles);
-    for (uint32_t slot = 0; slot < nodes->slot_count; slot++) {
-        struct node *node = nodes->slots[slot];
+    for (uint32_t slot = 0; slot < nodes->ids.slot_count; slot++) {
+        struct node *node = nodes->ids.slots[slot].item;
         if (node && node->kind == NODE_LIVE && !node->removed)
             push_node_locked(notify, node);
     }
@@ -360,12 +393,14 @@ static void push(struct fs *fs, struct item *item)
         free(item);
         return;
     }
+    item->revision =
+        fs->changed_revision > NOTIFY_EVERYTHING ? fs->changed_revision : NOTIFY_EVERYTHING + 1;
     pthread_mutex_lock(&notify->mutex);
     if (coalesce(notify, item)) {
         free(item);
     } else {
         push_locked(notify, item);
-        if (notify->count > QUEUE_MAX + 3 * (size_t)fs->nodes.node_count)
+        if (notify->count > QUEUE_MAX + 3 * (size_t)fs->nodes.ids.count)
             push_everything_locked(notify);
     }
     pthread_mutex_unlock(&notify->mutex);
@@ -511,6 +546,55 @@ void notify_settle(struct fs *fs, bool watchers, void (*settled)(void *context),
     pthread_mutex_unlock(&notify->mutex);
 }
 
+/* ---- for the next daemon ---- */
+
+kv_rev notify_first_untold(struct fs *fs)
+{
+    struct notify *notify = fs->notify;
+    pthread_mutex_lock(&notify->mutex);
+    kv_rev revision = earlier_revision(notify->first_taken, first_revision(&notify->queue));
+    pthread_mutex_unlock(&notify->mutex);
+    return revision;
+}
+
+/* Runs on the notifier's thread. */
+static void pause_here(void *context)
+{
+    struct notify *notify = context;
+    pthread_mutex_lock(&notify->mutex);
+    notify->first_taken = 0;
+    notify->is_paused = true;
+    while (notify->should_pause && !notify->stopping)
+        pthread_cond_wait(&notify->wake, &notify->mutex);
+    notify->is_paused = false;
+    pthread_mutex_unlock(&notify->mutex);
+}
+
+void notify_pause(struct fs *fs, bool pauses)
+{
+    struct notify *notify = fs->notify;
+    pthread_mutex_lock(&notify->mutex);
+    notify->should_pause = pauses;
+    pthread_cond_signal(&notify->wake);
+    pthread_mutex_unlock(&notify->mutex);
+    if (pauses)
+        notify_settle(fs, true, pause_here, notify);
+}
+
+bool notify_is_paused(struct fs *fs)
+{
+    struct notify *notify = fs->notify;
+    pthread_mutex_lock(&notify->mutex);
+    bool is_paused = notify->is_paused && notify->should_pause;
+    pthread_mutex_unlock(&notify->mutex);
+    return is_paused;
+}
+
+pid_t notify_thread(const struct fs *fs)
+{
+    return fs->notify->thread_id;
+}
+
 /* ---- OPENs that wait ---- */
 
 static void round_begin(struct notify *notify);
@@ -522,6 +606,11 @@ static void await_end(struct fs_op *op, enum err_code code)
 }
 
 static void await_cancel(struct fs_op *op) { await_end(op, ERR_CANCELED); }
+
+bool notify_is_awaited_by(const struct fs_op *op)
+{
+    return op->cancel == await_cancel;
+}
 
 static void round_end(struct fs_job *job)
 {

@@ -39,6 +39,17 @@ bool notify_is_told(struct fs *fs);
 /* Has an OPEN wait until the kernel has forgotten all that has changed so far, if fs_caches_local_names. Its caller then
  * finds no older state by another name. Returns false if it need not wait; otherwise step runs with OK or CANCELED. */
 bool notify_await(struct fs_op *op, op_step step);
+/* Returns true if op waits so. */
+bool notify_is_awaited_by(const struct fs_op *op);
+/* Returns the revision of the oldest change that kernel or watchers have yet to hear of; 0: there
+ * is none. */
+#define NOTIFY_EVERYTHING 1 /* after notify_everything; no change has this revision */
+kv_rev notify_first_untold(struct fs *fs);
+/* Has the notifier finish what is queued and then wait, or go on again. */
+void notify_pause(struct fs *fs, bool pauses);
+bool notify_is_paused(struct fs *fs);
+/* Returns the id of the notifier's thread. */
+pid_t notify_thread(const struct fs *fs);
 /* A request that the notifier itself makes (its replay, told by pid) is marked, and answered from memory
  * where the replay wants that: true. Every op passes here first. */
 bool notify_take(struct fs_op *op);

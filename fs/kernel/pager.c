@@ -163,6 +163,7 @@ static bool finish_item(struct pager *pager, const struct item *item, bool has_r
     bool was_reached = atomic_load(&item->size) != UINT64_MAX;
     if (item->actions & PAGER_SIZE && !was_reached && pager->fs->inode_attr(item->node, &attr))
         is_done = is_done && (uint64_t)attr.st_size == inode->size;
+    record_touch(&item->node->record);
     node_unref(&pager->fs->nodes, item->node);
     return is_done;
 }
@@ -252,6 +253,11 @@ bool pager_run(struct fs_op *op, const struct open_file *file, pager_choice choo
     op_park(op, &job->waiting, cancel);
     start_queued(fs->pager);
     return true;
+}
+
+bool pager_is_idle(const struct fs *fs)
+{
+    return !fs->pager || list_is_empty(&fs->pager->running);
 }
 
 /* ---- the requests of jobs ---- */

@@ -41,6 +41,9 @@ typedef unsigned (*pager_choice)(const struct fs_op *op, const struct node *node
  * with OK, TIMEOUT, CANCELED, or IO if a page could not be written or the size not be set. */
 bool pager_run(struct fs_op *op, const struct open_file *file, pager_choice choose, op_step step);
 
+/* Returns true if no job runs. */
+bool pager_is_idle(const struct fs *fs);
+
 /* Responds to op, and returns true, if it is a job's request for its node. */
 bool pager_take(struct fs_op *op);
 

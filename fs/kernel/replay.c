@@ -106,13 +106,13 @@ static void end_open(int fd)
 
 /* What an O_PATH descriptor stands for: no name is looked up again, so nothing comes in between. */
 struct self_path {
-    char text[32];
+    char text[40];
 };
 
 static struct self_path self_path(int fd)
 {
     struct self_path path;
-    snprintf(path.text, sizeof(path.text), "/proc/self/fd/%d", fd);
+    snprintf(path.text, sizeof(path.text), "/proc/thread-self/fd/%d", fd);
     return path;
 }
 

@@ -81,8 +81,8 @@ static bool recognize(struct fs_op *op, void (*next)(struct fs_op *op, bool is_s
 static struct handle *next_handle(const struct locked *file, uint32_t *slot)
 {
     const struct handles *handles = file->table->fs->handles;
-    while (*slot < handles->slot_count) {
-        struct handle *handle = handles->slots[(*slot)++];
+    while (*slot < handles->ids.slot_count) {
+        struct handle *handle = handles->ids.slots[(*slot)++].item;
         if (handle && shared_covers(file->shared, handle->node->parent, node_name(handle->node)))
             return handle;
     }
@@ -128,8 +128,10 @@ static bool admit(struct fs_op *op, const struct locked *file)
     for (uint32_t slot = 0; (handle = next_handle(file, &slot)) != NULL;)
         if (is_callers(op, handle) && !has_common_node(file, handle))
             return false;
-    for (uint32_t slot = 0; (handle = next_handle(file, &slot)) != NULL;)
+    for (uint32_t slot = 0; (handle = next_handle(file, &slot)) != NULL;) {
         handle->is_admitted |= is_callers(op, handle);
+        record_touch(&handle->record);
+    }
     return true;
 }
 
@@ -141,7 +143,10 @@ static void answer_for_database(struct fs_op *op, struct locked *file)
     for (uint32_t slot = 0; !file->caught_up && (handle = next_handle(file, &slot)) != NULL;) {
         file->shared->is_outdated |= handle->has_moved;
         handle->has_moved = handle->is_admitted = false;
+        record_touch(&handle->record);
     }
+    record_touch(&file->record);
+    record_touch(&file->shared->record);
     file->caught_up = file->table->fs->handles->opened;
     if (file->shared->is_outdated && !locking->lock.is_write && !locking->replaced_count) {
         finish(op, errno_busy(op));

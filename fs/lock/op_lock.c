@@ -16,6 +16,7 @@ static struct locking *begin(struct fs_op *op, enum lock_kind kind)
 {
     const struct kernel_request *request = &op->request;
     op->locking = ARENA_NEW(&op->task.arena, struct locking);
+    op->locking->error = op->is_lost ? EIO : 0;
     op->locking->lock = (struct lock){.kind = kind,
                                       .owner = request->lock_owner,
                                       .handle = request->handle,

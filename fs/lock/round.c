@@ -183,6 +183,7 @@ static void grant(struct locked *file)
     LIST_FOR_EACH(link, &file->granting)
         grant_one(&file->held, op_at(link));
     file->table->count += file->held.count;
+    record_touch(&file->record);
     /* a writer may be a reader now */
     file->is_due |= !list_is_empty(&file->granting) && !list_is_empty(&file->asking);
     go_on_all(&file->granting);
@@ -269,6 +270,9 @@ static void publish(struct locked *file, kv_rev read)
         grant(file);
     } else {
         file->lease = lease->id;
+        /* Otherwise the next daemon would keep the lease, and not know of this key. */
+        record_touch(&file->record);
+        records_commit(file->record.records, NULL);
         submit(file, buf_bytes(&value), read);
     }
     buf_release(&value);

@@ -70,20 +70,19 @@ void table_share(struct locked *file)
     if (!file->shared)
         list_push_back(&file->table->shared, &file->of_shared);
     file->shared = file->node;
+    record_touch(&file->record);
 }
 
-struct locked *table_get(struct fs_locks_table *table, struct node *node)
+static struct locked *file_new(struct fs_locks_table *table, struct node *node, uint64_t ino)
 {
-    struct locked *file = table_find(table, node);
-    if (file)
-        return file;
-    file = mem_xzalloc(sizeof(*file));
+    struct locked *file = mem_xzalloc(sizeof(*file));
+    record_init(&file->record, node->record.records, RECORD_LOCKS);
     struct list *lists[] = {&file->of_shared, &file->arrived,  &file->released,
                             &file->asking,    &file->granting, &file->releasing};
     for (size_t i = 0; i < ARRAY_COUNT(lists); i++)
         list_init(lists[i]);
     file->table = table;
-    file->ino = node->told.attr.st_ino;
+    file->ino = ino;
     file->is_certain = true;
     task_init(&file->task, table->fs);
     fs_timer_init(&file->again, on_again);
@@ -97,8 +96,15 @@ struct locked *table_get(struct fs_locks_table *table, struct node *node)
     return file;
 }
 
+struct locked *table_get(struct fs_locks_table *table, struct node *node)
+{
+    struct locked *file = table_find(table, node);
+    return file ? file : file_new(table, node, node->told.attr.st_ino);
+}
+
 static void file_free(struct locked *file)
 {
+    record_drop(&file->record);
     if (file->node->open->locked == file)
         file->node->open->locked = NULL;
     fs_timer_cancel(&file->again);
@@ -148,6 +154,21 @@ static void on_alone(struct fs_timer *timer)
         fs_timer_set(table->fs, timer, ALONE_LOOK_MS);
 }
 
+static void watch_alone(struct fs_locks_table *table)
+{
+    if (table->fs->options.locks == FS_LOCKS_CLUSTER && list_is_empty(&table->alone.link))
+        fs_timer_set(table->fs, &table->alone, ALONE_LOOK_MS);
+}
+
+struct locked *table_restore(struct fs_locks_table *table, struct node *node, uint64_t ino)
+{
+    struct locked *file = file_new(table, node, ino);
+    file->is_certain = false;
+    watch_alone(table);
+    wake(file);
+    return file;
+}
+
 static void ask_cancel(struct fs_op *op)
 {
     wake(find(op->task.fs->locks, op->locking->lock.ino));
@@ -160,9 +181,8 @@ void table_ask(struct fs_op *op)
     struct fs_locks_table *table = op->task.fs->locks;
     struct locked *file = table_get(table, op->node);
     op->locking->lock.ino = file->ino;
-    if (table->fs->options.locks == FS_LOCKS_CLUSTER && table_is_local(table) &&
-        list_is_empty(&table->alone.link))
-        fs_timer_set(table->fs, &table->alone, ALONE_LOOK_MS);
+    if (table_is_local(table))
+        watch_alone(table);
     op_park(op, &file->arrived, ask_cancel);
     round_start(file);
 }
@@ -188,6 +208,7 @@ void table_release(struct fs_op *op)
             lock_set_grant(&file->held, &locking->replaced[i]);
     table->count += file->held.count;
     file->is_lost = file->is_lost && file->held.count;
+    record_touch(&file->record);
     if (!file->held.count)
         release_on_last(file);
     op_park(op, &file->released, release_cancel);
@@ -217,18 +238,16 @@ static void on_changed(struct fs *fs, struct bytes key)
 
 static void lose(struct locked *file)
 {
-    struct fs_loop *loop = file->table->fs->loop;
-    char line[160];
+    record_touch(&file->record);
     file->is_lost = file->held.count > 0;
     file->lease = 0;
     file->is_certain = true;
     buf_clear(&file->published);
-    snprintf(line, sizeof line,
-             "the locks on inode %" PRIu64
-             " have expired; saves to it fail until they are released",
-             file->ino);
-    if (file->is_lost && loop->say)
-        loop->say(loop, LOG_LEVEL_WARNING, line);
+    if (file->is_lost)
+        fs_say(file->table->fs, LOG_LEVEL_WARNING,
+               "the locks on inode %" PRIu64
+               " have expired; saves to it fail until they are released",
+               file->ino);
 }
 
 static void on_lease(struct mount_lease *lease, enum err_code code)

@@ -63,6 +63,7 @@ struct locking {
 struct locked {
     struct fs_locks_table *table;
     struct hash_link by_ino;
+    struct record record;
     struct list all, of_shared;
     uint64_t ino;
     struct node *node;   /* of the first request; referenced */
@@ -104,6 +105,9 @@ static inline struct locked *table_find_for(const struct fs_op *op)
 }
 /* Returns the file of node, which is made if necessary. A request must follow. */
 struct locked *table_get(struct fs_locks_table *table, struct node *node);
+/* Makes the file that an earlier daemon had, without locks. A round follows soon, which publishes
+ * them again: the last transaction of that daemon may or may not have been applied. */
+struct locked *table_restore(struct fs_locks_table *table, struct node *node, uint64_t ino);
 /* Makes file one of shared memory. */
 void table_share(struct locked *file);
 /* Takes a request for op->locking->lock, or a GETLK. Errors: EAGAIN, EDEADLK, EINTR, ENOLCK. */

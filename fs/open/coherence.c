@@ -38,6 +38,15 @@ static struct image *image_at(struct list *link)
     return container_of(link, struct image, of_file);
 }
 
+static void set_coherent(struct open_file *file, struct image *image)
+{
+    if (file->coherent)
+        record_touch(&file->coherent->record);
+    if (image)
+        record_touch(&image->record);
+    file->coherent = image;
+}
+
 static bool has_joined(const struct image *image)
 {
     LIST_FOR_EACH(link, &image->shown_by)
@@ -92,7 +101,7 @@ static unsigned choose_others(const struct fs_op *op, const struct node *node)
 static unsigned choose_write_back(const struct fs_op *op, const struct node *node)
 {
     (void)op;
-    return inode_has_pages(node) && node->inode.mappers ? PAGER_WRITE_BACK : 0;
+    return inode_may_be_dirty(node) ? PAGER_WRITE_BACK : 0;
 }
 
 static void finish(struct fs_op *op, enum err_code code)
@@ -159,7 +168,7 @@ static void adopt(struct fs_op *op, struct image *image)
         bool is_locked = state->is_locking || file->coherent;
         move_joined(file, image);
         file->shared = image;
-        file->coherent = is_locked ? image : NULL;
+        set_coherent(file, is_locked ? image : NULL);
         if (!state->is_gone && image->checked_revision < op->task.kv.revision)
             image->checked_revision = op->task.kv.revision;
         image_update_all_pins(state->node);
@@ -303,6 +312,7 @@ static void join(struct handle *handle, bool is_first_lock)
     if (handle->image->is_apart)
         order_end_rewrite(handle->image);
     handle->is_joined = true;
+    record_touch(&handle->record);
     if (is_first_lock && !image_is_dirty(handle->image))
         handle->refused = 0; /* the changes that it belonged to are gone */
 }
@@ -348,6 +358,7 @@ static void join_all(struct handle *own, pid_t locker)
         bool is_lockers = is_own || inherits || process_may_be_fork_of(locker, opener) ||
                           process_may_be_fork_of(opener, own->opener.group);
         handle->is_lockers |= is_lockers;
+        record_touch(&handle->record);
         if (!is_lockers)
             handle->stranger_to = (struct lock_request){locker, own->number};
         else if (can_join(handle, handle == own, is_own))
@@ -404,6 +415,7 @@ void coherence_on_unsaved(struct image *image, int error, bool is_final)
     LIST_FOR_EACH(link, &image->shown_by) {
         struct handle *handle = container_of(link, struct handle, of_image);
         handle->unreported = handle->changed ? error : handle->unreported;
+        record_touch(&handle->record);
     }
     image_abandon(image);
 }
@@ -414,10 +426,11 @@ void coherence_unlock(const struct node *node)
 {
     if (!node->open->coherent)
         return;
-    node->open->coherent = NULL;
+    set_coherent(node->open, NULL);
     FOR_EACH_HANDLE(link, node->open) {
         handle_at(link)->is_joined &= handle_at(link)->writable;
         handle_at(link)->is_lockers = false;
+        record_touch(&handle_at(link)->record);
     }
     image_update_all_pins(node);
 }
@@ -533,7 +546,7 @@ void coherence_move(struct handle *handle, struct image *newer)
     struct open_file *file = handle->node->open;
     if (handle->is_joined && handle->image == file->coherent) {
         move_joined(file, newer);
-        file->coherent = newer;
+        set_coherent(file, newer);
     } else {
         handle_show(handle, newer);
     }

@@ -125,6 +125,7 @@ void contents_outdate(struct handles *handles)
         struct content *content = content_of(image);
         if (rope_is_stored(&content->rope))     /* this also frees its pieces, whose ids may be used again */
             content_drop(handles, content);
+        record_touch(&image->record);
         if (image->node->open->shared == image)
             image->node->open->shared = NULL;
     }

@@ -20,8 +20,10 @@ bool estale_is_walking(struct handles *handles, pid_t thread)
 void estale_forget(struct handles *handles, pid_t thread)
 {
     struct estale *found = estale_find(handles, thread);
-    if (found)
-        *found = handles->estale[--handles->estale_count];
+    if (!found)
+        return;
+    *found = handles->estale[--handles->estale_count];
+    record_touch(&handles->estale_record);
 }
 
 /* Makes room: forgets threads that got ESTALE long ago and never came back. */
@@ -44,6 +46,7 @@ bool estale_may_answer(struct handles *handles, pid_t thread)
     if (handles->estale_count == ESTALE_THREADS_MAX)
         return false;
     handles->estale[handles->estale_count++] = (struct estale){thread, now, handles->fs->requests};
+    record_touch(&handles->estale_record);
     return true;
 }
 

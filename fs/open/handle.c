@@ -25,6 +25,8 @@ enum err_code handles_open(struct fs *fs, struct err *err)
     (void)err;
     struct handles *handles = mem_xzalloc(sizeof(*handles));
     handles->fs = fs;
+    handles->ids = IDS_ABOVE_32_BITS;
+    record_init(&handles->estale_record, &fs->nodes.records, RECORD_ESTALE);
     list_init(&handles->images);
     list_init(&handles->used_contents);
     list_init(&handles->unused_contents);
@@ -65,9 +67,8 @@ void handles_close(struct fs *fs)
         buf_release(&handles->recent_moves[i].from);
         buf_release(&handles->recent_moves[i].to);
     }
-    free(handles->slots);
-    free(handles->generations);
-    free(handles->free_slots);
+    record_drop(&handles->estale_record);
+    ids_release(&handles->ids);
     hash_table_release(&handles->own);
     free(handles);
     fs->handles = NULL;
@@ -88,43 +89,9 @@ void handles_commit_all(struct fs *fs)
     }
 }
 
-static void slots_grow(struct handles *handles)
-{
-    uint32_t old = handles->slot_count, count = old ? old * 2 : 64;
-    handles->slots = mem_xrealloc(handles->slots, count * sizeof(handles->slots[0]));
-    handles->generations = mem_xrealloc(handles->generations, count * sizeof(handles->generations[0]));
-    handles->free_slots = mem_xrealloc(handles->free_slots, count * sizeof(handles->free_slots[0]));
-    memset(handles->slots + old, 0, (count - old) * sizeof(handles->slots[0]));
-    memset(handles->generations + old, 0, (count - old) * sizeof(handles->generations[0]));
-    for (uint32_t slot = old; slot < count; slot++)
-        handles->free_slots[slot - old] = slot;
-    handles->slot_count = count;
-}
-
-static bool slot_give(struct handles *handles, struct handle *handle)
-{
-    if (handles->count >= HANDLES_MAX)
-        return false;
-    if (handles->count == handles->slot_count)
-        slots_grow(handles);
-    uint32_t slot = handles->free_slots[handles->slot_count - ++handles->count];
-    handles->slots[slot] = handle;
-    handle->id = (uint64_t)++handles->generations[slot] << 32 | slot;
-    return true;
-}
-
-static void slot_free(struct handles *handles, const struct handle *handle)
-{
-    uint32_t slot = (uint32_t)handle->id;
-    handles->slots[slot] = NULL;
-    handles->free_slots[handles->slot_count - handles->count--] = slot;
-}
-
 struct handle *handle_by_id(const struct handles *handles, uint64_t id)
 {
-    uint32_t slot = (uint32_t)id;
-    struct handle *handle = slot < handles->slot_count ? handles->slots[slot] : NULL;
-    return handle && handle->id == id ? handle : NULL;
+    return ids_find(&handles->ids, id);
 }
 
 struct handle *handle_of(const struct fs_op *op)
@@ -189,24 +156,16 @@ static void image_leave(struct image *image)
     image_unref(image);
 }
 
-struct handle *handle_new(struct node *node, struct image *image, int flags, const struct caller *caller)
+/* Enters a handle that has its id, number, flags and opener. */
+static void handle_enter(struct handle *handle, struct node *node, struct image *image)
 {
     struct handles *handles = image->handles;
-    struct handle *handle = mem_xzalloc(sizeof(*handle));
-    if (!slot_give(handles, handle)) {
-        free(handle);
-        return NULL;
-    }
-    int access = flags & O_ACCMODE;
+    int access = handle->flags & O_ACCMODE;
     handle->image = image_ref(image);
     handle->node = node_ref(node);
-    handle->caller = *caller;
-    handle->checked_ms = fs_now_ms();
-    handle->flags = flags;
     handle->readable = access != O_WRONLY;
     handle->writable = access != O_RDONLY;
-    handle->number = ++handles->opened;
-    handle->opener = process_of(handles->processes, caller->thread, handle->writable);
+    record_init(&handle->record, node->record.records, RECORD_HANDLE);
     list_push_back(&image->shown_by, &handle->of_image);
     list_push_back(&handle->node->handles, &handle->of_node);
     hash_table_insert(&handles->own, &handle->own, own_hash(handle->node, handle->opener.group));
@@ -215,13 +174,41 @@ struct handle *handle_new(struct node *node, struct image *image, int flags, con
     if (handle->writable)
         image->closed = false;
     image_update_pins(node);
+}
+
+struct handle *handle_new(struct node *node, struct image *image, int flags,
+                          const struct caller *caller)
+{
+    struct handles *handles = image->handles;
+    if (handles->ids.count >= HANDLES_MAX)
+        return NULL;
+    struct handle *handle = mem_xzalloc(sizeof(*handle));
+    handle->id = ids_add(&handles->ids, handle);
+    handle->caller = *caller;
+    handle->checked_ms = fs_now_ms();
+    handle->flags = flags;
+    handle->number = ++handles->opened;
+    handle->opener =
+        process_of(handles->processes, caller->thread, (flags & O_ACCMODE) != O_RDONLY);
+    handle_enter(handle, node, image);
+    return handle;
+}
+
+struct handle *handle_restore(struct node *node, struct image *image, const struct handle *stored)
+{
+    struct handle *handle = mem_xalloc(sizeof(*handle));
+    *handle = *stored;
+    ids_restore(&image->handles->ids, handle->id, handle);
+    handle_enter(handle, node, image);
+    handle->fills = stored->fills;
     return handle;
 }
 
 void handle_free(struct handle *handle)
 {
     struct handles *handles = handle->image->handles;
-    slot_free(handles, handle);
+    ids_remove(&handles->ids, handle->id);
+    record_drop(&handle->record);
     hash_table_remove(&handles->own, &handle->own);
     count_user(handle, -1U);
     list_remove(&handle->of_image);
@@ -237,6 +224,8 @@ void handle_show(struct handle *handle, struct image *image)
     struct image *old = handle->image;
     count_user(handle, -1U);
     handle->image = image_ref(image);
+    handle->saw_unsaved = 0;
+    record_touch(&handle->record);
     count_user(handle, 1);
     list_remove(&handle->of_image);
     list_push_back(&image->shown_by, &handle->of_image);
@@ -291,6 +280,7 @@ void handle_on_removed(struct node *node, struct bytes key)
         if (image->node != node && !bytes_equal(buf_bytes(&image->place), key))
             continue;
         image->removed = true;
+        record_touch(&image->record);
         image->file.attr.st_nlink = 0;
         fs_timer_cancel(&image->timer);
     }
@@ -354,6 +344,7 @@ static void follow(struct image *image, struct bytes from, struct bytes to, kv_r
     buf_append(&place, bytes_skip(buf_bytes(&image->place), from.size));
     buf_release(&image->place);
     image->place = place;
+    record_touch(&image->record);
 }
 
 static void follow_move(struct image *image, const struct kv_move *move, kv_rev revision)
@@ -408,6 +399,7 @@ static void on_relinked(struct node *node, struct bytes key, const struct fs_fil
         struct image *image = container_of(link, struct image, of_file);
         buf_assign(&image->place, key);
         image->removed = false;
+        record_touch(&image->record);
     }
     arrive(node, key, file, read);
 }

@@ -75,8 +75,13 @@ static struct handle *find_fresh(const struct node *node, pid_t pid)
 void handle_on_getattr(const struct fs_op *op)
 {
     pid_t pid = op->request.pid;
-    for (struct handle *handle = NULL; pid > 0 && (handle = handle_next_own(op->node, pid, handle)) != NULL;)
-        handle->saw_getattr |= handle->caller.thread == pid;
+    for (struct handle *handle = NULL;
+         pid > 0 && (handle = handle_next_own(op->node, pid, handle)) != NULL;) {
+        if (handle->saw_getattr || handle->caller.thread != pid)
+            continue;
+        handle->saw_getattr = true;
+        record_touch(&handle->record);
+    }
 }
 
 /* The rewrite of a lock holder that has forked this process. */

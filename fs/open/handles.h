@@ -66,10 +66,7 @@ struct recent_move {
 struct handles {
     struct fs *fs;
     struct list images; /* all, oldest first */
-    struct handle **slots;
-    uint32_t *generations;
-    uint32_t *free_slots; /* a stack */
-    uint32_t slot_count, count;
+    struct ids ids;     /* of handles */
     struct hash_table own;      /* handles by node and process */
     uint64_t opened;            /* so far: the order of opening */
     struct hash_table contents; /* by mod revision */
@@ -85,6 +82,7 @@ struct handles {
     struct process_door *processes;
     struct estale estale[ESTALE_THREADS_MAX];
     uint32_t estale_count;
+    struct record estale_record;
     uint32_t saves;                                /* running */
     struct turns turns;                            /* saves that wait */
     struct conflicts *conflicts;                   /* conflict.c */
@@ -101,6 +99,9 @@ struct lock_request {
 struct handle {
     struct list of_image, of_node;
     struct hash_link own;
+    struct record record;
+    uint64_t request;     /* the kernel's number of its OPEN or CREATE */
+    uint64_t saw_unsaved; /* image->clean_saves + 1 when it last read unsaved data; 0: it has not */
     struct image *image;
     struct node *node; /* the kernel opened it there; referenced */
     uint64_t id;       /* what the kernel calls it */
@@ -141,6 +142,8 @@ void handle_follow_since(struct image *image, kv_rev revision);
 /* Opens a handle at node on image, and takes a reference on both. NULL: there are too many. */
 struct handle *handle_new(struct node *node, struct image *image, int flags,
                           const struct caller *caller);
+/* Opens the handle that an earlier daemon had. stored has its fields, without links. */
+struct handle *handle_restore(struct node *node, struct image *image, const struct handle *stored);
 /* Makes handle show another image, which it takes a reference on. */
 void handle_show(struct handle *handle, struct image *image);
 void handle_free(struct handle *handle);

@@ -36,6 +36,7 @@ struct image *image_new(struct handles *handles, struct node *node, const struct
     image->handles = handles;
     image->node = node_ref(node);
     image->references = 1;
+    record_init(&image->record, node->record.records, RECORD_IMAGE);
     image->number = ++handles->opened;
     image->store_revision = image->checked_revision = store_revision;
     list_init(&image->shown_by);
@@ -77,6 +78,7 @@ static void image_free(struct image *image)
     if (node->open->coherent == image)
         node->open->coherent = NULL;
     inode_on_image_freed(image);
+    record_drop(&image->record);
     CHECK(list_is_empty(&image->shown_by));
     fs_timer_cancel(&image->timer);
     list_remove(&image->all);
@@ -123,6 +125,7 @@ void images_release(struct handles *handles)
 void image_set_file(struct image *image, const struct fs_file *file)
 {
     struct arena old = image->arena;
+    record_touch(&image->record);
     image->arena = (struct arena){0};
     image->file = *file;
     meta_copy(&image->file.meta, &file->meta, &image->arena);
@@ -372,6 +375,7 @@ void image_note_author(struct image *image, struct caller caller, enum image_act
 void image_on_staged(struct image *image)
 {
     struct fs *fs = image->handles->fs;
+    record_touch(&image->record);
     image->touched = image_now();
     image->made_here = image->refused = image->conflict_kept = false;
     image_update_pins(image->node);
@@ -389,6 +393,7 @@ void image_on_staged(struct image *image)
 
 void image_discard(struct image *image)
 {
+    record_touch(&image->record);
     staging_drop(&image->staging);
     inode_on_changed(image, NULL);
     image->needs_base = image->yields = false;

@@ -48,6 +48,8 @@ struct image {
     uint32_t readers, writers; /* of them */
     uint64_t number;           /* handles->opened: the order of opening */
     uint32_t references;
+    struct record record;
+    uint64_t clean_saves; /* saves after which nothing was unsaved */
 
     /* the version it stands on */
     struct fs_file file;

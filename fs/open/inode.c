@@ -176,6 +176,12 @@ static void twin_free(struct node *node)
     node->inode.twin = NULL;
 }
 
+static void outdate(struct node *node)
+{
+    node->inode.outdated = node->inode.fills;
+    record_touch(&node->record);
+}
+
 void inode_on_emptied(struct node *node)
 {
     if (!dirtier(node))
@@ -215,7 +221,7 @@ void inode_on_moved(const struct handle *handle, const struct image *old)
     struct node *node = handle->node;
     if (handle->image->is_apart)
         return;
-    node->inode.outdated = node->inode.fills;
+    outdate(node);
     /* Pages that were changed under a lock follow that lock, whoever else can map them. */
     bool is_locked = handle->is_joined && old == node->open->coherent;
     if (node->inode.source == old && (is_locked || !find_handle(node, old, true)))
@@ -228,7 +234,7 @@ void inode_on_changed(struct image *image, const struct node *except)
     LIST_FOR_EACH(link, &image->node->open->nodes) {
         struct node *node = container_of(link, struct node, of_open);
         if (node != except && inode_has_pages(node) && inode_shows(node, image))
-            node->inode.outdated = node->inode.fills;
+            outdate(node);
     }
 }
 
@@ -239,7 +245,7 @@ void inode_on_image_freed(const struct image *image)
         if (node->inode.source != image)
             continue;
         node->inode.source = NULL;
-        node->inode.outdated = node->inode.fills;
+        outdate(node);
     }
 }
 
@@ -270,6 +276,11 @@ static void twin_set(struct node *node, const struct rope *content, uint64_t off
     }
     if (offset < end)
         rope_set(twin, (struct extent){.start = offset, .size = end - offset});
+}
+
+void inode_restore_twin(struct node *node, const struct rope *content)
+{
+    twin_set(node, content, 0, content->size);
 }
 
 /* Otherwise a twin would keep the written bytes in memory, and refer to chunks that are deleted. */

@@ -36,6 +36,12 @@ static inline bool inode_is_outdated(const struct node *node)
     return node->inode.dropped < node->inode.outdated;
 }
 
+/* Returns true if the kernel may have pages of node that are not written back. */
+static inline bool inode_may_be_dirty(const struct node *node)
+{
+    return node->inode.mappers && inode_has_pages(node);
+}
+
 /* Returns true for a READ that fills pages. Unlike read(2), it has no lock owner. */
 static inline bool inode_is_page_read(const struct fs_op *op)
 {
@@ -80,6 +86,8 @@ void inode_on_extended(struct node *node, uint64_t end);
 struct image *inode_page_source(const struct handle *handle);
 /* Records that the page READ op gets its bytes from content, which is that of image. */
 void inode_on_page_read(struct fs_op *op, struct image *image, const struct rope *content);
+/* Records that the pages of node, which an earlier daemon has filled, have content. */
+void inode_restore_twin(struct node *node, const struct rope *content);
 /* Returns the handle that takes a page WRITE for which the kernel has named handle, or NULL if
  * the pages are not all of one image. */
 struct handle *inode_page_writer(struct handle *handle);

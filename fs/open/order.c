@@ -70,6 +70,7 @@ static void take_truncation(struct image *rewrite)
 {
     staging_drop(&rewrite->staging);
     image_begin_empty(rewrite);
+    record_touch(&rewrite->record);
     rewrite->owes_truncation = true;
     rewrite->yields = false;
 }
@@ -105,6 +106,7 @@ void order_on_change(struct image *image, const struct handle *handle)
     const struct open_file *file = image->node->open;
     uint64_t changer = handle ? handle->number : CHANGER_MANY;
     bool was_clean = !staging_has_content(&image->staging);
+    record_touch(&image->record);
     bool truncates = follow_truncations(image) || image->owes_truncation;
     if (truncates) {
         CHECK(staging_truncate(&image->staging, 0) == ERR_OK);
@@ -122,6 +124,7 @@ void order_on_change(struct image *image, const struct handle *handle)
 
 void order_end_rewrite(struct image *image)
 {
+    record_touch(&image->record);
     image->is_apart = image->follows_lock = false;
     image->yields |= is_idle_truncation(image);
     if (image->owes_truncation)

@@ -71,18 +71,16 @@ static void finish(struct rescue *rescue)
  * on waiting, and starts another rescue. */
 static void fail(struct rescue *rescue, enum err_code code)
 {
-    struct fs_loop *loop = rescue->handles->fs->loop;
     if (code == ERR_TIMEOUT || code == ERR_FUTURE || code == ERR_CLOSING) {
         finish(rescue);
         return;
     }
     struct bytes key = content_now(rescue)->key;
-    char *line = mem_xformat("cannot keep the open version of \"%.*s\", which is compacted: %s; "
-                             "reading it fails until it is opened again",
-                             (int)key.size, (const char *)key.data, err_text(code));
-    if (loop->say && code != ERR_COMPACTED)
-        loop->say(loop, LOG_LEVEL_WARNING, line);
-    free(line);
+    if (code != ERR_COMPACTED)
+        fs_say(rescue->handles->fs, LOG_LEVEL_WARNING,
+               "cannot keep the open version of \"%.*s\", which is compacted: %s; "
+               "reading it fails until it is opened again",
+               (int)key.size, (const char *)key.data, err_text(code));
     leave_content(rescue);
     go_on(rescue);
 }

@@ -666,6 +666,7 @@ static void image_give_up_name(struct image *image)
 {
     image->node->pending = false;
     image->removed = true;
+    record_touch(&image->record);
     node_remove(&image->handles->fs->nodes, image->node);
 }
 
@@ -734,6 +735,11 @@ static void save_finish(struct image *image, enum err_code code)
     if (code != ERR_OK && image->closed && list_is_empty(&save->queued))
         image_abandon(image);
     image_update_all_pins(node);
+    image->clean_saves += !image_is_dirty(image);
+    record_touch(&image->record);
+    record_touch(&node->record);
+    if (list_is_empty(&save->waiting)) /* else a response follows */
+        records_commit(node->record.records, NULL);
     run_steps(&image->save.waiting, code);
     if (!save_is_running(save) && !save_goes_on(image, code)) {
         run_steps(&image->save.queued, idle_outcome(image));

@@ -9,7 +9,6 @@
 #include "cluster/command/supervisor.h"
 #include "cluster/host/client_folder.h"
 #include "cluster/host/founding.h"
-#include "cluster/host/path.h"
 #include "cluster/mirror/etcd_feeder.h"
 #include "cluster/mirror/member_feeder.h"
 #include "cluster/serve/socket.h"
@@ -79,12 +78,12 @@ static void append_status(struct mount *mount, struct buf *ret)
     write_status(mount, &(struct status_writer){.text = ret});
 }
 
-static enum err_code act(void *context, enum socket_mount_action action, struct buf *ret,
+static enum err_code act(void *context, const struct socket_mount *request, struct buf *ret,
                          struct err *err)
 {
     struct client_mount *self = self_of(context);
-    if (action == SOCKET_MOUNT_RETRY)
-        return mount_retry_hook(&self->mount, ret, err);
+    if (request->action != SOCKET_MOUNT_ADOPT)
+        return mount_act(context, request, ret, err);
     if (!self->feeder)
         return err_set(err, ERR_INVALID, "the mount has no source; see \"concordfs status\"");
     mirror_adopt(self->mirror);
@@ -105,6 +104,7 @@ static void open_socket(struct client_mount *self)
                                      .context = &self->mount,
                                      .refusal = DATADIR_CLIENT_REFUSAL,
                                      .status = write_status,
+                                     .mount_status = mount_write_status,
                                      .mount = act,
                                      .stop = mount_request_stop};
     if (socket_open(&self->socket, event_loop_uv(self->mount.events), &options, &err) != ERR_OK)
@@ -190,6 +190,7 @@ static void on_fetch_alarm(struct event_alarm *alarm)
     if (state.seed_bytes > self->fetched_bytes) {
         self->fetched_bytes = state.seed_bytes;
         self->fetched_ms = fs_now_ms();
+        mount_progress(&self->mount);
     }
     if (fs_now_ms() - self->fetched_ms > FETCH_STALL_MS)
         fail_without_copy(self, ERR_NO_LEADER,
@@ -449,20 +450,23 @@ int client_mount_start(struct mount_arguments *arguments, const char *mountpoint
                                              .status = append_status,
                                              .always_reports = true};
     struct mount_options *options = &arguments->options;
-    struct client_mount self = {.mount = {.owner = &owner,
-                                          .options = options,
-                                          .daemon = &self.daemon,
-                                          .mountpoint = mountpoint},
-                                .daemon = {.command = "mount",
-                                           .foreground = arguments->foreground,
-                                           .keeps_group = arguments->is_helper,
-                                           .ready_fd = -1},
-                                .arguments = arguments,
-                                .invitation = invitation,
-                                .authority = path_absolute(options->authority),
-                                .certificate = path_absolute(arguments->start.certificate),
-                                .key = path_absolute(arguments->start.key),
-                                .password_file = path_absolute(options->password_file)};
+    struct handover *handover = arguments->handover;
+    struct client_mount self = {
+        .mount = {.owner = &owner,
+                  .options = options,
+                  .daemon = &self.daemon,
+                  .handover = handover,
+                  .mountpoint = mountpoint},
+        .daemon = {.command = "mount",
+                   .foreground = arguments->foreground,
+                   .keeps_group = arguments->is_helper,
+                   .ready_fd = -1},
+        .arguments = arguments,
+        .invitation = invitation,
+        .authority = handover_absolute(handover, options->authority),
+        .certificate = handover_absolute(handover, arguments->start.certificate),
+        .key = handover_absolute(handover, arguments->start.key),
+        .password_file = handover_absolute(handover, options->password_file)};
     struct err err = {0};
     options->fs.read_only = true;
     options->fs.locks = FS_LOCKS_LOCAL;
@@ -470,9 +474,10 @@ int client_mount_start(struct mount_arguments *arguments, const char *mountpoint
         options->fs.reads = FS_READS_LOCAL;
     if (options->fs.reads == FS_READS_LEASE) /* only members hold leases */
         options->fs.reads = FS_READS_STRICT;
-    enum err_code code = try_folder(&self, data_path, &err);
+    enum err_code code =
+        mount_is_successor(&self.mount) ? ERR_OK : try_folder(&self, data_path, &err);
     int status = code ? supervisor_status(code, cmd_fail("mount", code, &err))
-                      : daemon_run(&self.daemon, run, &self);
+                      : mount_run(&self.mount, run, &self);
     anchor_close(self.daemon.data);
     free(self.authority);
     free(self.certificate);

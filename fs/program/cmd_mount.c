@@ -1,23 +1,31 @@
 /* concordfs mount: decides between a member's mount and a client mount, and chooses the data folder. */
 #include "fs/program/cmd_mount.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "cluster/client/bounded.h"
 #include "cluster/command/daemon.h"
 #include "cluster/command/supervisor.h"
+#include "cluster/command/terminal.h"
 #include "cluster/fleet/host_invitation.h"
 #include "cluster/host/client_folder.h"
 #include "cluster/host/founding.h"
 #include "cluster/host/path.h"
 #include "cluster/serve/join_source.h"
+#include "fs/kernel/remount.h"
 #include "fs/program/client_mount.h"
 #include "fs/program/member_mount.h"
 #include "fs/program/mount_note.h"
 #include "fs/program/mountpoint.h"
+#include "fs/restart/table.h"
+
+#define RESTART_TRIES                                                                              \
+    6 /* each waits for the patience; the keeper gives up earlier, unless there is progress */
 
 struct plan {
     bool is_client;
+    bool is_restarted; /* by its keeper, so there is nothing to do */
     struct buf joined; /* the text that --join names; empty if it cannot be read */
     char *mountpoint, *data_path;
 };
@@ -79,6 +87,26 @@ static enum err_code resolve(const char *directory, char **ret_text, struct err 
     return ERR_OK;
 }
 
+/* Waits for a mount of the data folder that is being restarted: its requests wait until it serves
+ * or is given up. */
+static enum err_code await_restart(const char *directory, struct plan *plan, struct err *err)
+{
+    const char *data = plan->data_path;
+    char *kept = datadir_is_kept(data) ? mount_note_place(data) : NULL, *named = NULL;
+    enum err_code code = ERR_OK;
+    for (int tries = 0; kept && tries < RESTART_TRIES; tries++)
+        if ((code = bounded_check_mount(kept, err)) == ERR_OK || !mount_note_is_restarted(data))
+            break;
+    if (kept && !code)
+        code = bounded_call(resolve, directory, 0, &named, err);
+    plan->is_restarted = named && strcmp(named, kept) == 0 && mountpoint_is_ours(kept) &&
+                         !remount_is_dead(kept) && mount_note_take_restarted(data);
+    free(plan->mountpoint);
+    plan->mountpoint = named;
+    free(kept);
+    return code;
+}
+
 /* The data folder comes first: a killed daemon may block the mount point until its note is used. */
 static enum err_code make_plan(const struct mount_arguments *arguments, struct plan *plan, struct err *err)
 {
@@ -88,6 +116,10 @@ static enum err_code make_plan(const struct mount_arguments *arguments, struct p
         code = bounded_call(resolve, directory, 0, &plan->mountpoint, err);
     if (!code)
         code = choose_folder(arguments, plan, err);
+    if (!code)
+        code = await_restart(directory, plan, err);
+    if (plan->is_restarted)
+        return ERR_OK;
     if (!code)
         code = mount_note_let_go(plan->data_path, err);
     if (!code)
@@ -102,31 +134,80 @@ static enum err_code make_plan(const struct mount_arguments *arguments, struct p
     return code;
 }
 
-static int start(struct mount_arguments *arguments)
+static int start_planned(struct mount_arguments *arguments, const struct plan *plan)
+{
+    struct mount_options *options = &arguments->options;
+    arguments->handover->is_client = plan->is_client;
+    if (options->restart == MOUNT_RESTART_UNSAID)
+        options->restart =
+            plan->is_client || arguments->is_helper ? MOUNT_RESTART_ON : MOUNT_RESTART_OFF;
+    if (plan->is_client)
+        return client_mount_start(arguments, plan->mountpoint, plan->data_path,
+                                  buf_bytes(&plan->joined));
+    return member_mount_start(arguments, plan->mountpoint, plan->data_path,
+                              buf_bytes(&plan->joined));
+}
+
+static int start_first(struct mount_arguments *arguments)
 {
     struct plan plan = {0};
     struct err err = {0};
-    int status;
+    int status = CMD_OK;
     enum err_code code = make_plan(arguments, &plan, &err);
     if (code)
         status = supervisor_status(code, cmd_fail("mount", code, &err));
-    else if (plan.is_client)
-        status = client_mount_start(arguments, plan.mountpoint, plan.data_path, buf_bytes(&plan.joined));
+    else if (plan.is_restarted)
+        terminal_print_line(
+            stderr, "concordfs mount: \"%s\" was restarted after a crash, with its earlier options",
+            plan.mountpoint);
     else
-        status = member_mount_start(arguments, plan.mountpoint, plan.data_path, buf_bytes(&plan.joined));
+        status = start_planned(arguments, &plan);
     buf_release(&plan.joined);
     free(plan.mountpoint);
     free(plan.data_path);
     return status;
 }
 
+/* ---- after another process of this mount ---- */
+
+/* The options have been parsed by now. */
+static int check_handover(const struct handover *handover)
+{
+    if (handover->version > TABLE_VERSION)
+        fputs("it is too old for the open files of the running one\n", stderr);
+    else if (handover->level > LEVEL_KNOWN)
+        fprintf(stderr, "it knows feature level %d, and the data has %u\n", LEVEL_KNOWN,
+                handover->level);
+    else
+        return CMD_OK;
+    return CMD_FAILED;
+}
+
+/* Nothing here may touch the mount point: no daemon would respond. */
+static int start(struct mount_arguments *arguments)
+{
+    const struct handover *handover = arguments->handover;
+    if (handover->role == HANDOVER_FIRST)
+        return start_first(arguments);
+    if (handover->role == HANDOVER_CHECK)
+        return check_handover(handover);
+    return start_planned(arguments, &(struct plan){.is_client = handover->is_client,
+                                                   .mountpoint = handover->mountpoint,
+                                                   .data_path = handover->data_name});
+}
+
 static int mount_with(int (*parse)(struct mount_arguments *ret, int argc, char **argv), int argc, char **argv)
 {
     struct mount_arguments arguments;
+    struct handover handover;
+    struct err err;
+    enum err_code code = handover_take(&handover, &err);
     int status = parse(&arguments, argc, argv);
+    arguments.handover = &handover;
     if (arguments.directory)
-        status = start(&arguments);
+        status = code ? cmd_fail("mount", code, &err) : start(&arguments);
     mount_options_release(&arguments.options);
+    handover_release(&handover);
     return status;
 }
 

@@ -1,18 +1,16 @@
 /* concordfs umount: unmounts, and waits for the daemon. */
 #include "fs/program/cmd_mount.h"
 
-#include <fcntl.h>
 #include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "cluster/client/bounded.h"
 #include "cluster/client/client.h"
 #include "cluster/command/cmd.h"
+#include "cluster/host/datadir.h"
 #include "fs/program/mountpoint.h"
 #include "fs/tree/fs.h"
 #include "proto/base/mem.h"
@@ -30,15 +28,10 @@ static char *data_of(const char *directory)
  * Returns false if it has not. */
 static bool wait_until_free(const char *data)
 {
-    char *path = mem_xformat("%s/lock", data);
-    int fd = open(path, O_RDWR | O_CLOEXEC);
     int64_t until = fs_now_ms() + UMOUNT_WAIT_MS;
     bool is_held;
-    while ((is_held = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0) && fs_now_ms() < until)
+    while ((is_held = datadir_is_kept(data) || datadir_is_locked(data)) && fs_now_ms() < until)
         nanosleep(&(struct timespec){.tv_nsec = 10 * NS_PER_MS}, NULL);
-    if (fd >= 0)
-        close(fd);
-    free(path);
     return !is_held;
 }
 

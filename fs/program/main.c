@@ -6,19 +6,21 @@
 #include "cluster/command/cmd.h"
 #include "fs/history/commands.h"
 #include "fs/program/cmd_mount.h"
+#include "fs/program/handover.h"
 #include "proto/base/check.h"
 
 static const struct command commands[] = {
     {CMD_GROUP_FILESYSTEM, "mount", "[-f] [-o OPTION,...] DIR",
      "start a member and mount the cluster's files on DIR", cmd_mount},
     {CMD_GROUP_FILESYSTEM, "umount", "[-l] DIR", "unmount DIR and stop its member", cmd_umount},
+    {CMD_GROUP_FILESYSTEM, "upgrade", "[DIR]", "replace the daemon of a mount while files are open",
+     cmd_upgrade},
     {CMD_GROUP_FILESYSTEM, "conflicts", "[list|restore|drop]",
      "list, restore or drop content that could not be saved", cmd_conflicts},
 #define ROW(group, name, function, arguments, help) {group, name, arguments, help, function},
-    HISTORY_COMMANDS(ROW)
-    CLUSTER_COMMANDS(ROW)
+    HISTORY_COMMANDS(ROW) CLUSTER_COMMANDS(ROW)
 #undef ROW
-    {0},
+        {0},
 };
 
 static int print_help(void)
@@ -33,6 +35,7 @@ static int print_help(void)
 
 int main(int argc, char **argv)
 {
+    handover_note_arguments(argv);
     const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;
     if (argc > 0 && strcmp(slash ? slash + 1 : argv[0], "mount.concordfs") == 0)
         return cmd_mount_helper(argc, argv);

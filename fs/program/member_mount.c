@@ -25,6 +25,7 @@ static struct member_mount *self_of(struct mount *mount)
 static void progress(void *context, const char *line)
 {
     daemon_progress(&self_of(context)->daemon, line);
+    mount_progress(context);
 }
 
 static void announce(void *context, const char *line)
@@ -35,6 +36,11 @@ static void announce(void *context, const char *line)
 static void on_stopped(struct mount *mount)
 {
     member_stop(self_of(mount)->member);
+}
+
+static bool resigns(struct mount *mount)
+{
+    return member_resign(self_of(mount)->member);
 }
 
 static void on_hook_changed(struct mount *mount)
@@ -48,11 +54,11 @@ static void on_hook_changed(struct mount *mount)
                          bytes_of_text(mount->options->fs.prefix), &report);
 }
 
-static enum err_code act(void *context, enum socket_mount_action action, struct buf *ret,
+static enum err_code act(void *context, const struct socket_mount *request, struct buf *ret,
                          struct err *err)
 {
-    if (action == SOCKET_MOUNT_RETRY)
-        return mount_retry_hook(context, ret, err);
+    if (request->action != SOCKET_MOUNT_ADOPT)
+        return mount_act(context, request, ret, err);
     return err_set(err, ERR_INVALID, "this is the mount of a member, which has no copy to replace");
 }
 
@@ -70,13 +76,17 @@ static void on_first_response(struct kv_request *request, enum err_code code)
                     member_warning(self->member));
 }
 
-/* With reads=local, a member that has data needs no quorum to serve it. */
+/* With reads=local, a member that has data needs no quorum to serve it. A successor waits for an
+ * election even so, and no longer than a request would by default: its programs are waiting. */
 static void submit_first_request(struct member_mount *self)
 {
     const struct kv_status *status = fs_status(self->mount.fs);
     self->first = (struct kv_request){.kind = KV_CURRENT, .done = on_first_response};
-    if (self->mount.options->fs.reads == FS_READS_LOCAL && status->member_count > 1 &&
-        status->revision > 1 && !member_is_behind(self->member)) {
+    bool is_local = self->mount.options->fs.reads == FS_READS_LOCAL;
+    if (mount_is_successor(&self->mount)) {
+        self->first.timeout_ms = is_local ? FS_ELECTION_WAIT_MS : TIMEO_DEFAULT_MS;
+    } else if (is_local && status->member_count > 1 && status->revision > 1 &&
+               !member_is_behind(self->member)) {
         self->first.kind = KV_RANGE;
         self->first.range =
             (struct kv_range){.key = BYTES_LITERAL("\0"), .count_only = true, .serializable = true};
@@ -109,7 +119,8 @@ static enum err_code serve(struct member_mount *self, struct err *err)
         return code;
     mount_catch_signals(mount);
     member_set_mount(self->member, &(struct member_mount_calls){mount_settle, mount_settle_kernel,
-                                                                mount_is_settled, act, mount});
+                                                                mount_is_settled, act,
+                                                                mount_write_status, mount});
     member_set_asked_to_stop(self->member, mount_request_stop, mount);
     submit_first_request(self);
     return member_run(self->member, err);
@@ -132,14 +143,23 @@ static int run(void *context)
     return daemon_exit(code);
 }
 
+/* The data folder has all other options, with absolute paths. */
+static void keep_unstored_options(struct start_options *start)
+{
+    struct start_options kept = {.peer_count = start->peer_count};
+    memcpy(kept.peers, start->peers, sizeof(kept.peers));
+    *start = kept;
+}
+
 int member_mount_start(struct mount_arguments *arguments, const char *mountpoint,
                        const char *data_path, struct bytes joined)
 {
-    static const struct mount_owner owner = {.stopped = on_stopped,
-                                             .hook_changed = on_hook_changed};
+    static const struct mount_owner owner = {
+        .stopped = on_stopped, .hook_changed = on_hook_changed, .resigns = resigns};
     struct member_mount self = {.mount = {.owner = &owner,
                                           .options = &arguments->options,
                                           .daemon = &self.daemon,
+                                          .handover = arguments->handover,
                                           .mountpoint = mountpoint},
                                 .daemon = {.command = "mount",
                                            .joined = joined,
@@ -151,11 +171,14 @@ int member_mount_start(struct mount_arguments *arguments, const char *mountpoint
     enum err_code code = ERR_OK;
     /* An ordinary user's default data folder is not the one that a line of fstab has for root. */
     const char *claimed = arguments->is_helper && geteuid() != 0 ? NULL : mountpoint;
-    if (claimed && !arguments->options.data_path)
+    bool is_first = !mount_is_successor(&self.mount);
+    if (is_first && claimed && !arguments->options.data_path)
         code = founding_check_mountpoint(mountpoint, data_path, &err);
-    if (code == ERR_OK)
+    if (!is_first)
+        keep_unstored_options(&arguments->start);
+    else if (code == ERR_OK)
         code = daemon_try_folder(&self.daemon, data_path, claimed, &arguments->start, &err);
-    int status = code == ERR_OK ? daemon_run(&self.daemon, run, &self)
+    int status = code == ERR_OK ? mount_run(&self.mount, run, &self)
                                 : supervisor_status(code, cmd_fail("mount", code, &err));
     anchor_close(self.daemon.data);
     return status;

@@ -1,21 +1,27 @@
 #include "fs/program/mount.h"
 
+#include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "cluster/command/supervisor.h"
+#include "config.h"
 #include "fs/kernel/notify.h"
 #include "fs/open/handle.h"
+#include "fs/program/keeper.h"
 #include "fs/program/mount_note.h"
+#include "fs/program/mount_restart.h"
 #include "fs/program/mountpoint.h"
 #include "fs/request/filesystem.h"
+#include "fs/restart/restart.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 
 #define TABLE_POLL_MS 1000
-#define STOP_POLL_MS 5
+#define STOP_POLL_MS 2
+#define RESIGN_WAIT_MS 500
 /* From the last save; longer than any request may wait for a quorum by default. */
 #define STOP_WAIT_MS 8000
 
@@ -91,6 +97,11 @@ static void say_for_fs(struct fs_loop *loop, enum log_level level, const char *l
 static void write_status(struct fs_loop *loop, struct buf *ret)
 {
     mount_of(loop)->owner->status(mount_of(loop), ret);
+}
+
+static void write_more_status(struct fs_loop *loop, struct buf *ret)
+{
+    mount_write_status(mount_of(loop), &(struct status_writer){.text = ret});
 }
 
 /* ---- waiting for the notifier ---- */
@@ -236,8 +247,12 @@ static void close_hook(struct mount *mount)
     hook_close(hook, on_hook_closed, mount);
 }
 
-enum err_code mount_retry_hook(struct mount *mount, struct buf *ret, struct err *err)
+enum err_code mount_act(void *context, const struct socket_mount *request, struct buf *ret,
+                        struct err *err)
 {
+    struct mount *mount = context;
+    if (request->action == SOCKET_MOUNT_UPGRADE)
+        return mount_upgrade(mount, request, ret, err);
     enum err_code code = hook_retry(mount->hook, err);
     if (!code)
         buf_append_format(ret, "running the command again; the log of the mount has the result\n");
@@ -251,18 +266,19 @@ enum err_code mount_retry_hook(struct mount *mount, struct buf *ret, struct err 
 static void disconnect(struct mount *mount)
 {
     struct err err;
-    if (!mount->kernel || mount->is_disconnected)
+    if ((!mount->kernel && !mount_is_successor(mount)) || mount->is_disconnected ||
+        mount_is_handing_over(mount))
         return;
     mount->is_disconnected = true;
     if (mount->unmounts) {
-        kernel_unmount(mount->kernel);
+        if (mount->kernel)
+            kernel_unmount(mount->kernel);
         if (mountpoint_clear(mount->mountpoint, &err) != ERR_OK)
             mount_say(mount, LOG_LEVEL_WARNING, err.text);
     } else {
-        kernel_abort(mount->kernel);
-        char *line = mem_xformat("\"%s\" gives errors until it is mounted again; \"concordfs "
-                                 "umount %s\" removes the mount",
-                                 mount->mountpoint, mount->mountpoint);
+        if (mount->kernel)
+            kernel_abort(mount->kernel);
+        char *line = mount_note_dead(mount->mountpoint);
         daemon_announce(mount->daemon, line);
         free(line);
     }
@@ -275,13 +291,22 @@ static void set_stop_by(struct mount *mount)
     mount->saves = handles_saves(mount->fs);
 }
 
+static bool is_idle(const struct mount *mount)
+{
+    return fs_is_idle(mount->fs) && restart_is_idle(mount->fs);
+}
+
 static bool is_busy(struct mount *mount)
 {
     if (!mount->fs)
         return false;
+    if (mount_is_handing_over(mount) && mount->owner->resigns &&
+        fs_now_ms() < mount->stop_by_ms - STOP_WAIT_MS + RESIGN_WAIT_MS &&
+        mount->owner->resigns(mount))
+        return true;
     if (handles_saves(mount->fs) < mount->saves)
         set_stop_by(mount);
-    return mount->is_closing_hook || (!fs_is_idle(mount->fs) && fs_now_ms() < mount->stop_by_ms);
+    return mount->is_closing_hook || (!is_idle(mount) && fs_now_ms() < mount->stop_by_ms);
 }
 
 static void on_stop_alarm(struct event_alarm *alarm)
@@ -295,20 +320,35 @@ static void on_stop_alarm(struct event_alarm *alarm)
     mount->owner->stopped(mount);
 }
 
+static void begin_stop(struct mount *mount)
+{
+    mount->is_stopping = true;
+    mount_upgrade_cancel(mount);
+    mount_restart_end(mount);
+    close_hook(mount);
+    event_poll_stop(&mount->poll);
+}
+
 void mount_stop(struct mount *mount, bool unmounts)
 {
     mount->unmounts |= unmounts;
     if (mount->is_stopping)
         return;
-    mount->is_stopping = true;
-    close_hook(mount);
-    event_poll_stop(&mount->poll);
+    begin_stop(mount);
     if (mount->fs) {
         fs_stop(mount->fs);
         set_stop_by(mount);
     }
     mount->stop_alarm.fire = on_stop_alarm;
     event_alarm_set(mount->events, &mount->stop_alarm, 0);
+}
+
+void mount_hand_over(struct mount *mount, int program)
+{
+    mount->handover->program = program;
+    handover_send(mount->handover, HANDOVER_UPGRADING, &program, 1);
+    kernel_leave(mount->kernel);
+    mount_stop(mount, false);
 }
 
 void mount_request_stop(void *context)
@@ -326,15 +366,14 @@ void mount_catch_signals(struct mount *mount)
 {
     event_loop_on_signal(mount->events, SIGTERM, on_signal, mount);
     event_loop_on_signal(mount->events, SIGINT, on_signal, mount);
+    handover_block_signals(false);
 }
 
 void mount_end(struct mount *mount)
 {
-    event_poll_stop(&mount->poll);
     event_alarm_stop(&mount->stop_alarm);
     if (!mount->is_stopping) { /* the kv has ended by itself, so nothing can be saved */
-        mount->is_stopping = true;
-        close_hook(mount);
+        begin_stop(mount);
         if (mount->fs)
             fs_abandon(mount->fs);
     }
@@ -347,8 +386,10 @@ void mount_close(struct mount *mount)
 {
     if (mount->fs)
         fs_detach(mount->fs);
-    if (mount->fs && fs_is_idle(mount->fs)) /* otherwise it ends with the process */
+    if (mount->fs && is_idle(mount)) { /* otherwise it ends with the process */
+        restart_close(mount->fs);
         fs_close(mount->fs);
+    }
     mount->fs_has_ended = true;
     event_alarm_stop(&mount->alarm);
     event_alarm_stop(&mount->table_alarm);
@@ -366,13 +407,31 @@ static void on_readable(struct event_poll *poll)
         mount_stop(mount, !is_mounted(mount)); /* unmounted from outside, or only aborted */
 }
 
+void mount_read_requests(struct mount *mount, bool reads)
+{
+    if (!reads || mount->is_stopping)
+        event_poll_stop(&mount->poll);
+    else if (!mount->poll.handle)
+        event_poll_start(mount->events, &mount->poll);
+}
+
+static enum err_code mount_anew(struct mount *mount, const struct kernel_options *options,
+                                struct err *err)
+{
+    /* Root replaces a dead mount in kernel_open. The helper of other users needs a free folder. */
+    enum err_code code = geteuid() == 0 ? ERR_OK : mountpoint_clear(mount->mountpoint, err);
+    if (code == ERR_OK)
+        code = kernel_open(&mount->kernel, options, mount->fs, err);
+    if (code != ERR_OK)
+        return code;
+    (void)mountpoint_device(mount->mountpoint, &mount->device);
+    (void)mount_note_take_restarted(mount->daemon->data->route);
+    return ERR_OK;
+}
+
 static enum err_code open_kernel(struct mount *mount, struct err *err)
 {
     const struct mount_options *options = mount->options;
-    /* Root replaces a dead mount in kernel_open. The helper of other users needs a free folder. */
-    enum err_code code = geteuid() == 0 ? ERR_OK : mountpoint_clear(mount->mountpoint, err);
-    if (code != ERR_OK)
-        return code;
     char *fsname = mem_xformat("concordfs:%s", options->fs.prefix);
     struct kernel_options kernel_options = {
         .mountpoint = mount->mountpoint,
@@ -384,16 +443,27 @@ static enum err_code open_kernel(struct mount *mount, struct err *err)
         .readdirplus = fs_caches_local_names(mount->fs) || fs_status(mount->fs)->alone,
         .no_exec = options->no_exec,
         .is_sync = options->is_sync,
-        .debug = options->debug};
-    code = kernel_open(&mount->kernel, &kernel_options, mount->fs, err);
+        .debug = options->debug,
+        .is_kept = mount->handover->fds[HANDOVER_LINK] >= 0,
+        .wake_fd = event_loop_post_fd(mount->events)};
+    enum err_code code = mount_is_successor(mount)
+                             ? mount_restart_resume(mount, &kernel_options, err)
+                             : mount_anew(mount, &kernel_options, err);
     free(fsname);
     if (code != ERR_OK)
         return code;
     struct err unnoted;
-    (void)mountpoint_device(mount->mountpoint, &mount->device);
     if (mount_note_write(mount->daemon->data->route, mount->mountpoint, &unnoted) != ERR_OK)
         mount_say(mount, LOG_LEVEL_WARNING, unnoted.text);
     return fs_attach(mount->fs, mount->kernel, err);
+}
+
+static void on_caught_up(void *context)
+{
+    struct mount *mount = context;
+    mount->is_catching_up = false;
+    if (mount->is_asked_to_serve)
+        mount_serve(mount, mount->remark, NULL);
 }
 
 enum err_code mount_open(struct mount *mount, struct kv *kv, struct err *err)
@@ -404,30 +474,117 @@ enum err_code mount_open(struct mount *mount, struct kv *kv, struct err *err)
                                    .submit = submit_job,
                                    .post = post_job,
                                    .say = say_for_fs,
-                                   .status = mount->owner->status ? write_status : NULL};
+                                   .status = mount->owner->status ? write_status : NULL,
+                                   .more_status = write_more_status};
     options->mountpoint = mount->mountpoint;
     options->data_path = mount->daemon->data->route;
     enum err_code code = fs_open(&mount->fs, options, kv, &mount->loop, NULL, err);
-    if (code == ERR_OK)
-        code = open_kernel(mount, err);
     if (code != ERR_OK)
         return code;
+    restart_open(mount->fs, &(struct restart_calls){mount_progress, on_caught_up, mount});
+    if ((code = open_kernel(mount, err)) != ERR_OK)
+        return code;
+    restart_attach(mount->fs);
     mount->poll = (struct event_poll){.fd = kernel_fd(mount->kernel), .readable = on_readable};
-    event_poll_start(mount->events, &mount->poll);
+    mount->is_catching_up = mount_is_successor(mount);
+    if (mount->is_catching_up)
+        return ERR_OK;
+    mount_read_requests(mount, true);
+    on_readable(&mount->poll); /* INIT, which the table needs */
     return ERR_OK;
+}
+
+static void say_serving(struct mount *mount, const char *remark)
+{
+    const struct restart_facts *facts = restart_facts(mount->fs);
+    enum handover_role role = mount->handover->role;
+    char *after =
+        role == HANDOVER_CRASH ? mem_xformat(", after restart %" PRIu64, facts->crashes)
+        : role == HANDOVER_UPGRADE
+            ? mem_xformat(", after upgrade %" PRIu64 " to " PACKAGE_VERSION, facts->upgrades)
+            : mem_xstrdup("");
+    fs_say(mount->fs, remark ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO,
+           "serving \"%s\", data in \"%s\"%s%s", mount->mountpoint, mount->daemon->data->name,
+           after, remark ? remark : "");
+    free(after);
 }
 
 void mount_serve(struct mount *mount, const char *remark, const char *warning)
 {
-    char *line = mem_xformat("serving \"%s\", data in \"%s\"%s", mount->mountpoint,
-                             mount->daemon->data->name, remark ? remark : "");
-    mount_say(mount, remark ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO, line);
-    free(line);
-    if (!mount->is_stopping)
-        supervisor_ready();
+    const struct handover *handover = mount->handover;
+    mount->is_asked_to_serve = true;
+    mount->remark = remark;
+    if (mount->is_catching_up)
+        return;
+    say_serving(mount, remark);
+    if (!mount->is_stopping) {
+        mount->is_serving = true;
+        mount_restart_serve(mount);
+        mount_read_requests(mount, true);
+        supervisor_ready(handover->fds[HANDOVER_LINK] >= 0 ? handover->peer : getpid());
+    }
     daemon_tell(mount->daemon, CMD_OK, warning);
     if (!mount->is_stopping && (mount->options->on_change || mount->owner->always_reports))
         follow_table(mount);
     if (!mount->is_stopping && mount->options->on_change)
         open_hook(mount);
+}
+
+/* ---- the process ---- */
+
+/* Returns only if the next program cannot be run. */
+static int run_next(struct mount *mount)
+{
+    struct handover *handover = mount->handover;
+    handover_block_signals(true);
+    if (mount->unmounts) /* it was asked to stop meanwhile */
+        kill(getpid(), SIGTERM);
+    int error = handover_exec(handover, HANDOVER_UPGRADE, handover->program);
+    char *dead = mount_note_dead(mount->mountpoint);
+    char *line = mem_xformat("cannot run the new program: %s; %s", strerror(error), dead);
+    mount_say(mount, LOG_LEVEL_ERROR, line);
+    handover_send(handover, HANDOVER_ENDING, NULL, 0);
+    free(line);
+    free(dead);
+    return CMD_FAILED;
+}
+
+static int run_process(void *context)
+{
+    struct mount *mount = context;
+    const struct mount_options *options = mount->options;
+    int status;
+    if (mount->handover->role == HANDOVER_KEEPER)
+        return keeper_resume(mount->handover, mount->daemon, options->restart_limit);
+    if (mount_is_successor(mount))
+        mount_restart_begin(mount);
+    else if (options->restart == MOUNT_RESTART_ON &&
+             keeper_fork(mount->handover, mount->daemon, options->restart_limit, &status))
+        return status;
+    status = mount->run(mount->run_context);
+    if (mount_is_handing_over(mount))
+        return run_next(mount);
+    /* Its start may have failed before there was a loop. */
+    mount->fs = NULL;
+    mount_restart_end(mount);
+    if (!mount->kernel)
+        disconnect(mount);
+    return status;
+}
+
+int mount_run(struct mount *mount, int (*run)(void *context), void *context)
+{
+    struct handover *handover = mount->handover;
+    struct daemon *daemon = mount->daemon;
+    mount->run = run;
+    mount->run_context = context;
+    daemon->is_successor = mount_is_successor(mount);
+    if (daemon->is_successor)
+        daemon->data = anchor_reopen(handover->fds[HANDOVER_DATA], handover->data_name);
+    else
+        handover_describe(handover, mount->mountpoint, daemon->data);
+    if (daemon->data)
+        return daemon_run(daemon, run_process, mount);
+    daemon_say(daemon, LOG_LEVEL_ERROR, "the data folder was not handed over");
+    return CMD_FAILED;
 }

@@ -3,6 +3,9 @@
  *
  *     mount_open ─▶ mount_serve ─▶ mount_stop ─▶ owner.stopped ─▶ mount_end ─▶ mount_close
  *
+ * The owner does all of this within mount_run. An upgrade has mount_hand_over in place of
+ * mount_stop, and the daemon that follows a crash or an upgrade takes the same steps.
+ *
  * Loop thread only.
  */
 #ifndef FS_PROGRAM_MOUNT_H
@@ -13,8 +16,10 @@
 #include "cluster/command/daemon.h"
 #include "cluster/serve/event_loop.h"
 #include "fs/hook/hook.h"
+#include "fs/program/handover.h"
 #include "fs/program/mount_options.h"
-#include "proto/kv_pb.h"
+#include "fs/program/mount_upgrade.h"
+#include "proto/status_report.h"
 
 struct mount;
 
@@ -25,6 +30,8 @@ struct mount_owner {
     void (*hook_changed)(struct mount *mount);
     /* Appends the first part of .fs/status. NULL: the status of the kv. */
     void (*status)(struct mount *mount, struct buf *ret);
+    /* Returns true while it is handing its leadership over, before an upgrade. May be NULL. */
+    bool (*resigns)(struct mount *mount);
     bool always_reports; /* also without --on-change */
 };
 
@@ -33,14 +40,21 @@ struct mount {
     const struct mount_owner *owner;
     struct mount_options *options;
     struct daemon *daemon;
+    struct handover *handover;
     const char *mountpoint; /* absolute */
     struct event_loop *events;
 
     /* The owner may read these. */
     struct fs *fs;     /* NULL before mount_open */
     struct hook *hook; /* NULL: there is no command, or not at present */
-    bool is_stopping;
+    bool is_serving, is_stopping;
 
+    int (*run)(void *context);
+    void *run_context;
+    struct mount_upgrade upgrade;
+    struct event_poll keeper_poll;
+    bool is_catching_up, is_asked_to_serve; /* mount_serve waits for the first to end */
+    const char *remark;
     struct kernel *kernel;
     struct fs_loop loop;
     struct event_poll poll;
@@ -58,18 +72,36 @@ struct mount {
     uint32_t saves; /* that were running when stop_by_ms was set */
 };
 
+/* Returns true if this daemon takes over the mount of another one. */
+static inline bool mount_is_successor(const struct mount *mount)
+{
+    return mount->handover->role != HANDOVER_FIRST;
+}
+
+static inline bool mount_is_handing_over(const struct mount *mount)
+{
+    return mount->handover->program >= 0;
+}
+
+/* Calls run(context) in the daemon, as daemon_run does, below a keeper if that is wanted. In a
+ * first daemon, mount->daemon->data is open; a successor gets it here. */
+int mount_run(struct mount *mount, int (*run)(void *context), void *context);
 /* Has SIGTERM and SIGINT stop the mount. */
 void mount_catch_signals(struct mount *mount);
 /* Mounts kv. After a failure, go on with mount_end. */
 enum err_code mount_open(struct mount *mount, struct kv *kv, struct err *err) MUST_USE;
 /* Tells the log, the service manager and the waiting command that the mount serves, and starts
- * --on-change. remark, for the log, and warning, for the command, may be NULL. */
+ * --on-change. remark, for the log, is a constant; it and warning, for the command, may be NULL. */
 void mount_serve(struct mount *mount, const char *remark, const char *warning);
 /* Returns why programs do not find the files at the mount point, or NULL. */
 const char *mount_problem(struct mount *mount);
 /* Begins to stop: no new request, save what is staged, disconnect. Also before mount_open. Unless
  * unmounts is set, the mount stays and gives errors. */
 void mount_stop(struct mount *mount, bool unmounts);
+/* Begins to stop for an upgrade, after restart_hand_over. Takes program, which is to follow. */
+void mount_hand_over(struct mount *mount, int program);
+/* Reads the kernel's requests or leaves them queued, unless the mount is stopping. */
+void mount_read_requests(struct mount *mount, bool reads);
 /* Disconnects after the loop has ended, with or without a stop. */
 void mount_end(struct mount *mount);
 /* Frees what mount_open has made, before the kv and the loop are freed. */
@@ -84,7 +116,12 @@ void mount_settle(void *context, void (*settled)(void *argument), void *argument
 void mount_settle_kernel(void *context, void (*settled)(void *argument), void *argument);
 /* Returns true if the kernel knows them already. */
 bool mount_is_settled(void *context);
-/* "concordfs host retry". */
-enum err_code mount_retry_hook(struct mount *mount, struct buf *ret, struct err *err) MUST_USE;
+/* Performs SOCKET_MOUNT_RETRY or SOCKET_MOUNT_UPGRADE. */
+enum err_code mount_act(void *context, const struct socket_mount *request, struct buf *ret,
+                        struct err *err) MUST_USE;
+/* Writes the lines about restarts. */
+void mount_write_status(void *context, const struct status_writer *to);
+/* Notes that a successor has come nearer to serving. */
+void mount_progress(void *context);
 
 #endif

@@ -21,7 +21,7 @@ static void mount_help(void)
            "                     locks=cluster|local\n"
            "                     ro uid=N gid=N fmask=022 dmask=022 max_file_size=1M allow_other\n"
            "                     noallow_other noexec sync inotify=on|off fence=file|mount\n"
-           "                     data=DATA name=NAME\n"
+           "                     restart=on|off restart_limit=3 data=DATA name=NAME\n"
            "                     listen=H:P advertise=H:P join=H:P learner listen_client=H:P\n"
            "                     advertise_client=URL listen_metrics=H:P watch_progress=TIME\n"
            "                     listen_hosts=H:P advertise_hosts=H:P\n"

@@ -3,6 +3,7 @@
 #define FS_PROGRAM_MOUNT_ARGUMENTS_H
 
 #include "cluster/start/start.h"
+#include "fs/program/handover.h"
 #include "fs/program/mount_options.h"
 
 struct mount_arguments {
@@ -11,6 +12,7 @@ struct mount_arguments {
     const char *directory;      /* NULL: there is nothing to mount; exit with the status */
     bool foreground;
     bool is_helper;
+    struct handover *handover; /* set by the caller */
 };
 
 /* Both return an exit status, and have printed an error or the help. The texts of ret are borrowed

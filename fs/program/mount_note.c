@@ -6,9 +6,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "cluster/host/datadir.h"
 #include "fs/kernel/remount.h"
 #include "fs/program/mountpoint.h"
 #include "fs/tree/process.h"
@@ -18,6 +21,7 @@
 
 #define NOTE_SIZE_MAX 8192
 #define LOOK_MS 10
+#define CLAIM_TRIES 100
 
 struct note {                   /* on the disk: "process start device mountpoint" */
     int process;
@@ -30,7 +34,7 @@ struct note {                   /* on the disk: "process start device mountpoint
 
 static enum err_code write_note(const char *data, unsigned device, const char *mountpoint, struct err *err)
 {
-    char *path = mem_xformat("%s/mount", data);
+    char *path = mem_xformat("%s/" DATADIR_MOUNT_NOTE, data);
     char *text = mem_xformat("%d %" PRIu64 " %u %s", (int)getpid(), process_start(getpid()), device,
                              mountpoint);
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
@@ -60,7 +64,7 @@ void mount_note_end(const char *data, const char *mountpoint)
 /* False: there is none that can be used. */
 static bool read_note(const char *data, struct note *ret)
 {
-    char text[NOTE_SIZE_MAX], *path = mem_xformat("%s/mount", data);
+    char text[NOTE_SIZE_MAX], *path = mem_xformat("%s/" DATADIR_MOUNT_NOTE, data);
     int fd = open(path, O_RDONLY | O_CLOEXEC), place = 0;
     ssize_t size = fd >= 0 ? read(fd, text, sizeof(text) - 1) : -1;
     if (fd >= 0)
@@ -79,6 +83,64 @@ char *mount_note_find(const char *data)
     struct note note;
     bool is_served = read_note(data, &note) && note.device && process_start(note.process) == note.start;
     return is_served ? mem_xstrdup(note.mountpoint) : NULL;
+}
+
+char *mount_note_place(const char *data)
+{
+    struct note note;
+    return datadir_is_kept(data) && read_note(data, &note) ? mem_xstrdup(note.mountpoint)
+                                                           : mount_note_find(data);
+}
+
+char *mount_note_dead(const char *mountpoint)
+{
+    return mem_xformat(
+        "\"%s\" gives errors until it is mounted again; \"concordfs umount %s\" removes the mount",
+        mountpoint, mountpoint);
+}
+
+/* ---- restarts ---- */
+
+int mount_note_claim(const char *data)
+{
+    char *path = mem_xformat("%s/" DATADIR_MOUNT_NOTE, data);
+    int fd = open(path, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
+    free(path);
+    /* Others lock it only to look. */
+    for (int tries = 0; fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && tries < CLAIM_TRIES;
+         tries++)
+        nanosleep(&(struct timespec){.tv_nsec = NS_PER_MS}, NULL);
+    return fd;
+}
+
+static bool on_mark(const char *data, int (*call)(const char *path))
+{
+    char *path = mem_xformat("%s/restarted", data);
+    bool is_done = call(path) == 0;
+    free(path);
+    return is_done;
+}
+
+static int make_file(const char *path)
+{
+    return mknod(path, S_IFREG | 0600, 0);
+}
+static int find_file(const char *path)
+{
+    return access(path, F_OK);
+}
+
+void mount_note_mark_restarted(const char *data)
+{
+    (void)on_mark(data, make_file);
+}
+bool mount_note_is_restarted(const char *data)
+{
+    return on_mark(data, find_file);
+}
+bool mount_note_take_restarted(const char *data)
+{
+    return on_mark(data, unlink);
 }
 
 /* ---- breaking ---- */

@@ -10,6 +10,8 @@
 #ifndef FS_MOUNT_NOTE_H
 #define FS_MOUNT_NOTE_H
 
+#include <stdbool.h>
+
 #include "proto/base/err.h"
 
 /* This process serves the mount on that absolute path. A note that cannot be written costs the next start
@@ -25,6 +27,19 @@ enum err_code mount_note_let_go(const char *data, struct err *err) MUST_USE;
 
 /* The folder on which the member of that data folder serves a mount; the caller frees it. NULL: it serves none. */
 char *mount_note_find(const char *data);
+/* The same, also while its daemon is being replaced. */
+char *mount_note_place(const char *data);
+/* Returns the sentence for a mount that has no daemon any more; the caller frees it. */
+char *mount_note_dead(const char *mountpoint);
+
+/* Takes the lock of datadir_is_kept, and returns its descriptor, or -1. */
+int mount_note_claim(const char *data);
+/* A script that has killed the daemon may go on to mount again, before or after the keeper has
+ * restarted it. So each restart lets one mount command succeed. mount_note_take_restarted returns
+ * true if there was one, and forgets it. */
+void mount_note_mark_restarted(const char *data);
+bool mount_note_is_restarted(const char *data);
+bool mount_note_take_restarted(const char *data);
 
 #define MOUNT_NOTE_WAIT_MS 10000
 

@@ -10,8 +10,8 @@
 
 enum kind { FLAG, SWITCH, TEXT, NUMBER, OCTAL, DURATION, SIZE, CHOICE, PASSED_OVER };
 
-/* One option: what it is called, and where it goes. A FLAG writes value; a SWITCH may say "on" or "off", and
- * is on without either; a CHOICE lists the words of its
+/* One option: what it is called, and where it goes. A FLAG writes value; a NUMBER is at least
+ * value; a SWITCH may say "on" or "off", and is on without either; a CHOICE lists the words of its
  * enum, separated by '|'. */
 struct option {
     const char *name;
@@ -29,6 +29,8 @@ static const struct option options_table[] = {
     {"reads", CHOICE, AT(fs.reads), 0, "strict|local|lease"},
     {"locks", CHOICE, AT(fs.locks), 0, "cluster|local"},
     {"fence", CHOICE, AT(fs.fence), 0, "file|mount"},
+    {"restart", CHOICE, AT(restart), 0, "off|on"},
+    {"restart_limit", NUMBER, AT(restart_limit), 1, NULL},
     {"uid", NUMBER, AT(fs.uid), 0, NULL},
     {"gid", NUMBER, AT(fs.gid), 0, NULL},
     {"fmask", OCTAL, AT(fs.fmask), 0, NULL},
@@ -99,6 +101,8 @@ void mount_options_init(struct mount_options *options, uid_t uid, gid_t gid, boo
         .prefix = "/", .snapshot_name = LAYOUT_SNAPSHOT, .timeo_ms = TIMEO_DEFAULT_MS,
         .inotify = true, .uid = uid, .gid = gid, .fmask = 022, .dmask = 022};
     options->allow_other = is_root;
+    options->restart = MOUNT_RESTART_UNSAID;
+    options->restart_limit = MOUNT_RESTART_LIMIT_DEFAULT;
 }
 
 void mount_options_release(struct mount_options *options)
@@ -175,7 +179,9 @@ static bool take_value(const struct option *option, const char *value, void *to)
         return false;
     switch (option->kind) {
     case TEXT: *(const char **)to = value; return true;
-    case NUMBER: return take_u32(value, 10, UINT32_MAX - 1, to);
+    case NUMBER:
+        return take_u32(value, 10, UINT32_MAX - 1, to) &&
+               *(uint32_t *)to >= (uint32_t)option->value;
     case OCTAL: return take_u32(value, 8, 0777, to);
     case DURATION: return parse_duration(value, to);
     case SIZE: return parse_size(value, to);

@@ -4,9 +4,15 @@
 
 #include "fs/tree/fs.h"
 
+#define MOUNT_RESTART_LIMIT_DEFAULT 3
+
+enum mount_restart { MOUNT_RESTART_OFF, MOUNT_RESTART_ON, MOUNT_RESTART_UNSAID };
+
 struct mount_options {
     struct fs_options fs;
     bool allow_other, allow_dev_suid, no_exec, is_sync, debug;
+    enum mount_restart restart;
+    uint32_t restart_limit;     /* crashes within a minute that end the mount */
     bool is_sloppy;             /* unknown options are passed over */
     const char *data_path;      /* data=; NULL: the default */
     const char *member_name;    /* name= */

@@ -56,28 +56,36 @@ static struct bytes own_copy(struct bytes from)
     return bytes_of(copy, from.size);
 }
 
-static void start_append(struct fs_dir *dir, struct bytes after)
+void dir_add_start(struct fs_dir *dir, struct bytes after)
 {
     dir->starts = mem_xrealloc(dir->starts, (dir->start_count + 1) * sizeof(*dir->starts));
     dir->starts[dir->start_count] = (struct buf){0};
     buf_assign(&dir->starts[dir->start_count++], after);
+    record_touch(&dir->record);
 }
 
-struct fs_dir *dir_new(struct fs_op *op, struct node *node)
+struct fs_dir *dir_new(struct fs *fs, struct node *node, uint64_t id)
 {
     struct fs_dir *dir = mem_xzalloc(sizeof(*dir));
-    struct bytes whole = task_directory(&op->task, node);
+    struct buf directory = {0};
+    node_directory(fs, node, &directory);
+    struct bytes whole = buf_bytes(&directory);
     size_t at = whole.size;
     while (node->step == STEP_PARTIAL && at > 0 && whole.data[at - 1] != '/')
         at--;
-    dir->fs = op->task.fs;
+    if (id)
+        ids_restore(&fs->directories, id, dir);
+    dir->id = id ? id : ids_add(&fs->directories, dir);
+    record_init(&dir->record, &fs->nodes.records, RECORD_DIRECTORY);
+    dir->fs = fs;
     dir->name_count = UINT64_MAX;
     dir->node = node_ref(node);
     dir->directory = own_copy(bytes_of(whole.data, at));
     dir->beginning = own_copy(bytes_skip(whole, at));
     dir->place = node_component_place(node);
-    start_append(dir, dir->beginning);
+    dir_add_start(dir, dir->beginning);
     list_init(&dir->waiting);
+    buf_release(&directory);
     return dir;
 }
 
@@ -108,6 +116,8 @@ static void pending_append(void *context, struct bytes name, ino_t ino)
 
 void dir_free(struct fs *fs, struct fs_dir *dir)
 {
+    ids_remove(&fs->directories, dir->id);
+    record_drop(&dir->record);
     drop_starts(dir, 0);
     drop_pending(dir);
     free(dir->starts);
@@ -123,8 +133,18 @@ void dir_free(struct fs *fs, struct fs_dir *dir)
     free(dir);
 }
 
+void dirs_close(struct fs *fs)
+{
+    for (uint32_t slot = 0; slot < fs->directories.slot_count; slot++)
+        if (fs->directories.slots[slot].item)
+            dir_free(fs, fs->directories.slots[slot].item);
+    ids_release(&fs->directories);
+}
+
 void dir_rewind(struct fs *fs, struct fs_dir *dir)
 {
+    if (dir->start_count > 1)
+        record_touch(&dir->record);
     drop_pending(dir);
     handle_each_pending(fs, dir->node, pending_append, dir);
     drop_starts(dir, 1);
@@ -207,7 +227,7 @@ void dir_chunk_take(struct fs_dir *dir, struct dir_chunk *chunk, const struct di
     chunk->ends_directory = is_last;
     chunk->ends_section = !is_last && chunk->step + 1 >= section_chunks(chunk->section);
     if (chunk->ends_section)
-        start_append(dir, listing->names[chunk->count - 1].name);
+        dir_add_start(dir, listing->names[chunk->count - 1].name);
 }
 
 bool dir_chunk_place_after(const struct dir_chunk *chunk, uint32_t place, uint32_t hash,

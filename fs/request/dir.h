@@ -26,7 +26,7 @@
 struct dir_shown {
     ino_t ino;                          /* 0: nothing yet */
     mode_t type;
-    off_t plain_offset;                 /* its offset in section 0, if its file name is the raw name; else 0 */
+    off_t plain_offset; /* its offset in section 0, if its file name is the raw name; else 0 */
     int64_t primed_ms;                  /* when the kernel got its node and attributes; 0: never */
 };
 
@@ -57,6 +57,8 @@ struct dir_pending {
 
 struct fs_dir {
     struct fs *fs;
+    uint64_t id; /* the kernel's handle */
+    struct record record;
     struct node *node;                  /* referenced */
     struct bytes directory, beginning;  /* owned: raw directory; of a "x%+" the beginning of the component */
     enum layout_place place;
@@ -76,8 +78,13 @@ struct fs_dir {
     struct list waiting;                /* parked ops that came meanwhile */
 };
 
-struct fs_dir *dir_new(struct fs_op *op, struct node *node);
+/* id: the one that it had in an earlier daemon; 0: a new one. */
+struct fs_dir *dir_new(struct fs *fs, struct node *node, uint64_t id);
 void dir_free(struct fs *fs, struct fs_dir *dir);
+/* Frees those that are still open. */
+void dirs_close(struct fs *fs);
+/* Adds the raw name that the next section begins after. */
+void dir_add_start(struct fs_dir *dir, struct bytes after);
 /* From the start again: forgets the sections, the chunks and the pending names. */
 void dir_rewind(struct fs *fs, struct fs_dir *dir);
 

@@ -10,6 +10,7 @@
 #include "fs/open/handles.h"
 #include "fs/open/rescue.h"
 #include "fs/lock/op_lock.h"
+#include "fs/request/dir.h"
 #include "fs/request/dir_cache.h"
 #include "fs/request/requests.h"
 #include "fs/special/control.h"
@@ -55,7 +56,7 @@ enum err_code fs_open(struct fs **ret, const struct fs_options *options, struct 
     list_init(&fs->free_ops);
     list_init(&fs->timers);
     list_init(&fs->streams);
-    list_init(&fs->texts);
+    fs->texts = fs->stream_ids = fs->directories = IDS_ABOVE_32_BITS;
     list_init(&fs->past.believed);
     fs->epoch = 1;
     nodes_init(&fs->nodes);
@@ -114,8 +115,8 @@ void fs_forget_versions(struct fs *fs)
     contents_outdate(fs->handles);
     lookup_cache_clear(fs);
     cache_on_change(fs);
-    for (uint32_t slot = 0; slot < fs->nodes.slot_count; slot++) {
-        struct node *node = fs->nodes.slots[slot];
+    for (uint32_t slot = 0; slot < fs->nodes.ids.slot_count; slot++) {
+        struct node *node = fs->nodes.ids.slots[slot].item;
         uint8_t room[NAME_SIZE_MAX];
         struct bytes name;
         if (!node || node->removed ||
@@ -127,6 +128,7 @@ void fs_forget_versions(struct fs *fs)
             notify_entry(fs, node->parent->id, name);
         node_remove(&fs->nodes, node);
     }
+    records_commit(&fs->nodes.records, NULL);
 }
 
 void fs_stop(struct fs *fs)
@@ -179,6 +181,7 @@ void fs_close(struct fs *fs)
     if (fs->handles)
         handles_close(fs);
     invalidate_release(fs);
+    dirs_close(fs);
     dir_cache_release(fs);
     lookup_cache_clear(fs);
     op_pool_release(fs);

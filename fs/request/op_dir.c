@@ -29,7 +29,7 @@
 
 static struct fs_dir *dir_of(const struct fs_op *op)
 {
-    return (struct fs_dir *)(uintptr_t)op->request.handle;
+    return ids_find(&op->task.fs->directories, op->request.handle);
 }
 
 /* ---- OPENDIR ---- */
@@ -39,7 +39,7 @@ static void opendir_on_stat(struct fs_op *op, enum err_code code);
 static void opendir_answer(struct fs_op *op)
 {
     struct fs *fs = op->task.fs;
-    struct fs_dir *dir = dir_new(op, op->node);
+    struct fs_dir *dir = dir_new(fs, op->node, 0);
     dir->is_current = op->task.kv.kind == KV_LOOKUP || op->task.kv.kind == KV_CURRENT;
     if (op->keep.dir.name_count)
         dir->name_count = op->keep.dir.name_count;
@@ -50,8 +50,10 @@ static void opendir_answer(struct fs_op *op)
     }
     bool is_past = op->node->kind == NODE_PAST;
     /* A cached listing would not bring the attributes along. */
-    struct kernel_open answer = {.handle = (uintptr_t)dir, .keep_cache = is_past,
-                                 .cache_readdir = is_past && !cache_believes_listing(fs, op->node, 0)};
+    struct kernel_open answer = {.handle = dir->id,
+                                 .keep_cache = is_past,
+                                 .cache_readdir =
+                                     is_past && !cache_believes_listing(fs, op->node, 0)};
     if (!op_answer_open(op, &answer))
         dir_free(fs, dir);
 }
@@ -321,7 +323,8 @@ static bool emit_name(struct filling *filling, const struct dir_chunk *chunk, si
         return emit_simple(filling, (const char *)name, shown->ino, shown->type,
                            dir_offset_in(chunk->section, shown->plain_offset));
     }
-    off_t in_first = dir_offset(0, (uint32_t)place, found->name), next = dir_offset_in(chunk->section, in_first);
+    off_t in_first = dir_offset(0, (uint32_t)place, found->name),
+          next = dir_offset_in(chunk->section, in_first);
     if (!spell_name(dir, found->name, name_before(chunk, place), name, &partial))
         return true;
     if (dir->node->kind == NODE_VERSIONS)
@@ -337,9 +340,10 @@ static bool emit_name(struct filling *filling, const struct dir_chunk *chunk, si
     size_t node_count = filling->node_count;
     bool fits = emit_file(filling, (const char *)name, STEP_COMPONENT,
                           bytes_skip(found->name, dir->beginning.size), &file, next);
-    *shown = (struct dir_shown){file.attr.st_ino, file.attr.st_mode & S_IFMT,
-                                bytes_equal(bytes_of_text((const char *)name), found->name) ? in_first : 0,
-                                filling->node_count > node_count ? filling->now_ms : 0};
+    *shown = (struct dir_shown){
+        file.attr.st_ino, file.attr.st_mode & S_IFMT,
+        bytes_equal(bytes_of_text((const char *)name), found->name) ? in_first : 0,
+        filling->node_count > node_count ? filling->now_ms : 0};
     return fits;
 }
 
@@ -550,10 +554,8 @@ void op_readdir(struct fs_op *op)
 
 void op_releasedir(struct fs_op *op)
 {
-    struct fs *fs = op->task.fs;
-    struct fs_dir *dir = dir_of(op);
+    dir_free(op->task.fs, dir_of(op));
     op_answer_errno(op, 0);
-    dir_free(fs, dir);
 }
 
 /* Names are on a majority of disks before they are answered. */

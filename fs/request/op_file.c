@@ -35,6 +35,8 @@ static void read_answer(struct fs_op *op, const struct rope *whole)
         inode_on_page_read(op, op->keep.file.image, whole);
     struct handle *handle = handle_of(op);
     uint64_t offset = (uint64_t)op->request.offset;
+    if (handle && image_is_dirty(handle->image))
+        handle->saw_unsaved = handle->image->clean_saves + 1;
     if (handle) {
         handle_note_read(handle, offset + op->request.size >= whole->size, offset < whole->size);
         ahead_on_read(&handle->ahead, op->task.fs, whole, offset, op->request.size);

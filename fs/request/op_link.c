@@ -105,9 +105,11 @@ static void readlink_on_read(struct fs_op *op, enum err_code code);
 /* revision 0: the newest one. */
 static void readlink_at(struct fs_op *op, kv_rev revision)
 {
-    task_prepare(&op->task, KV_RANGE)->range = (struct kv_range){
-        .key = task_key(&op->task, op->node), .revision = revision, .limit = 1,
-        .serializable = revision || op->task.fs->options.reads == FS_READS_LOCAL};
+    task_prepare(&op->task, KV_RANGE)->range =
+        (struct kv_range){.key = task_key(&op->task, op->node),
+                          .revision = revision,
+                          .limit = 1,
+                          .serializable = revision || op->task.fs->options.reads == FS_READS_LOCAL};
     op_submit(op, readlink_on_read);
 }
 

@@ -25,6 +25,8 @@ static struct handle *open_image(const struct fs_op *op, struct node *node, stru
     struct caller caller = caller_of(op);
     struct handle *handle = handle_new(node, given, op->request.flags, &caller);
     image_unref(given);
+    if (handle)
+        handle->request = op->request.number;
     return handle;
 }
 
@@ -99,6 +101,8 @@ static void open_on_told(struct fs_op *op, enum err_code code)
 static void open_answer(struct fs_op *op, struct handle *handle)
 {
     op->keep.file.handle = handle;
+    if (handle)
+        record_touch(&handle->record);
     if (!handle)
         op_answer_errno(op, ENFILE);
     else if (!notify_await(op, open_on_told))
@@ -299,6 +303,7 @@ static void create_answer(struct fs_op *op, struct handle *handle)
         op_answer_errno(op, ENFILE);
         return;
     }
+    handle->request = op->request.number;
     handle->saw_getattr = true; /* truncate(2) may send none; see find_fresh in handle_attr.c */
     struct node *node = handle->node;
     struct kernel_open open = open_of(handle);

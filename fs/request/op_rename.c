@@ -246,6 +246,8 @@ static void rename_done(struct fs_op *op)
         node_move(nodes, op->node, op->raw, op->how, op->new_parent, op->new_raw, op->new_how);
     }
     cache_told_moved(source, op->task.kv.revision);
+    if (op->task.fs->moved_revision < op->task.kv.revision)
+        op->task.fs->moved_revision = op->task.kv.revision;
     handle_answer_unlinked(op, rename->exchange ? NULL : target);
 }
 

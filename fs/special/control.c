@@ -52,10 +52,12 @@ static void status_text(struct fs *fs, struct buf *ret)
                       reads[fs->options.reads], fs->options.prefix);
     buf_append_format(ret, "requests: %" PRIu64 ", %" PRIu64 " of them refused, %" PRIu32
                       " in flight\n", fs->requests, fs->errors, fs->op_count);
-    buf_append_format(ret, "nodes: %" PRIu32 "\n", fs->nodes.node_count);
+    buf_append_format(ret, "nodes: %" PRIu32 "\n", fs->nodes.ids.count);
     status_format_conflicts(ret, conflicts_count(fs));
     if (conflicts_evicted(fs))
         buf_append_format(ret, "dropped: %" PRIu64 " conflicts, for newer ones\n", conflicts_evicted(fs));
+    if (fs->loop->more_status)
+        fs->loop->more_status(fs->loop, ret);
 }
 
 static void revision_text(struct fs *fs, struct buf *ret)
@@ -90,7 +92,10 @@ static bool is_conflict(const struct node *node)
 /* NULL: it has made room for newer ones. */
 static const struct conflict *conflict_of(const struct fs *fs, const struct node *node)
 {
-    return conflicts_find(fs, (uint64_t)node->control);
+    const struct conflict *conflict = conflicts_find(fs, (uint64_t)node->control);
+    /* The next daemon may use a number again. */
+    return conflict && bytes_equal(bytes_of_text(conflict->name), node_name(node)) ? conflict
+                                                                                   : NULL;
 }
 
 static void conflict_attr(const struct fs *fs, const struct conflict *conflict, struct stat *ret)
@@ -219,18 +224,28 @@ static bool is_stream(const struct fs_op *op)
 }
 
 struct text {
-    struct list link;           /* of fs->texts */
+    uint64_t id;
+    struct record record;
     struct buf bytes;
 };
 
 static struct text *text_of(const struct fs_op *op)
 {
-    return (struct text *)(uintptr_t)op->request.handle;
+    return ids_find(&op->task.fs->texts, op->request.handle);
 }
 
-static void text_free(struct text *text)
+static struct text *text_new(struct fs *fs, struct buf given)
 {
-    list_remove(&text->link);
+    struct text *text = mem_xzalloc(sizeof(*text));
+    text->bytes = given;
+    record_init(&text->record, &fs->nodes.records, RECORD_TEXT);
+    return text;
+}
+
+static void text_free(struct fs *fs, struct text *text)
+{
+    ids_remove(&fs->texts, text->id);
+    record_drop(&text->record);
     buf_release(&text->bytes);
     free(text);
 }
@@ -238,12 +253,12 @@ static void text_free(struct text *text)
 /* Answers with a handle that has the text, which is given. */
 static void text_answer(struct fs_op *op, struct buf given)
 {
-    struct text *text = mem_xzalloc(sizeof(*text));
-    text->bytes = given;
-    list_push_back(&op->task.fs->texts, &text->link);
-    struct kernel_open answer = {.handle = (uintptr_t)text, .direct_io = true, .no_flush = true};
+    struct fs *fs = op->task.fs;
+    struct text *text = text_new(fs, given);
+    text->id = ids_add(&fs->texts, text);
+    struct kernel_open answer = {.handle = text->id, .direct_io = true, .no_flush = true};
     if (!op_answer_open(op, &answer))
-        text_free(text);
+        text_free(fs, text);
 }
 
 static void text_on_read(struct fs_op *op, enum err_code code, struct bytes content)
@@ -275,8 +290,10 @@ static void text_open(struct fs_op *op)
 /* The kernel does not wait for its last RELEASEs when a mount ends. */
 void control_close(struct fs *fs)
 {
-    LIST_FOR_EACH_SAFE(link, &fs->texts)
-        text_free(container_of(link, struct text, link));
+    for (uint32_t slot = 0; slot < fs->texts.slot_count; slot++)
+        if (fs->texts.slots[slot].item)
+            text_free(fs, fs->texts.slots[slot].item);
+    ids_release(&fs->texts);
     for (int i = 0; i < FS_CONTROL_TEXTS; i++)
         buf_release(&fs->control_texts[i]);
 }
@@ -292,9 +309,8 @@ static void text_read(struct fs_op *op)
 
 static void text_release(struct fs_op *op)
 {
-    struct text *text = text_of(op);
+    text_free(op->task.fs, text_of(op));
     op_answer_errno(op, 0);
-    text_free(text);
 }
 
 /* Whoever has read a revision here finds the files of that revision. */
@@ -349,3 +365,40 @@ void control_opendir(struct fs_op *op, op_step step)
 }
 
 void control_nothing(struct fs_op *op) { op_answer_errno(op, 0); }
+
+/* ---- for the next daemon ---- */
+
+bool control_has_handle(const struct fs_op *op)
+{
+    return ids_find(is_stream(op) ? &op->task.fs->stream_ids : &op->task.fs->texts,
+                    op->request.handle) != NULL;
+}
+
+void control_encode_text(const struct record *record, struct buf *ret)
+{
+    const struct text *text = container_of(record, struct text, record);
+    buf_append_varint(ret, text->id);
+    field_put_bytes(ret, buf_bytes(&text->bytes));
+}
+
+struct record *control_restore_text(struct fs *fs, struct cursor *from)
+{
+    struct text *text = text_new(fs, (struct buf){0});
+    text->id = cursor_varint(from);
+    buf_assign(&text->bytes, field_get_bytes(from));
+    ids_restore(&fs->texts, text->id, text);
+    return &text->record;
+}
+
+void control_touch_texts(struct fs *fs)
+{
+    for (uint32_t slot = 0; slot < fs->texts.slot_count; slot++)
+        if (fs->texts.slots[slot].item)
+            record_touch(&((struct text *)fs->texts.slots[slot].item)->record);
+}
+
+void control_resume(struct fs *fs)
+{
+    for (int i = 0; i < FS_CONTROL_TEXTS; i++)
+        text_take(fs, i);
+}

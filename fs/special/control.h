@@ -33,6 +33,15 @@ void control_release(struct fs_op *op);
 void control_poll(struct fs_op *op);
 void control_nothing(struct fs_op *op);
 
+/* Returns false if the handle of op, on a control file, is not open. */
+bool control_has_handle(const struct fs_op *op);
+/* For RECORD_TEXT. control_restore_text returns the new record, or NULL. */
+void control_encode_text(const struct record *record, struct buf *ret);
+struct record *control_restore_text(struct fs *fs, struct cursor *from);
+void control_touch_texts(struct fs *fs);
+/* Takes the texts anew, for an OPEN whose LOOKUP an earlier daemon has answered. */
+void control_resume(struct fs *fs);
+
 /* What is still open goes with the filesystem. */
 void control_close(struct fs *fs);
 

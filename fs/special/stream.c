@@ -13,8 +13,25 @@
 #define REVISION_DIGITS_MAX 18
 #define READABLE (POLLIN | POLLRDNORM)
 
+#define LINE_START "{\"revision\":"
+
+/* Of the next byte for the reader. */
+struct position {
+    kv_rev revision;
+    size_t offset; /* in the lines of that revision */
+};
+
 struct stream {
     struct fs *fs;
+    uint64_t id; /* the kernel's handle */
+    struct record record;
+    struct position position;
+    /* The last READ, and the position before it: its response may not have left a daemon that has
+     * died. */
+    uint64_t last_read;
+    struct position before;
+    uint64_t poll_id;
+    bool has_begun;                     /* its watch */
     struct list link;                   /* in fs->streams */
     struct kv_watch watch;
     struct buf key, range_end;          /* what it watches */
@@ -50,7 +67,7 @@ bool stream_is_name(struct bytes name, kv_rev *ret_revision)
 
 static struct stream *stream_of(const struct fs_op *op)
 {
-    return (struct stream *)(uintptr_t)op->request.handle;
+    return ids_find(&op->task.fs->stream_ids, op->request.handle);
 }
 
 static struct stream *stream_of_watch(struct kv_watch *watch)
@@ -72,6 +89,45 @@ static struct bytes lines_for(struct bytes lines, size_t room)
         return lines;
     const uint8_t *end = memrchr(lines.data, '\n', room);
     return bytes_of(lines.data, end ? (size_t)(end - lines.data) + 1 : room);
+}
+
+static kv_rev revision_of(const uint8_t *line)
+{
+    return strtoll((const char *)line + sizeof(LINE_START) - 1, NULL, 10);
+}
+
+/* Moves the position past the first size bytes that are unread. */
+static void advance(struct stream *stream, size_t size)
+{
+    struct position *position = &stream->position;
+    for (struct bytes rest = unread(stream); size > 0;) {
+        size_t line = (size_t)((const uint8_t *)memchr(rest.data, '\n', rest.size) - rest.data) + 1;
+        size_t part = line < size ? line : size;
+        position->offset += part;
+        size -= part;
+        rest = bytes_skip(rest, part);
+        kv_rev next = part < line ? position->revision
+                      : rest.size ? revision_of(rest.data)
+                                  : stream->next;
+        if (next != position->revision)
+            *position = (struct position){next, 0};
+    }
+    record_touch(&stream->record);
+}
+
+/* Follows new lines. was_empty: none were unread. Passes over what an earlier daemon has delivered.
+ */
+static void on_appended(struct stream *stream, bool was_empty)
+{
+    struct bytes lines = unread(stream);
+    struct position *position = &stream->position;
+    if (!was_empty)
+        return;
+    kv_rev first = lines.size ? revision_of(lines.data) : stream->next;
+    if (first != position->revision || position->offset >= lines.size)
+        *position = (struct position){first, 0};
+    stream->read_at += position->offset;
+    record_touch(&stream->record);
 }
 
 /* Room again: the watch goes on. */
@@ -100,6 +156,9 @@ static void answer_reader(struct stream *stream, struct fs_op *op)
         return;
     }
     struct bytes copy = arena_copy(&op->task.arena, lines);
+    stream->last_read = op->request.number;
+    stream->before = stream->position;
+    advance(stream, lines.size);
     op_answer_data(op, copy);
     took(stream, lines.size);
 }
@@ -157,6 +216,7 @@ static void on_events(struct kv_watch *watch, const struct kv_event *const *even
                       kv_rev revision)
 {
     struct stream *stream = stream_of_watch(watch);
+    bool was_empty = unread(stream).size == 0;
     for (size_t first = 0, end; first < count; first = end) {
         kv_rev of = events[first]->item.mod_revision;
         for (end = first + 1; end < count && events[end]->item.mod_revision == of;)
@@ -164,6 +224,7 @@ static void on_events(struct kv_watch *watch, const struct kv_event *const *even
         append_revision(stream, events + first, end - first);
     }
     stream->next = revision + 1;
+    on_appended(stream, was_empty);
     if (!stream->paused && unread(stream).size > STREAM_BYTES_MAX) {
         stream->paused = true;
         kv_watch_pause(stream->fs->kv, watch);
@@ -182,6 +243,7 @@ static void stream_free(struct stream *stream)
     CHECK(stream->watch.owner == NULL);
     CHECK(list_is_empty(&stream->readers));
     list_remove(&stream->link);
+    record_drop(&stream->record);
     end_poll(stream, false);
     buf_release(&stream->key);
     buf_release(&stream->range_end);
@@ -198,8 +260,12 @@ static void on_ended(struct kv_watch *watch, enum err_code code, kv_rev compact_
         return;
     }
     if (code == ERR_COMPACTED && compact_revision > stream->next && !stream->fs->stopping) {
+        bool was_empty = unread(stream).size == 0;
+        if (was_empty)
+            stream->position.offset = 0;
         append_lost(stream, stream->next, compact_revision);
         stream->next = compact_revision;
+        on_appended(stream, was_empty);
         stream->paused = false;
         watch_begin(stream);
     } else {
@@ -233,6 +299,37 @@ static void choose_range(struct stream *stream)
 
 /* ---- requests ---- */
 
+static struct stream *stream_new(struct fs *fs)
+{
+    struct stream *stream = mem_xzalloc(sizeof(*stream));
+    stream->fs = fs;
+    record_init(&stream->record, &fs->nodes.records, RECORD_STREAM);
+    list_init(&stream->readers);
+    list_push_back(&fs->streams, &stream->link);
+    choose_range(stream);
+    return stream;
+}
+
+static void begin_once(struct stream *stream)
+{
+    if (stream->has_begun)
+        return;
+    stream->has_begun = true;
+    stream->next = stream->position.revision;
+    watch_begin(stream);
+}
+
+static void release(struct stream *stream)
+{
+    ids_remove(&stream->fs->stream_ids, stream->id);
+    record_drop(&stream->record);
+    stream->released = true;
+    if (stream->watch.owner)
+        kv_unwatch(stream->fs->kv, &stream->watch);
+    else
+        stream_free(stream);
+}
+
 void stream_open(struct fs_op *op)
 {
     struct fs *fs = op->task.fs;
@@ -244,19 +341,14 @@ void stream_open(struct fs_op *op)
     }
     CHECK(stream_is_name(node_name(op->node), &revision));
     kv_status_get(fs->kv, &status);
-    struct stream *stream = mem_xzalloc(sizeof(*stream));
-    stream->fs = fs;
-    stream->next = revision ? revision : status.revision + 1;
-    list_init(&stream->readers);
-    list_push_back(&fs->streams, &stream->link);
-    choose_range(stream);
-    watch_begin(stream);
+    struct stream *stream = stream_new(fs);
+    stream->id = ids_add(&fs->stream_ids, stream);
+    stream->position.revision = revision ? revision : status.revision + 1;
+    begin_once(stream);
     struct kernel_open answer = {
-        .handle = (uintptr_t)stream, .direct_io = true, .no_flush = true, .is_stream = true};
-    if (op_answer_open(op, &answer))
-        return;
-    stream->released = true;
-    kv_unwatch(fs->kv, &stream->watch);
+        .handle = stream->id, .direct_io = true, .no_flush = true, .is_stream = true};
+    if (!op_answer_open(op, &answer))
+        release(stream);
 }
 
 static void read_cancel(struct fs_op *op)
@@ -268,6 +360,9 @@ static void read_cancel(struct fs_op *op)
 void stream_read(struct fs_op *op)
 {
     struct stream *stream = stream_of(op);
+    if (!stream->has_begun && op->request.is_resent && op->request.number == stream->last_read)
+        stream->position = stream->before;
+    begin_once(stream);
     if (has_news(stream)) {
         answer_reader(stream, op);
     } else if (op->request.flags & O_NONBLOCK) {
@@ -281,7 +376,10 @@ void stream_read(struct fs_op *op)
 void stream_poll(struct fs_op *op)
 {
     struct stream *stream = stream_of(op);
+    begin_once(stream);
     if (op->request.poll) {
+        stream->poll_id = op->request.poll_id;
+        record_touch(&stream->record);
         end_poll(stream, false);
         stream->poll = op->request.poll;
     }
@@ -296,14 +394,45 @@ void stream_poll(struct fs_op *op)
 
 void stream_release(struct fs_op *op)
 {
-    struct stream *stream = stream_of(op);
-    struct kv *kv = op->task.fs->kv;
+    release(stream_of(op));
     op_answer_errno(op, 0);
-    stream->released = true;
-    if (stream->watch.owner)
-        kv_unwatch(kv, &stream->watch);
-    else
-        stream_free(stream);
+}
+
+/* ---- for the next daemon ---- */
+
+#define STREAM_FIELDS(X)                                                                           \
+    X(id)                                                                                          \
+    X(position.revision) X(position.offset) X(last_read) X(before.revision) X(before.offset)       \
+        X(poll_id)
+
+void stream_encode(const struct record *record, struct buf *ret)
+{
+    FIELDS_PUT(ret, STREAM_FIELDS, container_of(record, struct stream, record));
+}
+
+struct record *stream_restore(struct fs *fs, struct cursor *from)
+{
+    struct stream *stream = stream_new(fs);
+    FIELDS_GET(from, STREAM_FIELDS, stream);
+    ids_restore(&fs->stream_ids, stream->id, stream);
+    return &stream->record;
+}
+
+void streams_touch(struct fs *fs)
+{
+    LIST_FOR_EACH(link, &fs->streams)
+        if (!container_of(link, struct stream, link)->released)
+            record_touch(&container_of(link, struct stream, link)->record);
+}
+
+void streams_resume(struct fs *fs)
+{
+    LIST_FOR_EACH(link, &fs->streams) {
+        struct kernel_note note = {.kind = KERNEL_NOTE_POLL,
+                                   .node = container_of(link, struct stream, link)->poll_id};
+        if (note.node)
+            (void)fs->kernel->ops->note(fs->kernel, &note);
+    }
 }
 
 /* ---- the mount ends ---- */
@@ -326,4 +455,5 @@ void streams_close(struct fs *fs)
 {
     LIST_FOR_EACH_SAFE(link, &fs->streams)
         stream_free(container_of(link, struct stream, link));
+    ids_release(&fs->stream_ids);
 }

@@ -46,6 +46,13 @@ void stream_read(struct fs_op *op);
 void stream_poll(struct fs_op *op);
 void stream_release(struct fs_op *op);
 
+/* For RECORD_STREAM. A restored stream goes on at the first byte that its reader has not got. */
+void stream_encode(const struct record *record, struct buf *ret);
+struct record *stream_restore(struct fs *fs, struct cursor *from);
+void streams_touch(struct fs *fs);
+/* Wakes the programs that wait in poll(2) since an earlier daemon. */
+void streams_resume(struct fs *fs);
+
 /* The mount ends: nothing is told any more, and all of it ends soon. */
 void streams_stop(struct fs *fs);
 bool streams_are_idle(const struct fs *fs);

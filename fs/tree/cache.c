@@ -151,6 +151,7 @@ void cache_told(struct node *node, const struct fs_file *file)
     if (node->told.known &&
         (access_differs(&node->told.attr, &file->attr) || acl_differs(node, file)))
         node->told.changed_ms = fs_now_ms();
+    record_touch(&node->record);
     node->told.known = true;
     node->told.attr = file->attr;
     keep_acl(&node->told.acl, xattr_get(&file->meta, ACL_ACCESS));
@@ -203,6 +204,7 @@ void cache_told_moved(struct node *node, kv_rev revision)
 {
     if (!node)
         return;
+    record_touch(&node->record);
     if (S_ISDIR(node->told.attr.st_mode))
         node->told.directory_create_revision = node->told.directory_mod_revision = revision;
     else

@@ -1,5 +1,8 @@
 #include "fs/tree/fs.h"
 
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <time.h>
 
 #include "fs/tree/cache.h"
@@ -12,6 +15,18 @@ int64_t fs_now_ns(void)
 }
 
 int64_t fs_now_ms(void) { return fs_now_ns() / NS_PER_MS; }
+
+void fs_say(struct fs *fs, enum log_level level, const char *format, ...)
+{
+    char *line;
+    va_list arguments;
+    va_start(arguments, format);
+    if (fs->loop->say && vasprintf(&line, format, arguments) >= 0) {
+        fs->loop->say(fs->loop, level, line);
+        free(line);
+    }
+    va_end(arguments);
+}
 
 static int64_t coarse_ms(void)
 {

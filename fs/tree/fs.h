@@ -64,6 +64,8 @@ struct fs_loop {
     void (*say)(struct fs_loop *loop, enum log_level level, const char *line);
     /* Appends the first part of .fs/status; NULL: the status of the kv. */
     void (*status)(struct fs_loop *loop, struct buf *ret);
+    /* Appends its last part; may be NULL. */
+    void (*more_status)(struct fs_loop *loop, struct buf *ret);
 };
 
 /* A timer inside its owner's struct; loop thread alone. */
@@ -78,6 +80,7 @@ struct fs_locks_table;
 struct notify;
 struct handles;
 struct pager;
+struct restart;
 struct dir_cache;
 struct lookup_cache;
 struct tree;
@@ -122,12 +125,16 @@ struct fs {
     /* Keeps a response with attr from changing the size of that inode. Returns true if the kernel will discard it. */
     bool (*protect_size)(struct fs_op *op, struct node *node, struct stat *attr);
     struct list streams;                /* stream.c: open .fs/watch */
-    struct list texts;                  /* control.c: other open control files */
+    struct ids stream_ids;              /* of those that the kernel has not released */
+    struct ids texts;                   /* control.c: other open control files */
+    struct ids directories;             /* dir.c: open ones */
     struct buf control_texts[FS_CONTROL_TEXTS]; /* as they were when the kernel was told their size */
     int64_t names_believed_ms;          /* cache.c: when the kernel was last told a name that it may believe;
                                            0: never */
     struct kv_observer observer;        /* cache.c, and the two that follow */
     kv_rev changed_revision;            /* of the last change of somebody else */
+    kv_rev moved_revision;              /* of the last rename that the nodes have followed */
+    kv_rev moved_before;                /* that, when an earlier daemon ended (fs/restart) */
     struct {
         kv_rev revision;                /* of the last rename of somebody else */
         struct buf from, to;
@@ -158,6 +165,7 @@ struct fs {
     struct fs_locks_table *locks;       /* fs/lock */
     struct notify *notify;              /* notify.c */
     struct pager *pager;                /* pager.c; may be NULL */
+    struct restart *restart;            /* fs/restart; may be NULL */
 };
 
 /* ---- what the loop and the kernel door call ---- */
@@ -172,6 +180,9 @@ void fs_forget(struct fs *fs, uint64_t node, uint64_t count);
 
 int64_t fs_now_ns(void);                /* monotonic */
 int64_t fs_now_ms(void);                /* monotonic, coarse */
+/* Writes a line for the operator. */
+void fs_say(struct fs *fs, enum log_level level, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 /* The member's status, at most 50 ms old. */
 const struct kv_status *fs_status(struct fs *fs);
 /* Returns true if the file at key can be saved with that size: no disk is nearly full, and the quota has room beside the

@@ -41,6 +41,9 @@ enum kernel_set {
 struct kernel_request {
     enum kernel_kind kind;
     void *token;                    /* the door's own; handed back with the answer */
+    uint64_t number;                /* the kernel's; the same when it is sent again */
+    bool is_resent;                 /* a daemon has read it, and has died without a response */
+    struct bytes raw;               /* all of it, for kernel_repeat */
     uint64_t node;                  /* nodeid; the parent where there is a name */
     uint64_t new_parent;            /* RENAME; LINK: the node that gets another name is node */
     struct bytes name, new_name;    /* RENAME both; xattrs: the attribute's name */
@@ -69,6 +72,7 @@ struct kernel_request {
     int lock_op;                    /* FLOCK: LOCK_SH, LOCK_EX, LOCK_UN, with LOCK_NB */
     int whence;                     /* LSEEK: SEEK_DATA, SEEK_HOLE */
     void *poll;                     /* POLL: the kernel wants to be woken, once: goes to poll_end. Else NULL */
+    uint64_t poll_id;               /* with poll: for KERNEL_NOTE_POLL */
 };
 
 struct kernel_entry {
@@ -109,15 +113,15 @@ struct kernel_answer {
 };
 
 enum kernel_note_kind {
-    KERNEL_NOTE_ENTRY,              /* forget the name below node; may block */
-    KERNEL_NOTE_ATTR,               /* forget node's attributes, never its data; does not block */
-    KERNEL_NOTE_PAGES,              /* write back and drop node's pages; may block */
-    KERNEL_NOTE_DELETE              /* the name is gone: as ENTRY, and watchers of child hear it */
+    KERNEL_NOTE_ENTRY, /* forget the name below node; may block */
+    KERNEL_NOTE_ATTR,  /* forget node's attributes, never its data; does not block */
+    KERNEL_NOTE_PAGES, /* write back and drop node's pages; may block */
+    KERNEL_NOTE_POLL   /* wake who waits in a POLL of an earlier daemon; node is its poll_id */
 };
 
 struct kernel_note {
     enum kernel_note_kind kind;
-    uint64_t node, child;
+    uint64_t node;
     struct bytes name;
 };
 
@@ -139,6 +143,10 @@ struct kernel_ops {
     void (*poll_end)(struct kernel *kernel, void *poll, bool wake);
     /* 0, or a positive errno: ENOENT when the kernel holds no such node or name. Any thread. */
     int (*note)(struct kernel *kernel, const struct kernel_note *note);
+    /* Called first by a thread that will wait for requests on the mount. If the daemon is killed
+     * meanwhile, that thread lives until the next daemon responds, so it must hold no lock and no
+     * port. May be NULL. */
+    void (*separate_thread)(struct kernel *kernel);
 };
 
 struct kernel {
@@ -155,15 +163,40 @@ struct kernel_options {
     bool allow_other, read_only, allow_dev_suid, no_exec, is_sync;
     bool readdirplus;               /* entries of listings carry attributes where that saves lookups */
     bool debug;
+    bool is_kept; /* another process holds the connection, too */
+    int wake_fd;  /* then: the only descriptor that separate_thread leaves open */
+};
+
+/* What the next daemon needs of a connection, beside its descriptor. */
+struct kernel_connection {
+    dev_t device;
+    struct buf init; /* the INIT request; empty: it has not come yet */
 };
 
 /* Mounts. Requests go to fs once kernel_readable is called. INVALID: the mount failed (text says why). */
 enum err_code kernel_open(struct kernel **ret, const struct kernel_options *options, struct fs *fs,
                           struct err *err) MUST_USE;
+/* Serves the connection of an earlier daemon through a copy of fd. Sends nothing to the kernel.
+ * INVALID, IO. */
+enum err_code kernel_resume(struct kernel **ret, const struct kernel_options *options,
+                            struct fs *fs, int fd, const struct kernel_connection *connection,
+                            struct err *err) MUST_USE;
+const struct kernel_connection *kernel_connection(struct kernel *kernel);
+/* Returns true if kernel_resend works (Linux 6.9). */
+bool kernel_can_resend(struct kernel *kernel);
+/* Has the kernel send again what earlier daemons have read and not answered. Returns 0 or an errno.
+ */
+int kernel_resend(struct kernel *kernel);
+/* Takes a request that an earlier daemon has passed on without a response. */
+void kernel_repeat(struct kernel *kernel, struct bytes raw);
+/* Leaves the connection to the next daemon: from now on nothing is sent, and nothing is unmounted.
+ */
+void kernel_leave(struct kernel *kernel);
 int kernel_fd(struct kernel *kernel);       /* to be polled for reading */
 /* Takes up to a bounded number of requests. False when the mount has ended (unmounted or aborted). */
 bool kernel_readable(struct kernel *kernel);
-/* Unmounts, after which the fd ends. Requests in flight may still be answered. */
+/* Unmounts, after which the fd ends. Requests in flight may still be answered. A resumed mount is
+ * only disconnected. */
 void kernel_unmount(struct kernel *kernel);
 /* Ends the connection instead of unmounting: the mount stays, also after kernel_close, and fails every request with
  * ENOTCONN. No thread of ours stays in a system call on it. */

@@ -106,7 +106,8 @@ static void on_answer(struct fs_task *task, enum err_code code)
 static void on_timer(struct fs_timer *timer)
 {
     struct mount_lease *lease = container_of(timer, struct mount_lease, timer);
-    ask(lease, lease->is_needed(lease) ? KV_LEASE_KEEP_ALIVE : KV_LEASE_REVOKE);
+    if (!lease->is_left)
+        ask(lease, lease->is_needed(lease) ? KV_LEASE_KEEP_ALIVE : KV_LEASE_REVOKE);
 }
 
 void mount_lease_init(struct mount_lease *lease, struct fs *fs)
@@ -142,8 +143,21 @@ void mount_lease_check(struct mount_lease *lease)
         fs_timer_set(lease->task.fs, &lease->timer, 0);
 }
 
+void mount_lease_resume(struct mount_lease *lease, int64_t id)
+{
+    lease->id = id;
+    mount_lease_check(lease);
+}
+
+void mount_lease_leave(struct mount_lease *lease)
+{
+    lease->is_left = true;
+    task_interrupt(&lease->task);
+    task_interrupt(&lease->sweep);
+}
+
 bool mount_lease_is_idle(const struct mount_lease *lease)
 {
     return !lease->task.kv.owner && !lease->sweep.kv.owner &&
-           !(lease->id && lease->task.fs->stopping);
+           !(lease->id && lease->task.fs->stopping && !lease->is_left);
 }

@@ -3,7 +3,8 @@
  *
  * Its owner in the store (kv_lease.owner) is derived from the member's id and the purpose, so it is
  * the same after a restart. A member has one mount at a time. Any other lease of that owner was
- * therefore left by a daemon that has died, and the mount revokes it as soon as there is a quorum.
+ * therefore left by a daemon that has died, and the mount revokes it as soon as there is a quorum,
+ * unless it has resumed that lease.
  * A last transaction of that daemon is either applied before, and what it published is no longer
  * attached to the lease, or it is refused.
  *
@@ -30,6 +31,7 @@ struct mount_lease {
     int64_t id;         /* 0: there is none */
     int64_t certain_ms; /* it cannot expire before then */
     /* its own */
+    bool is_left;
     int64_t asked_ms;
     bool is_wanted;
     struct fs_task task;
@@ -46,6 +48,11 @@ void mount_lease_release(struct mount_lease *lease);
 bool mount_lease_want(struct mount_lease *lease);
 /* Renews or revokes the lease soon: it may have expired, or the mount stops. */
 void mount_lease_check(struct mount_lease *lease);
+/* Takes over the lease that an earlier daemon has held, unless it has expired: then changed
+ * follows. */
+void mount_lease_resume(struct mount_lease *lease, int64_t id);
+/* Leaves the lease to the next daemon: it is neither renewed nor revoked. */
+void mount_lease_leave(struct mount_lease *lease);
 /* Returns true if no request is in flight, and a mount that stops has given the lease up. */
 bool mount_lease_is_idle(const struct mount_lease *lease);
 

@@ -6,57 +6,9 @@
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
 
-#define FIRST_SLOTS 64
-#define NO_SLOT UINT32_MAX
-
-/* nodeid = generation << 32 | slot + 1; the root's is 1. */
-static uint64_t id_of(uint32_t slot, uint32_t generation)
-{
-    return (uint64_t)generation << 32 | (slot + 1);
-}
-
-static uint32_t slot_of(uint64_t id) { return (uint32_t)id - 1; }
-
-/* ---- slots ---- */
-
-static void slots_grow(struct nodes *nodes)
-{
-    uint32_t old = nodes->slot_capacity, capacity = old ? old * 2 : FIRST_SLOTS;
-    CHECK(capacity < NO_SLOT / 2);
-    nodes->slots = mem_xrealloc(nodes->slots, capacity * sizeof(*nodes->slots));
-    nodes->generations = mem_xrealloc(nodes->generations, capacity * sizeof(*nodes->generations));
-    nodes->free_next = mem_xrealloc(nodes->free_next, capacity * sizeof(*nodes->free_next));
-    memset(nodes->generations + old, 0, (capacity - old) * sizeof(*nodes->generations));
-    memset(nodes->slots + old, 0, (capacity - old) * sizeof(*nodes->slots));
-    nodes->slot_capacity = capacity;
-}
-
-static uint32_t slot_take(struct nodes *nodes)
-{
-    if (nodes->free_first != NO_SLOT) {
-        uint32_t slot = nodes->free_first;
-        nodes->free_first = nodes->free_next[slot];
-        return slot;
-    }
-    if (nodes->slot_count == nodes->slot_capacity)
-        slots_grow(nodes);
-    return nodes->slot_count++;
-}
-
-static void slot_give_back(struct nodes *nodes, uint32_t slot)
-{
-    nodes->slots[slot] = NULL;
-    nodes->generations[slot]++;
-    nodes->free_next[slot] = nodes->free_first;
-    nodes->free_first = slot;
-}
-
 struct node *node_by_id(struct nodes *nodes, uint64_t id)
 {
-    uint32_t slot = slot_of(id);
-    if ((uint32_t)id == 0 || slot >= nodes->slot_count || !nodes->slots[slot])
-        return NULL;
-    return nodes->slots[slot]->id == id ? nodes->slots[slot] : NULL;
+    return ids_find(&nodes->ids, id);
 }
 
 /* ---- places ---- */
@@ -77,6 +29,7 @@ static void place_insert(struct nodes *nodes, struct node *node)
 {
     uint64_t hash = place_hash(node->parent, node->kind, node->step, node_name(node), node->revision);
     hash_table_insert(&nodes->places, &node->by_place, hash);
+    record_touch(&node->record);
 }
 
 static bool stands_at(const struct node *node, const struct node *parent, enum node_kind kind,
@@ -115,6 +68,7 @@ static void unidentify(struct nodes *nodes, struct node *node)
         return;
     hash_table_remove(&nodes->files, &node->by_file);
     node->file = 0;
+    record_touch(&node->record);
 }
 
 void node_identify(struct nodes *nodes, struct node *node)
@@ -125,6 +79,7 @@ void node_identify(struct nodes *nodes, struct node *node)
     unidentify(nodes, node);
     unidentify(nodes, node_of_file(nodes, ino));
     node->file = ino;
+    record_touch(&node->record);
     hash_table_insert(&nodes->files, &node->by_file, hash_u64(ino));
 }
 
@@ -207,6 +162,7 @@ void node_share(struct nodes *nodes, struct node *node, uint64_t ino, bool is_op
 
 static void node_free(struct nodes *nodes, struct node *node)
 {
+    record_drop(&node->record);
     open_file_leave(nodes, node);
     list_remove(&node->believed);
     blob_unref(node->told.acl);
@@ -215,13 +171,14 @@ static void node_free(struct nodes *nodes, struct node *node)
     free(node);
 }
 
-static struct node *node_make(struct nodes *nodes)
+/* id 0: a new one. */
+static struct node *node_make(struct nodes *nodes, uint64_t id)
 {
     struct node *node = mem_xzalloc(sizeof(*node));
-    uint32_t slot = slot_take(nodes);
-    node->id = id_of(slot, nodes->generations[slot]);
-    nodes->slots[slot] = node;
-    nodes->node_count++;
+    if (id)
+        ids_restore(&nodes->ids, id, node);
+    node->id = id ? id : ids_add(&nodes->ids, node);
+    record_init(&node->record, &nodes->records, RECORD_NODE);
     node->references = 1;
     node->open = &nodes->closed;
     list_init(&node->of_open);
@@ -233,22 +190,21 @@ static struct node *node_make(struct nodes *nodes)
 void nodes_init(struct nodes *nodes)
 {
     memset(nodes, 0, sizeof(*nodes));
-    nodes->free_first = NO_SLOT;
+    list_init(&nodes->records.touched);
     open_file_init(&nodes->closed);
-    nodes->root = node_make(nodes);
+    nodes->root = node_make(nodes, 0);
     nodes->root->current = true;
     CHECK(nodes->root->id == NODE_ROOT);
 }
 
 void nodes_release(struct nodes *nodes)
 {
-    for (uint32_t slot = 0; slot < nodes->slot_count; slot++) {
-        if (nodes->slots[slot])
-            node_free(nodes, nodes->slots[slot]);
+    for (uint32_t slot = 0; slot < nodes->ids.slot_count; slot++) {
+        if (nodes->ids.slots[slot].item)
+            node_free(nodes, nodes->ids.slots[slot].item);
     }
-    free(nodes->slots);
-    free(nodes->generations);
-    free(nodes->free_next);
+    ids_release(&nodes->ids);
+    buf_release(&nodes->records.dropped);
     hash_table_release(&nodes->places);
     hash_table_release(&nodes->files);
     hash_table_release(&nodes->open_files);
@@ -265,20 +221,30 @@ static void set_name(struct node *node, struct bytes name)
     node->name_size = (uint32_t)name.size;
 }
 
-struct node *node_new(struct nodes *nodes, struct node *parent, enum node_kind kind,
-                      enum node_step step, struct bytes name, kv_rev revision)
+struct node *node_restore(struct nodes *nodes, uint64_t id, struct node *parent,
+                          enum node_kind kind, enum node_step step, struct bytes name,
+                          kv_rev revision)
 {
-    struct node *old = node_find(nodes, parent, kind, step, name, revision);
-    if (old)
-        old->current = false;
-    struct node *node = node_make(nodes);
+    struct node *node = node_make(nodes, id);
     node->kind = kind;
     node->step = step;
     node->revision = revision;
     node->parent = node_ref(parent);
-    node->current = true;
     set_name(node, name);
     place_insert(nodes, node);
+    return node;
+}
+
+struct node *node_new(struct nodes *nodes, struct node *parent, enum node_kind kind,
+                      enum node_step step, struct bytes name, kv_rev revision)
+{
+    struct node *old = node_find(nodes, parent, kind, step, name, revision);
+    if (old) {
+        old->current = false;
+        record_touch(&old->record);
+    }
+    struct node *node = node_restore(nodes, 0, parent, kind, step, name, revision);
+    node->current = true;
     return node;
 }
 
@@ -304,8 +270,7 @@ static void node_end_if_unused(struct nodes *nodes, struct node *node)
         CHECK(list_is_empty(&node->handles));
         if (parent && !node->removed)
             hash_table_remove(&nodes->places, &node->by_place);
-        slot_give_back(nodes, slot_of(node->id));
-        nodes->node_count--;
+        ids_remove(&nodes->ids, node->id);
         unidentify(nodes, node);
         node_free(nodes, node);
         if (parent)
@@ -323,11 +288,16 @@ void node_unref(struct nodes *nodes, struct node *node)
     node_end_if_unused(nodes, node);
 }
 
-void node_looked_up(struct node *node) { node->lookups++; }
+void node_looked_up(struct node *node)
+{
+    node->lookups++;
+    record_touch(&node->record);
+}
 
 void node_forget(struct nodes *nodes, struct node *node, uint64_t count)
 {
     node->lookups -= count < node->lookups ? count : node->lookups;
+    record_touch(&node->record);
     node_end_if_unused(nodes, node);
 }
 
@@ -340,6 +310,14 @@ void node_remove(struct nodes *nodes, struct node *node)
     hash_table_remove(&nodes->places, &node->by_place);
     node->removed = true;
     node->current = false;
+    record_touch(&node->record);
+}
+
+void node_retire(struct nodes *nodes, struct node *node)
+{
+    unidentify(nodes, node);
+    node->current = false;
+    record_touch(&node->record);
 }
 
 /* Takes every live node of a place out of the table, into a chain of links. */
@@ -378,6 +356,7 @@ static void drop_chain(struct hash_link *chain)
     for (; chain; chain = chain->next) {
         node_at(chain)->removed = true;
         node_at(chain)->current = false;
+        record_touch(&node_at(chain)->record);
     }
 }
 

@@ -22,6 +22,8 @@
 
 #include <sys/stat.h>
 
+#include "fs/tree/ids.h"
+#include "fs/tree/record.h"
 #include "proto/base/bytes.h"
 #include "proto/base/hash_table.h"
 #include "proto/base/list.h"
@@ -95,6 +97,7 @@ struct node {
     /* life */
     uint64_t lookups;               /* the kernel's count */
     uint32_t references;            /* ops, handles, children */
+    struct record record;
     struct hash_link by_place, by_file;
     uint64_t file;                  /* the inode number that it is found by; 0: none */
 
@@ -127,15 +130,16 @@ struct node {
                                        that finds another one answers a fresh node */
     bool is_outdated;               /* shared memory: another host has changed the database since it was set up */
     bool pending;                   /* made by CREATE, not yet committed: no key stands there */
+
+    /* of fs/restart/lost.h */
+    bool has_lost_pages;
+    kv_rev lost_revision;
+    int64_t lost_ms;
 };
 
 struct nodes {
-    struct node **slots;
-    uint32_t *generations;          /* of each slot, counted up when its node ends */
-    uint32_t slot_count, slot_capacity;
-    uint32_t free_first;            /* chain of free slots through free_next */
-    uint32_t *free_next;
-    uint32_t node_count;
+    struct ids ids;
+    struct records records;         /* of the nodes, and of all that refers to them */
     struct hash_table places;       /* those of nodes that are not removed */
     struct hash_table files;        /* for each live file the node that was entered last */
     struct hash_table open_files;   /* by inode number */
@@ -154,6 +158,10 @@ struct node *node_find(struct nodes *nodes, struct node *parent, enum node_kind 
 /* A new node that is current there; one that was loses that. One reference, which the caller holds. */
 struct node *node_new(struct nodes *nodes, struct node *parent, enum node_kind kind,
                       enum node_step step, struct bytes name, kv_rev revision);
+/* The same with the id that it had in an earlier daemon (ids_restore). It is not current. */
+struct node *node_restore(struct nodes *nodes, uint64_t id, struct node *parent,
+                          enum node_kind kind, enum node_step step, struct bytes name,
+                          kv_rev revision);
 /* Another node at the place of node, which stays the current one. Referenced for the caller. */
 struct node *node_twin(struct nodes *nodes, struct node *node);
 struct node *node_ref(struct node *node);
@@ -164,6 +172,8 @@ void node_forget(struct nodes *nodes, struct node *node, uint64_t count);
 
 /* The file at this node is gone: it is no longer found by place. */
 void node_remove(struct nodes *nodes, struct node *node);
+/* Has later lookups make another node for the file, although it keeps its name. */
+void node_retire(struct nodes *nodes, struct node *node);
 /* Makes node the one that node_of_file finds for the inode number that it was told. */
 void node_identify(struct nodes *nodes, struct node *node);
 struct node *node_of_file(struct nodes *nodes, uint64_t ino);

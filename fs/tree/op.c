@@ -40,7 +40,7 @@ static void op_clear(struct fs_op *op)
 {
     op->node = op->new_parent = NULL;
     op->step = NULL;
-    op->has_data = op->is_waiting = op->any_signal = op->ignores_signals = false;
+    op->has_data = op->is_waiting = op->any_signal = op->ignores_signals = op->is_lost = false;
     op->locking = NULL;
     op->coherence = NULL;
     op->order = NULL;
@@ -132,6 +132,13 @@ static struct bytes copy_name(char to[NAME_SIZE_MAX + 1], struct bytes name)
     return bytes_of(to, name.size);
 }
 
+/* Such a request has no name. An upgrade passes it on instead of waiting for it. */
+static bool may_wait_long(enum kernel_kind kind)
+{
+    return kind == KERNEL_SETLK || kind == KERNEL_FLOCK || kind == KERNEL_READ ||
+           kind == KERNEL_OPEN;
+}
+
 void fs_receive(struct fs *fs, const struct kernel_request *request)
 {
     struct fs_op *op = op_new(fs);
@@ -140,6 +147,8 @@ void fs_receive(struct fs *fs, const struct kernel_request *request)
     op->request = *request;
     op->request.name = copy_name(op->name_space[0], request->name);
     op->request.new_name = copy_name(op->name_space[1], request->new_name);
+    if (may_wait_long(request->kind))
+        op->request.raw = copy_name(op->name_space[0], request->raw);
     op->node = node_by_id(&fs->nodes, request->node);
     if (op->node)
         node_ref(op->node);
@@ -388,6 +397,7 @@ bool op_may_change(struct fs_op *op, const struct node *node)
 static bool op_answer(struct fs_op *op, const struct kernel_answer *answer)
 {
     struct kernel *kernel = op->task.fs->kernel;
+    records_commit(&op->task.fs->nodes.records, op);
     bool taken = kernel->ops->answer(kernel, op->request.token, op->request.kind, answer);
     op_end(op);
     return taken;
@@ -412,7 +422,7 @@ int op_errno(const struct fs_op *op, enum err_code code, bool is_write, bool by_
     return err_errno(code);
 }
 
-static bool is_change(const struct fs_op *op)
+bool op_is_change(const struct fs_op *op)
 {
     switch (op->request.kind) {
     case KERNEL_SETATTR: case KERNEL_MKNOD: case KERNEL_MKDIR: case KERNEL_UNLINK: case KERNEL_RMDIR:
@@ -425,9 +435,9 @@ static bool is_change(const struct fs_op *op)
 void op_answer_code(struct fs_op *op, enum err_code code, bool by_name)
 {
     bool writes = op->task.kv.kind == KV_TXN || op->task.kv.kind == KV_HISTORY_CHANGE;
-    if (!writes && code == ERR_TIMEOUT && is_change(op))
+    if (!writes && code == ERR_TIMEOUT && op_is_change(op))
         code = ERR_NO_LEADER;           /* what it was to be based on could not be read: nothing happened */
-    op_answer_errno(op, op_errno(op, code, writes || is_change(op), by_name));
+    op_answer_errno(op, op_errno(op, code, writes || op_is_change(op), by_name));
 }
 
 static void fill_entry(struct fs *fs, struct node *node, const struct fs_file *file, kv_rev read,

@@ -27,8 +27,9 @@ typedef void (*op_step)(struct fs_op *op, enum err_code code);
 struct fs_op {
     struct fs_task task;
     struct list link;                   /* in fs->ops, or the pool */
-    struct kernel_request request;      /* its names are copies (below); data is valid only until the
-                                           first step has returned, see op_keep_data */
+    struct kernel_request
+        request; /* its names are copies (below), as is raw of locks, READ and OPEN; data
+                    is valid only until the first step has returned, see op_keep_data */
     struct node *node;                  /* of request.node */
     struct node *new_parent;            /* RENAME */
     int64_t received_ns;
@@ -38,6 +39,7 @@ struct fs_op {
     bool any_signal;                    /* while parked: every signal ends it (a lock that is waited for),
                                            not only those that mean "stop" */
     bool ignores_signals;               /* an unlock: the lock must not end before its save */
+    bool is_lost;                       /* its handle did not survive a crash (fs/restart/lost.h) */
     void (*cancel)(struct fs_op *op);   /* while parked outside the kv: end it with EINTR; else NULL */
     struct list parked;                 /* the parker's list */
     struct bytes raw;                   /* of op_take_name: the component, and how it is spelled */
@@ -148,6 +150,8 @@ bool op_name_key(struct fs_op *op, struct bytes *ret_key);
 bool op_take_new_name(struct fs_op *op);
 bool op_new_name_key(struct fs_op *op, struct bytes *ret_key);
 bool op_key_fits(struct fs_op *op, struct bytes key);
+/* Returns true if op changes a name or an attribute, the size included. */
+bool op_is_change(const struct fs_op *op);
 /* Refuses what cannot be changed: past, control, ro mounts; and everything while the quorum is lost. False:
  * answered with EROFS. */
 bool op_may_change(struct fs_op *op, const struct node *node);

@@ -1,5 +1,6 @@
 #include "mvcc/history/query.h"
 
+#include "mvcc/history/events.h"
 #include "mvcc/history/feed.h"
 #include "mvcc/history/pins.h"
 #include "mvcc/history/plan.h"
@@ -139,6 +140,8 @@ enum err_code history_query_run(const struct history_source *source,
     case HISTORY_FEED:
         ret->feed = ARENA_NEW(source->arena, struct feed_page);
         return feed_read(source, query->feed, ret->feed);
+    case HISTORY_EVENTS:
+        return events_read(source, query->revision, query->other, ret);
     case HISTORY_PINS:
         break;
     }

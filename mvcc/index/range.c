@@ -341,15 +341,18 @@ enum err_code range_read(const struct view *view, const struct kv_range *range, 
     return code;
 }
 
-/* Each save of a mount asks for the head that it has just written. The batch has that without a seek. */
-enum err_code range_read_newest(const struct view *view, const struct kv_range *range, kv_rev at, struct arena *arena,
-                                struct kv_range_result *ret, struct err *err)
+/* Each save of a mount asks for the head that it has just written. The batch has that without a
+ * seek. */
+enum err_code range_read_newest(const struct view *view, const struct kv_range *range, kv_rev at,
+                                struct arena *arena, struct kv_range_result *ret, struct err *err)
 {
-    if (!range->sizes_only || range->count_only || range->range_end.size || has_filter(range) || !names_covers(range->key))
+    if (!range->sizes_only || range->count_only || range->range_end.size || has_filter(range) ||
+        !names_covers(range->key))
         return range_read(view, range, at, arena, ret, err);
     struct head head;
     enum err_code code = index_head(view->batch, range->key, &head, err);
-    *ret = (struct kv_range_result){.items = ARENA_NEW(arena, struct kv_item), .count = !code, .total = !code};
+    *ret = (struct kv_range_result){
+        .items = ARENA_NEW(arena, struct kv_item), .count = !code, .total = !code};
     if (!code)
         range_item(ret->items, arena_copy(arena, range->key), &head, range->want_times);
     return code == ERR_NOT_FOUND ? ERR_OK : code;

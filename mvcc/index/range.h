@@ -10,9 +10,11 @@ enum err_code range_read(const struct view *view, const struct kv_range *range, 
                          struct arena *arena, struct kv_range_result *ret,
                          struct err *err) MUST_USE;
 
-/* As range_read of the newest state, which is that of revision at. For the writer: view has its batch. */
-enum err_code range_read_newest(const struct view *view, const struct kv_range *range, kv_rev at, struct arena *arena,
-                                struct kv_range_result *ret, struct err *err) MUST_USE;
+/* As range_read of the newest state, which is that of revision at. For the writer: view has its
+ * batch. */
+enum err_code range_read_newest(const struct view *view, const struct kv_range *range, kv_rev at,
+                                struct arena *arena, struct kv_range_result *ret,
+                                struct err *err) MUST_USE;
 
 /* As range_read, with the help of the store's index where the range allows it. view is a snapshot; spans may be NULL. */
 struct spans;

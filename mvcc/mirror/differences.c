@@ -1,8 +1,7 @@
 #include "mvcc/mirror/differences.h"
 
-#include "mvcc/history/source.h"
+#include "mvcc/history/events.h"
 #include "mvcc/index/folders.h"
-#include "mvcc/index/names.h"
 
 struct side {
     struct view view;
@@ -16,56 +15,16 @@ struct comparison {
     struct err *err;
 };
 
-static enum err_code has_name(struct comparison *comparison, const struct side *side,
-                              struct bytes key, bool *ret)
-{
-    struct arena arena = {0};
-    struct kv_name name;
-    struct kv_lookup lookup = kv_lookup_of(key);
-    enum err_code code = names_lookup(&side->view, &lookup, &arena, &name, comparison->err);
-    arena_release(&arena);
-    *ret = code == ERR_OK;
-    return code == ERR_NOT_FOUND ? ERR_OK : code;
-}
-
-/* Finds the highest name on the path to key that side lacks; *ret is 0 if side has them all. */
-static enum err_code find_top(struct comparison *comparison, const struct side *side,
-                              struct bytes key, size_t *ret)
-{
-    enum err_code code = ERR_OK;
-    *ret = 0;
-    for (size_t size = key.size; size > 0 && !code; size--) {
-        bool exists = false;
-        if (size < key.size && key.data[size] != '/')
-            continue;
-        code = has_name(comparison, side, bytes_of(key.data, size), &exists);
-        if (exists)
-            break;
-        *ret = size;
-    }
-    return code;
-}
-
 /* old and now: the versions of the stored key; either may be NULL. */
 static enum err_code tell(struct comparison *comparison, struct bytes stored,
                           const struct head *old, const struct head *now)
 {
-    struct kv_changed changed = {.revision = comparison->after.keys.at};
-    enum err_code code = ERR_OK;
-    if (!scope_is_changed_by(&(struct history_scope){.kind = HISTORY_EVERYTHING}, stored,
-                             &changed.key))
-        return ERR_OK;
-    bool is_value = changed.key.size == stored.size;
-    changed.changes = is_value ? KV_CHANGED_VALUE : KV_CHANGED_META;
-    if (!old || !now)
-        code = find_top(comparison, old ? &comparison->after : &comparison->before, changed.key,
-                        &changed.top);
-    bool is_replaced = old && now && old->create_revision != now->create_revision;
-    bool is_record = bytes_starts_with(stored, part_prefix(PART_RECORD));
-    if (changed.top || (is_value && (!old || !now)) || (is_replaced && !is_record))
-        changed.changes |= KV_CHANGED_NAME;
-    changed.top = changed.top ? changed.top : changed.key.size;
-    if (!code)
+    const struct event_side before = {.view = &comparison->before.view, .head = old};
+    const struct event_side after = {.view = &comparison->after.view, .head = now};
+    struct kv_changed changed;
+    enum err_code code = event_describe(stored, &before, &after, &changed, comparison->err);
+    changed.revision = comparison->after.keys.at;
+    if (!code && changed.changes)
         comparison->observer->changed(comparison->observer, &changed);
     return code;
 }

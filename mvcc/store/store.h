@@ -38,7 +38,7 @@ struct store_options {
     uint64_t member_id, generation;     /* stamped into a new store, must match an old one */
     unsigned level;                     /* the highest one that this member knows (proto/level.h) */
     bool create;                        /* an empty backend is a new store; else it is refused */
-    bool is_unordered;                  /* it is not written in the order of revisions, so ranges get no index */
+    bool is_unordered; /* it is not written in the order of revisions, so ranges get no index */
     struct trace *trace;
 };
 

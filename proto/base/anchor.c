@@ -33,9 +33,9 @@ static bool leads_to(const char *route, int fd)
            found.st_ino == opened.st_ino;
 }
 
-struct anchor *anchor_open(const char *path)
+/* Takes fd. */
+static struct anchor *anchor_new(int fd, const char *path)
 {
-    int fd = open_folder(path);
     if (fd < 0)
         return NULL;
     char route[32];
@@ -48,6 +48,16 @@ struct anchor *anchor_open(const char *path)
     list_push_back(&anchors, &anchor->link);
     pthread_mutex_unlock(&mutex);
     return anchor;
+}
+
+struct anchor *anchor_open(const char *path)
+{
+    return anchor_new(open_folder(path), path);
+}
+
+struct anchor *anchor_reopen(int fd, const char *name)
+{
+    return anchor_new(fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1), name);
 }
 
 void anchor_close(struct anchor *anchor)

@@ -24,6 +24,8 @@ struct anchor {
 /* Opens the folder at path, which may begin with the route of another anchor. Returns NULL and sets
  * errno if that fails. */
 struct anchor *anchor_open(const char *path);
+/* Does the same for a copy of fd, which was opened at the path name. */
+struct anchor *anchor_reopen(int fd, const char *name);
 /* Closes the anchor, which may be NULL. Nothing may use its route any more. */
 void anchor_close(struct anchor *anchor);
 

@@ -6,7 +6,7 @@
 #   field DIR NAME             a value of the mount's status
 #   eventually TEXT COMMAND..  waits until the command succeeds
 #   caught_up DIR              waits until DIR has the member's revision
-#   kill_client DIR            kill -9
+#   kill_client DIR            kill -9, for its keeper too
 # shellcheck shell=sh disable=SC2154
 [ -n "${IS_APART-}" ] || skip "no namespaces can be made"
 need_command ip python3
@@ -19,7 +19,7 @@ app=$mnt/app invitation=$work/web.inv clients=$work/clients
 end_clients() {
     set +e
     sort -u "$clients" | while IFS= read -r folder; do
-        flock -n "$folder/lock" true 2>/dev/null || kill -9 "$(cat "$folder/lock")" 2>/dev/null
+        flock -n "$folder/lock" true 2>/dev/null || kill_with_keeper "$folder" 2>/dev/null
         cat "$folder/log" >>"$log" 2>/dev/null
     done
     awk -v top="$work/" 'index($5, top) == 1 { print $5 }' /proc/self/mountinfo | sort -r | xargs -r umount -l 2>/dev/null
@@ -58,7 +58,7 @@ shows_revision() { [ "$(cat "$1/.fs/revision")" -ge "$2" ]; }
 caught_up() { eventually "$1 catches up" shows_revision "$1" "$(revision)"; }
 kill_client() {
     folder=$(field "$1" data)
-    kill -9 "$(cat "$folder/lock")"
+    kill_with_keeper "$folder"
     flock "$folder/lock" true
 }
 says() { grep -q "$1" "$work/out" "$work/err" || wrong "no \"$1\" in: $(cat "$work/out" "$work/err")"; }

@@ -173,6 +173,15 @@ kill_mount() {
     daemon=
 }
 
+# As a power failure does. The keeper is stopped first, so that neither sees the other end.
+kill_with_keeper() { # DATA
+    victim=$(cat "$1/lock")
+    parent=$(awk '$1 == "PPid:" { print $2 }' "/proc/$victim/status")
+    [ "$(readlink "/proc/$parent/exe")" = "$(readlink "/proc/$victim/exe")" ] || parent=
+    [ -z "$parent" ] || kill -STOP "$parent"
+    kill -9 "$victim" $parent
+}
+
 : "${ETCDCTL:=etcdctl}"
 pick_port() {
     port=$((10000 + $$ % 15000))

@@ -186,6 +186,7 @@ static bool is_long_query(const struct history_query *query)
     case HISTORY_LOG:
     case HISTORY_DIFF:
     case HISTORY_PLAN:
+    case HISTORY_EVENTS:
         return true;
     case HISTORY_PINS:
     case HISTORY_FEED:

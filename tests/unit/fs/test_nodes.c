@@ -53,7 +53,7 @@ static void children_hold_their_parents(void **state)
     assert_ptr_equal(node_by_id(&nodes, id), parent);
     node_forget(&nodes, child, 5);              /* more than were given: not below zero */
     assert_null(node_by_id(&nodes, id));
-    assert_int_equal(nodes.node_count, 1);
+    assert_int_equal(nodes.ids.count, 1);
     nodes_release(&nodes);
 }
 
@@ -72,7 +72,7 @@ static void a_place_has_one_current_node(void **state)
     assert_true(fresh->removed);
     node_forget(&nodes, old, 1);
     node_forget(&nodes, fresh, 1);
-    assert_int_equal(nodes.node_count, 1);
+    assert_int_equal(nodes.ids.count, 1);
     nodes_release(&nodes);
 }
 

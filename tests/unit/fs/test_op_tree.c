@@ -699,7 +699,7 @@ static void test_stale_nodes(void **state)
     uint64_t node = found(mount, NODE_ROOT, "f");
     fs_forget(mount->fs, node, 1);
     assert_int_equal(sim_getattr(mount, node, P1), -ESTALE);
-    assert_int_equal(mount->fs->nodes.node_count, 1);
+    assert_int_equal(mount->fs->nodes.ids.count, 1);
     fs_forget(mount->fs, NODE_ROOT, 100);
     assert_int_equal(sim_getattr(mount, NODE_ROOT, P1), 0);
 }
@@ -742,7 +742,7 @@ static void test_a_lookup_that_was_not_taken(void **state)
     struct sim_call *call = sim_mount_send(mount, &request);
     sim_mount_settle(mount);
     sim_call_free(call);
-    assert_int_equal(mount->fs->nodes.node_count, 1);
+    assert_int_equal(mount->fs->nodes.ids.count, 1);
 }
 
 int main(void)

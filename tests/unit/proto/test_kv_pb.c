@@ -397,10 +397,17 @@ static void socket_requests_come_back(void **state)
         {.kind = SOCKET_COMPACT, .compact = {.revision = 4}},
         {.kind = SOCKET_STATUS},
         {.kind = SOCKET_STOP},
-        {.kind = SOCKET_MOUNT, .mount = SOCKET_MOUNT_RETRY},
+        {.kind = SOCKET_MOUNT, .mount = {.action = SOCKET_MOUNT_RETRY}},
+        {.kind = SOCKET_MOUNT,
+         .mount = {SOCKET_MOUNT_UPGRADE, UINT64_MAX, B("/usr/bin/concordfs")}},
         {.kind = SOCKET_MEMBER, .member = {SOCKET_MEMBER_ADD, "d", "h:4", true}},
-        {.kind = SOCKET_RANGE, .range = {.key = B("k"), .range_end = B("l"), .limit = 3, .any_total = true,
-                                         .one_of_name = true, .name_place = 9}},
+        {.kind = SOCKET_RANGE,
+         .range = {.key = B("k"),
+                   .range_end = B("l"),
+                   .limit = 3,
+                   .any_total = true,
+                   .one_of_name = true,
+                   .name_place = 9}},
     };
     for (size_t i = 0; i < ARRAY_COUNT(requests); i++) {
         struct buf buf = {0};

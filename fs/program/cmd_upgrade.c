@@ -1,0 +1,127 @@
+/* concordfs upgrade: has a running mount go on with this program. */
+#include <getopt.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "cluster/client/client.h"
+#include "cluster/command/cmd.h"
+#include "cluster/command/terminal.h"
+#include "cluster/host/datadir.h"
+#include "config.h"
+#include "fs/program/cmd_mount.h"
+#include "fs/program/mount_note.h"
+#include "proto/base/rand.h"
+
+#define POLL_MS 5
+
+static const char help[] =
+    "usage: concordfs upgrade [DIR]\n\n"
+    "Replaces the daemon of a mount by this program. Open files, locks and watches stay; programs\n"
+    "only see a pause. It waits up to 10 seconds for a moment without unsaved data. Otherwise it\n"
+    "names the processes that have some, and changes nothing.\n\n"
+    "  -d, --data DIR   the same as DIR: a mount point or a data folder\n\n"
+    "  concordfs upgrade /etc/app\n"
+    "  /opt/concordfs-new/bin/concordfs upgrade ~/cfg\n";
+
+/* Refuses what would fail with a less helpful message. */
+static enum err_code check(struct client *client, const char *mountpoint, const char *program,
+                           struct err *err)
+{
+    struct socket_response response;
+    struct stat mount, own;
+    enum err_code code =
+        client_call(client, &(struct socket_request){.kind = SOCKET_STATUS}, &response, err);
+    if (code)
+        return code;
+    if (!mountpoint)
+        return err_set(err, ERR_INVALID, "this member has no mount; restart it instead");
+    if (!response.report)
+        return err_set(err, ERR_INVALID,
+                       "\"%s\" runs version 0.1 or 0.2, which needs one last remount: unmount it, "
+                       "and mount it with this program",
+                       mountpoint);
+    if (stat(program, &own) == 0 && stat(mountpoint, &mount) == 0 && own.st_dev == mount.st_dev)
+        return err_set(err, ERR_INVALID,
+                       "the program is on the mount that it is to serve; copy it elsewhere");
+    return ERR_OK;
+}
+
+/* The connection ends with the old daemon. */
+static enum err_code reconnect(struct client *client, const char *data, struct err *err)
+{
+    enum err_code code;
+    client_close(client);
+    while ((code = client_open(client, data, err)) == ERR_NO_LEADER && datadir_is_kept(data))
+        continue;
+    if (code == ERR_NO_LEADER)
+        return err_set(err, ERR_IO,
+                       "the daemon has ended, and the mount must be mounted again; the reason is "
+                       "in \"%s/log\", or with -f in the daemon's output",
+                       data);
+    return code;
+}
+
+static enum err_code await_upgrade(struct client *client, const char *data, const char *program,
+                                   struct err *err)
+{
+    const struct socket_request request = {
+        .kind = SOCKET_MOUNT,
+        .mount = {SOCKET_MOUNT_UPGRADE, rand_system_seed() | 1U, bytes_of_text(program)}};
+    for (;;) {
+        struct socket_response response = {0};
+        enum err_code code = client_call(client, &request, &response, err);
+        if (!code && bytes_equal(response.status, BYTES_LITERAL(SOCKET_UPGRADED)))
+            return ERR_OK;
+        (void)poll(NULL, 0, POLL_MS);
+        if ((code == ERR_IO && !response.code) || code == ERR_CLOSING)
+            code = reconnect(client, data, err);
+        if (code)
+            return code;
+    }
+}
+
+static int upgrade(const char *place)
+{
+    struct client client = {0};
+    struct err err = {0};
+    char *data = NULL, *mountpoint = NULL, *program = realpath("/proc/self/exe", NULL);
+    enum err_code code = program ? client_find(place, &data, &err)
+                                 : err_set(&err, ERR_IO, "cannot find the file of this program");
+    if (!code)
+        code = client_open(&client, data, &err);
+    if (!code) {
+        mountpoint = mount_note_place(data);
+        code = check(&client, mountpoint, program, &err);
+    }
+    if (!code)
+        code = await_upgrade(&client, data, program, &err);
+    if (!code)
+        terminal_print_line(stdout, "%s runs concordfs %s", mountpoint, PACKAGE_VERSION);
+    client_close(&client);
+    free(data);
+    free(mountpoint);
+    free(program);
+    return code ? cmd_fail_reading("upgrade", code, &err) : cmd_finish("upgrade", CMD_OK);
+}
+
+int cmd_upgrade(int argc, char **argv)
+{
+    static const struct option options[] = {
+        {"data", required_argument, NULL, 'd'}, {"help", no_argument, NULL, 'h'}, {0}};
+    const char *place = NULL;
+    optind = 0;
+    for (int option; (option = getopt_long(argc, argv, ":d:h", options, NULL)) != -1;) {
+        if (option == 'h') {
+            fputs(help, stdout);
+            return cmd_finish("upgrade", CMD_OK);
+        }
+        if (option != 'd')
+            return cmd_bad_option("upgrade", option, argv);
+        place = optarg;
+    }
+    if (argc - optind > (place ? 0 : 1))
+        return cmd_usage("upgrade", "too many arguments");
+    return upgrade(optind < argc ? argv[optind] : place);
+}

@@ -1,0 +1,340 @@
+#include "fs/program/keeper.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "fs/kernel/remount.h"
+#include "fs/program/mount_note.h"
+#include "fs/program/mountpoint.h"
+#include "fs/tree/fs.h"
+#include "fs/tree/process.h"
+#include "proto/base/mem.h"
+
+#define CRASH_WINDOW_MS 60000
+#define LOOK_MS 1000 /* between two looks for a daemon that cannot end */
+#define REAP_MS 100  /* after its link has ended */
+
+struct keeper {
+    struct handover *handover; /* its peer is the daemon */
+    struct daemon *daemon;
+    int program, signals;
+    bool is_outdated; /* program is not the one that this process runs */
+    unsigned device;  /* the minor number of the mount */
+    unsigned crash_limit;
+    struct buf crashes; /* their times */
+
+    /* the daemon */
+    bool has_ended, was_stuck, is_ending;
+    int status;          /* of waitpid */
+    int64_t deadline_ms; /* it has yet to serve; 0: it does, or it is the first */
+    int stop_signal;     /* that it was sent; 0: none */
+};
+
+static void say(const struct keeper *keeper, enum log_level level, char *given)
+{
+    daemon_say(keeper->daemon, level, given);
+    free(given);
+}
+
+static bool holds_mount(const struct keeper *keeper)
+{
+    return keeper->handover->fds[HANDOVER_DEVICE] >= 0;
+}
+
+static void expect_progress(struct keeper *keeper)
+{
+    keeper->deadline_ms = fs_now_ms() + (int64_t)HANDOVER_PATIENCE_S * 1000;
+}
+
+/* ---- daemons ---- */
+
+/* Returns the child's id in the parent, where it is the peer, and 0 in the child; -1 on failure. */
+static pid_t fork_linked(struct handover *handover)
+{
+    int ends[2];
+    pid_t parent = getpid();
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0)
+        return -1;
+    pid_t child = fork();
+    close(ends[child == 0]);
+    handover->fds[HANDOVER_LINK] = ends[child != 0];
+    handover->peer = child ? child : parent;
+    if (child < 0)
+        handover_close(handover, HANDOVER_LINK);
+    return child;
+}
+
+/* Also takes earlier daemons, which may have waited for the current one. */
+static void reap(struct keeper *keeper)
+{
+    int status;
+    for (pid_t child; (child = waitpid(-1, &status, WNOHANG)) > 0;) {
+        if (child == keeper->handover->peer) {
+            keeper->has_ended = true;
+            keeper->status = status;
+        }
+    }
+}
+
+/* A daemon whose notifier waits for the mount is not reaped before the next one serves. */
+static void await_end(struct keeper *keeper, int64_t timeout_ms)
+{
+    int64_t until_ms = fs_now_ms() + timeout_ms;
+    for (reap(keeper); !keeper->has_ended && fs_now_ms() < until_ms; reap(keeper))
+        (void)poll(NULL, 0, 1);
+}
+
+static bool start_daemon(struct keeper *keeper)
+{
+    pid_t child = fork_linked(keeper->handover);
+    if (child == 0) {
+        int error = handover_exec(keeper->handover, HANDOVER_CRASH, keeper->program);
+        say(keeper, LOG_LEVEL_ERROR, mem_xformat("cannot run the program: %s", strerror(error)));
+        _exit(CMD_FAILED);
+    }
+    keeper->has_ended = keeper->was_stuck = false;
+    keeper->status = W_EXITCODE(CMD_FAILED, 0);
+    if (child > 0 && keeper->stop_signal)
+        kill(child, keeper->stop_signal);
+    if (!keeper->deadline_ms)
+        expect_progress(keeper);
+    return child > 0;
+}
+
+/* Returns false if that is one too many. */
+static bool count_crash(struct keeper *keeper)
+{
+    struct buf *crashes = &keeper->crashes;
+    int64_t now = fs_now_ms();
+    size_t old = 0;
+    buf_append_le64(crashes, (uint64_t)now);
+    while ((int64_t)get_le64(crashes->data + old) <= now - CRASH_WINDOW_MS)
+        old += sizeof(now);
+    crashes->size -= old;
+    memmove(crashes->data, crashes->data + old, crashes->size);
+    return crashes->size / sizeof(now) < keeper->crash_limit;
+}
+
+/* ---- the end ---- */
+
+/* Closing the device is not enough while a thread of a dead daemon is in a write to it. */
+static void release_mount(struct keeper *keeper, bool aborts)
+{
+    struct handover *handover = keeper->handover;
+    struct pollfd device = {.fd = handover->fds[HANDOVER_DEVICE]};
+    if (aborts && holds_mount(keeper) && keeper->device && poll(&device, 1, 0) == 0)
+        (void)remount_abort(handover->mountpoint, keeper->device);
+    for (enum handover_fd which = 0; which < HANDOVER_MOUNT_FDS; which++)
+        handover_close(handover, which);
+}
+
+/* Takes why. */
+static void give_up(struct keeper *keeper, char *why)
+{
+    char *line = mount_note_dead(keeper->handover->mountpoint);
+    say(keeper, LOG_LEVEL_ERROR, mem_xformat("%s; %s", why, line));
+    free(line);
+    free(why);
+    if (!keeper->has_ended && keeper->handover->peer > 0)
+        kill(keeper->handover->peer, SIGKILL);
+    release_mount(keeper, true);
+    await_end(keeper, MOUNT_NOTE_WAIT_MS);
+}
+
+/* The disk of the data folder can be unmounted as soon as the daemon has ended. */
+static void on_ending(struct keeper *keeper)
+{
+    release_mount(keeper, keeper->deadline_ms != 0);
+    keeper->is_ending = true;
+    keeper->deadline_ms = 0;
+    handover_close(keeper->handover, HANDOVER_DATA);
+    anchor_close(keeper->daemon->data);
+    keeper->daemon->data = NULL;
+    if (!keeper->daemon->foreground)
+        (void)dup2(STDOUT_FILENO, STDERR_FILENO);
+}
+
+static int end_like_daemon(const struct keeper *keeper)
+{
+    if (!WIFSIGNALED(keeper->status))
+        return WEXITSTATUS(keeper->status);
+    sigset_t all;
+    sigfillset(&all);
+    setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
+    signal(WTERMSIG(keeper->status), SIG_DFL);
+    sigprocmask(SIG_UNBLOCK, &all, NULL);
+    raise(WTERMSIG(keeper->status));
+    return CMD_FAILED;
+}
+
+/* ---- events ---- */
+
+static void on_serving(struct keeper *keeper, const int *fds)
+{
+    struct handover *handover = keeper->handover;
+    if (fds[0] >= 0) {
+        release_mount(keeper, false);
+        memcpy(handover->fds, fds, HANDOVER_MOUNT_FDS * sizeof(*fds));
+        (void)mountpoint_device(handover->mountpoint, &keeper->device);
+    }
+    keeper->deadline_ms = 0;
+    if (keeper->daemon->keeps_group)
+        setsid();
+    if (!keeper->is_outdated || keeper->stop_signal)
+        return;
+    int error = handover_exec(handover, HANDOVER_KEEPER, keeper->program);
+    keeper->is_outdated = false;
+    say(keeper, LOG_LEVEL_WARNING,
+        mem_xformat("the keeper goes on with the old program: %s", strerror(error)));
+}
+
+/* Returns false at the end of the link. */
+static bool receive(struct keeper *keeper)
+{
+    int fds[HANDOVER_MOUNT_FDS], message;
+    while ((message = handover_receive(keeper->handover, fds)) > 0) {
+        if (message == HANDOVER_SERVING) {
+            on_serving(keeper, fds);
+        } else if (message == HANDOVER_UPGRADING && fds[0] >= 0) {
+            close(keeper->program);
+            keeper->program = fds[0];
+            keeper->is_outdated = true;
+            expect_progress(keeper);
+        } else if (message == HANDOVER_ENDING && !keeper->is_ending) {
+            on_ending(keeper);
+        } else if (keeper->deadline_ms) {
+            expect_progress(keeper);
+        }
+    }
+    return message < 0;
+}
+
+/* Returns true if another daemon runs. */
+static bool on_link_ended(struct keeper *keeper)
+{
+    handover_close(keeper->handover, HANDOVER_LINK);
+    await_end(keeper, holds_mount(keeper) ? REAP_MS : MOUNT_NOTE_WAIT_MS);
+    if (!holds_mount(keeper))
+        return false;
+    bool has_exited = keeper->has_ended && WIFEXITED(keeper->status);
+    char *how = has_exited ? mem_xformat("ended with status %d", WEXITSTATUS(keeper->status))
+                : keeper->has_ended ? mem_xformat("died of signal %d", WTERMSIG(keeper->status))
+                                    : mem_xstrdup("died");
+    char *why = NULL;
+    if (has_exited && keeper->deadline_ms)
+        why = mem_xformat("the new daemon has %s before it served", how);
+    else if (!count_crash(keeper))
+        why = mem_xformat("the daemon has %s, which is crash %u within a minute (restart_limit)",
+                          how, keeper->crash_limit);
+    else
+        say(keeper, LOG_LEVEL_WARNING, mem_xformat("the daemon has %s; restarting it", how));
+    free(how);
+    if (!why && !start_daemon(keeper))
+        why = mem_xformat("cannot start another daemon: %s", strerror(errno));
+    if (why)
+        give_up(keeper, why);
+    return !why;
+}
+
+/* Returns false if the keeper has given up. */
+static bool look(struct keeper *keeper)
+{
+    pid_t daemon = keeper->handover->peer;
+    bool was_stuck = keeper->was_stuck;
+    reap(keeper);
+    keeper->was_stuck = holds_mount(keeper) && process_is_stuck(daemon, process_start(daemon));
+    if (was_stuck && keeper->was_stuck) {
+        give_up(keeper, mem_xstrdup("the daemon has died, but the kernel still holds its files"));
+    } else if (keeper->deadline_ms && fs_now_ms() > keeper->deadline_ms) {
+        give_up(keeper,
+                mem_xformat("the new daemon has made no progress for %d s", HANDOVER_PATIENCE_S));
+        keeper->status = W_EXITCODE(CMD_FAILED, 0);
+    } else {
+        return true;
+    }
+    return false;
+}
+
+static void pass_signal_on(struct keeper *keeper)
+{
+    struct signalfd_siginfo caught;
+    if (read(keeper->signals, &caught, sizeof(caught)) != sizeof(caught))
+        return;
+    keeper->stop_signal = (int)caught.ssi_signo;
+    if (!keeper->has_ended)
+        kill(keeper->handover->peer, keeper->stop_signal);
+}
+
+static int run(struct keeper *keeper)
+{
+    sigset_t signals;
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGTERM);
+    sigaddset(&signals, SIGINT);
+    keeper->signals = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
+    keeper->status = W_EXITCODE(CMD_FAILED, 0);
+    int64_t look_ms = fs_now_ms() + LOOK_MS;
+    for (bool goes_on = true; goes_on;) {
+        struct pollfd events[] = {{.fd = keeper->handover->fds[HANDOVER_LINK], .events = POLLIN},
+                                  {.fd = keeper->signals, .events = POLLIN}};
+        (void)poll(events, ARRAY_COUNT(events), LOOK_MS);
+        pass_signal_on(keeper);
+        if (!receive(keeper)) {
+            goes_on = on_link_ended(keeper);
+        } else if (fs_now_ms() >= look_ms) {
+            look_ms = fs_now_ms() + LOOK_MS;
+            goes_on = look(keeper);
+        }
+    }
+    close(keeper->signals);
+    close(keeper->program);
+    buf_release(&keeper->crashes);
+    return end_like_daemon(keeper);
+}
+
+/* ---- starting ---- */
+
+static struct keeper keeper_of(struct handover *handover, struct daemon *daemon, unsigned limit)
+{
+    return (struct keeper){.handover = handover,
+                           .daemon = daemon,
+                           .crash_limit = limit,
+                           .program = open("/proc/self/exe", O_PATH | O_CLOEXEC)};
+}
+
+bool keeper_fork(struct handover *handover, struct daemon *daemon, unsigned crash_limit,
+                 int *ret_status)
+{
+    struct keeper keeper = keeper_of(handover, daemon, crash_limit);
+    signal(SIGCHLD, SIG_DFL);
+    handover_block_signals(true);
+    pid_t child = keeper.program >= 0 ? fork_linked(handover) : -1;
+    if (child > 0) {
+        daemon_leave_to_child(daemon);
+        *ret_status = run(&keeper);
+        return true;
+    }
+    if (child < 0)
+        say(&keeper, LOG_LEVEL_WARNING,
+            mem_xformat("cannot start the keeper, so a crash needs a remount: %s",
+                        strerror(errno)));
+    if (keeper.program >= 0)
+        close(keeper.program);
+    handover_block_signals(false);
+    return false;
+}
+
+int keeper_resume(struct handover *handover, struct daemon *daemon, unsigned crash_limit)
+{
+    struct keeper keeper = keeper_of(handover, daemon, crash_limit);
+    (void)mountpoint_device(handover->mountpoint, &keeper.device);
+    return run(&keeper);
+}

@@ -1,0 +1,79 @@
+/* The fields of the records. fs/tree/record.h says how they may change. The numbers of the enums in
+ * them are stored, too. After its kind, a record has:
+ *
+ *     MOUNT        MOUNT_FIELDS
+ *     CONNECTION   CONNECTION_FIELDS, the INIT request
+ *     NODE         PLACE_FIELDS, name, NODE_FIELDS, STAT_FIELDS, access ACL, default ACL
+ *     IMAGE        IMAGE_HEAD_FIELDS, key, a file, IMAGE_FIELDS, place, count of renames, and for
+ *                  each its revision and key
+ *     HANDLE       node id, image number, HANDLE_FIELDS
+ *     LOCKS        node id, inode number, is shared memory, LOCKED_FIELDS, count, each LOCK_FIELDS
+ *     DIRECTORY    id, node id, DIRECTORY_FIELDS, count of sections, each start, a file if has_own
+ *     ESTALE       count, each ESTALE_FIELDS
+ *     REQUEST      the request as it was read
+ *     a file       FILE_FIELDS, STAT_FIELDS, its metadata record
+ *
+ * TEXT and STREAM are in fs/special. Times in ms are of the monotonic clock.
+ */
+#ifndef FS_RESTART_FORMAT_H
+#define FS_RESTART_FORMAT_H
+
+#include "fs/restart/state.h"
+
+struct node_place {
+    uint64_t id, parent;
+    enum node_kind kind;
+    enum node_step step;
+    kv_rev revision;
+    bool is_current, is_removed, is_identified;
+    uint64_t source; /* the number of inode.source */
+};
+
+struct image_head {
+    uint64_t number, node;
+    bool is_unsaved;
+    bool is_gone;     /* no handle can go on with it: it has no version in the store */
+    bool is_coherent; /* open->coherent */
+    bool is_whole;    /* its unsaved data is all of the file */
+    kv_rev own_first, own_last;
+};
+
+/* clang-format off */
+#define MOUNT_FIELDS(X) \
+    X(observed) X(told) X(moved) X(node_ids) X(handle_ids) X(directory_ids) X(text_ids) \
+    X(stream_ids) X(process) X(notifier)
+#define CONNECTION_FIELDS(X) X(crashes) X(upgrades) X(token) X(connection.device)
+#define STAT_FIELDS(X) \
+    X(st_ino) X(st_mode) X(st_nlink) X(st_uid) X(st_gid) X(st_rdev) X(st_size) X(st_blksize) \
+    X(st_blocks) X(st_atim.tv_sec) X(st_atim.tv_nsec) X(st_mtim.tv_sec) X(st_mtim.tv_nsec) \
+    X(st_ctim.tv_sec) X(st_ctim.tv_nsec)
+#define FILE_FIELDS(X) \
+    X(has_key) X(is_implicit) X(create_revision) X(mod_revision) X(origin) X(meta_mod_revision)
+#define PLACE_FIELDS(X) \
+    X(id) X(parent) X(kind) X(step) X(revision) X(is_current) X(is_removed) X(is_identified) \
+    X(source)
+#define NODE_FIELDS(X) \
+    X(lookups) X(control) X(has_ended) X(moved_ms) X(believed_ms) X(is_outdated) X(told.known) \
+    X(told.create_revision) X(told.mod_revision) X(told.meta_mod_revision) \
+    X(told.directory_create_revision) X(told.directory_mod_revision) X(told.is_linked) \
+    X(told.changed_ms) X(told.request) X(inode.size) X(inode.has_discarded) X(inode.fills) \
+    X(inode.dropped) X(inode.outdated) X(inode.is_mixed) X(has_lost_pages) X(lost_revision) \
+    X(lost_ms)
+#define IMAGE_HEAD_FIELDS(X) \
+    X(number) X(node) X(is_unsaved) X(is_gone) X(is_coherent) X(is_whole) X(own_first) X(own_last)
+#define IMAGE_FIELDS(X) \
+    X(clean_saves) X(store_revision) X(removed) X(is_apart) X(is_new) X(is_provisional) \
+    X(was_changed) X(changer) X(follows_lock) X(changed_after) X(made_here) X(needs_base)
+#define HANDLE_FIELDS(X) \
+    X(id) X(number) X(request) X(flags) X(saw_unsaved) X(wrote) X(changed) X(refused) \
+    X(unreported) X(found_revision) X(fills) X(saw_getattr) X(is_rewriter) X(is_lockers) \
+    X(is_creator) X(is_joined) X(locker) X(reached_end) X(is_admitted) X(has_moved) \
+    X(asks_since_ms) X(caller.uid) X(caller.gid) X(caller.thread) X(opener.group) \
+    X(opener.start) X(flush.opener) X(flush.held_back)
+#define LOCKED_FIELDS(X) X(caught_up) X(is_lost) X(lease)
+#define LOCK_FIELDS(X) X(owner) X(handle) X(start) X(end) X(kind) X(pid) X(is_write)
+#define DIRECTORY_FIELDS(X) X(lists_past) X(has_own)
+#define ESTALE_FIELDS(X) X(thread) X(request)
+/* clang-format on */
+
+#endif

@@ -1,0 +1,240 @@
+#include "fs/restart/lost.h"
+
+#include <signal.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "fs/lock/op_lock.h"
+#include "fs/lock/shared.h"
+#include "fs/lock/table.h"
+#include "fs/open/inode.h"
+#include "fs/special/control.h"
+
+#define LOGGED_FILES_MAX 100
+
+bool lost_is_unsaved(const struct image *image)
+{
+    return image_is_dirty(image) || image->owes_truncation || image->attempt.is_open;
+}
+
+bool lost_has_plain_pages(const struct node *node)
+{
+    return !node->inode.is_mixed && !inode_is_outdated(node);
+}
+
+/* ---- at the start ---- */
+
+static size_t count_of(const struct buf *nodes)
+{
+    return nodes->size / sizeof(void *);
+}
+
+static struct node *node_at(const struct buf *nodes, size_t index)
+{
+    return ((struct node **)nodes->data)[index];
+}
+
+void lost_add_data(struct losses *losses, struct node *node, kv_rev base)
+{
+    buf_append(&losses->data, bytes_of(&node, sizeof(void *)));
+    if (!base)
+        return;
+    node->lost_revision = base;
+    node->lost_ms = fs_now_ms();
+}
+
+void lost_add_pages(struct losses *losses, struct node *node)
+{
+    buf_append(&losses->pages, bytes_of(&node, sizeof(void *)));
+}
+
+static void refuse(struct handle *handle)
+{
+    handle->refused = handle->unreported = EIO;
+    record_touch(&handle->record);
+}
+
+void lost_pages(struct fs *fs, struct node *node)
+{
+    node->has_lost_pages = true;
+    node_retire(&fs->nodes, node);
+    LIST_FOR_EACH(link, &node->handles)
+        if (container_of(link, struct handle, of_node)->writable)
+            refuse(container_of(link, struct handle, of_node));
+}
+
+static bool covers(const struct locked *file, const struct node *node)
+{
+    return node->parent && shared_covers(file->shared, node->parent, node_name(node));
+}
+
+static bool has_loss_in(const struct locked *file, const struct buf *nodes)
+{
+    for (size_t i = 0; i < count_of(nodes); i++)
+        if (covers(file, node_at(nodes, i)))
+            return true;
+    return false;
+}
+
+static void lose_database(struct fs *fs, struct locked *file)
+{
+    const struct ids *ids = &fs->handles->ids;
+    file->is_lost = file->held.count > 0;
+    for (uint32_t slot = 0; slot < ids->slot_count; slot++) {
+        struct handle *handle = ids->slots[slot].item;
+        if (!handle || !covers(file, handle->node))
+            continue;
+        if (inode_may_be_dirty(handle->node))
+            lost_pages(fs, handle->node);
+        handle_close(handle);
+    }
+}
+
+static void log_losses(const struct losses *losses)
+{
+    size_t count = count_of(&losses->data);
+    struct buf key = {0};
+    for (size_t i = 0; i < count && i < LOGGED_FILES_MAX; i++) {
+        buf_clear(&key);
+        node_key(losses->fs, node_at(&losses->data, i), &key);
+        fs_say(losses->fs, LOG_LEVEL_WARNING, "unsaved changes of \"%.*s\" may be lost",
+               (int)key.size, (const char *)key.data);
+    }
+    if (count > LOGGED_FILES_MAX)
+        fs_say(losses->fs, LOG_LEVEL_WARNING, "unsaved changes of %zu more files may be lost",
+               count - LOGGED_FILES_MAX);
+    buf_release(&key);
+}
+
+void lost_apply(struct losses *losses, bool is_damaged)
+{
+    struct fs *fs = losses->fs;
+    log_losses(losses);
+    for (size_t i = 0; i < count_of(&losses->pages); i++)
+        lost_pages(fs, node_at(&losses->pages, i));
+    LIST_FOR_EACH(link, &fs->locks->shared) {
+        struct locked *file = container_of(link, struct locked, of_shared);
+        if (is_damaged || has_loss_in(file, &losses->data) || has_loss_in(file, &losses->pages))
+            lose_database(fs, file);
+    }
+    buf_release(&losses->data);
+    buf_release(&losses->pages);
+}
+
+/* ---- requests ---- */
+
+static bool changes(const struct fs_op *op)
+{
+    return op->request.kind == KERNEL_WRITE || op->request.kind == KERNEL_FALLOCATE ||
+           op_is_change(op);
+}
+
+/* Its calls only repeat changes for watchers, and must not make them. */
+static bool is_of_previous_notifier(const struct restart *restart, const struct fs_op *op)
+{
+    const struct mount_state *previous = &restart->previous;
+    return restart->is_crash && previous->notifier && op->request.pid == previous->notifier &&
+           syscall(SYS_tgkill, previous->process, previous->notifier, 0) == 0;
+}
+
+/* The previous daemon may have opened a handle for op that the kernel has never got. */
+static void close_orphan(struct fs *fs, const struct fs_op *op)
+{
+    for (uint32_t slot = 0; slot < fs->handles->ids.slot_count; slot++) {
+        struct handle *handle = fs->handles->ids.slots[slot].item;
+        if (handle && handle->request == op->request.number)
+            handle_close(handle);
+    }
+}
+
+static void refuse_in_flight(struct fs_op *op)
+{
+    struct handle *handle = handle_of(op);
+    if (op->request.is_page)
+        lost_pages(op->task.fs, op->node);
+    else if (handle && !(op->request.kind == KERNEL_WRITE && op->request.flags & O_APPEND))
+        refuse(handle);
+    op_answer_errno(op, ETIMEDOUT);
+}
+
+static void answer_closed(struct fs_op *op)
+{
+    int error = op->request.is_resent ? ETIMEDOUT : EIO;
+    op_answer_errno(op, op->request.kind == KERNEL_RELEASE ? 0 : error);
+}
+
+static bool take_lost_file(struct fs_op *op)
+{
+    switch (op->request.kind) {
+    case KERNEL_FLUSH:
+    case KERNEL_RELEASE:
+        locks_on_close(op, answer_closed);
+        return true;
+    case KERNEL_SETLK:
+    case KERNEL_FLOCK:
+        op->is_lost = true;
+        return false;
+    default:
+        answer_closed(op);
+        return true;
+    }
+}
+
+/* Directories and control files are lost only with a damaged table. */
+static bool take_lost_other(struct fs_op *op)
+{
+    enum kernel_kind kind = op->request.kind;
+    op_answer_errno(op, kind == KERNEL_RELEASE || kind == KERNEL_RELEASEDIR ? 0 : ESTALE);
+    return true;
+}
+
+static bool take_by_handle(struct fs_op *op)
+{
+    enum kernel_kind kind = op->request.kind;
+    if (kind == KERNEL_READDIR || kind == KERNEL_READDIRPLUS || kind == KERNEL_RELEASEDIR ||
+        kind == KERNEL_FSYNCDIR)
+        return !ids_find(&op->task.fs->directories, op->request.handle) && take_lost_other(op);
+    if (op->node->kind == NODE_CONTROL_FILE)
+        return !control_has_handle(op) && take_lost_other(op);
+    const struct handle *handle = handle_of(op);
+    bool is_refused = handle && handle->refused == EIO && changes(op);
+    return (!handle || is_refused) && take_lost_file(op);
+}
+
+static bool has_lost_content(const struct node *node)
+{
+    return node && node->lost_revision && node->told.mod_revision == node->lost_revision &&
+           fs_now_ms() - node->lost_ms < LOST_NAME_MS;
+}
+
+static const struct node *source_of(const struct fs_op *op)
+{
+    struct layout_name name;
+    if (op->request.kind == KERNEL_LINK)
+        return op->node;
+    if (op->request.kind != KERNEL_RENAME || op->node->kind != NODE_LIVE ||
+        !layout_decode_name(op->request.name, node_name_place(op->node), &name))
+        return NULL;
+    return node_find(&op->task.fs->nodes, op->node, NODE_LIVE, STEP_COMPONENT,
+                     bytes_of(name.raw, name.size), 0);
+}
+
+bool lost_take(struct restart *restart, struct fs_op *op)
+{
+    const struct kernel_request *request = &op->request;
+    bool opens = request->kind == KERNEL_OPEN || request->kind == KERNEL_CREATE;
+    if (opens && (request->is_resent || restart->is_repeating))
+        close_orphan(restart->fs, op);
+    if (changes(op) && (request->is_resent || is_of_previous_notifier(restart, op))) {
+        refuse_in_flight(op);
+        return true;
+    }
+    /* Lower ids are those of the notifier and the pager. */
+    if (request->has_handle && request->handle > UINT32_MAX)
+        return take_by_handle(op);
+    bool is_stale = request->kind == KERNEL_OPEN && op->node->has_lost_pages;
+    if (!is_stale && !has_lost_content(source_of(op)))
+        return false;
+    op_answer_errno(op, is_stale ? ESTALE : EIO);
+    return true;
+}

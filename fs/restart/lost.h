@@ -1,0 +1,46 @@
+/* What does not survive a crash, and the errors that programs get for it.
+ *
+ *   a change in flight          ETIMEDOUT. After a write, other than an append, the handle's later
+ *                               changes fail with EIO: they would leave a part of a file.
+ *   a handle that could write   It is not restored, and gives EIO. Its locks last until they are
+ *   or has read unsaved data    released. Other readers go on with the saved version.
+ *   pages of such a handle      They may be dirty, so the file gets another node.
+ *   a rewrite or a new file     Renaming or linking it fails with EIO for LOST_NAME_MS, or until it
+ *                               is saved: a shell ignores the error of close, and would publish
+ *                               an empty temporary file.
+ *   a database with shared      If one of its files has lost data, all its handles and locks are
+ *   memory                      lost: the memory would refer to that data.
+ *
+ * Loop thread only.
+ */
+#ifndef FS_RESTART_LOST_H
+#define FS_RESTART_LOST_H
+
+#include "fs/restart/state.h"
+
+#define LOST_NAME_MS 60000
+
+/* Returns true if image shows something that the store may not have. */
+bool lost_is_unsaved(const struct image *image);
+/* Returns true if the pages of node were filled from the present content of one image. */
+bool lost_has_plain_pages(const struct node *node);
+
+/* Collects while a table is loaded. Zeroed memory with fs is empty. */
+struct losses {
+    struct fs *fs;
+    struct buf data, pages; /* pointers to nodes, which the caller keeps referenced */
+};
+
+/* The file at node had unsaved data. base: if that was its whole content, the saved version. */
+void lost_add_data(struct losses *losses, struct node *node, kv_rev base);
+void lost_add_pages(struct losses *losses, struct node *node);
+/* Closes the handles that depend on these, logs the files, and frees losses. is_damaged: there may
+ * be more losses than are known. No request is in flight. */
+void lost_apply(struct losses *losses, bool is_damaged);
+/* Gives up the pages of node, at any time. */
+void lost_pages(struct fs *fs, struct node *node);
+
+/* Responds to op, and returns true, if it needs what is lost. */
+bool lost_take(struct restart *restart, struct fs_op *op);
+
+#endif

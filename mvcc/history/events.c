@@ -1,0 +1,151 @@
+#include "mvcc/history/events.h"
+
+#include "mvcc/history/query.h"
+#include "mvcc/index/changes.h"
+#include "mvcc/index/names.h"
+
+/* ---- one key ---- */
+
+static enum err_code has_name(const struct event_side *side, struct bytes key, bool *ret,
+                              struct err *err)
+{
+    struct arena arena = {0};
+    struct kv_name name;
+    struct kv_lookup lookup = kv_lookup_of(key);
+    enum err_code code =
+        side->revision ? names_lookup_at(side->view, &lookup, side->revision, &arena, &name, err)
+                       : names_lookup(side->view, &lookup, &arena, &name, err);
+    arena_release(&arena);
+    *ret = code == ERR_OK;
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
+/* Finds the highest name on the path to key that side lacks; *ret is 0 if side has them all. */
+static enum err_code find_top(const struct event_side *side, struct bytes key, size_t *ret,
+                              struct err *err)
+{
+    enum err_code code = ERR_OK;
+    *ret = 0;
+    for (size_t size = key.size; size > 0 && !code; size--) {
+        bool exists = false;
+        if (size < key.size && key.data[size] != '/')
+            continue;
+        code = has_name(side, bytes_of(key.data, size), &exists, err);
+        if (exists)
+            break;
+        *ret = size;
+    }
+    return code;
+}
+
+static bool is_observed(struct bytes stored, struct bytes *ret_key)
+{
+    return scope_is_changed_by(&(struct history_scope){.kind = HISTORY_EVERYTHING}, stored,
+                               ret_key);
+}
+
+enum err_code event_describe(struct bytes stored, const struct event_side *before,
+                             const struct event_side *after, struct kv_changed *ret,
+                             struct err *err)
+{
+    const struct head *old = before->head, *now = after->head;
+    enum err_code code = ERR_OK;
+    *ret = (struct kv_changed){0};
+    if (!is_observed(stored, &ret->key))
+        return ERR_OK;
+    bool is_value = ret->key.size == stored.size;
+    ret->changes = is_value ? KV_CHANGED_VALUE : KV_CHANGED_META;
+    if (!old || !now)
+        code = find_top(old ? after : before, ret->key, &ret->top, err);
+    bool is_replaced = old && now && old->create_revision != now->create_revision;
+    bool is_record = bytes_starts_with(stored, part_prefix(PART_RECORD));
+    if (ret->top || (is_value && (!old || !now)) || (is_replaced && !is_record))
+        ret->changes |= KV_CHANGED_NAME;
+    ret->top = ret->top ? ret->top : ret->key.size;
+    return code;
+}
+
+/* ---- revisions ---- */
+
+static void add(struct buf *events, const struct history_event *event)
+{
+    buf_append(events, bytes_of(event, sizeof(*event)));
+}
+
+static enum err_code add_renames(const struct history_source *source, kv_rev revision,
+                                 struct buf *events)
+{
+    struct note note = {0};
+    struct history_point point = {.revision = revision};
+    enum err_code code = history_read_note(source, &point);
+    if (code || !note_decode(point.note, source->arena, &note))
+        return code;
+    for (size_t i = 0; i < note.rename_count; i++) {
+        const struct note_rename *rename = &note.renames[i];
+        struct kv_move *move = ARENA_NEW(source->arena, struct kv_move);
+        *move = (struct kv_move){rename->from, rename->to, rename->is_exchange};
+        if (!rename->is_link)
+            add(events, &(struct history_event){.changed.revision = revision, .move = move});
+    }
+    return ERR_OK;
+}
+
+static enum err_code read_side(const struct history_source *source, struct bytes key,
+                               kv_rev revision, struct head *head, struct event_side *ret)
+{
+    enum err_code code = index_get(source->view, key, revision, NULL, head, NULL, source->err);
+    *ret = (struct event_side){source->view, revision, code ? NULL : head};
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
+static enum err_code add_change(const struct history_source *source, const struct change_row *row,
+                                struct buf *events)
+{
+    struct history_event event = {0};
+    struct event_side before, after;
+    struct head old, now;
+    enum err_code code = read_side(source, row->key, row->revision.main - 1, &old, &before);
+    if (!code)
+        code = read_side(source, row->key, row->revision.main, &now, &after);
+    if (code || (!before.head && !after.head))
+        return code;
+    code = event_describe(row->key, &before, &after, &event.changed, source->err);
+    event.changed.revision = row->revision.main;
+    add(events, &event);
+    return code;
+}
+
+enum err_code events_read(const struct history_source *source, kv_rev after, kv_rev last,
+                          struct history_result *ret)
+{
+    struct change_cursor changes;
+    struct change_row row;
+    struct buf events = {0};
+    struct bytes key;
+    enum err_code code = ERR_OK;
+    if (after < source->floor)
+        return err_set(source->err, ERR_COMPACTED, "%s", err_text(ERR_COMPACTED));
+    ret->next = last;
+    change_cursor_init(&changes, source->view, (struct revision){after + 1, 0});
+    for (size_t rows = 0; !code; rows++) {
+        code = change_cursor_next(&changes, source->arena, &row, source->err);
+        if (code || row.revision.main > last)
+            break;
+        if (row.revision.main != after && rows >= HISTORY_PAGE_MAX) {
+            ret->next = after;
+            break;
+        }
+        if (row.revision.main != after)
+            code = add_renames(source, row.revision.main, &events);
+        after = row.revision.main;
+        if (!code && is_observed(row.key, &key))
+            code = add_change(source, &row, &events);
+    }
+    change_cursor_release(&changes);
+    ret->count = events.size / sizeof(*ret->events);
+    ret->events = ARENA_NEW_ARRAY(source->arena, struct history_event, ret->count + 1);
+    if (events.size)
+        memcpy(ret->events, events.data, events.size);
+    buf_release(&events);
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}

@@ -1,0 +1,25 @@
+/* Derives what an observer (proto/kv.h) is told from two states, for one that was not there when
+ * the changes were applied. */
+#ifndef MVCC_HISTORY_EVENTS_H
+#define MVCC_HISTORY_EVENTS_H
+
+#include "mvcc/history/source.h"
+
+/* One of the two states. */
+struct event_side {
+    const struct view *view;
+    kv_rev revision;         /* 0: the newest of view */
+    const struct head *head; /* of the stored key; NULL: it does not exist */
+};
+
+/* Describes the change of a stored key, except for its revision. ret borrows from stored.
+ * ret->changes is 0 if the key is neither a user's nor a record. */
+enum err_code event_describe(struct bytes stored, const struct event_side *before,
+                             const struct event_side *after, struct kv_changed *ret,
+                             struct err *err) MUST_USE;
+
+/* Answers HISTORY_EVENTS. COMPACTED: after is below the floor. */
+enum err_code events_read(const struct history_source *source, kv_rev after, kv_rev last,
+                          struct history_result *ret) MUST_USE;
+
+#endif

@@ -1,0 +1,174 @@
+#!/bin/sh
+# The keeper: what a crash costs, how a kept mount ends, and what happens when a restart fails.
+# shellcheck disable=SC2016,SC2317
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/mount/restarts.sh
+. "$(dirname "$0")/restarts.sh"
+need_command python3
+
+start_kept() {
+    empty_log
+    start_mount -o restart=on,restart_limit="${1:-100}"
+}
+empty_log() { ! grep -E 'Sanitizer|runtime error|check failed' "$log" || wrong "the daemon has failed"; : >"$log"; }
+table() { find "/proc/$daemon/fd" -lname '/memfd:*'; }
+# gives_up TEXT STATUS: a program that waits gets an error, and the mount can be made again.
+gives_up() {
+    refuses "not connected\|connection abort" cat "$mnt/file"
+    ends_with "$2" "after: $1"
+    logged "$1"
+    logged "gives errors until it is mounted again"
+}
+mounts_again() {
+    start_kept
+    is "1 0" "$(cat "$mnt/file") $(field restarts)" "the file and the restarts of a new mount"
+}
+
+say "a member that concordfs mount starts has no keeper"
+start_mount
+is "off $daemon" "$(field restart) $(cat "$data/lock")" "the default"
+echo 1 >"$mnt/file"
+stop_mount
+refuses "restart_limit" "$program" mount --data "$data" -o restart_limit=0 "$mnt"
+
+start_kept
+[ "$(field restart)" = on ] || { say "this kernel cannot resend requests" && finish; }
+is "$daemon" "$(field keeper)" "the keeper"
+[ "$(cat "$data/lock")" != "$daemon" ] || wrong "the lock names the keeper"
+
+say "open files survive, but unsaved data gives errors and is not saved"
+: >"$mnt/temporary"
+for name in read unsaved removed renamed; do echo "$name" >"$mnt/$name"; done
+exec 3<"$mnt/read" 4>"$mnt/unsaved" 5<"$mnt/removed" 6>>"$mnt/renamed" 7>"$mnt/temporary"
+python3 -c 'import os, signal, sys
+os.write(4, b"half"); os.write(7, b"half"); open(sys.argv[1], "w"); signal.pause()' "$work/written" &
+writer=$!
+eventually "the writes" test -e "$work/written"
+rm "$mnt/removed"
+mv "$mnt/renamed" "$mnt/new-name"
+crash
+is "read removed" "$(cat <&3) $(cat <&5)" "files that are open for reading"
+echo more >&6
+refuses "Input/output error" sh -c 'env echo rest >&4'
+kill "$writer"
+exec 3<&- 4>&- 5<&- 6>&- 7>&-
+is "unsaved" "$(cat "$mnt/unsaved")" "the file whose rewrite was lost"
+is "renamed more" "$(xargs <"$mnt/new-name")" "a renamed file that is open for appending"
+refuses "Input/output error" mv "$mnt/temporary" "$mnt/file"
+logged 'unsaved changes of "/unsaved" may be lost'
+is 1 "$(field restarts)" "the restarts"
+logged "after restart 1"
+if optional curl; then
+    curl -s --unix-socket "$data/sock" http://localhost/metrics | grep -qx 'concordfs_mount_restarts_total 1' ||
+        wrong "the metrics do not count the restart"
+fi
+
+say "commands wait for a restart"
+kill -STOP "$daemon"
+crash
+"$program" mount --data "$data" "$mnt" 2>"$work/mounted" &
+mounter=$!
+"$program" get --data "$data" --print-value-only /file >"$work/got" &
+getter=$!
+sleep 0.3
+kill -CONT "$daemon"
+wait "$mounter" || wrong "mount during a restart: $(cat "$work/mounted")"
+wait "$getter" || wrong "get during a restart"
+is "2 1" "$(field restarts) $(grep -c " $mnt " /proc/self/mountinfo)" "the restarts and the mounts"
+ends 1 "$program" mount --data "$data" "$mnt"
+
+say "it ends as a mount without a keeper does"
+stop_mount
+for end in 'kill -TERM $daemon' 'kill -TERM $(cat "$data/lock")' '"$program" stop "$mnt"' 'umount "$mnt"' \
+    'crash; kill -TERM $daemon'; do
+    start_kept
+    crash
+    is 1 "$(field restarts)" "the restarts"
+    eval "$end"
+    ends_with 0 "after $end"
+    ! is_mounted || die "it is mounted after $end"
+done
+
+say "too many crashes"
+start_kept 3
+for count in 1 2; do
+    crash
+    is "$count" "$(field restarts)" "the restarts"
+done
+crash
+gives_up "crash 3 within a minute" 137
+mounts_again
+
+say "the keeper is killed"
+kill -9 "$daemon"
+ends_with 137 "of the keeper"
+eventually "the daemon notices it" grep "keeper has ended; a crash needs a remount" "$mnt/.fs/status"
+logged "the keeper has ended"
+echo 2 >"$mnt/other"
+crash
+refuses "not connected" cat "$mnt/file"
+mounts_again
+
+say "the table is damaged"
+dd if=/dev/zero of="$(table)" bs=16 count=1 conv=notrunc status=none
+crash
+gives_up "table of open files is damaged" 1
+mounts_again
+
+say "one record is damaged"
+mkdir "$mnt/victim-folder" "$mnt/sound"
+echo victim >"$mnt/victim-folder/name"
+echo sound >"$mnt/sound/name"
+exec 3<"$mnt/victim-folder" 4<"$mnt/sound"
+kill -STOP "$(cat "$data/lock")"
+python3 -c 'import mmap, sys
+with open(sys.argv[1], "r+b") as file, mmap.mmap(file.fileno(), 0) as table:
+    while (at := table.find(b"victim-folder")) >= 0:
+        table[at] = 0' "$(table)"
+crash
+refuses "stale" cat /proc/self/fd/3/name
+is "sound victim" "$(cat /proc/self/fd/4/name) $(cat "$mnt/victim-folder/name")" "other folders, and paths"
+logged "a part of the table of open files is damaged"
+exec 3<&- 4<&-
+stop_mount
+
+say "the new daemon cannot start"
+start_kept
+cp "$data/identity" "$work/identity"
+echo x >>"$data/identity"
+crash
+gives_up "identity.* is damaged" 1
+cp "$work/identity" "$data/identity"
+mounts_again
+
+if [ -n "$FULL" ]; then
+    say "the new daemon hangs"
+    rm "$data/identity"
+    mkfifo "$data/identity"
+    crash
+    gives_up "no progress for 30 s" 1
+    mv "$work/identity" "$data/identity"
+    mounts_again
+fi
+
+say "the daemon is killed while its notifier waits for a request"
+stop_mount
+STALL=$work/stall
+MOUNT_ENV="STALL=$STALL LD_PRELOAD=$BUILDDIR/tests/mount/stall.so ASAN_OPTIONS=verify_asan_link_order=0" start_kept
+echo 1 >"$mnt/sound/known"
+: >"$STALL.notes"
+"$program" del --data "$data" /sound/known >/dev/null 2>&1 &
+eventually "a note" test -e "$STALL.note"
+: >"$STALL.answers"
+(cd "$mnt/sound" && exec mkdir new) 2>"$work/made" &
+maker=$!
+eventually "a response" test -e "$STALL.answer"
+rm "$STALL.notes"
+eventually "the notifier waits" sh -c 'grep -q "^State:.D" /proc/$0/task/*/status' "$(cat "$data/lock")"
+crash
+rm "$STALL.answers"
+! wait "$maker" || wrong "mkdir has succeeded without a response"
+grep -q "timed out" "$work/made" || wrong "mkdir: $(cat "$work/made")"
+is "name new" "$(cd "$mnt/sound" && echo *)" "the folder"
+finish

@@ -1,0 +1,94 @@
+#!/bin/sh
+# concordfs upgrade: with and without a keeper, on an old kernel, and when it cannot be done.
+# shellcheck disable=SC2016,SC2317
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/mount/restarts.sh
+. "$(dirname "$0")/restarts.sh"
+need_command python3
+next=$work/next-concordfs
+cp "$program" "$next"
+runs_next() { [ "$(readlink "/proc/$1/exe")" = "$next" ]; }
+is_waiting() { grep -q "request_wait_answer\|fuse" "/proc/$1/wchan"; }
+
+# An open file, a lock, and requests that wait for that lock and for the stream, all go on.
+upgrade_in_use() {
+    echo 1 >"$mnt/file"
+    exec 3<"$mnt/file" 4<"$mnt/.fs/watch"
+    flock 3
+    flock "$mnt/file" echo locked >"$work/locked" 3<&- &
+    locker=$!
+    grep -m 1 . <&4 >"$work/event" 3<&- &
+    watcher=$!
+    eventually "both wait" is_waiting "$locker"
+    before=$(cat "$data/lock")
+    ends 0 "$next" upgrade "$mnt"
+    is "$before 1" "$(cat "$data/lock") $(field upgrades)" "the process and the upgrades"
+    runs_next "$before" || wrong "the daemon runs the old program"
+    eventually "the keeper runs the new program" runs_next "$daemon"
+    is "1 " "$(cat <&3) $(cat "$work/locked")" "the open file, and the lock"
+    exec 3<&- 4<&-
+    echo 2 >"$mnt/file"
+    { wait "$locker" && wait "$watcher"; } || wrong "a request that waited has failed"
+    grep -q '"path":"file"' "$work/event" || wrong "the stream has: $(cat "$work/event")"
+}
+
+say "with a keeper, whose next daemon is the new program too"
+start_mount -o restart=on
+upgrade_in_use
+if [ "$(field restart)" = on ]; then
+    crash
+    is "1 1" "$(field restarts) $(field upgrades)" "restarts and upgrades"
+    runs_next "$(cat "$data/lock")" || wrong "the old program was restarted"
+fi
+stop_mount
+
+say "on a kernel that cannot resend requests"
+MOUNT_ENV="LD_PRELOAD=$BUILDDIR/tests/mount/older.so ASAN_OPTIONS=verify_asan_link_order=0" start_mount -o restart=on
+is "off, because it needs Linux 6.9; a crash needs a remount" "$(field restart)" "the status"
+upgrade_in_use
+crash
+refuses "not connected\|connection abort" cat "$mnt/file"
+ends_with 137 "after a crash"
+
+say "without a keeper"
+MOUNT_ENV=
+start_mount
+upgrade_in_use
+
+say "unsaved data"
+python3 -c 'import os, sys
+file = os.open(sys.argv[1], os.O_WRONLY | os.O_TRUNC)
+os.write(file, b"first "); open(sys.argv[2], "w"); open(sys.argv[3]).read()
+os.write(file, b"second"); os.close(file)' "$mnt/file" "$work/written" "$(mkfifo "$work/fifo" && echo "$work/fifo")" &
+writer=$!
+eventually "the write" test -e "$work/written"
+"$program" upgrade "$mnt" 2>"$work/err" &
+upgrader=$!
+for count in 1 2 3; do echo "$count" >"$mnt/other"; done
+! wait "$upgrader" || wrong "it was upgraded with unsaved data"
+grep -q "process $writer (python.*) has unsaved data in \"/file\"" "$work/err" || wrong "upgrade: $(cat "$work/err")"
+: >"$work/fifo"
+wait "$writer" || wrong "the writer has failed"
+is "first second 1" "$(cat "$mnt/file") $(field upgrades)" "the file and the upgrades"
+
+say "a program that cannot serve the mount"
+cp "$program" "$mnt/program"
+refuses "the program is on the mount" "$mnt/program" upgrade "$mnt"
+
+say "the new daemon cannot start"
+cp "$data/identity" "$work/identity"
+echo x >>"$data/identity"
+refuses "must be mounted again" "$program" upgrade "$mnt"
+ends_with 1 "after a failed start"
+refuses "not connected" cat "$mnt/file"
+logged "identity.* is damaged"
+cp "$work/identity" "$data/identity"
+start_mount
+stop_mount
+
+say "a member without a mount"
+"$program" serve --data "$data"
+refuses "restart it instead" "$program" upgrade "$data"
+"$program" stop "$data"
+finish

@@ -1,0 +1,77 @@
+"""Kills or upgrades the daemon of a mount while programs use it.
+
+usage: outlive.py PROGRAM DATA MOUNT SOURCE BIND kill|upgrade COUNT LOAD..
+
+The daemon of MOUNT has the data folder DATA. SOURCE shows the same empty folder on a host that is
+left alone. BIND is a free mount point. A LOAD is "readers", "writers" or "locks"; the last one says
+that locks reach SOURCE. Needs root.
+"""
+
+from __future__ import annotations
+
+import os
+import random
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import outlive_readers
+import outlive_writers
+from outlive_load import Loads
+
+
+def status_of(mount: Path, name: str) -> int:
+    lines = (mount / ".fs/status").read_text().splitlines()
+    return next(int(line.split()[1]) for line in lines if line.startswith(name + ": "))
+
+
+def kill(data: Path, previous: int) -> int:
+    """Returns the process that it has killed."""
+    while (text := (data / "lock").read_text().strip()) in ("", str(previous)):
+        time.sleep(0.001)
+    os.kill(int(text), signal.SIGKILL)
+    return int(text)
+
+
+def main() -> int:
+    program, data, mount, source, bind = (Path(word) for word in sys.argv[1:6])
+    action, count, names = sys.argv[6], int(sys.argv[7]), sys.argv[8:]
+    seed = int(os.environ.get("SEED", random.randrange(1 << 30)))
+    chance = random.Random(seed)
+    root = next(path for path in [mount, *mount.parents] if path.is_mount())
+    before = status_of(root, action.replace("kill", "restart") + "s")
+    loads = Loads(mount, source, may_fail=action == "kill")
+    try:
+        if "readers" in names:
+            outlive_readers.start(loads, root, bind, "locks" in names)
+        if "writers" in names:
+            outlive_writers.start(loads)
+        loads.wait_for_progress()
+        killed = starting = 0
+        for _ in range(count):
+            time.sleep(chance.random() * 0.1)
+            if action == "upgrade":
+                subprocess.run([program, "upgrade", data], check=True, stdout=subprocess.DEVNULL)
+                continue
+            killed = kill(data, killed)
+            if chance.random() < 0.1:  # again, while it takes over
+                time.sleep(chance.random() * 0.03)
+                killed = kill(data, killed)
+                starting += 1
+            status_of(root, "restarts")
+        loads.wait_for_progress()
+        counted = status_of(root, action.replace("kill", "restart") + "s") - before
+        assert count <= counted <= count + starting, f"status counts {counted}"
+    finally:
+        failures = loads.finish()
+        print(
+            f"figure: {count} {action}s under {', '.join(names)}, seed {seed}: {failures} failures; "
+            f"longest pause {loads.longest_pause.value * 1000:.0f} ms"
+        )
+    return 1 if failures else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,33 @@
+# For tests of restarts and upgrades on $mnt. Sourced after lib.sh.
+#
+#   field NAME                 a value of the mount's status
+#   eventually TEXT COMMAND..  waits until the command succeeds
+#   crash                      kills the daemon, and returns when it has let go of its files
+#   logged TEXT                the log has that text in exactly one line
+#   ends_with STATUS TEXT      the process that start_mount has started ends so
+# shellcheck shell=sh disable=SC2154
+trap 'status=$?; flock -n "$data/lock" true || kill_with_keeper "$data" 2>/dev/null; clean_up $status' EXIT
+
+field() { sed -n "s/^$1: //p" "$mnt/.fs/status"; }
+eventually() {
+    about=$1
+    shift
+    for _ in $(seq 3000); do
+        ! "$@" >"$work/out" 2>&1 || return 0
+        sleep 0.02
+    done
+    die "in vain: $about: $(cat "$work/out")"
+}
+has_no_files() { [ ! -e "/proc/$1/fd/1" ]; }
+crash() {
+    killed=$(cat "$data/lock")
+    kill -9 "$killed"
+    eventually "the daemon ends" has_no_files "$killed"
+}
+logged() { is 1 "$(grep -c -- "$1" "$log")" "lines in the log with: $1"; }
+ends_with() {
+    status=0
+    wait "$daemon" || status=$?
+    daemon=
+    is "$1" "$status" "the exit status $2"
+}
