@@ -21,7 +21,7 @@ static const char help[] =
     "Replaces the daemon of a mount by this program. Open files, locks and watches stay; programs\n"
     "only see a pause. It waits up to 10 seconds for a moment without unsaved data. Otherwise it\n"
     "names the processes that have some, and changes nothing.\n\n"
-    "  -d, --data DIR   the same as DIR: a mount point or a data folder\n\n"
+    "  --data DIR   the same as DIR: a mount point or a data folder\n\n"
     "  concordfs upgrade /etc/app\n"
     "  /opt/concordfs-new/bin/concordfs upgrade ~/cfg\n";
 
@@ -112,7 +112,7 @@ int cmd_upgrade(int argc, char **argv)
         {"data", required_argument, NULL, 'd'}, {"help", no_argument, NULL, 'h'}, {0}};
     const char *place = NULL;
     optind = 0;
-    for (int option; (option = getopt_long(argc, argv, ":d:h", options, NULL)) != -1;) {
+    for (int option; (option = getopt_long(argc, argv, ":h", options, NULL)) != -1;) {
         if (option == 'h') {
             fputs(help, stdout);
             return cmd_finish("upgrade", CMD_OK);
