@@ -217,6 +217,16 @@ enum err_code datadir_open(struct datadir *dir, const char *path, struct err *er
     return lock_folder(dir, path, true, err);
 }
 
+enum err_code datadir_inspect(struct datadir *dir, int fd, const char *name, struct err *err)
+{
+    *dir = (struct datadir){
+        .path = mem_xstrdup(name), .anchor = anchor_reopen(fd, name), .lock_fd = -1};
+    if (!dir->anchor)
+        return err_set_errno(err, errno, "open \"%s\"", name);
+    enum err_code code = disk_posix_new(dir->anchor->route, &dir->disk, err);
+    return code ? code : datadir_read_identity(dir, err);
+}
+
 enum err_code datadir_lock(struct datadir *dir, const char *path, struct err *err)
 {
     return lock_folder(dir, path, false, err);

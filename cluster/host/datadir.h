@@ -69,6 +69,10 @@ struct datadir {
 enum err_code datadir_open(struct datadir *dir, const char *path, struct err *err) MUST_USE;
 /* Does the same for a client mount's folder, which has no identity. A full disk is no error. */
 enum err_code datadir_lock(struct datadir *dir, const char *path, struct err *err) MUST_USE;
+/* Reads the identity of an open folder, without the lock. Close dir in any case. Errors: CORRUPT,
+ * IO. */
+enum err_code datadir_inspect(struct datadir *dir, int fd, const char *name,
+                              struct err *err) MUST_USE;
 /* Returns true if path is the data folder of a client mount. */
 bool datadir_is_of_client(const char *path);
 /* Fails with INVALID if it is. */

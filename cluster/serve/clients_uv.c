@@ -14,6 +14,7 @@
 #include "cluster/net/net_tls.h"
 #include "cluster/net/net_uv.h"
 #include "cluster/serve/hosts_uv.h"
+#include "cluster/start/own_key.h"
 #include "proto/base/mem.h"
 
 struct clients {
@@ -61,8 +62,7 @@ static bool settle(void *context, struct settle_wait *wait)
 
 static enum err_code encrypt(struct clients *clients, const struct start *start, struct err *err)
 {
-    const struct tls_files files = {start->certificate, start->key,
-                                    start->client_authority[0] ? start->client_authority : NULL};
+    const struct tls_files files = start_client_files(start);
     return net_tls_new(&clients->encrypted,
                        &(struct net_tls_options){.below = clients->main.net,
                                                  .server = &files,

@@ -58,6 +58,12 @@ enum err_code own_key_open(struct own_key *ret, const struct start *start,
     return write_key(ret, folder, err);
 }
 
+struct tls_files start_client_files(const struct start *start)
+{
+    return (struct tls_files){start->certificate, start->key,
+                              start->client_authority[0] ? start->client_authority : NULL};
+}
+
 struct tls_member own_key_shown(const struct own_key *key, const struct start *start)
 {
     const struct tls_files files = {start->peer_certificate, start->peer_key,

@@ -24,5 +24,7 @@ enum err_code own_key_open(struct own_key *ret, const struct start *start,
                            const struct datadir *folder, struct err *err) MUST_USE;
 /* Returns what the member shows to others. It borrows from both. */
 struct tls_member own_key_shown(const struct own_key *key, const struct start *start);
+/* The files of the port for clients. The result borrows from start. */
+struct tls_files start_client_files(const struct start *start);
 
 #endif

@@ -60,6 +60,7 @@ struct notify {
     /* the thread's own */
     struct list later;                  /* changes of which it is not known whether somebody watches */
     size_t later_count;
+    _Atomic kv_rev past; /* the loop sets it; see notify_set_past */
 };
 
 static bool is_note(const struct item *item) { return item->kind == ITEM_ENTRY || item->kind == ITEM_ATTR; }
@@ -137,7 +138,7 @@ static void change(struct notify *notify, struct item *item)
                      fs_now_ms() >= replay_look_due_ms(notify->replay))) {
         look(notify);
         watched = replay_is_watched(notify->replay, &item->change);
-    } else if (!watched) {
+    } else if (!watched && item->revision > notify->past) {
         later_add(notify, item);
         return;
     }
@@ -547,6 +548,11 @@ void notify_settle(struct fs *fs, bool watchers, void (*settled)(void *context),
 }
 
 /* ---- for the next daemon ---- */
+
+void notify_set_past(struct fs *fs, kv_rev revision)
+{
+    fs->notify->past = revision;
+}
 
 kv_rev notify_first_untold(struct fs *fs)
 {

@@ -45,6 +45,9 @@ bool notify_is_awaited_by(const struct fs_op *op);
  * is none. */
 #define NOTIFY_EVERYTHING 1 /* after notify_everything; no change has this revision */
 kv_rev notify_first_untold(struct fs *fs);
+/* The changes up to revision were made before this daemon began, so its first look finds all their
+ * watchers. Without this, daemons that crash before their second look would never get past them. */
+void notify_set_past(struct fs *fs, kv_rev revision);
 /* Has the notifier finish what is queued and then wait, or go on again. */
 void notify_pause(struct fs *fs, bool pauses);
 bool notify_is_paused(struct fs *fs);

@@ -65,8 +65,8 @@ struct recent_move {
 
 struct handles {
     struct fs *fs;
-    struct list images; /* all, oldest first */
-    struct ids ids;     /* of handles */
+    struct list images;         /* all, oldest first */
+    struct ids ids;             /* of handles */
     struct hash_table own;      /* handles by node and process */
     uint64_t opened;            /* so far: the order of opening */
     struct hash_table contents; /* by mod revision */

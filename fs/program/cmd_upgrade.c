@@ -1,9 +1,12 @@
 /* concordfs upgrade: has a running mount go on with this program. */
+#include <fcntl.h>
 #include <getopt.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cluster/client/client.h"
 #include "cluster/command/cmd.h"
@@ -57,8 +60,8 @@ static enum err_code reconnect(struct client *client, const char *data, struct e
         continue;
     if (code == ERR_NO_LEADER)
         return err_set(err, ERR_IO,
-                       "the daemon has ended, and the mount must be mounted again; the reason is "
-                       "in \"%s/log\", or with -f in the daemon's output",
+                       "the daemon was stopped or has failed, so the mount must be made again; see "
+                       "\"%s/log\", or with -f the daemon's output",
                        data);
     return code;
 }
@@ -87,8 +90,14 @@ static int upgrade(const char *place)
     struct client client = {0};
     struct err err = {0};
     char *data = NULL, *mountpoint = NULL, *program = realpath("/proc/self/exe", NULL);
-    enum err_code code = program ? client_find(place, &data, &err)
-                                 : err_set(&err, ERR_IO, "cannot find the file of this program");
+    if (!program)
+        return cmd_fail_reading(
+            "upgrade", err_set(&err, ERR_IO, "cannot find the file of this program"), &err);
+    enum err_code code = client_find(place, &data, &err);
+    /* The daemon remembers only the last upgrade, so commands take turns. */
+    int turn = code ? -1 : open(data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (turn >= 0)
+        (void)flock(turn, LOCK_EX);
     if (!code)
         code = client_open(&client, data, &err);
     if (!code) {
@@ -100,6 +109,8 @@ static int upgrade(const char *place)
     if (!code)
         terminal_print_line(stdout, "%s runs concordfs %s", mountpoint, PACKAGE_VERSION);
     client_close(&client);
+    if (turn >= 0)
+        close(turn);
     free(data);
     free(mountpoint);
     free(program);

@@ -75,8 +75,9 @@ enum err_code handover_take(struct handover *ret, struct err *err)
     ret->level = (unsigned)numbers[2];
     ret->is_client = numbers[3];
     ret->peer = (pid_t)numbers[4];
-    for (size_t i = 0; i < HANDOVER_FD_COUNT && ret->role != HANDOVER_CHECK; i++)
-        if (fcntl((int)numbers[5 + i], F_SETFD, FD_CLOEXEC) == 0)
+    for (size_t i = 0; i < HANDOVER_FD_COUNT; i++)
+        if ((ret->role != HANDOVER_CHECK || i == HANDOVER_DATA) &&
+            fcntl((int)numbers[5 + i], F_SETFD, FD_CLOEXEC) == 0)
             ret->fds[i] = (int)numbers[5 + i];
     /* After fexecve, the name of the process may be a number. */
     const char *slash = strrchr(arguments[0], '/');
@@ -180,6 +181,8 @@ int handover_check(const struct handover *handover, int program, int output, pid
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
     posix_spawn_file_actions_adddup2(&actions, output, STDERR_FILENO);
+    posix_spawn_file_actions_adddup2(&actions, handover->fds[HANDOVER_DATA],
+                                     handover->fds[HANDOVER_DATA]);
     int error = posix_spawn(ret_child, path, &actions, NULL, arguments, environment);
     posix_spawn_file_actions_destroy(&actions);
     environment_free(environment);

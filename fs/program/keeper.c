@@ -186,6 +186,8 @@ static void on_serving(struct keeper *keeper, const int *fds)
         (void)mountpoint_device(handover->mountpoint, &keeper->device);
     }
     keeper->deadline_ms = 0;
+    if (keeper->stop_signal) /* it may have come while the daemon was being replaced */
+        kill(handover->peer, keeper->stop_signal);
     if (keeper->daemon->keeps_group)
         setsid();
     if (!keeper->is_outdated || keeper->stop_signal)

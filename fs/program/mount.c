@@ -343,9 +343,21 @@ void mount_stop(struct mount *mount, bool unmounts)
     event_alarm_set(mount->events, &mount->stop_alarm, 0);
 }
 
+static volatile sig_atomic_t is_signaled;
+
+static void on_late_signal(int number)
+{
+    (void)number;
+    is_signaled = true;
+}
+
 void mount_hand_over(struct mount *mount, int program)
 {
     mount->handover->program = program;
+    /* They are for the next program. Another thread may take one when the loop no longer runs. */
+    handover_block_signals(true);
+    signal(SIGTERM, on_late_signal);
+    signal(SIGINT, on_late_signal);
     handover_send(mount->handover, HANDOVER_UPGRADING, &program, 1);
     kernel_leave(mount->kernel);
     mount_stop(mount, false);
@@ -537,7 +549,7 @@ static int run_next(struct mount *mount)
 {
     struct handover *handover = mount->handover;
     handover_block_signals(true);
-    if (mount->unmounts) /* it was asked to stop meanwhile */
+    if (mount->unmounts || is_signaled) /* it was asked to stop meanwhile */
         kill(getpid(), SIGTERM);
     int error = handover_exec(handover, HANDOVER_UPGRADE, handover->program);
     char *dead = mount_note_dead(mount->mountpoint);

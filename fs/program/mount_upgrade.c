@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -11,6 +12,8 @@
 #include "fs/restart/restart.h"
 
 #define STEP_MS 1
+#define ABANDONED_MS 1000         /* without a request of the command */
+#define FREE_BYTES_MIN (32 * MIB) /* for opening the store */
 
 static struct mount *mount_of(struct mount_upgrade *upgrade)
 {
@@ -111,6 +114,8 @@ static enum err_code pause_mount(struct mount_upgrade *upgrade)
     enum restart_pause pause = RESTART_WAITING;
     if (fs_now_ms() >= upgrade->until_ms)
         return time_out(upgrade);
+    if (fs_now_ms() >= upgrade->asked_ms + ABANDONED_MS)
+        return err_set(&upgrade->failure, ERR_CANCELED, "the command has stopped waiting");
     if (is_running_hook(mount))
         restart_unpause(mount->fs);
     else
@@ -139,6 +144,13 @@ static enum err_code begin(struct mount_upgrade *upgrade, const char *path)
     if (!error)
         error =
             handover_check(mount->handover, upgrade->program, upgrade->output, &upgrade->checker);
+    struct statvfs disk;
+    if (fstatvfs(mount->daemon->data->fd, &disk) == 0 &&
+        (geteuid() ? disk.f_bavail : disk.f_bfree) * disk.f_frsize < FREE_BYTES_MIN)
+        return err_set(
+            &upgrade->failure, ERR_NO_SPACE,
+            "the new daemon needs %d MiB on the disk of the data folder; free space first",
+            (int)(FREE_BYTES_MIN / MIB));
     if (error)
         return err_set(&upgrade->failure, ERR_INVALID, "the daemon cannot run \"%s\": %s", path,
                        strerror(error));
@@ -158,6 +170,8 @@ enum err_code mount_upgrade(struct mount *mount, const struct socket_mount *requ
         return err_set(err, ERR_INVALID, "an upgrade needs a token and an absolute path");
     if (mount->is_stopping && !mount_is_handing_over(mount))
         return err_set(err, ERR_INVALID, "the mount is stopping");
+    if (request->token == upgrade->token || upgrade->phase == UPGRADE_NONE)
+        upgrade->asked_ms = fs_now_ms();
     if (!mount->is_serving || mount->is_stopping || upgrade->phase != UPGRADE_NONE)
         return ERR_OK;
     if (request->token == restart_facts(mount->fs)->token) {
@@ -166,7 +180,7 @@ enum err_code mount_upgrade(struct mount *mount, const struct socket_mount *requ
     }
     if (request->token != upgrade->token) {
         char *path = bytes_to_text(request->program);
-        *upgrade = (struct mount_upgrade){.token = request->token};
+        *upgrade = (struct mount_upgrade){.token = request->token, .asked_ms = fs_now_ms()};
         if (begin(upgrade, path) != ERR_OK)
             fail(upgrade);
         free(path);

@@ -24,7 +24,7 @@ struct mount_upgrade {
     struct err failure; /* of that token */
     int program, output;
     pid_t checker;
-    int64_t until_ms;
+    int64_t until_ms, asked_ms;
     struct event_alarm alarm;
 };
 

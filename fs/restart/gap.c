@@ -49,6 +49,7 @@ static kv_rev revision_now(const struct fs *fs)
 static void gap_free(struct gap *gap)
 {
     gap->restart->gap = NULL;
+    gap->restart->covered = gap->needs_reset ? 0 : gap->covered;
     node_unref(&gap->restart->fs->nodes, gap->node);
     fs_timer_cancel(&gap->timer);
     task_release(&gap->task);
@@ -247,6 +248,9 @@ void gap_begin(struct restart *restart)
     gap->restart = restart;
     gap->covered = revision > told ? revision : told;
     gap->is_queueing = true;
+    notify_set_past(restart->fs, restart->previous.observed > gap->covered
+                                     ? restart->previous.observed
+                                     : gap->covered);
     task_init(&gap->task, restart->fs);
     fs_timer_init(&gap->timer, begin);
     fs_timer_set(restart->fs, &gap->timer, 0);

@@ -28,10 +28,12 @@ struct loading {
     struct losses losses;
 };
 
+/* NOLINTBEGIN(bugprone-macro-parentheses): item is a name */
 #define FOR_EACH_STORED(item, loading, kind)                                                       \
     for (struct stored *item = (struct stored *)(loading)->stored[kind].data,                      \
                        *item##_end = item ? item + count_of(loading, kind) : NULL;                 \
          item != item##_end; item++)
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 /* ---- finding records ---- */
 

@@ -11,6 +11,7 @@
 #include "fs/special/control.h"
 
 #define LOGGED_FILES_MAX 100
+#define LOST_CONTINUED (-1) /* as lost_revision: every version counts */
 
 bool lost_is_unsaved(const struct image *image)
 {
@@ -117,6 +118,11 @@ void lost_apply(struct losses *losses, bool is_damaged)
         if (is_damaged || has_loss_in(file, &losses->data) || has_loss_in(file, &losses->pages))
             lose_database(fs, file);
     }
+    for (uint32_t slot = 0; slot < fs->nodes.ids.slot_count; slot++) {
+        const struct node *node = fs->nodes.ids.slots[slot].item;
+        if (node && node->lost_revision && fs_now_ms() - node->lost_ms < LOST_NAME_MS)
+            buf_append_le64(&fs->restart->lost_ids, node->id);
+    }
     buf_release(&losses->data);
     buf_release(&losses->pages);
 }
@@ -163,6 +169,15 @@ static void answer_closed(struct fs_op *op)
     op_answer_errno(op, op->request.kind == KERNEL_RELEASE ? 0 : error);
 }
 
+/* An error would kill the process with SIGBUS. A page that is not in memory is one that SQLite has
+ * just added, and the connection's other calls fail. */
+static bool is_new_wal_index(const struct fs_op *op)
+{
+    const struct bytes name = node_name(op->node), ending = BYTES_LITERAL("-shm");
+    return inode_is_page_read(op) && name.size > ending.size &&
+           bytes_equal(bytes_skip(name, name.size - ending.size), ending);
+}
+
 static bool take_lost_file(struct fs_op *op)
 {
     switch (op->request.kind) {
@@ -175,7 +190,11 @@ static bool take_lost_file(struct fs_op *op)
         op->is_lost = true;
         return false;
     default:
-        answer_closed(op);
+        if (is_new_wal_index(op))
+            op_answer_data(
+                op, bytes_of(arena_zalloc(&op->task.arena, op->request.size), op->request.size));
+        else
+            answer_closed(op);
         return true;
     }
 }
@@ -203,8 +222,36 @@ static bool take_by_handle(struct fs_op *op)
 
 static bool has_lost_content(const struct node *node)
 {
-    return node && node->lost_revision && node->told.mod_revision == node->lost_revision &&
-           fs_now_ms() - node->lost_ms < LOST_NAME_MS;
+    return node->lost_revision && !node->removed && fs_now_ms() - node->lost_ms < LOST_NAME_MS &&
+           (node->lost_revision == LOST_CONTINUED ||
+            node->told.mod_revision == node->lost_revision);
+}
+
+static bool is_at_or_below(const struct node *node, const struct node *top)
+{
+    while (node && node != top)
+        node = node->parent;
+    return node != NULL;
+}
+
+static bool contains_lost_content(const struct restart *restart, const struct node *top)
+{
+    for (size_t at = 0; top && at < restart->lost_ids.size; at += sizeof(uint64_t)) {
+        const struct node *node =
+            node_by_id(&restart->fs->nodes, get_le64(restart->lost_ids.data + at));
+        if (node && has_lost_content(node) && is_at_or_below(node, top))
+            return true;
+    }
+    return false;
+}
+
+/* Only a rewrite makes the file whole again; an append leaves it without its beginning. */
+static void note_open(struct node *node, int flags)
+{
+    if (!has_lost_content(node) || !(flags & (O_TRUNC | O_APPEND)))
+        return;
+    node->lost_revision = flags & O_TRUNC ? node->told.mod_revision : LOST_CONTINUED;
+    record_touch(&node->record);
 }
 
 static const struct node *source_of(const struct fs_op *op)
@@ -232,8 +279,10 @@ bool lost_take(struct restart *restart, struct fs_op *op)
     /* Lower ids are those of the notifier and the pager. */
     if (request->has_handle && request->handle > UINT32_MAX)
         return take_by_handle(op);
+    if (request->kind == KERNEL_OPEN)
+        note_open(op->node, request->flags);
     bool is_stale = request->kind == KERNEL_OPEN && op->node->has_lost_pages;
-    if (!is_stale && !has_lost_content(source_of(op)))
+    if (!is_stale && !contains_lost_content(restart, source_of(op)))
         return false;
     op_answer_errno(op, is_stale ? ESTALE : EIO);
     return true;

@@ -5,9 +5,9 @@
  *   a handle that could write   It is not restored, and gives EIO. Its locks last until they are
  *   or has read unsaved data    released. Other readers go on with the saved version.
  *   pages of such a handle      They may be dirty, so the file gets another node.
- *   a rewrite or a new file     Renaming or linking it fails with EIO for LOST_NAME_MS, or until it
- *                               is saved: a shell ignores the error of close, and would publish
- *                               an empty temporary file.
+ *   a rewrite or a new file     Renaming or linking it, or renaming its folder, fails with EIO for
+ *                               LOST_NAME_MS, or until it is rewritten: a shell ignores the error
+ *                               of close, and would publish an empty temporary file.
  *   a database with shared      If one of its files has lost data, all its handles and locks are
  *   memory                      lost: the memory would refer to that data.
  *

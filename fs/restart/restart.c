@@ -113,7 +113,7 @@ void restart_note_told(struct restart *restart)
     struct fs *fs = restart->fs;
     struct mount_state *state = &restart->state;
     kv_rev untold = notify_first_untold(fs);
-    kv_rev told = untold && untold <= state->observed ? untold - 1 : state->observed;
+    kv_rev told = untold && untold <= restart->heard ? untold - 1 : restart->heard;
     if (!restart->gap && (told > state->told || untold == NOTIFY_EVERYTHING))
         state->told = told;
     record_touch(&restart->state_record);
@@ -131,6 +131,7 @@ static void observe(struct restart *restart, kv_rev revision)
 {
     if (restart->state.observed < revision)
         restart->state.observed = revision;
+    restart->heard = revision;
     record_touch(&restart->state_record);
     if (restart->table && list_is_empty(&restart->told_timer.link))
         fs_timer_set(restart->fs, &restart->told_timer, TOLD_MS);
@@ -154,7 +155,7 @@ void restart_tell_reset(struct restart *restart)
 {
     struct fs *fs = restart->fs;
     restart->observer.reset(&fs->observer);
-    restart->state.told = 0;
+    restart->state.told = restart->covered = 0;
     if (!restart->gap) /* a client mount may have adopted an older state */
         restart->state.observed = 0;
     observe(restart, fs->changed_revision);
@@ -168,9 +169,10 @@ static struct restart *restart_of(struct kv_observer *observer)
 static void on_changed(struct kv_observer *observer, const struct kv_changed *changed)
 {
     struct restart *restart = restart_of(observer);
-    if (restart->gap && !(changed->changes & KV_CHANGED_LOCK))
+    bool is_lock = changed->changes & KV_CHANGED_LOCK;
+    if (restart->gap && !is_lock)
         gap_take(restart, changed, NULL);
-    else
+    else if (is_lock || changed->revision > restart->covered)
         restart_tell_change(restart, changed);
 }
 
@@ -180,7 +182,7 @@ static void on_moved(struct kv_observer *observer, const struct kv_move *move, k
     struct restart *restart = restart_of(observer);
     if (restart->gap)
         gap_take(restart, &(struct kv_changed){.revision = revision}, move);
-    else
+    else if (revision > restart->covered)
         restart_tell_move(restart, move, revision, own);
 }
 
@@ -230,7 +232,7 @@ enum err_code restart_load(struct fs *fs, int fd, bool is_crash, struct err *err
     restart->facts.crashes += is_crash;
     restart->facts.upgrades += !is_crash;
     fs->moved_revision = fs->moved_before = restart->previous.moved;
-    fs->changed_revision = restart->previous.told;
+    restart->heard = fs->changed_revision = restart->previous.told;
     fs->names_believed_ms = fs_now_ms();
     return ERR_OK;
 }
@@ -247,7 +249,7 @@ void restart_attach(struct fs *fs)
     fs->metrics.crashes = restart->facts.crashes;
     fs->metrics.upgrades = restart->facts.upgrades;
     if (!restart->is_loaded) {
-        restart->state.observed = restart->state.told = fs->status.revision;
+        restart->heard = restart->state.observed = restart->state.told = fs->status.revision;
         return;
     }
     gap_begin(restart);
@@ -287,6 +289,7 @@ void restart_close(struct fs *fs)
     restart_forget(fs);
     buf_release(&restart->facts.connection.init);
     buf_release(&restart->scratch);
+    buf_release(&restart->lost_ids);
     buf_release(&restart->requests);
     free(restart);
     fs->restart = NULL;

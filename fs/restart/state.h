@@ -25,6 +25,7 @@ struct restart {
     struct record state_record, facts_record;
     struct table *table; /* NULL: it is not kept */
     struct buf scratch;
+    kv_rev heard; /* the last change that this daemon has passed on, or need not */
     struct fs_timer told_timer;
 
     /* The filesystem's own, which this module wraps. */
@@ -35,7 +36,10 @@ struct restart {
     bool is_loaded, is_crash, is_repeating;
     struct mount_state previous;
     struct buf requests; /* that were passed on, each after its size */
-    struct gap *gap;     /* NULL: it has caught up */
+    struct buf lost_ids; /* of the nodes that have lost their content */
+    /* The store's revision is ahead of what the kv has told, so old changes can follow the gap. */
+    kv_rev covered;
+    struct gap *gap; /* NULL: it has caught up */
 
     struct {
         enum pause_phase phase;

@@ -53,8 +53,10 @@ struct table {
 
 static uint64_t cells_of(unsigned size_class)
 {
-    return size_class < SMALL_CLASSES ? size_class + 1
-                                      : (uint64_t)SMALL_CLASSES << (size_class - SMALL_CLASSES + 1);
+    if (size_class < SMALL_CLASSES)
+        return size_class + 1;
+    CHECK(size_class <= CLASS_COUNT);
+    return (uint64_t)SMALL_CLASSES << (size_class - SMALL_CLASSES + 1);
 }
 
 /* Returns CLASS_COUNT if no block is large enough. */

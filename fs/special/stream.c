@@ -402,8 +402,8 @@ void stream_release(struct fs_op *op)
 
 #define STREAM_FIELDS(X)                                                                           \
     X(id)                                                                                          \
-    X(position.revision) X(position.offset) X(last_read) X(before.revision) X(before.offset)       \
-        X(poll_id)
+    X(position.revision)                                                                           \
+    X(position.offset) X(last_read) X(before.revision) X(before.offset) X(poll_id)
 
 void stream_encode(const struct record *record, struct buf *ret)
 {

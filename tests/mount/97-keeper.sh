@@ -38,9 +38,10 @@ is "$daemon" "$(field keeper)" "the keeper"
 [ "$(cat "$data/lock")" != "$daemon" ] || wrong "the lock names the keeper"
 
 say "open files survive, but unsaved data gives errors and is not saved"
-: >"$mnt/temporary"
+mkdir "$mnt/stage"
+: >"$mnt/stage/temporary"
 for name in read unsaved removed renamed; do echo "$name" >"$mnt/$name"; done
-exec 3<"$mnt/read" 4>"$mnt/unsaved" 5<"$mnt/removed" 6>>"$mnt/renamed" 7>"$mnt/temporary"
+exec 3<"$mnt/read" 4>"$mnt/unsaved" 5<"$mnt/removed" 6>>"$mnt/renamed" 7>"$mnt/stage/temporary"
 python3 -c 'import os, signal, sys
 os.write(4, b"half"); os.write(7, b"half"); open(sys.argv[1], "w"); signal.pause()' "$work/written" &
 writer=$!
@@ -55,7 +56,11 @@ kill "$writer"
 exec 3<&- 4>&- 5<&- 6>&- 7>&-
 is "unsaved" "$(cat "$mnt/unsaved")" "the file whose rewrite was lost"
 is "renamed more" "$(xargs <"$mnt/new-name")" "a renamed file that is open for appending"
-refuses "Input/output error" mv "$mnt/temporary" "$mnt/file"
+refuses "Input/output error" mv "$mnt/stage" "$mnt/live"
+echo tail >>"$mnt/stage/temporary"
+refuses "Input/output error" mv "$mnt/stage/temporary" "$mnt/file"
+echo whole >"$mnt/stage/temporary"
+silent "a rename after a rewrite" mv "$mnt/stage" "$mnt/live"
 logged 'unsaved changes of "/unsaved" may be lost'
 is 1 "$(field restarts)" "the restarts"
 logged "after restart 1"

@@ -76,16 +76,51 @@ say "a program that cannot serve the mount"
 cp "$program" "$mnt/program"
 refuses "the program is on the mount" "$mnt/program" upgrade "$mnt"
 
-say "the new daemon cannot start"
+say "commands take turns"
+for _ in 1 2 3; do "$program" upgrade "$mnt" >/dev/null & echo $!; done >"$work/commands"
+while read -r command; do wait "$command" || wrong "one of three upgrades"; done <"$work/commands"
+is 4 "$(field upgrades)" "the upgrades"
+
+say "the new program sees that it could not start"
 cp "$data/identity" "$work/identity"
 echo x >>"$data/identity"
-refuses "must be mounted again" "$program" upgrade "$mnt"
+refuses "cannot take over: .*identity.* is damaged" "$program" upgrade "$mnt"
+cp "$work/identity" "$data/identity"
+is 4 "$(field upgrades)" "the upgrades"
+
+say "the new daemon cannot start"
+mv "$data/store/CURRENT" "$work/CURRENT"
+refuses "must be made again" "$program" upgrade "$mnt"
 ends_with 1 "after a failed start"
 refuses "not connected" cat "$mnt/file"
-logged "identity.* is damaged"
-cp "$work/identity" "$data/identity"
-start_mount
-stop_mount
+logged "gives errors until it is mounted again"
+mv "$work/CURRENT" "$data/store/CURRENT"
+
+say "a certificate that no longer works"
+if optional openssl; then
+    openssl req -x509 -newkey ed25519 -nodes -subj /CN=test -keyout "$work/key" -out "$work/cert" 2>/dev/null
+    pick_port
+    start_mount --listen-client "127.0.0.1:$port" --cert "$work/cert" --key "$work/key"
+    mv "$work/key" "$work/moved"
+    refuses "cannot take over: --cert" "$program" upgrade "$mnt"
+    mv "$work/moved" "$work/key"
+    ends 0 "$program" upgrade "$mnt"
+    stop_mount
+fi
+
+say "SIGTERM during an upgrade unmounts"
+for delay in 0.01 0.015 0.02 0.025 0.03 0.04; do
+    for restart in on off; do
+        start_mount -o "restart=$restart"
+        "$program" upgrade "$data" >/dev/null 2>&1 &
+        upgrader=$!
+        sleep "$delay"
+        kill "$daemon"
+        ends_with 0 "after SIGTERM at $delay s"
+        wait "$upgrader" || true
+        ! is_mounted || die "it is still mounted"
+    done
+done
 
 say "a member without a mount"
 "$program" serve --data "$data"

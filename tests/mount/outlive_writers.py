@@ -12,6 +12,7 @@ from collections.abc import Callable
 from outlive_load import Loads
 
 PARTS = 4
+SQLITE_FAILURES = ("I/O", "unable to open", "locking protocol")  # its words for EIO
 
 
 def succeeds(loads: Loads, change: Callable[[], object]) -> bool:
@@ -119,7 +120,7 @@ def commit(loads: Loads, journal: str) -> None:
                 database.executemany("insert into pairs values(?, ?)", [(number, "x" * 500)] * 2)
             acknowledged.add(number)
         except sqlite3.OperationalError as error:
-            if not loads.may_fail or not any(word in str(error) for word in ("I/O", "unable to")):
+            if not loads.may_fail or not any(word in str(error) for word in SQLITE_FAILURES):
                 raise
             if database:
                 database.close()
