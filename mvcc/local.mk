@@ -32,7 +32,7 @@ libmvcc_a_SOURCES += \
 
 # history: queries about the history of files
 libmvcc_a_SOURCES += \
-	mvcc/history/events.c mvcc/history/events.h mvcc/history/feed.c mvcc/history/feed.h \
+	mvcc/history/folder.c mvcc/history/folder.h mvcc/history/events.c mvcc/history/events.h mvcc/history/feed.c mvcc/history/feed.h \
 	mvcc/history/log.c mvcc/history/pins.c mvcc/history/pins.h mvcc/history/plan.c mvcc/history/plan.h \
 	mvcc/history/query.c mvcc/history/query.h mvcc/history/source.c mvcc/history/source.h \
 	mvcc/history/edits.c mvcc/history/edits.h \

@@ -78,7 +78,7 @@ enum err_code history_query_validate(const struct history_query *query, struct e
 {
     bool needs_revision = query->kind == HISTORY_PLAN;
     bool is_known = (query->kind >= HISTORY_TIMES && query->kind <= HISTORY_PINS) ||
-                    (query->kind == HISTORY_FEED && query->feed) ||
+                    query->kind == HISTORY_LIST || (query->kind == HISTORY_FEED && query->feed) ||
                     (query->kind == HISTORY_EVENTS && query->is_internal);
     if (!is_known)
         return err_set(err, ERR_INVALID, "unknown kind of query %u", (unsigned)query->kind);

@@ -114,6 +114,10 @@ enum history_query_kind {
      * locks and KV_CHANGED_TIME. A page has whole revisions; continue after result.next. Only
      * within the member's process. */
     HISTORY_EVENTS,
+    /* Lists the names in the scope's folder at revision (0: the newest), which may be a pin. Each
+     * is a difference from an empty tree; a folder that only has keys below it is one too. They
+     * come in the order of names, and after is a name. NOT_FOUND: there is no such folder. */
+    HISTORY_LIST,
 };
 
 struct history_query {
@@ -121,7 +125,7 @@ struct history_query {
     struct history_scope scope;
     bool serializable; /* as in struct kv_range */
     kv_rev revision, other;
-    uint32_t limit;     /* LOG, DIFF: 1 to HISTORY_PAGE_MAX; 0: the maximum */
+    uint32_t limit;     /* LOG, DIFF, LIST: 1 to HISTORY_PAGE_MAX; 0: the maximum */
     struct bytes after; /* DIFF with has_after: the key of the previous result's last difference */
     bool has_after;
     bool may_be_empty; /* PLAN */
@@ -201,7 +205,7 @@ struct history_result {
     struct feed_page *feed;
     struct history_event *events;
     kv_rev next; /* LOG: the revision of the next query; 0: no older change exists */
-    bool more;   /* DIFF */
+    bool more;   /* DIFF, LIST */
 };
 
 /* Returns the scope of a folder whose names begin with directory, which is empty or ends in '/'.

@@ -68,3 +68,4 @@ include tests/client_mount.mk
 include tests/hook.mk
 include tests/publish.mk
 include tests/restart.mk
+include tests/web.mk

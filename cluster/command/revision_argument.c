@@ -14,9 +14,12 @@
 
 struct resolution {
     struct client *client;
-    const char *command, *text;
+    const char *text;
     enum revision_use use;
+    bool is_local;
     struct revision_argument result;
+    struct err message; /* the error, or else the result in words */
+    bool is_misused;
 };
 
 const char *local_time_format(kv_time time, char ret[LOCAL_TIME_SIZE])
@@ -74,30 +77,30 @@ int revision_argument_check(const char *command, const char *name, const char *t
     return cmd_usage(command, "%s is not valid: \"%s\"; " FORMS, name, text);
 }
 
-static void report(const struct resolution *resolution, const char *meaning)
+static void report(struct resolution *resolution, const char *meaning)
 {
     char made[LOCAL_TIME_SIZE];
     const struct revision_argument *result = &resolution->result;
-    terminal_print_line(stderr, "concordfs %s: \"%s\"%s%s%s is revision %" PRId64 "%s%s",
-                        resolution->command, resolution->text, *meaning ? " (" : "", meaning,
-                        *meaning ? ")" : "", result->source, result->time ? " of " : "",
-                        result->time ? local_time_format(result->time, made) : "");
+    err_set(&resolution->message, ERR_INVALID, "\"%s\"%s%s%s is revision %" PRId64 "%s%s",
+            resolution->text, *meaning ? " (" : "", meaning, *meaning ? ")" : "", result->source,
+            result->time ? " of " : "", result->time ? local_time_format(result->time, made) : "");
 }
 
 /* ---- times ---- */
 
-static int resolve_now(struct resolution *resolution)
+static enum err_code resolve_now(struct resolution *resolution)
 {
-    struct err err = {0};
     struct socket_response response;
     struct socket_request request = {.kind = SOCKET_RANGE,
-                                     .range = {.key = BYTES_LITERAL("/"), .keys_only = true}};
-    enum err_code code = client_call(resolution->client, &request, &response, &err);
+                                     .range = {.key = BYTES_LITERAL("/"),
+                                               .keys_only = true,
+                                               .serializable = resolution->is_local}};
+    enum err_code code = client_call(resolution->client, &request, &response, &resolution->message);
     if (code != ERR_OK)
-        return cmd_fail_history(resolution->command, code, &err);
+        return code;
     resolution->result.revision = resolution->result.source = response.revision;
     report(resolution, "");
-    return CMD_OK;
+    return ERR_OK;
 }
 
 static enum err_code explain_too_early(const char *text, const char *local,
@@ -111,50 +114,51 @@ static enum err_code explain_too_early(const char *text, const char *local,
                    history->floor_time ? local_time_format(history->floor_time, begin) : "");
 }
 
-static int resolve_time(struct resolution *resolution, kv_time time)
+static enum err_code resolve_time(struct resolution *resolution, kv_time time)
 {
     char local[LOCAL_TIME_SIZE];
-    struct err err = {0};
+    struct err *err = &resolution->message;
     struct history_result history;
     struct history_query query = {.kind = HISTORY_TIMES,
                                   .times = &time,
                                   .time_count = 1,
-                                  .must_be_final = true,
+                                  .must_be_final = !resolution->is_local,
                                   .serializable = true};
     local_time_format(time, local);
-    enum err_code code = client_query_history(resolution->client, &query, &history, &err);
+    enum err_code code = client_query_history(resolution->client, &query, &history, err);
     if (code == ERR_FUTURE)
-        err_set(&err, code, "\"%s\" (%s) is in the future", resolution->text, local);
+        err_set(err, code, "\"%s\" (%s) is in the future", resolution->text, local);
     else if (code == ERR_OK && (history.count == 0 || history.points[0].revision == 0))
-        code = explain_too_early(resolution->text, local, &history, &err);
+        code = explain_too_early(resolution->text, local, &history, err);
     if (resolution->use == REVISION_BOUND && (code == ERR_FUTURE || code == ERR_COMPACTED)) {
         resolution->result.revision = resolution->result.source =
             code == ERR_FUTURE ? INT64_MAX : 0;
-        terminal_print_line(stderr, "concordfs %s: %s", resolution->command, err.text);
-        return CMD_OK;
+        return ERR_OK;
     }
     if (code != ERR_OK)
-        return cmd_fail_history(resolution->command, code, &err);
+        return code;
     const struct history_point *point = &history.points[0];
     resolution->result = (struct revision_argument){point->revision, point->revision, point->time};
     report(resolution, local);
-    return CMD_OK;
+    return ERR_OK;
 }
 
 /* ---- pins ---- */
 
-static int accept_pin(struct resolution *resolution, const struct history_pin *pin)
+static enum err_code accept_pin(struct resolution *resolution, const struct history_pin *pin)
 {
     kv_rev revision = resolution->use == REVISION_TO_READ ? pin->revision : pin->source;
     resolution->result = (struct revision_argument){revision, pin->source, pin->time};
     report(resolution, "a pin");
-    return CMD_OK;
+    return ERR_OK;
 }
 
 /* Handles a name that no pin of the scope has. all: the pins of the cluster. */
-static int resolve_other_pin(struct resolution *resolution, const struct history_result *all)
+static enum err_code resolve_other_pin(struct resolution *resolution,
+                                       const struct history_result *all)
 {
-    const char *command = resolution->command, *name = resolution->text;
+    struct err *err = &resolution->message;
+    const char *name = resolution->text;
     const struct history_pin *found = NULL;
     bool is_ambiguous = false;
     for (size_t i = 0; i < all->count; i++) {
@@ -163,62 +167,92 @@ static int resolve_other_pin(struct resolution *resolution, const struct history
         is_ambiguous |= found && found->source != all->pins[i].source;
         found = &all->pins[i];
     }
+    if (found && resolution->use != REVISION_TO_READ && !is_ambiguous)
+        return accept_pin(resolution, found);
+    resolution->is_misused = true;
     if (!found)
-        return cmd_usage(command, "no pin is named \"%s\"; " FORMS, name);
+        return err_set(err, ERR_INVALID, "no pin is named \"%s\"; " FORMS, name);
     if (resolution->use == REVISION_TO_READ)
-        return cmd_usage(command,
-                         "the pin \"%s\" contains only the folder with the key \"%.*s/\"; name "
-                         "that folder, or something in it",
-                         name, (int)found->scope.key.size, (const char *)found->scope.key.data);
-    if (is_ambiguous)
-        return cmd_usage(command,
-                         "several folders have a pin named \"%s\"; use the revision that "
-                         "\"concordfs pin --list\" prints",
-                         name);
-    return accept_pin(resolution, found);
+        return err_set(err, ERR_INVALID,
+                       "the pin \"%s\" contains only the folder with the key \"%.*s/\"; name "
+                       "that folder, or something in it",
+                       name, (int)found->scope.key.size, (const char *)found->scope.key.data);
+    return err_set(err, ERR_INVALID,
+                   "several folders have a pin named \"%s\"; use the revision that "
+                   "\"concordfs pin --list\" prints",
+                   name);
 }
 
-static int resolve_pin(struct resolution *resolution, const struct history_scope *scope)
+static enum err_code resolve_pin(struct resolution *resolution, const struct history_scope *scope)
 {
-    struct err err = {0};
+    struct err *err = &resolution->message;
     struct history_result history = {0};
+    struct history_query query = {.kind = HISTORY_PINS, .serializable = resolution->is_local};
     enum err_code code = ERR_OK;
     if (scope) {
-        struct history_query nearest = {
-            .kind = HISTORY_PINS, .scope = *scope, .name = bytes_of_text(resolution->text)};
-        code = client_query_history(resolution->client, &nearest, &history, &err);
+        struct history_query nearest = query;
+        nearest.scope = *scope;
+        nearest.name = bytes_of_text(resolution->text);
+        code = client_query_history(resolution->client, &nearest, &history, err);
     }
     if (code == ERR_OK && history.count)
         return accept_pin(resolution, &history.pins[0]);
-    struct history_query all = {.kind = HISTORY_PINS, .scope = {.kind = HISTORY_EVERYTHING}};
+    query.scope.kind = HISTORY_EVERYTHING;
     if (code == ERR_OK)
-        code = client_query_history(resolution->client, &all, &history, &err);
-    if (code == ERR_NOT_CAPABLE)
-        return cmd_usage(resolution->command, "\"%s\" is not a number, and %s", resolution->text,
-                         err.text);
-    if (code != ERR_OK)
-        return cmd_fail_history(resolution->command, code, &err);
-    return resolve_other_pin(resolution, &history);
+        code = client_query_history(resolution->client, &query, &history, err);
+    if (code == ERR_NOT_CAPABLE) {
+        struct err cause = *err;
+        resolution->is_misused = true;
+        return err_set(err, code, "\"%s\" is not a number, and %s", resolution->text, cause.text);
+    }
+    return code ? code : resolve_other_pin(resolution, &history);
+}
+
+static enum err_code resolve(struct resolution *resolution, const struct history_scope *scope)
+{
+    struct when when = parse(resolution->text);
+    if (revision_argument_is_number(resolution->text, &when.revision) ||
+        when.kind == WHEN_REVISION) {
+        resolution->result.revision = resolution->result.source = when.revision;
+        return ERR_OK;
+    }
+    if (when.kind == WHEN_NOW)
+        return resolve_now(resolution);
+    if (when.kind == WHEN_TIME)
+        return resolve_time(resolution, when.time);
+    if (when.kind == WHEN_PIN)
+        return resolve_pin(resolution, scope);
+    return err_set(&resolution->message, ERR_INVALID, "\"%s\" is not valid; " FORMS,
+                   resolution->text);
 }
 
 int revision_argument_resolve(struct client *client, const char *command, const char *text,
                               const struct history_scope *scope, enum revision_use use,
                               struct revision_argument *ret)
 {
-    struct resolution resolution = {.client = client, .command = command, .text = text, .use = use};
-    struct when when = parse(text);
-    int status = CMD_OK;
-    if (revision_argument_is_number(text, &when.revision) || when.kind == WHEN_REVISION)
-        resolution.result.revision = resolution.result.source = when.revision;
-    else if (when.kind == WHEN_NOW)
-        status = resolve_now(&resolution);
-    else if (when.kind == WHEN_TIME)
-        status = resolve_time(&resolution, when.time);
-    else if (when.kind == WHEN_PIN)
-        status = resolve_pin(&resolution, scope);
-    else
-        status = revision_argument_check(command, "the revision", text, 0);
-    if (status == CMD_OK)
-        *ret = resolution.result;
-    return status;
+    struct resolution resolution = {.client = client, .text = text, .use = use};
+    int status = revision_argument_check(command, "the revision", text, 0);
+    if (status != CMD_OK)
+        return status;
+    enum err_code code = resolve(&resolution, scope);
+    if (resolution.is_misused)
+        return cmd_usage(command, "%s", resolution.message.text);
+    if (code != ERR_OK)
+        return cmd_fail_history(command, code, &resolution.message);
+    if (resolution.message.text[0])
+        terminal_print_line(stderr, "concordfs %s: %s", command, resolution.message.text);
+    *ret = resolution.result;
+    return CMD_OK;
+}
+
+enum err_code revision_argument_find(struct client *client, const char *text,
+                                     const struct history_scope *scope, enum revision_use use,
+                                     struct revision_argument *ret, struct err *err)
+{
+    struct resolution resolution = {.client = client, .text = text, .use = use, .is_local = true};
+    enum err_code code = resolve(&resolution, scope);
+    *ret = resolution.result;
+    if (code != ERR_OK)
+        *err = resolution.message;
+    return code;
 }

@@ -43,6 +43,11 @@ bool revision_argument_is_number(const char *text, kv_rev *ret);
 int revision_argument_resolve(struct client *client, const char *command, const char *text,
                               const struct history_scope *scope, enum revision_use use,
                               struct revision_argument *ret);
+/* The same without output, from the member's own state: it needs no quorum and logs nothing, and a
+ * recent time may resolve to a later revision next time. */
+enum err_code revision_argument_find(struct client *client, const char *text,
+                                     const struct history_scope *scope, enum revision_use use,
+                                     struct revision_argument *ret, struct err *err) MUST_USE;
 
 /* As cmd_fail_reading. For a request that has timed out, it names the usual cause. */
 int cmd_fail_history(const char *command, enum err_code code, const struct err *err);

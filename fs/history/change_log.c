@@ -28,7 +28,7 @@ struct change_log {
     size_t point_count, position;
     uint32_t page_size;
     kv_rev next; /* where the next page begins; 0: at the newest revision */
-    bool is_last_page;
+    bool is_last_page, skims;
     bool is_complete; /* no folder above the scope was renamed earlier either */
 
     struct log_entry entry;
@@ -50,6 +50,12 @@ struct change_log *change_log_new(struct client *client, struct history_scope sc
     buf_append(&log->key, scope.key);
     log->scope = (struct history_scope){scope.kind, buf_bytes(&log->key)};
     return log;
+}
+
+void change_log_skim(struct change_log *log)
+{
+    log->skims = true;
+    log->next = log->until;
 }
 
 void change_log_free(struct change_log *log)
@@ -441,6 +447,21 @@ static void follow_rename(struct change_log *log, kv_rev revision)
     log->page_size = PAGE_FIRST;
 }
 
+static enum err_code read_changes(struct change_log *log, struct err *err)
+{
+    struct log_entry *entry = &log->entry;
+    struct comparison comparison = {log->scope, entry->revision - 1, entry->revision,
+                                    .is_known = true};
+    bool reads_all = !log->skims || entry->note.rename_count;
+    enum err_code code;
+    do
+        code = reader_compare_page(log->client, &comparison, &log->changes, err);
+    while (code == ERR_OK && !comparison.is_done && reads_all);
+    entry->is_cut = !comparison.is_done;
+    comparison_release(&comparison);
+    return code;
+}
+
 static enum err_code read_entry(struct change_log *log, const struct history_point *point,
                                 struct err *err)
 {
@@ -454,8 +475,7 @@ static enum err_code read_entry(struct change_log *log, const struct history_poi
     if (entry->revision > log->until && entry->note.rename_count == 0)
         return ERR_OK;
     log->was_renamed = false;
-    enum err_code code = reader_compare(log->client, log->scope, entry->revision - 1,
-                                        entry->revision, &log->changes, err);
+    enum err_code code = read_changes(log, err);
     for (size_t i = entry->note.rename_count; i > 0 && code == ERR_OK; i--)
         code = note_rename(log, entry->note.renames[i - 1], err);
     remove_temporaries(log);

@@ -26,11 +26,15 @@ struct log_entry {
     struct note note;
     const struct file_change *changes;
     size_t change_count; /* at least 1 */
+    bool is_cut;         /* there are more changes; see change_log_skim */
 };
 
 /* Reports the revisions above since, up to and including until. scope has the current name. */
 struct change_log *change_log_new(struct client *client, struct history_scope scope, kv_rev since,
                                   kv_rev until);
+/* Makes it quick: it begins at until, which this member has, so it needs no quorum and follows no
+ * later rename. Of a revision without renames, it reads only one page of changes. */
+void change_log_skim(struct change_log *log);
 void change_log_free(struct change_log *log);
 
 /* Sets *ret to the next entry, which lives until the next call, or to NULL at the end. */

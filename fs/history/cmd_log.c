@@ -94,13 +94,9 @@ static void print_heading(const struct invocation *invocation, const struct log_
         describe_author(note, &text);
     else
         buf_append(&text, BYTES_LITERAL("unknown"));
-    if (note->action == HISTORY_RESTORE && note->pin.size)
-        buf_append_format(&text, "  restored the pin \"%.*s\"", (int)note->pin.size,
-                          (const char *)note->pin.data);
-    else if (note->action == HISTORY_RESTORE)
-        buf_append_format(&text, "  restored revision %" PRId64, note->source);
-    else if (note->action == HISTORY_PUBLISH)
-        buf_append(&text, BYTES_LITERAL("  published"));
+    if (note->action == HISTORY_RESTORE || note->action == HISTORY_PUBLISH)
+        buf_append(&text, BYTES_LITERAL("  "));
+    describe_action(note, &text);
     if (note->message.size) {
         /* Also in a pipe, where a second line could pass for a revision or a patch. */
         buf_append(&text, BYTES_LITERAL(": "));

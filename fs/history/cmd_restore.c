@@ -1,5 +1,4 @@
 /* concordfs restore: makes a file or folder what it was, in one new revision. */
-#include <ctype.h>
 #include <inttypes.h>
 
 #include "cluster/command/terminal.h"
@@ -58,39 +57,18 @@ static int take_option(void *context, int option)
 
 /* Appends a space and word, quoted for the shell. Control characters and bytes that are not UTF-8
  * need $'..', because a terminal would show them escaped. */
-static void append_word(const char *word, struct buf *ret)
-{
-    struct buf shown = {0};
-    terminal_escape(bytes_of_text(word), TERMINAL_NAME, &shown);
-    bool is_printable = shown.size == strlen(word), is_plain = word[0] != '\0';
-    buf_release(&shown);
-    for (const char *at = word; *at; at++)
-        is_plain &= isalnum((unsigned char)*at) || strchr("%+,-./:@_", *at);
-    buf_append(ret, bytes_of_text(is_plain ? " " : is_printable ? " '" : " $'"));
-    for (const unsigned char *at = (const unsigned char *)word; *at; at++) {
-        if (!is_printable && (*at < ' ' || *at > '~' || *at == '\'' || *at == '\\'))
-            buf_append_format(ret, "\\%03o", *at);
-        else if (*at == '\'')
-            buf_append(ret, BYTES_LITERAL("'\\''"));
-        else
-            buf_append_u8(ret, *at);
-    }
-    if (!is_plain)
-        buf_append_u8(ret, '\'');
-}
-
 static void format_undo(struct restore_command *command, bool needs_force)
 {
     struct invocation *invocation = &command->invocation;
     const char *path = invocation_path(invocation);
     buf_append(&command->undo, BYTES_LITERAL("concordfs restore"));
     if (invocation->data) {
-        append_word("--data", &command->undo);
-        append_word(invocation->data, &command->undo);
+        describe_shell_word("--data", &command->undo);
+        describe_shell_word(invocation->data, &command->undo);
     }
     buf_append_format(&command->undo, "%s %" PRId64 "%s", needs_force ? " --force" : "",
                       command->revision - 1, path[0] == '-' ? " --" : "");
-    append_word(path, &command->undo);
+    describe_shell_word(path, &command->undo);
 }
 
 /* ---- requests ---- */

@@ -1,5 +1,6 @@
 #include "fs/history/describe.h"
 
+#include <ctype.h>
 #include <grp.h>
 #include <inttypes.h>
 #include <pwd.h>
@@ -8,6 +9,7 @@
 #include <time.h>
 
 #include "cluster/api/gateway/json.h"
+#include "cluster/command/terminal.h"
 #include "fs/tree/layout.h"
 #include "fs/tree/xattr.h"
 #include "proto/base/base64.h"
@@ -80,7 +82,7 @@ static void append_type(const struct meta *meta, struct buf *ret)
         buf_append_format(ret, " %u:%u", major(meta->rdev), minor(meta->rdev));
 }
 
-static void append_owner(const struct meta *meta, struct buf *ret)
+void describe_owner(const struct meta *meta, struct buf *ret)
 {
     if (!meta->has_owner) {
         buf_append(ret, BYTES_LITERAL("default"));
@@ -117,7 +119,7 @@ static void append_values(const struct history_difference *difference, unsigned 
         append_xattrs(after, before, "+", "", ret);
     } else if (aspect == HISTORY_TYPE || aspect == HISTORY_OWNER) {
         void (*append)(const struct meta *, struct buf *) =
-            aspect == HISTORY_TYPE ? append_type : append_owner;
+            aspect == HISTORY_TYPE ? append_type : describe_owner;
         buf_append_u8(ret, ' ');
         append(before, ret);
         buf_append(ret, BYTES_LITERAL(" -> "));
@@ -188,6 +190,38 @@ void describe_author(const struct note *note, struct buf *ret)
         buf_append(ret, BYTES_LITERAL("  "));
         buf_append(ret, note->api_user.size ? BYTES_LITERAL("etcd API") : program_of(author));
     }
+}
+
+void describe_action(const struct note *note, struct buf *ret)
+{
+    if (note->action == HISTORY_RESTORE && note->pin.size)
+        buf_append_format(ret, "restored the pin \"%.*s\"", (int)note->pin.size,
+                          (const char *)note->pin.data);
+    else if (note->action == HISTORY_RESTORE)
+        buf_append_format(ret, "restored revision %" PRId64, note->source);
+    else if (note->action == HISTORY_PUBLISH)
+        buf_append(ret, BYTES_LITERAL("published"));
+}
+
+void describe_shell_word(const char *word, struct buf *ret)
+{
+    struct buf shown = {0};
+    terminal_escape(bytes_of_text(word), TERMINAL_NAME, &shown);
+    bool is_printable = shown.size == strlen(word), is_plain = word[0] != '\0';
+    buf_release(&shown);
+    for (const char *at = word; *at; at++)
+        is_plain &= isalnum((unsigned char)*at) || strchr("%+,-./:@_", *at);
+    buf_append(ret, bytes_of_text(is_plain ? " " : is_printable ? " '" : " $'"));
+    for (const unsigned char *at = (const unsigned char *)word; *at; at++) {
+        if (!is_printable && (*at < ' ' || *at > '~' || *at == '\'' || *at == '\\'))
+            buf_append_format(ret, "\\%03o", *at);
+        else if (*at == '\'')
+            buf_append(ret, BYTES_LITERAL("'\\''"));
+        else
+            buf_append_u8(ret, *at);
+    }
+    if (!is_plain)
+        buf_append_u8(ret, '\'');
 }
 
 /* ---- JSON ---- */

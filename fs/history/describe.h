@@ -22,6 +22,12 @@ void describe_change(const struct location *location, const struct file_change *
                      struct buf *ret);
 /* Appends "root@b (login alice)  vim". */
 void describe_author(const struct note *note, struct buf *ret);
+/* Appends "root:www", or "default". */
+void describe_owner(const struct meta *meta, struct buf *ret);
+/* Appends a space and word, quoted for a shell, as printable text. */
+void describe_shell_word(const char *word, struct buf *ret);
+/* Appends what a restore or a publish has done, as in "restored revision 12"; otherwise nothing. */
+void describe_action(const struct note *note, struct buf *ret);
 
 /* Appends ,"name":"text". If text is not UTF-8, its invalid bytes become U+FFFD, and the member
  * NAME_base64 follows with the exact bytes. */

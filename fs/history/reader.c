@@ -51,13 +51,13 @@ void change_list_release(struct change_list *list)
 
 /* Reads of a known revision need no quorum: its number came from this member, or the first page
  * has waited for it. */
-static enum err_code compare_page(struct client *client, struct comparison *comparison,
-                                  bool is_known, struct change_list *ret, struct err *err)
+enum err_code reader_compare_page(struct client *client, struct comparison *comparison,
+                                  struct change_list *ret, struct err *err)
 {
     struct history_result result;
     struct history_query query = {.kind = HISTORY_DIFF,
                                   .scope = comparison->scope,
-                                  .serializable = is_known,
+                                  .serializable = comparison->is_known || comparison->is_started,
                                   .revision = comparison->before,
                                   .other = comparison->after,
                                   .after = buf_bytes(&comparison->last_key),
@@ -76,12 +76,6 @@ static enum err_code compare_page(struct client *client, struct comparison *comp
     return ERR_OK;
 }
 
-enum err_code reader_compare_page(struct client *client, struct comparison *comparison,
-                                  struct change_list *ret, struct err *err)
-{
-    return compare_page(client, comparison, comparison->is_started, ret, err);
-}
-
 void comparison_release(struct comparison *comparison)
 {
     buf_release(&comparison->last_key);
@@ -90,10 +84,11 @@ void comparison_release(struct comparison *comparison)
 enum err_code reader_compare(struct client *client, struct history_scope scope, kv_rev before,
                              kv_rev after, struct change_list *ret, struct err *err)
 {
-    struct comparison comparison = {.scope = scope, .before = before, .after = after};
+    struct comparison comparison = {
+        .scope = scope, .before = before, .after = after, .is_known = true};
     enum err_code code = ERR_OK;
     while (code == ERR_OK && !comparison.is_done)
-        code = compare_page(client, &comparison, true, ret, err);
+        code = reader_compare_page(client, &comparison, ret, err);
     comparison_release(&comparison);
     return code;
 }
@@ -127,6 +122,7 @@ static enum err_code has_key(struct client *client, const char *area, struct byt
                                      .range = {.key = buf_bytes(&begin),
                                                .range_end = buf_bytes(&end),
                                                .revision = revision,
+                                               .serializable = revision != 0,
                                                .limit = 1,
                                                .keys_only = true,
                                                .any_total = true}};

@@ -37,6 +37,7 @@ void change_list_release(struct change_list *list);
 struct comparison {
     struct history_scope scope;
     kv_rev before, after;
+    bool is_known; /* may be set too: this member has both revisions, so no quorum is needed */
     bool is_started, is_done;
     struct buf last_key;
 };
@@ -52,7 +53,8 @@ enum err_code reader_compare(struct client *client, struct history_scope scope, 
 /* Replaces ret by the content of a file, or the target of a link. */
 enum err_code reader_content(struct client *client, struct bytes key, kv_rev revision,
                              struct buf *ret, struct err *err) MUST_USE;
-/* Finds whether the scope has a file or folder at revision (0: the newest). */
+/* Finds whether the scope has a file or folder at revision (0: the newest). Any other revision
+ * is one that this member has. */
 enum err_code reader_exists(struct client *client, struct history_scope scope, kv_rev revision,
                             bool *ret, struct err *err) MUST_USE;
 

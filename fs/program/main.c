@@ -7,6 +7,7 @@
 #include "fs/history/commands.h"
 #include "fs/program/cmd_mount.h"
 #include "fs/program/handover.h"
+#include "fs/web/cmd_web.h"
 #include "proto/base/check.h"
 
 static const struct command commands[] = {
@@ -17,6 +18,8 @@ static const struct command commands[] = {
      cmd_upgrade},
     {CMD_GROUP_FILESYSTEM, "conflicts", "[list|restore|drop]",
      "list, restore or drop content that could not be saved", cmd_conflicts},
+    {CMD_GROUP_MONITORING, "web", "[DIR]",
+     "serve a page with the cluster, its hosts and its history", cmd_web},
 #define ROW(group, name, function, arguments, help) {group, name, arguments, help, function},
     HISTORY_COMMANDS(ROW) CLUSTER_COMMANDS(ROW)
 #undef ROW

@@ -244,16 +244,15 @@ enum err_code compare_folder(const struct history_source *source,
     return code ? code : folder_pair(source, revisions, key, stored, ret);
 }
 
-enum err_code tree_side_now(const struct history_source *source, struct bytes key,
-                            bool is_directory, struct tree_side *ret)
+enum err_code tree_side_at(const struct history_source *source, struct bytes key, kv_rev revision,
+                           bool is_directory, struct tree_side *ret)
 {
-    const kv_rev revisions[SIDE_COUNT] = {0, source->newest};
+    const kv_rev revisions[SIDE_COUNT] = {0, revision};
     struct stored stored[SIDE_COUNT] = {0};
     struct tree_pair pair = {0};
     enum err_code code = ERR_OK;
     if (is_directory) {
-        code =
-            compare_folder(source, &(struct tree_comparison){.after = source->newest}, key, &pair);
+        code = compare_folder(source, &(struct tree_comparison){.after = revision}, key, &pair);
     } else {
         for (enum key_part part = PART_VALUE; part < PART_DIRECTORY && !code; part++)
             code = part_read(source, key, part, revisions, stored);

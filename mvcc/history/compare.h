@@ -46,9 +46,9 @@ enum err_code compare_trees(const struct history_source *source,
 enum err_code compare_folder(const struct history_source *source,
                              const struct tree_comparison *comparison, struct bytes key,
                              struct tree_pair *ret) MUST_USE;
-/* Describes the file or folder at key in the newest revision. ret lives in the source's arena. */
-enum err_code tree_side_now(const struct history_source *source, struct bytes key,
-                            bool is_directory, struct tree_side *ret) MUST_USE;
+/* Describes the file or folder at key. ret lives in the source's arena. */
+enum err_code tree_side_at(const struct history_source *source, struct bytes key, kv_rev revision,
+                           bool is_directory, struct tree_side *ret) MUST_USE;
 /* Finds out what has the name key at revision. All flags of ret are false if nothing has. */
 enum err_code tree_name_at(const struct history_source *source, struct bytes key, kv_rev revision,
                            struct kv_name *ret) MUST_USE;

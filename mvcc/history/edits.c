@@ -142,7 +142,8 @@ enum err_code edits_plan_step(const struct history_source *source,
     if (!history_scope_contains(scope, edit->key) || edit->key.size > KEY_SIZE_MAX ||
         (edit->key.size == 0 && !edit->is_directory))
         return malformed(source);
-    enum err_code code = tree_side_now(source, edit->key, edit->is_directory, &ret->pair.before);
+    enum err_code code =
+        tree_side_at(source, edit->key, source->newest, edit->is_directory, &ret->pair.before);
     if (code || edit->kind == HISTORY_EDIT_DELETE)
         return code;
     if (!take_record(source, edit, &ret->pair.after))

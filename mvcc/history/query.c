@@ -2,6 +2,7 @@
 
 #include "mvcc/history/events.h"
 #include "mvcc/history/feed.h"
+#include "mvcc/history/folder.h"
 #include "mvcc/history/pins.h"
 #include "mvcc/history/plan.h"
 #include "mvcc/index/range.h"
@@ -142,6 +143,8 @@ enum err_code history_query_run(const struct history_source *source,
         return feed_read(source, query->feed, ret->feed);
     case HISTORY_EVENTS:
         return events_read(source, query->revision, query->other, ret);
+    case HISTORY_LIST:
+        return folder_list(source, query, ret);
     case HISTORY_PINS:
         break;
     }

@@ -187,6 +187,7 @@ static bool is_long_query(const struct history_query *query)
     case HISTORY_DIFF:
     case HISTORY_PLAN:
     case HISTORY_EVENTS:
+    case HISTORY_LIST:
         return true;
     case HISTORY_PINS:
     case HISTORY_FEED:

@@ -1,0 +1,24 @@
+/* The requests of the page, api/NAME. They only read, and only the member's own state, so all but
+ * "hosts" work without a quorum. page/types.d.ts describes the responses; they are no public
+ * interface.
+ *
+ *     status                                    the member, its peers and its metrics
+ *     activity  step                            revisions in each of 60 steps of so many seconds
+ *     hosts
+ *     log       path author since until limit   a page of changes
+ *     diff      path revision|from to           a page of the files of a change or a comparison
+ *     files     path at                         a page of a folder, or a file
+ *
+ * A page begins after "after". Times are in "zone". Content that is not world-readable is sent only
+ * for the keys of "reveal".
+ */
+#ifndef FS_WEB_API_H
+#define FS_WEB_API_H
+
+#include "fs/web/request.h"
+
+/* Appends the response, which is {"error": ...} after a failure. Returns false if there is no such
+ * request. Blocks, and changes the time zone of the process. */
+bool web_api_call(const char *data, const struct web_request *request, struct buf *ret);
+
+#endif

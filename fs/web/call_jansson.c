@@ -1,0 +1,114 @@
+#include "fs/web/call_jansson.h"
+
+#include <stdlib.h>
+
+#include "cluster/command/cmd.h"
+#include "cluster/command/terminal.h"
+#include "fs/history/describe.h"
+#include "fs/web/request.h"
+#include "proto/base/limits.h"
+
+struct bytes call_parameter(struct web_call *call, const char *name)
+{
+    struct bytes query = call->query, found = BYTES_EMPTY;
+    struct buf value = {0};
+    if (web_next_parameter(&query, name, &value)) {
+        buf_append_u8(&value, 0);
+        found = arena_copy(&call->arena, buf_bytes(&value));
+        found.size--;
+    }
+    buf_release(&value);
+    return found;
+}
+
+int64_t call_number(struct web_call *call, const char *name, int64_t minimum, int64_t maximum,
+                    int64_t fallback)
+{
+    const char *text = (const char *)call_parameter(call, name).data;
+    long long number;
+    return text && cmd_parse_number(text, minimum, maximum, &number) == ERR_OK ? number : fallback;
+}
+
+enum err_code call_revision(struct web_call *call, const char *name, const char *fallback,
+                            const struct history_scope *scope, enum revision_use use,
+                            struct revision_argument *ret)
+{
+    struct bytes given = call_parameter(call, name);
+    const char *text = given.size ? (const char *)given.data : fallback;
+    enum err_code code = revision_argument_find(&call->client, text, scope, use, ret, &call->err);
+    if (!code && use == REVISION_TO_READ && ret->revision == 0)
+        return err_set(&call->err, ERR_INVALID, "revisions begin with 1");
+    return code;
+}
+
+bool call_reveals(const struct web_call *call, struct bytes key)
+{
+    struct bytes query = call->query;
+    struct buf value = {0};
+    bool is_found = false;
+    while (!is_found && web_next_parameter(&query, "reveal", &value))
+        is_found = bytes_equal(buf_bytes(&value), key);
+    buf_release(&value);
+    return is_found;
+}
+
+static json_t *take_string(struct buf *text)
+{
+    json_t *string = json_stringn(text->size ? (const char *)text->data : "", text->size);
+    buf_release(text);
+    return string;
+}
+
+static json_t *escaped(struct bytes text, enum terminal_kind kind)
+{
+    struct buf shown = {0};
+    terminal_escape(text, kind, &shown);
+    return take_string(&shown);
+}
+
+json_t *web_line(struct bytes text)
+{
+    return escaped(text, TERMINAL_NAME);
+}
+
+json_t *web_text(struct bytes text)
+{
+    return escaped(text, TERMINAL_TEXT);
+}
+
+json_t *web_take_line(struct buf *text)
+{
+    json_t *string = web_line(buf_bytes(text));
+    buf_release(text);
+    return string;
+}
+
+json_t *web_key(struct bytes key, bool is_directory)
+{
+    struct buf encoded = {0};
+    web_encode(key, &encoded);
+    if (is_directory)
+        buf_append_u8(&encoded, '/');
+    return take_string(&encoded);
+}
+
+json_t *web_time(kv_time time)
+{
+    return time ? json_integer(time / NS_PER_MS) : json_null();
+}
+
+json_t *web_restore_command(const struct web_call *call, const char *when, struct bytes key,
+                            bool did_exist)
+{
+    if (key.size == 0 || memchr(key.data, 0, key.size))
+        return json_null();
+    struct buf command = {0};
+    char *path = bytes_to_text(key);
+    buf_append_format(&command, "concordfs restore --data");
+    describe_shell_word(call->data, &command);
+    buf_append_format(&command, "%s%s", did_exist ? "" : " --force", path[0] == '-' ? " --" : "");
+    describe_shell_word(when, &command);
+    describe_shell_word(path, &command);
+    free(path);
+    return take_string(&command);
+}

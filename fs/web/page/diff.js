@@ -1,0 +1,78 @@
+// The part of "History" that shows one change, or compares two points.
+import {request} from "./api.js";
+import {element, tag} from "./dom.js";
+import {counted, moment} from "./format.js";
+import {authorOf} from "./history.js";
+import {buttonLink, card, command, foldedCommand, form, link, pager, reveal, state} from "./parts.js";
+import {decode} from "./route.js";
+
+/**
+ * Leaves out the headers of patch, which the heading replaces.
+ * @param {string} patch
+ */
+function lines(patch) {
+  let before = 0, after = 0, isInHunk = false;
+  return patch.split("\n").map(line => {
+    const sign = line.charAt(0), start = /^@@ -(\d+)\S* \+(\d+)/.exec(line);
+    isInHunk = Boolean(start) || (isInHunk && /^[ +\\-]/.test(line));
+    if (start)
+      [before, after] = [Number(start[1]), Number(start[2])];
+    if (start || sign === "#" || (isInHunk && sign === "\\"))
+      return tag("div.remark", tag("span"), tag("span"), tag("code", start ? line : line.slice(2)));
+    return isInHunk && tag(sign === "+" ? "div.added" : sign === "-" ? "div.removed" : "div",
+      tag("span", sign !== "+" && before++), tag("span", sign !== "-" && after++), tag("code", line));
+  }).filter(Boolean);
+}
+
+/**
+ * @param {FileDiff} file
+ * @param {Key | undefined} at a revision that has it, unless it was deleted
+ * @param {boolean} hasOwnCommand
+ */
+function fileCard(file, at, hasOwnCommand) {
+  const shown = file.patch === null ? [] : lines(file.patch);
+  return card([tag(`span.kind.${file.kind}`, file.kind), tag("span.mono", file.text)],
+    [link("history", {path: file.key}, "History"),
+      file.kind !== "deleted" && link("files", {path: file.key, at}, "Open")],
+    file.patch === null && reveal(file.key),
+    shown.length > 0 && element("div.patch", {"tabindex": 0, "role": "group", "aria-label": "Diff"}, shown),
+    file.isCut && tag("p.note", "This diff is cut short; “concordfs diff” prints all of it."),
+    hasOwnCommand && foldedCommand("Restore only this", file.command));
+}
+
+/** @param {Diff} diff */
+function overview({entry, from, to, scope, command: text}) {
+  const restore = text && [
+    tag("p.muted", "To make ", tag("span.mono", decode(scope)),
+      " what it was before, which also undoes later changes:"),
+    command(text)];
+  if (!entry)
+    return card(`From revision ${from} to ${to}`, null, restore && tag("div.body", restore));
+  const size = `${entry.isCut ? "over " : ""}${counted(entry.count, "change")}`;
+  return card(authorOf(entry), `${moment(entry.time)}, ${size}`,
+    (entry.message || restore) && tag("div.body", entry.message && tag("p.message", entry.message), restore));
+}
+
+/** @type {View} */
+export const diff = {
+  title: "History",
+  controls: params => params.revision
+    ? tag("h1", link("history", {path: params.path}, "History"), ` › Revision ${decode(params.revision)}`)
+    : [tag("h1", link("history", {path: params.path}, "History"), " › Compare"),
+      form("diff", params,
+        [["path", "Path", "all paths"], ["from", "From", "revision, time or pin"], ["to", "To", "now"]], "Compare")],
+  async content(context) {
+    const {params} = context;
+    if (!params.revision && !params.from)
+      return state("Choose a point to compare", "A revision (812), a time (15m, yesterday 09:00), or a pin.");
+    const response = await request("diff", params, context), {files, next} = response;
+    if (!files.length && !next)
+      return state(params.revision ? "This revision has changed no file here" : "There are no differences");
+    const hasOwnCommands = files.length > 1 || files.some(file => file.command !== response.command);
+    return [
+      overview(response), files.map(file => fileCard(file, params.revision || params.to, hasOwnCommands)),
+      pager(params.after && buttonLink("diff", {...params, after: undefined}, "First files"),
+        next && buttonLink("diff", {...params, after: next}, "More files")),
+    ];
+  },
+};

@@ -1,0 +1,110 @@
+// The view "Files": a folder or a file, now or at a point of the history.
+import {request} from "./api.js";
+import {element, tag} from "./dom.js";
+import {bytes, moment} from "./format.js";
+import {authorOf, diffOf} from "./history.js";
+import {badge, buttonLink, card, foldedCommand, form, link, pager, reveal, state, table} from "./parts.js";
+import {decode} from "./route.js";
+
+const VERSIONS_MAX = 10, PINS_MAX = 20, LINES_MAX = 5000;
+
+/** @param {Params} params */
+const pathOf = params => params.path === undefined ? "/" : params.path;
+
+/**
+ * Keys need not begin with "/", so there is a folder above that one.
+ * @param {Key} path
+ * @param {Key | undefined} at
+ */
+function crumbs(path, at) {
+  const parts = path.match(/[^/]*\/|[^/]+/g) || [];
+  return tag("span.crumbs", link("files", {path: "", at}, "All keys"), parts.map((part, index) =>
+    index === parts.length - 1 ? tag("span", decode(part))
+      : link("files", {path: parts.slice(0, index + 1).join(""), at}, decode(part))));
+}
+
+/**
+ * @param {Files} response
+ * @param {Params} params
+ */
+function folder({path, names = [], next}, params) {
+  const rows = names.map(name => [
+    link("files", {path: name.key, at: params.at},
+      tag(name.type === "directory" ? "span.folder" : "span.file", decode(name.key.slice(path.length)))),
+    name.type === "file" ? bytes(name.size) : name.type !== "directory" && badge("absent", name.type),
+    tag("span.mono", name.mode), name.owner, moment(name.time),
+  ]);
+  return [
+    rows.length ? table(["Name.text", "Size.number", "Mode.wide", "Owner.wide", "Modified.wide"], rows)
+      : state("This folder is empty"),
+    pager(params.after && buttonLink("files", {path, at: params.at}, "First names"),
+      next && buttonLink("files", {path, at: params.at, after: next}, "More names")),
+  ];
+}
+
+/**
+ * @param {Attributes} attributes
+ * @param {Files} response
+ */
+function file({key, type, size, mode, owner, time}, {content = "", withheld}) {
+  const lines = content.replace(/\n$/, "").split("\n");
+  return [
+    tag("p.legend.body", [type, bytes(size), mode && `mode ${mode}`, owner, moment(time)].filter(Boolean)
+      .map(fact => tag("span", fact))),
+    withheld === "private" ? reveal(key)
+      : withheld ? tag("div.withheld", `This file is ${withheld === "large" ? "larger than 1 MiB" : "binary"}.`)
+        : !content ? tag("div.withheld", "It has no content.")
+          : element("div.patch.plain", {"tabindex": 0, "role": "group", "aria-label": "Content"},
+            lines.slice(0, LINES_MAX).map((line, index) => tag("div", tag("span", index + 1), tag("code", line)))),
+    lines.length > LINES_MAX && tag("p.note", `These are the first ${LINES_MAX} of ${lines.length} lines.`),
+  ];
+}
+
+/**
+ * @param {Files} response
+ * @param {Context} context
+ */
+async function versions({path, revision}, context) {
+  const {entries, next} = await request("log", {path, limit: String(VERSIONS_MAX)}, context);
+  const shown = entries.find(entry => entry.revision <= revision);
+  const rows = entries.map(entry => {
+    const change = entry.changes.find(({kind}) => kind !== "deleted"), at = String(entry.revision);
+    return [
+      [change ? link("files", {path: change.key, at}, at) : at, entry === shown && [" ", badge("leader", "shown")]],
+      moment(entry.time), [authorOf(entry), entry.message && ` ${entry.message}`],
+      link("diff", diffOf(entry, path), entry.changes[0].kind),
+    ];
+  });
+  return card("Versions", next && link("history", {path}, "All versions"),
+    rows.length ? table(["Revision", "Time.wide", "Author.text", "Change"], rows)
+      : tag("p.note", "It has not changed since the history begins."));
+}
+
+/** @param {Pin[]} pins */
+function pinList(pins) {
+  const newest = [...pins].sort((a, b) => (b.time || 0) - (a.time || 0)).slice(0, PINS_MAX);
+  return pins.length > 0 && card("Pins", pins.length > PINS_MAX && `The newest ${PINS_MAX} of ${pins.length}`,
+    table(["Name.text", "Folder.text", "State of.wide"], newest.map(pin =>
+      [link("files", {path: pin.path, at: pin.name}, decode(pin.name)), tag("span.mono", decode(pin.path)),
+        moment(pin.time)])));
+}
+
+/** @type {View} */
+export const files = {
+  title: "Files",
+  controls: params => [tag("h1", "Files"),
+    form("files", {...params, path: pathOf(params)},
+      [["path", "Path", "/"], ["at", "As of", "now, a time or a pin"]], "Open",
+      params.at && buttonLink("files", {path: params.path}, "Back to now"))],
+  async content(context) {
+    const {params} = context, {at} = params;
+    const response = await request("files", {...params, path: pathOf(params)}, context), {path} = response;
+    return [
+      card(crumbs(path, at), [at && badge("late", `as of revision ${response.revision}`),
+        at && link("diff", {path, from: at}, "Compare with now"), link("history", {path}, "History")],
+      response.file ? file(response.file, response) : folder(response, params),
+      at && foldedCommand("Restore this state", response.command)),
+      response.file ? await versions(response, context) : pinList(response.pins || []),
+    ];
+  },
+};

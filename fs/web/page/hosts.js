@@ -1,0 +1,113 @@
+// The view "Hosts": where each client mount stands with the last change of its prefix.
+import {field, request} from "./api.js";
+import {element, tag} from "./dom.js";
+import {counted, duration, number} from "./format.js";
+import {badge, buttonLink, card, command, form, link, pager, state, table} from "./parts.js";
+import {commandFor} from "./problems.js";
+import {address, decode, encode} from "./route.js";
+
+const STATES = ["failed", "late", "absent", "applied"]; // in the order of the response
+const PAGE_SIZE = 50, GROUPS_MAX = 12, SQUARES_MAX = 2000, REASONS_MAX = 3;
+
+/**
+ * Keeps the order in which the values first occur.
+ * @param {Host[]} hosts
+ * @param {(host: Host) => string} valueOf
+ */
+function groupBy(hosts, valueOf) {
+  /** @type {Map<string, Host[]>} */
+  const groups = new Map();
+  for (const host of hosts) {
+    const group = groups.get(valueOf(host)) || [];
+    group.push(host);
+    groups.set(valueOf(host), group);
+  }
+  return [...groups];
+}
+
+/**
+ * @param {Host[]} hosts
+ * @param {Params} params
+ */
+function totals(hosts, params) {
+  return element("nav.figures", {"aria-label": "States"}, [undefined, ...STATES].map(name => {
+    const count = hosts.filter(host => !name || host.state === name).length;
+    return element(`a.${name && count ? name : ""}`, {
+      "href": address("hosts", {...params, state: name, page: undefined}),
+      "aria-current": params.state === name && "true",
+    }, tag("span.name", name || "all"), tag("span.value", number(count)));
+  }));
+}
+
+/**
+ * @param {string} name
+ * @param {Host[]} hosts
+ */
+function group(name, hosts) {
+  const reasons = groupBy(hosts.filter(host => host.reason), host => host.reason);
+  const counts = groupBy(hosts, host => host.state)
+    .map(([kind, some]) => badge(kind, `${number(some.length)} ${kind}`));
+  const prefixes = groupBy(hosts, host => host.prefix).slice(0, REASONS_MAX).map(([path, [{wanted}]]) => tag("span",
+    link("history", {path}, decode(path) || "all keys"),
+    wanted !== null && wanted > 1 && [" at ", link("diff", {revision: String(wanted), path}, `revision ${wanted}`)]));
+  return card(link("hosts", {group: encode(name)}, name), counts, tag("div.body",
+    tag("p.legend", prefixes),
+    element("div.squares", {"aria-hidden": "true"},
+      hosts.slice(0, SQUARES_MAX).map(host => element(`i.${host.state}`, {title: `${host.name}: ${host.state}`}))),
+    tag("ul.reasons", reasons.slice(0, REASONS_MAX).map(([reason, some]) =>
+      tag("li", badge(some[0].state, `${number(some.length)} ×`), tag("span.mono", reason))),
+    reasons.length > REASONS_MAX && tag("li.muted", `and ${counted(reasons.length - REASONS_MAX, "other message")}`))));
+}
+
+/**
+ * @param {Host[]} hosts
+ * @param {Params} params
+ */
+function list(hosts, params) {
+  const pages = Math.ceil(hosts.length / PAGE_SIZE);
+  const page = Math.max(1, Math.min(pages, Math.floor(Number(params.page)) || 1));
+  if (!pages)
+    return state("No host matches", buttonLink("hosts", {}, "Show all hosts"));
+  const rows = hosts.slice((page - 1) * PAGE_SIZE, page * PAGE_SIZE).map(host => [
+    tag("strong", host.name), host.group, badge(host.state), tag("span.mono", host.reason), host.revision,
+    host.lagSeconds !== null && duration(Math.max(2, host.lagSeconds) * 1000),
+    host.isConnected ? "now" : host.seen ? `${duration(Math.max(2000, Date.now() - host.seen))} ago` : "never",
+    host.version,
+  ]);
+  return card(counted(hosts.length, "host"), "Failed and late ones first",
+    table(["Name.label", "Group.wide", "State", "Message.text", "Revision.number.wide", "Behind.number.wide",
+      "Seen.wide", "Version.wide"], rows),
+    pages > 1 && pager(page > 1 && buttonLink("hosts", {...params, page: String(page - 1)}, "Previous"),
+      tag("span.muted", `Page ${page} of ${pages}`),
+      page < pages && buttonLink("hosts", {...params, page: String(page + 1)}, "Next")));
+}
+
+/** @type {View} */
+export const hosts = {
+  title: "Hosts",
+  everyMs: 2000,
+  controls: params => [tag("h1", "Hosts"),
+    form("hosts", params, [["find", "Name or message", "all hosts"], ["group", "Group", "all groups"]], "Filter",
+      (params.find || params.group) && buttonLink("hosts", {}, "Clear"))],
+  async content(context) {
+    const {params, status} = context, text = decode(params.find).toLowerCase();
+    if (!field(status, "quorum"))
+      return state("The hosts are unknown without a quorum", "They keep their copies meanwhile.",
+        buttonLink("cluster", {}, "See what is missing"));
+    const response = await request("hosts", {}, context);
+    if (!response.hosts.length)
+      return state("There are no hosts yet", "A host is a read-only client mount of one folder. Invite some:",
+        command(commandFor(status, "host invite web --prefix /app/ --uses 100")));
+    const chosen = response.hosts.filter(host => (!params.group || encode(host.group) === params.group) &&
+      `${host.name}\n${host.reason}`.toLowerCase().includes(text));
+    const groups = groupBy(chosen, host => host.group);
+    return [
+      tag("ul.problems", response.silent.split("\n").filter(Boolean).map(line => tag("li", tag("p", line)))),
+      totals(chosen, params),
+      tag("div.columns", groups.slice(0, GROUPS_MAX).map(([name, some]) => group(name, some))),
+      groups.length > GROUPS_MAX &&
+        tag("p.note", `${counted(groups.length - GROUPS_MAX, "more group")}: filter by one.`),
+      list(chosen.filter(host => !params.state || host.state === params.state), params),
+    ];
+  },
+};

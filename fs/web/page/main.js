@@ -1,0 +1,179 @@
+// Shows the view of the address, and keeps it current. One loop asks for the status, and then loads
+// the view if it is due; a new address interrupts that.
+import {ApiError, field, request} from "./api.js";
+import {cluster} from "./cluster.js";
+import {diff} from "./diff.js";
+import {element, show, tag} from "./dom.js";
+import {files} from "./files.js";
+import {clock, number, sentence} from "./format.js";
+import {history} from "./history.js";
+import {hosts} from "./hosts.js";
+import {sample} from "./metrics.js";
+import {badge, buttonLink, state} from "./parts.js";
+import {problemsOf} from "./problems.js";
+import {address, currentRoute, encode} from "./route.js";
+
+const POLL_MS = 1500, PATIENCE_MS = 20000, NOTICE_MS = 2000;
+const VIEWS = new Map(Object.entries({cluster, hosts, history, diff, files}));
+const ERROR_TITLES = new Map([["missing", "There is nothing here"], ["compacted", "The history no longer has this"],
+  ["invalid", "This cannot be shown"]]);
+
+/** @type {View} */
+const UNKNOWN = {
+  title: "Not found",
+  controls: () => null,
+  content: async () => state("There is no such view", buttonLink("cluster", {}, "Go to the cluster")),
+};
+
+const main = /** @type {HTMLElement} */ (document.querySelector("main"));
+let view = cluster, params = /** @type {Params} */ ({}), revealed = /** @type {Key[]} */ ([]);
+let round = new AbortController(), timer = 0, heardAt = 0;
+/** What the content was made from; null: it is not there yet. */
+let loaded = /** @type {{revision: unknown, time: number} | null} */ (null);
+
+/** @param {Status} status */
+function showStatus(status) {
+  const problems = problemsOf(status), self = status.members.find(member => member.isSelf);
+  const hasQuorum = field(status, "quorum");
+  heardAt = Date.now();
+  main.classList.remove("stale");
+  const revision = number(Number(field(status, "revision")));
+  show("state", [tag("span.muted.wide", `${self ? self.name : ""} · revision ${revision}`),
+    element("a", {href: "#/cluster"}, !hasQuorum ? badge("failed", "no quorum")
+      : problems.length ? badge(problems[0].isUrgent ? "failed" : "late", "needs attention")
+        : badge("applied", "members healthy"))]);
+  show("banner", !hasQuorum && tag("p", tag("strong", "No quorum."),
+    " Nothing can be saved. The page shows the state of this member, which may be out of date."));
+}
+
+/** @param {ApiError} error */
+function showOutage(error) {
+  const [title, text] = error.kind === "refused"
+    ? ["This address has expired.", "Open the one that “concordfs web” has printed."]
+    : error.kind === "lost" ? ["Connection lost.", `${error.message} It keeps trying.`]
+      : ["The member does not respond.", `${sentence(error.message)} The page keeps trying.`];
+  main.classList.add("stale");
+  show("state", badge("absent", "offline"));
+  show("banner", tag("p", tag("strong", title), ` ${text}`, heardAt > 0 && ` Last update: ${clock(heardAt)}.`));
+  if (!loaded)
+    show("content", state("There is nothing to show yet"));
+}
+
+/**
+ * @param {Status} status
+ * @param {AbortSignal} signal
+ */
+async function load(status, signal) {
+  const revision = `${field(status, "revision")} ${field(status, "compacted")}`;
+  if (loaded && (view.everyMs === undefined ? loaded.revision === revision : Date.now() < loaded.time + view.everyMs))
+    return;
+  let content, isFinal = true;
+  try {
+    content = await view.content({params, status, revealed, signal});
+  } catch (error) {
+    if (!(error instanceof ApiError) || error.kind === "lost")
+      throw error;
+    isFinal = ERROR_TITLES.has(error.kind);
+    content = state(ERROR_TITLES.get(error.kind) || "The member could not answer", sentence(error.message),
+      error.kind === "missing" && buttonLink("history", {path: params.path}, "Look for it in the history"));
+  }
+  if (signal.aborted)
+    return;
+  show("content", content);
+  loaded = {revision: isFinal && revision, time: Date.now()};
+}
+
+async function poll() {
+  round.abort();
+  clearTimeout(timer);
+  const own = round = new AbortController(), {signal} = own;
+  timer = setTimeout(() => own.abort(), PATIENCE_MS);
+  try {
+    const status = await request("status", {}, {signal});
+    sample(status);
+    showStatus(status);
+    await load(status, signal);
+  } catch (error) {
+    if (!(error instanceof ApiError))
+      throw error;
+    if (own === round)
+      showOutage(error);
+  } finally {
+    if (own === round) {
+      clearTimeout(timer);
+      timer = document.hidden ? 0 : setTimeout(poll, POLL_MS);
+    }
+  }
+}
+
+function navigate() {
+  const route = currentRoute(), focused = document.activeElement, hadFocus = main.contains(focused);
+  view = VIEWS.get(route.name) || UNKNOWN;
+  [params, revealed, loaded] = [route.params, [], null];
+  document.title = `${view.title} · concordfs`;
+  for (const tab of document.querySelectorAll("header nav a"))
+    tab.setAttribute("aria-current", tab.textContent === view.title ? "page" : "false");
+  show("controls", view.controls(params));
+  document.querySelectorAll("form").forEach(form => form.reset());
+  show("content", element("div.state.loading", {role: "status"}, "Loading…"));
+  if (hadFocus && !main.contains(focused))
+    main.focus({preventScroll: true});
+  poll();
+}
+
+/** @param {Element} code */
+async function copy(code) {
+  const selection = getSelection();
+  if (selection)
+    selection.selectAllChildren(code);
+  const text = await navigator.clipboard.writeText(code.textContent || "")
+    .then(() => "Copied", () => "Press Ctrl+C to copy it");
+  show("notice", tag("p", text));
+  setTimeout(() => show("notice", null), NOTICE_MS);
+}
+
+/** @param {string | null} theme */
+function useTheme(theme) {
+  if (theme)
+    document.documentElement.dataset.theme = theme;
+}
+
+function switchTheme() {
+  const theme = getComputedStyle(document.documentElement).colorScheme === "dark" ? "light" : "dark";
+  useTheme(theme);
+  localStorage.setItem("theme", theme);
+}
+
+addEventListener("click", ({target}) => {
+  const {action, key = ""} = target instanceof HTMLButtonElement ? target.dataset : {action: "", key: ""};
+  if (action === "theme") {
+    switchTheme();
+  } else if (action === "skip") {
+    main.focus();
+  } else if (action === "copy") {
+    copy(/** @type {Element} */ (/** @type {Element} */ (target).previousElementSibling));
+  } else if (action === "reveal") {
+    revealed.push(key);
+    loaded = {revision: null, time: 0};
+    poll();
+  }
+});
+
+addEventListener("submit", event => {
+  const form = /** @type {HTMLFormElement} */ (event.target);
+  /** @type {Params} */
+  const entered = {};
+  event.preventDefault();
+  // An unchanged field keeps its key, which may have bytes that the text cannot express.
+  for (const {name, value, defaultValue, dataset} of form.querySelectorAll("input"))
+    entered[name] = (value === defaultValue ? dataset.key : encode(value.trim())) || undefined;
+  location.hash = address(form.dataset.view || "", entered);
+});
+
+addEventListener("hashchange", () => {
+  scrollTo(0, 0);
+  navigate();
+});
+document.addEventListener("visibilitychange", () => document.hidden || poll());
+useTheme(localStorage.getItem("theme"));
+navigate();

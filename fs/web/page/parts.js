@@ -1,0 +1,84 @@
+// Elements that several views use. main.js handles their data-action and their forms.
+import {element, tag} from "./dom.js";
+import {address, decode} from "./route.js";
+
+/**
+ * @param {string} view
+ * @param {Params} params
+ * @param {Content[]} content
+ */
+export const link = (view, params, ...content) => element("a", {href: address(view, params)}, content);
+
+/**
+ * @param {string} view
+ * @param {Params} params
+ * @param {string} text
+ */
+export const buttonLink = (view, params, text) => element("a.button", {href: address(view, params)}, text);
+
+/**
+ * @param {string} kind a class of style.css
+ * @param {string} text
+ */
+export const badge = (kind, text = kind) => tag(`span.badge.${kind}`, text);
+
+/**
+ * @param {Content} title
+ * @param {Content} aside
+ * @param {Content[]} content
+ */
+export const card = (title, aside, ...content) =>
+  tag("section.card", tag("div.heading", tag("h2", title), aside && tag("div.aside", aside)), content);
+
+/**
+ * Stands where there is nothing else to show.
+ * @param {string} title
+ * @param {Content[]} content
+ */
+export const state = (title, ...content) => tag("div.state", tag("h2", title), content.map(item => tag("div", item)));
+
+/** @param {string} text */
+export const command = text => tag("div.command", tag("code", text),
+  element("button", {"data-action": "copy", "aria-label": "Copy the command"}, "Copy"));
+
+/**
+ * @param {string} summary
+ * @param {string | null | undefined} text
+ */
+export const foldedCommand = (summary, text) => text && tag("details.restore", tag("summary", summary), command(text));
+
+/** @param {Key} key */
+export const reveal = key => tag("div.withheld", "This file is not world-readable.",
+  element("button", {"data-action": "reveal", "data-key": key}, "Show the content"));
+
+/**
+ * @param {string[]} columns titles; a dot and a class may follow, such as ".wide" or ".number"
+ * @param {Content[][]} rows
+ */
+export function table(columns, rows) {
+  const classes = columns.map(column => column.replace(/^[^.]*/, ""));
+  return tag("table",
+    tag("thead", tag("tr",
+      columns.map((column, i) => element(`th${classes[i]}`, {scope: "col"}, column.split(".")[0])))),
+    tag("tbody", rows.map(row => tag("tr", row.map((cell, i) => tag(`td${classes[i]}`, cell))))));
+}
+
+/** @param {Content[]} content */
+export const pager = (...content) => content.some(Boolean) && element("nav.pager", {"aria-label": "Pages"}, content);
+
+/**
+ * A form whose fields become the parameters of view.
+ * @param {string} view
+ * @param {Params} params
+ * @param {[string, string, string][]} fields name, label and example
+ * @param {string} action
+ * @param {Content[]} more
+ */
+export function form(view, params, fields, action, ...more) {
+  return element("form", {"data-view": view},
+    fields.map(([name, label, placeholder]) => tag(`label.${name}`, label, element("input", {
+      name, placeholder, "value": decode(params[name]), "data-key": params[name],
+      "autocomplete": "off", "autocapitalize": "off", "spellcheck": "false",
+    }))),
+    tag("button.primary", action), more);
+}

@@ -1,0 +1,111 @@
+// What is wrong, and the command that helps. The guide monitoring.md has the same advice.
+import {field} from "./api.js";
+import {counted, sentence} from "./format.js";
+import {metric} from "./metrics.js";
+import {address} from "./route.js";
+
+const NEARLY_FULL = 0.8;
+const QUOTA_COMMAND = "put .concordfs/config/quota SIZE";
+
+/**
+ * @param {Status} status
+ * @param {string} words
+ */
+export const commandFor = (status, words) => `concordfs ${words} --data${status.dataWord}`;
+
+/**
+ * @param {Status} status
+ * @param {Member} member
+ */
+export function isMissing(status, member) {
+  const id = `${member.name}, `;
+  return String(field(status, "missing")).split("; ").some(part => part.startsWith(id));
+}
+
+/**
+ * @param {Status} status
+ * @param {string} text
+ * @returns {Problem}
+ */
+function ofAlarm(status, text) {
+  const [advice, words] = text.startsWith("disk") ? ["Free space there, or delete older history:", "compact 1d"]
+    : text.includes("quota") ? ["Delete files, or raise the quota:", QUOTA_COMMAND]
+      : ["When its cause is gone:", "alarm disarm"];
+  return {isUrgent: true, text: `Alarm: ${text}.`, advice, command: commandFor(status, words)};
+}
+
+/**
+ * @param {Status} status
+ * @param {string} name
+ * @param {string} text
+ * @returns {Problem | null}
+ */
+function ofField(status, name, text) {
+  /** @type {(advice: string, words: string) => Problem} */
+  const warning = (advice, words) => ({isUrgent: false, text: "", advice, command: commandFor(status, words)});
+  if (name === "alarm")
+    return ofAlarm(status, text);
+  if (name === "last error")
+    return {...warning("The member's log has more. When it is mended, this succeeds:", "health"), isUrgent: true,
+      text: sentence(text)};
+  if (name === "conflicts")
+    return {...warning("List, restore or drop them:", "conflicts"),
+      text: `${counted(Number(text), "file")} could not be saved on this member's mount.`};
+  if (name === "history" && text.endsWith("nearly full"))
+    return {...warning("Free space, or raise the quota:", QUOTA_COMMAND), text: `History is kept ${text}.`};
+  if (name === "clock_behind_s")
+    return {isUrgent: false, text: `The clock of this host is ${text} s behind.`, advice: "Synchronize it:",
+      command: "timedatectl set-ntp true"};
+  // These name their remedy themselves.
+  if (["older disk", "waiting", "refused", "transfer", "scrub"].includes(name) || name.startsWith("peer "))
+    return {isUrgent: false, text: sentence(`${name}: ${text}`)};
+  return name === "advice" || name === "warning" ? {isUrgent: false, text: sentence(text)} : null;
+}
+
+/**
+ * @param {Status} status
+ * @returns {Problem[]} urgent ones first
+ */
+export function problemsOf(status) {
+  const hasQuorum = field(status, "quorum") === true, limit = Number(field(status, "quota_limit"));
+  /** @type {(Problem | false | null)[]} */
+  const all = [
+    !hasQuorum && {
+      isUrgent: true, text: "There is no quorum, so nothing can be saved.",
+      advice: "Start the missing members. Only if a majority is lost for good, stop this member and run:",
+      command: commandFor(status, "recover"),
+    },
+    ...status.members.filter(member => isMissing(status, member)).map(member => ({
+      isUrgent: false, text: `Member ${member.name} does not respond.`,
+      advice: "Read its log, and start it again." + (hasQuorum ? " If it is gone for good:" : ""),
+      command: hasQuorum ? commandFor(status, `member remove${member.word}`) : undefined,
+    })),
+    ...status.fields.map(([name, value]) => value !== null && ofField(status, name, String(value))),
+    metric(status, "concordfs_mount_conflicts") > 0 &&
+      ofField(status, "conflicts", String(metric(status, "concordfs_mount_conflicts"))),
+    metric(status, "etcd_mvcc_db_total_size_in_use_in_bytes") > NEARLY_FULL * limit &&
+      !metric(status, "concordfs_quota_full") && {
+      isUrgent: false, text: "The files nearly fill the quota.", advice: "Delete files, or raise the quota:",
+      command: commandFor(status, QUOTA_COMMAND),
+    },
+  ];
+  return /** @type {Problem[]} */ (all.filter(Boolean)).sort((a, b) => Number(b.isUrgent) - Number(a.isUrgent));
+}
+
+/**
+ * @param {Status} status
+ * @param {Host[]} hosts
+ * @returns {Problem[]}
+ */
+export function problemsOfHosts(status, hosts) {
+  const failed = hosts.filter(host => host.state === "failed").length;
+  const late = hosts.filter(host => host.state === "late" && (host.lagSeconds === null || host.lagSeconds > 30) &&
+    host.reason !== "the command is running").length;
+  return [
+    {isUrgent: false, text: `The command has failed on ${counted(failed, "host")}.`, count: failed,
+      link: address("hosts", {state: "failed"}), advice: "Publish a correction, or run this on each host:",
+      command: "concordfs host retry"},
+    {isUrgent: false, text: `${counted(late, "host")} ${late === 1 ? "is" : "are"} late.`, count: late,
+      link: address("hosts", {state: "late"}), command: commandFor(status, "wait")},
+  ].filter(problem => problem.count);
+}

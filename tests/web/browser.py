@@ -1,0 +1,153 @@
+"""Drives a headless Chromium through its DevTools pipe."""
+
+from __future__ import annotations
+
+import base64
+import json
+import os
+import select
+import subprocess
+import time
+from pathlib import Path
+from typing import Any
+
+PATIENCE_S = 60
+FLAGS = [
+    "--headless",
+    "--remote-debugging-pipe",
+    "--no-sandbox",  # root has none
+    "--no-first-run",
+    "--disable-gpu",
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-dev-shm-usage",
+    "--no-proxy-server",
+    "--hide-scrollbars",
+]
+
+
+class Browser:
+    def __init__(self, profile: Path) -> None:
+        commands, self.commands = os.pipe()
+        self.responses, responses = os.pipe()
+        self.process = subprocess.Popen(
+            ["sh", "-c", 'exec "$@" 3<&0 4>&1 </dev/null >&2', "sh", "chromium", *FLAGS]
+            + [f"--user-data-dir={profile}"],
+            stdin=commands,
+            stdout=responses,
+            stderr=subprocess.DEVNULL,
+            env={**os.environ, "HOME": str(profile)},
+        )
+        os.close(commands)
+        os.close(responses)
+        self.received, self.count = b"", 0
+        self.session: dict[str, str] = {}
+        self.errors: list[str] = []  # of the console, and dialogs
+        self.requests: list[str] = []
+        target = self.call("Target.createTarget", url="about:blank")["targetId"]
+        self.session = self.call("Target.attachToTarget", targetId=target, flatten=True)
+        for domain in ("Runtime", "Log", "Page", "Network"):
+            self.call(f"{domain}.enable")
+        self.call("Emulation.setFocusEmulationEnabled", enabled=True)
+        self.resize(1280, 800)
+
+    def close(self) -> None:
+        os.close(self.commands)
+        try:
+            self.process.wait(10)
+        finally:
+            self.process.kill()
+
+    def receive(self) -> Any:
+        while b"\0" not in self.received:
+            assert select.select([self.responses], [], [], PATIENCE_S)[0], "Chromium is silent"
+            more = os.read(self.responses, 1 << 20)
+            assert more, "Chromium has ended"
+            self.received += more
+        message, self.received = self.received.split(b"\0", 1)
+        return json.loads(message)
+
+    def note(self, event: str, details: Any) -> None:
+        if event == "Network.requestWillBeSent":
+            self.requests.append(details["request"]["url"])
+        elif event == "Log.entryAdded" and details["entry"]["level"] in ("error", "warning"):
+            self.errors.append(details["entry"]["text"])
+        elif event.endswith(("exceptionThrown", "consoleAPICalled", "javascriptDialogOpening")):
+            self.errors.append(json.dumps(details))
+
+    def call(self, method: str, **params: object) -> Any:
+        self.count += 1
+        request = {"id": self.count, "method": method, "params": params, **self.session}
+        os.write(self.commands, json.dumps(request).encode() + b"\0")
+        while (message := self.receive()).get("id") != self.count:
+            self.note(message.get("method", ""), message.get("params"))
+        assert "error" not in message, message
+        return message["result"]
+
+    def evaluate(self, expression: str) -> Any:
+        result = self.call(
+            "Runtime.evaluate", expression=expression, returnByValue=True, awaitPromise=True
+        )
+        assert "exceptionDetails" not in result, result
+        return result["result"].get("value")
+
+    def texts(self, selector: str) -> list[str]:
+        nodes = f"[...document.querySelectorAll({json.dumps(selector)})]"
+        return list(self.evaluate(f"{nodes}.map(node => node.textContent)"))
+
+    def wait_for(self, selector: str, *parts: str) -> str:
+        """Returns the text of the first element that contains all parts."""
+        deadline = time.monotonic() + PATIENCE_S
+        while True:
+            for text in self.texts(selector):
+                if all(part in text for part in parts):
+                    return text
+            assert time.monotonic() < deadline, (
+                f"no {selector} with {parts} in {self.texts('body')}; errors: {self.errors}"
+            )
+            time.sleep(0.05)
+
+    def activate(self, selector: str, text: str) -> None:
+        """Focuses the element, and presses Enter."""
+        self.wait_for(selector, text)
+        self.evaluate(
+            f"[...document.querySelectorAll({json.dumps(selector)})]"
+            f".find(node => node.textContent.includes({json.dumps(text)})).focus()"
+        )
+        self.press_enter()
+
+    def press_enter(self) -> None:
+        for kind in ("keyDown", "keyUp"):
+            self.call(
+                "Input.dispatchKeyEvent", type=kind, key="Enter", text="\r", windowsVirtualKeyCode=13
+            )
+        self.settle()
+
+    def settle(self) -> None:
+        """Lets the page handle a new address."""
+        self.evaluate("new Promise(done => setTimeout(done, 30))")
+
+    def type(self, name: str, text: str) -> None:
+        self.evaluate(f"document.querySelector('input[name={name}]').select()")
+        self.evaluate(f"document.querySelector('input[name={name}]').focus()")
+        self.call("Input.insertText", text=text)
+
+    def open(self, address: str) -> None:
+        self.call("Page.navigate", url=address)
+        self.settle()
+
+    def resize(self, width: int, height: int) -> None:
+        self.call(
+            "Emulation.setDeviceMetricsOverride",
+            width=width,
+            height=height,
+            deviceScaleFactor=1,
+            mobile=False,
+        )
+
+    def prefer(self, theme: str) -> None:
+        feature = {"name": "prefers-color-scheme", "value": theme}
+        self.call("Emulation.setEmulatedMedia", features=[feature])
+
+    def photograph(self, path: Path) -> None:
+        path.write_bytes(base64.b64decode(self.call("Page.captureScreenshot")["data"]))

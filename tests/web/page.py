@@ -1,0 +1,255 @@
+"""Uses the page of "concordfs web" on the member a of three.
+
+usage: page.py PROGRAM WORK
+
+WORK has the folders of tests/mount/three.sh. The hosts web1 and web2 follow /app/, and the command
+of web2 fails, with HTML, while /app/conf contains "broken". This test kills the members c and b.
+"""
+
+from __future__ import annotations
+
+import http.client
+import json
+import os
+import signal
+import socket
+import subprocess
+import sys
+from pathlib import Path
+from urllib.parse import quote, urlsplit
+
+from browser import Browser
+
+HTML = "<img src=x onerror=alert(1)><script>alert(2)<"
+ODD_NAME = b"it's \"$(touch x)\" &=#%zz?\xff\xc3\n" + HTML.encode()
+ODD_SHOWN = "it's \"$(touch x)\" &=#%zz?\\xff\\xc3\\x0a" + HTML
+
+
+class Test:
+    def __init__(self, program: Path, work: Path) -> None:
+        self.program, self.work = program, work
+        self.app = work / "b/mnt/app"
+        self.server, self.address = self.start_server()
+        self.browser = Browser(work / "browser")
+
+    def start_server(self, *options: str) -> tuple[subprocess.Popen[str], str]:
+        command = [str(self.program), "web", "--token-file", str(self.work / "token"), *options]
+        server = subprocess.Popen([*command, self.work / "a/mnt"], stdout=subprocess.PIPE, text=True)
+        assert server.stdout
+        return server, server.stdout.readline().strip()
+
+    def run(self, *words: str) -> None:
+        command = [str(self.program), words[0], "--data", str(self.work / "a/data"), *words[1:]]
+        subprocess.run(command, check=True, capture_output=True)
+
+    def open(self, view: str) -> Browser:
+        self.browser.open(f"{self.address}#/{view}")
+        return self.browser
+
+    def get(self, path: str, method: str = "GET", **headers: str) -> tuple[int, str]:
+        connection = http.client.HTTPConnection(urlsplit(self.address).netloc, timeout=30)
+        connection.request(method, path, headers=headers)
+        response = connection.getresponse()
+        assert "default-src 'none'" in response.headers["Content-Security-Policy"]
+        return response.status, response.read().decode()
+
+    def api(self, request: str) -> str:
+        return self.get(f"{urlsplit(self.address).path}api/{request}")[1]
+
+    def kill(self, member: str) -> None:
+        os.kill(int((self.work / member / "pid").read_text()), signal.SIGKILL)
+
+    def run_shown_command(self) -> None:
+        path = f"{self.program.parent}:{os.environ['PATH']}"
+        command = self.browser.wait_for(".command code", "concordfs restore")
+        subprocess.run(
+            ["bash", "-c", command], check=True, cwd=self.work, env={"PATH": path}, capture_output=True
+        )
+
+    # ---- the steps ----
+
+    def refuses_strangers(self) -> None:
+        address = urlsplit(self.address)
+        root, other = address.path, "/" + "0" * 32 + "/"
+        idle = [socket.create_connection(("127.0.0.1", address.port or 0)) for _ in range(300)]
+        for name in ("", "main.js", "api/status"):
+            assert self.get(root + name)[0] == 200
+            assert self.get(root + name, Host="localhost:8080")[0] == 200
+            for path in ("/", other, root[:-2] + "/"):
+                assert self.get(path + name)[0] == 403
+            for host in ("example.org", "127.0.0.1.example.org", "localhost:1@example.org", ""):
+                assert self.get(root + name, Host=host)[0] == 403
+            for origin in ("http://example.org", "null", "http://127.0.0.1:1"):
+                assert self.get(root + name, Origin=origin)[0] == 403
+            assert self.get(root + name, "POST")[0] == 405
+        assert self.get(root + "../../etc/passwd")[0] == 404
+        assert self.get(root[:-1])[0] == 307
+        assert "contains no files" in self.api("files?path=.concordfs/config/quota")
+        for connection in idle:
+            connection.close()
+
+    def shows_the_cluster(self) -> None:
+        page = self.open("cluster")
+        page.wait_for(".healthy", "Healthy")
+        page.wait_for(".figures", "3 of 3", "2 of 2")
+        page.wait_for("tbody tr", "leader")
+        page.wait_for(".legend", "revisions in the last hour")
+
+    def shows_a_save(self) -> None:
+        page = self.open("history")
+        page.wait_for(".timeline li", "/app/conf")
+        subprocess.run(["tee", self.app / "conf"], input=b"port = 81\n", capture_output=True)
+        page.wait_for(".timeline > li:first-child", "root@b", "tee", "modified", "/app/conf")
+        page.activate(".timeline > li:first-child a", "Revision")
+        page.wait_for(".removed", "-port = 80")
+        page.wait_for(".added", "+port = 81")
+        page.activate("button", "Copy")
+        page.wait_for("#notice", "op")
+        self.run_shown_command()
+        assert (self.app / "conf").read_text() == "port = 80\n"
+
+    def filters_and_compares(self) -> None:
+        page = self.open("history")
+        page.type("author", "TEE")
+        page.type("path", "/app/")
+        page.press_enter()
+        page.wait_for(".timeline > li", "tee")
+        assert len(page.texts(".timeline > li")) == 1
+        assert page.evaluate("location.hash") == "#/history?path=/app/&author=TEE"
+        self.open("history?until=2001-01-01").wait_for(".state", "No change matches")
+        self.open("history?since=no/time").wait_for(".state", "is not valid")
+        self.run("pin", "before", "/app")
+        (self.app / "conf").write_text("port = 82\n")
+        self.open("diff?path=/app/&from=before").wait_for(".added", "+port = 82")
+        self.open("files?path=/app/").activate("td a", "before")
+        page.activate("td a", "conf")
+        page.wait_for(".patch", "port = 80")
+        page.wait_for(".card", "Versions", "tee")
+
+    def keeps_text_text(self) -> None:
+        folder = self.app / "odd"
+        folder.mkdir()
+        path = folder / os.fsdecode(ODD_NAME)
+        path.write_bytes(b"first\n")
+        path.write_bytes(HTML.encode() + b" \xfe\x1b &amp;\n")
+        page = self.open("files?path=/app/odd/")
+        page.activate("td a", ODD_SHOWN)
+        page.wait_for(".patch code", HTML + " \\xfe\\x1b &amp;")
+        page.activate("button", "Open")  # the unchanged field keeps its bytes
+        page.activate("td a", "modified")
+        page.wait_for(".card", ODD_SHOWN, "+" + HTML)
+        assert not page.texts("main img, main script")
+        self.run_shown_command()
+        assert path.read_bytes() == b"first\n" and not (self.work / "x").exists()
+
+    def hides_private_files(self) -> None:
+        (self.app / "closed").mkdir(0o700)
+        for name in ("closed/key", "key"):
+            (self.app / name).write_text("old-secret\n")
+            (self.app / name).write_text("new-secret\n")
+        revision = (self.app.parent / ".fs/revision").read_text().strip()
+        (self.app / "key").chmod(0o600)
+        self.run("put", ".concordfs/config/client_keys", "private")
+        self.run("put", "/app/put", "put-secret")
+        for request in ("files?path=/app/closed/key", "files?path=/app/put", "diff?from=1") + (
+            f"files?path=/app/key&at={revision}",
+            f"diff?revision={revision}",
+        ):
+            assert "secret" not in self.api(request) and "error" not in json.loads(self.api(request))
+        for view in ("files?path=/app/key", f"diff?revision={revision}"):
+            self.open(view).activate("button", "Show the content")
+            self.browser.wait_for(".patch", "new-secret")
+
+    def pages_long_lists(self) -> None:
+        (self.app / "many").mkdir()
+        for number in range(120):
+            (self.app / f"many/{number:03}").symlink_to("x")
+        page = self.open("files?path=/app/many/")
+        page.activate(".pager a", "More names")
+        page.wait_for("td a", "119")
+        assert page.texts("td a") == [f"{number:03}" for number in range(100, 120)]
+        self.open("history?path=/app/many").activate(".pager a", "Older")
+        page.wait_for(".timeline > li:first-child", "/app/many/069")
+        self.open("diff?path=/app/many&from=1").activate(".pager a", "More files")
+        page.wait_for(".card", "/app/many/019")
+
+    def skims_a_large_change(self) -> None:
+        (self.work / "large").mkdir()
+        for number in range(1100):
+            (self.work / f"large/{number:04}").touch()
+        self.run("publish", "-m", HTML, str(self.work / "large"), "/large")
+        page = self.open("history")
+        page.wait_for(".timeline > li:first-child", HTML, "and over 1,020 more changes")
+        page.activate(".timeline > li:first-child a", "Revision")
+        page.activate(".pager a", "More files")
+        page.wait_for(".card", "/large/0019")
+
+    def shows_a_failed_command(self) -> None:
+        page = self.open("hosts")
+        page.wait_for("tbody tr", "web2", "applied")
+        (self.app / "conf").write_text("broken\n")
+        page.wait_for("tbody tr:first-child", "web2", "failed", "exit status 7", HTML)
+        assert not page.texts("main img, main script")
+        self.open("cluster").wait_for(".problems li", "failed on 1 host", "concordfs host retry")
+
+    def fits_a_narrow_window(self) -> None:
+        self.browser.resize(360, 700)
+        odd = quote(b"/app/odd/" + ODD_NAME)
+        for view in ("cluster", "hosts", "history", "diff?from=1", "files", f"files?path={odd}"):
+            self.open(view).wait_for(".card")
+            assert self.browser.evaluate("document.documentElement.scrollWidth") <= 360, view
+        self.browser.resize(1280, 800)
+
+    def shows_lost_members(self) -> None:
+        page = self.open("cluster")
+        self.kill("c")
+        page.wait_for(".problems li", "Member c does not respond", "concordfs member remove c")
+        page.wait_for("tbody tr", "c", "missing")
+        self.kill("b")
+        page.wait_for("#banner", "No quorum")
+        self.open("hosts").wait_for(".state", "without a quorum")
+        self.open("files?path=/app/conf").wait_for(".patch", "broken")
+        self.open("history?since=1h").wait_for(".timeline > li", "/app/conf")
+
+    def has_a_clean_console(self) -> None:
+        assert not self.browser.errors, self.browser.errors
+        assert all(url.startswith(self.address) for url in self.browser.requests)
+
+    def survives_a_lost_connection(self) -> None:
+        self.server.terminate()
+        assert self.server.wait() == 0
+        self.browser.wait_for("#banner", "Connection lost")
+        self.server, address = self.start_server()
+        assert address == self.address
+        self.browser.wait_for("#banner", "No quorum")
+        self.kill("a")
+        self.browser.wait_for("#banner", "The member does not respond")
+
+
+def main() -> None:
+    test = Test(Path(sys.argv[1]), Path(sys.argv[2]))
+    try:
+        for step in (
+            test.refuses_strangers,
+            test.shows_the_cluster,
+            test.shows_a_save,
+            test.filters_and_compares,
+            test.keeps_text_text,
+            test.hides_private_files,
+            test.pages_long_lists,
+            test.skims_a_large_change,
+            test.shows_a_failed_command,
+            test.fits_a_narrow_window,
+            test.shows_lost_members,
+            test.has_a_clean_console,
+            test.survives_a_lost_connection,
+        ):
+            print("it", step.__name__.replace("_", " "), flush=True)
+            step()
+    finally:
+        test.server.kill()
+        test.browser.close()
+
+
+if __name__ == "__main__":
+    main()
