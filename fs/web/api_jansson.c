@@ -29,12 +29,13 @@ static void use_zone(struct bytes zone)
 
 static json_t *error_of(enum err_code code, const struct err *err)
 {
+    const char *text = code == ERR_FUTURE ? "this revision does not exist yet" : err->text;
     const char *kind = code == ERR_NOT_FOUND                       ? "missing"
                        : code == ERR_COMPACTED                     ? "compacted"
                        : code == ERR_INVALID || code == ERR_FUTURE ? "invalid"
                                                                    : "failed";
     return json_pack("{s{ss so}}", "error", "kind", kind, "text",
-                     web_line(bytes_of_text(err->text[0] ? err->text : err_text(code))));
+                     web_line(bytes_of_text(text[0] ? text : err_text(code))));
 }
 
 static int append(const char *text, size_t size, void *to)

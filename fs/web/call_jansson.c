@@ -97,18 +97,39 @@ json_t *web_time(kv_time time)
     return time ? json_integer(time / NS_PER_MS) : json_null();
 }
 
-json_t *web_restore_command(const struct web_call *call, const char *when, struct bytes key,
-                            bool did_exist)
+static enum err_code find_folder(struct web_call *call, struct history_scope scope, kv_rev revision,
+                                 bool *is_found)
 {
-    if (key.size == 0 || memchr(key.data, 0, key.size))
-        return json_null();
+    struct history_result result;
+    struct history_query query = {
+        .kind = HISTORY_LIST, .scope = scope, .serializable = true, .revision = revision, .limit = 1};
+    enum err_code code = client_query_history(&call->client, &query, &result, &call->err);
+    *is_found |= code == ERR_OK;
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
+enum err_code call_add_restore(struct web_call *call, const char *when, kv_rev revision,
+                               struct bytes path, json_t *commands)
+{
+    struct history_scope scope = revision_argument_scope(path);
+    bool did_exist = false, is_folder = false;
+    if (path.size == 0 || memchr(path.data, 0, path.size))
+        return ERR_OK;
+    enum err_code code = reader_exists(&call->client, scope, revision, &did_exist, &call->err);
+    if (!code)
+        code = find_folder(call, scope, revision, &is_folder);
+    if (!code)
+        code = find_folder(call, scope, 0, &is_folder);
     struct buf command = {0};
-    char *path = bytes_to_text(key);
-    buf_append_format(&command, "concordfs restore --data");
+    char *word = bytes_to_text(path);
+    buf_append_format(&command, "concordfs restore%s --data", is_folder ? " --dry-run" : "");
     describe_shell_word(call->data, &command);
-    buf_append_format(&command, "%s%s", did_exist ? "" : " --force", path[0] == '-' ? " --" : "");
+    buf_append_format(&command, "%s%s", did_exist ? "" : " --force", word[0] == '-' ? " --" : "");
     describe_shell_word(when, &command);
-    describe_shell_word(path, &command);
-    free(path);
-    return take_string(&command);
+    describe_shell_word(word, &command);
+    free(word);
+    json_array_append_new(commands, json_pack("{so so sb sb}", "text", take_string(&command), "path",
+                                              web_key(path, false), "isDryRun", is_folder, "deletes",
+                                              !did_exist));
+    return code;
 }

@@ -45,8 +45,10 @@ json_t *web_take_line(struct buf *text);
 json_t *web_key(struct bytes key, bool is_directory);
 /* In ms; null for 0. */
 json_t *web_time(kv_time time);
-/* Returns the command that makes key what it was at when; null if no argument can name key. */
-json_t *web_restore_command(const struct web_call *call, const char *when, struct bytes key,
-                            bool did_exist);
+
+/* Appends to the array commands the one that makes path what it was at revision, which when names;
+ * none if no argument can name path. For a folder it has --dry-run. */
+enum err_code call_add_restore(struct web_call *call, const char *when, kv_rev revision,
+                               struct bytes path, json_t *commands) MUST_USE;
 
 #endif

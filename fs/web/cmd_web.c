@@ -122,7 +122,8 @@ static int run(const struct web_command *command)
     struct web_server server = {.token = token};
     struct err err = {0};
     enum err_code code = client_find(command->place, &data, &err);
-    server.data = data;
+    char *absolute = code ? NULL : realpath(data, NULL); /* for the commands that the page offers */
+    server.data = absolute ? absolute : data;
     if (!code)
         code = check_member(data, &err);
     if (!code)
@@ -135,10 +136,11 @@ static int run(const struct web_command *command)
     else
         printf("http://127.0.0.1:%u/%s/\n", server.port, token);
     status = cmd_finish("web", status);
-    if (status == CMD_OK && data[0] == '/')
+    if (absolute)
         (void)!chdir("/"); /* so that the mount can be unmounted */
     if (status == CMD_OK)
         web_server_run(&server);
+    free(absolute);
     free(data);
     return status;
 }

@@ -102,17 +102,21 @@ enum err_code web_files(struct web_call *call)
     struct revision_argument at;
     struct history_state file = {0};
     enum err_code code = call_revision(call, "at", "now", &scope, REVISION_TO_READ, &at);
-    if (!code && path.size && path.size == scope.key.size)
+    bool is_plain = path.size == scope.key.size;
+    if (!code && path.size && (is_plain || call_parameter(call, "file").size))
         code = privacy_find_file(&call->client, path, at.revision, &file, &call->err);
     if (code)
         return code;
     char *when = at.revision == at.source ? mem_xformat("%" PRId64, at.source)
                                           : bytes_to_text(call_parameter(call, "at"));
     json_object_set_new(call->response, "revision", json_integer(at.source));
-    json_object_set_new(call->response, "command", web_restore_command(call, when, path, true));
+    json_t *commands = json_array();
+    json_object_set_new(call->response, "commands", commands);
+    code = file.exists ? add_file(call, path, at.revision, &file) : add_folder(call, scope, at.revision);
+    if (!code && !file.exists)
+        code = add_pins(call, scope);
+    if (!code && call_parameter(call, "at").size && (is_plain || !file.exists))
+        code = call_add_restore(call, when, at.revision, path, commands);
     free(when);
-    if (file.exists)
-        return add_file(call, path, at.revision, &file);
-    code = add_folder(call, scope, at.revision);
-    return code ? code : add_pins(call, scope);
+    return code;
 }

@@ -95,7 +95,7 @@ static enum err_code read_log(struct web_call *call, struct change_log *log, boo
 enum err_code web_log(struct web_call *call)
 {
     struct bytes path = call_parameter(call, "path");
-    struct history_scope scope = revision_argument_scope(path);
+    struct history_scope scope = call_parameter(call, "file").size ? (struct history_scope){HISTORY_FILE, path} : revision_argument_scope(path);
     struct revision_argument since, until = {0}, now = {0};
     enum err_code code = call_revision(call, "since", "0", &scope, REVISION_BOUND, &since);
     if (!code)
@@ -121,7 +121,8 @@ enum err_code web_log(struct web_call *call)
 
 struct diff {
     struct web_call *call;
-    const char *before; /* as an argument of restore */
+    kv_rev revision; /* that commands restore */
+    const char *before; /* its name */
     struct patch_writer writer;
     struct privacy privacy;
     json_t *files;
@@ -149,6 +150,15 @@ static enum err_code may_show(struct diff *diff, const struct file_change *chang
                                 &difference->after, ret, err);
 }
 
+/* An empty path gets no command. */
+static enum err_code add_commands(struct diff *diff, json_t *object, struct bytes first, struct bytes second)
+{
+    json_t *commands = json_array();
+    json_object_set_new(object, "commands", commands);
+    enum err_code code = call_add_restore(diff->call, diff->before, diff->revision, first, commands);
+    return code ? code : call_add_restore(diff->call, diff->before, diff->revision, second, commands);
+}
+
 static enum err_code add_file(struct diff *diff, const struct file_change *change)
 {
     const struct history_difference *difference = &change->difference;
@@ -164,11 +174,8 @@ static enum err_code add_file(struct diff *diff, const struct file_change *chang
                             ? web_text(bytes_of(patch.data, is_cut ? PATCH_BYTES_MAX : patch.size))
                             : json_null());
     json_object_set_new(file, "isCut", json_boolean(is_cut));
-    json_object_set_new(file, "command",
-                        change->kind == CHANGE_RENAMED || change->kind == CHANGE_EXCHANGED
-                            ? json_null()
-                            : web_restore_command(diff->call, diff->before, difference->key,
-                                                  difference->before.exists));
+    if (!code)
+        code = add_commands(diff, file, change->from, difference->key);
     json_array_append_new(diff->files, file);
     buf_release(&patch);
     return code;
@@ -208,13 +215,6 @@ static void widen(struct bytes *common, struct bytes key)
     }
 }
 
-static void add_command(struct diff *diff, struct bytes path, bool did_exist)
-{
-    json_object_set_new(diff->call->response, "scope", web_key(path, false));
-    json_object_set_new(diff->call->response, "command",
-                        web_restore_command(diff->call, diff->before, path, did_exist));
-}
-
 static enum err_code add_entry(struct diff *diff, const struct log_entry *entry)
 {
     const struct file_change *first = entry->changes;
@@ -224,10 +224,8 @@ static enum err_code add_entry(struct diff *diff, const struct log_entry *entry)
         if (entry->changes[i].from.size)
             widen(&common, entry->changes[i].from);
     }
-    add_command(diff, common,
-                first->kind != CHANGE_CREATED || !bytes_equal(common, first->difference.key));
     size_t index = (size_t)call_number(diff->call, "after", 0, INT32_MAX, 0);
-    enum err_code code = ERR_OK;
+    enum err_code code = entry->change_count > 1 ? add_commands(diff, diff->call->response, common, BYTES_EMPTY) : ERR_OK;
     while (!code && index < entry->change_count && !is_full(diff))
         code = add_file(diff, &entry->changes[index++]);
     if (index < entry->change_count)
@@ -253,7 +251,8 @@ static enum err_code diff_revision(struct diff *diff, struct history_scope scope
     code = change_log_next(log, &entry, &call->err);
     if (!code && entry) {
         /* An editor's save may have begun earlier. */
-        snprintf(before, sizeof(before), "%" PRId64, entry->changes[0].before_revision);
+        diff->revision = entry->changes[0].before_revision;
+        snprintf(before, sizeof(before), "%" PRId64, diff->revision);
         diff->before = before;
         json_object_set_new(call->response, "entry", entry_of(entry));
         code = entry->is_cut ? compare(diff, scope, at.revision - 1, at.revision)
@@ -278,10 +277,12 @@ static enum err_code diff_range(struct diff *diff, struct bytes path)
     snprintf(before, sizeof(before), "%" PRId64, from.source);
     diff->before =
         from.revision == from.source ? before : (const char *)call_parameter(call, "from").data;
-    add_command(diff, path, true);
+    diff->revision = from.revision;
     json_object_set_new(call->response, "from", json_integer(from.source));
     json_object_set_new(call->response, "to", json_integer(to.source));
     code = compare(diff, scope, from.revision, to.revision);
+    if (!code)
+        code = add_commands(diff, call->response, path, BYTES_EMPTY);
     diff->before = NULL;
     return code;
 }

@@ -59,15 +59,32 @@ enum err_code privacy_find_file(struct client *client, struct bytes key, kv_rev 
     return code;
 }
 
+/* *ret_revision stays 0 if the file exists. */
+static enum err_code find_last(struct client *client, struct bytes key, kv_rev *ret_revision,
+                               struct history_state *ret, struct err *err)
+{
+    struct history_result result;
+    struct history_query query = {
+        .kind = HISTORY_LOG, .scope = {HISTORY_FILE, key}, .serializable = true, .limit = 1};
+    enum err_code code = privacy_find_file(client, key, 0, ret, err);
+    if (code || ret->exists)
+        return code;
+    if ((code = client_query_history(client, &query, &result, err)) != ERR_OK || !result.count)
+        return code;
+    *ret_revision = result.points[0].revision - 1;
+    return privacy_find_file(client, key, *ret_revision, ret, err);
+}
+
 enum err_code privacy_check(struct privacy *privacy, struct bytes key, kv_rev revision,
                             const struct history_state *state, bool *is_public, struct err *err)
 {
     struct history_state now = {0};
+    kv_rev last = 0;
     if (!state->exists || !*is_public)
         return ERR_OK;
     enum err_code code = privacy->is_known ? ERR_OK : learn_default(privacy, err);
     if (!code)
-        code = privacy_find_file(privacy->client, key, 0, &now, err);
+        code = find_last(privacy->client, key, &last, &now, err);
     *is_public = allows(&state->meta, S_IROTH, !privacy->has_private_keys) &&
                  (!now.exists || allows(&now.meta, S_IROTH, !privacy->has_private_keys));
     for (size_t size = 0; size < key.size && !code && *is_public; size++) {
@@ -75,7 +92,7 @@ enum err_code privacy_check(struct privacy *privacy, struct bytes key, kv_rev re
             continue;
         code = check_folder(privacy->client, bytes_of(key.data, size), revision, is_public, err);
         if (!code)
-            code = check_folder(privacy->client, bytes_of(key.data, size), 0, is_public, err);
+            code = check_folder(privacy->client, bytes_of(key.data, size), last, is_public, err);
     }
     return code;
 }

@@ -1,7 +1,7 @@
 /* Finds out whether every user of a host can read a file.
  *
- * As in snapshots, the file and all folders above it must allow that both at the revision and now.
- * An access ACL counts as a restriction.
+ * As in snapshots, the file and all folders above it must allow that both at the revision and now,
+ * or when that name last had a file. An access ACL counts as a restriction.
  */
 #ifndef FS_WEB_PRIVACY_H
 #define FS_WEB_PRIVACY_H

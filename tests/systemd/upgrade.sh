@@ -49,4 +49,4 @@ is "the unit" "$(property $unit MainPID) $(property $unit NRestarts)" "$main 0"
 until_true "the journal" journal_has $unit warning "restarting it"
 
 must systemctl stop reader concordfs-mount@client $unit mnt-fstab.mount
-is "what is left" "$(output_of findmnt -n -t fuse.concordfs)$(output_of systemctl --failed --no-legend 'concordfs*')" ""
+is "what is left" "$(output_of findmnt -n -t fuse.concordfs)$(output_of systemctl list-units --failed --no-legend 'concordfs*')" ""

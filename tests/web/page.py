@@ -160,6 +160,26 @@ class Test:
             self.open(view).activate("button", "Show the content")
             self.browser.wait_for(".patch", "new-secret")
 
+    def is_careful_with_renames(self) -> None:
+        (self.app / "key").rename(self.app / "moved")
+        (self.app / "closed").rename(self.app.parent / "closed")
+        page = self.open("history")
+        page.activate(".timeline > li:first-child a", "Revision")
+        page.wait_for(".card", "To make /app/closed", "--dry-run", "To delete /closed")
+        self.open("files?path=/app/moved").activate("td a", "modified")
+        page.wait_for(".withheld", "not world-readable")
+
+    def shows_odd_keys(self) -> None:
+        for key in ("/keys/k", "/keys/k/", "/keys/k/below", "relative"):
+            self.run("put", key, f"value of {key}")
+        page = self.open("files?path=/keys/k/")
+        page.activate("td a", "(empty name)")
+        page.activate("button", "Show the content")
+        page.wait_for(".patch", "value of /keys/k/")
+        self.open("files?path=/keys/k").activate("td a", "created")
+        page.wait_for(".command", "--dry-run")
+        self.open("files?path=").wait_for("td a", "relative")
+
     def pages_long_lists(self) -> None:
         (self.app / "many").mkdir()
         for number in range(120):
@@ -236,6 +256,8 @@ def main() -> None:
             test.filters_and_compares,
             test.keeps_text_text,
             test.hides_private_files,
+            test.is_careful_with_renames,
+            test.shows_odd_keys,
             test.pages_long_lists,
             test.skims_a_large_change,
             test.shows_a_failed_command,

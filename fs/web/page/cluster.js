@@ -135,7 +135,10 @@ function latency() {
 export const cluster = {
   title: "Cluster",
   everyMs: 0,
-  controls: () => tag("h1", "Cluster"),
+  controls() {
+    Object.assign(fleet, {hosts: [], dueAt: 0});
+    return tag("h1", "Cluster");
+  },
   async content(context) {
     const {status, params} = context, span = SPANS.find(({name}) => name === params.span) || SPANS[0];
     await refreshHosts(context);

@@ -1,9 +1,9 @@
 // The part of "History" that shows one change, or compares two points.
 import {request} from "./api.js";
 import {element, tag} from "./dom.js";
-import {counted, moment} from "./format.js";
+import {counted, moment, visible} from "./format.js";
 import {authorOf} from "./history.js";
-import {buttonLink, card, command, foldedCommand, form, link, pager, reveal, state} from "./parts.js";
+import {buttonLink, card, foldedCommands, form, link, pager, restoreCommands, reveal, state} from "./parts.js";
 import {decode} from "./route.js";
 
 /**
@@ -20,7 +20,7 @@ function lines(patch) {
     if (start || sign === "#" || (isInHunk && sign === "\\"))
       return tag("div.remark", tag("span"), tag("span"), tag("code", start ? line : line.slice(2)));
     return isInHunk && tag(sign === "+" ? "div.added" : sign === "-" ? "div.removed" : "div",
-      tag("span", sign !== "+" && before++), tag("span", sign !== "-" && after++), tag("code", line));
+      tag("span", sign !== "+" && before++), tag("span", sign !== "-" && after++), tag("code", visible(line)));
   }).filter(Boolean);
 }
 
@@ -31,21 +31,21 @@ function lines(patch) {
  */
 function fileCard(file, at, hasOwnCommand) {
   const shown = file.patch === null ? [] : lines(file.patch);
-  return card([tag(`span.kind.${file.kind}`, file.kind), tag("span.mono", file.text)],
+  return card([tag(`span.kind.${file.kind}`, file.kind), tag("span.mono", visible(file.text))],
     [link("history", {path: file.key}, "History"),
       file.kind !== "deleted" && link("files", {path: file.key, at}, "Open")],
     file.patch === null && reveal(file.key),
     shown.length > 0 && element("div.patch", {"tabindex": 0, "role": "group", "aria-label": "Diff"}, shown),
     file.isCut && tag("p.note", "This diff is cut short; “concordfs diff” prints all of it."),
-    hasOwnCommand && foldedCommand("Restore only this", file.command));
+    hasOwnCommand && foldedCommands("Restore only this", file.commands));
 }
 
-/** @param {Diff} diff */
-function overview({entry, from, to, scope, command: text}) {
-  const restore = text && [
-    tag("p.muted", "To make ", tag("span.mono", decode(scope)),
-      " what it was before, which also undoes later changes:"),
-    command(text)];
+/**
+ * @param {Diff} diff
+ * @param {Restore[]} commands
+ */
+function overview({entry, from, to}, commands) {
+  const restore = commands.length > 0 && restoreCommands(commands);
   if (!entry)
     return card(`From revision ${from} to ${to}`, null, restore && tag("div.body", restore));
   const size = `${entry.isCut ? "over " : ""}${counted(entry.count, "change")}`;
@@ -68,9 +68,10 @@ export const diff = {
     const response = await request("diff", params, context), {files, next} = response;
     if (!files.length && !next)
       return state(params.revision ? "This revision has changed no file here" : "There are no differences");
-    const hasOwnCommands = files.length > 1 || files.some(file => file.command !== response.command);
+    const isSingle = response.entry ? response.entry.count === 1 : files.length === 1 && !next && !params.after;
     return [
-      overview(response), files.map(file => fileCard(file, params.revision || params.to, hasOwnCommands)),
+      overview(response, isSingle ? files[0].commands : response.commands || []),
+      files.map(file => fileCard(file, params.revision || params.to, !isSingle)),
       pager(params.after && buttonLink("diff", {...params, after: undefined}, "First files"),
         next && buttonLink("diff", {...params, after: next}, "More files")),
     ];

@@ -1,9 +1,9 @@
 // The view "Files": a folder or a file, now or at a point of the history.
 import {request} from "./api.js";
 import {element, tag} from "./dom.js";
-import {bytes, moment} from "./format.js";
+import {bytes, moment, visible} from "./format.js";
 import {authorOf, diffOf} from "./history.js";
-import {badge, buttonLink, card, foldedCommand, form, link, pager, reveal, state, table} from "./parts.js";
+import {badge, buttonLink, card, foldedCommands, form, link, pager, reveal, state, table} from "./parts.js";
 import {decode} from "./route.js";
 
 const VERSIONS_MAX = 10, PINS_MAX = 20, LINES_MAX = 5000;
@@ -29,8 +29,9 @@ function crumbs(path, at) {
  */
 function folder({path, names = [], next}, params) {
   const rows = names.map(name => [
-    link("files", {path: name.key, at: params.at},
-      tag(name.type === "directory" ? "span.folder" : "span.file", decode(name.key.slice(path.length)))),
+    link("files", {path: name.key, at: params.at, file: name.key === path ? "1" : undefined},
+      tag(name.type === "directory" ? "span.folder" : "span.file",
+        decode(name.key.slice(path.length)) || "(empty name)")),
     name.type === "file" ? bytes(name.size) : name.type !== "directory" && badge("absent", name.type),
     tag("span.mono", name.mode), name.owner, moment(name.time),
   ]);
@@ -55,7 +56,8 @@ function file({key, type, size, mode, owner, time}, {content = "", withheld}) {
       : withheld ? tag("div.withheld", `This file is ${withheld === "large" ? "larger than 1 MiB" : "binary"}.`)
         : !content ? tag("div.withheld", "It has no content.")
           : element("div.patch.plain", {"tabindex": 0, "role": "group", "aria-label": "Content"},
-            lines.slice(0, LINES_MAX).map((line, index) => tag("div", tag("span", index + 1), tag("code", line)))),
+            lines.slice(0, LINES_MAX)
+              .map((line, index) => tag("div", tag("span", index + 1), tag("code", visible(line))))),
     lines.length > LINES_MAX && tag("p.note", `These are the first ${LINES_MAX} of ${lines.length} lines.`),
   ];
 }
@@ -65,19 +67,20 @@ function file({key, type, size, mode, owner, time}, {content = "", withheld}) {
  * @param {Context} context
  */
 async function versions({path, revision}, context) {
-  const {entries, next} = await request("log", {path, limit: String(VERSIONS_MAX)}, context);
+  const {entries, next} = await request("log", {path, file: "1", limit: String(VERSIONS_MAX)}, context);
   const shown = entries.find(entry => entry.revision <= revision);
   const rows = entries.map(entry => {
     const change = entry.changes.find(({kind}) => kind !== "deleted"), at = String(entry.revision);
     return [
-      [change ? link("files", {path: change.key, at}, at) : at, entry === shown && [" ", badge("leader", "shown")]],
+      [change ? link("files", {path: change.key, at, file: "1"}, at) : at,
+        entry === shown && [" ", badge("leader", "shown")]],
       moment(entry.time), [authorOf(entry), entry.message && ` ${entry.message}`],
       link("diff", diffOf(entry, path), entry.changes[0].kind),
     ];
   });
   return card("Versions", next && link("history", {path}, "All versions"),
     rows.length ? table(["Revision", "Time.wide", "Author.text", "Change"], rows)
-      : tag("p.note", "It has not changed since the history begins."));
+      : tag("p.note", "The history has no change of it."));
 }
 
 /** @param {Pin[]} pins */
@@ -103,7 +106,7 @@ export const files = {
       card(crumbs(path, at), [at && badge("late", `as of revision ${response.revision}`),
         at && link("diff", {path, from: at}, "Compare with now"), link("history", {path}, "History")],
       response.file ? file(response.file, response) : folder(response, params),
-      at && foldedCommand("Restore this state", response.command)),
+      foldedCommands("Restore this state", response.commands)),
       response.file ? await versions(response, context) : pinList(response.pins || []),
     ];
   },

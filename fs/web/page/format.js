@@ -41,3 +41,10 @@ export const moment = time => time === null ? "" : `${day(time)} ${clock(time)}`
 
 /** @param {string} text */
 export const sentence = text => text.charAt(0).toUpperCase() + text.slice(1) + (/[.?]$/.test(text) ? "" : ".");
+
+/**
+ * Spells out a carriage return, and the characters that would reorder the text around them.
+ * @param {string} text
+ */
+export const visible = text => text.replace(/[\r\u202a-\u202e\u2066-\u2069]/g,
+  character => character === "\r" ? "\\r" : `\\u${character.charCodeAt(0).toString(16)}`);

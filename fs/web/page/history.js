@@ -1,7 +1,7 @@
 // The view "History": a timeline of changes.
 import {request} from "./api.js";
 import {tag} from "./dom.js";
-import {clock, counted, day, moment} from "./format.js";
+import {clock, counted, day, moment, visible} from "./format.js";
 import {badge, buttonLink, card, form, link, pager, state} from "./parts.js";
 
 /**
@@ -31,7 +31,7 @@ function item(entry, path) {
   return tag("li", tag("time.muted", clock(entry.time)),
     tag("div", tag("p", authorOf(entry)), entry.message && tag("p.message", entry.message),
       tag("ul.changes", entry.changes.map(change => tag("li", tag(`span.kind.${change.kind}`, change.kind),
-        tag("span.mono", change.text))),
+        tag("span.mono", visible(change.text)))),
       others > 0 && tag("li.muted", `and ${entry.isCut ? "over " : ""}${counted(others, "more change")}`))),
     link("diff", diffOf(entry, path), `Revision ${entry.revision}`));
 }
@@ -64,7 +64,7 @@ export const history = {
     return [
       timeline(entries, path),
       !entries.length && (next ? state("Nothing matches so far", `The search has reached ${moment(next.time)}.`)
-        : isFiltered ? state("No change matches", "A path is a whole key, such as /app/port.")
+        : isFiltered ? state("No change matches", path && !floor && "A path is a whole key, such as /app/port.")
           : state("Nothing has changed yet", "Each save appears here.")),
       floor && tag("p.note", `The history begins with revision ${floor.revision}`,
         floor.time && ` of ${moment(floor.time)}`, "; earlier changes were compacted."),

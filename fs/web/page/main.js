@@ -154,6 +154,7 @@ addEventListener("click", ({target}) => {
     copy(/** @type {Element} */ (/** @type {Element} */ (target).previousElementSibling));
   } else if (action === "reveal") {
     revealed.push(key);
+    /** @type {HTMLElement} */ (/** @type {Element} */ (target).closest(".card")).focus({preventScroll: true});
     loaded = {revision: null, time: 0};
     poll();
   }

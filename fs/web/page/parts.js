@@ -28,7 +28,8 @@ export const badge = (kind, text = kind) => tag(`span.badge.${kind}`, text);
  * @param {Content[]} content
  */
 export const card = (title, aside, ...content) =>
-  tag("section.card", tag("div.heading", tag("h2", title), aside && tag("div.aside", aside)), content);
+  element("section.card", {tabindex: -1},
+    tag("div.heading", tag("h2", title), aside && tag("div.aside", aside)), content);
 
 /**
  * Stands where there is nothing else to show.
@@ -41,11 +42,19 @@ export const state = (title, ...content) => tag("div.state", tag("h2", title), c
 export const command = text => tag("div.command", tag("code", text),
   element("button", {"data-action": "copy", "aria-label": "Copy the command"}, "Copy"));
 
+/** @param {Restore[]} commands */
+export const restoreCommands = commands => commands.map(({text, path, isDryRun, deletes}) => [
+  tag("p.muted", deletes ? "To delete " : "To make ", tag("span.mono", decode(path)),
+    deletes ? ", which did not exist then" : " what it was, which also undoes later changes",
+    isDryRun ? ". This lists what that would do; then run it without --dry-run:" : ":"),
+  command(text)]);
+
 /**
  * @param {string} summary
- * @param {string | null | undefined} text
+ * @param {Restore[]} commands
  */
-export const foldedCommand = (summary, text) => text && tag("details.restore", tag("summary", summary), command(text));
+export const foldedCommands = (summary, commands) =>
+  commands.length > 0 && tag("details.restore", tag("summary", summary), restoreCommands(commands));
 
 /** @param {Key} key */
 export const reveal = key => tag("div.withheld", "This file is not world-readable.",

@@ -96,11 +96,19 @@ interface Log {
   floor?: {revision: number; time: number | null};
 }
 
+interface Restore {
+  text: string;
+  path: Key;
+  isDryRun: boolean;
+  /** The path did not exist then. */
+  deletes: boolean;
+}
+
 interface FileDiff extends Change {
   /** null: it is not world-readable. */
   patch: string | null;
   isCut: boolean;
-  command: string | null;
+  commands: Restore[];
 }
 
 interface Diff {
@@ -108,8 +116,7 @@ interface Diff {
   entry?: Entry;
   from?: number;
   to?: number;
-  scope?: Key;
-  command?: string | null;
+  commands?: Restore[];
   next?: Key;
 }
 
@@ -131,7 +138,7 @@ interface Pin {
 interface Files {
   path: Key;
   revision: number;
-  command: string | null;
+  commands: Restore[];
   names?: Attributes[];
   pins?: Pin[];
   next?: Key;
