@@ -9,8 +9,8 @@
  *     diff      path revision|from to           a page of the files of a change or a comparison
  *     files     path at                         a page of a folder, or a file
  *
- * With "file", path is only the file of that key. A page begins after "after". Times are in "zone". Content that is not world-readable is sent only
- * for the keys of "reveal".
+ * With "file", path is only the file of that key. A page begins after "after". Times are in "zone".
+ * Content that is not world-readable is sent only for the keys of "reveal".
  */
 #ifndef FS_WEB_API_H
 #define FS_WEB_API_H

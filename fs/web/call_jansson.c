@@ -101,8 +101,11 @@ static enum err_code find_folder(struct web_call *call, struct history_scope sco
                                  bool *is_found)
 {
     struct history_result result;
-    struct history_query query = {
-        .kind = HISTORY_LIST, .scope = scope, .serializable = true, .revision = revision, .limit = 1};
+    struct history_query query = {.kind = HISTORY_LIST,
+                                  .scope = scope,
+                                  .serializable = true,
+                                  .revision = revision,
+                                  .limit = 1};
     enum err_code code = client_query_history(&call->client, &query, &result, &call->err);
     *is_found |= code == ERR_OK;
     return code == ERR_NOT_FOUND ? ERR_OK : code;
@@ -128,8 +131,8 @@ enum err_code call_add_restore(struct web_call *call, const char *when, kv_rev r
     describe_shell_word(when, &command);
     describe_shell_word(word, &command);
     free(word);
-    json_array_append_new(commands, json_pack("{so so sb sb}", "text", take_string(&command), "path",
-                                              web_key(path, false), "isDryRun", is_folder, "deletes",
-                                              !did_exist));
+    json_array_append_new(commands, json_pack("{so so sb sb}", "text", take_string(&command),
+                                              "path", web_key(path, false), "isDryRun", is_folder,
+                                              "deletes", !did_exist));
     return code;
 }

@@ -112,7 +112,8 @@ enum err_code web_files(struct web_call *call)
     json_object_set_new(call->response, "revision", json_integer(at.source));
     json_t *commands = json_array();
     json_object_set_new(call->response, "commands", commands);
-    code = file.exists ? add_file(call, path, at.revision, &file) : add_folder(call, scope, at.revision);
+    code = file.exists ? add_file(call, path, at.revision, &file)
+                       : add_folder(call, scope, at.revision);
     if (!code && !file.exists)
         code = add_pins(call, scope);
     if (!code && call_parameter(call, "at").size && (is_plain || !file.exists))

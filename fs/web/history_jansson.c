@@ -95,7 +95,9 @@ static enum err_code read_log(struct web_call *call, struct change_log *log, boo
 enum err_code web_log(struct web_call *call)
 {
     struct bytes path = call_parameter(call, "path");
-    struct history_scope scope = call_parameter(call, "file").size ? (struct history_scope){HISTORY_FILE, path} : revision_argument_scope(path);
+    struct history_scope scope = call_parameter(call, "file").size
+                                     ? (struct history_scope){HISTORY_FILE, path}
+                                     : revision_argument_scope(path);
     struct revision_argument since, until = {0}, now = {0};
     enum err_code code = call_revision(call, "since", "0", &scope, REVISION_BOUND, &since);
     if (!code)
@@ -121,7 +123,7 @@ enum err_code web_log(struct web_call *call)
 
 struct diff {
     struct web_call *call;
-    kv_rev revision; /* that commands restore */
+    kv_rev revision;    /* that commands restore */
     const char *before; /* its name */
     struct patch_writer writer;
     struct privacy privacy;
@@ -151,12 +153,15 @@ static enum err_code may_show(struct diff *diff, const struct file_change *chang
 }
 
 /* An empty path gets no command. */
-static enum err_code add_commands(struct diff *diff, json_t *object, struct bytes first, struct bytes second)
+static enum err_code add_commands(struct diff *diff, json_t *object, struct bytes first,
+                                  struct bytes second)
 {
     json_t *commands = json_array();
     json_object_set_new(object, "commands", commands);
-    enum err_code code = call_add_restore(diff->call, diff->before, diff->revision, first, commands);
-    return code ? code : call_add_restore(diff->call, diff->before, diff->revision, second, commands);
+    enum err_code code =
+        call_add_restore(diff->call, diff->before, diff->revision, first, commands);
+    return code ? code
+                : call_add_restore(diff->call, diff->before, diff->revision, second, commands);
 }
 
 static enum err_code add_file(struct diff *diff, const struct file_change *change)
@@ -225,7 +230,9 @@ static enum err_code add_entry(struct diff *diff, const struct log_entry *entry)
             widen(&common, entry->changes[i].from);
     }
     size_t index = (size_t)call_number(diff->call, "after", 0, INT32_MAX, 0);
-    enum err_code code = entry->change_count > 1 ? add_commands(diff, diff->call->response, common, BYTES_EMPTY) : ERR_OK;
+    enum err_code code = entry->change_count > 1
+                             ? add_commands(diff, diff->call->response, common, BYTES_EMPTY)
+                             : ERR_OK;
     while (!code && index < entry->change_count && !is_full(diff))
         code = add_file(diff, &entry->changes[index++]);
     if (index < entry->change_count)

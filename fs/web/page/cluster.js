@@ -30,7 +30,7 @@ function summary(problems) {
   if (!problems.length)
     return tag("p.healthy", tag("strong", "Healthy."), " All members respond, and there is no alarm.");
   return tag("ul.problems", problems.map(problem => tag(problem.isUrgent ? "li.urgent" : "li",
-    tag("p", tag("strong", problem.text), " ", problem.link && [element("a", {href: problem.link}, "See why."), " "],
+    tag("p", tag("strong", problem.text), " ", problem.link && [element("a", {href: problem.link}, "Show them."), " "],
       problem.advice),
     problem.command && command(problem.command))));
 }

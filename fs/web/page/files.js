@@ -33,7 +33,7 @@ function folder({path, names = [], next}, params) {
       tag(name.type === "directory" ? "span.folder" : "span.file",
         decode(name.key.slice(path.length)) || "(empty name)")),
     name.type === "file" ? bytes(name.size) : name.type !== "directory" && badge("absent", name.type),
-    tag("span.mono", name.mode), name.owner, moment(name.time),
+    tag("span.mono", name.mode || "default"), name.owner || "default", moment(name.time),
   ]);
   return [
     rows.length ? table(["Name.text", "Size.number", "Mode.wide", "Owner.wide", "Modified.wide"], rows)

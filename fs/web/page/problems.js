@@ -4,7 +4,7 @@ import {counted, sentence} from "./format.js";
 import {metric} from "./metrics.js";
 import {address} from "./route.js";
 
-const NEARLY_FULL = 0.8;
+const NEARLY_FULL = 0.8, LOW_DISK = 2 ** 30;
 const QUOTA_COMMAND = "put .concordfs/config/quota SIZE";
 
 /**
@@ -31,7 +31,7 @@ function ofAlarm(status, text) {
   const [advice, words] = text.startsWith("disk") ? ["Free space there, or delete older history:", "compact 1d"]
     : text.includes("quota") ? ["Delete files, or raise the quota:", QUOTA_COMMAND]
       : ["When its cause is gone:", "alarm disarm"];
-  return {isUrgent: true, text: `Alarm: ${text}.`, advice, command: commandFor(status, words)};
+  return {isUrgent: true, text: `Alarm: ${text.split(";")[0]}.`, advice, command: commandFor(status, words)};
 }
 
 /**
@@ -51,8 +51,11 @@ function ofField(status, name, text) {
   if (name === "conflicts")
     return {...warning("List, restore or drop them:", "conflicts"),
       text: `${counted(Number(text), "file")} could not be saved on this member's mount.`};
-  if (name === "history" && text.endsWith("nearly full"))
-    return {...warning("Free space, or raise the quota:", QUOTA_COMMAND), text: `History is kept ${text}.`};
+  if (name === "history" && text.endsWith("quota nearly full") &&
+      Number(field(status, "quota_used")) > Number(field(status, "quota_limit")) / 2)
+    return {...warning("Raise it:", QUOTA_COMMAND), text: "History is deleted early, because of the quota."};
+  if (name === "history" && text.endsWith("disk nearly full") && Number(field(status, "disk_free")) < LOW_DISK)
+    return {...warning("Free space, or delete more:", "compact 1d"), text: "History is deleted early, for the disk."};
   if (name === "clock_behind_s")
     return {isUrgent: false, text: `The clock of this host is ${text} s behind.`, advice: "Synchronize it:",
       command: "timedatectl set-ntp true"};
@@ -101,11 +104,15 @@ export function problemsOfHosts(status, hosts) {
   const failed = hosts.filter(host => host.state === "failed").length;
   const late = hosts.filter(host => host.state === "late" && (host.lagSeconds === null || host.lagSeconds > 30) &&
     host.reason !== "the command is running").length;
+  const absent = hosts.filter(host => host.state === "absent").length;
   return [
     {isUrgent: false, text: `The command has failed on ${counted(failed, "host")}.`, count: failed,
       link: address("hosts", {state: "failed"}), advice: "Publish a correction, or run this on each host:",
       command: "concordfs host retry"},
     {isUrgent: false, text: `${counted(late, "host")} ${late === 1 ? "is" : "are"} late.`, count: late,
       link: address("hosts", {state: "late"}), command: commandFor(status, "wait")},
+    {isUrgent: false, text: `${counted(absent, "absent host")} may lack the last change.`, count: absent,
+      link: address("hosts", {state: "absent"}), advice: "If one is gone for good:",
+      command: commandFor(status, "host revoke NAME")},
   ].filter(problem => problem.count);
 }
