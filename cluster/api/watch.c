@@ -310,10 +310,10 @@ static void on_events(struct kv_watch *watch, const struct kv_event *const *even
     else
         send(stream, &head, body);
     blob_unref(body);
-    arena_release(&arena);
     watching->was_told = true;
     if (count)
         watching->position = events[count - 1]->item.mod_revision;
+    arena_release(&arena);
     pause_if_unread(stream);
     reply_flush(stream->api);
 }
