@@ -289,9 +289,8 @@ void status_write(const struct status_writer *to, const struct kv_status *status
     format_advice(to, status);
     if (status->is_exposed)
         status_write_text(to, "warning", STATUS_EXPOSED);
-    status_report_add(to->report, &(struct status_field){.name = BYTES_LITERAL(STATUS_PRIVATE_KEYS),
-                                                         .type = STATUS_FLAG,
-                                                         .number = status->is_guarded});
+    if (status->is_guarded)
+        status_write_text(to, STATUS_CLIENT_KEYS, "private");
     format_store(to, status);
     format_log(to, status);
     format_reads(to, &status->reads);

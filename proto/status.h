@@ -8,7 +8,7 @@
 
 /* In the status and in the log. */
 #define STATUS_QUOTA_FULL "quota full: delete files, or raise the setting \"quota\""
-#define STATUS_PRIVATE_KEYS "private_keys" /* only in the report: kv_status.is_guarded */
+#define STATUS_CLIENT_KEYS "client keys" /* the name of a line that kv_status.is_guarded adds */
 #define STATUS_EXPOSED                                                                             \
     "clients need a certificate, but every local user can read their keys on a mount: "            \
     "run \"concordfs put .concordfs/config/client_keys private\""

@@ -3,7 +3,6 @@
 #include <sys/stat.h>
 
 #include "proto/status.h"
-#include "proto/status_report.h"
 
 static bool allows(const struct meta *meta, unsigned bit, bool by_default)
 {
@@ -18,11 +17,8 @@ static enum err_code learn_default(struct privacy *privacy, struct err *err)
     struct socket_response response = {0};
     enum err_code code = client_call(
         privacy->client, &(struct socket_request){.kind = SOCKET_STATUS}, &response, err);
-    const struct status_field *field = !code && response.report ? response.report->fields : NULL;
-    while (field && !bytes_equal(field->name, BYTES_LITERAL(STATUS_PRIVATE_KEYS)))
-        field = field->next;
     privacy->is_known = true;
-    privacy->has_private_keys = !field || field->number;
+    privacy->has_private_keys = code || status_find(response.status, STATUS_CLIENT_KEYS).size;
     return code;
 }
 
