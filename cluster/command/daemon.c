@@ -23,10 +23,9 @@
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 
-#define LOG_SIZE_MAX (1 * MIB) /* of DATA/log, then it is put aside once */
-#define PROGRESS_MARK 'p'      /* on the pipe: a line of progress follows */
-#define NOTICE_MARK                                                                                \
-    'n' /* a line follows that stays on the terminal; any other byte is the status */
+#define LOG_SIZE_MAX (1 * MIB)      /* of DATA/log, then it is put aside once */
+#define PROGRESS_MARK 'p'           /* on the pipe: a line of progress follows */
+#define NOTICE_MARK 'n'             /* a line follows that stays on the terminal; any other byte is the status */
 
 /* ---- what is said ---- */
 
@@ -51,8 +50,7 @@ static void write_pipe(int fd, const void *from, size_t size)
         continue;
 }
 
-/* A line break inside, as a path may have one, would make the parent read the next byte as the
- * status. */
+/* A line break inside, as a path may have one, would make the parent read the next byte as the status. */
 static void send_line(const struct daemon *daemon, char mark, const char *line)
 {
     char *message = mem_xformat("%c%.*s\n", mark, (int)strcspn(line, "\n"), line);
@@ -89,8 +87,7 @@ void daemon_tell(struct daemon *daemon, int status, const char *sentence)
         write_pipe(daemon->ready_fd, sentence, strlen(sentence));
     close(daemon->ready_fd);
     daemon->ready_fd = -1;
-    /* Files of the command line were found from where it was called; from here on that folder may
-     * be unmounted. */
+    /* Files of the command line were found from where it was called; from here on that folder may be unmounted. */
     if (status == CMD_OK && chdir("/") != 0)
         daemon_say(daemon, LOG_LEVEL_WARNING, "the working directory stays in use");
 }
@@ -177,8 +174,7 @@ static int wait_for_child(const struct daemon *daemon, int fd)
     return status;
 }
 
-/* Opens /dev/null for each closed standard stream, so that the pipe gets no number that
- * say_into_log replaces. */
+/* Opens /dev/null for each closed standard stream, so that the pipe gets no number that say_into_log replaces. */
 static void fill_standard_streams(void)
 {
     int fd;
@@ -208,7 +204,7 @@ int daemon_run(struct daemon *daemon, int (*run)(void *context), void *context)
         close(ends[1]);
         int status = wait_for_child(daemon, ends[0]);
         if (status != CMD_OK)
-            waitpid(child, NULL, 0); /* so that a retry finds the data folder unlocked */
+            waitpid(child, NULL, 0);    /* so that a retry finds the data folder unlocked */
         return status;
     }
     close(ends[0]);
@@ -232,73 +228,29 @@ static bool take_peers(const char *list, struct start_options *ret)
 bool daemon_take_option(int option, const char *value, struct start_options *ret)
 {
     switch (option) {
-    case DAEMON_NAME:
-        ret->name = value;
-        return true;
-    case DAEMON_LISTEN:
-        ret->listen = value;
-        return true;
-    case DAEMON_ADVERTISE:
-        ret->advertise = value;
-        return true;
-    case DAEMON_CLUSTER:
-        ret->cluster = value;
-        return true;
-    case DAEMON_JOIN:
-        ret->join = value;
-        return true;
-    case DAEMON_LEARNER:
-        ret->learner = true;
-        return true;
-    case DAEMON_PEER:
-        return take_peers(value, ret);
-    case DAEMON_LISTEN_CLIENT:
-        ret->listen_client = value;
-        return true;
-    case DAEMON_ADVERTISE_CLIENT:
-        ret->advertise_client = value;
-        return true;
-    case DAEMON_LISTEN_HOSTS:
-        ret->listen_hosts = value;
-        return true;
-    case DAEMON_ADVERTISE_HOSTS:
-        ret->advertise_hosts = value;
-        return true;
-    case DAEMON_LISTEN_METRICS:
-        ret->listen_metrics = value;
-        return true;
-    case DAEMON_PROGRESS:
-        ret->progress = value;
-        return true;
-    case DAEMON_CERTIFICATE:
-        ret->certificate = value;
-        return true;
-    case DAEMON_KEY:
-        ret->key = value;
-        return true;
-    case DAEMON_PEER_CERTIFICATE:
-        ret->peer_certificate = value;
-        return true;
-    case DAEMON_PEER_KEY:
-        ret->peer_key = value;
-        return true;
-    case DAEMON_PEER_AUTHORITY:
-        ret->peer_authority = value;
-        return true;
-    case DAEMON_CLIENT_AUTHORITY:
-        ret->client_authority = value;
-        return true;
-    case DAEMON_TOKEN:
-        ret->token = value;
-        return true;
-    case DAEMON_PASSWORD_COST:
-        ret->password_cost = value;
-        return true;
-    case DAEMON_TOKEN_TTL:
-        ret->token_ttl_s = value;
-        return true;
-    default:
-        return false;
+    case DAEMON_NAME: ret->name = value; return true;
+    case DAEMON_LISTEN: ret->listen = value; return true;
+    case DAEMON_ADVERTISE: ret->advertise = value; return true;
+    case DAEMON_CLUSTER: ret->cluster = value; return true;
+    case DAEMON_JOIN: ret->join = value; return true;
+    case DAEMON_LEARNER: ret->learner = true; return true;
+    case DAEMON_PEER: return take_peers(value, ret);
+    case DAEMON_LISTEN_CLIENT: ret->listen_client = value; return true;
+    case DAEMON_ADVERTISE_CLIENT: ret->advertise_client = value; return true;
+    case DAEMON_LISTEN_HOSTS: ret->listen_hosts = value; return true;
+    case DAEMON_ADVERTISE_HOSTS: ret->advertise_hosts = value; return true;
+    case DAEMON_LISTEN_METRICS: ret->listen_metrics = value; return true;
+    case DAEMON_PROGRESS: ret->progress = value; return true;
+    case DAEMON_CERTIFICATE: ret->certificate = value; return true;
+    case DAEMON_KEY: ret->key = value; return true;
+    case DAEMON_PEER_CERTIFICATE: ret->peer_certificate = value; return true;
+    case DAEMON_PEER_KEY: ret->peer_key = value; return true;
+    case DAEMON_PEER_AUTHORITY: ret->peer_authority = value; return true;
+    case DAEMON_CLIENT_AUTHORITY: ret->client_authority = value; return true;
+    case DAEMON_TOKEN: ret->token = value; return true;
+    case DAEMON_PASSWORD_COST: ret->password_cost = value; return true;
+    case DAEMON_TOKEN_TTL: ret->token_ttl_s = value; return true;
+    default: return false;
     }
 }
 
@@ -312,13 +264,11 @@ static enum err_code try_access(const struct start *start, struct err *err)
     return code;
 }
 
-/* Adds the reason to DATA/log, if there is one: at a boot nobody reads standard error, and the
- * manual says to look there. */
+/* Adds the reason to DATA/log, if there is one: at a boot nobody reads standard error, and the manual says to look there. */
 static void log_refusal(const struct datadir *folder, const char *text)
 {
     char *path = datadir_route(folder, "log");
-    int log = open(path, O_WRONLY | O_APPEND | O_NOFOLLOW | O_CLOEXEC),
-        own = log < 0 ? -1 : dup(STDERR_FILENO);
+    int log = open(path, O_WRONLY | O_APPEND | O_NOFOLLOW | O_CLOEXEC), own = log < 0 ? -1 : dup(STDERR_FILENO);
     if (own >= 0) {
         dup2(log, STDERR_FILENO);
         log_write(LOG_LEVEL_ERROR, true, text);
@@ -381,7 +331,7 @@ enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path,
     if (code == ERR_OK)
         code = datadir_open(&folder, data_path, err);
     if (code == ERR_OK)
-        code = remains_check_log(&folder, err); /* the stores are checked after the fork */
+        code = remains_check_log(&folder, err);     /* the stores are checked after the fork */
     if (code == ERR_OK && !folder.has_identity && options->join) {
         code = join_source_read(options, daemon->joined, err);
         if (code != ERR_OK)
@@ -390,11 +340,9 @@ enum err_code daemon_try_folder(struct daemon *daemon, const char *data_path,
     if (code == ERR_OK)
         code = start_decide(start, options, &folder, err);
     if (code == ERR_OK && start_founds_cluster(start))
-        code = founding_check(&folder,
-                              &(struct founding){.mountpoint = mountpoint,
-                                                 .names_members = options->cluster != NULL,
-                                                 .names_address = options->listen != NULL},
-                              err);
+        code = founding_check(&folder, &(struct founding){.mountpoint = mountpoint,
+                                                          .names_members = options->cluster != NULL,
+                                                          .names_address = options->listen != NULL}, err);
     if (code == ERR_OK)
         code = try_access(start, err);
     if (code != ERR_OK && folder.has_identity)
@@ -410,13 +358,10 @@ enum err_code daemon_choose_folder(const char *named, char **ret_path, struct er
     if (named && !*named)
         return err_set(err, ERR_INVALID, "the name of the data folder is empty");
     *ret_path = named ? path_absolute(named) : datadir_default();
-    return *ret_path ? ERR_OK
-                     : err_set(err, ERR_INVALID, "no data folder is named, and there is no $HOME");
+    return *ret_path ? ERR_OK : err_set(err, ERR_INVALID, "no data folder is named, and there is no $HOME");
 }
 
 int daemon_exit(enum err_code code)
 {
-    return code == ERR_OK        ? CMD_OK
-           : code == ERR_REMOVED ? CMD_REMOVED
-                                 : supervisor_status(code, CMD_FAILED);
+    return code == ERR_OK ? CMD_OK : code == ERR_REMOVED ? CMD_REMOVED : supervisor_status(code, CMD_FAILED);
 }

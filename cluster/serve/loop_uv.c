@@ -9,7 +9,7 @@
 #include "cluster/net/net_uv.h"
 #include "proto/base/mem.h"
 
-#define OPEN_FILES_WANTED 65536 /* enough for all clients and the reserves */
+#define OPEN_FILES_WANTED 65536         /* enough for all clients and the reserves */
 #define RECORD_PAUSE_MAX_MS 1000
 
 /* ---- small things ---- */
@@ -23,14 +23,8 @@ void loop_say(void *context, enum log_level level, const char *line)
         log_write(level, false, line);
 }
 
-void loop_want_turn(void *context)
-{
-    event_loop_want_turn(((struct member *)context)->events);
-}
-void loop_want_flush(void *context)
-{
-    event_loop_want_flush(((struct member *)context)->events);
-}
+void loop_want_turn(void *context) { event_loop_want_turn(((struct member *)context)->events); }
+void loop_want_flush(void *context) { event_loop_want_flush(((struct member *)context)->events); }
 
 static int64_t next_wake_ns(const struct member *member)
 {
@@ -101,7 +95,8 @@ static void check(void *context)
         return;
     if (node_fault(member->node, NULL) != ERR_OK)
         begin_stop(member);
-    if (member->socket_closed && node_is_stopped(member->node) && arrival_is_idle(&member->arrival))
+    if (member->socket_closed && node_is_stopped(member->node) &&
+        arrival_is_idle(&member->arrival))
         event_loop_stop(member->events);
 }
 
@@ -198,36 +193,18 @@ enum err_code member_open(struct member **ret, const struct member_options *opti
     return ERR_OK;
 }
 
-struct kv *member_kv(struct member *member)
-{
-    return node_kv(member->node);
-}
-struct reports *member_reports(struct member *member)
-{
-    return member->reports;
-}
-const char *member_data_path(const struct member *member)
-{
-    return member->folder.path;
-}
-struct uv_loop_s *member_loop(struct member *member)
-{
-    return event_loop_uv(member->events);
-}
-struct event_loop *member_events(struct member *member)
-{
-    return member->events;
-}
+struct kv *member_kv(struct member *member) { return node_kv(member->node); }
+struct reports *member_reports(struct member *member) { return member->reports; }
+const char *member_data_path(const struct member *member) { return member->folder.path; }
+struct uv_loop_s *member_loop(struct member *member) { return event_loop_uv(member->events); }
+struct event_loop *member_events(struct member *member) { return member->events; }
 
 bool member_is_behind(const struct member *member)
 {
     return arrival_is_behind(&member->arrival);
 }
 
-const char *member_warning(struct member *member)
-{
-    return arrival_warning(&member->arrival);
-}
+const char *member_warning(struct member *member) { return arrival_warning(&member->arrival); }
 
 void member_stop_now(struct member *member)
 {
@@ -268,10 +245,7 @@ static void stop_posted(void *context)
     begin_stop(context);
 }
 
-void member_stop(struct member *member)
-{
-    event_loop_post(member->events, stop_posted, member);
-}
+void member_stop(struct member *member) { event_loop_post(member->events, stop_posted, member); }
 
 enum err_code member_close(struct member *member, struct err *err)
 {
@@ -284,10 +258,7 @@ enum err_code member_close(struct member *member, struct err *err)
     return code;
 }
 
-void member_set_mount(struct member *member, const struct member_mount_calls *mount)
-{
-    member->mount = *mount;
-}
+void member_set_mount(struct member *member, const struct member_mount_calls *mount) { member->mount = *mount; }
 
 void member_set_asked_to_stop(struct member *member, void (*asked)(void *context), void *context)
 {

@@ -1,5 +1,5 @@
-/* From a data folder to a member that is open, what is the system's of it: the folder, its lock,
- * LevelDB, the net, the socket. What happens in between is opening.c's.
+/* From a data folder to a member that is open, what is the system's of it: the folder, its lock, LevelDB, the
+ * net, the socket. What happens in between is opening.c's.
  *
  * Joining comes before there is a node: the loop runs inside member_open until the answer is there.
  */
@@ -23,10 +23,7 @@
 
 /* ---- a start ---- */
 
-static uint64_t log_now_ns(void)
-{
-    return (uint64_t)clock_monotonic_ns(clock_system());
-}
+static uint64_t log_now_ns(void) { return (uint64_t)clock_monotonic_ns(clock_system()); }
 
 static void opening_progress(void *context, const char *line)
 {
@@ -44,22 +41,20 @@ static void opening_asked(void *context)
 static enum err_code begin(struct member *member, const struct member_options *options,
                            struct err *err)
 {
-    return opening_begin(&member->opening,
-                         &(struct opening_options){
-                             .start = options->start,
-                             .folder = &member->folder,
-                             .clock = clock_system(),
-                             .seed = rand_system_seed(),
-                             .level = LEVEL_KNOWN,
-                             .segment_size = options->segment_size,
-                             .log_now_ns = log_now_ns,
-                             .trace = options->trace,
-                             .say = loop_say,
-                             .progress = opening_progress,
-                             .context = member,
-                             .asked = opening_asked,
-                         },
-                         err);
+    return opening_begin(&member->opening, &(struct opening_options){
+                                               .start = options->start,
+                                               .folder = &member->folder,
+                                               .clock = clock_system(),
+                                               .seed = rand_system_seed(),
+                                               .level = LEVEL_KNOWN,
+                                               .segment_size = options->segment_size,
+                                               .log_now_ns = log_now_ns,
+                                               .trace = options->trace,
+                                               .say = loop_say,
+                                               .progress = opening_progress,
+                                               .context = member,
+                                               .asked = opening_asked,
+                                           }, err);
 }
 
 static void ask(struct member *member)
@@ -79,24 +74,22 @@ static void on_given(void *context, const struct store_token *token)
 static enum err_code finish(struct member *member, const struct member_options *options,
                             struct err *err)
 {
-    return opening_finish(&member->opening,
-                          &(struct node_options){
-                              .clock = clock_system(),
-                              .worker = event_loop_worker(member->events),
-                              .home = member->home,
-                              .given = on_given,
-                              .given_context = member,
-                              .net = member->net,
-                              .is_founder = member->key.is_founder,
-                              .timeo_ms = options->timeo_ms,
-                              .read_leases = options->read_leases,
-                              .seed = rand_system_seed(),
-                              .say = loop_say,
-                              .say_context = member,
-                              .wake = loop_want_turn,
-                              .wake_context = member,
-                          },
-                          &member->node, err);
+    return opening_finish(&member->opening, &(struct node_options){
+                                                .clock = clock_system(),
+                                                .worker = event_loop_worker(member->events),
+                                                .home = member->home,
+                                                .given = on_given,
+                                                .given_context = member,
+                                                .net = member->net,
+                                                .is_founder = member->key.is_founder,
+                                                .timeo_ms = options->timeo_ms,
+                                                .read_leases = options->read_leases,
+                                                .seed = rand_system_seed(),
+                                                .say = loop_say,
+                                                .say_context = member,
+                                                .wake = loop_want_turn,
+                                                .wake_context = member,
+                                            }, &member->node, err);
 }
 
 /* ---- the socket ---- */
@@ -197,23 +190,18 @@ static void client_settle(void *context, void (*settled)(void *argument), void *
     member->mount.kernel(member->mount.context, settled, argument);
 }
 
-static void say_warning(void *context, const char *line)
-{
-    loop_say(context, LOG_LEVEL_WARNING, line);
-}
+static void say_warning(void *context, const char *line) { loop_say(context, LOG_LEVEL_WARNING, line); }
 
 /* Who may come in: for the log. */
 static const char *who_may(const struct start *start, bool is_guarded)
 {
     if (is_guarded)
-        return start->certificate[0]
-                   ? "encrypted; users can do what their roles allow"
-                   : "users can do what their roles allow; passwords are not encrypted";
+        return start->certificate[0] ? "encrypted; users can do what their roles allow"
+                                     : "users can do what their roles allow; passwords are not encrypted";
     if (start->client_authority[0])
         return "clients with a certificate can read and change all keys";
-    return start->certificate[0]
-               ? "encrypted; whoever reaches this address can read and change all keys"
-               : "whoever reaches this address can read and change all keys";
+    return start->certificate[0] ? "encrypted; whoever reaches this address can read and change all keys"
+                                 : "whoever reaches this address can read and change all keys";
 }
 
 static enum err_code open_clients(struct member *member, struct err *err)
@@ -262,8 +250,7 @@ static void on_refused(void *context, const char *address, const char *why)
         node_say_refused(member->node, address, why);
 }
 
-/* A folder of an earlier version on a full disk has no room for a key: it serves without one, as it
- * did before. */
+/* A folder of an earlier version on a full disk has no room for a key: it serves without one, as it did before. */
 static enum err_code open_key(struct member *member, bool *ret_has_key, struct err *err)
 {
     const struct start *start = &member->opening.start;
@@ -271,8 +258,7 @@ static enum err_code open_key(struct member *member, bool *ret_has_key, struct e
     *ret_has_key = code == ERR_OK;
     if (code != ERR_NO_SPACE || start->kind != START_AGAIN)
         return code;
-    loop_say(member, LOG_LEVEL_WARNING,
-             "no room for a key: connections to other members are not encrypted");
+    loop_say(member, LOG_LEVEL_WARNING, "no room for a key: connections to other members are not encrypted");
     return ERR_OK;
 }
 
@@ -285,18 +271,13 @@ static enum err_code open_net(struct member *member, struct err *err)
     enum err_code code = open_key(member, &has_key, err);
     if (code != ERR_OK || !member->opening.start.listen[0])
         return code;
-    struct net_uv_options options = {
-        .say_waiting = start_waits_for_addresses(start) ? say_warning : NULL, .context = member};
+    struct net_uv_options options = {.say_waiting = start_waits_for_addresses(start) ? say_warning : NULL, .context = member};
     member->net = member->tcp = net_uv_new(member_loop(member), &options);
     if (!has_key && !is_certified)
         return ERR_OK;
-    code = net_tls_new(&member->encrypted,
-                       &(struct net_tls_options){.below = member->tcp,
-                                                 .member = &own,
-                                                 .say = say_warning,
-                                                 .say_context = member,
-                                                 .refused = on_refused},
-                       err);
+    code = net_tls_new(&member->encrypted, &(struct net_tls_options){.below = member->tcp, .member = &own,
+                                                                     .say = say_warning, .say_context = member,
+                                                                     .refused = on_refused}, err);
     if (code != ERR_OK)
         return err_wrap(err, code, "--peer-cert");
     member->net = member->encrypted;
@@ -314,8 +295,7 @@ static void announce_founding(const struct member *member, const struct member_o
     const char *data = member->folder.anchor->name;
     char *line = start->kind == START_ALONE
                      ? mem_xformat("created a new cluster of one member, data in \"%s\"", data)
-                     : mem_xformat("creating a new cluster of %zu members, data in \"%s\"",
-                                   start->first.count, data);
+                     : mem_xformat("creating a new cluster of %zu members, data in \"%s\"", start->first.count, data);
     options->announce(options->log_context, line);
     free(line);
 }
@@ -356,12 +336,9 @@ enum err_code open_member(struct member *member, const struct member_options *op
     snprintf(line, sizeof line, "listening for other members on %s", start->listen);
     if (member->net)
         loop_say(member, LOG_LEVEL_NOTICE, line);
-    if (options->start.join && start->kind == START_AGAIN &&
-        node_membership(member->node)->count == 1)
-        loop_say(member, LOG_LEVEL_WARNING,
-                 "--join has no effect: this data folder is a cluster of its own");
-    if (options->socket || start->listen_client[0] || start->listen_metrics[0] ||
-        start->listen_hosts[0])
+    if (options->start.join && start->kind == START_AGAIN && node_membership(member->node)->count == 1)
+        loop_say(member, LOG_LEVEL_WARNING, "--join has no effect: this data folder is a cluster of its own");
+    if (options->socket || start->listen_client[0] || start->listen_metrics[0] || start->listen_hosts[0])
         code = open_clients(member, err);
     return code == ERR_OK && options->socket ? open_socket(member, err) : code;
 }

@@ -1,11 +1,10 @@
 /* The bytes of versions that handles are pinned to: one copy for all of them.
  *
- * A version is named by key and mod revision, and is read when someone reads the file. Beyond
- * CONTENT_BYTES_MAX the longest unused is dropped and read again on demand, unless a compaction has
- * deleted it: then it is kept while the file is open (rescue.h). A small one stays when the file is
- * closed, among the last UNUSED_CONTENTS_MAX: a program that looks into its configuration again and
- * again reads the store once for each version. Of a large file only the list of its pieces is kept.
- */
+ * A version is named by key and mod revision, and is read when someone reads the file. Beyond CONTENT_BYTES_MAX the
+ * longest unused is dropped and read again on demand, unless a compaction has deleted it: then it is kept while the
+ * file is open (rescue.h). A small one stays when
+ * the file is closed, among the last UNUSED_CONTENTS_MAX: a program that looks into its configuration again
+ * and again reads the store once for each version. Of a large file only the list of its pieces is kept. */
 #include <stdlib.h>
 
 #include "fs/open/handles.h"
@@ -13,7 +12,7 @@
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
 
-#define DISCARD_EXTENTS 8 /* freed in one turn of the loop */
+#define DISCARD_EXTENTS 8       /* freed in one turn of the loop */
 
 /* One of the unused is used again, or ends. */
 static void content_leave_unused(struct handles *handles, struct content *content)
@@ -27,8 +26,7 @@ struct content *content_get(struct handles *handles, struct bytes key, kv_rev mo
     uint64_t hash = hash_u64((uint64_t)mod_revision);
     HASH_TABLE_FOR_HASH(link, &handles->contents, hash) {
         struct content *content = container_of(link, struct content, by_version);
-        if (!content->is_outdated && content->mod_revision == mod_revision &&
-            bytes_equal(content->key, key)) {
+        if (!content->is_outdated && content->mod_revision == mod_revision && bytes_equal(content->key, key)) {
             if (content->references++ == 0)
                 content_leave_unused(handles, content);
             return content;
@@ -69,8 +67,8 @@ static void discard_some(struct fs_timer *timer)
     fs_timer_set(handles->fs, timer, 1);
 }
 
-/* Frees the pieces of a kept version in steps: giving a large file's space back to the disk at once
- * would stall the loop for longer than an election timeout. */
+/* Frees the pieces of a kept version in steps: giving a large file's space back to the disk at once would stall the
+ * loop for longer than an election timeout. */
 static void discard(struct handles *handles, const struct rope *rope)
 {
     if (!handles->discard_timer.fire)
@@ -92,7 +90,6 @@ static void content_free(struct handles *handles, struct content *content)
 static void content_free_unused(struct handles *handles)
 {
     struct content *content = container_of(handles->unused_contents.next, struct content, unused);
-    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed one has left the list */
     CHECK(content->references == 0);
     content_leave_unused(handles, content);
     content_free(handles, content);
@@ -102,8 +99,7 @@ void content_unref(struct handles *handles, struct content *content)
 {
     if (!content || --content->references > 0)
         return;
-    if (!content->is_read || content->is_kept || content->is_outdated ||
-        content->rope.size > UNUSED_CONTENT_SIZE_MAX) {
+    if (!content->is_read || content->is_kept || content->is_outdated || content->rope.size > UNUSED_CONTENT_SIZE_MAX) {
         content_free(handles, content);
         return;
     }
@@ -127,8 +123,7 @@ void contents_outdate(struct handles *handles)
     LIST_FOR_EACH(link, &handles->images) {
         struct image *image = container_of(link, struct image, all);
         struct content *content = content_of(image);
-        if (rope_is_stored(
-                &content->rope)) /* this also frees its pieces, whose ids may be used again */
+        if (rope_is_stored(&content->rope))     /* this also frees its pieces, whose ids may be used again */
             content_drop(handles, content);
         record_touch(&image->record);
         if (image->node->open->shared == image)
@@ -156,8 +151,7 @@ void content_fill(struct handles *handles, struct content *content, const struct
     content->is_read = true;
     rope_assign(&content->rope, rope);
     bool is_list = rope->size > REQUEST_SIZE_MAX || rope_is_stored(rope);
-    content->bytes =
-        is_list ? rope->count * (sizeof(struct extent) + sizeof(struct piece)) : rope->size;
+    content->bytes = is_list ? rope->count * (sizeof(struct extent) + sizeof(struct piece)) : rope->size;
     handles->content_bytes += content->bytes;
     content_touch(handles, content);
     while (handles->content_bytes > CONTENT_BYTES_MAX) {
@@ -172,8 +166,8 @@ void content_fill(struct handles *handles, struct content *content, const struct
     }
 }
 
-enum err_code content_keep(struct handles *handles, struct content *content,
-                           const struct kv_item *item, struct share *share)
+enum err_code content_keep(struct handles *handles, struct content *content, const struct kv_item *item,
+                           struct share *share)
 {
     struct rope rope = {0};
     enum err_code code = ERR_OK;
@@ -185,7 +179,7 @@ enum err_code content_keep(struct handles *handles, struct content *content,
         content_fill(handles, content, &rope);
     if (!code && item->is_in_pieces && handles->content_bytes > CONTENT_BYTES_MAX)
         code = ERR_NO_SPACE;
-    if (!code && !item->is_in_pieces) { /* it counts in the share from now on */
+    if (!code && !item->is_in_pieces) {     /* it counts in the share from now on */
         rope_assign(&content->rope, &rope);
         handles->content_bytes -= content->bytes;
         content->bytes = 0;
@@ -210,14 +204,11 @@ void content_decode(struct handles *handles, const struct kv_item *item, struct 
 
 struct load {
     struct image *image;
-    struct content *content; /* referenced */
+    struct content *content;            /* referenced */
     op_step step;
 };
 
-static struct load *load_of(struct fs_op *op)
-{
-    return op->task.loading;
-}
+static struct load *load_of(struct fs_op *op) { return op->task.loading; }
 
 static void load_end(struct fs_op *op, enum err_code code)
 {
@@ -237,7 +228,7 @@ static void load_on_read(struct fs_op *op, enum err_code code)
         content_fill(load->image->handles, load->content, &rope);
         rope_release(&rope);
     }
-    bool has_moved = load->image->content != load->content; /* by a save or a rename */
+    bool has_moved = load->image->content != load->content;     /* by a save or a rename */
     content_unref(load->image->handles, load->content);
     if (has_moved && !code && content_load(op, load->image, load->step)) {
         image_unref(load->image);
@@ -249,25 +240,20 @@ static void load_on_read(struct fs_op *op, enum err_code code)
 struct content *content_of(struct image *image)
 {
     if (!image->content)
-        image->content =
-            content_get(image->handles, buf_bytes(&image->key), image->file.mod_revision);
+        image->content = content_get(image->handles, buf_bytes(&image->key), image->file.mod_revision);
     return image->content;
 }
 
 void content_prepare_read(const struct content *content, struct fs_task *task, kv_rev revision)
 {
-    task_prepare(task, KV_RANGE)->range = (struct kv_range){.key = content->key,
-                                                            .revision = revision,
-                                                            .serializable = true,
-                                                            .want_lists = true,
-                                                            .even_compacted = true};
+    task_prepare(task, KV_RANGE)->range = (struct kv_range){
+        .key = content->key, .revision = revision, .serializable = true, .want_lists = true, .even_compacted = true};
 }
 
 const struct kv_item *content_item(const struct content *content, const struct fs_task *task)
 {
     const struct kv_range_result *range = &task->kv.result.range;
-    bool is_it = !content->is_outdated && range->count == 1 &&
-                 range->items[0].mod_revision == content->mod_revision;
+    bool is_it = !content->is_outdated && range->count == 1 && range->items[0].mod_revision == content->mod_revision;
     return is_it ? range->items : NULL;
 }
 

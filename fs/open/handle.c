@@ -1,5 +1,5 @@
-/* Open files: the table of handles, and what other rooms ask of them. Saving is in save.c, the
- * requests that carry a handle are in op_file.c. */
+/* Open files: the table of handles, and what other rooms ask of them. Saving is in save.c, the requests that carry a
+ * handle are in op_file.c. */
 #include "fs/open/handle.h"
 
 #include <errno.h>
@@ -16,13 +16,9 @@
 
 static void on_renamed(struct fs *fs, const struct kv_move *move, kv_rev revision);
 
-static void on_relinked(struct node *node, struct bytes key, const struct fs_file *file,
-                        kv_rev read);
+static void on_relinked(struct node *node, struct bytes key, const struct fs_file *file, kv_rev read);
 
-static bool is_saving(const struct fs *fs)
-{
-    return fs->handles->saves > 0 || !conflicts_are_idle(fs);
-}
+static bool is_saving(const struct fs *fs) { return fs->handles->saves > 0 || !conflicts_are_idle(fs); }
 
 enum err_code handles_open(struct fs *fs, struct err *err)
 {
@@ -48,10 +44,7 @@ enum err_code handles_open(struct fs *fs, struct err *err)
     return ERR_OK;
 }
 
-void handles_set_processes(struct fs *fs, struct process_door *door)
-{
-    fs->handles->processes = door;
-}
+void handles_set_processes(struct fs *fs, struct process_door *door) { fs->handles->processes = door; }
 
 bool handle_is_renaming(const struct fs *fs, pid_t thread)
 {
@@ -81,20 +74,11 @@ void handles_close(struct fs *fs)
     fs->handles = NULL;
 }
 
-bool handles_are_idle(const struct fs *fs)
-{
-    return !is_saving(fs) && !fs->handles->rescue && uploads_are_idle(&fs->handles->uploads);
-}
+bool handles_are_idle(const struct fs *fs) { return !is_saving(fs) && !fs->handles->rescue && uploads_are_idle(&fs->handles->uploads); }
 
-void handles_stop(struct fs *fs)
-{
-    mount_lease_check(&fs->handles->uploads.lease);
-}
+void handles_stop(struct fs *fs) { mount_lease_check(&fs->handles->uploads.lease); }
 
-uint32_t handles_saves(const struct fs *fs)
-{
-    return fs->handles->saves;
-}
+uint32_t handles_saves(const struct fs *fs) { return fs->handles->saves; }
 
 void handles_commit_all(struct fs *fs)
 {
@@ -112,8 +96,9 @@ struct handle *handle_by_id(const struct handles *handles, uint64_t id)
 
 struct handle *handle_of(const struct fs_op *op)
 {
-    struct handle *handle =
-        op->request.has_handle ? handle_by_id(op->task.fs->handles, op->request.handle) : NULL;
+    struct handle *handle = op->request.has_handle
+                                ? handle_by_id(op->task.fs->handles, op->request.handle)
+                                : NULL;
     return handle && handle->node == op->node ? handle : NULL;
 }
 
@@ -129,8 +114,7 @@ static struct handle *own_from(struct hash_link *link, const struct node *node, 
     uint64_t hash = own_hash(node, group);
     for (link = hash_link_match(link, hash); link; link = hash_link_match(link->next, hash)) {
         struct handle *handle = container_of(link, struct handle, own);
-        if (handle->node == node &&
-            (handle->opener.group == group || (group <= 0 && handle->opener.group <= 0)))
+        if (handle->node == node && (handle->opener.group == group || (group <= 0 && handle->opener.group <= 0)))
             return handle;
     }
     return NULL;
@@ -141,21 +125,17 @@ static struct handle *own_first(const struct node *node, pid_t thread)
 {
     if (list_is_empty(&node->handles))
         return NULL;
-    const struct handles *handles =
-        container_of(node->handles.next, struct handle, of_node)->image->handles;
-    struct handle *first =
-        own_from(hash_table_find(&handles->own, own_hash(node, thread)), node, thread);
+    const struct handles *handles = container_of(node->handles.next, struct handle, of_node)->image->handles;
+    struct handle *first = own_from(hash_table_find(&handles->own, own_hash(node, thread)), node, thread);
     if (first || thread <= 0)
         return first;
     pid_t group = handles->processes->group_of(handles->processes, thread);
-    return group > 0 ? own_from(hash_table_find(&handles->own, own_hash(node, group)), node, group)
-                     : NULL;
+    return group > 0 ? own_from(hash_table_find(&handles->own, own_hash(node, group)), node, group) : NULL;
 }
 
 struct handle *handle_next_own(const struct node *node, pid_t thread, const struct handle *handle)
 {
-    return handle ? own_from(handle->own.next, node, handle->opener.group)
-                  : own_first(node, thread);
+    return handle ? own_from(handle->own.next, node, handle->opener.group) : own_first(node, thread);
 }
 
 /* ---- life ---- */
@@ -307,16 +287,15 @@ void handle_on_removed(struct node *node, struct bytes key)
     image_update_all_pins(node);
 }
 
-/* The rewrite of a removed file is never saved. So the other handles of its process show it now, as
- * a scratch file needs, unless they have been reading an earlier version. */
+/* The rewrite of a removed file is never saved. So the other handles of its process show it now, as a scratch file needs,
+ * unless they have been reading an earlier version. */
 static void share_rewrites(const struct node *node)
 {
     LIST_FOR_EACH(link, &node->handles) {
         const struct handle *writer = container_of(link, struct handle, of_node);
         if (!writer->image->is_apart || !writer->image->removed)
             continue;
-        for (struct handle *own = NULL;
-             (own = handle_next_own(node, writer->opener.group, own)) != NULL;)
+        for (struct handle *own = NULL; (own = handle_next_own(node, writer->opener.group, own)) != NULL;)
             if (!own->image->is_apart && !image_is_dirty(own->image) &&
                 (own->number > writer->number || own->image->file.attr.st_size == 0))
                 handle_show(own, writer->image);
@@ -349,8 +328,7 @@ void handle_answer_unlinked(struct fs_op *op, struct node *node)
         unlinked_on_looked_up(op, ERR_NOT_FOUND);
 }
 
-/* Whether place is at from, or below it. A new file that is not saved yet is not the one that
- * another host has there. */
+/* Whether place is at from, or below it. A new file that is not saved yet is not the one that another host has there. */
 static bool is_moved(const struct image *image, struct bytes from)
 {
     struct bytes place = buf_bytes(&image->place);
@@ -394,9 +372,8 @@ static void on_renamed(struct fs *fs, const struct kv_move *move, kv_rev revisio
 void handle_follow_since(struct image *image, kv_rev revision)
 {
     struct handles *handles = image->handles;
-    for (uint32_t i = 0; i < RECENT_MOVES; i++) { /* oldest first */
-        const struct recent_move *recent =
-            &handles->recent_moves[(handles->recent_next + i) % RECENT_MOVES];
+    for (uint32_t i = 0; i < RECENT_MOVES; i++) {       /* oldest first */
+        const struct recent_move *recent = &handles->recent_moves[(handles->recent_next + i) % RECENT_MOVES];
         struct kv_move move = {buf_bytes(&recent->from), buf_bytes(&recent->to), recent->exchange};
         if (recent->revision > revision)
             follow_move(image, &move, recent->revision);
@@ -408,17 +385,15 @@ static void arrive(struct node *node, struct bytes key, const struct fs_file *fi
 {
     LIST_FOR_EACH(link, &node->open->images) {
         struct image *image = container_of(link, struct image, of_file);
-        bool is_moved = image->file.mod_revision != file->mod_revision ||
-                        !bytes_equal(buf_bytes(&image->key), key);
-        if (is_moved && !image->removed && image->file.origin == file->origin &&
-            image->save.state <= SAVE_LOOKING && read >= image->store_revision)
+        bool is_moved = image->file.mod_revision != file->mod_revision || !bytes_equal(buf_bytes(&image->key), key);
+        if (is_moved && !image->removed && image->file.origin == file->origin && image->save.state <= SAVE_LOOKING &&
+            read >= image->store_revision)
             moves_arrive(image, key, file, read);
     }
     image_update_all_pins(node);
 }
 
-static void on_relinked(struct node *node, struct bytes key, const struct fs_file *file,
-                        kv_rev read)
+static void on_relinked(struct node *node, struct bytes key, const struct fs_file *file, kv_rev read)
 {
     LIST_FOR_EACH(link, &node->open->images) {
         struct image *image = container_of(link, struct image, of_file);
@@ -435,8 +410,7 @@ bool handle_on_found(struct node *node, struct bytes key, const struct fs_file *
     if (node->kind != NODE_LIVE || node->told.attr.st_ino != file->attr.st_ino)
         return true;
     arrive(node, key, file, read);
-    return !shared || shared->file.mod_revision == file->mod_revision ||
-           (!node->open->commits && shared->file.mod_revision <= read);
+    return !shared || shared->file.mod_revision == file->mod_revision || (!node->open->commits && shared->file.mod_revision <= read);
 }
 
 /* An open file that has a name, as far as this mount knows. */
@@ -450,16 +424,12 @@ static const struct image *named_image(const struct node *node)
     return NULL;
 }
 
-bool handle_is_gone(const struct node *node)
-{
-    return node_is_nameless(node) && !named_image(node);
-}
+bool handle_is_gone(const struct node *node) { return node_is_nameless(node) && !named_image(node); }
 
 struct bytes handle_key(struct fs_op *op, struct node *node)
 {
     const struct image *image = named_image(node);
-    return image ? arena_copy(&op->task.arena, buf_bytes(&image->place))
-                 : task_key(&op->task, node);
+    return image ? arena_copy(&op->task.arena, buf_bytes(&image->place)) : task_key(&op->task, node);
 }
 
 void handle_look(struct fs_op *op, struct node *node, bool current, op_step step)

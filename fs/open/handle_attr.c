@@ -1,5 +1,5 @@
-/* Attributes of open files: what a process with a handle is told, and changes that are staged with
- * what it writes, so that tar, cp and rsync cost one commit a file. */
+/* Attributes of open files: what a process with a handle is told, and changes that are staged with what
+ * it writes, so that tar, cp and rsync cost one commit a file. */
 #include <errno.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -23,11 +23,9 @@ static int rank(const struct image *image)
     return image == image->node->open->coherent;
 }
 
-/* The wanted one of this process's handles on the node: of those with unsaved changes if there is
- * one (a replaced truncation comes last), else of those under a lock, else of all, the last opened.
- */
-static struct handle *find_handle(const struct node *node, pid_t pid,
-                                  bool (*wants)(const struct handle *))
+/* The wanted one of this process's handles on the node: of those with unsaved changes if there is one (a replaced
+ * truncation comes last), else of those under a lock, else of all, the last opened. */
+static struct handle *find_handle(const struct node *node, pid_t pid, bool (*wants)(const struct handle *))
 {
     struct handle *best = NULL;
     for (struct handle *handle = NULL; (handle = handle_next_own(node, pid, handle)) != NULL;) {
@@ -59,10 +57,9 @@ static bool wants_staging(const struct handle *handle)
     return image->made_here || (handle->writable && image_is_dirty(image));
 }
 
-/* The handle of an OPEN with O_TRUNC: the kernel asks for size 0 right after it, from the same
- * thread, and says no handle. truncate(2) looks the same, but first checks the permission with a
- * GETATTR, because OPEN has invalidated the attributes. O_TRUNC sends one only for a set-id file,
- * or for a security module. */
+/* The handle of an OPEN with O_TRUNC: the kernel asks for size 0 right after it, from the same thread, and says no
+ * handle. truncate(2) looks the same, but first checks the permission with a GETATTR, because OPEN has invalidated the
+ * attributes. O_TRUNC sends one only for a set-id file, or for a security module. */
 static struct handle *find_fresh(const struct node *node, pid_t pid)
 {
     struct handle *best = NULL;
@@ -93,17 +90,15 @@ static const struct handle *find_inherited(const struct node *node, pid_t pid)
     LIST_FOR_EACH(link, &node->open->images) {
         const struct image *image = container_of(link, struct image, of_file);
         const struct handle *handle = container_of(image->shown_by.next, struct handle, of_image);
-        if (image->is_apart && !list_is_empty(&image->shown_by) && handle->node == node &&
-            handle->is_lockers && wants_any(handle) &&
-            process_may_be_fork_of(pid, handle->opener.group))
+        if (image->is_apart && !list_is_empty(&image->shown_by) && handle->node == node && handle->is_lockers &&
+            wants_any(handle) && process_may_be_fork_of(pid, handle->opener.group))
             return handle;
     }
     return NULL;
 }
 
 /* The image that this process sees at node: its own, or that of a pending file, which all see. */
-static struct image *image_for(const struct node *node, pid_t pid,
-                               bool (*wants)(const struct handle *))
+static struct image *image_for(const struct node *node, pid_t pid, bool (*wants)(const struct handle *))
 {
     if (!node_is_open(node))
         return NULL;
@@ -118,8 +113,7 @@ static struct image *image_for(const struct node *node, pid_t pid,
 bool handle_attr_for(const struct fs_op *op, struct stat *ret)
 {
     const struct handle *handle = handle_of(op);
-    const struct image *image =
-        handle ? handle->image : image_for(op->node, op->request.pid, wants_any);
+    const struct image *image = handle ? handle->image : image_for(op->node, op->request.pid, wants_any);
     if (image)
         image_attr(image, ret);
     return image != NULL;
@@ -151,7 +145,7 @@ static void stage_times(struct image *image, const struct kernel_request *reques
     bool saves_content = image->staging.live.kind != STAGING_NONE || image->node->pending;
     if (request->set & (KERNEL_SET_MTIME | KERNEL_SET_MTIME_NOW)) {
         bool now = request->set & KERNEL_SET_MTIME_NOW;
-        staged->has_mtime = !(now && saves_content); /* else the save's own time is meant */
+        staged->has_mtime = !(now && saves_content);    /* else the save's own time is meant */
         staged->mtime = now ? image_now() : layout_time(request->attr.st_mtim);
     }
     if (request->set & (KERNEL_SET_ATIME | KERNEL_SET_ATIME_NOW)) {
@@ -178,7 +172,7 @@ static void stage_attributes(struct image *image, const struct kernel_request *r
     }
     bool sizes = request->set & KERNEL_SET_SIZE;
     bool only_now = !(request->set & (KERNEL_SET_MTIME | KERNEL_SET_ATIME));
-    if (!(sizes && only_now)) /* a truncate's own "now" is the save's */
+    if (!(sizes && only_now))                   /* a truncate's own "now" is the save's */
         stage_times(image, request);
 }
 
@@ -229,11 +223,9 @@ static void resize_start(struct fs_op *op)
         resize_end(op, EFBIG);
         return;
     }
-    if (order_await_earlier(op, image, resize_on_begun) ||
-        image_begin(op, image, size == 0, resize_on_begun, &code))
+    if (order_await_earlier(op, image, resize_on_begun) || image_begin(op, image, size == 0, resize_on_begun, &code))
         return;
-    if (code == ERR_OK && size > staging_view(&image->staging)->size &&
-        !image_has_room(image, size, 0))
+    if (code == ERR_OK && size > staging_view(&image->staging)->size && !image_has_room(image, size, 0))
         code = ERR_NO_SPACE;
     if (code == ERR_OK) {
         image_note_author(image, caller_of(op), IMAGE_ACT_PREPARE);
@@ -342,8 +334,7 @@ static void setattr_size(struct fs_op *op)
     handle->flush.held_back = false;
     handle->changed = true;
     /* The truncation of an OPEN reports the old size, for earlier readers. */
-    bool keeps_size = !request->has_handle && !handle->image->removed &&
-                      !inode_may_append(op->node, request->pid);
+    bool keeps_size = !request->has_handle && !handle->image->removed && !inode_may_append(op->node, request->pid);
     resize_image(op, handle->image, keeps_size,
                  request->has_handle && handle->flags & (O_SYNC | O_DSYNC));
 }
@@ -357,8 +348,7 @@ static int take_change(struct fs_op *op, struct image *image, const struct stat 
     int error = permits_change(op, now, &change);
     if (error)
         return error;
-    request->set = change.sets_mode ? request->set | KERNEL_SET_MODE
-                                    : request->set & ~(unsigned)KERNEL_SET_MODE;
+    request->set = change.sets_mode ? request->set | KERNEL_SET_MODE : request->set & ~(unsigned)KERNEL_SET_MODE;
     request->attr.st_mode = change.mode;
     if (request->uid != 0 && request->uid == now->st_uid) {
         staged->is_owners = true;
@@ -433,8 +423,8 @@ bool handle_setxattr(struct fs_op *op)
     if (!error && acl_is_name(op->request.name))
         error = stage_acl_mode(op, image, &is_kept);
     if (!error) {
-        staged_attributes_xattr(&image->staging.live.attributes, op->request.name, op->request.data,
-                                !is_kept);
+        staged_attributes_xattr(&image->staging.live.attributes, op->request.name,
+                                op->request.data, !is_kept);
         staged(op, image);
     }
     op_answer_errno(op, error);

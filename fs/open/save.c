@@ -10,7 +10,7 @@
 #include "proto/base/check.h"
 
 #define BUSY_MS 10
-#define EAGER_TRIES 4 /* lost races before the first wait */
+#define EAGER_TRIES 4                   /* lost races before the first wait */
 
 static void save_look_now(struct image *image);
 static void save_rebase(struct image *image);
@@ -27,19 +27,16 @@ static struct image *image_of(struct fs_task *task)
 
 #define BIT(state) (1U << (state))
 
-#define BUILDS                                                                                     \
-    (BIT(SAVE_READING) | BIT(SAVE_SENDING) | BIT(SAVE_COMMITTING)) /* where save_build leads */
+#define BUILDS (BIT(SAVE_READING) | BIT(SAVE_SENDING) | BIT(SAVE_COMMITTING))       /* where save_build leads */
 
 /* From each state to these; any of them may end (IDLE, KEEPING). */
 static const unsigned save_moves[] = {
     [SAVE_IDLE] = BIT(SAVE_QUEUED) | BIT(SAVE_LOOKING) | BUILDS,
     [SAVE_QUEUED] = BIT(SAVE_QUEUED) | BIT(SAVE_LOOKING) | BUILDS,
-    [SAVE_LOOKING] =
-        BIT(SAVE_LOOKING) | BIT(SAVE_SETTLING) | BIT(SAVE_FOLLOWING) | BUILDS | BIT(SAVE_PAUSED),
+    [SAVE_LOOKING] = BIT(SAVE_LOOKING) | BIT(SAVE_SETTLING) | BIT(SAVE_FOLLOWING) | BUILDS | BIT(SAVE_PAUSED),
     [SAVE_SETTLING] = BIT(SAVE_FOLLOWING) | BUILDS,
     [SAVE_FOLLOWING] = BUILDS,
-    [SAVE_READING] =
-        BIT(SAVE_SENDING) | BIT(SAVE_COMMITTING) | BIT(SAVE_LOOKING) | BIT(SAVE_PAUSED),
+    [SAVE_READING] = BIT(SAVE_SENDING) | BIT(SAVE_COMMITTING) | BIT(SAVE_LOOKING) | BIT(SAVE_PAUSED),
     [SAVE_SENDING] = BIT(SAVE_SENDING) | BIT(SAVE_COMMITTING),
     [SAVE_COMMITTING] = BIT(SAVE_LOOKING) | BIT(SAVE_PAUSED) | BIT(SAVE_FOLLOWING) | BUILDS,
     [SAVE_PAUSED] = BIT(SAVE_LOOKING),
@@ -91,8 +88,7 @@ static void save_set_newest(struct save *save, const struct fs_file *file)
     meta_copy(&save->newest.meta, &file->meta, &save->task.arena);
 }
 
-/* Whether the version the image stands on has been replaced already, so that a txn on it would be
- * lost. */
+/* Whether the version the image stands on has been replaced already, so that a txn on it would be lost. */
 static bool is_behind(const struct image *image)
 {
     const struct node *node = image->node;
@@ -146,7 +142,7 @@ static void save_start(struct image *image, enum save_scope scope)
     image->handles->saves++;
     image_ref(image);
     if (image->readers > 0 && !image->is_apart)
-        save_announce(image); /* a LOOKUP may find the new version before its readers are on it */
+        save_announce(image);           /* a LOOKUP may find the new version before its readers are on it */
     fs_timer_cancel(&image->timer);
     turns_take(image);
 }
@@ -165,7 +161,7 @@ static void save_set_content(struct image *image, struct bytes key)
         content_fill(handles, image->content, &save->content);
         return;
     }
-    struct rope copy = {0}; /* what is saved counts in nobody's share */
+    struct rope copy = {0};             /* what is saved counts in nobody's share */
     rope_assign_bytes(&copy, buf_bytes(&save->value));
     content_fill(handles, image->content, &copy);
     rope_release(&copy);
@@ -200,7 +196,7 @@ void save_submit(struct image *image)
 /* The version made was written here; right after base, which is 0 when it is not known. */
 static void note_own(struct node *node, kv_rev base, kv_rev made)
 {
-    if (node->open->own_last > made) { /* it is found out later that it was */
+    if (node->open->own_last > made) {            /* it is found out later that it was */
         if (node->open->own_first == made && base)
             node->open->own_first = base;
         return;
@@ -243,8 +239,8 @@ static void save_update_file(struct image *image, const struct kv_item *item)
         attr->st_atim = layout_timespec(save->meta.atime);
 }
 
-/* The frozen list is saved, as save->content. What was kept apart from it, because that was not
- * known, is to be saved now. */
+/* The frozen list is saved, as save->content. What was kept apart from it, because that was not known, is
+ * to be saved now. */
 static void save_on_saved(struct image *image)
 {
     struct save *save = &image->save;
@@ -274,7 +270,7 @@ static void save_succeed(struct image *image)
                  item->mod_revision);
     if (save->puts_content && image->staging.frozen.kind != STAGING_REPLACE &&
         (save->newest.mod_revision != image->file.mod_revision || image->staging.is_adrift)) {
-        inode_on_changed(image, NULL); /* merged */
+        inode_on_changed(image, NULL);  /* merged */
         image->is_provisional = false;
     } else if (save->edit.encoded.size) {
         inode_on_saved(image, &save->content);
@@ -290,7 +286,7 @@ static void save_succeed(struct image *image)
     }
     node->pending = false;
     if (image->is_apart && node->inode.source == image && inode_has_pages(node))
-        image->is_apart = false; /* it is visible now, and all maps of it share their pages */
+        image->is_apart = false;        /* it is visible now, and all maps of it share their pages */
     const struct image *shared = node->open->shared;
     if (!image->is_apart && (!shared || shared->file.mod_revision < image->file.mod_revision))
         node->open->shared = image;
@@ -346,8 +342,8 @@ static void save_on_fence_checked(struct fs_task *task, enum err_code code)
         save_end(image_of(task), code);
 }
 
-/* Writing to a removed file is no error. But the next holder of a lost lock may have removed it, as
- * SQLite does with its log, and then the writer must not take its changes for durable. */
+/* Writing to a removed file is no error. But the next holder of a lost lock may have removed it, as SQLite does with its
+ * log, and then the writer must not take its changes for durable. */
 static void save_on_removed(struct image *image)
 {
     struct fs_task *task = &image->save.task;
@@ -383,8 +379,7 @@ static void save_on_moved(struct fs_task *task, enum err_code code)
 /* Whether in-place changes may be replayed on a newer version. */
 static bool may_merge(const struct image *image)
 {
-    bool is_locked =
-        image == image->node->open->coherent && !image->is_unlocked && !image->needs_base;
+    bool is_locked = image == image->node->open->coherent && !image->is_unlocked && !image->needs_base;
     return is_locked || is_own_history(image);
 }
 
@@ -392,7 +387,7 @@ static bool may_merge(const struct image *image)
 void save_yield(struct image *image)
 {
     attempt_close(&image->attempt);
-    if (staging_is_live(&image->staging)) { /* written to meanwhile: it is a rewrite now */
+    if (staging_is_live(&image->staging)) {     /* written to meanwhile: it is a rewrite now */
         staging_thaw(&image->staging);
         save_freeze(image);
         save_look_now(image);
@@ -412,29 +407,29 @@ static void save_rebase(struct image *image)
         moves_follow(image, save_on_moved);
         return;
     }
-    bool is_overtaken = kind == STAGING_REPLACE && image->staging.frozen_view.size == 0 &&
-                        !is_base && save->newest.origin > image->changed_after &&
-                        !staging_is_live(&image->staging);
+    bool is_overtaken = kind == STAGING_REPLACE && image->staging.frozen_view.size == 0 && !is_base &&
+                        save->newest.origin > image->changed_after && !staging_is_live(&image->staging);
     if (is_overtaken && image->yields) {
         save_yield(image);
     } else if (is_overtaken && image->is_apart && !image->needs_base && !image->attempt.is_open &&
                staged_attributes_are_empty(&image->staging.frozen.attributes)) {
         save_build_truncation(image);
     } else if (kind == STAGING_NONE || (kind == STAGING_REPLACE && !image->needs_base) || is_base) {
-        /* A version's one successor is found again when the answer is lost: who loses no more than
-         * a few races is to be that. */
+        /* A version's one successor is found again when the answer is lost: who loses no more than a
+         * few races is to be that. */
         bool last_wins = !is_base && save->tries > EAGER_TRIES && !image->attempt.is_open;
         save->basis = last_wins ? SAVE_ON_LIFE : SAVE_ON_VERSION;
         save_build(image);
-    } else if (kind == STAGING_APPEND || (kind == STAGING_IN_PLACE && may_merge(image))) {
+    } else if (kind == STAGING_APPEND ||
+               (kind == STAGING_IN_PLACE && may_merge(image))) {
         save_build(image);
     } else {
         save_end(image, ERR_CONFLICT);
     }
 }
 
-/* What was looked for at key, the file or its folder, is not gone, or may not be: a rename of this
- * mount is on its way, or one took it away while it was looked for. */
+/* What was looked for at key, the file or its folder, is not gone, or may not be: a rename of this mount is on its way,
+ * or one took it away while it was looked for. */
 static bool save_awaits_move(struct image *image, struct bytes key)
 {
     struct save *save = &image->save;
@@ -464,8 +459,8 @@ static void save_on_seen(struct fs_task *task, enum err_code code)
     image->store_revision = task->kv.revision;
     save_set_newest(&image->save, &task->file);
     if (image->attempt.is_open)
-        save_settle(image,
-                    image->attempt.creates ? task->file.create_revision : image->store_revision);
+        save_settle(image, image->attempt.creates ? task->file.create_revision
+                                                    : image->store_revision);
     else
         save_rebase(image);
 }
@@ -500,7 +495,7 @@ static void save_on_happened(struct image *image)
     note_own(node, attempt->last_wins ? 0 : attempt->base, attempt->high);
     cache_own_change(image->handles->fs, node, &save->newest);
     if (!staging_is_live(&image->staging))
-        image->store_revision = attempt->high; /* the file is that version's */
+        image->store_revision = attempt->high;     /* the file is that version's */
     save_on_saved(image);
 }
 
@@ -541,13 +536,11 @@ static void save_on_parent(struct fs_task *task, enum err_code code)
     struct image *image = image_of(task);
     if (code == ERR_OK)
         save_build(image);
-    else if (code != ERR_NOT_FOUND ||
-             !save_awaits_move(image, task_folder_of(buf_bytes(&image->place))))
+    else if (code != ERR_NOT_FOUND || !save_awaits_move(image, task_folder_of(buf_bytes(&image->place))))
         save_end(image, code);
 }
 
-/* Its handles could not have opened that file. It has the name now, here as well; the image keeps
- * its own bytes. */
+/* Its handles could not have opened that file. It has the name now, here as well; the image keeps its own bytes. */
 static void save_on_denied(struct image *image)
 {
     node_remove(&image->handles->fs->nodes, image->node);
@@ -556,16 +549,15 @@ static void save_on_denied(struct image *image)
     save_end(image, image->save.scope == SAVE_NAME ? ERR_OK : ERR_DENIED);
 }
 
-/* Someone else has made it. What was opened to be emptied or appended to goes on there, as if it
- * had been found when it was opened; writes in place were meant for an empty file. */
+/* Someone else has made it. What was opened to be emptied or appended to goes on there, as if it had been
+ * found when it was opened; writes in place were meant for an empty file. */
 static void save_adopt(struct image *image)
 {
     struct save *save = &image->save;
     struct node *node = image->node;
     struct stat *told = &node->told.attr;
     bool is_ours = told->st_ino == save->task.file.attr.st_ino;
-    if (!is_ours && S_ISREG(save->task.file.attr.st_mode) &&
-        !image_permits_adopting(image, &save->task.file)) {
+    if (!is_ours && S_ISREG(save->task.file.attr.st_mode) && !image_permits_adopting(image, &save->task.file)) {
         save_on_denied(image);
         return;
     }
@@ -578,7 +570,7 @@ static void save_adopt(struct image *image)
     save_set_newest(save, &save->task.file);
     image_set_file(image, &save->task.file);
     image->store_revision = save->task.kv.revision;
-    buf_assign(&image->key, task_looked_key(&save->task)); /* its folder may have been renamed */
+    buf_assign(&image->key, task_looked_key(&save->task));     /* its folder may have been renamed */
     moves_forget(&image->moves, image->store_revision);
     content_unref(image->handles, image->content);
     image->content = NULL;
@@ -605,8 +597,7 @@ static void save_adopt(struct image *image)
         save_build(image);
 }
 
-/* The folder of a new name was renamed by another host, so that the parent's node does not know it.
- */
+/* The folder of a new name was renamed by another host, so that the parent's node does not know it. */
 static void save_on_folder(struct fs_task *task, enum err_code code)
 {
     struct image *image = image_of(task);
@@ -646,8 +637,7 @@ static void save_look_now(struct image *image)
     struct node *node = image->node;
     save_enter(save, SAVE_LOOKING);
     if (save->basis == SAVE_ON_NOTHING)
-        task_look_key(&save->task, save_key(image), node->step == STEP_OWN_VALUE,
-                      save_on_name_seen);
+        task_look_key(&save->task, save_key(image), node->step == STEP_OWN_VALUE, save_on_name_seen);
     else
         task_look_at(&save->task, node, save_key(image), true, save_on_seen);
 }
@@ -680,8 +670,7 @@ static void image_give_up_name(struct image *image)
     node_remove(&image->handles->fs->nodes, image->node);
 }
 
-/* Nobody tries again. What is staged is in a conflict, so the other handles show the saved version.
- */
+/* Nobody tries again. What is staged is in a conflict, so the other handles show the saved version. */
 void image_abandon(struct image *image)
 {
     conflict_on_given_up(image);
@@ -766,19 +755,17 @@ static void save_finish(struct image *image, enum err_code code)
     image_unref(image);
 }
 
-/* What was written meanwhile is kept, too, if nobody else will save it. A save that was to succeed
- * fails when its bytes are nowhere. */
+/* What was written meanwhile is kept, too, if nobody else will save it. A save that was to succeed fails when its bytes
+ * are nowhere. */
 static void save_on_kept(struct image *image, enum err_code code)
 {
     enum err_code outcome = image->save.outcome;
     bool is_last = code == ERR_OK && image->closed;
-    if (!is_last ||
-        !conflict_keep(image, outcome == ERR_OK ? ERR_NOT_FOUND : outcome, save_on_kept))
+    if (!is_last || !conflict_keep(image, outcome == ERR_OK ? ERR_NOT_FOUND : outcome, save_on_kept))
         save_finish(image, outcome == ERR_OK ? code : outcome);
 }
 
-/* Ends the save with outcome, once what is staged is durable as a conflict; code says why it is
- * one. */
+/* Ends the save with outcome, once what is staged is durable as a conflict; code says why it is one. */
 static void save_keep(struct image *image, enum err_code code, enum err_code outcome)
 {
     image->save.outcome = outcome;
@@ -787,8 +774,7 @@ static void save_keep(struct image *image, enum err_code code, enum err_code out
         save_finish(image, outcome);
 }
 
-/* Callers who are told of a failure may never try again; after the last close, and when the mount
- * ends, nobody does. */
+/* Callers who are told of a failure may never try again; after the last close, and when the mount ends, nobody does. */
 void save_end(struct image *image, enum err_code code)
 {
     bool failed = code != ERR_OK && image->staging.is_frozen && image->save.scope == SAVE_ALL;
@@ -816,7 +802,7 @@ void image_save(struct image *image, struct fs_op *op, op_step step)
     if (save_is_running(save)) {
         bool started = save->state != SAVE_QUEUED;
         bool joins = save->scope == SAVE_NAME ? !staging_is_dirty(&image->staging)
-                                              : !started || !staging_is_live(&image->staging);
+                                        : !started || !staging_is_live(&image->staging);
         if (op)
             op_park(op, joins ? &image->save.waiting : &image->save.queued, save_cancel);
         turns_hurry(image);
@@ -856,18 +842,14 @@ void image_close(struct image *image)
         image_abandon(image);
 }
 
-static void await(struct image *image, struct fs_op *op, op_step step,
-                  void (*cancel)(struct fs_op *op))
+static void await(struct image *image, struct fs_op *op, op_step step, void (*cancel)(struct fs_op *op))
 {
     op->step = step;
     turns_hurry(image);
     op_park(op, &image->save.awaiting, cancel);
 }
 
-void image_await(struct image *image, struct fs_op *op, op_step step)
-{
-    await(image, op, step, save_cancel);
-}
+void image_await(struct image *image, struct fs_op *op, op_step step) { await(image, op, step, save_cancel); }
 
 static void await_fail(struct fs_op *op)
 {
@@ -875,7 +857,4 @@ static void await_fail(struct fs_op *op)
     op_answer_errno(op, EINTR);
 }
 
-void image_await_or_fail(struct image *image, struct fs_op *op, op_step step)
-{
-    await(image, op, step, await_fail);
-}
+void image_await_or_fail(struct image *image, struct fs_op *op, op_step step) { await(image, op, step, await_fail); }

@@ -5,7 +5,7 @@
 #define FS_CMD_MOUNT_H
 
 int cmd_mount(int argc, char **argv);
-int cmd_mount_helper(int argc, char **argv); /* as mount.concordfs */
+int cmd_mount_helper(int argc, char **argv);    /* as mount.concordfs */
 int cmd_umount(int argc, char **argv);
 int cmd_upgrade(int argc, char **argv);
 int cmd_conflicts(int argc, char **argv);

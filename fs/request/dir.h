@@ -1,20 +1,18 @@
 /* Positions in a directory that any number of names come and go in.
  *
- * A directory is listed in chunks, each one KV_LIST from the last raw name of the chunk before.
- * Chunks are grouped in sections: the first SECTIONS_PER_SIZE sections have one chunk, the next
- * ones two, then four, and so on. The handle keeps the raw name that each section begins after, and
- * the last two chunks (the kernel goes back at most one of its buffers). So memory grows only with
- * the logarithm of the number of names.
+ * A directory is listed in chunks, each one KV_LIST from the last raw name of the chunk before. Chunks are
+ * grouped in sections: the first SECTIONS_PER_SIZE sections have one chunk, the next ones two, then four, and so
+ * on. The handle keeps the raw name that each section begins after, and the last two chunks (the kernel goes
+ * back at most one of its buffers). So memory grows only with the logarithm of the number of names.
  *
- * The offset that the kernel keeps for an entry is opaque: its section, its place in the chunk, and
- * some bits of the name's hash. A chunk in memory has the entry at that place. Otherwise the
- * section is listed again until the hash is found. Sections that this handle has not reached are
- * found by listing on: the kernel caches listings of the past for all handles, and drops any page
- * of them at any time. Sections of the past are the same in every handle.
+ * The offset that the kernel keeps for an entry is opaque: its section, its place in the chunk, and some bits of
+ * the name's hash. A chunk in memory has the entry at that place. Otherwise the section is listed again until the
+ * hash is found. Sections that this handle has not reached are found by listing on: the kernel caches listings of
+ * the past for all handles, and drops any page of them at any time. Sections of the past are the same in every
+ * handle.
  *
- * In the live tree the entry may have gone. Then the listing goes on from the start of its section,
- * or, if the handle had not reached that section, from the start of the directory: names may be
- * repeated, none is left out.
+ * In the live tree the entry may have gone. Then the listing goes on from the start of its section, or, if the
+ * handle had not reached that section, from the start of the directory: names may be repeated, none is left out.
  */
 #ifndef FS_DIR_H
 #define FS_DIR_H
@@ -22,38 +20,38 @@
 #include "fs/special/past_list.h"
 #include "fs/tree/op.h"
 
-#define DIR_CHUNK_NAMES 256 /* names of one KV_LIST */
+#define DIR_CHUNK_NAMES 256             /* names of one KV_LIST */
 
 /* What an earlier READDIR has found out about a name. */
 struct dir_shown {
-    ino_t ino; /* 0: nothing yet */
+    ino_t ino;                          /* 0: nothing yet */
     mode_t type;
-    off_t plain_offset; /* its offset in section 0, if its file name is the raw name; else 0 */
-    int64_t primed_ms;  /* when the kernel got its node and attributes; 0: never */
+    off_t plain_offset;                 /* its offset in section 0, if its file name is the raw name; else 0 */
+    int64_t primed_ms;                  /* when the kernel got its node and attributes; 0: never */
 };
 
 /* The result of one KV_LIST. */
 struct dir_listing {
-    struct arena arena; /* has all the rest */
+    struct arena arena;                 /* has all the rest */
     struct kv_list_result result;
-    struct dir_shown *shown; /* for each name */
-    kv_rev revision;         /* of the store */
-    uint64_t epoch;          /* fs->epoch before it was read */
+    struct dir_shown *shown;            /* for each name */
+    kv_rev revision;                    /* of the store */
+    uint64_t epoch;                     /* fs->epoch before it was read */
 };
 
 struct dir_chunk {
     bool loaded;
-    uint32_t section, step; /* step: how many chunks of the section are before it */
-    struct buf after;       /* the raw name it begins after */
+    uint32_t section, step;             /* step: how many chunks of the section are before it */
+    struct buf after;                   /* the raw name it begins after */
     struct dir_listing listing;
-    size_t count; /* of names that count: fewer when the next section's begin is met */
+    size_t count;                       /* of names that count: fewer when the next section's begin is met */
     bool ends_section, ends_directory;
 };
 
-/* A name that was pending when the listing began. It is listed as that, before all others, and
- * passed over when a chunk has it because it was saved meanwhile. */
+/* A name that was pending when the listing began. It is listed as that, before all others, and passed
+ * over when a chunk has it because it was saved meanwhile. */
 struct dir_pending {
-    struct bytes name; /* raw; owned */
+    struct bytes name;                  /* raw; owned */
     ino_t ino;
 };
 
@@ -65,20 +63,20 @@ struct fs_dir {
     struct bytes directory,
         beginning; /* owned: raw directory; of a "x%+" the beginning of the component */
     enum layout_place place;
-    struct buf *starts;   /* of each section: the raw name it begins after */
-    uint32_t start_count; /* sections whose beginning is known; the first is always */
+    struct buf *starts;                 /* of each section: the raw name it begins after */
+    uint32_t start_count;               /* sections whose beginning is known; the first is always */
     struct dir_chunk chunks[2];
-    int newest;          /* which of them was loaded last */
-    uint64_t name_count; /* that OPENDIR found, of a live directory; else UINT64_MAX */
-    bool is_current;     /* OPENDIR's barrier still counts */
-    bool busy;           /* a chunk is being loaded for an op */
-    bool has_own;        /* "%@" */
+    int newest;                         /* which of them was loaded last */
+    uint64_t name_count;                /* that OPENDIR found, of a live directory; else UINT64_MAX */
+    bool is_current;                    /* OPENDIR's barrier still counts */
+    bool busy;                          /* a chunk is being loaded for an op */
+    bool has_own;                       /* "%@" */
     struct fs_file own;
-    struct dir_pending *pending; /* found when it was last read from the start */
+    struct dir_pending *pending;        /* found when it was last read from the start */
     size_t pending_count;
-    bool lists_past; /* it lists revisions instead of chunks: a .snapshot, or a file's versions */
+    bool lists_past;                    /* it lists revisions instead of chunks: a .snapshot, or a file's versions */
     struct past_list past;
-    struct list waiting; /* parked ops that came meanwhile */
+    struct list waiting;                /* parked ops that came meanwhile */
 };
 
 /* id: the one that it had in an earlier daemon; 0: a new one. */
@@ -100,14 +98,9 @@ struct dir_chunk *dir_chunk_at(struct fs_dir *dir, uint32_t section);
 struct dir_chunk *dir_chunk_after(struct fs_dir *dir, const struct dir_chunk *before);
 /* Takes a listing, arena and all, as the chunk, and bounds it by the next section's begin. */
 void dir_chunk_take(struct fs_dir *dir, struct dir_chunk *chunk, const struct dir_listing *taken);
-static inline bool dir_chunk_is_first(const struct dir_chunk *chunk)
-{
-    return chunk->section == 0 && chunk->step == 0;
-}
-/* Where to go on in a chunk behind the entry that place and hash name. False: the entry is not
- * there. */
-bool dir_chunk_place_after(const struct dir_chunk *chunk, uint32_t place, uint32_t hash,
-                           size_t *ret_place);
+static inline bool dir_chunk_is_first(const struct dir_chunk *chunk) { return chunk->section == 0 && chunk->step == 0; }
+/* Where to go on in a chunk behind the entry that place and hash name. False: the entry is not there. */
+bool dir_chunk_place_after(const struct dir_chunk *chunk, uint32_t place, uint32_t hash, size_t *ret_place);
 
 /* ---- positions; pure ---- */
 

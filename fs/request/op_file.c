@@ -1,5 +1,5 @@
-/* Requests on open files: READ, WRITE, FLUSH, RELEASE, FSYNC, FALLOCATE, LSEEK. flush.h says when a
- * FLUSH publishes. */
+/* Requests on open files: READ, WRITE, FLUSH, RELEASE, FSYNC, FALLOCATE, LSEEK. flush.h says when a FLUSH
+ * publishes. */
 #include <errno.h>
 #include <unistd.h>
 
@@ -16,7 +16,7 @@
 #include "fs/tree/xattr.h"
 #include "proto/base/check.h"
 
-#define IS_SYNC(flags) (((flags)&O_DSYNC) != 0) /* O_SYNC holds that bit too */
+#define IS_SYNC(flags) (((flags) & O_DSYNC) != 0)     /* O_SYNC holds that bit too */
 
 /* ---- READ ---- */
 
@@ -59,8 +59,7 @@ static void read_start(struct fs_op *op, enum err_code code)
 {
     const struct handle *handle = handle_of(op);
     (void)code;
-    struct image *image = op->keep.file.image =
-        inode_is_page_read(op) ? inode_page_source(handle) : handle->image;
+    struct image *image = op->keep.file.image = inode_is_page_read(op) ? inode_page_source(handle) : handle->image;
     if (!image)
         op_answer_errno(op, EIO);
     else if (image->staging.begun)
@@ -77,10 +76,8 @@ void op_read(struct fs_op *op)
         op_answer_errno(op, EBADF);
         return;
     }
-    struct image *rewrite =
-        inode_is_page_read(op) && handle->writable && !image_is_dirty(handle->image)
-            ? inode_mapped_rewrite(op->node, handle->opener.group, false)
-            : NULL;
+    struct image *rewrite = inode_is_page_read(op) && handle->writable && !image_is_dirty(handle->image)
+                                ? inode_mapped_rewrite(op->node, handle->opener.group, false) : NULL;
     if (rewrite && rewrite->number < handle->number && !handle->is_joined && !handle->is_rewriter)
         handle_show(handle, rewrite);
     image_attr(handle->image, &attr);
@@ -90,8 +87,7 @@ void op_read(struct fs_op *op)
 
 /* ---- WRITE ---- */
 
-#define CHECK_AGAIN_MS                                                                             \
-    1000 /* a handle that was open for longer asks again whether it can be saved */
+#define CHECK_AGAIN_MS 1000     /* a handle that was open for longer asks again whether it can be saved */
 
 static void write_check(struct fs_op *op);
 static void write_on_checked(struct fs_op *op, enum err_code code);
@@ -121,7 +117,7 @@ void op_write(struct fs_op *op)
         return;
     }
     if (!handle->image->staging.begun)
-        op_keep_data(op); /* the content may have to be read first */
+        op_keep_data(op);                       /* the content may have to be read first */
     write_start(op, ERR_OK);
 }
 
@@ -131,14 +127,14 @@ static struct bytes key_to_check(const struct image *image)
     return image->node->pending ? task_folder_of(place) : place;
 }
 
-/* Whether a save is possible still: looks behind a read barrier for the file, or for the folder of
- * a name that is not committed yet. A file that is gone lives on for its handles. */
+/* Whether a save is possible still: looks behind a read barrier for the file, or for the folder of a name that is not
+ * committed yet. A file that is gone lives on for its handles. */
 static void write_check(struct fs_op *op)
 {
     struct bytes key = arena_copy(&op->task.arena, key_to_check(op->keep.file.handle->image));
     if (key.size + 1 > op->task.fs->layout.prefix.size) {
         op_look_key(op, key, write_on_checked);
-    } else { /* the mount's root always exists */
+    } else {                                    /* the mount's root always exists */
         task_prepare(&op->task, KV_CURRENT);
         op_submit(op, write_on_checked);
     }
@@ -154,7 +150,7 @@ static void write_on_checked(struct fs_op *op, enum err_code code)
     if (code == ERR_NOT_FOUND && handle->image->node->pending) {
         if (bytes_equal(task_looked_key(&op->task), key_to_check(handle->image)))
             refusal_answer(op, ENOENT);
-        else /* the folder was renamed while it was looked for */
+        else                                    /* the folder was renamed while it was looked for */
             write_check(op);
         return;
     }
@@ -162,8 +158,8 @@ static void write_on_checked(struct fs_op *op, enum err_code code)
     write_start(op, ERR_OK);
 }
 
-/* Who writes to a set-id file is not its owner's program: the bits go, as on every filesystem. The
- * kernel takes a WRITE to change size and times alone. */
+/* Who writes to a set-id file is not its owner's program: the bits go, as on every filesystem. The kernel
+ * takes a WRITE to change size and times alone. */
 static void drop_set_ids(struct image *image, uid_t uid)
 {
     struct stat attr;
@@ -176,25 +172,21 @@ static void drop_set_ids(struct image *image, uid_t uid)
     cache_forget_attr(image->handles->fs, image->node);
 }
 
-/* Takes a changed program's capabilities away, whoever writes. The kernel does not ask for them at
- * a direct write. */
+/* Takes a changed program's capabilities away, whoever writes. The kernel does not ask for them at a direct write. */
 static void drop_capabilities(struct fs_op *op, struct image *image)
 {
     struct meta meta = image->file.meta;
     staging_attributes_apply(&image->staging, &op->task.arena, &meta);
     if (xattr_get(&meta, XATTR_CAPABILITY).size)
-        staged_attributes_xattr(&image->staging.live.attributes, XATTR_CAPABILITY, BYTES_EMPTY,
-                                true);
+        staged_attributes_xattr(&image->staging.live.attributes, XATTR_CAPABILITY, BYTES_EMPTY, true);
 }
 
 static uint64_t write_offset(const struct kernel_request *request, const struct image *image)
 {
-    return request->flags & O_APPEND ? staging_view(&image->staging)->size
-                                     : (uint64_t)request->offset;
+    return request->flags & O_APPEND ? staging_view(&image->staging)->size : (uint64_t)request->offset;
 }
 
-/* The kernel writes mapped pages in its own name, so their author is the process that opened the
- * file. */
+/* The kernel writes mapped pages in its own name, so their author is the process that opened the file. */
 static void note_writer(const struct fs_op *op, const struct handle *handle)
 {
     struct caller writer = op->request.is_page ? handle->caller : caller_of(op);
@@ -215,7 +207,7 @@ static enum err_code write_stage(struct fs_op *op, struct handle *handle)
     if (offset + request->data.size > staging->size_max && !request->is_page)
         return ERR_TOO_BIG;
     if (!image_has_room(image, offset + request->data.size, request->data.size))
-        return ERR_NO_SPACE; /* few programs look at what close says */
+        return ERR_NO_SPACE;                    /* few programs look at what close says */
     note_writer(op, handle);
     order_on_change(image, handle);
     enum err_code code = request->is_page ? inode_stage_pages(op, image)
@@ -237,8 +229,7 @@ static void write_start(struct fs_op *op, enum err_code code)
     struct handle *handle = op->keep.file.handle;
     order_join_appender(handle);
     struct image *image = handle->image;
-    if (code == ERR_OK && (order_await_earlier(op, image, write_start) ||
-                           image_begin(op, image, false, write_start, &code)))
+    if (code == ERR_OK && (order_await_earlier(op, image, write_start) || image_begin(op, image, false, write_start, &code)))
         return;
     if (code == ERR_OK && image_prepare(op, image, write_offset(&op->request, image), write_start))
         return;
@@ -280,8 +271,7 @@ static void write_on_saved(struct fs_op *op, enum err_code code)
 
 /* ---- FLUSH, FSYNC, RELEASE ---- */
 
-/* Returns the errno of a save through the handle of op, or else of earlier changes that were
- * discarded. */
+/* Returns the errno of a save through the handle of op, or else of earlier changes that were discarded. */
 static int save_error(struct fs_op *op, enum err_code code)
 {
     struct handle *handle = handle_of(op);
@@ -291,35 +281,30 @@ static int save_error(struct fs_op *op, enum err_code code)
     return error;
 }
 
-/* Whether the save of a bare truncation, or of an empty new file, may wait for a WRITE. It may not
- * if the close ends a lock. A new file has no content to protect, so it waits only while the
- * process has another descriptor of it. */
+/* Whether the save of a bare truncation, or of an empty new file, may wait for a WRITE. It may not if the close ends a
+ * lock. A new file has no content to protect, so it waits only while the process has another descriptor of it. */
 static bool expects_write(const struct fs_op *op, const struct image *image)
 {
     struct process_door *processes = image->handles->processes;
     if (!image_is_bare(image) || locks_end_with(op))
         return false;
-    return !op->node->pending ||
-           processes->has_descriptors(processes, op->request.pid, image->file.attr.st_ino, 1);
+    return !op->node->pending || processes->has_descriptors(processes, op->request.pid, image->file.attr.st_ino, 1);
 }
 
-/* A close publishes changes of its own handle, not those that other programs are making in the same
- * file. */
+/* A close publishes changes of its own handle, not those that other programs are making in the same file. */
 static bool publishes(const struct fs_op *op, struct handle *handle)
 {
     pid_t pid = op->request.pid;
     const struct image *image = handle->image;
     struct process_door *processes = image->handles->processes;
     bool by_opener = process_has(processes, &handle->opener, pid);
-    return flush_publishes(
-        &handle->flush,
-        &(struct flush_facts){
-            .by_opener = by_opener,
-            .opener_is_gone = !by_opener && process_is_gone(processes, &handle->opener),
-            .wrote = handle->wrote,
-            .is_dirty = image_is_dirty(image) && (handle->changed || handle_is_alone(handle)),
-            .is_bare = by_opener && expects_write(op, image),
-            .is_saving = save_is_running(&image->save)});
+    return flush_publishes(&handle->flush, &(struct flush_facts){
+        .by_opener = by_opener,
+        .opener_is_gone = !by_opener && process_is_gone(processes, &handle->opener),
+        .wrote = handle->wrote,
+        .is_dirty = image_is_dirty(image) && (handle->changed || handle_is_alone(handle)),
+        .is_bare = by_opener && expects_write(op, image),
+        .is_saving = save_is_running(&image->save)});
 }
 
 static void flush_answer(struct fs_op *op)
@@ -348,10 +333,9 @@ void op_flush(struct fs_op *op)
     struct handle *handle = handle_of(op);
     if (!handle)
         op_answer_errno(op, EBADF);
-    else if ((handle->writable || (handle->is_creator && op->node->pending)) && !handle->refused &&
-             publishes(op, handle))
+    else if ((handle->writable || (handle->is_creator && op->node->pending)) && !handle->refused && publishes(op, handle))
         image_save(handle->image, op, flush_on_saved);
-    else if (handle->is_rewriter) /* a link or a rename may have saved it */
+    else if (handle->is_rewriter)               /* a link or a rename may have saved it */
         flush_on_saved(op, ERR_OK);
     else
         flush_on_published(op, ERR_OK);
@@ -409,7 +393,7 @@ void op_fallocate(struct fs_op *op)
     else if (mode & ~(FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE))
         op_answer_errno(op, EOPNOTSUPP);
     else if (mode == FALLOC_FL_KEEP_SIZE)
-        op_answer_errno(op, 0); /* room is not kept ahead here */
+        op_answer_errno(op, 0);                 /* room is not kept ahead here */
     else {
         op->keep.file.handle = handle;
         fallocate_start(op, ERR_OK);
@@ -447,8 +431,8 @@ static void fallocate_start(struct fs_op *op, enum err_code code)
 {
     struct handle *handle = op->keep.file.handle;
     struct image *image = handle->image;
-    if (code == ERR_OK && (order_await_earlier(op, image, fallocate_start) ||
-                           image_begin(op, image, false, fallocate_start, &code)))
+    if (code == ERR_OK &&
+        (order_await_earlier(op, image, fallocate_start) || image_begin(op, image, false, fallocate_start, &code)))
         return;
     if (code == ERR_OK && image_prepare(op, image, (uint64_t)op->request.offset, fallocate_start))
         return;

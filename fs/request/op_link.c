@@ -43,9 +43,9 @@ static void unlink_start(struct fs_op *op, enum err_code code)
     }
     mode_t mode = node->told.attr.st_mode;
     op->task.file = (struct fs_file){.attr = node->told.attr,
-                                     .create_revision = node->told.create_revision,
-                                     .meta_mod_revision = node->told.meta_mod_revision,
-                                     .has_key = S_ISREG(mode) || S_ISLNK(mode)};
+                                .create_revision = node->told.create_revision,
+                                .meta_mod_revision = node->told.meta_mod_revision,
+                                .has_key = S_ISREG(mode) || S_ISLNK(mode)};
     unlink_on_looked_up(op, ERR_OK);
 }
 
@@ -105,16 +105,13 @@ static void readlink_on_read(struct fs_op *op, enum err_code code);
 /* revision 0: the newest one. */
 static void readlink_at(struct fs_op *op, kv_rev revision)
 {
-    task_prepare(&op->task, KV_RANGE)->range =
-        (struct kv_range){.key = task_key(&op->task, op->node),
-                          .revision = revision,
-                          .limit = 1,
-                          .serializable = revision || op->task.fs->options.reads == FS_READS_LOCAL};
+    task_prepare(&op->task, KV_RANGE)->range = (struct kv_range){
+        .key = task_key(&op->task, op->node), .revision = revision, .limit = 1,
+        .serializable = revision || op->task.fs->options.reads == FS_READS_LOCAL};
     op_submit(op, readlink_on_read);
 }
 
-/* Another file has the link's name. The kernel walks again only once; after that the caller gets
- * the link that it found. */
+/* Another file has the link's name. The kernel walks again only once; after that the caller gets the link that it found. */
 static void readlink_replaced(struct fs_op *op)
 {
     struct node *node = op->node;
@@ -156,24 +153,12 @@ void op_mknod(struct fs_op *op)
     enum meta_type type;
     switch (op->request.mode & S_IFMT) {
     case 0:
-    case S_IFREG:
-        type = META_FILE;
-        break;
-    case S_IFIFO:
-        type = META_FIFO;
-        break;
-    case S_IFSOCK:
-        type = META_SOCKET;
-        break;
-    case S_IFCHR:
-        type = META_CHAR_DEVICE;
-        break;
-    case S_IFBLK:
-        type = META_BLOCK_DEVICE;
-        break;
-    default:
-        op_answer_errno(op, EINVAL);
-        return;
+    case S_IFREG: type = META_FILE; break;
+    case S_IFIFO: type = META_FIFO; break;
+    case S_IFSOCK: type = META_SOCKET; break;
+    case S_IFCHR: type = META_CHAR_DEVICE; break;
+    case S_IFBLK: type = META_BLOCK_DEVICE; break;
+    default: op_answer_errno(op, EINVAL); return;
     }
     bool is_device = type == META_CHAR_DEVICE || type == META_BLOCK_DEVICE;
     make_start(op, type, op->request.mode, is_device ? op->request.rdev : 0, BYTES_EMPTY);
@@ -229,8 +214,7 @@ static void link_on_source(struct fs_op *op, enum err_code code)
     tree_parent_permits(&tree, op->new_parent);
     if (op->new_how == STEP_COMPONENT)
         tree_absent(&tree, to);
-    tree_rename(&tree,
-                &(struct kv_rename){.from = from, .to = to, .value_only = true, .is_link = true});
+    tree_rename(&tree, &(struct kv_rename){.from = from, .to = to, .value_only = true, .is_link = true});
     op_submit_tree(op, &tree, link_on_committed);
 }
 

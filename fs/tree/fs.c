@@ -14,10 +14,7 @@ int64_t fs_now_ns(void)
     return (int64_t)now.tv_sec * NS_PER_S + now.tv_nsec;
 }
 
-int64_t fs_now_ms(void)
-{
-    return fs_now_ns() / NS_PER_MS;
-}
+int64_t fs_now_ms(void) { return fs_now_ns() / NS_PER_MS; }
 
 void fs_say(struct fs *fs, enum log_level level, const char *format, ...)
 {
@@ -48,14 +45,14 @@ const struct kv_status *fs_status(struct fs *fs)
     return &fs->status;
 }
 
-#define NEW_RECORD_BYTES 48  /* at most, of a new file's metadata without xattrs */
-#define ROOM_NEAR (64 * MIB) /* more than other saves take within KV_STATUS_AGE_MS */
+#define NEW_RECORD_BYTES 48             /* at most, of a new file's metadata without xattrs */
+#define ROOM_NEAR (64 * MIB)            /* more than other saves take within KV_STATUS_AGE_MS */
 
 static uint64_t room_of(const struct kv_status *status)
 {
     if (status->refuses_space)
         return 0;
-    if (status->quota_limit == 0) /* not known */
+    if (status->quota_limit == 0)       /* not known */
         return UINT64_MAX;
     return status->quota_limit > status->quota_live ? status->quota_limit - status->quota_live : 0;
 }
@@ -94,7 +91,7 @@ int64_t fs_wait_ms(struct fs *fs)
     if (fs->probe_ms == 0 || now >= fs->probe_ms + wait + FS_PROBE_REST_MS)
         fs->probe_ms = now;
     int64_t left = fs->probe_ms + wait - now;
-    return left > 0 ? left : 1; /* 0 would be the member's own timeout */
+    return left > 0 ? left : 1;         /* 0 would be the member's own timeout */
 }
 
 bool fs_has_level(struct fs *fs, enum level level)
@@ -146,7 +143,7 @@ void fs_timer_set(struct fs *fs, struct fs_timer *timer, int64_t delay_ms)
 {
     list_remove(&timer->link);
     timer->at_ms = fs_now_ms() + delay_ms;
-    struct list *place = fs->timers.previous; /* most timers are set for later than the others */
+    struct list *place = fs->timers.previous;   /* most timers are set for later than the others */
     while (place != &fs->timers && container_of(place, struct fs_timer, link)->at_ms > timer->at_ms)
         place = place->previous;
     list_push_front(place, &timer->link);
@@ -154,10 +151,7 @@ void fs_timer_set(struct fs *fs, struct fs_timer *timer, int64_t delay_ms)
         set_alarm(fs);
 }
 
-void fs_timer_cancel(struct fs_timer *timer)
-{
-    list_remove(&timer->link);
-}
+void fs_timer_cancel(struct fs_timer *timer) { list_remove(&timer->link); }
 
 void fs_on_alarm(struct fs *fs)
 {

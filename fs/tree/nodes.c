@@ -16,8 +16,7 @@ struct node *node_by_id(struct nodes *nodes, uint64_t id)
 static uint64_t place_hash(const struct node *parent, enum node_kind kind, enum node_step step,
                            struct bytes name, kv_rev revision)
 {
-    uint64_t seed =
-        parent->id * 31 + (uint64_t)kind * 7 + (uint64_t)step + hash_u64((uint64_t)revision);
+    uint64_t seed = parent->id * 31 + (uint64_t)kind * 7 + (uint64_t)step + hash_u64((uint64_t)revision);
     return hash_bytes(seed, name);
 }
 
@@ -28,8 +27,7 @@ static struct node *node_at(struct hash_link *link)
 
 static void place_insert(struct nodes *nodes, struct node *node)
 {
-    uint64_t hash =
-        place_hash(node->parent, node->kind, node->step, node_name(node), node->revision);
+    uint64_t hash = place_hash(node->parent, node->kind, node->step, node_name(node), node->revision);
     hash_table_insert(&nodes->places, &node->by_place, hash);
     record_touch(&node->record);
 }
@@ -45,7 +43,8 @@ struct node *node_find(struct nodes *nodes, struct node *parent, enum node_kind 
                        enum node_step step, struct bytes name, kv_rev revision)
 {
     uint64_t hash = place_hash(parent, kind, step, name, revision);
-    HASH_TABLE_FOR_HASH(link, &nodes->places, hash) {
+    HASH_TABLE_FOR_HASH(link, &nodes->places, hash)
+    {
         struct node *node = node_at(link);
         if (node->current && stands_at(node, parent, kind, step, name, revision))
             return node;
@@ -75,8 +74,7 @@ static void unidentify(struct nodes *nodes, struct node *node)
 void node_identify(struct nodes *nodes, struct node *node)
 {
     uint64_t ino = node->told.attr.st_ino;
-    if (node->file == ino || node->kind != NODE_LIVE || !node->current ||
-        S_ISDIR(node->told.attr.st_mode))
+    if (node->file == ino || node->kind != NODE_LIVE || !node->current || S_ISDIR(node->told.attr.st_mode))
         return;
     unidentify(nodes, node);
     unidentify(nodes, node_of_file(nodes, ino));
@@ -252,8 +250,7 @@ struct node *node_new(struct nodes *nodes, struct node *parent, enum node_kind k
 
 struct node *node_twin(struct nodes *nodes, struct node *node)
 {
-    struct node *twin =
-        node_new(nodes, node->parent, node->kind, node->step, node_name(node), node->revision);
+    struct node *twin = node_new(nodes, node->parent, node->kind, node->step, node_name(node), node->revision);
     twin->current = false;
     node->current = true;
     return twin;
@@ -371,8 +368,7 @@ void node_move(struct nodes *nodes, struct node *parent, struct bytes name, enum
     put_place(nodes, moving, new_parent, new_name, new_step);
 }
 
-void node_relink(struct nodes *nodes, struct node *node, struct node *parent, struct bytes name,
-                 enum node_step step)
+void node_relink(struct nodes *nodes, struct node *node, struct node *parent, struct bytes name, enum node_step step)
 {
     node_remove(nodes, node);
     struct node *there = node_find(nodes, parent, NODE_LIVE, step, name, 0);

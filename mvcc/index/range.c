@@ -1,11 +1,9 @@
-/* Two ways through an interval. In the order of keys it is streamed: the walk ends when limit items
- * are built and one more was seen, unless the caller wants the total. Any other order needs the
- * heads of all keys: whenever twice as many as the limit are gathered they are sorted and cut, so
- * memory holds no more than that. Values are read last, of what the answer holds (sorting by value
- * reads all of them).
+/* Two ways through an interval. In the order of keys it is streamed: the walk ends when limit items are
+ * built and one more was seen, unless the caller wants the total. Any other order needs the heads of all
+ * keys: whenever twice as many as the limit are gathered they are sorted and cut, so memory holds no more
+ * than that. Values are read last, of what the answer holds (sorting by value reads all of them).
  *
- * A count, and a range in the order of keys that wants the total, take keys and heads from the
- * index of spans.
+ * A count, and a range in the order of keys that wants the total, take keys and heads from the index of spans.
  */
 #include "mvcc/index/range.h"
 
@@ -22,9 +20,9 @@
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 
-#define SYSTEM_END ".concordfs0" /* '/' + 1: the first key behind the system range */
+#define SYSTEM_END ".concordfs0"        /* '/' + 1: the first key behind the system range */
 
-#define GATHER_MIN 64 /* items gathered before they are cut: it would be too often */
+#define GATHER_MIN 64                   /* items gathered before they are cut: it would be too often */
 
 struct gathered {
     struct kv_item item;
@@ -34,8 +32,8 @@ struct gathered {
 struct gather {
     const struct view *view;
     const struct kv_range *range;
-    struct arena *arena; /* the answer's */
-    struct arena own[2]; /* under a limit: what is gathered, and a place to cut it to */
+    struct arena *arena;                /* the answer's */
+    struct arena own[2];                /* under a limit: what is gathered, and a place to cut it to */
     struct gathered *items;
     size_t count, capacity;
     int64_t total;
@@ -58,8 +56,7 @@ enum err_code range_next(struct index_cursor *cursor, struct bytes range_key, st
     enum err_code code = index_cursor_next(cursor, err);
     if (code || !cursor->found || system_is_visible(range_key, index_cursor_key(cursor)))
         return code;
-    index_cursor_skip_to(cursor, system_is_inside(range_key) ? BYTES_LITERAL(KV_FLEET_END)
-                                                             : BYTES_LITERAL(SYSTEM_END));
+    index_cursor_skip_to(cursor, system_is_inside(range_key) ? BYTES_LITERAL(KV_FLEET_END) : BYTES_LITERAL(SYSTEM_END));
     return index_cursor_next(cursor, err);
 }
 
@@ -162,10 +159,8 @@ static bool is_full(const struct gather *gather)
     return gather->range->limit > 0 && gather->count >= (size_t)gather->range->limit;
 }
 
-/* Reads a value that stands in pieces, as kv_range.want_lists says. Other writes would wait for a
- * txn that reads it. */
-static enum err_code gather_large(const struct gather *gather, struct gathered *one,
-                                  struct arena *arena, struct err *err)
+/* Reads a value that stands in pieces, as kv_range.want_lists says. Other writes would wait for a txn that reads it. */
+static enum err_code gather_large(const struct gather *gather, struct gathered *one, struct arena *arena, struct err *err)
 {
     const struct head *head = &one->head;
     if (gather->range->want_lists)
@@ -173,13 +168,11 @@ static enum err_code gather_large(const struct gather *gather, struct gathered *
     if (gather->range->range_end.size || gather->view->batch)
         return large_read_or_mark(gather->view, head, arena, &one->item.value, err);
     if (head->size > VALUE_BY_NAME_MAX)
-        return err_set(err, ERR_TOO_BIG, "the value has more than %llu MiB; read it from a mount",
-                       VALUE_BY_NAME_MAX / MIB);
+        return err_set(err, ERR_TOO_BIG, "the value has more than %llu MiB; read it from a mount", VALUE_BY_NAME_MAX / MIB);
     return large_read(gather->view, head, head->size, arena, &one->item.value, err);
 }
 
-static struct gathered *gather_head(struct gather *gather, struct bytes key,
-                                    const struct head *head, struct arena *arena)
+static struct gathered *gather_head(struct gather *gather, struct bytes key, const struct head *head, struct arena *arena)
 {
     if (gather->count == gather->capacity) {
         gather->capacity = gather->capacity ? gather->capacity * 2 : 16;
@@ -335,8 +328,8 @@ enum err_code range_read(const struct view *view, const struct kv_range *range, 
     struct gather gather = {.view = view, .range = range, .arena = arena};
     struct index_cursor cursor;
     index_cursor_init(&cursor, view, range->key, range->range_end, at);
-    enum err_code code =
-        is_streamed(range) ? stream(&gather, &cursor, err) : gather_all(&gather, &cursor, err);
+    enum err_code code = is_streamed(range) ? stream(&gather, &cursor, err)
+                                            : gather_all(&gather, &cursor, err);
     index_cursor_release(&cursor);
     if (!code && !is_streamed(range))
         code = gather_finish(&gather, err);
@@ -348,18 +341,15 @@ enum err_code range_read(const struct view *view, const struct kv_range *range, 
     return code;
 }
 
-/* Each save of a mount asks for the head that it has just written. The batch has that without a
- * seek. */
-enum err_code range_read_newest(const struct view *view, const struct kv_range *range, kv_rev at,
-                                struct arena *arena, struct kv_range_result *ret, struct err *err)
+/* Each save of a mount asks for the head that it has just written. The batch has that without a seek. */
+enum err_code range_read_newest(const struct view *view, const struct kv_range *range, kv_rev at, struct arena *arena,
+                                struct kv_range_result *ret, struct err *err)
 {
-    if (!range->sizes_only || range->count_only || range->range_end.size || has_filter(range) ||
-        !names_covers(range->key))
+    if (!range->sizes_only || range->count_only || range->range_end.size || has_filter(range) || !names_covers(range->key))
         return range_read(view, range, at, arena, ret, err);
     struct head head;
     enum err_code code = index_head(view->batch, range->key, &head, err);
-    *ret = (struct kv_range_result){
-        .items = ARENA_NEW(arena, struct kv_item), .count = !code, .total = !code};
+    *ret = (struct kv_range_result){.items = ARENA_NEW(arena, struct kv_item), .count = !code, .total = !code};
     if (!code)
         range_item(ret->items, arena_copy(arena, range->key), &head, range->want_times);
     return code == ERR_NOT_FOUND ? ERR_OK : code;
@@ -370,14 +360,12 @@ enum err_code range_read_newest(const struct view *view, const struct kv_range *
 /* A reader that needs no total scans once, and would only displace what others read again. */
 static bool is_for_index(const struct kv_range *range, kv_rev at)
 {
-    return range->range_end.size && (is_streamed(range) || range->count_only) &&
-           !range->any_total && !range->one_of_name && !range->even_compacted && !kv_is_pin(at) &&
-           !system_is_inside(range->key);
+    return range->range_end.size && (is_streamed(range) || range->count_only) && !range->any_total &&
+           !range->one_of_name && !range->even_compacted && !kv_is_pin(at) && !system_is_inside(range->key);
 }
 
 /* Gathers the items with their inline values, and counts the rest. */
-static enum err_code stream_spans(struct gather *gather, struct span_cursor *cursor,
-                                  struct err *err)
+static enum err_code stream_spans(struct gather *gather, struct span_cursor *cursor, struct err *err)
 {
     const struct kv_range *range = gather->range;
     while (!range->count_only && !gather->more) {
@@ -397,8 +385,7 @@ static enum err_code stream_spans(struct gather *gather, struct span_cursor *cur
     return span_cursor_count(cursor, &gather->total, err);
 }
 
-/* Returns BUSY before any value is read in vain, if the steps of the view do not suffice for all.
- */
+/* Returns BUSY before any value is read in vain, if the steps of the view do not suffice for all. */
 static enum err_code values_check_steps(const struct gather *gather, struct err *err)
 {
     struct view trial = *gather->view;
@@ -430,9 +417,8 @@ static enum err_code values_read(const struct gather *gather, struct err *err)
     return code;
 }
 
-enum err_code range_read_indexed(struct spans *spans, const struct view *view,
-                                 const struct kv_range *range, kv_rev at, struct arena *arena,
-                                 struct kv_range_result *ret, struct err *err)
+enum err_code range_read_indexed(struct spans *spans, const struct view *view, const struct kv_range *range, kv_rev at,
+                                 struct arena *arena, struct kv_range_result *ret, struct err *err)
 {
     struct gather gather = {.view = view, .range = range, .arena = arena};
     struct span_cursor cursor;
