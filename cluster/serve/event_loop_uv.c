@@ -16,10 +16,12 @@
  * idle core would cost it more. Given up while it does not pay, tried again now and then. A yield
  * that takes as long as a spin has met somebody who computes: asleep, the loop would be woken
  * before him. Somebody who keeps the core for a whole slice may do so for long, and each such yield
- * holds up every request: no spinning for a while. */
+ * holds up every request: no spinning for a while, and for longer if that recurs soon. */
 #define SPIN_NS 50000
 #define SPIN_SLICE_NS NS_PER_MS
-#define SPIN_PAUSE_NS (60 * NS_PER_S)
+#define SPIN_PAUSE_MIN_NS (20 * NS_PER_MS)
+#define SPIN_PAUSE_MAX_NS (60 * NS_PER_S)
+#define SPIN_SOON_NS (100 * NS_PER_MS)
 #define SPIN_MISSES_MAX 12
 #define SPIN_RETRY 64
 
@@ -41,6 +43,7 @@ struct spin {
     bool possible;           /* there is a second core */
     int64_t until_ns;        /* 0: not spinning */
     int64_t paused_until_ns; /* none begins before: somebody else computes on this core */
+    int64_t pause_ns;        /* the last one */
     unsigned misses;         /* in a row: nothing came before the spin ended */
     unsigned skipped;        /* occasions passed over since it was given up */
 };
@@ -107,6 +110,15 @@ static void spin_hit(struct event_loop *loop)
         spin->until_ns = now + SPIN_NS;
 }
 
+static void spin_pause(struct spin *spin, int64_t now)
+{
+    bool is_soon = now < spin->paused_until_ns + spin->pause_ns + SPIN_SOON_NS;
+    spin->pause_ns = is_soon && spin->pause_ns ? 4 * spin->pause_ns : SPIN_PAUSE_MIN_NS;
+    if (spin->pause_ns > SPIN_PAUSE_MAX_NS)
+        spin->pause_ns = SPIN_PAUSE_MAX_NS;
+    spin->paused_until_ns = now + spin->pause_ns;
+}
+
 /* Whether to look again instead of sleeping. In between the core is offered to whoever else is
  * ready: the caller that was just answered, most likely, which comes back at once. */
 static bool spin_on(struct event_loop *loop)
@@ -122,7 +134,7 @@ static bool spin_on(struct event_loop *loop)
             return true;
         spin->misses += SPIN_MISSES_MAX;
         if (end - now > SPIN_SLICE_NS)
-            spin->paused_until_ns = end + SPIN_PAUSE_NS;
+            spin_pause(spin, end);
     }
     spin->misses++;
     spin->until_ns = 0;
