@@ -34,7 +34,7 @@ echo before >"$mnt/file"
 mkdir "$mnt/folder"
 until_it test -e "$data/reserve"
 until_it nearly_fill
-echo more >"$mnt/more"                  # it is measured while anything is applied
+writes "$mnt/more" 2>/dev/null || true  # it is measured while anything is applied, and may have been by now
 until_it is_alarmed
 before=$(revision)
 refuses "no space left" writes "$mnt/new"
