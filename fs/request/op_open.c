@@ -170,9 +170,6 @@ static void open_start(struct fs_op *op, enum err_code code)
         open_removed(op);
     else if (op->node->pending)
         open_pending(op);
-    else if (wants_writing(op) && op->request.flags & O_TRUNC &&
-             !fs_has_room(op->task.fs, task_key(&op->task, op->node), 0, false))
-        op_answer_errno(op, ENOSPC);
     else if (handle_await_commits(op, op->node, open_start))
         return;
     else if (wants_writing(op) && !fs_status(op->task.fs)->has_quorum) {

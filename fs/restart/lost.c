@@ -245,12 +245,16 @@ static bool contains_lost_content(const struct restart *restart, const struct no
     return false;
 }
 
-/* Only a rewrite makes the file whole again; an append leaves it without its beginning. */
-static void note_open(struct node *node, int flags)
+/* Only a rewrite makes the file whole again; an append leaves it without its beginning. O_TRUNC
+ * arrives as a SETATTR. */
+static void note_writer(struct node *node, const struct kernel_request *request)
 {
-    if (!has_lost_content(node) || !(flags & (O_TRUNC | O_APPEND)))
+    bool appends = request->kind == KERNEL_OPEN && request->flags & O_APPEND;
+    bool empties = request->kind == KERNEL_SETATTR && request->set & KERNEL_SET_SIZE &&
+                   request->attr.st_size == 0;
+    if (!(appends || empties) || !has_lost_content(node))
         return;
-    node->lost_revision = flags & O_TRUNC ? node->told.mod_revision : LOST_CONTINUED;
+    node->lost_revision = empties ? node->told.mod_revision : LOST_CONTINUED;
     record_touch(&node->record);
 }
 
@@ -277,10 +281,9 @@ bool lost_take(struct restart *restart, struct fs_op *op)
         return true;
     }
     /* Lower ids are those of the notifier and the pager. */
-    if (request->has_handle && request->handle > UINT32_MAX)
-        return take_by_handle(op);
-    if (request->kind == KERNEL_OPEN)
-        note_open(op->node, request->flags);
+    if (request->has_handle && request->handle > UINT32_MAX && take_by_handle(op))
+        return true;
+    note_writer(op->node, request);
     bool is_stale = request->kind == KERNEL_OPEN && op->node->has_lost_pages;
     if (!is_stale && !contains_lost_content(restart, source_of(op)))
         return false;
