@@ -360,17 +360,37 @@ static inline void gate_await(unsigned count)
     pthread_mutex_unlock(&gate_mutex);
 }
 
+static inline void gate_on_thread_end(void *unused)
+{
+    (void)unused;
+    pthread_mutex_lock(&gate_mutex);
+    gate_waiting--;
+    pthread_cond_broadcast(&gate_changed);
+    pthread_mutex_unlock(&gate_mutex);
+}
+
+/* A look-up counts as waiting until its thread ends. Until then it holds descriptors, and later
+ * tests count them. */
+static inline void gate_count_thread(void)
+{
+    static pthread_key_t key;
+    static bool has_key;
+    if (!has_key)
+        has_key = pthread_key_create(&key, gate_on_thread_end) == 0;
+    if (!has_key || pthread_setspecific(key, &key) != 0)
+        abort();
+    gate_waiting++;
+}
+
 static inline void gate_pass(const char *node)
 {
     pthread_mutex_lock(&gate_mutex);
     names_asked++;
     if (strncmp(node, "gate.", 5) == 0) {
-        gate_waiting++;
+        gate_count_thread();
         pthread_cond_broadcast(&gate_changed);
         while (!gate_is_open)
             pthread_cond_wait(&gate_changed, &gate_mutex);
-        gate_waiting--;
-        pthread_cond_broadcast(&gate_changed);
     }
     pthread_mutex_unlock(&gate_mutex);
 }
