@@ -89,10 +89,10 @@ static void alarm_decide(struct unary *unary)
 static void alarm(struct rpc_call *call, struct bytes message)
 {
     struct unary *unary = unary_new(call, message, KV_CURRENT, alarm_decide);
-    const Api__AlarmRequest *request = unary->user =
-        unary_unpack(unary, &api__alarm_request__descriptor, message);
+    Api__AlarmRequest *request = unary_unpack(unary, &api__alarm_request__descriptor, message);
     if (!request)
         return;
+    unary->user = request;
     enum auth_refusal refusal = AUTH_FINE;
     if (request->action != ALARM_LIST)
         refusal = guard_authenticate(call, &unary->arena, &unary->guard);
