@@ -2,15 +2,18 @@
 
 #include <limits.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cluster/client/bounded.h"
+#include "cluster/client/client.h"
 #include "cluster/client/mount_table.h"
 #include "cluster/command/revision_argument.h"
 #include "fs/tree/layout.h"
 #include "proto/base/mem.h"
 
 #define SYMLINKS_MAX 40 /* as in the kernel */
+#define FIND_MS 2000    /* for each mount: one of another member may be frozen */
 
 /* ---- from a typed path to an absolute one ---- */
 
@@ -199,6 +202,39 @@ void location_of_key(struct bytes key, struct location *ret)
     ret->scope = revision_argument_scope(buf_bytes(&ret->key));
 }
 
+static bool has_socket(const char *mountpoint, const struct stat *socket)
+{
+    struct err err = {0};
+    struct stat found;
+    char *folder = NULL;
+    if (client_find_within(mountpoint, FIND_MS, &folder, &err) != ERR_OK)
+        return false;
+    char *path = mem_xformat("%s/sock", folder);
+    bool is_same =
+        stat(path, &found) == 0 && found.st_dev == socket->st_dev && found.st_ino == socket->st_ino;
+    free(path);
+    free(folder);
+    return is_same;
+}
+
+bool location_of_socket(const char *socket, struct location *ret)
+{
+    struct mount_table mounts;
+    struct err err = {0};
+    struct stat wanted;
+    bool is_found = false;
+    if (!socket || stat(socket, &wanted) != 0)
+        return false;
+    mount_table_read(&mounts);
+    for (size_t i = 0; i < mounts.count && !is_found; i++) {
+        const struct mount_entry *mount = &mounts.entries[i];
+        is_found = mount_entry_is_our_root(mount) && has_socket(mount->mountpoint, &wanted) &&
+                   location_of_path(mount->mountpoint, ret, &err) == ERR_OK;
+    }
+    mount_table_release(&mounts);
+    return is_found;
+}
+
 void location_release(struct location *location)
 {
     buf_release(&location->key);
@@ -213,8 +249,7 @@ void location_release(struct location *location)
 
 /* ---- from a key to a path ---- */
 
-/* Returns the absolute path of key, which the caller frees; NULL if the mount does not show it. */
-static char *absolute_path(const struct location *location, struct bytes key)
+char *location_absolute_path(const struct location *location, struct bytes key)
 {
     if (!location->path)
         return NULL;
@@ -252,7 +287,7 @@ static void append_relative(const char *path, const char *directory, struct buf 
 
 void location_append_path(const struct location *location, struct bytes key, struct buf *ret)
 {
-    char *path = absolute_path(location, key);
+    char *path = location_absolute_path(location, key);
     const char *directory = location->directory;
     if (!path)
         buf_append(
@@ -267,7 +302,7 @@ void location_append_path(const struct location *location, struct bytes key, str
 
 void location_append_patch_path(const struct location *location, struct bytes key, struct buf *ret)
 {
-    char *path = absolute_path(location, key);
+    char *path = location_absolute_path(location, key);
     const char *directory = location->directory;
     if (!path)
         buf_append(ret, bytes_skip(key, bytes_starts_with(key, BYTES_LITERAL("/"))));

@@ -25,8 +25,13 @@ struct location {
  * name; IO a mount is frozen. */
 enum err_code location_of_path(const char *path, struct location *ret, struct err *err) MUST_USE;
 void location_of_key(struct bytes key, struct location *ret);
+/* Finds the root of the mount of the member that has this socket. Returns false if none is visible.
+ */
+bool location_of_socket(const char *socket, struct location *ret);
 void location_release(struct location *location);
 
+/* Returns the absolute path of key, which the caller frees; NULL if the mount does not show it. */
+char *location_absolute_path(const struct location *location, struct bytes key);
 /* Appends a path to key that is valid in the working directory: a relative one if that is in the
  * mount or above it (but not "/"), otherwise an absolute one. A key outside the mount is appended
  * as it is. */

@@ -16,6 +16,7 @@
 struct risks {
     struct invocation *invocation;
     const struct change_list *plan;
+    const struct location *mount; /* where unpublished locks can be seen */
     struct err *err;
     uint64_t quota_used, quota_limit;
     bool has_published_locks;
@@ -34,17 +35,11 @@ static void report(struct risks *risks, struct bytes key, const char *text)
 /* Asks the mount, which also knows the locks that it has not published. */
 static bool is_locked_in_mount(const struct risks *risks, struct bytes key)
 {
-    const struct location *location = &risks->invocation->location;
-    if (!location->mountpoint)
-        return false;
-    struct buf path = {0};
-    location_append_path(location, key, &path);
-    buf_append_u8(&path, '\0');
-    const char *name = (const char *)path.data;
+    char *path = location_absolute_path(risks->mount, key);
     struct stat attributes;
-    bool is_file = lstat(name, &attributes) == 0 && S_ISREG(attributes.st_mode);
-    int fd = is_file ? open(name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC) : -1;
-    buf_release(&path);
+    bool is_file = path && lstat(path, &attributes) == 0 && S_ISREG(attributes.st_mode);
+    int fd = is_file ? open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC) : -1;
+    free(path);
     if (fd < 0)
         return false;
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
@@ -148,11 +143,18 @@ static enum err_code read_status(struct risks *risks, bool *ret_is_alone)
 static enum err_code check_all_locks(struct risks *risks, bool is_alone)
 {
     const struct change_list *plan = risks->plan;
+    struct location of_member = {0};
+    risks->mount = &risks->invocation->location;
+    if (is_alone && !risks->mount->mountpoint &&
+        location_of_socket(risks->invocation->client.path, &of_member))
+        risks->mount = &of_member;
     enum err_code code =
         file_locks_exist(&risks->invocation->client, 0, &risks->has_published_locks, risks->err);
     for (size_t i = 0; i < plan->count && code == ERR_OK; i++)
         if (!plan->items[i].difference.is_directory)
             code = check_locks(risks, &plan->items[i].difference, is_alone);
+    risks->mount = NULL;
+    location_release(&of_member);
     return code;
 }
 
