@@ -14,6 +14,7 @@ struct member_mount {
     struct daemon daemon;
     const struct start_options *start;
     struct member *member;
+    bool has_run;
     struct kv_request first; /* its response means that the mount serves */
 };
 
@@ -123,6 +124,7 @@ static enum err_code serve(struct member_mount *self, struct err *err)
                                                                 mount_write_status, mount});
     member_set_asked_to_stop(self->member, mount_request_stop, mount);
     submit_first_request(self);
+    self->has_run = true;
     return member_run(self->member, err);
 }
 
@@ -138,6 +140,8 @@ static int run(void *context)
     daemon_tell(&self->daemon, daemon_exit(code), code != ERR_OK ? err.text : NULL);
     kv_request_release(&self->first);
     mount_close(&self->mount);
+    if (self->member && !self->has_run)
+        member_stop_now(self->member);
     if (self->member && member_close(self->member, &err) != ERR_OK && code == ERR_OK)
         mount_say(&self->mount, LOG_LEVEL_ERROR, err.text);
     return daemon_exit(code);
