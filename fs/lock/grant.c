@@ -216,10 +216,13 @@ static void ask(struct fs_op *op, bool is_shared)
     table_ask(op);
 }
 
-/* Commits a pending name first: two hosts that make the same name must lock the same file. */
+/* Commits a pending name first: two hosts that make the same name must lock the same file, and so
+ * must two programs before and after a restart. */
 static void on_named(struct fs_op *op, enum err_code code)
 {
-    bool needs_name = !op->locking->is_named && !table_is_local(op->task.fs->locks);
+    struct fs *fs = op->task.fs;
+    bool needs_name = !op->locking->is_named &&
+                      (!table_is_local(fs->locks) || records_are_kept(&fs->nodes.records));
     op->locking->is_named = true;
     if (code != ERR_OK)
         op_answer_errno(op, code == ERR_NO_SPACE ? ENOSPC : errno_of(code));

@@ -305,6 +305,7 @@ void coherence_on_request(struct handle *handle)
     struct image *image = handle->image;
     image->yields |=
         (image->is_apart || image->is_new) && staging_is_bare_truncate(&image->staging);
+    record_touch(&image->record);
 }
 
 static void join(struct handle *handle, bool is_first_lock)

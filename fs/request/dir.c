@@ -121,6 +121,7 @@ void dir_free(struct fs *fs, struct fs_dir *dir)
     drop_starts(dir, 0);
     drop_pending(dir);
     free(dir->starts);
+    buf_release(&dir->last_name);
     past_list_release(&dir->past);
     for (int i = 0; i < 2; i++) {
         dir_cache_give(fs, dir, &dir->chunks[i]);
@@ -240,4 +241,12 @@ bool dir_chunk_place_after(const struct dir_chunk *chunk, uint32_t place, uint32
             at++;
     *ret_place = at + 1;
     return at < chunk->count;
+}
+
+size_t dir_chunk_place_above(const struct dir_chunk *chunk, struct bytes name)
+{
+    size_t at = 0;
+    while (at < chunk->count && bytes_compare(chunk->listing.result.names[at].name, name) <= 0)
+        at++;
+    return at;
 }

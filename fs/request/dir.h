@@ -11,8 +11,9 @@
  * the past for all handles, and drops any page of them at any time. Sections of the past are the same in every
  * handle.
  *
- * In the live tree the entry may have gone. Then the listing goes on from the start of its section, or, if the
- * handle had not reached that section, from the start of the directory: names may be repeated, none is left out.
+ * In the live tree the entry may have gone. If it is the last one that was returned, as usual, the listing goes on
+ * behind its name. Otherwise it goes on from the start of its section, or, if the handle had not reached that
+ * section, from the start of the directory: names may be repeated, none is left out.
  */
 #ifndef FS_DIR_H
 #define FS_DIR_H
@@ -67,6 +68,8 @@ struct fs_dir {
     uint32_t start_count;               /* sections whose beginning is known; the first is always */
     struct dir_chunk chunks[2];
     int newest;                         /* which of them was loaded last */
+    struct buf last_name;               /* the raw name of the entry that was returned last */
+    off_t last_offset;                  /* and its offset; 0: none */
     uint64_t name_count;                /* that OPENDIR found, of a live directory; else UINT64_MAX */
     bool is_current;                    /* OPENDIR's barrier still counts */
     bool busy;                          /* a chunk is being loaded for an op */
@@ -101,6 +104,8 @@ void dir_chunk_take(struct fs_dir *dir, struct dir_chunk *chunk, const struct di
 static inline bool dir_chunk_is_first(const struct dir_chunk *chunk) { return chunk->section == 0 && chunk->step == 0; }
 /* Where to go on in a chunk behind the entry that place and hash name. False: the entry is not there. */
 bool dir_chunk_place_after(const struct dir_chunk *chunk, uint32_t place, uint32_t hash, size_t *ret_place);
+/* Returns the place of the first name of chunk that sorts after name, or its count. */
+size_t dir_chunk_place_above(const struct dir_chunk *chunk, struct bytes name);
 
 /* ---- positions; pure ---- */
 

@@ -395,16 +395,31 @@ static void filling_answer(struct filling *filling)
     op_answer_data(filling->op, bytes_of(filling->to, filling->size));
 }
 
+/* Emits the names of chunk from place on. False: the response is full. */
+static bool fill_chunk(struct filling *filling, const struct dir_chunk *chunk, size_t place)
+{
+    struct fs_dir *dir = filling->dir;
+    size_t last = SIZE_MAX;
+    for (size_t size = filling->size; place < chunk->count && emit_name(filling, chunk, place); place++) {
+        last = filling->size > size ? place : last;
+        size = filling->size;
+    }
+    if (last != SIZE_MAX) {
+        struct bytes name = chunk->listing.result.names[last].name;
+        buf_assign(&dir->last_name, name);
+        dir->last_offset = dir_offset(chunk->section, (uint32_t)last, name);
+        record_touch(&dir->record);
+    }
+    return place >= chunk->count;
+}
+
 /* Fills from loaded chunks, from place in chunk on. The chunk that is needed next, or NULL: the answer is
  * complete. */
 static struct dir_chunk *fill_chunks(struct filling *filling, struct dir_chunk *chunk, size_t place)
 {
     struct fs_dir *dir = filling->dir;
     for (;;) {
-        for (; place < chunk->count; place++)
-            if (!emit_name(filling, chunk, place))
-                return NULL;
-        if (chunk->ends_directory)
+        if (!fill_chunk(filling, chunk, place) || chunk->ends_directory)
             return NULL;
         struct dir_chunk *next = chunk->ends_section ? dir_chunk_find(dir, chunk->section + 1, 0)
                                                      : dir_chunk_find(dir, chunk->section, chunk->step + 1);
@@ -451,9 +466,13 @@ static void readdir_seek(struct fs_op *op, struct dir_chunk *chunk)
     uint32_t section, place, hash;
     size_t from;
     CHECK(dir_offset_split(op->request.offset, &section, &place, &hash));
+    bool is_last = chunk->ends_directory || (chunk->ends_section && chunk->section == section);
     if (chunk->section == section && dir_chunk_place_after(chunk, place, hash, &from))
         readdir_fill(op, chunk, from);
-    else if (chunk->ends_directory || (chunk->ends_section && chunk->section == section))
+    else if (op->request.offset == dir->last_offset &&
+             ((from = dir_chunk_place_above(chunk, buf_bytes(&dir->last_name))) < chunk->count || is_last))
+        readdir_fill(op, chunk, from);
+    else if (is_last)
         readdir_lost(op, section);
     else
         chunk_load(op, dir_chunk_after(dir, chunk), readdir_seek);

@@ -116,8 +116,11 @@ static void rename_on_source(struct fs_op *op, enum err_code code)
         op_answer_code(op, code, true);
         return;
     }
+    struct fs *fs = op->task.fs;
     rename->source = op->task.file;
-    if (S_ISDIR(op->task.file.attr.st_mode) && op->new_how == STEP_OWN_VALUE)
+    if (fs->is_incomplete && fs->is_incomplete(fs, rename->source.attr.st_ino))
+        op_answer_errno(op, EIO);
+    else if (S_ISDIR(op->task.file.attr.st_mode) && op->new_how == STEP_OWN_VALUE)
         op_answer_errno(op, EINVAL);
     else if (S_ISDIR(op->task.file.attr.st_mode) && replaces_pending(op, rename))
         op_answer_errno(op, ENOTEMPTY);

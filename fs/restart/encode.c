@@ -44,15 +44,14 @@ static void put_node(struct buf *ret, const struct node *node)
 static void put_image(struct buf *ret, const struct image *image)
 {
     const struct open_file *file = image->node->open;
-    const struct image_head head = {.number = image->number,
-                                    .node = image->node->id,
-                                    .is_unsaved = lost_is_unsaved(image),
-                                    .is_gone = image->file.mod_revision == 0 ||
-                                               (image->content && image->content->is_outdated),
-                                    .is_coherent = image == file->coherent,
-                                    .is_whole = image->is_apart || image->is_new,
-                                    .own_first = file->own_first,
-                                    .own_last = file->own_last};
+    const struct image_head head = {
+        .number = image->number,
+        .node = image->node->id,
+        .is_unsaved = lost_is_unsaved(image) && !lost_is_empty_lock_file(image),
+        .is_gone = image->file.mod_revision == 0 || (image->content && image->content->is_outdated),
+        .is_coherent = image == file->coherent,
+        .own_first = file->own_first,
+        .own_last = file->own_last};
     FIELDS_PUT(ret, IMAGE_HEAD_FIELDS, &head);
     field_put_bytes(ret, buf_bytes(&image->key));
     put_file(ret, &image->file);
@@ -88,6 +87,7 @@ static void put_directory(struct buf *ret, const struct fs_dir *dir)
     buf_append_varint(ret, dir->id);
     buf_append_varint(ret, dir->node->id);
     FIELDS_PUT(ret, DIRECTORY_FIELDS, dir);
+    field_put_bytes(ret, buf_bytes(&dir->last_name));
     buf_append_varint(ret, dir->start_count - 1);
     for (uint32_t i = 1; i < dir->start_count; i++)
         field_put_bytes(ret, buf_bytes(&dir->starts[i]));

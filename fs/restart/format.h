@@ -8,7 +8,8 @@
  *                  each its revision and key
  *     HANDLE       node id, image number, HANDLE_FIELDS
  *     LOCKS        node id, inode number, is shared memory, LOCKED_FIELDS, count, each LOCK_FIELDS
- *     DIRECTORY    id, node id, DIRECTORY_FIELDS, count of sections, each start, a file if has_own
+ *     DIRECTORY    id, node id, DIRECTORY_FIELDS, last name, count of sections, each start, a file
+ *                  if has_own
  *     ESTALE       count, each ESTALE_FIELDS
  *     REQUEST      the request as it was read
  *     a file       FILE_FIELDS, STAT_FIELDS, its metadata record
@@ -34,7 +35,6 @@ struct image_head {
     bool is_unsaved;
     bool is_gone;     /* no handle can go on with it: it has no version in the store */
     bool is_coherent; /* open->coherent */
-    bool is_whole;    /* its unsaved data is all of the file */
     kv_rev own_first, own_last;
 };
 
@@ -60,7 +60,7 @@ struct image_head {
     X(inode.dropped) X(inode.outdated) X(inode.is_mixed) X(has_lost_pages) X(lost_revision) \
     X(lost_ms)
 #define IMAGE_HEAD_FIELDS(X) \
-    X(number) X(node) X(is_unsaved) X(is_gone) X(is_coherent) X(is_whole) X(own_first) X(own_last)
+    X(number) X(node) X(is_unsaved) X(is_gone) X(is_coherent) X(own_first) X(own_last)
 #define IMAGE_FIELDS(X) \
     X(clean_saves) X(store_revision) X(removed) X(is_apart) X(is_new) X(is_provisional) \
     X(was_changed) X(changer) X(follows_lock) X(changed_after) X(made_here) X(needs_base)
@@ -72,7 +72,7 @@ struct image_head {
     X(opener.start) X(flush.opener) X(flush.held_back)
 #define LOCKED_FIELDS(X) X(caught_up) X(is_lost) X(lease)
 #define LOCK_FIELDS(X) X(owner) X(handle) X(start) X(end) X(kind) X(pid) X(is_write)
-#define DIRECTORY_FIELDS(X) X(lists_past) X(has_own)
+#define DIRECTORY_FIELDS(X) X(lists_past) X(has_own) X(last_offset)
 #define ESTALE_FIELDS(X) X(thread) X(request)
 /* clang-format on */
 

@@ -190,7 +190,7 @@ static void load_image(struct loading *loading, struct stored *stored)
     struct node *node = node_by_id(&loading->fs->nodes, head.node);
     stored->is_unsaved = head.is_unsaved;
     if (node && head.is_unsaved)
-        lost_add_data(&loading->losses, node, head.is_whole ? file.mod_revision : 0);
+        lost_add_data(&loading->losses, node, file.mod_revision);
     if (node && head.is_gone)
         node_remove(&loading->fs->nodes, node);
     if (!node || head.is_gone)
@@ -276,6 +276,7 @@ static void load_directory(struct loading *loading, struct stored *stored)
     struct fs_dir *dir = dir_new(loading->fs, node, id);
     adopt(stored, &dir->record);
     FIELDS_GET(&from, DIRECTORY_FIELDS, dir);
+    buf_assign(&dir->last_name, field_get_bytes(&from));
     for (uint64_t count = cursor_varint(&from); count > 0 && !from.failed; count--)
         dir_add_start(dir, field_get_bytes(&from));
     if (dir->has_own)

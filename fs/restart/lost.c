@@ -11,11 +11,21 @@
 #include "fs/special/control.h"
 
 #define LOGGED_FILES_MAX 100
-#define LOST_CONTINUED (-1) /* as lost_revision: every version counts */
+
+/* Values of lost_revision, which is otherwise the last revision at which the file is incomplete. */
+#define LOST_CONTINUED (-1) /* at every revision */
+#define LOST_VANISHED (-2)  /* the file was never saved; its name is marked */
 
 bool lost_is_unsaved(const struct image *image)
 {
     return image_is_dirty(image) || image->owes_truncation || image->attempt.is_open;
+}
+
+bool lost_is_empty_lock_file(const struct image *image)
+{
+    return (image->yields || image == image->node->open->coherent) && !image->node->pending &&
+           image->file.attr.st_size == 0 && image_is_bare(image) && !image->staging.is_frozen &&
+           !image->owes_truncation && !image->attempt.is_open;
 }
 
 bool lost_has_plain_pages(const struct node *node)
@@ -38,10 +48,18 @@ static struct node *node_at(const struct buf *nodes, size_t index)
 void lost_add_data(struct losses *losses, struct node *node, kv_rev base)
 {
     buf_append(&losses->data, bytes_of(&node, sizeof(void *)));
-    if (!base)
+    if (node->removed)
         return;
-    node->lost_revision = base;
+    if (base && base < node->told.meta_mod_revision) /* that of a hard link that was made later */
+        base = node->told.meta_mod_revision;
+    node->lost_revision = base ? base : LOST_VANISHED;
     node->lost_ms = fs_now_ms();
+    record_touch(&node->record);
+}
+
+static bool is_marked(const struct node *node)
+{
+    return node->lost_revision && fs_now_ms() - node->lost_ms < LOST_NAME_MS;
 }
 
 void lost_add_pages(struct losses *losses, struct node *node)
@@ -119,9 +137,11 @@ void lost_apply(struct losses *losses, bool is_damaged)
             lose_database(fs, file);
     }
     for (uint32_t slot = 0; slot < fs->nodes.ids.slot_count; slot++) {
-        const struct node *node = fs->nodes.ids.slots[slot].item;
-        if (node && node->lost_revision && fs_now_ms() - node->lost_ms < LOST_NAME_MS)
-            buf_append_le64(&fs->restart->lost_ids, node->id);
+        struct node *node = fs->nodes.ids.slots[slot].item;
+        if (!node || !is_marked(node))
+            continue;
+        node = node_ref(node);
+        buf_append(&fs->restart->lost, bytes_of(&node, sizeof(void *)));
     }
     buf_release(&losses->data);
     buf_release(&losses->pages);
@@ -220,11 +240,37 @@ static bool take_by_handle(struct fs_op *op)
     return (!handle || is_refused) && take_lost_file(op);
 }
 
-static bool has_lost_content(const struct node *node)
+/* ---- incomplete files ---- */
+
+static void drop_old_marks(struct restart *restart)
 {
-    return node->lost_revision && !node->removed && fs_now_ms() - node->lost_ms < LOST_NAME_MS &&
-           (node->lost_revision == LOST_CONTINUED ||
-            node->told.mod_revision == node->lost_revision);
+    struct buf *lost = &restart->lost;
+    while (lost->size && !is_marked(node_at(lost, count_of(lost) - 1))) {
+        node_unref(&restart->fs->nodes, node_at(lost, count_of(lost) - 1));
+        lost->size -= sizeof(void *);
+    }
+}
+
+static void set_mark(struct node *lost, kv_rev revision)
+{
+    lost->lost_revision = revision;
+    record_touch(&lost->record);
+}
+
+static bool has_vanished_at(const struct node *lost, const struct node *parent, struct bytes name)
+{
+    return lost->lost_revision == LOST_VANISHED && lost->parent == parent &&
+           bytes_equal(node_name(lost), name);
+}
+
+/* Returns true if node shows the incomplete file that lost is marked for. */
+static bool is_incomplete(const struct node *node, const struct node *lost)
+{
+    if (lost->lost_revision == LOST_VANISHED)
+        return has_vanished_at(lost, node->parent, node_name(node));
+    return !node->removed && node->told.attr.st_ino == lost->told.attr.st_ino &&
+           (lost->lost_revision == LOST_CONTINUED ||
+            node->told.mod_revision <= lost->lost_revision);
 }
 
 static bool is_at_or_below(const struct node *node, const struct node *top)
@@ -234,28 +280,63 @@ static bool is_at_or_below(const struct node *node, const struct node *top)
     return node != NULL;
 }
 
-static bool contains_lost_content(const struct restart *restart, const struct node *top)
+static bool contains_incomplete(const struct restart *restart, const struct node *top)
 {
-    for (size_t at = 0; top && at < restart->lost_ids.size; at += sizeof(uint64_t)) {
-        const struct node *node =
-            node_by_id(&restart->fs->nodes, get_le64(restart->lost_ids.data + at));
-        if (node && has_lost_content(node) && is_at_or_below(node, top))
+    for (size_t i = 0; top && i < count_of(&restart->lost); i++) {
+        const struct node *lost = node_at(&restart->lost, i);
+        if (is_marked(lost) &&
+            (is_incomplete(top, lost) || (is_at_or_below(lost, top) && is_incomplete(lost, lost))))
             return true;
     }
     return false;
 }
 
-/* Only a rewrite makes the file whole again; an append leaves it without its beginning. O_TRUNC
- * arrives as a SETATTR. */
-static void note_writer(struct node *node, const struct kernel_request *request)
+bool lost_is_incomplete(struct fs *fs, uint64_t ino)
 {
+    return contains_incomplete(fs->restart, node_of_file(&fs->nodes, ino));
+}
+
+/* Only a rewrite makes a file whole again; an append leaves a gap in it. O_TRUNC arrives as a
+ * SETATTR. */
+static void note_writer(struct restart *restart, const struct fs_op *op)
+{
+    const struct kernel_request *request = &op->request;
     bool appends = request->kind == KERNEL_OPEN && request->flags & O_APPEND;
     bool empties = request->kind == KERNEL_SETATTR && request->set & KERNEL_SET_SIZE &&
                    request->attr.st_size == 0;
-    if (!(appends || empties) || !has_lost_content(node))
+    for (size_t i = 0; (appends || empties) && i < count_of(&restart->lost); i++) {
+        struct node *lost = node_at(&restart->lost, i);
+        if (!is_marked(lost) || !is_incomplete(op->node, lost))
+            continue;
+        if (appends && lost->lost_revision != LOST_VANISHED)
+            set_mark(lost, LOST_CONTINUED);
+        else if (empties && lost->lost_revision < 0)
+            set_mark(lost, lost->lost_revision == LOST_VANISHED ? 0 : op->node->told.mod_revision);
+    }
+}
+
+static bool decode_name(const struct node *parent, struct bytes name, struct layout_name *ret)
+{
+    return parent && parent->kind == NODE_LIVE &&
+           layout_decode_name(name, node_name_place(parent), ret);
+}
+
+/* The name of a file that has vanished is free again when it gets a new file, or is removed. */
+static void note_name(struct restart *restart, const struct fs_op *op)
+{
+    const struct kernel_request *request = &op->request;
+    bool renames = request->kind == KERNEL_RENAME;
+    bool creates =
+        request->kind == KERNEL_CREATE && (request->flags & (O_APPEND | O_TRUNC)) != O_APPEND;
+    const struct node *parent =
+        renames ? node_by_id(&restart->fs->nodes, request->new_parent) : op->node;
+    struct layout_name name;
+    if (!(renames || creates || request->kind == KERNEL_UNLINK) ||
+        !decode_name(parent, renames ? request->new_name : request->name, &name))
         return;
-    node->lost_revision = empties ? node->told.mod_revision : LOST_CONTINUED;
-    record_touch(&node->record);
+    for (size_t i = 0; i < count_of(&restart->lost); i++)
+        if (has_vanished_at(node_at(&restart->lost, i), parent, bytes_of(name.raw, name.size)))
+            set_mark(node_at(&restart->lost, i), 0);
 }
 
 static const struct node *source_of(const struct fs_op *op)
@@ -263,11 +344,24 @@ static const struct node *source_of(const struct fs_op *op)
     struct layout_name name;
     if (op->request.kind == KERNEL_LINK)
         return op->node;
-    if (op->request.kind != KERNEL_RENAME || op->node->kind != NODE_LIVE ||
-        !layout_decode_name(op->request.name, node_name_place(op->node), &name))
+    if (op->request.kind != KERNEL_RENAME || !decode_name(op->node, op->request.name, &name))
         return NULL;
     return node_find(&op->task.fs->nodes, op->node, NODE_LIVE, STEP_COMPONENT,
                      bytes_of(name.raw, name.size), 0);
+}
+
+static bool take_incomplete(struct restart *restart, struct fs_op *op)
+{
+    drop_old_marks(restart);
+    if (!restart->lost.size)
+        return false;
+    if (contains_incomplete(restart, source_of(op))) {
+        op_answer_errno(op, EIO);
+        return true;
+    }
+    note_writer(restart, op);
+    note_name(restart, op);
+    return false;
 }
 
 bool lost_take(struct restart *restart, struct fs_op *op)
@@ -283,10 +377,9 @@ bool lost_take(struct restart *restart, struct fs_op *op)
     /* Lower ids are those of the notifier and the pager. */
     if (request->has_handle && request->handle > UINT32_MAX && take_by_handle(op))
         return true;
-    note_writer(op->node, request);
-    bool is_stale = request->kind == KERNEL_OPEN && op->node->has_lost_pages;
-    if (!is_stale && !contains_lost_content(restart, source_of(op)))
-        return false;
-    op_answer_errno(op, is_stale ? ESTALE : EIO);
-    return true;
+    if (request->kind == KERNEL_OPEN && op->node->has_lost_pages) {
+        op_answer_errno(op, ESTALE);
+        return true;
+    }
+    return take_incomplete(restart, op);
 }

@@ -5,9 +5,10 @@
  *   a handle that could write   It is not restored, and gives EIO. Its locks last until they are
  *   or has read unsaved data    released. Other readers go on with the saved version.
  *   pages of such a handle      They may be dirty, so the file gets another node.
- *   a rewrite or a new file     Renaming or linking it, or renaming its folder, fails with EIO for
+ *   a file with unsaved data    Renaming or linking it, or renaming its folder, fails with EIO for
  *                               LOST_NAME_MS, or until it is rewritten: a shell ignores the error
- *                               of close, and would publish an empty temporary file.
+ *                               of close, and would publish an incomplete temporary file. If the
+ *                               file was never saved, this applies to its name.
  *   a database with shared      If one of its files has lost data, all its handles and locks are
  *   memory                      lost: the memory would refer to that data.
  *
@@ -22,6 +23,8 @@
 
 /* Returns true if image shows something that the store may not have. */
 bool lost_is_unsaved(const struct image *image);
+/* Returns true if that is only the truncation of an empty file, as in "exec 9>file; flock 9". */
+bool lost_is_empty_lock_file(const struct image *image);
 /* Returns true if the pages of node were filled from the present content of one image. */
 bool lost_has_plain_pages(const struct node *node);
 
@@ -31,7 +34,7 @@ struct losses {
     struct buf data, pages; /* pointers to nodes, which the caller keeps referenced */
 };
 
-/* The file at node had unsaved data. base: if that was its whole content, the saved version. */
+/* The file at node had unsaved data. base: its saved version; 0: it has none. */
 void lost_add_data(struct losses *losses, struct node *node, kv_rev base);
 void lost_add_pages(struct losses *losses, struct node *node);
 /* Closes the handles that depend on these, logs the files, and frees losses. is_damaged: there may
@@ -40,6 +43,8 @@ void lost_apply(struct losses *losses, bool is_damaged);
 /* Gives up the pages of node, at any time. */
 void lost_pages(struct fs *fs, struct node *node);
 
+/* Is fs->is_incomplete. A rename by another hard link learns only late which file it moves. */
+bool lost_is_incomplete(struct fs *fs, uint64_t ino);
 /* Responds to op, and returns true, if it needs what is lost. */
 bool lost_take(struct restart *restart, struct fs_op *op);
 

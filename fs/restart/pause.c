@@ -36,7 +36,7 @@ static bool is_of_database(const struct fs *fs, const struct node *node)
 static bool may_save_now(const struct image *image)
 {
     return !image->removed && !image->refused &&
-           (image->appends ||
+           (image->appends || lost_is_empty_lock_file(image) ||
             (!image->is_apart && is_of_database(image->handles->fs, image->node)));
 }
 

@@ -228,6 +228,7 @@ enum err_code restart_load(struct fs *fs, int fd, bool is_crash, struct err *err
         return code;
     }
     restart->is_loaded = true;
+    fs->is_incomplete = lost_is_incomplete;
     restart->state = restart->previous;
     restart->facts.crashes += is_crash;
     restart->facts.upgrades += !is_crash;
@@ -289,7 +290,7 @@ void restart_close(struct fs *fs)
     restart_forget(fs);
     buf_release(&restart->facts.connection.init);
     buf_release(&restart->scratch);
-    buf_release(&restart->lost_ids);
+    buf_release(&restart->lost);
     buf_release(&restart->requests);
     free(restart);
     fs->restart = NULL;

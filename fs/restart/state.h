@@ -36,7 +36,7 @@ struct restart {
     bool is_loaded, is_crash, is_repeating;
     struct mount_state previous;
     struct buf requests; /* that were passed on, each after its size */
-    struct buf lost_ids; /* of the nodes that have lost their content */
+    struct buf lost;     /* referenced pointers to the nodes that have lost content */
     /* The store's revision is ahead of what the kv has told, so old changes can follow the gap. */
     kv_rev covered;
     struct gap *gap; /* NULL: it has caught up */

@@ -124,6 +124,8 @@ struct fs {
     bool (*inode_attr)(const struct node *node, struct stat *ret);
     /* Keeps a response with attr from changing the size of that inode. Returns true if the kernel will discard it. */
     bool (*protect_size)(struct fs_op *op, struct node *node, struct stat *attr);
+    /* Returns true if a crash has left the file with this inode number incomplete. NULL: none can be. */
+    bool (*is_incomplete)(struct fs *fs, uint64_t ino);
     struct list streams;    /* stream.c: open .fs/watch */
     struct ids stream_ids;  /* of those that the kernel has not released */
     struct ids texts;       /* control.c: other open control files */

@@ -42,15 +42,20 @@ struct record {
     enum record_kind kind;
 };
 
+static inline bool records_are_kept(const struct records *records)
+{
+    return records->commit != NULL;
+}
+
 static inline void record_touch(struct record *record)
 {
-    if (record->records->commit && list_is_empty(&record->touched))
+    if (records_are_kept(record->records) && list_is_empty(&record->touched))
         list_push_back(&record->records->touched, &record->touched);
 }
 
 static inline void records_commit(struct records *records, const struct fs_op *op)
 {
-    if (records->commit)
+    if (records_are_kept(records))
         records->commit(records, op);
 }
 

@@ -83,6 +83,55 @@ wait "$getter" || wrong "get during a restart"
 is "2 1" "$(field restarts) $(grep -c " $mnt " /proc/self/mountinfo)" "the restarts and the mounts"
 ends 1 "$program" mount --data "$data" "$mnt"
 
+say "new files, appends and other links are not published in part"
+mkdir "$mnt/next"
+echo head >"$mnt/log"
+: >"$mnt/linked"
+ln "$mnt/linked" "$mnt/link"
+python3 -c 'import os, signal, sys
+os.chdir(sys.argv[1])
+for name, flag in ("fresh", os.O_TRUNC), ("next/b", os.O_TRUNC), ("linked", os.O_TRUNC), ("log", os.O_APPEND):
+    os.write(os.open(name, os.O_WRONLY | os.O_CREAT | flag), b"body")
+os.kill(int(sys.argv[2]), signal.SIGKILL)' "$mnt" "$(cat "$data/lock")"
+echo footer >>"$mnt/fresh"
+echo footer >>"$mnt/log"
+crash
+for name in fresh next link log; do
+    refuses "Input/output error" mv "$mnt/$name" "$mnt/$name.done"
+done
+for name in fresh next/b link log; do
+    echo whole >"$mnt/$name"
+    silent "a rename after a rewrite of $name" mv "$mnt/${name%/b}" "$mnt/${name%/b}.done"
+done
+
+say "a lock on an emptied file survives, whether the file is new or not"
+for round in new existing; do
+    exec 9>"$mnt/job.lock"
+    flock 9
+    crash
+    ends 1 flock -n "$mnt/job.lock" true
+    silent "unlocking the $round file" flock -u 9
+    exec 9>"$mnt/job.lock"
+    flock 9
+    ends 0 "$program" upgrade "$mnt"
+    ends 1 flock -n "$mnt/job.lock" true
+    silent "unlocking the $round file after an upgrade" flock -u 9
+    exec 9>&-
+done
+
+say "a listing goes on behind a name that was deleted"
+mkdir "$mnt/many"
+(cd "$mnt/many" && seq -f 'a-file-with-a-long-name-%g' 300 | xargs touch)
+is "300 300" "$(python3 -c 'import os, subprocess, sys
+names = []
+for entry in os.scandir(sys.argv[2] + "/many"):
+    names.append(entry.name)
+    if len(names) > 3:
+        os.unlink(entry.path)
+    if len(names) == 3:
+        subprocess.run([sys.argv[1], "upgrade", sys.argv[2]], check=True, stdout=subprocess.DEVNULL)
+print(len(names), len(set(names)))' "$program" "$mnt")" "the names, and the different ones"
+
 say "it ends as a mount without a keeper does"
 stop_mount
 for end in 'kill -TERM $daemon' 'kill -TERM $(cat "$data/lock")' '"$program" stop "$mnt"' 'umount "$mnt"' \
@@ -112,7 +161,7 @@ eventually "the daemon notices it" grep "keeper has ended; a crash needs a remou
 logged "the keeper has ended"
 echo 2 >"$mnt/other"
 crash
-refuses "not connected" cat "$mnt/file"
+refuses "not connected\|connection abort" cat "$mnt/file"
 mounts_again
 
 say "the table is damaged"
