@@ -13,6 +13,8 @@ from outlive_load import Loads
 
 PARTS = 4
 SQLITE_FAILURES = ("I/O", "unable to open", "locking protocol")  # its words for EIO
+# Any error of a lock on the shared memory. A lock that is stuck fails the check on the other host.
+WAL_FAILURES = (*SQLITE_FAILURES, "database is locked")
 
 
 def succeeds(loads: Loads, change: Callable[[], object]) -> bool:
@@ -107,6 +109,7 @@ def change_names(loads: Loads) -> None:
 
 def commit(loads: Loads, journal: str) -> None:
     path, acknowledged = loads.mount / f"{journal}.db", set()
+    failures = WAL_FAILURES if journal == "wal" else SQLITE_FAILURES
     database: sqlite3.Connection | None = sqlite3.connect(path)
     assert database
     database.executescript(
@@ -115,12 +118,12 @@ def commit(loads: Loads, journal: str) -> None:
     )
     for number in loads.rounds(0.01):
         try:
-            database = database or sqlite3.connect(path, timeout=30)
+            database = database or sqlite3.connect(path)
             with database:
                 database.executemany("insert into pairs values(?, ?)", [(number, "x" * 500)] * 2)
             acknowledged.add(number)
         except sqlite3.OperationalError as error:
-            if not loads.may_fail or not any(word in str(error) for word in SQLITE_FAILURES):
+            if not loads.may_fail or not any(word in str(error) for word in failures):
                 raise
             if database:
                 database.close()
