@@ -270,8 +270,8 @@ enum err_code conflict_store_read(const char *folder, const char *name, struct c
 enum err_code conflict_store_settle(const char *folder, const char *name, const char *reason,
                                     struct err *err)
 {
-    struct conflict_record record;
-    struct bytes content;
+    struct conflict_record record = {0};
+    struct bytes content = {0};
     enum err_code code = conflict_store_read(folder, name, &record, &content, err);
     if (code != ERR_OK)
         return code;
