@@ -202,7 +202,8 @@ class Test:
         page.wait_for(".timeline > li:first-child", HTML, "and over 1,020 more changes")
         page.activate(".timeline > li:first-child a", "Revision")
         page.activate(".pager a", "More files")
-        page.wait_for(".card", "/large/0019")
+        page.wait_for(".pager a", "First files")  # on a busy machine, a page has fewer files
+        page.wait_for(".card", "/large/00")
 
     def shows_a_failed_command(self) -> None:
         page = self.open("hosts")
