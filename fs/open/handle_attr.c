@@ -225,7 +225,10 @@ static void resize_start(struct fs_op *op)
     }
     if (order_await_earlier(op, image, resize_on_begun) || image_begin(op, image, size == 0, resize_on_begun, &code))
         return;
-    if (code == ERR_OK && size > staging_view(&image->staging)->size && !image_has_room(image, size, 0))
+    bool grows = code == ERR_OK && size > staging_view(&image->staging)->size;
+    if (grows && image_await_room(op, image, size, 0, resize_on_begun))
+        return;
+    if (grows && !image_has_room(image, size, 0))
         code = ERR_NO_SPACE;
     if (code == ERR_OK) {
         image_note_author(image, caller_of(op), IMAGE_ACT_PREPARE);

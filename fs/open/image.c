@@ -266,14 +266,18 @@ bool image_begin(struct fs_op *op, struct image *image, bool empty, op_step step
 }
 
 /* What is written to a removed file is never saved. */
-bool image_has_room(const struct image *image, uint64_t size, uint64_t written)
+static bool fits(const struct image *image, uint64_t size, uint64_t written, uint64_t queued)
 {
     uint64_t old = image->staging.view.size, needed = size > old ? size : old;
     if (needed > FILE_SIZE_WHOLE && fs_has_level(image->handles->fs, LEVEL_FILES))
-        needed = (image->unsent + written < needed ? image->unsent + written : needed) +
-                 image->handles->uploads.queued_bytes;
+        needed = (image->unsent + written < needed ? image->unsent + written : needed) + queued;
     return image->removed ||
            fs_has_room(image->handles->fs, buf_bytes(&image->place), needed, image->node->pending);
+}
+
+bool image_has_room(const struct image *image, uint64_t size, uint64_t written)
+{
+    return fits(image, size, written, image->handles->uploads.queued_bytes);
 }
 
 /* ---- large files ---- */
@@ -311,6 +315,32 @@ static void on_crowd_read(struct fs_task *task, enum err_code code, struct bytes
     prepared(preparing, code);
 }
 
+static struct preparing *begin_preparing(struct fs_op *op, struct image *image, op_step step)
+{
+    struct preparing *preparing = op->task.loading = ARENA_NEW(&op->task.arena, struct preparing);
+    *preparing = (struct preparing){.op = op, .image = image_ref(image), .wait.done = on_uploaded};
+    op->step = step;
+    op_keep_data(op);
+    return preparing;
+}
+
+static void await_upload(struct fs_op *op, struct image *image, op_step step)
+{
+    if (!image->appends)
+        fs_timer_cancel(&image->timer); /* this is no pause of the writer */
+    upload_await(&image->handles->uploads, &begin_preparing(op, image, step)->wait);
+}
+
+bool image_await_room(struct fs_op *op, struct image *image, uint64_t size, uint64_t written,
+                      op_step step)
+{
+    if (!image->handles->uploads.queued_bytes || image_has_room(image, size, written) ||
+        !fits(image, size, written, 0))
+        return false;
+    await_upload(op, image, step);
+    return true;
+}
+
 bool image_prepare(struct fs_op *op, struct image *image, uint64_t offset, op_step step)
 {
     struct uploads *uploads = &image->handles->uploads;
@@ -321,18 +351,14 @@ bool image_prepare(struct fs_op *op, struct image *image, uint64_t offset, op_st
     bool is_edited = fs_status(image->handles->fs)->level >= LEVEL_MOUNTS;
     if (!is_ahead && !rope_find_crowd(view, offset, offset, is_edited, &crowd))
         return false;
-    struct preparing *preparing = op->task.loading = ARENA_NEW(&op->task.arena, struct preparing);
-    *preparing = (struct preparing){
-        .op = op, .image = image_ref(image), .wait.done = on_uploaded, .start = crowd.start};
-    op->step = step;
-    op_keep_data(op);
     if (is_ahead) {
-        fs_timer_cancel(&image->timer); /* this is no pause of the writer */
-        upload_await(uploads, &preparing->wait);
-    } else {
-        rope_copy(&preparing->crowd, 0, view, crowd.start, crowd.size);
-        fetch_range(&op->task, view, crowd.start, crowd.size, on_crowd_read);
+        await_upload(op, image, step);
+        return true;
     }
+    struct preparing *preparing = begin_preparing(op, image, step);
+    preparing->start = crowd.start;
+    rope_copy(&preparing->crowd, 0, view, crowd.start, crowd.size);
+    fetch_range(&op->task, view, crowd.start, crowd.size, on_crowd_read);
     return true;
 }
 

@@ -140,6 +140,10 @@ bool image_begin(struct fs_op *op, struct image *image, bool empty, op_step step
 /* Returns true if it can be saved with that size, or with its present one if that is larger, and
  * with so many more bytes written (fs_has_room). */
 bool image_has_room(const struct image *image, uint64_t size, uint64_t written);
+/* Waits while chunks in flight make image_has_room false: the store may count them already. True:
+ * step follows; then call it again. */
+bool image_await_room(struct fs_op *op, struct image *image, uint64_t size, uint64_t written,
+                      op_step step);
 /* Makes a begun staging ready for a change at offset: waits while too much of a long run is queued,
  * and merges a crowded window. True: step follows, maybe before this returns; then call it again
  * unless step has an error. */

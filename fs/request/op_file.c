@@ -231,7 +231,9 @@ static void write_start(struct fs_op *op, enum err_code code)
     struct image *image = handle->image;
     if (code == ERR_OK && (order_await_earlier(op, image, write_start) || image_begin(op, image, false, write_start, &code)))
         return;
-    if (code == ERR_OK && image_prepare(op, image, write_offset(&op->request, image), write_start))
+    uint64_t offset = code == ERR_OK ? write_offset(&op->request, image) : 0, size = op->request.data.size;
+    if (code == ERR_OK && (image_await_room(op, image, offset + size, size, write_start) ||
+                           image_prepare(op, image, offset, write_start)))
         return;
     if (code == ERR_OK && op->request.is_page && inode_prepare_pages(op, image, write_start))
         return;
@@ -434,7 +436,9 @@ static void fallocate_start(struct fs_op *op, enum err_code code)
     if (code == ERR_OK &&
         (order_await_earlier(op, image, fallocate_start) || image_begin(op, image, false, fallocate_start, &code)))
         return;
-    if (code == ERR_OK && image_prepare(op, image, (uint64_t)op->request.offset, fallocate_start))
+    uint64_t offset = (uint64_t)op->request.offset, length = (uint64_t)op->request.length;
+    if (code == ERR_OK && (image_await_room(op, image, offset + length, length, fallocate_start) ||
+                           image_prepare(op, image, offset, fallocate_start)))
         return;
     if (code == ERR_OK)
         code = fallocate_stage(op, image);

@@ -241,10 +241,19 @@ static void turn_watches(struct kv_direct *direct)
     }
 }
 
+static void respond(struct kv_direct *direct, struct kv_request *request, enum err_code code)
+{
+    request->owner = NULL;
+    direct->requests++;
+    request->done(request, code);
+}
+
 size_t kv_direct_turn(struct kv_direct *direct)
 {
     struct list now, held;
     size_t count = 0;
+    for (; !direct->hold_responses && !list_is_empty(&direct->applied); count++)
+        respond(direct, container_of(list_pop_front(&direct->applied), struct kv_request, link), ERR_OK);
     list_init(&now);
     list_init(&held);
     list_splice_back(&now, &direct->queue);
@@ -255,10 +264,11 @@ size_t kv_direct_turn(struct kv_direct *direct)
             continue;
         }
         enum err_code code = run(direct, request);
-        request->owner = NULL;
-        direct->requests++;
         count++;
-        request->done(request, code);
+        if (code == ERR_OK && direct->hold_responses && is_write(request))
+            list_push_back(&direct->applied, link);
+        else
+            respond(direct, request, code);
     }
     list_splice_back(&held, &direct->queue);
     list_splice_back(&direct->queue, &held);
@@ -266,7 +276,10 @@ size_t kv_direct_turn(struct kv_direct *direct)
     return count;
 }
 
-bool kv_direct_is_idle(const struct kv_direct *direct) { return list_is_empty(&direct->queue); }
+bool kv_direct_is_idle(const struct kv_direct *direct)
+{
+    return list_is_empty(&direct->queue) && list_is_empty(&direct->applied);
+}
 
 /* ---- the contract ---- */
 
@@ -364,6 +377,7 @@ enum err_code kv_direct_init_on(struct kv_direct *direct, struct backend *backen
     direct->kv.ops = &direct_ops;
     direct->hub = watch_hub_new(direct->store, CLUSTER_ID);
     list_init(&direct->queue);
+    list_init(&direct->applied);
     direct->index = store_applied(direct->store);
     direct->clock = store_clock(direct->store);
     if (direct->clock < FIRST_CLOCK)

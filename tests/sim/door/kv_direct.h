@@ -13,7 +13,7 @@ struct kv_direct {
     struct kv kv;
     struct store *store;
     struct backend_memory *memory;      /* NULL: the backend was given */
-    struct list queue;
+    struct list queue, applied;
     struct watch_hub *hub;
     struct kv_observer *observer;
     uint64_t index;                     /* of the last entry */
@@ -31,6 +31,7 @@ struct kv_direct {
     struct blob *delayed;
     bool hold_writes;                   /* writes stay in the queue */
     bool hold_reads;                    /* and so do reads that are not serializable */
+    bool hold_responses;                /* writes that succeed wait in applied */
     bool has_no_leader;                 /* what it would have waited for has not come: writes NO_LEADER,
                                            reads TIMEOUT unless they are serializable */
     struct kv_status status;            /* what kv_status_get says, beside ids and revisions */

@@ -92,6 +92,49 @@ static void pieces_that_have_expired_are_not_published(void **state)
     assert_true(bytes_equal(blob_bytes(conflicts_get(mount->fs, 0)->content), buf_bytes(&model)));
 }
 
+/* Sends change while the store has chunks that it has not acknowledged, and 1.5 MiB are free. */
+static int change_near_quota(struct kernel_request change)
+{
+    void *state;
+    setup_files(&state);
+    struct sim_mount *mount = state;
+    kv_direct_other_put(&mount->direct, KV_CONFIG_PREFIX "quota", "5767168");
+    struct sim_file file = begin(mount, O_RDWR | O_TRUNC, 2);
+    sim_mount_settle(mount);
+    mount->direct.hold_responses = true;
+    write_both(mount, &file, model.size, MIB);
+    sim_mount_settle(mount);
+    write_both(mount, &file, model.size, MIB);
+    sim_mount_settle(mount);
+    assert_true(history_of(mount).live > 4UL * MIB);
+    change.node = file.node;
+    change.pid = FIRST;
+    change.has_handle = true;
+    change.handle = file.handle;
+    struct sim_call *call = sim_mount_send(mount, &change);
+    sim_mount_settle(mount);
+    mount->direct.hold_responses = false;
+    int result = sim_mount_wait(mount, call);
+    assert_int_equal(sim_close(mount, &file), 0);
+    teardown_files(&state);
+    return result;
+}
+
+static void chunks_in_flight_count_once_in_the_quota(void **state)
+{
+    (void)state;
+    const struct kernel_request fitting[] = {
+        {.kind = KERNEL_WRITE, .offset = 4L * MIB, .data = BYTES_LITERAL("x")},
+        {.kind = KERNEL_FALLOCATE, .offset = 4L * MIB, .length = MIB},
+        {.kind = KERNEL_SETATTR, .set = KERNEL_SET_SIZE, .attr.st_size = 5L * MIB},
+    };
+    const struct kernel_request excess = {
+        .kind = KERNEL_FALLOCATE, .offset = 4L * MIB, .length = 2L * MIB};
+    for (size_t i = 0; i < ARRAY_COUNT(fitting); i++)
+        assert_int_equal(change_near_quota(fitting[i]), 0);
+    assert_int_equal(change_near_quota(excess), -ENOSPC);
+}
+
 static void a_page_costs_a_page(void **state)
 {
     struct sim_mount *mount = *state;
@@ -479,6 +522,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WITH_FILES(pieces_go_ahead_and_appear_at_close),
         WITH_FILES(pieces_that_have_expired_are_not_published),
+        cmocka_unit_test(chunks_in_flight_count_once_in_the_quota),
         WITH_FILES(a_page_costs_a_page),
         WITH_FILES(a_reader_keeps_its_version_while_history_has_it),
         WITH_FILES(removed_files_stay_readable_after_a_compaction),
