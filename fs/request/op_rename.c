@@ -109,6 +109,11 @@ static bool replaces_pending(struct fs_op *op, const struct rename *rename)
 /* Its files are replaced by their owners alone. */
 static bool is_sticky(struct node *parent) { return tree_directory(parent)->told.attr.st_mode & S_ISVTX; }
 
+static bool is_incomplete(struct fs *fs, const struct fs_file *file)
+{
+    return fs->is_incomplete && fs->is_incomplete(fs, file->attr.st_ino);
+}
+
 static void rename_on_source(struct fs_op *op, enum err_code code)
 {
     struct rename *rename = op->keep.rename;
@@ -116,9 +121,8 @@ static void rename_on_source(struct fs_op *op, enum err_code code)
         op_answer_code(op, code, true);
         return;
     }
-    struct fs *fs = op->task.fs;
     rename->source = op->task.file;
-    if (fs->is_incomplete && fs->is_incomplete(fs, rename->source.attr.st_ino))
+    if (is_incomplete(op->task.fs, &rename->source))
         op_answer_errno(op, EIO);
     else if (S_ISDIR(op->task.file.attr.st_mode) && op->new_how == STEP_OWN_VALUE)
         op_answer_errno(op, EINVAL);
@@ -139,7 +143,10 @@ static void rename_on_target(struct fs_op *op, enum err_code code)
     }
     rename->has_target = code == ERR_OK;
     rename->target = op->task.file;
-    rename_commit(op);
+    if (rename->exchange && is_incomplete(op->task.fs, &rename->target))
+        op_answer_errno(op, EIO);
+    else
+        rename_commit(op);
 }
 
 /* Whether the caller may take file from its name below parent; a folder that gets another parent is written to. */

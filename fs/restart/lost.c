@@ -1,6 +1,7 @@
 #include "fs/restart/lost.h"
 
 #include <signal.h>
+#include <stdio.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -339,15 +340,25 @@ static void note_name(struct restart *restart, const struct fs_op *op)
             set_mark(node_at(&restart->lost, i), 0);
 }
 
-static const struct node *source_of(const struct fs_op *op)
+static const struct node *node_named(struct fs *fs, struct node *parent, struct bytes encoded)
 {
     struct layout_name name;
-    if (op->request.kind == KERNEL_LINK)
-        return op->node;
-    if (op->request.kind != KERNEL_RENAME || !decode_name(op->node, op->request.name, &name))
+    if (!decode_name(parent, encoded, &name))
         return NULL;
-    return node_find(&op->task.fs->nodes, op->node, NODE_LIVE, STEP_COMPONENT,
-                     bytes_of(name.raw, name.size), 0);
+    return node_find(&fs->nodes, parent, NODE_LIVE, STEP_COMPONENT, bytes_of(name.raw, name.size),
+                     0);
+}
+
+static bool names_incomplete(const struct restart *restart, const struct fs_op *op)
+{
+    const struct kernel_request *request = &op->request;
+    struct fs *fs = restart->fs;
+    if (request->kind != KERNEL_RENAME)
+        return request->kind == KERNEL_LINK && contains_incomplete(restart, op->node);
+    struct node *new_parent = node_by_id(&fs->nodes, request->new_parent);
+    return contains_incomplete(restart, node_named(fs, op->node, request->name)) ||
+           (request->flags & RENAME_EXCHANGE &&
+            contains_incomplete(restart, node_named(fs, new_parent, request->new_name)));
 }
 
 static bool take_incomplete(struct restart *restart, struct fs_op *op)
@@ -355,7 +366,7 @@ static bool take_incomplete(struct restart *restart, struct fs_op *op)
     drop_old_marks(restart);
     if (!restart->lost.size)
         return false;
-    if (contains_incomplete(restart, source_of(op))) {
+    if (names_incomplete(restart, op)) {
         op_answer_errno(op, EIO);
         return true;
     }

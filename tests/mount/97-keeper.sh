@@ -98,6 +98,9 @@ echo footer >>"$mnt/log"
 crash
 for name in fresh next link log; do
     refuses "Input/output error" mv "$mnt/$name" "$mnt/$name.done"
+    refuses "Input/output error" python3 -c 'import ctypes, os, sys
+if ctypes.CDLL(None, use_errno=True).renameat2(-100, sys.argv[1].encode(), -100, sys.argv[2].encode(), 2):
+    sys.exit(os.strerror(ctypes.get_errno()))' "$mnt/file" "$mnt/$name"
 done
 for name in fresh next/b link log; do
     echo whole >"$mnt/$name"
