@@ -8,7 +8,7 @@
 #   json EXPRESSION         evaluates it in Python; "all" has the JSON lines of standard input
 #   finish                  says how many checks failed, and ends
 # shellcheck source-path=SCRIPTDIR
-. "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/lib.sh" || exit 1 # with no $work, the cleanup would unmount everything
 if [ ! -c /dev/fuse ]; then
     echo "skipped: there is no /dev/fuse"
     exit 77
