@@ -92,7 +92,7 @@ static void on_name(void *context, const char *name)
     } else if (kind == FOLDER_TEMPORARY) {
         add_leftover(folder, name);
     } else {
-        add_spare(folder, (struct spare){number, kind == FOLDER_ZERO});
+        add_spare(folder, (struct spare){.number = number, .fresh = kind == FOLDER_ZERO});
     }
 }
 
@@ -165,17 +165,18 @@ static enum err_code write_zeros(struct disk *disk, struct disk_file *file, uint
     return code;
 }
 
-enum err_code folder_make_spare(struct disk *disk, const char *folder, uint64_t number,
+enum err_code folder_make_spare(struct disk *disk, const char *folder, struct spare spare,
                                 uint64_t size, const atomic_bool *stop, struct err *err)
 {
     char temporary[FOLDER_NAME_SIZE], name[FOLDER_NAME_SIZE];
     struct disk_file *file = NULL;
-    folder_name(temporary, folder, FOLDER_TEMPORARY, number);
-    folder_name(name, folder, FOLDER_ZERO, number);
+    folder_name(temporary, folder, FOLDER_TEMPORARY, spare.number);
+    folder_name(name, folder, FOLDER_ZERO, spare.number);
     enum err_code code = disk_open(disk, temporary, DISK_CREATE, size, &file, NULL, err);
     if (code)
         return code;
-    code = write_zeros(disk, file, size, stop, err);
+    if (!spare.is_only_reserved)
+        code = write_zeros(disk, file, size, stop, err);
     if (!code)
         code = disk_sync(disk, file, err);
     disk_close(disk, file);

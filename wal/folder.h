@@ -1,7 +1,7 @@
 /* The names in a log's folder, and the files that are not yet or no longer part of the log.
  *
  *     0000000000000003.seg    segment 3 of the log
- *     0000000000000007.zero   a spare one: zeros, written and synced
+ *     0000000000000007.zero   a spare one: zeros, synced
  *     0000000000000008.used   a spare one: a segment that was released, with its old bytes
  *     0000000000000009.tmp    a spare one being written; removed at the next opening
  *     seal                    the last run stopped cleanly (wal/seal.h); seal.tmp likewise
@@ -25,6 +25,7 @@
 struct spare {
     uint64_t number;
     bool fresh;                     /* zeros beneath */
+    bool is_only_reserved;          /* they were not written; forgotten at a restart */
 };
 
 struct folder {
@@ -54,8 +55,8 @@ void folder_release(struct folder *folder);
 /* Writes a spare segment of zeros under a temporary name, in slices that are on disk one by one so
  * that nobody else's flush waits for all of them, renames it and syncs the folder. stop (may be
  * NULL), once true, ends it with CANCELED. On any error the temporary file is removed again.
- * Errors: NO_SPACE, IO, CANCELED. */
-MUST_USE enum err_code folder_make_spare(struct disk *disk, const char *folder, uint64_t number,
+ * Errors: NO_SPACE, IO, CANCELED. A spare that is only reserved reads as zeros too. */
+MUST_USE enum err_code folder_make_spare(struct disk *disk, const char *folder, struct spare spare,
                                          uint64_t size, const atomic_bool *stop, struct err *err);
 
 /* Overwrites a used spare segment with zeros, likewise, and renames it. After NO_SPACE and CANCELED it is still a used

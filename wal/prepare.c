@@ -1,5 +1,5 @@
 /* Segments ahead and behind: released ones become spare ones by a rename, oldest first and each on
- * disk before the next, so that a log never has a hole; missing spare ones are written as zeros. */
+ * disk before the next, so that a log never has a hole; missing spare ones are made of zeros. */
 #include "wal/wal_internal.h"
 
 #include <inttypes.h>
@@ -20,7 +20,7 @@ struct wal_prepare_job {
     uint64_t segment_size;
     struct leaving *leaving;
     size_t leaving_count, left_count;   /* left_count: done */
-    uint64_t zero;                      /* the spare one to write; 0 for none */
+    struct spare zero;                  /* the spare one to make; number 0 for none */
     bool zero_done;
     uint64_t used;                      /* the used spare one to overwrite with zeros; 0 for none */
     bool used_done;
@@ -55,6 +55,13 @@ static size_t missing_spares(const struct wal *wal)
     return wal->spare_count < wanted ? wanted - wal->spare_count : 0;
 }
 
+struct spare wal_plan_spare(struct wal *wal)
+{
+    bool is_burst = wal->segment_count > wal->released_count + 1 && !wal->erasure.is_active;
+    return (struct spare){.number = wal->spare_next++, .fresh = true,
+                          .is_only_reserved = is_burst && wal->spare_count > 0};
+}
+
 /* Takes the released segments out of the log's list and gives each its future. */
 static void plan_leaving(struct wal *wal, struct wal_prepare_job *job)
 {
@@ -70,7 +77,7 @@ static void plan_leaving(struct wal *wal, struct wal_prepare_job *job)
         missing -= reuse && missing > 0;
     }
     if (missing > 0)
-        job->zero = wal->spare_next++;
+        job->zero = wal_plan_spare(wal);
     wal->segment_count -= job->leaving_count;
     wal->released_count = 0;
     memmove(wal->segments, wal->segments + job->leaving_count,
@@ -137,7 +144,7 @@ void wal_prepare_run(struct wal_prepare_job *job)
         job->code = folder_zero_spare(job->disk, job->folder, job->used, job->segment_size, &job->stop, &job->err);
         job->used_done = job->code == ERR_OK;
     }
-    if (job->code || job->zero == 0)
+    if (job->code || job->zero.number == 0)
         return;
     job->code = folder_make_spare(job->disk, job->folder, job->zero, job->segment_size,
                                   &job->stop, &job->err);
@@ -158,11 +165,11 @@ enum err_code wal_prepare_end(struct wal *wal, struct wal_prepare_job *job, stru
     CHECK(job == wal->prepare);
     for (size_t i = 0; i < job->left_count; i++)
         if (job->leaving[i].spare > 0)
-            wal_push_spare(wal, (struct spare){job->leaving[i].spare, false});
+            wal_push_spare(wal, (struct spare){.number = job->leaving[i].spare});
     if (job->used)
-        wal_push_spare(wal, (struct spare){job->used, job->used_done});
+        wal_push_spare(wal, (struct spare){.number = job->used, .fresh = job->used_done});
     if (job->zero_done)
-        wal_push_spare(wal, (struct spare){job->zero, true});
+        wal_push_spare(wal, job->zero);
     enum err_code code = job->code == ERR_CANCELED ? ERR_OK : job->code;
     if (code == ERR_NO_SPACE)
         err_set(err, code, "%s", job->err.text);

@@ -57,9 +57,12 @@ void wal_push_spare(struct wal *wal, struct spare spare)
 static struct spare take_spare(struct wal *wal)
 {
     CHECK(wal->spare_count > 0);
-    struct spare spare = wal->spares[0];
+    size_t place = 0;                   /* one that is only reserved goes first, while the burst lasts */
+    for (size_t i = 0; i < wal->spare_count; i++)
+        place = wal->spares[i].is_only_reserved ? i : place;
+    struct spare spare = wal->spares[place];
     wal->spare_count--;
-    memmove(wal->spares, wal->spares + 1, wal->spare_count * sizeof *wal->spares);
+    memmove(wal->spares + place, wal->spares + place + 1, (wal->spare_count - place) * sizeof *wal->spares);
     return spare;
 }
 
@@ -249,8 +252,8 @@ static size_t count_cuts(const struct wal *wal, const size_t *sizes, size_t coun
 
 static enum err_code make_spare_here(struct wal *wal, struct err *err)
 {
-    struct spare spare = {wal->spare_next++, true};
-    enum err_code code = folder_make_spare(wal->disk, wal->folder, spare.number,
+    struct spare spare = wal_plan_spare(wal);
+    enum err_code code = folder_make_spare(wal->disk, wal->folder, spare,
                                            wal->segment_size, NULL, err);
     if (code == ERR_NO_SPACE)
         return code;

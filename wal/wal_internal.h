@@ -96,6 +96,10 @@ enum err_code wal_say_dead(struct err *err);
 void flush_job_free(struct wal *wal);
 void prepare_job_free(struct wal *wal);
 
+/* Numbers a new spare segment. It is only reserved if the log grows faster than it is released: large flushes gain nothing
+ * from written zeros, which would double what the device gets. The one that is held back for a full disk is written. */
+struct spare wal_plan_spare(struct wal *wal);
+
 /* Returns the place of a used spare segment while the log is being erased; spare_count: there is none. */
 size_t wal_find_spare_to_erase(const struct wal *wal);
 

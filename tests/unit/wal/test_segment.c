@@ -84,13 +84,13 @@ static void test_a_spare_one_that_is_stopped_leaves_nothing(void **state)
     struct sim_disk *sim = sim_disk_new(1);
     struct disk *disk = sim_disk_door(sim);
     atomic_bool stop = true;
-    assert_err(folder_make_spare(disk, "w", 1, SEGMENT_SIZE_MIN, &stop, NULL), CANCELED);
+    assert_err(folder_make_spare(disk, "w", (struct spare){.number = 1}, SEGMENT_SIZE_MIN, &stop, NULL), CANCELED);
     assert_false(sim_disk_has(sim, "w/0000000000000001.tmp"));
     sim_disk_limit(sim, 4096);
-    assert_err(folder_make_spare(disk, "w", 1, SEGMENT_SIZE_MIN, NULL, NULL), NO_SPACE);
+    assert_err(folder_make_spare(disk, "w", (struct spare){.number = 1}, SEGMENT_SIZE_MIN, NULL, NULL), NO_SPACE);
     assert_false(sim_disk_has(sim, "w/0000000000000001.tmp"));
     sim_disk_limit(sim, 0);
-    assert_ok(folder_make_spare(disk, "w", 1, SEGMENT_SIZE_MIN, NULL, NULL));
+    assert_ok(folder_make_spare(disk, "w", (struct spare){.number = 1}, SEGMENT_SIZE_MIN, NULL, NULL));
     sim_disk_crash(sim, 0, 0);
     uint64_t size;
     assert_non_null(sim_disk_look(sim, "w/0000000000000001.zero", &size));

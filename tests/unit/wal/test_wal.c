@@ -286,6 +286,31 @@ static void test_zeros_wait_for_a_release_until_half_of_the_segment(void **state
     assert_int_equal(stats.spare_count, WAL_SPARE_COUNT);
 }
 
+static void test_a_burst_is_not_preceded_by_zeros(void **state)
+{
+    struct world *world = *state;
+    struct wal_stats stats;
+    open_log(world);
+    assert_good(fixture_prepare(world->wal, &world->err), world->err);
+    uint64_t held_back = sim_disk_inode(world->sim, "wal/0000000000000003.zero");
+    assert_true(held_back != 0);
+    append(world, 1, 1, 30, 10000);
+    flush_log(world);
+    for (raft_index index = 31; index <= 150; index += 10) {
+        uint64_t writes = sim_disk_calls_of(world->sim, SIM_DISK_WRITE);
+        assert_good(fixture_prepare(world->wal, &world->err), world->err);
+        append(world, index, 1, 10, 10000);
+        assert_int_equal(sim_disk_calls_of(world->sim, SIM_DISK_WRITE), writes);
+        flush_log(world);
+    }
+    wal_get_stats(world->wal, &stats);
+    assert_true(stats.segment_count > 5);
+    assert_int_equal(sim_disk_inode(world->sim, "wal/0000000000000003.zero"), held_back);
+    crash(world);
+    open_log(world);
+    check_entries(world, 1, 150);
+}
+
 static void test_released_segments_come_back_as_spares(void **state)
 {
     struct world *world = *state;
@@ -707,6 +732,7 @@ static const struct CMUnitTest tests[] = {
     cmocka_unit_test_setup_teardown(test_replaced_entries_keep_no_segment, setup, teardown),
     cmocka_unit_test_setup_teardown(test_mark_beyond_the_log_begins_anew, setup, teardown),
     cmocka_unit_test_setup_teardown(test_zeros_wait_for_a_release_until_half_of_the_segment, setup, teardown),
+    cmocka_unit_test_setup_teardown(test_a_burst_is_not_preceded_by_zeros, setup, teardown),
     cmocka_unit_test_setup_teardown(test_released_segments_come_back_as_spares, setup, teardown),
     cmocka_unit_test_setup_teardown(test_state_and_mark_outlive_their_segments, setup, teardown),
     cmocka_unit_test_setup_teardown(test_appends_during_a_flush_go_to_the_next, setup, teardown),
