@@ -284,13 +284,19 @@ static int save_error(struct fs_op *op, enum err_code code)
 }
 
 /* Whether the save of a bare truncation, or of an empty new file, may wait for a WRITE. It may not if the close ends a
- * lock. A new file has no content to protect, so it waits only while the process has another descriptor of it. */
+ * lock. A new file has no content to protect, so it waits only while the process has another descriptor of this handle. */
 static bool expects_write(const struct fs_op *op, const struct image *image)
 {
     struct process_door *processes = image->handles->processes;
+    pid_t pid = op->request.pid;
     if (!image_is_bare(image) || locks_end_with(op))
         return false;
-    return !op->node->pending || processes->has_descriptors(processes, op->request.pid, image->file.attr.st_ino, 1);
+    if (!op->node->pending)
+        return true;
+    unsigned count = 0;
+    for (const struct handle *own = NULL; (own = handle_next_own(op->node, pid, own)) != NULL;)
+        count++;
+    return processes->has_descriptors(processes, pid, image->file.attr.st_ino, count);
 }
 
 /* A close publishes changes of its own handle, not those that other programs are making in the same file. */
@@ -300,11 +306,12 @@ static bool publishes(const struct fs_op *op, struct handle *handle)
     const struct image *image = handle->image;
     struct process_door *processes = image->handles->processes;
     bool by_opener = process_has(processes, &handle->opener, pid);
+    bool is_only_created = handle->is_creator && op->node->pending && image_is_bare(image);
     return flush_publishes(&handle->flush, &(struct flush_facts){
         .by_opener = by_opener,
         .opener_is_gone = !by_opener && process_is_gone(processes, &handle->opener),
         .wrote = handle->wrote,
-        .is_dirty = image_is_dirty(image) && (handle->changed || handle_is_alone(handle)),
+        .is_dirty = image_is_dirty(image) && (handle->changed || is_only_created || handle_is_alone(handle)),
         .is_bare = by_opener && expects_write(op, image),
         .is_saving = save_is_running(&image->save)});
 }

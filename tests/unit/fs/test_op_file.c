@@ -180,6 +180,20 @@ static void test_sync_and_append(void **state)
     assert_int_equal(sim_close(mount, &file), 0);
 }
 
+/* RELEASE comes in the background, too late for a program on another host. */
+static void test_empty_file_is_saved_at_close_beside_a_reader(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file, reader;
+    assert_int_equal(sim_open_path(mount, "new", O_RDWR | O_CREAT, P1, &file), 0);
+    assert_int_equal(sim_open_path(mount, "new", O_RDONLY, P1, &reader), 0);
+    assert_int_equal(sim_flush(mount, &file, P1), 0);
+    assert_value(mount, "/new", "");
+    sim_release(mount, &file);
+    assert_int_equal(sim_close(mount, &reader), 0);
+    assert_int_equal(writes(mount), 1);
+}
+
 static void test_exclusive_create_is_committed_first(void **state)
 {
     struct sim_mount *mount = *state;
@@ -781,6 +795,7 @@ int main(void)
         WITH_MOUNT(test_bare_truncate),
         WITH_MOUNT(test_release_is_awaited),
         WITH_MOUNT(test_sync_and_append),
+        WITH_MOUNT(test_empty_file_is_saved_at_close_beside_a_reader),
         WITH_MOUNT(test_exclusive_create_is_committed_first),
         WITH_MOUNT(test_attributes_are_saved_with_the_content),
         WITH_MOUNT(test_written_after_utimens),
