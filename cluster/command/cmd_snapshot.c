@@ -121,7 +121,10 @@ static int read_backup(const char *path, const char *data, const char *name)
     if (data) {
         printf("restored revision %" PRId64 " as revision %" PRId64 " of a new cluster\n",
                summary.state.revision, summary.state.revision + RESTORE_REVISION_GAP);
-        terminal_print_line(stdout, "mount it with: concordfs mount --data %s DIR", data);
+        struct buf word = {0};
+        terminal_shell_word(data, &word);
+        printf("mount it with: concordfs mount --data%.*s DIR\n", (int)word.size, (const char *)word.data);
+        buf_release(&word);
     } else {
         print_summary(&summary);
     }

@@ -1,5 +1,6 @@
 #include "cluster/command/terminal.h"
 
+#include <ctype.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -78,4 +79,25 @@ void terminal_print_line(FILE *to, const char *format, ...)
     fwrite(shown.data, 1, shown.size, to); /* in one piece: standard error has no buffer */
     buf_release(&shown);
     free(line);
+}
+
+void terminal_shell_word(const char *word, struct buf *ret)
+{
+    struct buf shown = {0};
+    terminal_escape(bytes_of_text(word), TERMINAL_NAME, &shown);
+    bool is_printable = shown.size == strlen(word), is_plain = word[0] != '\0';
+    buf_release(&shown);
+    for (const char *at = word; *at; at++)
+        is_plain &= isalnum((unsigned char)*at) || strchr("%+,-./:@_", *at);
+    buf_append(ret, bytes_of_text(is_plain ? " " : is_printable ? " '" : " $'"));
+    for (const unsigned char *at = (const unsigned char *)word; *at; at++) {
+        if (!is_printable && (*at < ' ' || *at > '~' || *at == '\'' || *at == '\\'))
+            buf_append_format(ret, "\\%03o", *at);
+        else if (*at == '\'')
+            buf_append(ret, BYTES_LITERAL("'\\''"));
+        else
+            buf_append_u8(ret, *at);
+    }
+    if (!is_plain)
+        buf_append_u8(ret, '\'');
 }

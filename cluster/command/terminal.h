@@ -20,6 +20,8 @@ enum terminal_kind {
 
 /* Appends text as a terminal gets it. */
 void terminal_escape(struct bytes text, enum terminal_kind kind, struct buf *ret);
+/* Appends a space and word, quoted for a shell, as printable text. */
+void terminal_shell_word(const char *word, struct buf *ret);
 void terminal_write(FILE *to, struct bytes text, enum terminal_kind kind);
 /* Formats one line, writes it as TERMINAL_NAME, and adds the line end. */
 void terminal_print_line(FILE *to, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -544,3 +544,24 @@ enum err_code change_log_next(struct change_log *log, const struct log_entry **r
         *ret = log->entry.change_count ? &log->entry : NULL;
     return code;
 }
+
+enum err_code change_log_find_omitted(const struct change_log *log, struct history_scope scope,
+                                      kv_rev *ret_until, struct err *err)
+{
+    kv_rev renamed = change_log_renamed(log);
+    struct history_result result;
+    struct history_query query = {.kind = HISTORY_LOG,
+                                  .scope = scope,
+                                  .serializable = true,
+                                  .revision = renamed - 1,
+                                  .limit = 1};
+    *ret_until = 0;
+    if (!renamed)
+        return ERR_OK;
+    enum err_code code = client_query_history(log->client, &query, &result, err);
+    kv_rev last = code == ERR_OK && result.count ? result.points[0].revision : 0;
+    bool exists = false;
+    if (last && (code = reader_exists(log->client, scope, last, &exists, err)) == ERR_OK)
+        *ret_until = exists ? renamed : last;
+    return code == ERR_COMPACTED ? ERR_OK : code;
+}

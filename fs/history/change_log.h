@@ -47,5 +47,9 @@ kv_rev change_log_floor(const struct change_log *log, kv_time *ret_time);
 struct bytes change_log_name(const struct change_log *log);
 /* Returns the revision that gave the scope its current name, if the log has passed it; or 0. */
 kv_rev change_log_renamed(const struct change_log *log);
+/* If the log has followed that rename, and scope had something else before it, sets *ret_until to
+ * the revision that ended this. Otherwise, and after an error, it is 0. */
+enum err_code change_log_find_omitted(const struct change_log *log, struct history_scope scope,
+                                      kv_rev *ret_until, struct err *err) MUST_USE;
 
 #endif

@@ -200,28 +200,19 @@ static enum err_code explain_end(struct log_command *command, const struct chang
 }
 
 /* Says if the log has followed a rename away from a path that has an earlier history. */
-static enum err_code explain_rename(struct invocation *invocation, kv_rev renamed, struct err *err)
+static enum err_code explain_rename(struct invocation *invocation, const struct change_log *log,
+                                    struct err *err)
 {
-    struct history_result result;
-    struct history_query query = {.kind = HISTORY_LOG,
-                                  .scope = invocation->location.scope,
-                                  .serializable = true,
-                                  .revision = renamed - 1,
-                                  .limit = 1};
-    enum err_code code = client_query_history(&invocation->client, &query, &result, err);
-    kv_rev last = code == ERR_OK && result.count ? result.points[0].revision : 0;
-    bool exists = false;
-    if (last)
-        code = reader_exists(&invocation->client, query.scope, last, &exists, err);
+    kv_rev until;
+    enum err_code code = change_log_find_omitted(log, invocation->location.scope, &until, err);
     fflush(stdout);
-    if (code == ERR_OK && last)
+    if (until)
         terminal_print_line(stderr,
                             "concordfs log: this log follows a rename in revision %" PRId64
                             ", and omits what was at \"%s\" until revision %" PRId64
                             "; \"concordfs diff %" PRId64 " PATH\" compares with that",
-                            renamed, invocation_path(invocation), exists ? renamed : last,
-                            exists ? renamed - 1 : last - 1);
-    return code == ERR_COMPACTED ? ERR_OK : code;
+                            change_log_renamed(log), invocation_path(invocation), until, until - 1);
+    return code;
 }
 
 static enum err_code print_log(struct log_command *command, struct change_log *log, struct err *err)
@@ -260,8 +251,8 @@ static int run(struct log_command *command)
     struct change_log *log = change_log_new(&invocation->client, invocation->location.scope,
                                             since.revision, until.revision);
     enum err_code code = print_log(command, log, &err);
-    if (code == ERR_OK && change_log_renamed(log))
-        code = explain_rename(invocation, change_log_renamed(log), &err);
+    if (code == ERR_OK)
+        code = explain_rename(invocation, log, &err);
     change_log_free(log);
     return code == ERR_OK ? CMD_OK : invocation_fail(invocation, code, &err);
 }

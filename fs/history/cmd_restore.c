@@ -63,12 +63,12 @@ static void format_undo(struct restore_command *command, bool needs_force)
     const char *path = invocation_path(invocation);
     buf_append(&command->undo, BYTES_LITERAL("concordfs restore"));
     if (invocation->data) {
-        describe_shell_word("--data", &command->undo);
-        describe_shell_word(invocation->data, &command->undo);
+        terminal_shell_word("--data", &command->undo);
+        terminal_shell_word(invocation->data, &command->undo);
     }
     buf_append_format(&command->undo, "%s %" PRId64 "%s", needs_force ? " --force" : "",
                       command->revision - 1, path[0] == '-' ? " --" : "");
-    describe_shell_word(path, &command->undo);
+    terminal_shell_word(path, &command->undo);
 }
 
 /* ---- requests ---- */

@@ -1,6 +1,5 @@
 #include "fs/history/describe.h"
 
-#include <ctype.h>
 #include <grp.h>
 #include <inttypes.h>
 #include <pwd.h>
@@ -201,27 +200,6 @@ void describe_action(const struct note *note, struct buf *ret)
         buf_append_format(ret, "restored revision %" PRId64, note->source);
     else if (note->action == HISTORY_PUBLISH)
         buf_append(ret, BYTES_LITERAL("published"));
-}
-
-void describe_shell_word(const char *word, struct buf *ret)
-{
-    struct buf shown = {0};
-    terminal_escape(bytes_of_text(word), TERMINAL_NAME, &shown);
-    bool is_printable = shown.size == strlen(word), is_plain = word[0] != '\0';
-    buf_release(&shown);
-    for (const char *at = word; *at; at++)
-        is_plain &= isalnum((unsigned char)*at) || strchr("%+,-./:@_", *at);
-    buf_append(ret, bytes_of_text(is_plain ? " " : is_printable ? " '" : " $'"));
-    for (const unsigned char *at = (const unsigned char *)word; *at; at++) {
-        if (!is_printable && (*at < ' ' || *at > '~' || *at == '\'' || *at == '\\'))
-            buf_append_format(ret, "\\%03o", *at);
-        else if (*at == '\'')
-            buf_append(ret, BYTES_LITERAL("'\\''"));
-        else
-            buf_append_u8(ret, *at);
-    }
-    if (!is_plain)
-        buf_append_u8(ret, '\'');
 }
 
 /* ---- JSON ---- */

@@ -24,8 +24,6 @@ void describe_change(const struct location *location, const struct file_change *
 void describe_author(const struct note *note, struct buf *ret);
 /* Appends "root:www", or "default". */
 void describe_owner(const struct meta *meta, struct buf *ret);
-/* Appends a space and word, quoted for a shell, as printable text. */
-void describe_shell_word(const char *word, struct buf *ret);
 /* Appends what a restore or a publish has done, as in "restored revision 12"; otherwise nothing. */
 void describe_action(const struct note *note, struct buf *ret);
 

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/sysmacros.h>
@@ -12,6 +13,7 @@
 #include "fs/program/mount_note.h"
 #include "fs/restart/restart.h"
 #include "proto/base/mem.h"
+#include "proto/status.h"
 
 #define LOCK_WAIT_MS 5000 /* for the previous daemon's descriptors to be closed */
 #define NEEDS_REMOUNT "a crash needs a remount"
@@ -190,12 +192,22 @@ static const char *why_no_restart(const struct mount *mount)
     return NULL;
 }
 
+static void write_mask(const struct status_writer *to, const char *name, mode_t mask, mode_t bit)
+{
+    char text[8];
+    snprintf(text, sizeof(text), "%03o", mask & ACCESSPERMS);
+    if (mask & bit)
+        status_write_text(to, name, text);
+}
+
 void mount_write_status(void *context, const struct status_writer *to)
 {
     const struct mount *mount = context;
     if (!mount->kernel)
         return;
     const char *why = why_no_restart(mount);
+    write_mask(to, STATUS_FMASK, mount->options->fs.fmask, S_IROTH);
+    write_mask(to, STATUS_DMASK, mount->options->fs.dmask, S_IXOTH);
     status_write_flag(to, "restart", !why, why ? why : "on");
     if (has_keeper(mount))
         status_write_number(to, "keeper", (uint64_t)mount->handover->peer);

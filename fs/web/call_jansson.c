@@ -4,7 +4,7 @@
 
 #include "cluster/command/cmd.h"
 #include "cluster/command/terminal.h"
-#include "fs/history/describe.h"
+#include "fs/history/reader.h"
 #include "fs/web/request.h"
 #include "proto/base/limits.h"
 
@@ -118,7 +118,15 @@ enum err_code call_add_restore(struct web_call *call, const char *when, kv_rev r
     bool did_exist = false, is_folder = false;
     if (path.size == 0 || memchr(path.data, 0, path.size))
         return ERR_OK;
-    enum err_code code = reader_exists(&call->client, scope, revision, &did_exist, &call->err);
+    struct revision_argument found;
+    enum err_code code = revision_argument_is_number(when, &found.revision)
+                             ? ERR_OK
+                             : revision_argument_find(&call->client, when, &scope, REVISION_TO_READ,
+                                                      &found, &call->err);
+    if (!code && found.revision != revision) /* a folder further down has a pin of the same name */
+        return ERR_OK;
+    if (!code)
+        code = reader_exists(&call->client, scope, revision, &did_exist, &call->err);
     if (!code)
         code = find_folder(call, scope, revision, &is_folder);
     if (!code)
@@ -126,10 +134,10 @@ enum err_code call_add_restore(struct web_call *call, const char *when, kv_rev r
     struct buf command = {0};
     char *word = bytes_to_text(path);
     buf_append_format(&command, "concordfs restore%s --data", is_folder ? " --dry-run" : "");
-    describe_shell_word(call->data, &command);
+    terminal_shell_word(call->data, &command);
     buf_append_format(&command, "%s%s", did_exist ? "" : " --force", word[0] == '-' ? " --" : "");
-    describe_shell_word(when, &command);
-    describe_shell_word(word, &command);
+    terminal_shell_word(when, &command);
+    terminal_shell_word(word, &command);
     free(word);
     json_array_append_new(commands, json_pack("{so so sb sb}", "text", take_string(&command),
                                               "path", web_key(path, false), "isDryRun", is_folder,

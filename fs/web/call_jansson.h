@@ -47,7 +47,7 @@ json_t *web_key(struct bytes key, bool is_directory);
 json_t *web_time(kv_time time);
 
 /* Appends to the array commands the one that makes path what it was at revision, which when names;
- * none if no argument can name path. For a folder it has --dry-run. */
+ * none if no arguments can name both. For a folder it has --dry-run. */
 enum err_code call_add_restore(struct web_call *call, const char *when, kv_rev revision,
                                struct bytes path, json_t *commands) MUST_USE;
 

@@ -6,8 +6,9 @@
 
 #include "cluster/command/host_admin.h"
 #include "cluster/command/survey_format.h"
-#include "fs/history/describe.h"
+#include "cluster/command/terminal.h"
 #include "fs/web/call_jansson.h"
+#include "mvcc/home/restore.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/status_report.h"
@@ -43,7 +44,7 @@ static json_t *members_of(const struct status_report *list)
         struct buf word = {0};
         char *name = member->name.size ? bytes_to_text(member->name)
                                        : mem_xformat("%016" PRIx64, member->id);
-        describe_shell_word(name, &word);
+        terminal_shell_word(name, &word);
         json_array_append_new(
             members,
             json_pack("{so so so sb sb sb sb so so}", "name", web_line(bytes_of_text(name)), "word",
@@ -89,7 +90,7 @@ enum err_code web_status(struct web_call *call)
     request = (struct socket_request){.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
     if ((code = client_call(&call->client, &request, &response, &call->err)) != ERR_OK)
         return code;
-    describe_shell_word(call->data, &word);
+    terminal_shell_word(call->data, &word);
     json_object_set_new(call->response, "members", members_of(response.report));
     json_object_set_new(call->response, "dataWord", web_take_line(&word));
     json_object_set_new(call->response, "metrics", read_metrics(call));
@@ -115,8 +116,8 @@ enum err_code web_activity(struct web_call *call)
     for (size_t i = 1; i < result.count; i++) {
         kv_rev before = result.points[i - 1].revision, after = result.points[i].revision;
         before = before ? before : oldest;
-        json_array_append_new(counts,
-                              number_if(after || oldest == 1, after > before ? after - before : 0));
+        kv_rev count = after > before ? (after - before) % RESTORE_REVISION_GAP : 0;
+        json_array_append_new(counts, number_if(after || oldest == 1, count));
     }
     json_object_set_new(call->response, "first", web_time(first));
     json_object_set_new(call->response, "counts", counts);

@@ -57,8 +57,11 @@ static json_t *entry_of(const struct log_entry *entry)
 static bool has_author(const struct log_entry *entry, struct bytes wanted)
 {
     json_t *author = author_of(entry);
-    bool is_match =
-        !wanted.size || strcasestr(json_string_value(author), (const char *)wanted.data);
+    char *words = bytes_to_text(wanted), *rest = words;
+    bool is_match = true;
+    for (const char *word; is_match && (word = strsep(&rest, " ")) != NULL;)
+        is_match = strcasestr(json_string_value(author), word) != NULL;
+    free(words);
     json_decref(author);
     return is_match;
 }
@@ -114,7 +117,12 @@ enum err_code web_log(struct web_call *call)
     }
     struct change_log *log = change_log_new(&call->client, scope, since.revision, last);
     change_log_skim(log);
+    kv_rev omitted = 0;
     code = read_log(call, log, path.size > scope.key.size);
+    if (!code)
+        code = change_log_find_omitted(log, scope, &omitted, &call->err);
+    if (omitted)
+        json_object_set_new(call->response, "omitted", json_integer(omitted));
     change_log_free(log);
     return code;
 }
@@ -164,6 +172,15 @@ static enum err_code add_commands(struct diff *diff, json_t *object, struct byte
                 : call_add_restore(diff->call, diff->before, diff->revision, second, commands);
 }
 
+/* A part of a line would look like a change, unless the line is very long. */
+static size_t cut_size(struct bytes patch)
+{
+    size_t size = PATCH_BYTES_MAX;
+    while (size > PATCH_BYTES_MAX / 2 && patch.data[size - 1] != '\n')
+        size--;
+    return size;
+}
+
 static enum err_code add_file(struct diff *diff, const struct file_change *change)
 {
     const struct history_difference *difference = &change->difference;
@@ -173,11 +190,10 @@ static enum err_code add_file(struct diff *diff, const struct file_change *chang
     if (!code && is_shown)
         code = patch_append(&diff->writer, change, 1, 0, &patch, &diff->call->err);
     bool is_cut = patch.size > PATCH_BYTES_MAX;
+    if (is_cut)
+        patch.size = cut_size(buf_bytes(&patch));
     json_t *file = change_of(change);
-    json_object_set_new(file, "patch",
-                        is_shown
-                            ? web_text(bytes_of(patch.data, is_cut ? PATCH_BYTES_MAX : patch.size))
-                            : json_null());
+    json_object_set_new(file, "patch", is_shown ? web_text(buf_bytes(&patch)) : json_null());
     json_object_set_new(file, "isCut", json_boolean(is_cut));
     if (!code)
         code = add_commands(diff, file, change->from, difference->key);

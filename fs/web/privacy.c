@@ -18,11 +18,13 @@ static enum err_code learn_default(struct privacy *privacy, struct err *err)
     enum err_code code = client_call(
         privacy->client, &(struct socket_request){.kind = SOCKET_STATUS}, &response, err);
     privacy->is_known = true;
-    privacy->has_private_keys = code || status_find(response.status, STATUS_CLIENT_KEYS).size;
+    privacy->has_private_keys = code || status_find(response.status, STATUS_CLIENT_KEYS).size ||
+                                status_find(response.status, STATUS_FMASK).size;
+    privacy->has_private_folders = code || status_find(response.status, STATUS_DMASK).size;
     return code;
 }
 
-static enum err_code check_folder(struct client *client, struct bytes folder, kv_rev revision,
+static enum err_code check_folder(const struct privacy *privacy, struct bytes folder, kv_rev revision,
                                   bool *is_public, struct err *err)
 {
     struct buf key = {0};
@@ -33,10 +35,11 @@ static enum err_code check_folder(struct client *client, struct bytes folder, kv
     struct socket_request request = {
         .kind = SOCKET_RANGE,
         .range = {.key = buf_bytes(&key), .revision = revision, .serializable = true}};
-    enum err_code code = client_call(client, &request, &response, err);
-    if (!code && response.result.range.count &&
-        meta_decode(response.result.range.items[0].value, &arena, &meta) == ERR_OK)
-        *is_public &= allows(&meta, S_IXOTH, true);
+    enum err_code code = client_call(privacy->client, &request, &response, err);
+    if (code || !response.result.range.count ||
+        meta_decode(response.result.range.items[0].value, &arena, &meta) != ERR_OK)
+        meta = (struct meta){0};
+    *is_public &= allows(&meta, S_IXOTH, !privacy->has_private_folders);
     arena_release(&arena);
     buf_release(&key);
     return code;
@@ -86,9 +89,9 @@ enum err_code privacy_check(struct privacy *privacy, struct bytes key, kv_rev re
     for (size_t size = 0; size < key.size && !code && *is_public; size++) {
         if (key.data[size] != '/')
             continue;
-        code = check_folder(privacy->client, bytes_of(key.data, size), revision, is_public, err);
+        code = check_folder(privacy, bytes_of(key.data, size), revision, is_public, err);
         if (!code)
-            code = check_folder(privacy->client, bytes_of(key.data, size), last, is_public, err);
+            code = check_folder(privacy, bytes_of(key.data, size), last, is_public, err);
     }
     return code;
 }

@@ -11,7 +11,7 @@
 /* Fill in client, and zero the rest. */
 struct privacy {
     struct client *client;
-    bool is_known, has_private_keys; /* files without a mode have 0600 */
+    bool is_known, has_private_keys, has_private_folders; /* those without a mode of their own */
 };
 
 /* Sets *is_public to false if it is not so. A state that does not exist hides nothing. */

@@ -17,6 +17,7 @@ import subprocess
 import sys
 from pathlib import Path
 from urllib.parse import quote, urlsplit
+from urllib.request import urlopen
 
 from browser import Browser
 
@@ -116,6 +117,7 @@ class Test:
         page.wait_for(".timeline > li", "tee")
         assert len(page.texts(".timeline > li")) == 1
         assert page.evaluate("location.hash") == "#/history?path=/app/&author=TEE"
+        assert len(json.loads(self.api("log?path=/app/&author=root@b%20tee"))["entries"]) == 1
         self.open("history?until=2001-01-01").wait_for(".state", "No change matches")
         self.open("history?since=no/time").wait_for(".state", "is not valid")
         self.run("pin", "before", "/app")
@@ -125,6 +127,39 @@ class Test:
         page.activate("td a", "conf")
         page.wait_for(".patch", "port = 80")
         page.wait_for(".card", "Versions", "tee")
+
+    def keeps_a_command_with_its_file(self) -> None:
+        folder = self.app / "live"
+        folder.mkdir()
+        self.run("pin", "empty", "/app")
+        for name in ("b", "c"):
+            (folder / name).write_text("text\n")
+        page = self.open("diff?path=/app/live/&from=empty")
+        page.wait_for(".card", "/app/live/c")
+        page.activate("summary", "Restore only this")
+        page.activate("details[open] button", "Copy")
+        (folder / "a").write_text("text\n")
+        page.wait_for(".card", "/app/live/a")
+        assert page.evaluate("document.activeElement.previousSibling.textContent").endswith("/live/b")
+        assert len(page.texts("details[open]")) == 1
+
+    def offers_no_command_with_another_pin(self) -> None:
+        self.run("pin", "twice", "/app/live")
+        (self.app / "live/b").write_text("wanted\n")
+        self.run("pin", "twice", "/app")
+        (self.app / "live/b").write_text("broken\n")
+        (file,) = json.loads(self.api("diff?path=/app/&from=twice"))["files"]
+        assert "-wanted" in file["patch"] and not file["commands"]
+
+    def names_what_a_rename_hides(self) -> None:
+        (self.app / "live/c").rename(self.app / "live/d")
+        (self.app / "live/b").rename(self.app / "live/c")
+        self.open("history?path=/app/live/c").wait_for(".note", "omits what was at this path")
+
+    def cuts_a_diff_between_lines(self) -> None:
+        (self.app / "live/a").write_text("a whole line\n" * 10000)
+        file = json.loads(self.api("diff?path=/app/live/a&from=empty"))["files"][0]
+        assert file["isCut"] and file["patch"].endswith("+a whole line\n")
 
     def keeps_text_text(self) -> None:
         folder = self.app / "odd"
@@ -159,6 +194,24 @@ class Test:
         for view in ("files?path=/app/key", f"diff?revision={revision}"):
             self.open(view).activate("button", "Show the content")
             self.browser.wait_for(".patch", "new-secret")
+
+    def hides_what_a_mask_hides(self) -> None:
+        for mask in ("fmask=077", "dmask=077"):
+            mount, data = self.work / mask, f"--data={self.work / mask}.data"
+            mount.mkdir()
+            subprocess.run([self.program, "mount", data, "-o", mask, mount], check=True)
+            try:
+                subprocess.run([self.program, "put", data, "/folder/key", "secret"], check=True)
+                with subprocess.Popen([self.program, "web", mount], stdout=subprocess.PIPE) as server:
+                    try:
+                        assert server.stdout
+                        address = server.stdout.readline().decode().strip()
+                        with urlopen(f"{address}api/files?path=/folder/key", timeout=30) as response:
+                            assert json.load(response)["withheld"] == "private"
+                    finally:
+                        server.terminate()
+            finally:
+                subprocess.run([self.program, "stop", mount], check=True)
 
     def is_careful_with_renames(self) -> None:
         (self.app / "key").rename(self.app / "moved")
@@ -255,8 +308,13 @@ def main() -> None:
             test.shows_the_cluster,
             test.shows_a_save,
             test.filters_and_compares,
+            test.keeps_a_command_with_its_file,
+            test.offers_no_command_with_another_pin,
+            test.names_what_a_rename_hides,
+            test.cuts_a_diff_between_lines,
             test.keeps_text_text,
             test.hides_private_files,
+            test.hides_what_a_mask_hides,
             test.is_careful_with_renames,
             test.shows_odd_keys,
             test.pages_long_lists,

@@ -16,7 +16,11 @@ const fleet = {hosts: /** @type {Host[]} */ ([]), dueAt: 0};
 
 /** @param {Context} context */
 async function refreshHosts(context) {
-  if (Date.now() < fleet.dueAt || !field(context.status, "quorum"))
+  if (!field(context.status, "quorum")) {
+    Object.assign(fleet, {hosts: [], dueAt: 0});
+    return;
+  }
+  if (Date.now() < fleet.dueAt)
     return;
   fleet.dueAt = Infinity;
   const done = request("hosts", {}, context).then(
@@ -88,7 +92,7 @@ function space(status) {
     .map(name => Number(field(status, name)));
   const files = Math.min(used, metric(status, "etcd_mvcc_db_total_size_in_use_in_bytes") || 0);
   const ageS = metric(status, "concordfs_history_age_seconds");
-  return card("Space", ageS > 0 && `History reaches back ${duration(ageS * 1000)}`, tag("div.body",
+  return card("Space", ageS >= 2 && `History reaches back ${duration(ageS * 1000)}`, tag("div.body",
     tag("p.split", tag("span", "Quota"), tag("span", `${bytes(used)} of ${bytes(limit)}`)),
     meter(limit, [["series0", files], ["series1", used - files]]),
     tag("p.legend", key("series0", `Files ${bytes(files)}`), key("series1", `History ${bytes(used - files)}`)),

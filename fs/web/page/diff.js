@@ -1,6 +1,6 @@
 // The part of "History" that shows one change, or compares two points.
 import {request} from "./api.js";
-import {element, tag} from "./dom.js";
+import {element, identified, tag} from "./dom.js";
 import {counted, moment, visible} from "./format.js";
 import {authorOf} from "./history.js";
 import {buttonLink, card, foldedCommands, form, link, pager, restoreCommands, reveal, state} from "./parts.js";
@@ -71,7 +71,7 @@ export const diff = {
     const isSingle = response.entry ? response.entry.count === 1 : files.length === 1 && !next && !params.after;
     return [
       overview(response, isSingle ? files[0].commands : response.commands || []),
-      files.map(file => fileCard(file, params.revision || params.to, !isSingle)),
+      files.map(file => identified(file.key, fileCard(file, params.revision || params.to, !isSingle))),
       pager(params.after && buttonLink("diff", {...params, after: undefined}, "First files"),
         next && buttonLink("diff", {...params, after: next}, "More files")),
     ];

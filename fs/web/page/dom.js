@@ -55,26 +55,51 @@ function updateAttributes(shown, wanted) {
       shown.setAttribute(name, value);
 }
 
+/** @param {Node} node */
+const identityOf = node => `${node.nodeName} ${node instanceof Element && node.getAttribute("data-id")}`;
+
 /**
  * @param {Node} shown
  * @param {Node} wanted
  */
 function updateChildren(shown, wanted) {
-  const old = [...shown.childNodes], next = [...wanted.childNodes];
-  old.slice(next.length).forEach(node => node.remove());
-  next.forEach((node, index) => {
-    const there = old[index];
-    if (!there) {
-      shown.appendChild(node);
-    } else if (there.nodeName !== node.nodeName) {
-      there.replaceWith(node);
-    } else if (there instanceof Element && node instanceof Element) {
-      updateAttributes(there, node);
-      updateChildren(there, node);
-    } else if (there.nodeValue !== node.nodeValue) {
-      there.nodeValue = node.nodeValue;
-    }
-  });
+  /** @type {Map<string, ChildNode[]>} */
+  const unused = new Map([...shown.childNodes].map(node => [identityOf(node), []]));
+  [...shown.childNodes].reverse().forEach(node => unused.get(identityOf(node))?.push(node));
+  const next = [...wanted.childNodes].map(node => update(unused.get(identityOf(node))?.pop(), node));
+  [...unused.values()].flat().forEach(node => node.remove());
+  let place = shown.firstChild;
+  for (const node of next) {
+    if (node === place)
+      place = node.nextSibling;
+    else
+      shown.insertBefore(node, place);
+  }
+}
+
+/**
+ * Returns the node to show.
+ * @param {ChildNode | undefined} shown
+ * @param {ChildNode} wanted
+ */
+function update(shown, wanted) {
+  if (shown instanceof Element && wanted instanceof Element) {
+    updateAttributes(shown, wanted);
+    updateChildren(shown, wanted);
+  } else if (shown && shown.nodeValue !== wanted.nodeValue) {
+    shown.nodeValue = wanted.nodeValue;
+  }
+  return shown || wanted;
+}
+
+/**
+ * Makes updates follow an item of a list, so that its focus and open parts never pass to another.
+ * @param {string | number | null} id
+ * @param {Element} item
+ */
+export function identified(id, item) {
+  item.setAttribute("data-id", String(id));
+  return item;
 }
 
 /**

@@ -1,6 +1,6 @@
 // The view "History": a timeline of changes.
 import {request} from "./api.js";
-import {tag} from "./dom.js";
+import {identified, tag} from "./dom.js";
 import {clock, counted, day, moment, visible} from "./format.js";
 import {badge, buttonLink, card, form, link, pager, state} from "./parts.js";
 
@@ -43,8 +43,8 @@ function item(entry, path) {
 function timeline(entries, path) {
   return [...new Set(entries.map(entry => day(entry.time)))].map(date => {
     const some = entries.filter(entry => day(entry.time) === date);
-    return card(date, new Date(some[0].time).toLocaleDateString("en-US", {weekday: "long"}),
-      tag("ol.timeline", some.map(entry => item(entry, path))));
+    return identified(date, card(date, new Date(some[0].time).toLocaleDateString("en-US", {weekday: "long"}),
+      tag("ol.timeline", some.map(entry => identified(entry.revision, item(entry, path))))));
   });
 }
 
@@ -58,14 +58,16 @@ export const history = {
     buttonLink("diff", {path: params.path, from: params.since, to: params.until}, "Compare two points"))],
   async content(context) {
     const {params} = context, path = params.was || params.path;
-    const {entries, next, floor} = await request("log", {...params, path}, context);
+    const {entries, next, floor, omitted} = await request("log", {...params, path}, context);
     const older = next && {...params, after: String(next.revision), was: next.path === path ? params.was : next.path};
     const isFiltered = Object.keys(params).length > 0;
     return [
       timeline(entries, path),
       !entries.length && (next ? state("Nothing matches so far", `The search has reached ${moment(next.time)}.`)
         : isFiltered ? state("No change matches", path && !floor && "A path is a whole key, such as /app/port.")
-          : state("Nothing has changed yet", "Each save appears here.")),
+          : state(floor ? "The history has no change" : "Nothing has changed yet", "Each save appears here.")),
+      omitted && tag("p.note", `This follows a rename, and omits what was at this path until revision ${omitted}. `,
+        link("diff", {path, from: String(omitted - 1)}, "Compare with that.")),
       floor && tag("p.note", `The history begins with revision ${floor.revision}`,
         floor.time && ` of ${moment(floor.time)}`, "; earlier changes were compacted."),
       pager(params.after && buttonLink("history", {...params, after: undefined, was: undefined}, "Newest"),

@@ -1,5 +1,5 @@
 // Elements that several views use. main.js handles their data-action and their forms.
-import {element, tag} from "./dom.js";
+import {element, identified, tag} from "./dom.js";
 import {address, decode} from "./route.js";
 
 /**
@@ -39,13 +39,13 @@ export const card = (title, aside, ...content) =>
 export const state = (title, ...content) => tag("div.state", tag("h2", title), content.map(item => tag("div", item)));
 
 /** @param {string} text */
-export const command = text => tag("div.command", tag("code", text),
-  element("button", {"data-action": "copy", "aria-label": "Copy the command"}, "Copy"));
+export const command = text => identified(text, tag("div.command", tag("code", text),
+  element("button", {"data-action": "copy", "aria-label": "Copy the command"}, "Copy")));
 
 /** @param {Restore[]} commands */
 export const restoreCommands = commands => commands.map(({text, path, isDryRun, deletes}) => [
   tag("p.muted", deletes ? "To delete " : "To make ", tag("span.mono", decode(path)),
-    deletes ? ", which did not exist then" : " what it was, which also undoes later changes",
+    deletes ? ", which did not exist then, even if it is locked" : " what it was, which also undoes later changes",
     isDryRun ? ". This lists what that would do; then run it without --dry-run:" : ":"),
   command(text)]);
 
@@ -66,10 +66,11 @@ export const reveal = key => tag("div.withheld", "This file is not world-readabl
  */
 export function table(columns, rows) {
   const classes = columns.map(column => column.replace(/^[^.]*/, ""));
+  const lines = rows.map(row => row.map((cell, i) => tag(`td${classes[i]}`, cell)));
   return tag("table",
     tag("thead", tag("tr",
       columns.map((column, i) => element(`th${classes[i]}`, {scope: "col"}, column.split(".")[0])))),
-    tag("tbody", rows.map(row => tag("tr", row.map((cell, i) => tag(`td${classes[i]}`, cell))))));
+    tag("tbody", lines.map(cells => identified(cells[0].textContent, tag("tr", cells)))));
 }
 
 /** @param {Content[]} content */

@@ -31,7 +31,7 @@ function ofAlarm(status, text) {
   const [advice, words] = text.startsWith("disk") ? ["Free space there, or delete older history:", "compact 1d"]
     : text.includes("quota") ? ["Delete files, or raise the quota:", QUOTA_COMMAND]
       : ["When its cause is gone:", "alarm disarm"];
-  return {isUrgent: true, text: `Alarm: ${text.split(";")[0]}.`, advice, command: commandFor(status, words)};
+  return {isUrgent: true, text: `Alarm: ${text.split(/;|: delete/)[0]}.`, advice, command: commandFor(status, words)};
 }
 
 /**
@@ -79,8 +79,9 @@ export function problemsOf(status) {
       command: commandFor(status, "recover"),
     },
     ...status.members.filter(member => isMissing(status, member)).map(member => ({
-      isUrgent: false, text: `Member ${member.name} does not respond.`,
-      advice: "Read its log, and start it again." + (hasQuorum ? " If it is gone for good:" : ""),
+      isUrgent: false, text: `Member ${member.name} ${member.hasJoined ? "does not respond" : "has not joined"}.`,
+      advice: (member.hasJoined ? "Read its log, and start it again." : "Start it with its invitation.") +
+        (hasQuorum ? " If it is gone for good:" : ""),
       command: hasQuorum ? commandFor(status, `member remove${member.word}`) : undefined,
     })),
     ...status.fields.map(([name, value]) => value !== null && ofField(status, name, String(value))),
@@ -107,7 +108,8 @@ export function problemsOfHosts(status, hosts) {
   const absent = hosts.filter(host => host.state === "absent").length;
   return [
     {isUrgent: false, text: `The command has failed on ${counted(failed, "host")}.`, count: failed,
-      link: address("hosts", {state: "failed"}), advice: "Publish a correction, or run this on each host:",
+      link: address("hosts", {state: "failed"}),
+      advice: "Publish a correction, or run this on each host, with --data if it has several mounts:",
       command: "concordfs host retry"},
     {isUrgent: false, text: `${counted(late, "host")} ${late === 1 ? "is" : "are"} late.`, count: late,
       link: address("hosts", {state: "late"}), command: commandFor(status, "wait")},

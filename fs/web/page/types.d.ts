@@ -94,6 +94,8 @@ interface Log {
   entries: Entry[];
   next?: {revision: number; time: number; path: Key};
   floor?: {revision: number; time: number | null};
+  /** The path had something else until this revision. */
+  omitted?: number;
 }
 
 interface Restore {
