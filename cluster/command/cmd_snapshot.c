@@ -123,7 +123,8 @@ static int read_backup(const char *path, const char *data, const char *name)
                summary.state.revision, summary.state.revision + RESTORE_REVISION_GAP);
         struct buf word = {0};
         terminal_shell_word(data, &word);
-        printf("mount it with: concordfs mount --data%.*s DIR\n", (int)word.size, (const char *)word.data);
+        printf("mount it with: concordfs mount --data%.*s DIR\n", (int)word.size,
+               (const char *)word.data);
         buf_release(&word);
     } else {
         print_summary(&summary);

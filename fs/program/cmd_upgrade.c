@@ -3,9 +3,11 @@
 #include <getopt.h>
 #include <poll.h>
 #include <stdio.h>
+#include <linux/magic.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <unistd.h>
 
 #include "cluster/client/client.h"
@@ -34,6 +36,7 @@ static enum err_code check(struct client *client, const char *mountpoint, const 
 {
     struct socket_response response;
     struct stat mount, own;
+    struct statfs type;
     enum err_code code =
         client_call(client, &(struct socket_request){.kind = SOCKET_STATUS}, &response, err);
     if (code)
@@ -45,7 +48,8 @@ static enum err_code check(struct client *client, const char *mountpoint, const 
                        "\"%s\" runs version 0.1 or 0.2, which needs one last remount: unmount it, "
                        "and mount it with this program",
                        mountpoint);
-    if (stat(program, &own) == 0 && stat(mountpoint, &mount) == 0 && own.st_dev == mount.st_dev)
+    if (statfs(program, &type) == 0 && type.f_type == FUSE_SUPER_MAGIC &&
+        stat(program, &own) == 0 && stat(mountpoint, &mount) == 0 && own.st_dev == mount.st_dev)
         return err_set(err, ERR_INVALID,
                        "the program is on the mount that it is to serve; copy it elsewhere");
     return ERR_OK;

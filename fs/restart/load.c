@@ -190,7 +190,7 @@ static void load_image(struct loading *loading, struct stored *stored)
     struct node *node = node_by_id(&loading->fs->nodes, head.node);
     stored->is_unsaved = head.is_unsaved;
     if (node && head.is_unsaved)
-        lost_add_data(&loading->losses, node, file.mod_revision);
+        lost_add_data(&loading->losses, node, file.mod_revision != 0);
     if (node && head.is_gone)
         node_remove(&loading->fs->nodes, node);
     if (!node || head.is_gone)

@@ -14,8 +14,8 @@
 #define LOGGED_FILES_MAX 100
 
 /* Values of lost_revision, which is otherwise the last revision at which the file is incomplete. */
-#define LOST_CONTINUED (-1) /* at every revision */
-#define LOST_VANISHED (-2)  /* the file was never saved; its name is marked */
+#define LOST_ALWAYS (-1)   /* at every revision, until it is emptied */
+#define LOST_VANISHED (-2) /* the file was never saved; its name is marked */
 
 bool lost_is_unsaved(const struct image *image)
 {
@@ -46,14 +46,12 @@ static struct node *node_at(const struct buf *nodes, size_t index)
     return ((struct node **)nodes->data)[index];
 }
 
-void lost_add_data(struct losses *losses, struct node *node, kv_rev base)
+void lost_add_data(struct losses *losses, struct node *node, bool was_saved)
 {
     buf_append(&losses->data, bytes_of(&node, sizeof(void *)));
     if (node->removed)
         return;
-    if (base && base < node->told.meta_mod_revision) /* that of a hard link that was made later */
-        base = node->told.meta_mod_revision;
-    node->lost_revision = base ? base : LOST_VANISHED;
+    node->lost_revision = was_saved ? LOST_ALWAYS : LOST_VANISHED;
     node->lost_ms = fs_now_ms();
     record_touch(&node->record);
 }
@@ -126,6 +124,12 @@ static void log_losses(const struct losses *losses)
     buf_release(&key);
 }
 
+static void keep_mark(struct restart *restart, struct node *node)
+{
+    node = node_ref(node);
+    buf_append(&restart->lost, bytes_of(&node, sizeof(void *)));
+}
+
 void lost_apply(struct losses *losses, bool is_damaged)
 {
     struct fs *fs = losses->fs;
@@ -139,10 +143,8 @@ void lost_apply(struct losses *losses, bool is_damaged)
     }
     for (uint32_t slot = 0; slot < fs->nodes.ids.slot_count; slot++) {
         struct node *node = fs->nodes.ids.slots[slot].item;
-        if (!node || !is_marked(node))
-            continue;
-        node = node_ref(node);
-        buf_append(&fs->restart->lost, bytes_of(&node, sizeof(void *)));
+        if (node && is_marked(node))
+            keep_mark(fs->restart, node);
     }
     buf_release(&losses->data);
     buf_release(&losses->pages);
@@ -199,8 +201,23 @@ static bool is_new_wal_index(const struct fs_op *op)
            bytes_equal(bytes_skip(name, name.size - ending.size), ending);
 }
 
+/* A slow script renames its file only after it has closed it. */
+static void renew_mark(struct restart *restart, struct node *node)
+{
+    bool is_kept = false;
+    if (node->lost_revision >= 0)
+        return;
+    node->lost_ms = fs_now_ms();
+    record_touch(&node->record);
+    for (size_t i = 0; !is_kept && i < count_of(&restart->lost); i++)
+        is_kept = node_at(&restart->lost, i) == node;
+    if (!is_kept)
+        keep_mark(restart, node);
+}
+
 static bool take_lost_file(struct fs_op *op)
 {
+    renew_mark(op->task.fs->restart, op->node);
     switch (op->request.kind) {
     case KERNEL_FLUSH:
     case KERNEL_RELEASE:
@@ -270,8 +287,7 @@ static bool is_incomplete(const struct node *node, const struct node *lost)
     if (lost->lost_revision == LOST_VANISHED)
         return has_vanished_at(lost, node->parent, node_name(node));
     return !node->removed && node->told.attr.st_ino == lost->told.attr.st_ino &&
-           (lost->lost_revision == LOST_CONTINUED ||
-            node->told.mod_revision <= lost->lost_revision);
+           (lost->lost_revision == LOST_ALWAYS || node->told.mod_revision <= lost->lost_revision);
 }
 
 static bool is_at_or_below(const struct node *node, const struct node *top)
@@ -297,21 +313,15 @@ bool lost_is_incomplete(struct fs *fs, uint64_t ino)
     return contains_incomplete(fs->restart, node_of_file(&fs->nodes, ino));
 }
 
-/* Only a rewrite makes a file whole again; an append leaves a gap in it. O_TRUNC arrives as a
- * SETATTR. */
-static void note_writer(struct restart *restart, const struct fs_op *op)
+/* Only a rewrite makes a file whole again, once it is saved. O_TRUNC arrives as a SETATTR. */
+static void note_rewrite(struct restart *restart, const struct fs_op *op)
 {
     const struct kernel_request *request = &op->request;
-    bool appends = request->kind == KERNEL_OPEN && request->flags & O_APPEND;
     bool empties = request->kind == KERNEL_SETATTR && request->set & KERNEL_SET_SIZE &&
                    request->attr.st_size == 0;
-    for (size_t i = 0; (appends || empties) && i < count_of(&restart->lost); i++) {
+    for (size_t i = 0; empties && i < count_of(&restart->lost); i++) {
         struct node *lost = node_at(&restart->lost, i);
-        if (!is_marked(lost) || !is_incomplete(op->node, lost))
-            continue;
-        if (appends && lost->lost_revision != LOST_VANISHED)
-            set_mark(lost, LOST_CONTINUED);
-        else if (empties && lost->lost_revision < 0)
+        if (lost->lost_revision < 0 && is_incomplete(op->node, lost))
             set_mark(lost, lost->lost_revision == LOST_VANISHED ? 0 : op->node->told.mod_revision);
     }
 }
@@ -327,8 +337,7 @@ static void note_name(struct restart *restart, const struct fs_op *op)
 {
     const struct kernel_request *request = &op->request;
     bool renames = request->kind == KERNEL_RENAME;
-    bool creates =
-        request->kind == KERNEL_CREATE && (request->flags & (O_APPEND | O_TRUNC)) != O_APPEND;
+    bool creates = request->kind == KERNEL_CREATE && request->flags & (O_TRUNC | O_EXCL);
     const struct node *parent =
         renames ? node_by_id(&restart->fs->nodes, request->new_parent) : op->node;
     struct layout_name name;
@@ -370,7 +379,7 @@ static bool take_incomplete(struct restart *restart, struct fs_op *op)
         op_answer_errno(op, EIO);
         return true;
     }
-    note_writer(restart, op);
+    note_rewrite(restart, op);
     note_name(restart, op);
     return false;
 }

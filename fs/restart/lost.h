@@ -6,9 +6,10 @@
  *   or has read unsaved data    released. Other readers go on with the saved version.
  *   pages of such a handle      They may be dirty, so the file gets another node.
  *   a file with unsaved data    Renaming or linking it, or renaming its folder, fails with EIO for
- *                               LOST_NAME_MS, or until it is rewritten: a shell ignores the error
- *                               of close, and would publish an incomplete temporary file. If the
- *                               file was never saved, this applies to its name.
+ *                               LOST_NAME_MS after the crash or the last use of a lost handle, or
+ *                               until it is rewritten here: a shell ignores the error of close,
+ *                               and would publish an incomplete temporary file. If the file was
+ *                               never saved, this applies to its name.
  *   a database with shared      If one of its files has lost data, all its handles and locks are
  *   memory                      lost: the memory would refer to that data.
  *
@@ -34,8 +35,8 @@ struct losses {
     struct buf data, pages; /* pointers to nodes, which the caller keeps referenced */
 };
 
-/* The file at node had unsaved data. base: its saved version; 0: it has none. */
-void lost_add_data(struct losses *losses, struct node *node, kv_rev base);
+/* The file at node had unsaved data. */
+void lost_add_data(struct losses *losses, struct node *node, bool was_saved);
 void lost_add_pages(struct losses *losses, struct node *node);
 /* Closes the handles that depend on these, logs the files, and frees losses. is_damaged: there may
  * be more losses than are known. No request is in flight. */

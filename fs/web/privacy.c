@@ -24,8 +24,8 @@ static enum err_code learn_default(struct privacy *privacy, struct err *err)
     return code;
 }
 
-static enum err_code check_folder(const struct privacy *privacy, struct bytes folder, kv_rev revision,
-                                  bool *is_public, struct err *err)
+static enum err_code check_folder(const struct privacy *privacy, struct bytes folder,
+                                  kv_rev revision, bool *is_public, struct err *err)
 {
     struct buf key = {0};
     struct arena arena = {0};

@@ -35,6 +35,7 @@ upgrade_in_use() {
 
 say "with a keeper, whose next daemon is the new program too"
 start_mount -o restart=on
+await_keeper
 upgrade_in_use
 if [ "$(field restart)" = on ]; then
     crash
@@ -121,6 +122,17 @@ for delay in 0.01 0.015 0.02 0.025 0.03 0.04; do
         ! is_mounted || die "it is still mounted"
     done
 done
+
+if [ "$(id -u)" = 0 ]; then
+    say "only a bind mount is left"
+    start_mount
+    mkdir "$work/bind"
+    mount --bind "$mnt" "$work/bind"
+    umount "$mnt"
+    ends 0 "$program" upgrade "$work/bind"
+    umount "$work/bind"
+    ends_with 0 "after the last unmount"
+fi
 
 say "a member without a mount"
 "$program" serve --data "$data"

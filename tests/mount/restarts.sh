@@ -2,6 +2,8 @@
 #
 #   field NAME                 a value of the mount's status
 #   eventually TEXT COMMAND..  waits until the command succeeds
+#   table                      the path of the keeper's table of open files
+#   await_keeper               waits until the start is complete; before that, a crash is final
 #   crash                      kills the daemon, and returns when it has let go of its files
 #   logged TEXT                the log has that text in exactly one line
 #   ends_with STATUS TEXT      the process that start_mount has started ends so
@@ -18,6 +20,9 @@ eventually() {
     done
     die "in vain: $about: $(cat "$work/out")"
 }
+table() { find "/proc/$daemon/fd" -lname '/memfd:*'; }
+keeper_has_mount() { [ -n "$(table)" ]; }
+await_keeper() { [ "$(field restart)" != on ] || eventually "the keeper gets the mount" keeper_has_mount; }
 has_no_files() { [ ! -e "/proc/$1/fd/1" ]; }
 crash() {
     killed=$(cat "$data/lock")
