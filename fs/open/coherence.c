@@ -456,14 +456,21 @@ static bool catch_up(struct fs_op *op, pager_choice choose, op_step step)
     return true;
 }
 
+static bool is_unsaved_rewrite(const struct handle *handle)
+{
+    return handle && handle->image->is_apart && image_is_dirty(handle->image);
+}
+
 bool coherence_prepare(struct fs_op *op, op_step step)
 {
     const struct open_file *file = op->node->open;
     enum kernel_kind kind = op->request.kind;
     if (!file->coherent || op->task.is_replay || op->request.is_page)
         return false;
+    /* An update of the inode would make the kernel ignore the size that a rewrite reports. */
     if (kind == KERNEL_GETATTR || kind == KERNEL_LSEEK)
-        return is_behind(file) && catch_up(op, choose_update, step);
+        return is_behind(file) && !is_unsaved_rewrite(handle_of(op)) &&
+               catch_up(op, choose_update, step);
     if (kind != KERNEL_READ && kind != KERNEL_WRITE && kind != KERNEL_FALLOCATE &&
         !(kind == KERNEL_SETATTR && op->request.set & KERNEL_SET_SIZE))
         return false;
@@ -507,7 +514,12 @@ bool coherence_update(struct fs_op *op, op_step step)
 
 bool coherence_before_open(struct fs_op *op, op_step step)
 {
-    if (op->node->open->coherent || op->coherence || op->task.is_replay || !op->node->inode.mappers)
+    if (op->coherence || op->task.is_replay)
+        return false;
+    const struct image *own = coherence_image_for(op);
+    if (own && own->file.mod_revision < op->task.file.mod_revision && !image_is_dirty(own))
+        return catch_up(op, choose_update, step);
+    if (op->node->open->coherent || !op->node->inode.mappers)
         return false;
     LIST_FOR_EACH(link, &op->node->handles) {
         const struct handle *handle = handle_at(link);
@@ -517,20 +529,35 @@ bool coherence_before_open(struct fs_op *op, op_step step)
     return false;
 }
 
-bool coherence_is_holder(const struct open_file *file, pid_t process)
+static bool has_locked_through(const struct handle *handle, pid_t process, bool or_parent)
+{
+    return handle->locker == process || handle->opener.group == process ||
+           (or_parent && process_may_be_fork_of(process, handle->opener.group));
+}
+
+static bool has_locked(const struct open_file *file, pid_t process, bool or_parent)
 {
     if (!file->coherent)
         return false;
     const struct fs *fs = file->coherent->handles->fs;
     LIST_FOR_EACH(link, &file->coherent->shown_by) {
         const struct handle *handle = container_of(link, struct handle, of_image);
-        bool has_locked =
-            handle->locker && (handle->locker == process || handle->opener.group == process);
         /* The other files of a database with shared memory have no locks of their own. */
-        if (has_locked && (!file->locked || fs->locks_through(file->locked, handle->id)))
+        if (handle->locker && (!file->locked || fs->locks_through(file->locked, handle->id)) &&
+            has_locked_through(handle, process, or_parent))
             return true;
     }
     return false;
+}
+
+bool coherence_is_holder(const struct open_file *file, pid_t process)
+{
+    return has_locked(file, process, true);
+}
+
+bool coherence_has_locked(const struct open_file *file, pid_t process)
+{
+    return has_locked(file, process, false);
 }
 
 struct image *coherence_image_for(const struct fs_op *op)

@@ -59,9 +59,12 @@ bool coherence_publish(struct fs_op *op, const struct image *image, op_step step
  * Returns true if step follows. */
 bool coherence_update(struct fs_op *op, op_step step);
 /* Prepares an OPEN that has found the version op->task.file: handles of programs that lock the
- * file, and have no lock now, move there first. Returns true if step follows. */
+ * file move there first, if they have no lock now, or if the holder itself opens it. Returns true
+ * if step follows. */
 bool coherence_before_open(struct fs_op *op, op_step step);
-/* Returns true if process is one of those that lock file. */
+/* Returns true if process has locked file, or has opened the handle of a lock. */
+bool coherence_has_locked(const struct open_file *file, pid_t process);
+/* Returns true also if it may have inherited that handle by fork(2). */
 bool coherence_is_holder(const struct open_file *file, pid_t process);
 /* Returns the coherent image, if the caller of the OPEN op is one of those that lock the file. */
 struct image *coherence_image_for(const struct fs_op *op);

@@ -7,7 +7,7 @@ bool flush_publishes(struct flush *flush, const struct flush_facts *facts)
     bool is_out = flush->opener == FLUSH_OPENER_IS_OUT;
     if (!facts->by_opener && !is_out) {
         flush->opener = FLUSH_OPENER_SHARES_IT;
-        return false;
+        return facts->is_last_user && facts->is_dirty;
     }
     if (!facts->is_dirty) {
         if (facts->by_opener && (facts->wrote || flush->opener == FLUSH_OPENER_SHARES_IT))

@@ -8,12 +8,14 @@
  *   FLUSH                                       result
  *   from another process, while the opener      returns immediately; the data stays staged
  *     still uses the file
- *   from the opener, after only a truncate      the first one is not published, because a WRITE
+ *   from the opener, after only O_TRUNC         the first one is not published, because a WRITE
  *                                               is expected, unless a save is already running
  *   from the opener, with other changes         one transaction
  *   from the opener, without changes            after a WRITE or another process's FLUSH, marks
  *                                               the file as handed over
  *   after a handover or the opener's exit       one transaction if there are changes
+ *   from the last writer, if neither it nor     one transaction
+ *     an ancestor has the file any more
  *
  * Remaining changes are published by FSYNC, by RELEASE, or by the timers in image.c.
  *
@@ -33,7 +35,7 @@ enum flush_opener {
 /* What a handle remembers of earlier FLUSHes. */
 struct flush {
     enum flush_opener opener;
-    /* the opener's FLUSH of a bare truncate was not published; cleared by a new one */
+    /* the opener's FLUSH of a bare truncate was not published, or that came from ftruncate(2) */
     bool held_back;
 };
 
@@ -41,6 +43,7 @@ struct flush {
 struct flush_facts {
     bool by_opener;      /* its process opened the handle */
     bool opener_is_gone; /* that process has ended; counts when by_opener is false */
+    bool is_last_user;   /* see the last row above; counts when by_opener is false */
     bool wrote;          /* a WRITE came through the handle */
     bool is_dirty;       /* the image has something to save */
     bool is_bare;        /* and that is an emptied or empty file alone */

@@ -334,7 +334,13 @@ static void setattr_size(struct fs_op *op)
         truncate_start(op, ERR_OK);
         return;
     }
-    handle->flush.held_back = false;
+    const struct image *image = handle->image;
+    bool empties = request->attr.st_size == 0 && image->file.attr.st_size > 0 && !image->removed;
+    if (empties && fs_status(op->task.fs)->refuses_space) {     /* no WRITE may follow to report it */
+        op_answer_errno(op, ENOSPC);
+        return;
+    }
+    handle->flush.held_back = request->has_handle && !handle->is_rewriter;      /* only O_TRUNC waits for a WRITE */
     handle->changed = true;
     /* The truncation of an OPEN reports the old size, for earlier readers. */
     bool keeps_size = !request->has_handle && !handle->image->removed && !inode_may_append(op->node, request->pid);

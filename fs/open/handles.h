@@ -121,6 +121,7 @@ struct handle {
     bool is_lockers;       /* a process that has locked the file has it, or may have it */
     bool is_creator;       /* it has made the file */
     bool is_joined;        /* it moves with the other handles of programs that lock (coherence.h) */
+    pid_t writer;          /* the thread of the last WRITE */
     pid_t locker;          /* the process that locked through it last; 0: none has */
     /* the last lock that was found not to concern it, which spares reading /proc again */
     struct lock_request stranger_to;

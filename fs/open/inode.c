@@ -49,6 +49,12 @@ bool inode_may_append(const struct node *node, pid_t thread)
     for (struct handle *own = NULL; (own = handle_next_own(node, thread, own)) != NULL;)
         if (own->flags & O_APPEND && (own->image->is_apart || own->image == node->open->coherent))
             return !inode_has_pages(node);
+    LIST_FOR_EACH(link, &node->handles) {
+        const struct handle *other = container_of(link, struct handle, of_node);
+        if (other->flags & O_APPEND && other->image == node->open->coherent &&
+            process_may_be_fork_of(thread, other->opener.group))
+            return !inode_has_pages(node);
+    }
     return false;
 }
 

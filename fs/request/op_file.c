@@ -218,6 +218,7 @@ static enum err_code write_stage(struct fs_op *op, struct handle *handle)
     drop_set_ids(image, request->uid);
     drop_capabilities(op, image);
     handle->wrote = handle->changed = true;
+    handle->writer = request->pid;
     image->appends = appends;
     inode_on_changed(image, op->node);
     image_on_written(image, offset, request->data.size);
@@ -299,6 +300,16 @@ static bool expects_write(const struct fs_op *op, const struct image *image)
     return processes->has_descriptors(processes, pid, image->file.attr.st_ino, count);
 }
 
+/* Returns true if the opener has left the file to the process of op, which has written it and is done. */
+static bool is_last_user(const struct fs_op *op, const struct handle *handle)
+{
+    struct process_door *processes = handle->image->handles->processes;
+    pid_t group = processes->group_of(processes, op->request.pid);
+    if (!group || !handle->writer || !processes->is_member(processes, group, handle->writer))
+        return false;
+    return process_is_left_alone(processes, group, &handle->opener, handle->image->file.attr.st_ino);
+}
+
 /* A close publishes changes of its own handle, not those that other programs are making in the same file. */
 static bool publishes(const struct fs_op *op, struct handle *handle)
 {
@@ -310,6 +321,7 @@ static bool publishes(const struct fs_op *op, struct handle *handle)
     return flush_publishes(&handle->flush, &(struct flush_facts){
         .by_opener = by_opener,
         .opener_is_gone = !by_opener && process_is_gone(processes, &handle->opener),
+        .is_last_user = !by_opener && image_is_dirty(image) && is_last_user(op, handle),
         .wrote = handle->wrote,
         .is_dirty = image_is_dirty(image) && (handle->changed || is_only_created || handle_is_alone(handle)),
         .is_bare = by_opener && expects_write(op, image),

@@ -234,7 +234,7 @@ static void open_permitted(struct fs_op *op)
     op->keep.file.handle = handle;
     if (handle) {
         handle->is_joined = own && own == coherent;
-        handle->is_lockers = coherent != NULL;
+        handle->is_lockers = coherent && coherence_has_locked(op->node->open, handle->opener.group);
         handle->found_revision = op->task.file.mod_revision;
     }
     bool is_coherent = handle && handle->image == op->node->open->coherent && !op->task.is_replay;

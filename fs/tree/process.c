@@ -328,6 +328,26 @@ static bool system_has_descriptors(struct process_door *door, pid_t thread, uint
     return count == 0;
 }
 
+static pid_t system_parent_of(struct process_door *door, pid_t group)
+{
+    char text[1024];
+    const char *parent = read_proc(group, "stat", text, sizeof(text)) ? stat_field(text, STAT_PARENT) : NULL;
+    (void)door;
+    return parent ? (pid_t)strtol(parent, NULL, 10) : 0;
+}
+
+bool process_is_left_alone(struct process_door *door, pid_t group, const struct process *opener, uint64_t ino)
+{
+    if (door->has_descriptors(door, opener->group, ino, 1))     /* the usual case */
+        return false;
+    for (int i = 0; i < ANCESTORS_MAX && group && group != opener->group; i++) {
+        if (door->has_descriptors(door, group, ino, 1))
+            return false;
+        group = door->parent_of(door, group);
+    }
+    return group == opener->group;
+}
+
 static bool is_attached(pid_t id, uint64_t mount)
 {
     char path[48], *line = NULL;
@@ -365,7 +385,7 @@ bool process_has_detached(pid_t thread, struct bytes name)
 struct process_door *process_system(void)
 {
     static struct process_door door = {system_group_of, system_is_member, system_start_of, system_is_renaming,
-                                       system_has_descriptors};
+                                       system_has_descriptors, system_parent_of};
     return &door;
 }
 

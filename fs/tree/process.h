@@ -36,6 +36,8 @@ struct process_door {
     bool (*is_renaming)(struct process_door *door, pid_t thread);
     /* Whether the thread has at least count descriptors of a file with this inode number; true if that is not known. */
     bool (*has_descriptors)(struct process_door *door, pid_t thread, uint64_t ino, unsigned count);
+    /* 0: it has none, or that is not known. */
+    pid_t (*parent_of)(struct process_door *door, pid_t group);
 };
 
 struct process_door *process_system(void);
@@ -47,6 +49,8 @@ struct process process_of(struct process_door *door, pid_t thread, bool with_sta
 bool process_has(struct process_door *door, const struct process *process, pid_t thread);
 /* Whether the process has ended. An unknown one, or one without a start time, counts as gone. */
 bool process_is_gone(struct process_door *door, const struct process *process);
+/* Returns true if group descends from opener, and neither they nor a process between them has a descriptor of the file. */
+bool process_is_left_alone(struct process_door *door, pid_t group, const struct process *opener, uint64_t ino);
 
 /* When the process with this number began, as start_of; asks /proc each time. */
 uint64_t process_start(pid_t group);

@@ -10,9 +10,9 @@ need_command python3
 start_kept() {
     empty_log
     start_mount -o restart=on,restart_limit="${1:-100}"
+    await_keeper
 }
 empty_log() { ! grep -E 'Sanitizer|runtime error|check failed' "$log" || wrong "the daemon has failed"; : >"$log"; }
-table() { find "/proc/$daemon/fd" -lname '/memfd:*'; }
 # gives_up TEXT STATUS: a program that waits gets an error, and the mount can be made again.
 gives_up() {
     refuses "not connected\|connection abort" cat "$mnt/file"
@@ -106,6 +106,41 @@ for name in fresh next/b link log; do
     echo whole >"$mnt/$name"
     silent "a rename after a rewrite of $name" mv "$mnt/${name%/b}" "$mnt/${name%/b}.done"
 done
+
+say "only a rewrite makes a file whole again, also for a slow writer"
+mkdir "$mnt/before"
+: >"$mnt/before/moved"
+python3 -c 'import os, signal, sys, time
+os.chdir(sys.argv[1])
+files = [os.open(name, os.O_WRONLY | os.O_CREAT | os.O_TRUNC) for name in ("before/moved", "touched")]
+os.write(files[0], b"head")
+os.rename("before", "after")
+for file in files:
+    os.write(file, b"body")
+os.kill(int(sys.argv[2]), signal.SIGKILL)
+time.sleep(int(sys.argv[3]))' "$mnt" "$(cat "$data/lock")" "$([ -n "${FULL-}" ] && echo 62 || echo 0)"
+touch "$mnt/touched"
+truncate -s 2 "$mnt/after/moved"
+for name in touched after/moved; do
+    refuses "Input/output error" mv "$mnt/$name" "$mnt/published"
+done
+
+say "the close of a child saves the file if the parent has closed it"
+echo old >"$mnt/handed"
+is "old new" "$(python3 -c 'import os, signal, subprocess, sys
+daemon, (reader, writer) = int(sys.argv[2]), os.pipe()
+file = os.open(sys.argv[1], os.O_WRONLY | os.O_TRUNC)
+if not os.fork():
+    os.read(reader, 1)
+    subprocess.run(["echo", "new"], stdout=file, check=True)
+    print(subprocess.check_output(["cat", sys.argv[1]], text=True).strip(), end=" ", flush=True)
+    os.write(file, b"\n")
+    os.close(file)
+    os.kill(daemon, signal.SIGKILL)
+    os._exit(0)
+os.close(file)
+os.write(writer, b"x")
+os.wait()' "$mnt/handed" "$(cat "$data/lock")")$(cat "$mnt/handed")" "the file before and after that close"
 
 say "a lock on an emptied file survives, whether the file is new or not"
 for round in new existing; do

@@ -44,6 +44,13 @@ static bool sim_has_descriptors(struct process_door *door, pid_t group, uint64_t
     return count == 1 || of_processes(door)->has_inherited;
 }
 
+static pid_t sim_parent_of(struct process_door *door, pid_t group)
+{
+    (void)door;
+    (void)group;
+    return 0;
+}
+
 /* ---- life ---- */
 
 static void sim_set_alarm(struct fs_loop *loop, int64_t delay_ms)
@@ -93,7 +100,7 @@ void sim_mount_init(struct sim_mount *mount)
     kv_direct_init(&mount->direct);
     mount->loop = (struct fs_loop){.set_alarm = sim_set_alarm, .submit = sim_submit, .say = sim_say};
     mount->processes = (struct process_door){sim_group_of, sim_is_member, sim_start_of, sim_is_renaming,
-                                             sim_has_descriptors};
+                                             sim_has_descriptors, sim_parent_of};
     open_fs(mount);
 }
 

@@ -104,6 +104,18 @@ static void test_opener_hands_over(void **state)
     sim_release(mount, &file);
 }
 
+static void test_ftruncate_is_saved_by_the_first_close(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file;
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    assert_int_equal(sim_open_path(mount, "f", O_WRONLY, P1, &file), 0);
+    assert_int_equal(sim_truncate(mount, file.node, &file, 0, P1), 0);
+    assert_int_equal(sim_flush(mount, &file, P1), 0);
+    assert_value(mount, "/f", "");
+    sim_release(mount, &file);
+}
+
 static void test_bare_truncate(void **state)
 {
     struct sim_mount *mount = *state;
@@ -792,6 +804,7 @@ int main(void)
         WITH_MOUNT(test_forked_child),
         WITH_MOUNT(test_opener_is_gone),
         WITH_MOUNT(test_opener_hands_over),
+        WITH_MOUNT(test_ftruncate_is_saved_by_the_first_close),
         WITH_MOUNT(test_bare_truncate),
         WITH_MOUNT(test_release_is_awaited),
         WITH_MOUNT(test_sync_and_append),

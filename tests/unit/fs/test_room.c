@@ -67,11 +67,28 @@ static void test_no_room_for_a_larger_size(void **state)
     assert_value(mount, "/port", "8081");
 }
 
+/* An empty file still opens, as a lock file needs. */
+static void test_a_full_disk_refuses_o_trunc_at_open(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file;
+    kv_direct_other_put(&mount->direct, "/port", "8080\n");
+    kv_direct_other_put(&mount->direct, "/lock", "");
+    mount->direct.status.refuses_space = true;
+    assert_int_equal(sim_open_path(mount, "port", O_WRONLY, P1, &file), 0);
+    assert_int_equal(sim_truncate(mount, file.node, NULL, 0, P1), -ENOSPC);
+    assert_int_equal(sim_close(mount, &file), 0);
+    assert_value(mount, "/port", "8080\n");
+    assert_int_equal(sim_open_path(mount, "lock", O_WRONLY | O_TRUNC, P1, &file), 0);
+    assert_int_equal(sim_close(mount, &file), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_no_room_is_told_before_close),
         WITH_MOUNT(test_no_room_for_a_larger_size),
+        WITH_MOUNT(test_a_full_disk_refuses_o_trunc_at_open),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -62,6 +62,18 @@ static void a_lock_moves_the_descriptors_of_its_process_only(void **state)
     assert_reads(mount, &bystander, "New");
 }
 
+static void a_holder_opens_the_newest_version(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    struct sim_file first = open_as(mount, "f", O_RDONLY, FIRST);
+    assert_int_equal(lock(mount, &first, F_RDLCK), 0);
+    kv_direct_other_put(&mount->direct, "/f", "newer");
+    struct sim_file second = open_as(mount, "f", O_RDONLY, FIRST);
+    assert_reads(mount, &second, "newer");
+    assert_reads(mount, &first, "newer");
+}
+
 static void changes_under_disjoint_locks_are_merged(void **state)
 {
     struct sim_mount *mount = *state;
@@ -350,6 +362,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_FILES(a_lock_moves_the_descriptors_of_its_process_only),
+        WITH_FILES(a_holder_opens_the_newest_version),
         WITH_FILES(changes_under_disjoint_locks_are_merged),
         WITH_FILES(an_allocation_keeps_what_another_host_writes_behind_it),
         WITH_FILES(an_unlock_saves_the_rewrite_of_its_holder_only),
