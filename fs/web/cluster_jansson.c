@@ -8,7 +8,6 @@
 #include "cluster/command/survey_format.h"
 #include "cluster/command/terminal.h"
 #include "fs/web/call_jansson.h"
-#include "mvcc/home/restore.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/status_report.h"

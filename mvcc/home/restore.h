@@ -8,10 +8,7 @@
 
 #include "mvcc/backend/batch.h"
 #include "mvcc/store/store.h"
-
-/* Revisions that a restore skips. The old cluster may have gone on after the backup, and clients
- * remember what it told them: this is eleven days of 1,000 writes a second. */
-#define RESTORE_REVISION_GAP 1000000000
+#include "proto/base/limits.h"
 
 struct restore_summary {
     kv_rev revision, floor;

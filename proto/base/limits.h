@@ -114,6 +114,10 @@
 #define HOME_FILE_SIZE_MAX (1LL << 40)  /* bounds what a sender can announce */
 #define HOME_MANIFEST_SIZE_MAX (2 * MIB) /* the list of the files of a copy, in one message */
 
+/* Revisions that a restore skips. The old cluster may have gone on after the backup, and clients
+ * remember what it told them: this is eleven days of 1,000 writes a second. */
+#define RESTORE_REVISION_GAP 1000000000
+
 #define HOME_RESERVE_SIZE (SEGMENT_SIZE_DEFAULT + 2 * WRITE_BUFFER_SIZE) /* a file that is given back when
                                            the disk is full: the log's next segment, and what LevelDB writes
                                            of its buffers when it is opened again */
