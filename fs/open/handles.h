@@ -12,6 +12,8 @@
 #ifndef FS_HANDLES_H
 #define FS_HANDLES_H
 
+#include <fcntl.h>
+
 #include "fs/open/conflict.h"
 #include "fs/open/flush.h"
 #include "fs/open/handle.h"
@@ -160,6 +162,12 @@ struct handle *handle_of(const struct fs_op *op);
 static inline bool handle_is_alone(const struct handle *handle)
 {
     return handle->of_image.next == handle->of_image.previous;
+}
+/* Returns true if a write with flags is saved as an append. A rewrite stays one if O_APPEND is set
+ * later, as make does with its output. */
+static inline bool handle_saves_appends(const struct handle *handle, int flags)
+{
+    return flags & O_APPEND && (handle->flags & O_APPEND || !handle->image->is_apart);
 }
 /* The handles of node that the thread's process has opened, one after the other, in any order;
  * after NULL the first one. Callers that are not visible from here (thread 0) count as one

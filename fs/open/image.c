@@ -265,19 +265,38 @@ bool image_begin(struct fs_op *op, struct image *image, bool empty, op_step step
     return false;
 }
 
+#define LIST_BYTES 4096 /* with the keys of the chunks that are not sent yet */
+#define LIST_BYTES_PER_PIECE 16
+
+/* Returns what a large file needs beside its new bytes: a list of all chunks; or for an edit, a
+ * merge of small chunks, and chunks for a saved version that is one value. */
+static uint64_t overhead_of(const struct image *image, uint64_t size)
+{
+    uint64_t saved = (uint64_t)image->file.attr.st_size;
+    if (image->is_apart || saved == 0)
+        return LIST_BYTES + size / PIECE_SIZE * LIST_BYTES_PER_PIECE;
+    return LIST_BYTES + PIECE_SIZE + (saved <= FILE_SIZE_WHOLE ? saved : 0);
+}
+
 /* What is written to a removed file is never saved. */
-static bool fits(const struct image *image, uint64_t size, uint64_t written, uint64_t queued)
+static bool fits(const struct image *image, uint64_t size, uint64_t written, uint64_t in_flight)
 {
     uint64_t old = image->staging.view.size, needed = size > old ? size : old;
     if (needed > FILE_SIZE_WHOLE && fs_has_level(image->handles->fs, LEVEL_FILES))
-        needed = (image->unsent + written < needed ? image->unsent + written : needed) + queued;
+        needed = (image->unsent + written < needed ? image->unsent + written : needed) + in_flight +
+                 overhead_of(image, needed);
     return image->removed ||
            fs_has_room(image->handles->fs, buf_bytes(&image->place), needed, image->node->pending);
 }
 
+static uint64_t bytes_in_flight(const struct image *image)
+{
+    return image->handles->uploads.queued_bytes + image->saving;
+}
+
 bool image_has_room(const struct image *image, uint64_t size, uint64_t written)
 {
-    return fits(image, size, written, image->handles->uploads.queued_bytes);
+    return fits(image, size, written, bytes_in_flight(image));
 }
 
 /* ---- large files ---- */
@@ -334,10 +353,15 @@ static void await_upload(struct fs_op *op, struct image *image, op_step step)
 bool image_await_room(struct fs_op *op, struct image *image, uint64_t size, uint64_t written,
                       op_step step)
 {
-    if (!image->handles->uploads.queued_bytes || image_has_room(image, size, written) ||
-        !fits(image, size, written, 0))
+    if (!bytes_in_flight(image) || image_has_room(image, size, written))
         return false;
-    await_upload(op, image, step);
+    if (!image->saving && !fits(image, size, written, 0)) /* others may upload for a long time */
+        return false;
+    op_keep_data(op);
+    if (image->saving)
+        image_await(image, op, step);
+    else
+        await_upload(op, image, step);
     return true;
 }
 

@@ -84,6 +84,7 @@ struct image {
     bool appends;         /* the last write was an append */
     size_t appended;      /* bytes since the last save began */
     uint64_t unsent;      /* of them, about how many are not on their way to the store */
+    uint64_t saving;      /* what was unsent when the running save began */
     uint64_t run_start, run_end; /* what was written last without a seek, and is not on its way */
     int64_t saved_ms;            /* when a save last ended; 0: never */
     struct fs_timer timer;
@@ -140,8 +141,8 @@ bool image_begin(struct fs_op *op, struct image *image, bool empty, op_step step
 /* Returns true if it can be saved with that size, or with its present one if that is larger, and
  * with so many more bytes written (fs_has_room). */
 bool image_has_room(const struct image *image, uint64_t size, uint64_t written);
-/* Waits while chunks in flight make image_has_room false: the store may count them already. True:
- * step follows; then call it again. */
+/* Waits while bytes in flight make image_has_room false: the store may count them already. True:
+ * step follows; then call it again unless step has an error. */
 bool image_await_room(struct fs_op *op, struct image *image, uint64_t size, uint64_t written,
                       op_step step);
 /* Makes a begun staging ready for a change at offset: waits while too much of a long run is queued,

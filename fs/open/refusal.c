@@ -70,7 +70,7 @@ static void discard(struct fs_op *op, enum err_code code)
 
 void refusal_answer(struct fs_op *op, int error)
 {
-    if (op->request.flags & O_APPEND) {
+    if (handle_saves_appends(op->keep.file.handle, op->request.flags)) {
         op_answer_errno(op, error);
         return;
     }

@@ -108,6 +108,7 @@ static void save_freeze(struct image *image)
 void save_go(struct image *image)
 {
     struct save *save = &image->save;
+    image->saving += image->unsent;
     image->appended = image->unsent = 0;
     if (save->scope == SAVE_ALL && !image->attempt.is_open)
         save_freeze(image);
@@ -726,6 +727,9 @@ static void save_finish(struct image *image, enum err_code code)
     save_enter(save, SAVE_IDLE);
     handles->saves--;
     image->saved_ms = fs_now_ms();
+    if (code != ERR_OK || save->scope != SAVE_ALL)
+        image->unsent = image->staging.begun ? rope_unsent_size(&image->staging.view) : 0;
+    image->saving = 0;
     turns_give(image);
     rope_release(&save->content);
     buf_release(&save->value);

@@ -219,7 +219,7 @@ static enum err_code write_stage(struct fs_op *op, struct handle *handle)
     drop_capabilities(op, image);
     handle->wrote = handle->changed = true;
     handle->writer = request->pid;
-    image->appends = appends;
+    image->appends = handle_saves_appends(handle, request->flags);
     inode_on_changed(image, op->node);
     image_on_written(image, offset, request->data.size);
     return ERR_OK;

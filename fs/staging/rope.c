@@ -235,6 +235,15 @@ bool extent_read(const struct extent *extent, uint8_t *to)
     return !extent->piece || extent->piece->draft;
 }
 
+uint64_t rope_unsent_size(const struct rope *rope)
+{
+    uint64_t size = 0;
+    for (size_t i = 0; i < rope->count; i++)
+        if (rope->extents[i].piece && rope->extents[i].piece->state < PIECE_QUEUED)
+            size += rope->extents[i].size;
+    return size;
+}
+
 bool rope_is_stored(const struct rope *rope)
 {
     for (size_t i = 0; i < rope->count; i++)

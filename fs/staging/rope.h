@@ -75,6 +75,8 @@ static inline struct bytes extent_bytes(const struct extent *extent)
 bool extent_read(const struct extent *extent, uint8_t *to);
 /* Returns true if a piece of rope is in the store. */
 bool rope_is_stored(const struct rope *rope);
+/* Returns the size of the extents whose pieces are neither stored nor queued. */
+uint64_t rope_unsent_size(const struct rope *rope);
 /* Returns how many bytes are in runs of zeros. */
 uint64_t rope_hole_bytes(const struct rope *rope);
 /* Appends all bytes of a rope that has no piece in the store. */

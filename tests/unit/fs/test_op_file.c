@@ -116,6 +116,20 @@ static void test_ftruncate_is_saved_by_the_first_close(void **state)
     sim_release(mount, &file);
 }
 
+static void test_a_rewrite_stays_one_if_o_append_is_set(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file;
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    assert_int_equal(sim_open_path(mount, "f", O_WRONLY | O_TRUNC, P1, &file), 0);
+    file.flags |= O_APPEND;
+    assert_int_equal(sim_write(mount, &file, 0, "new"), 0);
+    sim_mount_expire_timers(mount);
+    assert_value(mount, "/f", "old");
+    assert_int_equal(sim_close(mount, &file), 0);
+    assert_value(mount, "/f", "new");
+}
+
 static void test_bare_truncate(void **state)
 {
     struct sim_mount *mount = *state;
@@ -805,6 +819,7 @@ int main(void)
         WITH_MOUNT(test_opener_is_gone),
         WITH_MOUNT(test_opener_hands_over),
         WITH_MOUNT(test_ftruncate_is_saved_by_the_first_close),
+        WITH_MOUNT(test_a_rewrite_stays_one_if_o_append_is_set),
         WITH_MOUNT(test_bare_truncate),
         WITH_MOUNT(test_release_is_awaited),
         WITH_MOUNT(test_sync_and_append),

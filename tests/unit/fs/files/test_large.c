@@ -135,6 +135,23 @@ static void chunks_in_flight_count_once_in_the_quota(void **state)
     assert_int_equal(change_near_quota(excess), -ENOSPC);
 }
 
+static void appends_that_cannot_be_saved_are_refused(void **state)
+{
+    struct sim_mount *mount = *state;
+    const size_t size = 100000;
+    kv_direct_other_put(&mount->direct, KV_CONFIG_PREFIX "quota", "4194304");
+    struct sim_file file = begin(mount, O_WRONLY | O_APPEND, 1);
+    assert_int_equal(sim_fsync(mount, &file), 0);
+    mount->direct.refuse_writes = ERR_NO_SPACE;
+    size_t accepted = 0;
+    for (; accepted < 5UL * MIB && sim_write(mount, &file, 0, letters(&chance, size)) == 0;
+         accepted += size)
+        sim_mount_settle(mount);
+    assert_in_range(accepted, MIB / 2, 2UL * MIB);
+    mount->direct.refuse_writes = ERR_OK;
+    assert_int_equal(sim_close(mount, &file), 0);
+}
+
 static void a_page_costs_a_page(void **state)
 {
     struct sim_mount *mount = *state;
@@ -523,6 +540,7 @@ int main(void)
         WITH_FILES(pieces_go_ahead_and_appear_at_close),
         WITH_FILES(pieces_that_have_expired_are_not_published),
         cmocka_unit_test(chunks_in_flight_count_once_in_the_quota),
+        WITH_FILES(appends_that_cannot_be_saved_are_refused),
         WITH_FILES(a_page_costs_a_page),
         WITH_FILES(a_reader_keeps_its_version_while_history_has_it),
         WITH_FILES(removed_files_stay_readable_after_a_compaction),
