@@ -65,8 +65,9 @@ const identityOf = node => `${node.nodeName} ${node instanceof Element && node.g
 function updateChildren(shown, wanted) {
   /** @type {Map<string, ChildNode[]>} */
   const unused = new Map([...shown.childNodes].map(node => [identityOf(node), []]));
-  [...shown.childNodes].reverse().forEach(node => unused.get(identityOf(node))?.push(node));
-  const next = [...wanted.childNodes].map(node => update(unused.get(identityOf(node))?.pop(), node));
+  const unusedLike = (/** @type {Node} */ node) => unused.get(identityOf(node)) || [];
+  [...shown.childNodes].reverse().forEach(node => unusedLike(node).push(node));
+  const next = [...wanted.childNodes].map(node => update(unusedLike(node).pop(), node));
   [...unused.values()].flat().forEach(node => node.remove());
   let place = shown.firstChild;
   for (const node of next) {
