@@ -13,7 +13,7 @@
  *     is one change, made between open and the end of close.
  *   - rename puts the file at another name, over what stood there.
  *   - An open file is a file, not a name: a save, append or fill whose file was renamed after it was opened
- *     changes the file where it is. If the file has no name any more, it changes nothing.
+ *     changes the file where it is. If the file has no name any more, it changes nothing. A read sees the file there.
  *   - A save that failed may have emptied the file first.
  *   - What is of unknown outcome happens at any moment after its question, or never.
  *

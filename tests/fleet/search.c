@@ -15,9 +15,9 @@
  * and where the search has been is kept as a 64-bit hash. (Two places with one hash could make a good
  * history look bad, with a probability of 1 in 10^5 at a million places; never a bad one good.)
  *
- * Which file a save or append had opened is not searched for. When a rename takes a file from its name, all
- * pending saves and appends at that name are marked: they may have opened that file. A marked operation may
- * write to that file where it is now, or change nothing when the file has no name any more. */
+ * Which file a save, append or read had opened is not searched for. When a rename takes a file from its name, all
+ * such pending operations at that name are marked: they may have opened that file. A marked operation may
+ * use that file where it is now, or change nothing when the file has no name any more. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -242,6 +242,23 @@ static bool write_fits(const struct search *search, const struct item *item, uin
     return may_be_it && gives_what_was_seen(name, item);
 }
 
+static bool shows(const struct name *name, const struct value *value)
+{
+    return name->is_there == value->is_there &&
+           (!name->is_there || (name->count == value->count && name->hash == value->hash));
+}
+
+static bool read_fits(const struct search *search, const struct item *item)
+{
+    const struct value *value = &item->operation->value;
+    for (size_t i = item->mark; i; i = search->marks[i - 1].previous) {
+        uint32_t place = place_of(search, search->marks[i - 1].file);
+        if (place != NOWHERE && shows(&search->names[place], value))
+            return true;
+    }
+    return shows(&search->names[item->from], value);
+}
+
 static bool fits(const struct search *search, const struct item *item, uint32_t place)
 {
     const struct operation *operation = item->operation;
@@ -259,9 +276,7 @@ static bool fits(const struct search *search, const struct item *item, uint32_t 
     case OPERATION_RENAME:
         return is_at_name && name->is_there != is_told;
     case OPERATION_READ:
-        return is_at_name && name->is_there == operation->value.is_there &&
-               (!name->is_there ||
-                (name->count == operation->value.count && name->hash == operation->value.hash));
+        return is_at_name && read_fits(search, item);
     default:
         return write_fits(search, item, place);
     }
@@ -312,7 +327,7 @@ static void mark(struct search *search, uint32_t number, uint32_t file)
     item->mark = search->mark_count;
 }
 
-/* The file at place goes away from it: marks the saves and appends that may have opened it there. */
+/* The file at place goes away from it: marks the saves, appends and reads that may have opened it there. */
 static void mark_pending(struct search *search, uint32_t place)
 {
     const struct name *name = &search->names[place];
@@ -321,7 +336,7 @@ static void mark_pending(struct search *search, uint32_t place)
         const struct item *item = &search->items[item_of(at)];
         enum operation_kind kind = item->operation->kind;
         if (item->from == place && item->saves == NONE && !item->is_optional &&
-            (kind == OPERATION_SAVE || kind == OPERATION_APPEND))
+            (kind == OPERATION_SAVE || kind == OPERATION_APPEND || kind == OPERATION_READ))
             mark(search, item_of(at), name->file);
     }
 }

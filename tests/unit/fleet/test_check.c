@@ -200,6 +200,10 @@ static void test_renames(void **state)
         {"a ? 3 rename x y\na ! 9 ok\nb ? 4 read x\nb ! 5 ok -\nb ? 6 read y\nb ! 7 ok -\n", 1},
         {"a ? 3 rename x y\na ! 9 ok\nb ? 4 read y\nb ! 5 ok -\nb ? 6 read x\nb ! 7 ok -\n", 0},
         {"a ? 3 rename x y\na ! 4 unknown:EIO\nb ? 4 read x\nb ! 5 ok -\nb ? 6 read y\nb ! 7 ok -\n", 1},
+        /* A reader has the file, but only if it may have opened it before the rename. */
+        {"b ? 3 read x\na ? 4 rename x y\na ! 5 ok\na ? 6 append y 2\na ! 7 ok\nb ! 8 ok 1+2\n", 0},
+        {"a ? 3 rename x y\na ! 4 ok\nb ? 5 read x\na ? 6 append y 2\na ! 7 ok\nb ! 8 ok 1+2\n", 1},
+        {"b ? 3 read x\na ? 4 rename x y\na ! 5 ok\nb ! 6 ok 1+2\na ? 7 append y 2\na ! 8 ok\n", 1},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         char *text = mem_xformat("%s%s", start, cases[i].end);
