@@ -31,6 +31,7 @@ overwrites() { echo after | dd of="$1" conv=notrunc status=none; }
 makes() { sh -c ': >"$1"' sh "$1"; }
 
 echo before >"$mnt/file"
+echo before >"$mnt/more"
 mkdir "$mnt/folder"
 until_it test -e "$data/reserve"
 until_it nearly_fill
