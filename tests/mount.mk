@@ -124,7 +124,7 @@ MOUNT_TESTS = \
 dist_check_SCRIPTS += $(MOUNT_TESTS)
 EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/b54eea7.tar.xz tests/released/README.md tests/README.md tests/mount/hold.py tests/mount/sqlite.py tests/mount/lib.sh tests/mount/three.sh tests/released/levels.sh tests/mount/tree.sh tests/mount/crash-loop \
 	tests/mount/fleet-kills tests/mount/full tests/mount/upgrade \
-	tests/mount/coherence.py tests/mount/large.py tests/mount/locker.py tests/mount/operations.py
+	tests/mount/coherence.py tests/mount/large.py tests/mount/locker.py tests/mount/operations.py tests/mount/late_listing.py
 TESTS += $(MOUNT_TESTS)
 
 # The cost of 1,000 small changes in log and quota, for files of each size.

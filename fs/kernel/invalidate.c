@@ -143,12 +143,14 @@ static void walk_changed(struct fs *fs, const struct kv_changed *changed)
 static void on_changed(struct kv_observer *observer, const struct kv_changed *changed)
 {
     struct fs *fs = container_of(observer, struct fs, observer);
-    if (!(changed->changes & KV_CHANGED_LOCK))
-        cache_on_change(fs);
-    if (changed->own)
-        return;
     if (changed->changes & KV_CHANGED_LOCK) {
-        fs->lock_changed(fs, changed->key);
+        if (!changed->own)
+            fs->lock_changed(fs, changed->key);
+        return;
+    }
+    cache_on_change(fs);
+    if (changed->own) {
+        fs->own_revision = changed->revision;
         return;
     }
     fs->changed_revision = changed->revision;
@@ -226,8 +228,10 @@ static void on_moved(struct kv_observer *observer, const struct kv_move *move, k
     bool is_followed = revision <= fs->moved_before;
     if (!is_followed)
         fs->renamed(fs, move, revision);
-    if (own)
+    if (own) {
+        fs->own_revision = revision;
         return;
+    }
     fs->changed_revision = fs->moving.revision = revision;
     buf_assign(&fs->moving.from, move->from);
     buf_assign(&fs->moving.to, move->to);
@@ -249,7 +253,7 @@ static void on_reset(struct kv_observer *observer)
     struct fs *fs = container_of(observer, struct fs, observer);
     struct kv_status status;
     kv_status_get(fs->kv, &status);
-    fs->changed_revision = status.revision;
+    fs->changed_revision = fs->own_revision = status.revision;
     if (fs->moved_revision > status.revision) /* a client mount has adopted an older state */
         fs->moved_revision = fs->moved_before = 0;
     fs->layout.is_guarded = status.is_guarded;

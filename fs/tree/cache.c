@@ -27,11 +27,11 @@ bool cache_may_believe_names(const struct fs *fs)
     return fs->names_believed_ms && fs_now_ms() < fs->names_believed_ms + BELIEF_MAX_MS;
 }
 
-/* What has changed since that revision was read has been told to the kernel, maybe before an answer
- * that still says what was read: nothing of it may be believed. */
+/* Returns true if the store has changed since a read at that revision. The kernel has heard of the
+ * change, or has made it, and would replace what it knows with the outdated result. */
 static bool is_passed(const struct fs *fs, kv_rev read)
 {
-    return read < fs->changed_revision;
+    return read < fs->changed_revision || read < fs->own_revision;
 }
 
 /* How long the kernel may believe a past name and its attributes without the check of today's

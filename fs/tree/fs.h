@@ -136,6 +136,7 @@ struct fs {
                                   0: never */
     struct kv_observer observer; /* cache.c, and the two that follow */
     kv_rev changed_revision;     /* of the last change of somebody else */
+    kv_rev own_revision;         /* of the last change of this mount */
     kv_rev moved_revision;       /* of the last rename that the nodes have followed */
     kv_rev moved_before;         /* that, when an earlier daemon ended (fs/restart) */
     struct {

@@ -4,8 +4,10 @@
 . "$(dirname "$0")/lib.sh"
 count=5000
 [ -z "$FULL" ] || count=100000
+need_command python3
 start_mount
-mkdir "$mnt/many"
+mkdir "$mnt/many" "$mnt/late"
+is '0 0o400 False False' "$(python3 "$SRCDIR/tests/mount/late_listing.py" "$mnt/late")" "files that changed during a listing"
 "$(compiled listing)" "$mnt/many" "$count" >"$work/out" 2>&1 || wrong "$(tail -n 5 "$work/out")"
 is "$count" "$(ls -f "$mnt/many" | grep -c '^stays-[0-9]*$')" "names by ls"
 is "$count" "$(find "$mnt/many" | grep '/stays-[0-9]*$' | sort -u | wc -l)" "names by find"

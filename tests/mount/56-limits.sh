@@ -13,7 +13,7 @@ gives() { # WANTED WHAT..: "limits WHAT.." ends with that word, or these
 }
 letters() { head -c "$1" /dev/zero | tr '\0' x; }
 
-start_mount
+start_mount -o timeo=50s # the largest requests take seconds with a sanitizer on a busy machine
 grep -qE '__[at]san_init' "$program" || prlimit --pid "$daemon" --data=$((768 * 1024 * 1024))
 cd "$mnt"
 
