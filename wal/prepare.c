@@ -42,11 +42,16 @@ void wal_release(struct wal *wal, raft_index index)
     }
 }
 
+/* Returns true if a full segment will become a spare once it is released. */
+static bool has_segment_to_reuse(const struct wal *wal)
+{
+    return wal->segment_count > wal->released_count + 1 && !wal->erasure.is_active;
+}
+
 /* A full segment is usually released early in the next one, and saves writing zeros. */
 static bool expects_release(const struct wal *wal)
 {
-    return wal->segment_count > wal->released_count + 1 && wal->place.offset < wal->limit / 2 &&
-           !wal->erasure.is_active;
+    return has_segment_to_reuse(wal) && wal->place.offset < wal->limit / 2;
 }
 
 static size_t missing_spares(const struct wal *wal)
@@ -57,9 +62,8 @@ static size_t missing_spares(const struct wal *wal)
 
 struct spare wal_plan_spare(struct wal *wal)
 {
-    bool is_burst = wal->segment_count > wal->released_count + 1 && !wal->erasure.is_active;
-    return (struct spare){.number = wal->spare_next++, .fresh = true,
-                          .is_only_reserved = is_burst && wal->spare_count > 0};
+    bool is_burst = has_segment_to_reuse(wal) && wal->spare_count > 0;
+    return (struct spare){.number = wal->spare_next++, .fresh = true, .is_only_reserved = is_burst};
 }
 
 /* Takes the released segments out of the log's list and gives each its future. */
