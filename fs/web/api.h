@@ -10,7 +10,8 @@
  *     files     path at                         a page of a folder, or a file
  *
  * With "file", path is only the file of that key. A page begins after "after". Times are in "zone".
- * Content that is not world-readable is sent only for the keys of "reveal".
+ * Content that is not world-readable is sent only for the keys of "reveal". A pin is the one that
+ * its name means in the folder "pinned", or else at path.
  */
 #ifndef FS_WEB_API_H
 #define FS_WEB_API_H

@@ -29,13 +29,21 @@ int64_t call_number(struct web_call *call, const char *name, int64_t minimum, in
     return text && cmd_parse_number(text, minimum, maximum, &number) == ERR_OK ? number : fallback;
 }
 
+struct history_scope call_pin_scope(struct web_call *call, struct history_scope scope)
+{
+    struct bytes pinned = call_parameter(call, "pinned");
+    struct history_scope outer = revision_argument_scope(pinned);
+    return pinned.data && history_scope_contains(&outer, scope.key) ? outer : scope;
+}
+
 enum err_code call_revision(struct web_call *call, const char *name, const char *fallback,
                             const struct history_scope *scope, enum revision_use use,
                             struct revision_argument *ret)
 {
     struct bytes given = call_parameter(call, name);
     const char *text = given.size ? (const char *)given.data : fallback;
-    enum err_code code = revision_argument_find(&call->client, text, scope, use, ret, &call->err);
+    struct history_scope where = call_pin_scope(call, *scope);
+    enum err_code code = revision_argument_find(&call->client, text, &where, use, ret, &call->err);
     if (!code && use == REVISION_TO_READ && ret->revision == 0)
         return err_set(&call->err, ERR_INVALID, "revisions begin with 1");
     return code;

@@ -29,6 +29,9 @@ struct bytes call_parameter(struct web_call *call, const char *name);
 /* Returns fallback unless the parameter is a number from minimum to maximum. */
 int64_t call_number(struct web_call *call, const char *name, int64_t minimum, int64_t maximum,
                     int64_t fallback);
+/* Returns where the names of pins are looked up for scope. That is the folder "pinned" if it
+ * contains scope, so that a user who goes down stays in the pin, whatever other pins are there. */
+struct history_scope call_pin_scope(struct web_call *call, struct history_scope scope);
 /* Resolves a revision, a time or a pin. A missing or empty parameter counts as fallback. */
 enum err_code call_revision(struct web_call *call, const char *name, const char *fallback,
                             const struct history_scope *scope, enum revision_use use,

@@ -23,6 +23,11 @@ static json_t *attributes_of(struct bytes key, const struct history_state *state
                      web_take_line(&owner), "time", web_time(meta->has_mtime ? meta->mtime : 0));
 }
 
+static json_t *folder_key(struct history_scope scope)
+{
+    return web_key(scope.key, scope.kind != HISTORY_EVERYTHING);
+}
+
 static enum err_code add_folder(struct web_call *call, struct history_scope scope, kv_rev revision)
 {
     struct bytes after = call_parameter(call, "after");
@@ -41,8 +46,7 @@ static enum err_code add_folder(struct web_call *call, struct history_scope scop
     for (size_t i = 0; i < result.count; i++)
         json_array_append_new(
             names, attributes_of(result.differences[i].key, &result.differences[i].after));
-    json_object_set_new(call->response, "path",
-                        web_key(scope.key, scope.kind != HISTORY_EVERYTHING));
+    json_object_set_new(call->response, "path", folder_key(scope));
     json_object_set_new(call->response, "names", names);
     if (result.more && result.count)
         json_object_set_new(
@@ -86,10 +90,9 @@ static enum err_code add_pins(struct web_call *call, struct history_scope scope)
     json_t *pins = json_array();
     for (size_t i = 0; !code && i < result.count; i++) {
         const struct history_pin *pin = &result.pins[i];
-        json_array_append_new(
-            pins, json_pack("{so so so}", "name", web_key(pin->name, false), "path",
-                            web_key(pin->scope.key, pin->scope.kind != HISTORY_EVERYTHING), "time",
-                            web_time(pin->time)));
+        json_array_append_new(pins,
+                              json_pack("{so so so}", "name", web_key(pin->name, false), "path",
+                                        folder_key(pin->scope), "time", web_time(pin->time)));
     }
     json_object_set_new(call->response, "pins", pins);
     return code;
@@ -110,6 +113,8 @@ enum err_code web_files(struct web_call *call)
     char *when = at.revision == at.source ? mem_xformat("%" PRId64, at.source)
                                           : bytes_to_text(call_parameter(call, "at"));
     json_object_set_new(call->response, "revision", json_integer(at.source));
+    if (at.revision != at.source)
+        json_object_set_new(call->response, "pinned", folder_key(call_pin_scope(call, scope)));
     json_t *commands = json_array();
     json_object_set_new(call->response, "commands", commands);
     code = file.exists ? add_file(call, path, at.revision, &file)

@@ -151,6 +151,16 @@ class Test:
         (file,) = json.loads(self.api("diff?path=/app/&from=twice"))["files"]
         assert "-wanted" in file["patch"] and not file["commands"]
 
+    def stays_in_the_outer_pin(self) -> None:
+        page = self.open("files?path=/app/&at=twice")
+        page.activate("td a", "live")
+        page.activate("td a", "b")
+        page.wait_for(".patch", "wanted")
+        page.activate(".aside a", "Compare with now")
+        page.wait_for(".removed", "-wanted")
+        assert not page.texts(".command")
+        self.open("files?path=/app/live/b&at=twice").wait_for(".patch", "text")
+
     def names_what_a_rename_hides(self) -> None:
         (self.app / "live/c").rename(self.app / "live/d")
         (self.app / "live/b").rename(self.app / "live/c")
@@ -246,6 +256,25 @@ class Test:
         self.open("diff?path=/app/many&from=1").activate(".pager a", "More files")
         page.wait_for(".card", "/app/many/019")
 
+    def returns_to_the_same_place(self) -> None:
+        page = self.open("files?path=/app/many/")
+        page.activate("td a", "090")
+        page.wait_for(".card", "Versions")
+        page.evaluate("history.back()")
+        page.wait_for("td a", "099")
+        assert page.evaluate("scrollY") > 1000
+        page.activate("td a", "091")
+        page.wait_for(".card", "Versions")
+        assert page.evaluate("scrollY") == 0
+
+    def has_two_themes(self) -> None:
+        page, colour = self.open("cluster"), "getComputedStyle(document.documentElement).backgroundColor"
+        light = page.evaluate(colour)
+        page.prefer("dark")
+        assert page.evaluate(colour) != light
+        page.activate("button[data-action=theme]", "")
+        assert page.evaluate(colour) == light
+
     def skims_a_large_change(self) -> None:
         (self.work / "large").mkdir()
         for number in range(1100):
@@ -310,6 +339,7 @@ def main() -> None:
             test.filters_and_compares,
             test.keeps_a_command_with_its_file,
             test.offers_no_command_with_another_pin,
+            test.stays_in_the_outer_pin,
             test.names_what_a_rename_hides,
             test.cuts_a_diff_between_lines,
             test.keeps_text_text,
@@ -318,6 +348,8 @@ def main() -> None:
             test.is_careful_with_renames,
             test.shows_odd_keys,
             test.pages_long_lists,
+            test.returns_to_the_same_place,
+            test.has_two_themes,
             test.skims_a_large_change,
             test.shows_a_failed_command,
             test.fits_a_narrow_window,

@@ -13,23 +13,23 @@ const pathOf = params => params.path === undefined ? "/" : params.path;
 
 /**
  * Keys need not begin with "/", so there is a folder above that one.
- * @param {Key} path
- * @param {Key | undefined} at
+ * @param {Files} response
+ * @param {Params} params
  */
-function crumbs(path, at) {
+function crumbs({path, pinned}, {at}) {
   const parts = path.match(/[^/]*\/|[^/]+/g) || [];
   return tag("span.crumbs", link("files", {path: "", at}, "All keys"), parts.map((part, index) =>
     index === parts.length - 1 ? tag("span", decode(part))
-      : link("files", {path: parts.slice(0, index + 1).join(""), at}, decode(part))));
+      : link("files", {path: parts.slice(0, index + 1).join(""), at, pinned}, decode(part))));
 }
 
 /**
  * @param {Files} response
  * @param {Params} params
  */
-function folder({path, names = [], next}, params) {
+function folder({path, pinned, names = [], next}, {at, after}) {
   const rows = names.map(name => [
-    link("files", {path: name.key, at: params.at, file: name.key === path ? "1" : undefined},
+    link("files", {path: name.key, at, pinned, file: name.key === path ? "1" : undefined},
       tag(name.type === "directory" ? "span.folder" : "span.file",
         decode(name.key.slice(path.length)) || "(empty name)")),
     name.type === "file" ? bytes(name.size) : name.type !== "directory" && badge("absent", name.type),
@@ -38,8 +38,8 @@ function folder({path, names = [], next}, params) {
   return [
     rows.length ? table(["Name.text", "Size.number", "Mode.wide", "Owner.wide", "Modified.wide"], rows)
       : state("This folder is empty"),
-    pager(params.after && buttonLink("files", {path, at: params.at}, "First names"),
-      next && buttonLink("files", {path, at: params.at, after: next}, "More names")),
+    pager(after && buttonLink("files", {path, at, pinned}, "First names"),
+      next && buttonLink("files", {path, at, pinned, after: next}, "More names")),
   ];
 }
 
@@ -101,10 +101,10 @@ export const files = {
       params.at && buttonLink("files", {path: params.path}, "Back to now"))],
   async content(context) {
     const {params} = context, {at} = params;
-    const response = await request("files", {...params, path: pathOf(params)}, context), {path} = response;
+    const response = await request("files", {...params, path: pathOf(params)}, context), {path, pinned} = response;
     return [
-      card(crumbs(path, at), [at && badge("late", `as of revision ${response.revision}`),
-        at && link("diff", {path, from: at}, "Compare with now"), link("history", {path}, "History")],
+      card(crumbs(response, params), [at && badge("late", `as of revision ${response.revision}`),
+        at && link("diff", {path, from: at, pinned}, "Compare with now"), link("history", {path}, "History")],
       response.file ? file(response.file, response) : folder(response, params),
       foldedCommands("Restore this state", response.commands)),
       response.file ? await versions(response, context) : pinList(response.pins || []),

@@ -13,7 +13,7 @@ import {badge, buttonLink, state} from "./parts.js";
 import {problemsOf} from "./problems.js";
 import {address, currentRoute, encode} from "./route.js";
 
-const POLL_MS = 1500, PATIENCE_MS = 20000, NOTICE_MS = 2000;
+const POLL_MS = 1500, PATIENCE_MS = 20000, NOTICE_MS = 2000, SCROLL_PAUSE_MS = 200;
 const VIEWS = new Map(Object.entries({cluster, hosts, history, diff, files}));
 const ERROR_TITLES = new Map([["missing", "There is nothing here"], ["compacted", "The history no longer has this"],
   ["invalid", "This cannot be shown"]]);
@@ -27,7 +27,7 @@ const UNKNOWN = {
 
 const main = /** @type {HTMLElement} */ (document.querySelector("main"));
 let view = cluster, params = /** @type {Params} */ ({}), revealed = /** @type {Key[]} */ ([]);
-let round = new AbortController(), timer = 0, heardAt = 0;
+let round = new AbortController(), timer = 0, scrollTimer = 0, heardAt = 0;
 /** What the content was made from; null: it is not there yet. */
 let loaded = /** @type {{revision: unknown, time: number} | null} */ (null);
 
@@ -80,6 +80,8 @@ async function load(status, signal) {
   if (signal.aborted)
     return;
   show("content", content);
+  if (!loaded && window.history.state)
+    scrollTo(0, window.history.state.scrollY);
   loaded = {revision: isFinal && revision, time: Date.now()};
 }
 
@@ -144,7 +146,19 @@ function switchTheme() {
   localStorage.setItem("theme", theme);
 }
 
+/** The browser cannot restore the position by itself, because the content arrives later. */
+function keepPosition() {
+  if (loaded)
+    window.history.replaceState({scrollY}, "");
+}
+
+addEventListener("scroll", () => {
+  clearTimeout(scrollTimer);
+  scrollTimer = setTimeout(keepPosition, SCROLL_PAUSE_MS);
+});
+
 addEventListener("click", ({target}) => {
+  keepPosition();
   const {action, key = ""} = target instanceof HTMLButtonElement ? target.dataset : {action: "", key: ""};
   if (action === "theme") {
     switchTheme();
@@ -176,5 +190,6 @@ addEventListener("hashchange", () => {
   navigate();
 });
 document.addEventListener("visibilitychange", () => document.hidden || poll());
+window.history.scrollRestoration = "manual";
 useTheme(localStorage.getItem("theme"));
 navigate();

@@ -140,6 +140,8 @@ interface Pin {
 interface Files {
   path: Key;
   revision: number;
+  /** Where the name of the pin that is shown was looked up. */
+  pinned?: Key;
   commands: Restore[];
   names?: Attributes[];
   pins?: Pin[];
