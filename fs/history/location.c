@@ -304,7 +304,9 @@ void location_append_patch_path(const struct location *location, struct bytes ke
 {
     char *path = location_absolute_path(location, key);
     const char *directory = location->directory;
-    if (!path)
+    if (!path && !key.size)
+        buf_append_u8(ret, '.');
+    else if (!path)
         buf_append(ret, bytes_skip(key, bytes_starts_with(key, BYTES_LITERAL("/"))));
     else if (directory && path_below(location->path, directory) && path_below(path, directory))
         append_relative(path, directory, ret);

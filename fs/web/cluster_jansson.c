@@ -43,6 +43,8 @@ static json_t *members_of(const struct status_report *list)
         struct buf word = {0};
         char *name = member->name.size ? bytes_to_text(member->name)
                                        : mem_xformat("%016" PRIx64, member->id);
+        /* A new leader has 0 until the member responds. */
+        bool is_known = member->has_match && member->match_index > 0;
         terminal_shell_word(name, &word);
         json_array_append_new(
             members,
@@ -50,7 +52,7 @@ static json_t *members_of(const struct status_report *list)
                       web_take_line(&word), "address", web_line(member->address), "isVoter",
                       member->is_voter, "isLeader", member->is_leader, "isSelf", member->is_self,
                       "hasJoined", member->has_joined, "match",
-                      number_if(member->has_match, (int64_t)member->match_index), "heardMs",
+                      number_if(is_known, (int64_t)member->match_index), "heardMs",
                       number_if(member->was_heard, (int64_t)member->heard_ms)));
         free(name);
     }
@@ -131,12 +133,15 @@ static json_t *host_of(const struct survey *survey, const struct survey_host *ho
     const struct host_report *report = presence->entry ? &presence->entry->report : NULL;
     struct survey_lag lag = survey_lag_of(survey, host);
     struct buf reason = {0};
+    char id[MEMBER_KEY_TEXT_SIZE] = "";
+    if (!host->member_id)
+        member_key_format(&host->record.id, id);
     survey_format_reason(host, &reason);
     return json_pack(
-        "{so so so ss so so so so so sb so}", "name", web_line(bytes_of_text(host->record.name)),
-        "group", web_line(bytes_of_text(host->record.group)), "prefix",
-        web_key(host->prefix->key, false), "state", standing_name(host->standing), "reason",
-        web_take_line(&reason), "revision",
+        "{ss so so so ss so so so so so sb so}", "id", id, "name",
+        web_line(bytes_of_text(host->record.name)), "group",
+        web_line(bytes_of_text(host->record.group)), "prefix", web_key(host->prefix->key, false),
+        "state", standing_name(host->standing), "reason", web_take_line(&reason), "revision",
         number_if(report && report->cluster_id, report ? report->revision : 0), "wanted",
         number_if(!host->prefix->wanted.is_bound, host->prefix->wanted.revision), "lagSeconds",
         number_if(lag.changes, lag.seconds), "version",

@@ -195,8 +195,9 @@ static enum err_code add_file(struct diff *diff, const struct file_change *chang
     json_t *file = change_of(change);
     json_object_set_new(file, "patch", is_shown ? web_text(buf_bytes(&patch)) : json_null());
     json_object_set_new(file, "isCut", json_boolean(is_cut));
-    if (!code)
-        code = add_commands(diff, file, change->from, difference->key);
+    if (!code) /* the root has an empty key */
+        code = add_commands(diff, file, change->from,
+                            difference->key.size ? difference->key : BYTES_LITERAL("/"));
     json_array_append_new(diff->files, file);
     buf_release(&patch);
     return code;
@@ -234,6 +235,40 @@ static void widen(struct bytes *common, struct bytes key)
         *common = kv_lookup_of(scope.key).directory;
         scope = revision_argument_scope(*common);
     }
+}
+
+/* Adds the command for a revision that is too large to read. It skips the rest of the folder that
+ * contains the changes so far. */
+static enum err_code add_large_command(struct diff *diff, struct comparison *comparison,
+                                       struct bytes common)
+{
+    struct change_list page = {0};
+    struct buf end = {0};
+    enum err_code code = ERR_OK;
+    while (!code && common.size && !comparison->is_done) {
+        change_list_clear(&page);
+        code = reader_compare_page(&diff->call->client, comparison, &page, &diff->call->err);
+        for (size_t i = 0; i < page.count; i++)
+            widen(&common, page.items[i].difference.key);
+        buf_assign(&end, revision_argument_scope(common).key);
+        buf_append_u8(&end, '/');
+        bool is_inside = bytes_starts_with(buf_bytes(&comparison->last_key), buf_bytes(&end));
+        buf_append_u8(&end, UINT8_MAX);
+        if (is_inside && bytes_compare(buf_bytes(&comparison->last_key), buf_bytes(&end)) < 0)
+            buf_assign(&comparison->last_key, buf_bytes(&end));
+    }
+    buf_release(&end);
+    change_list_release(&page);
+    return code ? code : add_commands(diff, diff->call->response, common, BYTES_EMPTY);
+}
+
+static enum err_code add_large_entry(struct diff *diff, struct history_scope scope,
+                                     const struct log_entry *entry)
+{
+    struct comparison comparison = {scope, entry->revision - 1, entry->revision, .is_known = true};
+    enum err_code code = add_large_command(diff, &comparison, entry->changes[0].difference.key);
+    comparison_release(&comparison);
+    return code ? code : compare(diff, scope, entry->revision - 1, entry->revision);
 }
 
 static enum err_code add_entry(struct diff *diff, const struct log_entry *entry)
@@ -278,8 +313,7 @@ static enum err_code diff_revision(struct diff *diff, struct history_scope scope
         snprintf(before, sizeof(before), "%" PRId64, diff->revision);
         diff->before = before;
         json_object_set_new(call->response, "entry", entry_of(entry));
-        code = entry->is_cut ? compare(diff, scope, at.revision - 1, at.revision)
-                             : add_entry(diff, entry);
+        code = entry->is_cut ? add_large_entry(diff, scope, entry) : add_entry(diff, entry);
         diff->before = NULL;
     }
     change_log_free(log);

@@ -229,7 +229,8 @@ class Test:
         page = self.open("history")
         page.activate(".timeline > li:first-child a", "Revision")
         page.wait_for(".card", "To make /app/closed", "--dry-run", "To delete /closed")
-        self.open("files?path=/app/moved").activate("td a", "modified")
+        self.open("files?path=/app/moved").wait_for("td", "modified as /app/key")
+        page.activate("td a", "modified")
         page.wait_for(".withheld", "not world-readable")
 
     def shows_odd_keys(self) -> None:
@@ -263,6 +264,7 @@ class Test:
         page.evaluate("history.back()")
         page.wait_for("td a", "099")
         assert page.evaluate("scrollY") > 1000
+        assert page.evaluate("document.activeElement.textContent") == "090"
         page.activate("td a", "091")
         page.wait_for(".card", "Versions")
         assert page.evaluate("scrollY") == 0
@@ -274,6 +276,9 @@ class Test:
         assert page.evaluate(colour) != light
         page.activate("button[data-action=theme]", "")
         assert page.evaluate(colour) == light
+        page.activate("button[data-action=theme]", "")
+        page.prefer("light")
+        assert page.evaluate(colour) == light
 
     def skims_a_large_change(self) -> None:
         (self.work / "large").mkdir()
@@ -283,9 +288,27 @@ class Test:
         page = self.open("history")
         page.wait_for(".timeline > li:first-child", HTML, "and over 1,020 more changes")
         page.activate(".timeline > li:first-child a", "Revision")
+        assert page.wait_for(".body .command code", "--dry-run").endswith(" /large")
         page.activate(".pager a", "More files")
         page.wait_for(".pager a", "First files")  # on a busy machine, a page has fewer files
         page.wait_for(".card", "/large/00")
+
+    def undoes_all_of_a_large_change(self) -> None:
+        (self.work / "outer").mkdir()
+        (self.work / "large").rename(self.work / "outer/first")
+        for content, restored in (("1", "/outer"), ("2", "/outer/first/"), ("3", "/outer/")):
+            for path in (self.work / "outer/first").iterdir():
+                path.write_text(content)
+            if content == "3":
+                (self.work / "outer/last").touch()
+            self.run("publish", str(self.work / "outer"), "/outer")
+            (command,) = json.loads(self.api("diff?revision=now"))["commands"]
+            assert command["path"] == restored
+
+    def shows_a_change_of_the_root(self) -> None:
+        self.app.parent.chmod(0o775)
+        (root,) = json.loads(self.api("diff?revision=now"))["files"]
+        assert ".: mode" in root["patch"] and root["commands"][0]["path"] == "/"
 
     def shows_a_failed_command(self) -> None:
         page = self.open("hosts")
@@ -301,6 +324,9 @@ class Test:
         for view in ("cluster", "hosts", "history", "diff?from=1", "files", f"files?path={odd}"):
             self.open(view).wait_for(".card")
             assert self.browser.evaluate("document.documentElement.scrollWidth") <= 360, view
+        self.browser.resize(900, 700)
+        self.open("hosts").wait_for("td", "web2")
+        assert self.browser.evaluate("document.querySelector('td').offsetWidth") > 150
         self.browser.resize(1280, 800)
 
     def shows_lost_members(self) -> None:
@@ -351,6 +377,8 @@ def main() -> None:
             test.returns_to_the_same_place,
             test.has_two_themes,
             test.skims_a_large_change,
+            test.undoes_all_of_a_large_change,
+            test.shows_a_change_of_the_root,
             test.shows_a_failed_command,
             test.fits_a_narrow_window,
             test.shows_lost_members,

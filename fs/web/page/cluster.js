@@ -48,7 +48,7 @@ function figures(status) {
     ["Leader", leader && field(status, "quorum") ? leader.name : "none"],
     ["Members up", `${present} of ${status.members.length}`],
     ["Hosts up to date", fleet.hosts.length ? `${number(applied)} of ${number(fleet.hosts.length)}` : "–"],
-    ["Revision", number(Number(field(status, "revision")))],
+    ["Revision", String(field(status, "revision"))],
     ["Keys", field(status, "keys") === null ? "–" : number(Number(field(status, "keys")))],
   ].map(([name, value]) => tag("div", tag("dt", name), tag("dd", value))));
 }
@@ -62,7 +62,8 @@ function lagOf(status, member) {
     return number(Number(field(status, "lag")));
   if (member.match !== null)
     return number(Math.max(0, Number(field(status, "index")) - member.match));
-  return member.isLeader ? "0" : element("span.muted", {title: "Only the leader knows this"}, "–");
+  const title = "Only the leader knows this, once the member has responded";
+  return member.isLeader ? "0" : element("span.muted", {title}, "–");
 }
 
 /** @param {Status} status */
@@ -117,7 +118,8 @@ function saves(activity, span) {
   return card("Saves", element("nav.choices", {"aria-label": "Period"}, choices), tag("div.body",
     barPlot(total, [moment(activity.first).slice(span.name === "hour" ? 11 : 0, 16), "now"], bars),
     tag("p.legend", key("series0", `${total}, per ${duration(stepMs).replace("60 s", "minute")}`),
-      tag("span", "Locks and enrolments count too."))));
+      tag("span", "Locks and enrolments count too",
+        activity.counts.includes(null) ? "; compacted revisions do not." : "."))));
 }
 
 function latency() {

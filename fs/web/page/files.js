@@ -75,11 +75,12 @@ async function versions({path, revision}, context) {
       [change ? link("files", {path: change.key, at, file: "1"}, at) : at,
         entry === shown && [" ", badge("leader", "shown")]],
       moment(entry.time), [authorOf(entry), entry.message && ` ${entry.message}`],
-      link("diff", diffOf(entry, path), entry.changes[0].kind),
+      [link("diff", diffOf(entry, path), entry.changes[0].kind),
+        change && change.key !== path && tag("span.muted", ` as ${decode(change.key)}`)],
     ];
   });
   return card("Versions", next && link("history", {path}, "All versions"),
-    rows.length ? table(["Revision", "Time.wide", "Author.text", "Change"], rows)
+    rows.length ? table(["Revision", "Time.wide", "Author.text", "Change.label"], rows)
       : tag("p.note", "The history has no change of it."));
 }
 

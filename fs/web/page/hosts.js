@@ -7,7 +7,7 @@ import {commandFor} from "./problems.js";
 import {address, decode, encode} from "./route.js";
 
 const STATES = ["failed", "late", "absent", "applied"]; // in the order of the response
-const PAGE_SIZE = 50, GROUPS_MAX = 12, SQUARES_MAX = 2000, REASONS_MAX = 3;
+const PAGE_SIZE = 50, GROUPS_MAX = 12, SQUARES_MAX = 2000, REASONS_MAX = 3, ID_DIGITS = 12;
 
 /**
  * Keeps the order in which the values first occur.
@@ -61,22 +61,26 @@ function group(name, hosts) {
 
 /**
  * @param {Host[]} hosts
+ * @param {Host[]} all
  * @param {Params} params
  */
-function list(hosts, params) {
+function list(hosts, all, params) {
+  const named = new Map(groupBy(all, host => host.name));
+  const idOf = (/** @type {Host} */ {id, name}) =>
+    (named.get(name) || []).length > 1 && tag("span.mono.muted", ` ${id.slice(0, ID_DIGITS)}`);
   const pages = Math.ceil(hosts.length / PAGE_SIZE);
   const page = Math.max(1, Math.min(pages, Math.floor(Number(params.page)) || 1));
   if (!pages)
     return state("No host matches", buttonLink("hosts", {}, "Show all hosts"));
   const rows = hosts.slice((page - 1) * PAGE_SIZE, page * PAGE_SIZE).map(host => [
-    tag("strong", host.name), host.group, badge(host.state), tag("span.mono", host.reason), host.revision,
+    [tag("strong", host.name), idOf(host)], host.group, badge(host.state), tag("span.mono", host.reason), host.revision,
     host.lagSeconds !== null && duration(Math.max(2, host.lagSeconds) * 1000),
     host.isConnected ? "now" : host.seen ? `${duration(Math.max(2000, Date.now() - host.seen))} ago` : "never",
     host.version,
   ]);
   return card(counted(hosts.length, "host"), "Failed and late ones first",
-    table(["Name.label", "Group.wide", "State", "Message.text", "Revision.number.wide", "Behind.number.wide",
-      "Seen.wide", "Version.wide"], rows),
+    table(["Name.label", "Group.wide", "State", "Message.text", "Revision.number.wider", "Behind.number.wide",
+      "Seen.wide", "Version.wider"], rows),
     pages > 1 && pager(page > 1 && buttonLink("hosts", {...params, page: String(page - 1)}, "Previous"),
       tag("span.muted", `Page ${page} of ${pages}`),
       page < pages && buttonLink("hosts", {...params, page: String(page + 1)}, "Next")));
@@ -96,7 +100,8 @@ export const hosts = {
         buttonLink("cluster", {}, "See what is missing"));
     const response = await request("hosts", {}, context);
     if (!response.hosts.length)
-      return state("There are no hosts yet", "A host is a read-only client mount of one folder. Invite some:",
+      return state("There are no hosts yet",
+        "A host is a read-only client mount of one folder. Once a member runs with --listen-hosts, invite some:",
         command(commandFor(status, "host invite web --prefix /app/ --uses 100")));
     const chosen = response.hosts.filter(host => (!params.group || encode(host.group) === params.group) &&
       `${host.name}\n${host.reason}`.toLowerCase().includes(text));
@@ -107,7 +112,7 @@ export const hosts = {
       tag("div.columns", groups.slice(0, GROUPS_MAX).map(([name, some]) => group(name, some))),
       groups.length > GROUPS_MAX &&
         tag("p.note", `${counted(groups.length - GROUPS_MAX, "more group")}: filter by one.`),
-      list(chosen.filter(host => !params.state || host.state === params.state), params),
+      list(chosen.filter(host => !params.state || host.state === params.state), response.hosts, params),
     ];
   },
 };

@@ -5,7 +5,7 @@ import {cluster} from "./cluster.js";
 import {diff} from "./diff.js";
 import {element, show, tag} from "./dom.js";
 import {files} from "./files.js";
-import {clock, number, sentence} from "./format.js";
+import {clock, sentence} from "./format.js";
 import {history} from "./history.js";
 import {hosts} from "./hosts.js";
 import {sample} from "./metrics.js";
@@ -37,8 +37,7 @@ function showStatus(status) {
   const hasQuorum = field(status, "quorum");
   heardAt = Date.now();
   main.classList.remove("stale");
-  const revision = number(Number(field(status, "revision")));
-  show("state", [tag("span.muted.wide", `${self ? self.name : ""} · revision ${revision}`),
+  show("state", [tag("span.muted.wide", `${self ? self.name : ""} · revision ${field(status, "revision")}`),
     element("a", {href: "#/cluster"}, !hasQuorum ? badge("failed", "no quorum")
       : problems.length ? badge(problems[0].isUrgent ? "failed" : "late", "needs attention")
         : badge("applied", "members healthy"))]);
@@ -57,6 +56,21 @@ function showOutage(error) {
   show("banner", tag("p", tag("strong", title), ` ${text}`, heardAt > 0 && ` Last update: ${clock(heardAt)}.`));
   if (!loaded)
     show("content", state("There is nothing to show yet"));
+}
+
+/** The browser cannot restore the position by itself, because the content arrives later. */
+function keepPosition() {
+  const focused = document.activeElement;
+  if (loaded)
+    window.history.replaceState({scrollY, href: focused instanceof HTMLAnchorElement && focused.href}, "");
+}
+
+function restorePosition() {
+  const kept = window.history.state || {scrollY};
+  const followed = [...main.querySelectorAll("a")].find(link => link.href === kept.href);
+  scrollTo(0, kept.scrollY);
+  if (followed)
+    followed.focus({preventScroll: true});
 }
 
 /**
@@ -80,8 +94,8 @@ async function load(status, signal) {
   if (signal.aborted)
     return;
   show("content", content);
-  if (!loaded && window.history.state)
-    scrollTo(0, window.history.state.scrollY);
+  if (!loaded)
+    restorePosition();
   loaded = {revision: isFinal && revision, time: Date.now()};
 }
 
@@ -136,20 +150,15 @@ async function copy(code) {
 
 /** @param {string | null} theme */
 function useTheme(theme) {
-  if (theme)
-    document.documentElement.dataset.theme = theme;
+  document.documentElement.dataset.theme = theme || "";
 }
 
+/** A switch back to the theme of the system follows the system again. */
 function switchTheme() {
-  const theme = getComputedStyle(document.documentElement).colorScheme === "dark" ? "light" : "dark";
+  const isDark = getComputedStyle(document.documentElement).colorScheme === "dark";
+  const theme = isDark !== matchMedia("(prefers-color-scheme: dark)").matches ? "" : isDark ? "light" : "dark";
   useTheme(theme);
   localStorage.setItem("theme", theme);
-}
-
-/** The browser cannot restore the position by itself, because the content arrives later. */
-function keepPosition() {
-  if (loaded)
-    window.history.replaceState({scrollY}, "");
 }
 
 addEventListener("scroll", () => {

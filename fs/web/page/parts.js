@@ -45,7 +45,7 @@ export const command = text => identified(text, tag("div.command", tag("code", t
 /** @param {Restore[]} commands */
 export const restoreCommands = commands => commands.map(({text, path, isDryRun, deletes}) => [
   tag("p.muted", deletes ? "To delete " : "To make ", tag("span.mono", decode(path)),
-    deletes ? ", which did not exist then, even if it is locked" : " what it was, which also undoes later changes",
+    deletes ? ", which did not exist then, even if it is locked" : " what it was, which also undoes its later changes",
     isDryRun ? ". This lists what that would do; then run it without --dry-run:" : ":"),
   command(text)]);
 

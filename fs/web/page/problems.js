@@ -4,7 +4,7 @@ import {counted, sentence} from "./format.js";
 import {metric} from "./metrics.js";
 import {address} from "./route.js";
 
-const NEARLY_FULL = 0.8, LOW_DISK = 2 ** 30;
+const NEARLY_FULL = 0.8, LOW_DISK = 2 ** 30, HOUR_S = 3600;
 const QUOTA_COMMAND = "put .concordfs/config/quota SIZE";
 
 /**
@@ -23,15 +23,25 @@ export function isMissing(status, member) {
 }
 
 /**
+ * compact refuses a time before the history.
+ * @param {Status} status
+ */
+function diskAdvice(status) {
+  const ageS = metric(status, "concordfs_history_age_seconds");
+  return ageS > HOUR_S ? {advice: "Free space on that disk, or delete older history:",
+    command: commandFor(status, `compact ${ageS > 24 * HOUR_S ? "1d" : "1h"}`)} : {advice: "Free space on that disk."};
+}
+
+/**
  * @param {Status} status
  * @param {string} text
  * @returns {Problem}
  */
 function ofAlarm(status, text) {
-  const [advice, words] = text.startsWith("disk") ? ["Free space there, or delete older history:", "compact 1d"]
-    : text.includes("quota") ? ["Delete files, or raise the quota:", QUOTA_COMMAND]
-      : ["When its cause is gone:", "alarm disarm"];
-  return {isUrgent: true, text: `Alarm: ${text.split(/;|: delete/)[0]}.`, advice, command: commandFor(status, words)};
+  const remedy = text.startsWith("disk") ? diskAdvice(status)
+    : text.includes("quota") ? {advice: "Delete files, or raise the quota:", command: commandFor(status, QUOTA_COMMAND)}
+      : {advice: "When its cause is gone:", command: commandFor(status, "alarm disarm")};
+  return {isUrgent: true, text: `Alarm: ${text.split(/;|: delete/)[0]}.`, ...remedy};
 }
 
 /**
@@ -55,7 +65,7 @@ function ofField(status, name, text) {
       Number(field(status, "quota_used")) > Number(field(status, "quota_limit")) / 2)
     return {...warning("Raise it:", QUOTA_COMMAND), text: "History is deleted early, because of the quota."};
   if (name === "history" && text.endsWith("disk nearly full") && Number(field(status, "disk_free")) < LOW_DISK)
-    return {...warning("Free space, or delete more:", "compact 1d"), text: "History is deleted early, for the disk."};
+    return {isUrgent: false, ...diskAdvice(status), text: "History is deleted early, for the disk."};
   if (name === "clock_behind_s")
     return {isUrgent: false, text: `The clock of this host is ${text} s behind.`, advice: "Synchronize it:",
       command: "timedatectl set-ntp true"};
@@ -103,18 +113,22 @@ export function problemsOf(status) {
  */
 export function problemsOfHosts(status, hosts) {
   const failed = hosts.filter(host => host.state === "failed").length;
+  const diverged = hosts.filter(host => host.state === "late" && host.reason.includes("concordfs host adopt"));
   const late = hosts.filter(host => host.state === "late" && (host.lagSeconds === null || host.lagSeconds > 30) &&
-    host.reason !== "the command is running").length;
+    host.reason !== "the command is running" && !diverged.includes(host)).length;
   const absent = hosts.filter(host => host.state === "absent").length;
   return [
     {isUrgent: false, text: `The command has failed on ${counted(failed, "host")}.`, count: failed,
       link: address("hosts", {state: "failed"}),
       advice: "Publish a correction, or run this on each host, with --data if it has several mounts:",
       command: "concordfs host retry"},
+    {isUrgent: false, text: `The copy on ${counted(diverged.length, "host")} is from before a restore or recovery.`,
+      count: diverged.length, link: address("hosts", {state: "late"}),
+      advice: "If the files of the cluster are right, this replaces it:", command: commandFor(status, "host adopt")},
     {isUrgent: false, text: `${counted(late, "host")} ${late === 1 ? "is" : "are"} late.`, count: late,
       link: address("hosts", {state: "late"}), command: commandFor(status, "wait")},
     {isUrgent: false, text: `${counted(absent, "absent host")} may lack the last change.`, count: absent,
-      link: address("hosts", {state: "absent"}), advice: "If one is gone for good:",
+      link: address("hosts", {state: "absent"}), advice: "If one is gone for good, give its name or id:",
       command: commandFor(status, "host revoke NAME")},
   ].filter(problem => problem.count);
 }

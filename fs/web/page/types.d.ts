@@ -53,6 +53,8 @@ interface Activity {
 }
 
 interface Host {
+  /** Empty for the mount of a member. */
+  id: string;
   name: string;
   group: string;
   prefix: Key;
