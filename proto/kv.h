@@ -477,7 +477,7 @@ struct kv_status {
     uint64_t disk_total, disk_free;             /* bytes, of the data folder's filesystem */
     bool is_alarmed;                            /* disks are nearly full: only what frees space is accepted */
     struct kv_alarms alarms;                    /* that clients have raised */
-    bool refuses_space;                         /* by either, or because this member's own disk is full */
+    bool refuses_space;                         /* by either or a coming alarm, or as this member's disk is full */
     bool is_quota_full;                         /* current data leaves almost none of it */
     bool no_space;                              /* etcd's alarm NOSPACE: disk, quota, or a client's */
     bool alone;                                 /* one voter, no learner, no other client; see KV_ALONE_MS */

@@ -121,11 +121,13 @@ static enum err_code recover(struct datadir *folder, bool is_sure, struct err *e
                             "; revisions go on %d higher",
                             folder->identity.name, folder->identity.cluster_id,
                             RESTORE_REVISION_GAP);
-        terminal_print_line(
-            stdout,
-            "start it as usual; then on each old host: ssh %s concordfs member invite | "
-            "concordfs rejoin",
-            folder->identity.name);
+        if (opening->start.listen[0])
+            terminal_print_line(stdout,
+                                "start it as usual; then on each old host: ssh %s concordfs "
+                                "member invite | concordfs rejoin",
+                                folder->identity.name);
+        else
+            terminal_print_line(stdout, "start it as usual");
     }
     home_leveldb_free(home);
     free(opening);

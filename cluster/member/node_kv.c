@@ -165,7 +165,7 @@ static void status(struct kv *kv, struct kv_status *ret)
     ret->is_exposed = common->checks_clients && !ret->is_guarded;
     store_client_alarms(common->store, &ret->alarms);
     bool is_disk_full = ret->is_alarmed || node_was_refused_room(node);
-    ret->refuses_space = is_disk_full || ret->alarms.count;
+    ret->refuses_space = is_disk_full || ret->alarms.count || space_expects_alarm(&node->space);
     ret->no_space =
         is_disk_full || ret->is_quota_full || kv_alarms_have(&ret->alarms, KV_ALARM_NO_SPACE);
     store_quota_get(common->store, &ret->quota_used, &ret->quota_limit, &ret->key_count);

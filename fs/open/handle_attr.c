@@ -335,8 +335,8 @@ static void setattr_size(struct fs_op *op)
         return;
     }
     const struct image *image = handle->image;
-    bool empties = request->attr.st_size == 0 && image->file.attr.st_size > 0 && !image->removed;
-    if (empties && fs_status(op->task.fs)->refuses_space) {     /* no WRITE may follow to report it */
+    bool shrinks = request->attr.st_size < image->file.attr.st_size && !image->removed;
+    if (shrinks && fs_status(op->task.fs)->refuses_space) {     /* no WRITE may follow to report it */
         op_answer_errno(op, ENOSPC);
         return;
     }

@@ -152,6 +152,8 @@ static void getattr_on_stat(struct fs_op *op, enum err_code code)
     } else if (code != ERR_OK) {
         op_answer_code(op, code, false);
     } else {
+        if (node_is_open(node))                 /* a rename gives the same content a new revision */
+            (void)handle_on_found(node, task_looked_key(&op->task), &op->task.file, op->task.kv.revision);
         image_overlay(op->task.fs, node, &op->task.file);
         cache_told(node, &op->task.file);
         op_answer_attr(op, node, &op->task.file.attr);

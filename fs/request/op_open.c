@@ -405,7 +405,9 @@ static void create_on_parent(struct fs_op *op, enum err_code code)
 
 static void create_absent(struct fs_op *op)
 {
-    if (op->node->step == STEP_COMPONENT)
+    if (op->how == STEP_OWN_VALUE) /* a pending file could not be saved where its folder is */
+        make_start(op, META_FILE, op->request.mode, 0, BYTES_EMPTY);
+    else if (op->node->step == STEP_COMPONENT)
         op_look(op, op->node, false, create_on_parent);
     else
         create_pending(op);

@@ -47,6 +47,7 @@ const struct kv_status *fs_status(struct fs *fs)
 
 #define NEW_RECORD_BYTES 48             /* at most, of a new file's metadata without xattrs */
 #define ROOM_NEAR (64 * MIB)            /* more than other saves take within KV_STATUS_AGE_MS */
+#define KEPT_HISTORY_BYTES (4 * KIB)    /* no compaction frees the note of the newest revision */
 
 static uint64_t room_of(const struct kv_status *status)
 {
@@ -54,7 +55,9 @@ static uint64_t room_of(const struct kv_status *status)
         return 0;
     if (status->quota_limit == 0)       /* not known */
         return UINT64_MAX;
-    return status->quota_limit > status->quota_live ? status->quota_limit - status->quota_live : 0;
+    uint64_t kept = status->quota_live + KEPT_HISTORY_BYTES;
+    uint64_t taken = status->quota_used < kept ? status->quota_used : kept;
+    return status->quota_limit > taken ? status->quota_limit - taken : 0;
 }
 
 /* The replaced version counts, too: the quota has its bytes until it is compacted. */

@@ -126,8 +126,12 @@ static inline struct timespec layout_timespec(kv_time time)
     kv_time borrowed = time % NS_PER_S < 0;     /* before 1970 */
     return (struct timespec){time / NS_PER_S - borrowed, time % NS_PER_S + borrowed * NS_PER_S};
 }
+/* A time outside the years 1677 to 2262 becomes the nearest one, as on other filesystems. */
 static inline kv_time layout_time(struct timespec time)
 {
+    const kv_time limit_s = INT64_MAX / NS_PER_S;
+    if (time.tv_sec >= limit_s || time.tv_sec < -limit_s)
+        return (time.tv_sec < 0 ? -limit_s : limit_s) * NS_PER_S;
     return (kv_time)time.tv_sec * NS_PER_S + time.tv_nsec;
 }
 

@@ -34,8 +34,8 @@ echo before >"$mnt/file"
 echo before >"$mnt/more"
 mkdir "$mnt/folder"
 until_it test -e "$data/reserve"
+sleep 2                 # the member is idle then
 until_it nearly_fill
-writes "$mnt/more" 2>/dev/null || true  # it is measured while anything is applied, and may have been by now
 until_it is_alarmed
 before=$(revision)
 refuses "no space left" writes "$mnt/new"
@@ -43,6 +43,7 @@ refuses "no space left" makes "$mnt/new"
 refuses "no space left" writes "$mnt/file"
 refuses "no space left" adds "$mnt/file"
 refuses "no space left" overwrites "$mnt/file"
+refuses "failed to truncate.*no space left" truncate -s 2 "$mnt/file"
 refuses "no space left" mkdir "$mnt/other"
 refuses "no space left" mv "$mnt/file" "$mnt/moved"
 refuses "no space left" cp "$mnt/file" "$mnt/copy"
@@ -58,6 +59,18 @@ until_it is_calm
 silent "a save" writes "$mnt/new"
 silent "an addition" adds "$mnt/file"
 is "before text" "$(tr '\n' ' ' <"$mnt/file" | sed 's/ $//')" "what was added"
+
+# Each save that the shell was not warned of is there, although the alarm comes between two of them.
+until_it nearly_fill &
+count=0
+while sh -c 'echo "$1" >"$2"' sh "$((count + 1))" "$mnt/count" 2>/dev/null; do
+    count=$((count + 1))
+    is "$count" "$(cat "$mnt/count")" "a save before the alarm"
+    [ "$count" -lt 20000 ] || die "no save is refused"
+done
+wait $!
+is "" "$(ls "$mnt/.fs/conflicts")" "conflicts"
+rm "$ballast"
 stop_mount
 start_mount
 is text "$(cat "$mnt/new")" "after a restart"

@@ -64,6 +64,11 @@ setfattr -x user.large attributes
 gives 'no space' xattr "$mnt/attributes" 5957
 is '5957 listed' "$(tail -n 1 "$work/limits")" 'attributes without a value'
 
+for year in 1500:1677 2261:2261 2300:2262; do
+    touch -d "${year%:*}-06-01" attributes
+    is "${year#*:}" "$(date -r attributes +%Y)" "a time in ${year%:*}"
+done
+
 # ---- one transaction, one rename ----
 
 gives '^ok' txn "$data" 128

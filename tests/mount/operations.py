@@ -131,6 +131,8 @@ def rows() -> Iterator[tuple[int, str]]:
     yield from each([0, OTHER], "p = '{}/new'; {}", "setgid|heir|empty", makers)
     yield from each(everybody, "utime('{}', {})", "twin|empty", "None|ns=(5, 1234567891)")
     yield from each(root, "utime('file', ns=(0, {}))", "-1500000000|4 * 10**18")
+    yield from each(root, "f = open('full/inner', O_WRONLY); write(f, b'x' * 1000); rename('full', 'new'); "
+                    "forked(lambda: stat('new/inner').st_size)")
     yield from each(root, "truncate('{}', {})", "file|large|empty", "-1|0|3|1048576|1048577|5000000")
     yield from each(root, "f = open('{}', O_RDWR); {}", "file|large",
                     "pwrite(f, b'x', 3000000)|pwrite(f, b'x' * 600000, 262143)|pread(f, 9, 262140)|lseek(f, 0, SEEK_END)|"

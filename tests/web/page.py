@@ -30,6 +30,7 @@ class Test:
     def __init__(self, program: Path, work: Path) -> None:
         self.program, self.work = program, work
         self.app = work / "b/mnt/app"
+        self.has_quorum = True
         self.server, self.address = self.start_server()
         self.browser = Browser(work / "browser")
 
@@ -43,7 +44,13 @@ class Test:
         command = [str(self.program), words[0], "--data", str(self.work / "a/data"), *words[1:]]
         subprocess.run(command, check=True, capture_output=True)
 
+    def catch_up(self) -> None:
+        """Saves go through member b, and the page does not wait for member a to apply them."""
+        if self.has_quorum:
+            self.run("get", "/app/conf")
+
     def open(self, view: str) -> Browser:
+        self.catch_up()
         self.browser.open(f"{self.address}#/{view}")
         return self.browser
 
@@ -55,6 +62,7 @@ class Test:
         return response.status, response.read().decode()
 
     def api(self, request: str) -> str:
+        self.catch_up()
         return self.get(f"{urlsplit(self.address).path}api/{request}")[1]
 
     def kill(self, member: str) -> None:
@@ -335,6 +343,7 @@ class Test:
         page.wait_for(".problems li", "Member c does not respond", "concordfs member remove c")
         page.wait_for("tbody tr", "c", "missing")
         self.kill("b")
+        self.has_quorum = False
         page.wait_for("#banner", "No quorum")
         self.open("hosts").wait_for(".state", "without a quorum")
         self.open("files?path=/app/conf").wait_for(".patch", "broken")

@@ -10,6 +10,7 @@
 #include "proto/base/mem.h"
 
 #define SNAPSHOTTER_PERIOD_NS NS_PER_S
+#define SNAPSHOTTER_IDLE_PERIOD_NS (5 * NS_PER_S) /* other programs can fill the disk */
 /* of entries: a large file brings hundreds of MiB in a second */
 #define SNAPSHOTTER_PERIOD_BYTES (2 * MIB)
 #define HEAP_FREE_MAX (64 * MIB) /* the write buffers of LevelDB come and go in it */
@@ -108,6 +109,7 @@ void snapshotter_open(struct snapshotter *snapshotter, raft_index marked)
 {
     snapshotter_note_configuration(snapshotter, store_applied(snapshotter->common->store));
     snapshotter->marked = snapshotter->released = marked;
+    snapshotter->idle_due_ns = common_now(snapshotter->common) + SNAPSHOTTER_IDLE_PERIOD_NS;
     find_space(snapshotter);
     take_found(snapshotter);
 }
@@ -170,17 +172,19 @@ static void done(struct worker_job *job)
     common_wake(common);
 }
 
-static bool wants_look(const struct snapshotter *snapshotter)
+/* Returns INT64_MAX while no look is possible. */
+static int64_t next_look_ns(const struct snapshotter *snapshotter, bool has_grown)
 {
     struct common *common = snapshotter->common;
     const struct reopen *reopen = snapshotter->reopen;
     bool waits_for_room = reopen->state == REOPEN_WAITING;
     if (snapshotter->in_flight || common->stopping || transfer_holds_store(snapshotter->transfer) ||
         (reopen_holds_store(reopen) && !waits_for_room))
-        return false;
-    return space_is_watched(snapshotter->space) ||
-           store_applied(common->store) != snapshotter->checked_applied ||
-           snapshotter->durable > snapshotter->marked;
+        return INT64_MAX;
+    bool is_wanted = space_is_watched(snapshotter->space) ||
+                     store_applied(common->store) != snapshotter->checked_applied ||
+                     snapshotter->durable > snapshotter->marked;
+    return !is_wanted ? snapshotter->idle_due_ns : has_grown ? 0 : snapshotter->due_ns;
 }
 
 static bool end(void *part)
@@ -192,11 +196,12 @@ static bool end(void *part)
     if (common->raftlog.bytes < snapshotter->checked_bytes)
         snapshotter->checked_bytes = common->raftlog.bytes;
     bool has_grown = common->raftlog.bytes - snapshotter->checked_bytes >= SNAPSHOTTER_PERIOD_BYTES;
-    if ((now < snapshotter->due_ns && !has_grown) || !wants_look(snapshotter))
+    if (now < next_look_ns(snapshotter, has_grown))
         return false;
     snapshotter->checked_bytes = common->raftlog.bytes;
     snapshotter->checked_applied = store_applied(common->store);
     snapshotter->due_ns = now + SNAPSHOTTER_PERIOD_NS;
+    snapshotter->idle_due_ns = now + SNAPSHOTTER_IDLE_PERIOD_NS;
     snapshotter->in_flight = true;
     snapshotter->job = (struct worker_job){.run = run, .done = done};
     worker_submit(common->worker, WORKER_WORK, &snapshotter->job);
@@ -250,8 +255,7 @@ void snapshotter_was_refused(struct snapshotter *snapshotter)
 
 static int64_t next_wake_ns(const void *part)
 {
-    const struct snapshotter *snapshotter = part;
-    return wants_look(snapshotter) ? snapshotter->due_ns : INT64_MAX;
+    return next_look_ns(part, false);
 }
 
 static bool is_idle(const void *part)

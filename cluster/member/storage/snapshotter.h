@@ -46,6 +46,7 @@ struct snapshotter {
     raft_index checked_applied; /* applied when a job last began */
     size_t checked_bytes;       /* the least that the log has held in memory since */
     int64_t due_ns;             /* of the next look */
+    int64_t idle_due_ns;        /* of the next one if nothing happens */
     uint64_t disk_total, disk_free; /* in bytes; total 0: not known */
     struct snapshotter_configuration {
         raft_index index;        /* holds from here on */

@@ -142,21 +142,29 @@ static bool majority_is_low(const struct space *space, const struct raft_id_set 
     return low > voters->count / 2;
 }
 
-static bool wants_alarm(const struct space *space)
+bool space_expects_alarm(const struct space *space)
 {
+    raft_id leader = raft_leader(space->common->raft);
     const struct raft_conf_state *state = &space->common->membership.configuration;
-    return space->is_low || majority_is_low(space, &state->voters) ||
+    return (leader != RAFT_NOBODY && space_is_low(space, leader)) || majority_is_low(space, &state->voters) ||
            majority_is_low(space, &state->voters_outgoing);
 }
 
 /* Proposes to raise or clear the alarm, unless an entry that does it is on its way in this term. */
-static void alarm_turn(struct space *space)
+static void alarm_turn(struct space *space, int64_t now)
 {
     struct common *common = space->common;
-    if (raft_role(common->raft) != RAFT_LEADER || space->transfer->lacks_store)
+    bool leads = raft_role(common->raft) == RAFT_LEADER && !space->transfer->lacks_store;
+    bool wanted = leads && space_expects_alarm(space);
+    if (wanted && !space->wanted_alarm && !space_was_refused(space))
+        space->raise_ns = now + SPACE_NOTICE_NS;
+    else if (!wanted || now >= space->raise_ns)
+        space->raise_ns = 0;
+    space->wanted_alarm = wanted;
+    if (!leads || space->raise_ns)
         return;
     raft_term term = raft_current_term(common->raft);
-    bool is_raised = store_alarm(common->store), wanted = wants_alarm(space);
+    bool is_raised = store_alarm(common->store);
     bool is_on_its_way = space->proposed_term == term && space->proposed != is_raised;
     if (wanted == is_raised || is_on_its_way)
         return;
@@ -223,7 +231,7 @@ static bool end(void *part)
     watch_quota(space);
     reserve_turn(space);
     say(space, now);
-    alarm_turn(space);
+    alarm_turn(space, now);
     hand_over(space, now);
     return false;
 }
@@ -244,6 +252,8 @@ static int64_t next_wake_ns(const void *part)
 {
     const struct space *space = part;
     int64_t next = space->is_low ? space->said_ns + SPACE_PERIOD_NS : INT64_MAX;
+    if (space->raise_ns && space->raise_ns < next)
+        next = space->raise_ns;
     for (size_t i = 0; i < space->low_count; i++)
         if (space->low[i].heard_ns + SPACE_MEMORY_NS < next)
             next = space->low[i].heard_ns + SPACE_MEMORY_NS;

@@ -11,10 +11,11 @@
  * store (store_alarm). All members then reject writes that need space, and still accept writes that
  * free it. If only one of several members is low, the others continue without it: it pauses when it
  * runs out of space, remains a member, and catches up later. A leader that is low therefore
- * transfers leadership if a majority has space.
+ * transfers leadership if a majority has space. Mounts refuse new data SPACE_NOTICE_NS before the
+ * alarm, so that what they have accepted is still saved: a shell ignores an error of close.
  *
  * The snapshotter measures free space once a second while entries are being applied or
- * space_is_watched returns true.
+ * space_is_watched returns true, and otherwise every five seconds.
  *
  * Loop thread only, except for the job's run function.
  */
@@ -31,8 +32,9 @@
 struct snapshotter;
 struct transfer;
 
-#define SPACE_PERIOD_NS (1 * NS_PER_S) /* between two frames of a low member */
-#define SPACE_MEMORY_NS (5 * NS_PER_S) /* a frame counts so long */
+#define SPACE_PERIOD_NS (1 * NS_PER_S)    /* between two frames of a low member */
+#define SPACE_MEMORY_NS (5 * NS_PER_S)    /* a frame counts so long */
+#define SPACE_NOTICE_NS (250 * NS_PER_MS) /* a few times KV_STATUS_AGE_MS, and a save */
 /* then the reserve is made, which leaves twice the mark */
 #define SPACE_PLENTY (3 * (uint64_t)SPACE_LOW)
 
@@ -53,6 +55,8 @@ struct space {
         int64_t heard_ns;
     } low[RAFT_MEMBERS_MAX]; /* the other members that are low */
     size_t low_count;
+    bool wanted_alarm;       /* in the last turn, as the leader */
+    int64_t raise_ns;        /* until then it waits with that; 0: it does not wait */
     raft_term proposed_term; /* in which this member, leading, proposed the alarm last, */
     bool proposed;           /* raised, or cleared */
 
@@ -72,10 +76,12 @@ static inline bool space_was_refused(const struct space *space)
 /* Returns true if history is to be deleted for the disks: the alarm is raised, or this member's
  * disk is near it. */
 bool space_lacks_room(const struct space *space);
-/* Returns true if the disk is to be measured although nothing is applied. */
+/* Returns true if the disk is to be measured often although nothing is applied. */
 bool space_is_watched(const struct space *space);
 /* Returns true if the member id, this one or another, is low. */
 bool space_is_low(const struct space *space, raft_id id);
+/* Returns true if the alarm is raised for the disks, or soon will be. */
+bool space_expects_alarm(const struct space *space);
 /* Refuses a write while the alarm is raised, and says whose disk it is. Returns NO_SPACE. */
 enum err_code space_refuse(const struct space *space, struct err *err);
 

@@ -67,6 +67,19 @@ static void test_no_room_for_a_larger_size(void **state)
     assert_value(mount, "/port", "8081");
 }
 
+/* A little history does not count as free: a compaction leaves the newest note. */
+static void test_not_all_history_is_room(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file;
+    kv_direct_other_put(&mount->direct, "/port", "an old version of more than forty bytes\n");
+    kv_direct_other_put(&mount->direct, "/port", "8080\n");
+    fill_quota(&mount->direct, 100);
+    assert_int_equal(sim_open_path(mount, "port", O_RDWR, P1, &file), 0);
+    assert_int_equal(sim_truncate(mount, file.node, &file, 96, P1), -ENOSPC);
+    assert_int_equal(sim_close(mount, &file), 0);
+}
+
 /* An empty file still opens, as a lock file needs. */
 static void test_a_full_disk_refuses_o_trunc_at_open(void **state)
 {
@@ -88,6 +101,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_no_room_is_told_before_close),
         WITH_MOUNT(test_no_room_for_a_larger_size),
+        WITH_MOUNT(test_not_all_history_is_room),
         WITH_MOUNT(test_a_full_disk_refuses_o_trunc_at_open),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
