@@ -80,7 +80,7 @@ async function versions({path, revision}, context) {
     ];
   });
   return card("Versions", next && link("history", {path}, "All versions"),
-    rows.length ? table(["Revision", "Time.wide", "Author.text", "Change.label"], rows)
+    rows.length ? table(["Revision.whole", "Time.wide", "Author.text", "Change.label"], rows)
       : tag("p.note", "The history has no change of it."));
 }
 

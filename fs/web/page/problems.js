@@ -113,17 +113,18 @@ export function problemsOf(status) {
  */
 export function problemsOfHosts(status, hosts) {
   const failed = hosts.filter(host => host.state === "failed").length;
-  const diverged = hosts.filter(host => host.state === "late" && host.reason.includes("concordfs host adopt"));
+  const needsAdoption = (/** @type {Host} */ host) => host.state === "late" && host.reason.includes("host adopt");
+  const diverged = hosts.filter(needsAdoption).length;
   const late = hosts.filter(host => host.state === "late" && (host.lagSeconds === null || host.lagSeconds > 30) &&
-    host.reason !== "the command is running" && !diverged.includes(host)).length;
+    host.reason !== "the command is running" && !needsAdoption(host)).length;
   const absent = hosts.filter(host => host.state === "absent").length;
   return [
     {isUrgent: false, text: `The command has failed on ${counted(failed, "host")}.`, count: failed,
       link: address("hosts", {state: "failed"}),
       advice: "Publish a correction, or run this on each host, with --data if it has several mounts:",
       command: "concordfs host retry"},
-    {isUrgent: false, text: `The copy on ${counted(diverged.length, "host")} is from before a restore or recovery.`,
-      count: diverged.length, link: address("hosts", {state: "late"}),
+    {isUrgent: false, text: `The copy on ${counted(diverged, "host")} is from before a restore or recovery.`,
+      count: diverged, link: address("hosts", {state: "late"}),
       advice: "If the files of the cluster are right, this replaces it:", command: commandFor(status, "host adopt")},
     {isUrgent: false, text: `${counted(late, "host")} ${late === 1 ? "is" : "are"} late.`, count: late,
       link: address("hosts", {state: "late"}), command: commandFor(status, "wait")},
