@@ -36,7 +36,8 @@ echo 1 >"$mnt/watched"
 mv "$mnt/watched" "$mnt/moved"
 rm "$mnt/moved"
 : >"$work/events"
-ctl watch / --prefix --rev "$from" >"$work/events" &
+# Not through ctl: kill would end only the subshell of that function.
+ETCDCTL_API=3 "$ETCDCTL" --endpoints "127.0.0.1:$port" watch / --prefix --rev "$from" >"$work/events" &
 watcher=$!
 tries=0
 until [ "$(grep -c ^/ "$work/events")" -ge 4 ] || [ "$tries" -gt 600 ]; do
