@@ -71,7 +71,8 @@ static unsigned choose_update(const struct fs_op *op, const struct node *node)
     const struct image *owner = inode_owner(node);
     enum kernel_kind kind = op->request.kind;
     /* During these requests the kernel blocks what a job needs, and updates the inode itself. */
-    bool is_blocked = kind == KERNEL_SETATTR || kind == KERNEL_FALLOCATE || inode_is_page_read(op);
+    bool is_blocked = kind == KERNEL_SETATTR || kind == KERNEL_FALLOCATE || kind == KERNEL_LINK ||
+                      inode_is_page_read(op);
     if ((node == op->node && is_blocked) || !inode_shows(node, image))
         return 0;
     if (owner && owner->is_apart && image_is_dirty(owner))
@@ -456,6 +457,12 @@ static bool catch_up(struct fs_op *op, pager_choice choose, op_step step)
     return true;
 }
 
+bool coherence_catch_up(struct fs_op *op, op_step step)
+{
+    const struct open_file *file = op->node->open;
+    return file->coherent && is_behind(file) && catch_up(op, choose_update, step);
+}
+
 static bool is_unsaved_rewrite(const struct handle *handle)
 {
     return handle && handle->image->is_apart && image_is_dirty(handle->image);
@@ -469,8 +476,7 @@ bool coherence_prepare(struct fs_op *op, op_step step)
         return false;
     /* An update of the inode would make the kernel ignore the size that a rewrite reports. */
     if (kind == KERNEL_GETATTR || kind == KERNEL_LSEEK)
-        return is_behind(file) && !is_unsaved_rewrite(handle_of(op)) &&
-               catch_up(op, choose_update, step);
+        return !is_unsaved_rewrite(handle_of(op)) && coherence_catch_up(op, step);
     if (kind != KERNEL_READ && kind != KERNEL_WRITE && kind != KERNEL_FALLOCATE &&
         !(kind == KERNEL_SETATTR && op->request.set & KERNEL_SET_SIZE))
         return false;

@@ -55,6 +55,9 @@ void coherence_unlock(const struct node *node);
 bool coherence_prepare(struct fs_op *op, op_step step);
 /* Establishes C2 after op has changed image, or has saved it. Returns true if step follows. */
 bool coherence_publish(struct fs_op *op, const struct image *image, op_step step);
+/* Moves the coherent image past this host's other saves, so that a response to op does not give the
+ * inode an earlier size. Returns true if step follows. */
+bool coherence_catch_up(struct fs_op *op, op_step step);
 /* Updates the inodes of the locked file of op, after its coherent image was opened or replaced.
  * Returns true if step follows. */
 bool coherence_update(struct fs_op *op, op_step step);

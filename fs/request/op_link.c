@@ -4,6 +4,7 @@
 
 #include <errno.h>
 
+#include "fs/open/coherence.h"
 #include "fs/open/handle.h"
 #include "fs/open/handles.h"
 #include "fs/open/image.h"
@@ -218,14 +219,23 @@ static void link_on_source(struct fs_op *op, enum err_code code)
     op_submit_tree(op, &tree, link_on_committed);
 }
 
+static void link_on_saved(struct fs_op *op, enum err_code code)
+{
+    if (code != ERR_OK)
+        op_answer_code(op, code, true);
+    else
+        handle_look(op, op->node, false, link_on_source);
+}
+
 /* Saves what is staged first, as a rename does: the new name never shows less than was written. */
 static void link_look(struct fs_op *op, enum err_code code)
 {
     if (code != ERR_OK)
         op_answer_code(op, code, true);
     else if (!handle_save_next(op, op->node, &op->keep.saved, link_look) &&
-             !handle_commit_pending_name(op, op->new_parent, op->new_how, op->new_raw, link_look))
-        handle_look(op, op->node, false, link_on_source);
+             !handle_commit_pending_name(op, op->new_parent, op->new_how, op->new_raw, link_look) &&
+             !coherence_catch_up(op, link_on_saved))
+        link_on_saved(op, ERR_OK);
 }
 
 void op_link(struct fs_op *op)
