@@ -46,9 +46,8 @@ static void format_report(const struct host_report *report, struct buf *row)
 
 static void format_row(const struct survey *survey, const struct survey_host *host, struct buf *row)
 {
-    char id[MEMBER_KEY_TEXT_SIZE] = "";
-    if (!host->member_id)
-        member_key_format(&host->record.id, id);
+    char id[MEMBER_KEY_TEXT_SIZE];
+    survey_format_id(host, id);
     survey_format_name(host->record.name, &row[NAME]);
     buf_append_format(&row[ID], "%.*s", ID_DIGITS, id);
     survey_format_name(host->record.group, &row[GROUP]);

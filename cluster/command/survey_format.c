@@ -41,6 +41,13 @@ void survey_format_name(const char *name, struct buf *ret)
     terminal_escape(bytes_of_text(name), TERMINAL_NAME, ret);
 }
 
+void survey_format_id(const struct survey_host *host, char ret[MEMBER_KEY_TEXT_SIZE])
+{
+    ret[0] = '\0';
+    if (!host->member_id)
+        member_key_format(&host->record.id, ret);
+}
+
 void survey_format_reason(const struct survey_host *host, struct buf *ret)
 {
     if (host->later_revision && host->standing != STANDING_FAILED) {
@@ -137,9 +144,8 @@ static void json_host(const struct survey *survey, const struct survey_host *hos
     const struct presence *presence = &host->presence;
     struct survey_lag lag = survey_lag_of(survey, host);
     kv_time seen = survey_last_seen(survey, host);
-    char id[MEMBER_KEY_TEXT_SIZE] = "";
-    if (!host->member_id)
-        member_key_format(&host->record.id, id);
+    char id[MEMBER_KEY_TEXT_SIZE];
+    survey_format_id(host, id);
     buf_append_format(ret, "{\"name\":");
     json_string(bytes_of_text(host->record.name), ret);
     json_text("id", id, ret);

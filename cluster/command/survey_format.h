@@ -16,6 +16,8 @@ struct survey_lag survey_lag_of(const struct survey *survey, const struct survey
 /* Appends a rounded duration such as "45s", "3m", "5h" or "12d". */
 void survey_format_age(int64_t seconds, struct buf *ret);
 void survey_format_name(const char *name, struct buf *ret);
+/* The id of a member's own mount is empty. */
+void survey_format_id(const struct survey_host *host, char ret[MEMBER_KEY_TEXT_SIZE]);
 /* Appends why the host has its standing, on one line; maybe nothing. */
 void survey_format_reason(const struct survey_host *host, struct buf *ret);
 /* Appends a line for each member whose hosts are not known. */

@@ -133,9 +133,8 @@ static json_t *host_of(const struct survey *survey, const struct survey_host *ho
     const struct host_report *report = presence->entry ? &presence->entry->report : NULL;
     struct survey_lag lag = survey_lag_of(survey, host);
     struct buf reason = {0};
-    char id[MEMBER_KEY_TEXT_SIZE] = "";
-    if (!host->member_id)
-        member_key_format(&host->record.id, id);
+    char id[MEMBER_KEY_TEXT_SIZE];
+    survey_format_id(host, id);
     survey_format_reason(host, &reason);
     return json_pack(
         "{ss so so so ss so so so so so sb so}", "id", id, "name",

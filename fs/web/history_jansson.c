@@ -160,6 +160,12 @@ static enum err_code may_show(struct diff *diff, const struct file_change *chang
                                 &difference->after, ret, err);
 }
 
+/* The key of the root is empty, but an empty path means all keys, also those outside the root. */
+static struct bytes path_of(const struct file_change *change)
+{
+    return change->difference.key.size ? change->difference.key : BYTES_LITERAL("/");
+}
+
 /* An empty path gets no command. */
 static enum err_code add_commands(struct diff *diff, json_t *object, struct bytes first,
                                   struct bytes second)
@@ -183,7 +189,6 @@ static size_t cut_size(struct bytes patch)
 
 static enum err_code add_file(struct diff *diff, const struct file_change *change)
 {
-    const struct history_difference *difference = &change->difference;
     struct buf patch = {0};
     bool is_shown;
     enum err_code code = may_show(diff, change, &is_shown);
@@ -195,9 +200,8 @@ static enum err_code add_file(struct diff *diff, const struct file_change *chang
     json_t *file = change_of(change);
     json_object_set_new(file, "patch", is_shown ? web_text(buf_bytes(&patch)) : json_null());
     json_object_set_new(file, "isCut", json_boolean(is_cut));
-    if (!code) /* the root has an empty key */
-        code = add_commands(diff, file, change->from,
-                            difference->key.size ? difference->key : BYTES_LITERAL("/"));
+    if (!code)
+        code = add_commands(diff, file, change->from, path_of(change));
     json_array_append_new(diff->files, file);
     buf_release(&patch);
     return code;
@@ -237,53 +241,66 @@ static void widen(struct bytes *common, struct bytes key)
     }
 }
 
-/* Adds the command for a revision that is too large to read. It skips the rest of the folder that
- * contains the changes so far. */
-static enum err_code add_large_command(struct diff *diff, struct comparison *comparison,
-                                       struct bytes common)
+/* Returns the smallest path that contains the changes of entry that were read. */
+static struct bytes common_path(const struct log_entry *entry)
 {
-    struct change_list page = {0};
+    struct bytes common = path_of(entry->changes);
+    for (size_t i = 0; i < entry->change_count; i++) {
+        widen(&common, entry->changes[i].difference.key);
+        if (entry->changes[i].from.size)
+            widen(&common, entry->changes[i].from);
+    }
+    return common;
+}
+
+/* Lets comparison continue after the folder common, if it is inside it. */
+static void skip_folder(struct comparison *comparison, struct bytes common)
+{
     struct buf end = {0};
+    buf_append(&end, revision_argument_scope(common).key);
+    buf_append_u8(&end, '/');
+    bool is_inside = bytes_starts_with(buf_bytes(&comparison->last_key), buf_bytes(&end));
+    buf_append_u8(&end, UINT8_MAX);
+    if (is_inside && bytes_compare(buf_bytes(&comparison->last_key), buf_bytes(&end)) < 0)
+        buf_assign(&comparison->last_key, buf_bytes(&end));
+    buf_release(&end);
+}
+
+/* Adds the command for an entry that is cut. It reads only changes outside the common path. */
+static enum err_code add_large_command(struct diff *diff, struct history_scope scope,
+                                       const struct log_entry *entry)
+{
+    struct comparison rest = {scope, entry->revision - 1, entry->revision, .is_known = true,
+                              .is_started = true};
+    struct bytes common = common_path(entry);
+    struct change_list page = {0};
     enum err_code code = ERR_OK;
-    while (!code && common.size && !comparison->is_done) {
+    buf_append(&rest.last_key, entry->changes[entry->change_count - 1].difference.key);
+    while (!code && common.size && !rest.is_done) {
+        skip_folder(&rest, common);
         change_list_clear(&page);
-        code = reader_compare_page(&diff->call->client, comparison, &page, &diff->call->err);
+        code = reader_compare_page(&diff->call->client, &rest, &page, &diff->call->err);
         for (size_t i = 0; i < page.count; i++)
             widen(&common, page.items[i].difference.key);
-        buf_assign(&end, revision_argument_scope(common).key);
-        buf_append_u8(&end, '/');
-        bool is_inside = bytes_starts_with(buf_bytes(&comparison->last_key), buf_bytes(&end));
-        buf_append_u8(&end, UINT8_MAX);
-        if (is_inside && bytes_compare(buf_bytes(&comparison->last_key), buf_bytes(&end)) < 0)
-            buf_assign(&comparison->last_key, buf_bytes(&end));
     }
-    buf_release(&end);
     change_list_release(&page);
+    comparison_release(&rest);
     return code ? code : add_commands(diff, diff->call->response, common, BYTES_EMPTY);
 }
 
 static enum err_code add_large_entry(struct diff *diff, struct history_scope scope,
                                      const struct log_entry *entry)
 {
-    struct comparison comparison = {scope, entry->revision - 1, entry->revision, .is_known = true};
-    enum err_code code = add_large_command(diff, &comparison, entry->changes[0].difference.key);
-    comparison_release(&comparison);
+    enum err_code code = add_large_command(diff, scope, entry);
     return code ? code : compare(diff, scope, entry->revision - 1, entry->revision);
 }
 
 static enum err_code add_entry(struct diff *diff, const struct log_entry *entry)
 {
-    const struct file_change *first = entry->changes;
-    struct bytes common = first->difference.key;
-    for (size_t i = 0; i < entry->change_count; i++) {
-        widen(&common, entry->changes[i].difference.key);
-        if (entry->changes[i].from.size)
-            widen(&common, entry->changes[i].from);
-    }
     size_t index = (size_t)call_number(diff->call, "after", 0, INT32_MAX, 0);
-    enum err_code code = entry->change_count > 1
-                             ? add_commands(diff, diff->call->response, common, BYTES_EMPTY)
-                             : ERR_OK;
+    enum err_code code = ERR_OK;
+    if (entry->change_count > 1)
+        code = add_commands(diff, diff->call->response, common_path(entry), BYTES_EMPTY);
     while (!code && index < entry->change_count && !is_full(diff))
         code = add_file(diff, &entry->changes[index++]);
     if (index < entry->change_count)

@@ -317,6 +317,12 @@ class Test:
         self.app.parent.chmod(0o775)
         (root,) = json.loads(self.api("diff?revision=now"))["files"]
         assert ".: mode" in root["patch"] and root["commands"][0]["path"] == "/"
+        before = str(json.loads(self.api("files"))["revision"])
+        self.app.parent.chmod(0o755)
+        (self.app.parent / "beside").touch()
+        self.run("restore", before, "/")
+        (command,) = json.loads(self.api("diff?revision=now"))["commands"]
+        assert command["path"] == "/" and command["isDryRun"]
 
     def shows_a_failed_command(self) -> None:
         page = self.open("hosts")
