@@ -100,6 +100,20 @@ static void check_links(struct risks *risks)
     free(linked);
 }
 
+/* This is no risk: nothing is lost, and a later restore of the folder joins the links again. */
+static void warn_of_lone_link(const struct risks *risks)
+{
+    for (size_t i = 0; i < risks->plan->count; i++) {
+        const struct history_difference *difference = &risks->plan->items[i].difference;
+        if (!difference->is_directory && difference->after.meta.links > 1 &&
+            difference->after.meta.file_id != difference->before.meta.file_id &&
+            bytes_equal(difference->key, risks->invocation->location.scope.key))
+            invocation_warn(risks->invocation, difference->key,
+                            "had other hard links, and becomes a separate file; to join them, "
+                            "restore a folder that has all of them");
+    }
+}
+
 /* ---- the quota ---- */
 
 /* What the restore replaces becomes history, which may have only its share of the free quota. */
@@ -166,8 +180,10 @@ enum err_code restore_risks_print(struct invocation *invocation, const struct ch
     enum err_code code = read_status(&risks, &is_alone);
     if (code == ERR_OK) {
         check_quota(&risks);
-        if (action == HISTORY_RESTORE)
+        if (action == HISTORY_RESTORE) {
             check_links(&risks);
+            warn_of_lone_link(&risks);
+        }
         code = check_all_locks(&risks, is_alone);
     }
     *ret_count = risks.count;
