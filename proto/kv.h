@@ -475,6 +475,7 @@ struct kv_status {
     uint64_t key_count;                         /* live user keys; UINT64_MAX if unknown */
     uint64_t file_size_max;                     /* setting max_file_size */
     uint64_t disk_total, disk_free;             /* bytes, of the data folder's filesystem */
+    bool is_disk_low;                           /* that one is nearly full */
     bool is_alarmed;                            /* disks are nearly full: only what frees space is accepted */
     struct kv_alarms alarms;                    /* that clients have raised */
     bool refuses_space;                         /* by either or a coming alarm, or as this member's disk is full */
@@ -594,6 +595,7 @@ struct kv_ops {
     unsigned (*capabilities)(struct kv *kv);
     void (*status)(struct kv *kv, struct kv_status *ret_status);
     void (*observe)(struct kv *kv, struct kv_observer *observer);
+    bool (*measure_disk)(struct kv *kv);        /* may be NULL */
     /* These where KV_CAN_WATCH. */
     void (*watch)(struct kv *kv, struct kv_watch *watch);
     void (*unwatch)(struct kv *kv, struct kv_watch *watch);
@@ -625,6 +627,8 @@ static inline void kv_status_get(struct kv *kv, struct kv_status *ret_status)
 {
     kv->ops->status(kv, ret_status);
 }
+/* Measures the member's free space now, for the next status. Returns true if the disk is nearly full. */
+static inline bool kv_measure_disk(struct kv *kv) { return kv->ops->measure_disk && kv->ops->measure_disk(kv); }
 /* One observer at most; NULL ends it. */
 static inline void kv_observe(struct kv *kv, struct kv_observer *observer)
 {

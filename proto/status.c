@@ -66,14 +66,13 @@ static void format_name(struct buf *ret, const struct kv_member_status *member)
         buf_append_format(ret, "%016" PRIx64, member->id);
 }
 
-/* "alarm: disk nearly full: b, c"; who it was may not have been heard yet. */
+/* "alarm: disk nearly full: b, c"; who it was may not have been heard yet. Without an alarm: "low on disk: b". */
 static void format_alarm(const struct status_writer *to, const struct kv_status *status)
 {
     struct buf value = {0};
-    const char *before = ": ";
-    if (!status->is_alarmed)
-        return;
-    buf_append_format(&value, "disk nearly full");
+    const char *before = status->is_alarmed ? ": " : "";
+    if (status->is_alarmed)
+        buf_append_format(&value, "disk nearly full");
     for (size_t i = 0; i < status->member_count; i++) {
         if (!status->members[i].is_low)
             continue;
@@ -81,7 +80,7 @@ static void format_alarm(const struct status_writer *to, const struct kv_status 
         format_name(&value, &status->members[i]);
         before = ", ";
     }
-    write_pieces(to, "alarm", &value);
+    write_pieces(to, status->is_alarmed ? "alarm" : "low on disk", &value);
 }
 
 /* Beside a full disk. The first line "alarm" is the most urgent one. */

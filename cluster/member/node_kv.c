@@ -76,7 +76,9 @@ static void error_status(const struct node *node, struct kv_status *ret)
     else if (common->is_removed)
         text = node->removal.err.text;
     else if (node_was_refused_room(node))
-        text = "the disk is full: only deleting works";
+        text = raft_role(common->raft) == RAFT_LEADER
+                   ? "the disk is full: only deleting works"
+                   : "the disk is full: this member falls behind until it has space";
     else if (!common->stopping && reclaimer_find_damage(&node->reclaimer, &damage))
         text = damage.text;
     if (text)
@@ -150,6 +152,7 @@ static void status(struct kv *kv, struct kv_status *ret)
         .is_quota_full = store_quota_is_full(common->store),
         .disk_total = node->snapshotter.disk_total,
         .disk_free = node->snapshotter.disk_free,
+        .is_disk_low = node->space.is_low,
         .alone = common->is_alone && node->changes.admits_ns == 0 &&
                  (!node->shared_until_ns || common_now(common) >= node->shared_until_ns),
         .has_quorum = raft_leader(common->raft) != RAFT_NOBODY,
@@ -179,6 +182,11 @@ static void status(struct kv *kv, struct kv_status *ret)
     for (size_t i = 0; i < common->membership.count && i < ARRAY_COUNT(ret->members); i++)
         member_status(node, &common->membership.members[i], &ret->members[ret->member_count++]);
     match_status(node, ret);
+}
+
+static bool measure_disk(struct kv *kv)
+{
+    return space_measure_now(&node_of(kv)->space);
 }
 
 static void observe(struct kv *kv, struct kv_observer *observer)
@@ -227,6 +235,7 @@ const struct kv_ops node_kv_ops = {
     .capabilities = capabilities,
     .status = status,
     .observe = observe,
+    .measure_disk = measure_disk,
     .watch = watch,
     .unwatch = unwatch,
     .watch_pause = watch_pause,

@@ -266,7 +266,8 @@ static inline MUST_USE enum err_code home_sweep(struct home *home, struct backen
 
 /* ---- room on the disk; any thread, one of these at a time, beside everything else; they block ---- */
 
-/* Bytes of the disk that it is on, and those of them that are free to this process. */
+/* Bytes of the disk that it is on, and those of them that are free to this process. It is one statvfs(3), and may also be
+ * called beside the others. */
 static inline MUST_USE enum err_code home_room(struct home *home, uint64_t *ret_total,
                                                uint64_t *ret_free, struct err *err)
 {

@@ -343,6 +343,15 @@ class Test:
         assert self.browser.evaluate("document.querySelector('td').offsetWidth") > 150
         self.browser.resize(1280, 800)
 
+    def names_a_member_that_is_low_on_disk(self) -> None:
+        status = json.loads(self.api("status"))
+        status["fields"].append(["low on disk", "c"])
+        problems = self.open("cluster").evaluate(
+            f"import('./problems.js').then(module => module.problemsOf({json.dumps(status)}))"
+        )
+        (problem,) = (each for each in problems if "nearly full disk: c." in each["text"])
+        assert problem["advice"].startswith("Free space")
+
     def shows_lost_members(self) -> None:
         page = self.open("cluster")
         self.kill("c")
@@ -396,6 +405,7 @@ def main() -> None:
             test.shows_a_change_of_the_root,
             test.shows_a_failed_command,
             test.fits_a_narrow_window,
+            test.names_a_member_that_is_low_on_disk,
             test.shows_lost_members,
             test.has_a_clean_console,
             test.survives_a_lost_connection,

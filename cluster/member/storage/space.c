@@ -20,6 +20,16 @@ static void measure(struct space *space)
     space->is_low = is_low;
 }
 
+bool space_measure_now(struct space *space)
+{
+    bool was_low = space->is_low;
+    snapshotter_measure_disk(space->snapshotter);
+    measure(space);
+    if (space->is_low != was_low)
+        common_wake(space->common);
+    return space->is_low;
+}
+
 static void watch_quota(struct space *space)
 {
     struct common *common = space->common;

@@ -55,6 +55,9 @@ function ofField(status, name, text) {
   const warning = (advice, words) => ({isUrgent: false, text: "", advice, command: commandFor(status, words)});
   if (name === "alarm")
     return ofAlarm(status, text);
+  if (name === "low on disk")
+    return {isUrgent: false, text: `Members with a nearly full disk: ${text}. They fall behind when it is full.`,
+      ...diskAdvice(status)};
   if (name === "last error")
     return {...warning("The member's log has more. When it is mended, this succeeds:", "health"), isUrgent: true,
       text: sentence(text)};

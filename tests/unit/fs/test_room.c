@@ -96,6 +96,20 @@ static void test_a_full_disk_refuses_o_trunc_at_open(void **state)
     assert_int_equal(sim_close(mount, &file), 0);
 }
 
+/* Without an alarm, as on a follower. */
+static void test_a_low_disk_takes_only_what_fits(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file;
+    kv_direct_other_put(&mount->direct, "/port", "8080\n");
+    mount->direct.status.is_disk_low = true;
+    mount->direct.status.disk_free = 3000;
+    assert_int_equal(sim_open_path(mount, "port", O_RDWR, P1, &file), 0);
+    assert_int_equal(sim_truncate(mount, file.node, &file, 1000, P1), -ENOSPC);
+    assert_int_equal(sim_truncate(mount, file.node, &file, 900, P1), 0);
+    assert_int_equal(sim_close(mount, &file), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -103,6 +117,7 @@ int main(void)
         WITH_MOUNT(test_no_room_for_a_larger_size),
         WITH_MOUNT(test_not_all_history_is_room),
         WITH_MOUNT(test_a_full_disk_refuses_o_trunc_at_open),
+        WITH_MOUNT(test_a_low_disk_takes_only_what_fits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
