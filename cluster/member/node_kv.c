@@ -75,10 +75,10 @@ static void error_status(const struct node *node, struct kv_status *ret)
         text = common->fault.text;
     else if (common->is_removed)
         text = node->removal.err.text;
+    else if (node->applier.no_space || logwriter_is_stuck(&node->writer))
+        text = "the disk is full: this member waits until space is freed on it";
     else if (node_was_refused_room(node))
-        text = raft_role(common->raft) == RAFT_LEADER
-                   ? "the disk is full: only deleting works"
-                   : "the disk is full: this member falls behind until it has space";
+        text = "the disk is full: only deleting works";
     else if (!common->stopping && reclaimer_find_damage(&node->reclaimer, &damage))
         text = damage.text;
     if (text)

@@ -472,8 +472,9 @@ static void say_kept(const struct keeping *keeping, enum err_code code)
             mem_xformat("\"%.*s\" was not saved: %s. Its content is kept as \"%s\"; \"concordfs conflicts\" restores it",
                         size, key, keeping->reason, conflict->name));
     else
-        say(fs, LOG_LEVEL_ERROR, mem_xformat("\"%.*s\" was not saved: %s. Its content is lost: %s", size, key,
-                                             keeping->reason, keeping->errand.err.text));
+        say(fs, LOG_LEVEL_ERROR, mem_xformat("\"%.*s\" was not saved: %s. %s: %s", size, key, keeping->reason,
+                                             conflict->is_unsettled ? "No copy is kept" : "Its content is lost",
+                                             keeping->errand.err.text));
     TRACE(fs->trace, "conflict kept=%s bytes=%zu code=%s", conflict->name, (size_t)conflict->size, err_name(code));
 }
 

@@ -299,6 +299,15 @@ bool image_has_room(const struct image *image, uint64_t size, uint64_t written)
     return fits(image, size, written, bytes_in_flight(image));
 }
 
+#define MEASURE_STEP_BYTES (256 * KIB)
+
+void image_before_write(const struct image *image, uint64_t offset, uint64_t size)
+{
+    if (!image_is_dirty(image) || image_is_bare(image) ||
+        offset / MEASURE_STEP_BYTES != (offset + size) / MEASURE_STEP_BYTES)
+        fs_measure_disk(image->handles->fs);
+}
+
 /* ---- large files ---- */
 
 struct preparing {

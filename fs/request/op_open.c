@@ -358,6 +358,7 @@ static void create_pending(struct fs_op *op)
     struct bytes key;
     if (!op_name_key(op, &key) || !op_fence(op, NULL, op->node, op->how, op->raw))
         return;
+    fs_measure_disk(fs);
     if (!fs_has_room(fs, key, 0, true)) {
         op_answer_errno(op, ENOSPC);
         return;

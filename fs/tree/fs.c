@@ -49,7 +49,6 @@ const struct kv_status *fs_status(struct fs *fs)
 #define ROOM_NEAR (64 * MIB)            /* more than other saves take within KV_STATUS_AGE_MS */
 #define KEPT_HISTORY_BYTES (4 * KIB)    /* no compaction frees the note of the newest revision */
 #define DISK_BYTES_PER_BYTE 3           /* staging, log and store */
-#define MEASURE_STEP_BYTES (256 * KIB)  /* the member's reserve takes a smaller save */
 
 static uint64_t quota_room_of(const struct kv_status *status)
 {
@@ -69,9 +68,9 @@ static uint64_t room_of(const struct kv_status *status)
     return status->is_disk_low && on_disk < room ? on_disk : room;
 }
 
-void fs_before_write(struct fs *fs, uint64_t offset, uint64_t size)
+void fs_measure_disk(struct fs *fs)
 {
-    if (offset / MEASURE_STEP_BYTES != (offset + size) / MEASURE_STEP_BYTES && kv_measure_disk(fs->kv))
+    if (kv_measure_disk(fs->kv))
         fs->status_ms = 0;
 }
 

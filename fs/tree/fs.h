@@ -189,8 +189,8 @@ void fs_say(struct fs *fs, enum log_level level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* The member's status, at most 50 ms old. */
 const struct kv_status *fs_status(struct fs *fs);
-/* Lets fs_has_room see a disk that has just filled, if this write is part of a large file. */
-void fs_before_write(struct fs *fs, uint64_t offset, uint64_t size);
+/* Lets fs_has_room see a disk that has just filled. It costs one system call. */
+void fs_measure_disk(struct fs *fs);
 /* Returns true if the file at key can be saved with that size: the disks have space, and so has the quota beside the
  * live data. History does not count, because it is deleted for a save (cluster/member/history/retainer.h). is_new: the file has no
  * saved version. */

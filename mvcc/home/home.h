@@ -115,6 +115,8 @@ struct home_ops {
     enum home_verdict (*verdict)(const struct home *home);
     enum err_code (*room)(struct home *home, uint64_t *ret_total, uint64_t *ret_free,
                           struct err *err);
+    enum err_code (*estimate_room)(struct home *home, uint64_t *ret_total, uint64_t *ret_free,
+                                   struct err *err);
     enum err_code (*reserve)(struct home *home, struct err *err);
     enum err_code (*give_back)(struct home *home, struct err *err);
     enum err_code (*rewrite_select)(struct home *home, struct backend *backend, struct home_rewrite *rewrite,
@@ -264,10 +266,16 @@ static inline MUST_USE enum err_code home_sweep(struct home *home, struct backen
     return home->ops->sweep(home, backend, err);
 }
 
+/* home_room for the loop thread: it does not wait for the disk, and so may miss space that was just freed. */
+static inline MUST_USE enum err_code home_estimate_room(struct home *home, uint64_t *ret_total,
+                                                        uint64_t *ret_free, struct err *err)
+{
+    return home->ops->estimate_room(home, ret_total, ret_free, err);
+}
+
 /* ---- room on the disk; any thread, one of these at a time, beside everything else; they block ---- */
 
-/* Bytes of the disk that it is on, and those of them that are free to this process. It is one statvfs(3), and may also be
- * called beside the others. */
+/* Bytes of the disk that it is on, and those of them that are free to this process. */
 static inline MUST_USE enum err_code home_room(struct home *home, uint64_t *ret_total,
                                                uint64_t *ret_free, struct err *err)
 {

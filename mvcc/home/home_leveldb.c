@@ -281,6 +281,12 @@ static enum err_code door_room(struct home *home, uint64_t *ret_total, uint64_t 
     return room_measure(self_of(home)->path, ret_total, ret_free, err);
 }
 
+static enum err_code estimate_room(struct home *home, uint64_t *ret_total, uint64_t *ret_free,
+                                   struct err *err)
+{
+    return room_estimate(self_of(home)->path, ret_total, ret_free, err);
+}
+
 static enum err_code room_check(struct home *home, const struct home_manifest *manifest,
                                 struct err *err)
 {
@@ -646,6 +652,7 @@ static const struct home_ops leveldb_home_ops = {
     .judge = door_judge,
     .verdict = door_verdict,
     .room = door_room,
+    .estimate_room = estimate_room,
     .reserve = door_reserve,
     .give_back = door_give_back,
     .rewrite_select = door_rewrite_select,

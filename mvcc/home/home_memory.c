@@ -386,6 +386,7 @@ static const struct home_ops memory_home_ops = {
     .judge = door_judge,
     .verdict = door_verdict,
     .room = door_room,
+    .estimate_room = door_room,
     .reserve = door_reserve,
     .give_back = door_give_back,
     .rewrite_select = door_rewrite_select,

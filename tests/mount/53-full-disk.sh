@@ -72,16 +72,20 @@ wait $!
 is "" "$(ls "$mnt/.fs/conflicts")" "conflicts"
 rm "$ballast"
 
-# A save of several entries, just after another program has taken almost all space.
-until_it is_calm
-until_it test -e "$data/reserve"
-sleep 2                 # the member is idle then
-refuses "no space left" bash -c 'printf -v text %3000000s
-    for _ in 1 2 3 4 5; do
-        fallocate -l "$(($(df -k --output=avail "$1" | tail -n 1) - 1000))K" "$2" 2>/dev/null && break
-    done
-    echo "$text" >"$3"' bash "$data" "$ballast" "$mnt/new"
-rm "$ballast"
+# Saves of several entries, just after another program has taken the space. The shell must get the error.
+saves_after_filling() { # KIB-LEFT BYTES REDIRECTION
+    until_it is_calm
+    until_it test -e "$data/reserve"
+    sleep 2             # the member is idle then
+    refuses "no space left" bash -c 'printf -v text "%$2s"
+        for _ in 1 2 3 4 5; do
+            fallocate -l "$(($(df -k --output=avail "$3" | tail -n 1) - $1))K" "$4" 2>/dev/null && break
+        done
+        echo "$text" '"$3"'"$5"' bash "$1" "$2" "$data" "$ballast" "$mnt/new"
+    rm "$ballast"
+}
+saves_after_filling 1000 3000000 '>'
+saves_after_filling 0 100000 '>>'
 stop_mount
 start_mount
 is text "$(cat "$mnt/new")" "after a restart"

@@ -15,26 +15,26 @@
 #define SNAPSHOTTER_PERIOD_BYTES (2 * MIB)
 #define HEAP_FREE_MAX (64 * MIB) /* the write buffers of LevelDB come and go in it */
 
-/* Keeps the earlier figures if the disk cannot be measured. */
-static void measure_disk(const struct common *common, uint64_t *ret_total, uint64_t *ret_free)
+static void find_space(struct snapshotter *snapshotter)
 {
+    struct common *common = snapshotter->common;
     struct err err;
     uint64_t total, free;
     if (!common->home || home_room(common->home, &total, &free, &err) != ERR_OK)
         return;
-    *ret_total = total;
-    *ret_free = free;
-}
-
-static void find_space(struct snapshotter *snapshotter)
-{
-    measure_disk(snapshotter->common, &snapshotter->found.disk_total,
-                 &snapshotter->found.disk_free);
+    snapshotter->found.disk_total = total;
+    snapshotter->found.disk_free = free;
 }
 
 void snapshotter_measure_disk(struct snapshotter *snapshotter)
 {
-    measure_disk(snapshotter->common, &snapshotter->disk_total, &snapshotter->disk_free);
+    struct home *home = snapshotter->common->home;
+    struct err err;
+    uint64_t total, free;
+    if (!home || home_estimate_room(home, &total, &free, &err) != ERR_OK)
+        return;
+    snapshotter->disk_total = total;
+    snapshotter->disk_free = free;
 }
 
 static void take_found(struct snapshotter *snapshotter)

@@ -16,7 +16,7 @@
  *
  * The snapshotter measures free space once a second while entries are being applied or
  * space_is_watched returns true, and otherwise every five seconds. A mount also has it measured
- * while a large file is written, whose save takes several entries and could be refused halfway.
+ * when a file is written: a save that runs out of space can only fail in close.
  *
  * Loop thread only, except for the job's run function.
  */
@@ -79,8 +79,7 @@ static inline bool space_was_refused(const struct space *space)
 bool space_lacks_room(const struct space *space);
 /* Returns true if the disk is to be measured often although nothing is applied. */
 bool space_is_watched(const struct space *space);
-/* Measures the disk without waiting for the snapshotter's job. Returns true if this member is low.
- */
+/* Measures the disk on the loop thread. Returns true if this member is low. */
 bool space_measure_now(struct space *space);
 /* Returns true if the member id, this one or another, is low. */
 bool space_is_low(const struct space *space, raft_id id);

@@ -56,7 +56,7 @@ function ofField(status, name, text) {
   if (name === "alarm")
     return ofAlarm(status, text);
   if (name === "low on disk")
-    return {isUrgent: false, text: `Members with a nearly full disk: ${text}. They fall behind when it is full.`,
+    return {isUrgent: false, text: `Members with a nearly full disk: ${text}. They may be behind.`,
       ...diskAdvice(status)};
   if (name === "last error")
     return {...warning("The member's log has more. When it is mended, this succeeds:", "health"), isUrgent: true,
