@@ -115,8 +115,7 @@ struct home_ops {
     enum home_verdict (*verdict)(const struct home *home);
     enum err_code (*room)(struct home *home, uint64_t *ret_total, uint64_t *ret_free,
                           struct err *err);
-    enum err_code (*estimate_room)(struct home *home, uint64_t *ret_total, uint64_t *ret_free,
-                                   struct err *err);
+    uint64_t (*estimate_free)(struct home *home, uint64_t otherwise);
     enum err_code (*reserve)(struct home *home, struct err *err);
     enum err_code (*give_back)(struct home *home, struct err *err);
     enum err_code (*rewrite_select)(struct home *home, struct backend *backend, struct home_rewrite *rewrite,
@@ -266,11 +265,11 @@ static inline MUST_USE enum err_code home_sweep(struct home *home, struct backen
     return home->ops->sweep(home, backend, err);
 }
 
-/* home_room for the loop thread: it does not wait for the disk, and so may miss space that was just freed. */
-static inline MUST_USE enum err_code home_estimate_room(struct home *home, uint64_t *ret_total,
-                                                        uint64_t *ret_free, struct err *err)
+/* The free bytes of home_room, for the loop thread: it does not wait for the disk, and so may miss space that was just
+ * freed. Returns otherwise if they are unknown. */
+static inline uint64_t home_estimate_free(struct home *home, uint64_t otherwise)
 {
-    return home->ops->estimate_room(home, ret_total, ret_free, err);
+    return home->ops->estimate_free(home, otherwise);
 }
 
 /* ---- room on the disk; any thread, one of these at a time, beside everything else; they block ---- */

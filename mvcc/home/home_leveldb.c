@@ -70,6 +70,7 @@ struct arrival {
 struct leveldb_home {
     struct home home;
     char *path;                         /* of the data folder */
+    int folder;                         /* the same, for the loop thread: path may lead through its own mount */
     uint64_t current;                   /* number of the current store's folder; 0: store */
     enum home_verdict verdict;          /* on the current one */
     struct arrival arrival;
@@ -281,10 +282,9 @@ static enum err_code door_room(struct home *home, uint64_t *ret_total, uint64_t 
     return room_measure(self_of(home)->path, ret_total, ret_free, err);
 }
 
-static enum err_code estimate_room(struct home *home, uint64_t *ret_total, uint64_t *ret_free,
-                                   struct err *err)
+static uint64_t estimate_free(struct home *home, uint64_t otherwise)
 {
-    return room_estimate(self_of(home)->path, ret_total, ret_free, err);
+    return room_estimate(self_of(home)->folder, otherwise);
 }
 
 static enum err_code room_check(struct home *home, const struct home_manifest *manifest,
@@ -652,7 +652,7 @@ static const struct home_ops leveldb_home_ops = {
     .judge = door_judge,
     .verdict = door_verdict,
     .room = door_room,
-    .estimate_room = estimate_room,
+    .estimate_free = estimate_free,
     .reserve = door_reserve,
     .give_back = door_give_back,
     .rewrite_select = door_rewrite_select,
@@ -783,7 +783,8 @@ enum err_code home_leveldb_new(const char *data_folder, struct home **ret, struc
     self->path = mem_xstrdup(data_folder);
     self->arrival.fd = -1;
     pthread_mutex_init(&self->lock, NULL);
-    enum err_code code = current_load(self, err);
+    self->folder = open(data_folder, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    enum err_code code = self->folder < 0 ? files_failed(err, "open", data_folder) : current_load(self, err);
     if (!code)
         code = arrival_load(self, err);
     if (!code)
@@ -810,6 +811,8 @@ void home_leveldb_free(struct home *home)
         (void)!door_incoming_discard(home, NULL);
     arrival_forget(self);
     pthread_mutex_destroy(&self->lock);
+    if (self->folder >= 0)
+        close(self->folder);
     free(self->path);
     free(self);
 }

@@ -317,12 +317,18 @@ static enum home_verdict door_verdict(const struct home *home)
     return container_of(home, const struct home_memory, home)->verdict;
 }
 
+static uint64_t estimate_free(struct home *home, uint64_t otherwise)
+{
+    (void)otherwise;
+    return self_of(home)->is_full ? 0 : self_of(home)->free;
+}
+
 static enum err_code door_room(struct home *home, uint64_t *ret_total, uint64_t *ret_free,
                                struct err *err)
 {
     (void)err;
     *ret_total = ROOM_UNLIMITED;
-    *ret_free = self_of(home)->is_full ? 0 : self_of(home)->free;
+    *ret_free = estimate_free(home, 0);
     return ERR_OK;
 }
 
@@ -386,7 +392,7 @@ static const struct home_ops memory_home_ops = {
     .judge = door_judge,
     .verdict = door_verdict,
     .room = door_room,
-    .estimate_room = door_room,
+    .estimate_free = estimate_free,
     .reserve = door_reserve,
     .give_back = door_give_back,
     .rewrite_select = door_rewrite_select,

@@ -27,25 +27,28 @@ static void reveal_room(const char *path)
     close(folder);
 }
 
-enum err_code room_estimate(const char *folder, uint64_t *ret_total, uint64_t *ret_free,
-                            struct err *err)
+static uint64_t free_bytes(const struct statvfs *disk)
+{
+    return (uint64_t)disk->f_bavail * disk->f_frsize;
+}
+
+uint64_t room_estimate(int folder, uint64_t otherwise)
 {
     struct statvfs disk;
-    if (statvfs(folder, &disk) != 0)
-        return files_failed(err, "ask for the room of", folder);
-    *ret_total = (uint64_t)disk.f_blocks * disk.f_frsize;
-    *ret_free = (uint64_t)disk.f_bavail * disk.f_frsize;
-    return ERR_OK;
+    return fstatvfs(folder, &disk) == 0 ? free_bytes(&disk) : otherwise;
 }
 
 enum err_code room_measure(const char *folder, uint64_t *ret_total, uint64_t *ret_free,
                            struct err *err)
 {
-    enum err_code code = room_estimate(folder, ret_total, ret_free, err);
-    if (code != ERR_OK || *ret_free >= 2 * (uint64_t)SPACE_LOW)
-        return code;
-    reveal_room(folder);
-    return room_estimate(folder, ret_total, ret_free, err);
+    struct statvfs disk;
+    if (statvfs(folder, &disk) == 0 && free_bytes(&disk) < 2 * (uint64_t)SPACE_LOW)
+        reveal_room(folder);
+    if (statvfs(folder, &disk) != 0)
+        return files_failed(err, "ask for the room of", folder);
+    *ret_total = (uint64_t)disk.f_blocks * disk.f_frsize;
+    *ret_free = free_bytes(&disk);
+    return ERR_OK;
 }
 
 /* A copy of the folder may have made holes of it. */

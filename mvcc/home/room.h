@@ -16,9 +16,9 @@
 /* Returns the size of the disk and its free space, in bytes. */
 enum err_code room_measure(const char *folder, uint64_t *ret_total, uint64_t *ret_free,
                            struct err *err) MUST_USE;
-/* The same without waiting for the disk. On btrfs, recently deleted files may count as used. */
-enum err_code room_estimate(const char *folder, uint64_t *ret_total, uint64_t *ret_free,
-                            struct err *err) MUST_USE;
+/* Returns the free space without waiting for the disk, or otherwise if that fails. On btrfs,
+ * recently deleted files may count as used. */
+uint64_t room_estimate(int folder, uint64_t otherwise);
 
 /* Creates the reserve, unless it is complete. NO_SPACE: less than SPACE_LOW would remain. */
 enum err_code room_reserve(const char *folder, struct err *err) MUST_USE;

@@ -29,12 +29,8 @@ static void find_space(struct snapshotter *snapshotter)
 void snapshotter_measure_disk(struct snapshotter *snapshotter)
 {
     struct home *home = snapshotter->common->home;
-    struct err err;
-    uint64_t total, free;
-    if (!home || home_estimate_room(home, &total, &free, &err) != ERR_OK)
-        return;
-    snapshotter->disk_total = total;
-    snapshotter->disk_free = free;
+    if (home)
+        snapshotter->disk_free = home_estimate_free(home, snapshotter->disk_free);
 }
 
 static void take_found(struct snapshotter *snapshotter)

@@ -67,7 +67,7 @@ void snapshotter_note_configuration(struct snapshotter *snapshotter, raft_index 
 struct bytes snapshotter_membership_at(const struct snapshotter *snapshotter, raft_index index);
 /* Drops from log and memory what a durable mark covers. After each flush. */
 void snapshotter_release_log(struct snapshotter *snapshotter);
-/* Updates disk_total and disk_free on the loop thread; a job may be in flight. */
+/* Updates disk_free on the loop thread; a job may be in flight. */
 void snapshotter_measure_disk(struct snapshotter *snapshotter);
 /* Makes the next look due. */
 void snapshotter_look_soon(struct snapshotter *snapshotter);
