@@ -49,7 +49,7 @@ class Controller:
             return "waits"
         if is_failure(result) and not planned.error:
             return result
-        if step.op == "close_all":
+        if step.op == "close_all" and worker.is_reusable:
             self.clean.append(self.workers.pop(step.process[1:]))
         if planned.wakes:
             woken = self.get_worker(planned.wakes).receive(self.timeout)

@@ -128,6 +128,8 @@ class Generator:
 
     def start_process(self) -> None:
         name = self.random.choice(HOSTS) + self.fresh("")
+        if "fork" in self.features and self.chance(0.4):  # relatives that share no descriptor
+            self.emit(name, "fork", name[0] + self.fresh(""))
         flags = self.pick_flags(*([] if self.model.names and self.chance(0.8) else ["creat"]))
         if self.emit(name, "open", self.fresh("d"), self.pick_name(), flags):
             if "map" in self.features and self.chance(0.5):

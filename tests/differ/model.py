@@ -51,7 +51,7 @@ class Model:
         process = self.processes.get(step.process) or Process(step.process)
         is_new = step.process not in self.processes and not is_bystander(step.process)
         require(not is_new or step.process[1:] not in self.used, "the process number is in use")
-        require(not is_new or step.op == "open", "a process begins with open, or is forked")
+        require(not is_new or step.op in ("open", "fork"), "a process begins with open or fork")
         require(not is_bystander(step.process) or step.op in BYSTANDER_OPS, "not for process 0")
         require(not self.waiter or self.waiter.process is not process, "the process is waiting")
         getattr(self, "do_" + step.op)(process, *step.words, *step.numbers)

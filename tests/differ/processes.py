@@ -1,6 +1,7 @@
 """Starts workers, exchanges messages with them, and keeps idle ones for later programs.
 
 A fork of Python costs as much as twenty steps, so a worker that has closed everything is reused.
+The child of a worker is not: a mount treats relatives differently, so only a program may make them.
 """
 
 import contextlib
@@ -32,8 +33,9 @@ def make_channel() -> tuple[socket.socket, socket.socket]:
 class Remote:
     """The controller's end of a worker."""
 
-    def __init__(self, pid: int, channel: socket.socket) -> None:
+    def __init__(self, pid: int, channel: socket.socket, is_reusable: bool) -> None:
         self.pid = pid
+        self.is_reusable = is_reusable
         self.pidfd = os.pidfd_open(pid)
         self.channel = channel
 
@@ -68,7 +70,7 @@ class Remote:
             socket.send_fds(self.channel, [b"channel"], [theirs.fileno()])
         result = self.receive(timeout)
         if result.isdigit():
-            return Remote(int(result), ours)
+            return Remote(int(result), ours, is_reusable=False)
         ours.close()
         return result
 
@@ -86,7 +88,7 @@ def take_worker() -> Remote:
             os.closerange(3, theirs.fileno())
             os.closerange(theirs.fileno() + 1, os.sysconf("SC_OPEN_MAX"))
             Worker(theirs).serve()
-    return Remote(pid, ours)
+    return Remote(pid, ours, is_reusable=True)
 
 
 def end_workers(clean: list[Remote], others: list[Remote]) -> None:
