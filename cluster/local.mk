@@ -9,6 +9,7 @@ libcluster_a_SOURCES += \
 	cluster/host/clock.c cluster/host/clock.h \
 	cluster/host/configured.c cluster/host/configured.h \
 	cluster/host/datadir.c cluster/host/datadir.h \
+	cluster/host/folder_lock.c cluster/host/folder_lock.h \
 	cluster/host/foreign.c cluster/host/foreign.h \
 	cluster/host/founding.c cluster/host/founding.h \
 	cluster/host/path.c cluster/host/path.h \

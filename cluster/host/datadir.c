@@ -11,10 +11,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cluster/host/folder_lock.h"
 #include "cluster/host/textfile.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
-#include "proto/base/note.h"
 
 #define IDENTITY "identity"
 #define IDENTITY_SIZE_MAX 1024
@@ -64,21 +64,9 @@ static enum err_code make_folders(const char *path, struct err *err)
 static enum err_code take_lock(struct datadir *dir, struct err *err)
 {
     char *path = datadir_route(dir, "lock");
-    enum err_code code = ERR_OK;
     dir->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    if (dir->lock_fd < 0) {
-        code = err_set_errno(err, errno, "open \"%s\"", path);
-    } else if (flock(dir->lock_fd, LOCK_EX | LOCK_NB) != 0) {
-        char holder[32] = "";
-        ssize_t size = pread(dir->lock_fd, holder, sizeof holder - 1, 0);
-        holder[size > 0 ? strcspn(holder, "\n") : 0] = '\0';
-        code = err_set(err, ERR_BUSY, "\"%s\" is in use by process %s: stop it, or choose another"
-                       " folder with --data", dir->path, holder[0] ? holder : "(unknown)");
-    } else {
-        char text[32];
-        snprintf(text, sizeof text, "%ld\n", (long)getpid());
-        code = note_overwrite(dir->lock_fd, path, text, err);
-    }
+    enum err_code code = dir->lock_fd < 0 ? err_set_errno(err, errno, "open \"%s\"", path)
+                                          : folder_lock_take(dir->lock_fd, path, dir->path, err);
     free(path);
     return code;
 }

@@ -1,6 +1,6 @@
 /* The data folder of a member: who may use it, and whose it is.
  *
- *   DATA/lock       held while a member runs (flock); the holder's process id inside
+ *   DATA/lock       held while a member runs (folder_lock.h)
  *   DATA/identity   text: format, cluster, member, generation, name, each a line, a checksum last
  *   DATA/key        the secret half of the member's key pair (cluster/start/own_key.h)
  *   DATA/generations  which folder each other member has (cluster/membership/generations.h)

@@ -2,7 +2,10 @@
 #include "tests/test.h"
 
 #include <fcntl.h>
+#include <poll.h>
+#include <pthread.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -81,6 +84,40 @@ static void a_second_start_hears_who_holds_it(void **state)
     datadir_close(&dir);
     assert_ok(datadir_open(&dir, *state, &err));
     datadir_close(&dir);
+}
+
+static void *exit_later(void *unused)
+{
+    (void)unused;
+    (void)poll(NULL, 0, 500);
+    _exit(0);
+}
+
+/* As after "kill -9" during a flush: the first thread is a zombie, and another one keeps the lock. */
+static void a_start_waits_for_a_holder_that_is_ending(void **state)
+{
+    struct datadir dir;
+    struct err err;
+    pthread_t thread;
+    int status;
+    pid_t child = fork();
+    if (child == 0) {
+        if (datadir_open(&dir, *state, &err) != ERR_OK || pthread_create(&thread, NULL, exit_later, NULL) != 0)
+            _exit(1);
+        syscall(SYS_exit, 0);
+    }
+    char path[32], line[64] = "";
+    snprintf(path, sizeof path, "/proc/%ld/stat", (long)child);
+    while (!strstr(line, ") Z")) {
+        FILE *file = fopen(path, "re");
+        assert_non_null(file);
+        assert_non_null(fgets(line, sizeof line, file));
+        fclose(file);
+    }
+    assert_ok(datadir_open(&dir, *state, &err));
+    datadir_close(&dir);
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(status, 0);
 }
 
 static void a_full_disk_is_named(void **state)
@@ -186,6 +223,7 @@ int main(void)
         IN_FOLDER(a_folder_is_made_and_remembers),
         IN_FOLDER(files_stay_in_the_folder_that_was_locked),
         IN_FOLDER(a_second_start_hears_who_holds_it),
+        IN_FOLDER(a_start_waits_for_a_holder_that_is_ending),
         IN_FOLDER(a_full_disk_is_named),
         IN_FOLDER(every_damaged_byte_of_the_identity_is_refused),
         IN_FOLDER(an_unfinished_first_start_is_cleared),
