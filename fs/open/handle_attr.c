@@ -336,6 +336,8 @@ static void setattr_size(struct fs_op *op)
     }
     const struct image *image = handle->image;
     bool shrinks = request->attr.st_size < image->file.attr.st_size && !image->removed;
+    if (shrinks)
+        fs_measure_disk(op->task.fs);
     if (shrinks && fs_status(op->task.fs)->refuses_space) {     /* no WRITE may follow to report it */
         op_answer_errno(op, ENOSPC);
         return;

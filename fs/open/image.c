@@ -294,18 +294,14 @@ static uint64_t bytes_in_flight(const struct image *image)
     return image->handles->uploads.queued_bytes + image->saving;
 }
 
-bool image_has_room(const struct image *image, uint64_t size, uint64_t written)
-{
-    return fits(image, size, written, bytes_in_flight(image));
-}
-
 #define MEASURE_STEP_BYTES (256 * KIB)
 
-void image_before_write(const struct image *image, uint64_t offset, uint64_t size)
+bool image_has_room(const struct image *image, uint64_t size, uint64_t written)
 {
     if (!image_is_dirty(image) || image_is_bare(image) ||
-        offset / MEASURE_STEP_BYTES != (offset + size) / MEASURE_STEP_BYTES)
+        (size - written) / MEASURE_STEP_BYTES != size / MEASURE_STEP_BYTES)
         fs_measure_disk(image->handles->fs);
+    return fits(image, size, written, bytes_in_flight(image));
 }
 
 /* ---- large files ---- */

@@ -139,11 +139,9 @@ bool image_is_bare(const struct image *image);
 bool image_begin(struct fs_op *op, struct image *image, bool empty, op_step step,
                  enum err_code *ret_code);
 /* Returns true if it can be saved with that size, or with its present one if that is larger, and
- * with so many more bytes written (fs_has_room). */
+ * with so many more bytes written (fs_has_room). The disk is measured for the first change of a
+ * save, and in steps during a large one. */
 bool image_has_room(const struct image *image, uint64_t size, uint64_t written);
-/* Has the disk measured for image_has_room before the first write of a save, and in steps during a
- * large one. */
-void image_before_write(const struct image *image, uint64_t offset, uint64_t size);
 /* Waits while bytes in flight make image_has_room false: the store may count them already. True:
  * step follows; then call it again unless step has an error. */
 bool image_await_room(struct fs_op *op, struct image *image, uint64_t size, uint64_t written,

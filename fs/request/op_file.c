@@ -206,7 +206,6 @@ static enum err_code write_stage(struct fs_op *op, struct handle *handle)
     uint64_t offset = write_offset(request, image);
     if (offset + request->data.size > staging->size_max && !request->is_page)
         return ERR_TOO_BIG;
-    image_before_write(image, offset, request->data.size);
     if (!image_has_room(image, offset + request->data.size, request->data.size))
         return ERR_NO_SPACE;                    /* few programs look at what close says */
     note_writer(op, handle);

@@ -72,20 +72,23 @@ wait $!
 is "" "$(ls "$mnt/.fs/conflicts")" "conflicts"
 rm "$ballast"
 
-# Saves of several entries, just after another program has taken the space. The shell must get the error.
-saves_after_filling() { # KIB-LEFT BYTES REDIRECTION
+# Saves just after another program has taken the space. The shell must get the error.
+refuses_after_filling() { # KIB-LEFT BYTES COMMAND: it may use $text of so many bytes, and $file
     until_it is_calm
     until_it test -e "$data/reserve"
     sleep 2             # the member is idle then
-    refuses "no space left" bash -c 'printf -v text "%$2s"
+    refuses "no space left" bash -c 'printf -v text "%$2s"; file=$5
         for _ in 1 2 3 4 5; do
             fallocate -l "$(($(df -k --output=avail "$3" | tail -n 1) - $1))K" "$4" 2>/dev/null && break
         done
-        echo "$text" '"$3"'"$5"' bash "$1" "$2" "$data" "$ballast" "$mnt/new"
+        '"$3" bash "$1" "$2" "$data" "$ballast" "$mnt/new"
     rm "$ballast"
 }
-saves_after_filling 1000 3000000 '>'
-saves_after_filling 0 100000 '>>'
+refuses_after_filling 1000 3000000 'echo "$text" >"$file"'
+refuses_after_filling 0 100000 'echo "$text" >>"$file"'
+refuses_after_filling 0 0 'true >"$file"'
+refuses_after_filling 0 0 'truncate -s 100 "$file"'
+grep -q "failed to truncate" "$work/refuses" || wrong "only close refuses a larger size"
 stop_mount
 start_mount
 is text "$(cat "$mnt/new")" "after a restart"
