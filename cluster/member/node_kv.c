@@ -75,7 +75,7 @@ static void error_status(const struct node *node, struct kv_status *ret)
         text = common->fault.text;
     else if (common->is_removed)
         text = node->removal.err.text;
-    else if (node->applier.no_space || logwriter_is_stuck(&node->writer))
+    else if (space_is_stalled(&node->space))
         text = "the disk is full: this member waits until space is freed on it";
     else if (node_was_refused_room(node))
         text = "the disk is full: only deleting works";

@@ -69,10 +69,15 @@ struct space {
 
 extern const struct part_ops space_part;
 
+/* Returns true if the member applies nothing, not even deletions, until space is freed. */
+static inline bool space_is_stalled(const struct space *space)
+{
+    return logwriter_is_stuck(space->writer) || space->applier->no_space;
+}
 /* Returns true if log or store was refused room and waits for it. */
 static inline bool space_was_refused(const struct space *space)
 {
-    return space->writer->no_space || logwriter_is_stuck(space->writer) || space->applier->no_space;
+    return space->writer->no_space || space_is_stalled(space);
 }
 /* Returns true if history is to be deleted for the disks: the alarm is raised, or this member's
  * disk is near it. */
