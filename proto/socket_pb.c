@@ -377,6 +377,7 @@ static Kv__SocketReport__Member *report_member_build(struct arena *arena, const 
     message->match_index = member->match_index;
     message->was_heard = member->was_heard;
     message->heard_ms = member->heard_ms;
+    message->is_low_on_disk = member->is_low_on_disk;
     return message;
 }
 
@@ -618,6 +619,7 @@ static struct status_member report_member_of(const Kv__SocketReport__Member *fro
         .is_self = from->is_self, .is_encrypted = from->is_encrypted,
         .has_match = from->has_match, .match_index = from->match_index,
         .was_heard = from->was_heard, .heard_ms = from->heard_ms,
+        .is_low_on_disk = from->is_low_on_disk,
     };
 }
 

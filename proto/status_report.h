@@ -24,7 +24,7 @@ struct status_member {
     struct status_member *next;
     uint64_t id;
     struct bytes name, address; /* empty: unknown */
-    bool is_voter, has_joined, is_leader, is_self, is_encrypted;
+    bool is_voter, has_joined, is_leader, is_self, is_encrypted, is_low_on_disk;
     bool has_match, was_heard;
     uint64_t match_index, heard_ms;
 };

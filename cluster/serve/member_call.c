@@ -39,6 +39,7 @@ static void list_one(const struct node *node, const struct membership_member *me
     if (more) {
         line.is_leader = more->is_leader;
         line.is_self = more->is_self;
+        line.is_low_on_disk = more->is_low;
         line.has_match = !more->is_self && status->leader_id == status->member_id;
         line.match_index = more->match_index;
         line.was_heard = !more->is_self && more->last_contact_ns;

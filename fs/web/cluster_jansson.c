@@ -48,11 +48,11 @@ static json_t *members_of(const struct status_report *list)
         terminal_shell_word(name, &word);
         json_array_append_new(
             members,
-            json_pack("{so so so sb sb sb sb so so}", "name", web_line(bytes_of_text(name)), "word",
-                      web_take_line(&word), "address", web_line(member->address), "isVoter",
+            json_pack("{so so so sb sb sb sb sb so so}", "name", web_line(bytes_of_text(name)),
+                      "word", web_take_line(&word), "address", web_line(member->address), "isVoter",
                       member->is_voter, "isLeader", member->is_leader, "isSelf", member->is_self,
-                      "hasJoined", member->has_joined, "match",
-                      number_if(is_known, (int64_t)member->match_index), "heardMs",
+                      "hasJoined", member->has_joined, "isLowOnDisk", member->is_low_on_disk,
+                      "match", number_if(is_known, (int64_t)member->match_index), "heardMs",
                       number_if(member->was_heard, (int64_t)member->heard_ms)));
         free(name);
     }

@@ -57,16 +57,10 @@ function figures(status) {
  * @param {Status} status
  * @param {Member} member
  */
-const isLowOnDisk = (status, member) => String(field(status, "low on disk") || "").split(", ").includes(member.name);
-
-/**
- * @param {Status} status
- * @param {Member} member
- */
 function lagOf(status, member) {
   if (member.isSelf)
     return number(Number(field(status, "lag")));
-  if (isLowOnDisk(status, member))
+  if (member.isLowOnDisk)
     return element("span.muted", {title: "It may have received changes that it cannot apply"}, "–");
   if (member.match !== null)
     return number(Math.max(0, Number(field(status, "index")) - member.match));
@@ -81,7 +75,7 @@ function members(status) {
     member.isLeader ? badge("leader") : member.isVoter ? "voter" : "learner",
     !member.hasJoined ? badge("absent", "not joined")
       : isMissing(status, member) ? badge("failed", "missing")
-        : isLowOnDisk(status, member) ? badge("late", "low on disk") : badge("applied", "up"),
+        : member.isLowOnDisk ? badge("late", "low on disk") : badge("applied", "up"),
     lagOf(status, member),
     member.heardMs === null ? "" : member.heardMs < 2000 ? "now" : `${duration(member.heardMs)} ago`,
     tag("span.mono", member.address),

@@ -33,6 +33,7 @@ interface Member {
   isLeader: boolean;
   isSelf: boolean;
   hasJoined: boolean;
+  isLowOnDisk: boolean;
   match: number | null;
   heardMs: number | null;
 }
