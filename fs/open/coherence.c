@@ -566,6 +566,12 @@ bool coherence_has_locked(const struct open_file *file, pid_t process)
     return has_locked(file, process, false);
 }
 
+bool coherence_has_overtaken(const struct image *image)
+{
+    const struct image *coherent = image->node->open->coherent;
+    return coherent && image_is_bare(image) && coherent->file.origin > image->changed_after;
+}
+
 struct image *coherence_image_for(const struct fs_op *op)
 {
     struct image *image = op->node->open->coherent;

@@ -69,6 +69,8 @@ bool coherence_before_open(struct fs_op *op, op_step step);
 bool coherence_has_locked(const struct open_file *file, pid_t process);
 /* Returns true also if it may have inherited that handle by fork(2). */
 bool coherence_is_holder(const struct open_file *file, pid_t process);
+/* Returns true if image is a bare truncation of a locked file that has been written since. */
+bool coherence_has_overtaken(const struct image *image);
 /* Returns the coherent image, if the caller of the OPEN op is one of those that lock the file. */
 struct image *coherence_image_for(const struct fs_op *op);
 /* Moves handle to newer; with it all joined handles, if it shows the coherent image. */

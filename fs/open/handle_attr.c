@@ -38,7 +38,7 @@ static struct handle *find_handle(const struct node *node, pid_t pid, bool (*wan
     return best;
 }
 
-/* A rewrite with nothing of its own to show gives way to later changes of this host. */
+/* A rewrite with nothing of its own to show gives way to later changes of this host, and under a lock to those of any. */
 static bool wants_any(const struct handle *handle)
 {
     const struct image *image = handle->image;
@@ -47,7 +47,7 @@ static bool wants_any(const struct handle *handle)
         return !image->owes_truncation;
     if (!image_is_dirty(image))
         return !file->coherent && file->own_last <= image->file.mod_revision;
-    return !image->yields || file->own_last <= image->changed_after;
+    return !coherence_has_overtaken(image) && (!image->yields || file->own_last <= image->changed_after);
 }
 
 /* Takes attribute changes: its file was just made, or it has something to save. */

@@ -58,12 +58,6 @@ bool inode_may_append(const struct node *node, pid_t thread)
     return false;
 }
 
-/* Returns true if the locked file was written after the last change of image. */
-static bool is_overtaken(const struct node *node, const struct image *image)
-{
-    return node->open->coherent->file.origin > image->changed_after;
-}
-
 /* A rewrite that has only truncated may be waiting for the lock that another program holds. */
 static bool is_owning_rewrite(const struct node *node, const struct image *image)
 {
@@ -71,11 +65,10 @@ static bool is_owning_rewrite(const struct node *node, const struct image *image
     if (!handle || !image_is_dirty(image))
         return false;
     bool may_be_waiting = image_is_bare(image) && inode_shows(node, node->open->coherent);
-    if (!(handle->flags & O_APPEND))
-        return is_mapper(handle) && !may_be_waiting;
-    if (image->yields || (may_be_waiting && is_overtaken(node, image)))
-        return false;
-    return !may_be_waiting || coherence_is_holder(node->open, handle->opener.group);
+    if (handle->flags & O_APPEND)
+        return !image->yields && !coherence_has_overtaken(image) &&
+               (!may_be_waiting || coherence_is_holder(node->open, handle->opener.group));
+    return is_mapper(handle) && !may_be_waiting;
 }
 
 /* Returns true if image is the bare truncation of a holder that may append at node. RELEASE saves
@@ -83,7 +76,7 @@ static bool is_owning_rewrite(const struct node *node, const struct image *image
 static bool precedes_append(const struct node *node, const struct image *image)
 {
     if (!node->open->coherent || !image->is_apart || !image_is_bare(image) || image->is_replaced ||
-        list_is_empty(&image->shown_by) || is_overtaken(node, image))
+        list_is_empty(&image->shown_by) || coherence_has_overtaken(image))
         return false;
     pid_t opener = container_of(image->shown_by.next, struct handle, of_image)->opener.group;
     return inode_may_append(node, opener) && coherence_is_holder(node->open, opener);
