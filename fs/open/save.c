@@ -796,6 +796,19 @@ static void save_cancel(struct fs_op *op)
     op->step(op, ERR_CANCELED);
 }
 
+/* An interrupted op goes on before op_park returns, and may save, abandon or close the image. */
+static void save_for(struct image *image, struct fs_op *op, struct list *where)
+{
+    image_ref(image);
+    if (op)
+        op_park(op, where, save_cancel);
+    if (save_is_running(&image->save))
+        turns_hurry(image);
+    else if (!image->removed && image_is_dirty(image))
+        save_start(image, SAVE_ALL);
+    image_unref(image);
+}
+
 void image_save(struct image *image, struct fs_op *op, op_step step)
 {
     struct save *save = &image->save;
@@ -807,19 +820,12 @@ void image_save(struct image *image, struct fs_op *op, op_step step)
         bool started = save->state != SAVE_QUEUED;
         bool joins = save->scope == SAVE_NAME ? !staging_is_dirty(&image->staging)
                                         : !started || !staging_is_live(&image->staging);
-        if (op)
-            op_park(op, joins ? &image->save.waiting : &image->save.queued, save_cancel);
-        turns_hurry(image);
-        return;
+        save_for(image, op, joins ? &save->waiting : &save->queued);
+    } else if (!image->removed && image_is_dirty(image)) {
+        save_for(image, op, &save->waiting);
+    } else if (op) {
+        step(op, idle_outcome(image));
     }
-    if (image->removed || !image_is_dirty(image)) {
-        if (op)
-            step(op, idle_outcome(image));
-        return;
-    }
-    if (op)
-        op_park(op, &image->save.waiting, save_cancel);
-    save_start(image, SAVE_ALL);
 }
 
 void image_save_name(struct image *image, struct fs_op *op, op_step step)

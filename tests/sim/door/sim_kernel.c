@@ -31,8 +31,12 @@ static bool sim_answer(struct kernel *kernel, void *token, enum kernel_kind kind
 
 static void sim_expect_interrupt(struct kernel *kernel, void *token, struct fs_op *op)
 {
-    (void)kernel;
+    struct sim_kernel *sim = container_of(kernel, struct sim_kernel, kernel);
     ((struct sim_call *)token)->op = op;
+    if (!sim->interrupts_next)
+        return;
+    sim->interrupts_next = false;
+    op_interrupt(op);
 }
 
 static size_t sim_add_entry(struct kernel *kernel, void *token, uint8_t *to, size_t room,

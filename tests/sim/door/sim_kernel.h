@@ -34,6 +34,7 @@ struct sim_kernel {
     struct fs *fs;
     struct list calls;
     bool refuse_next;                   /* the caller of the next answer has gone */
+    bool interrupts_next;               /* the next request that waits has been interrupted already */
     pthread_mutex_t mutex;              /* notes come from two threads */
     struct kernel_note notes[SIM_NOTES_MAX];
     size_t note_count;                  /* names in notes are not kept */

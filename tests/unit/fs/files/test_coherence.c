@@ -178,6 +178,18 @@ static void an_unlock_fails_with_its_save_and_nothing_is_saved_later(void **stat
     assert_value(mount, "/f", "old");
 }
 
+static void the_close_of_a_killed_holder_saves_once(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    struct sim_file file = open_as(mount, "f", O_RDWR, FIRST);
+    assert_int_equal(lock(mount, &file, F_WRLCK), 0);
+    assert_int_equal(sim_write(mount, &file, 0, "new"), 0);
+    mount->kernel.interrupts_next = true;
+    assert_int_equal(sim_close(mount, &file), -EINTR);
+    assert_value(mount, "/f", "new");
+}
+
 static void a_bare_truncation_yields_to_a_later_save(void **state)
 {
     struct sim_mount *mount = *state;
@@ -370,6 +382,7 @@ int main(void)
         WITH_FILES(a_refused_write_leaves_a_new_file_to_its_other_writer),
         WITH_FILES(changes_without_a_lock_are_not_merged_by_a_later_one),
         WITH_FILES(an_unlock_fails_with_its_save_and_nothing_is_saved_later),
+        WITH_FILES(the_close_of_a_killed_holder_saves_once),
         WITH_FILES(a_bare_truncation_yields_to_a_later_save),
         WITH_FILES(a_bare_truncation_keeps_what_another_host_saves_after_it),
         WITH_FILES(a_truncation_removes_earlier_appends_and_keeps_later_ones),
