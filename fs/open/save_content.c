@@ -201,7 +201,7 @@ static void on_truncated_read(struct fs_task *task, enum err_code code)
     save->truncated_size = truncated.size;
     if (code != ERR_OK && code != ERR_COMPACTED)
         save_end(image_of(save), code);
-    else if (truncated.size == 0)
+    else if (truncated.size == 0 || save->content.size <= truncated.size) /* no append */
         save_yield(image_of(save));
     else
         prefix_check(task, &save->content, &truncated, on_compared);

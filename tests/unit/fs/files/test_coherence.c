@@ -210,8 +210,8 @@ static void a_bare_truncation_yields_to_a_later_save(void **state)
 static void a_bare_truncation_keeps_what_another_host_saves_after_it(void **state)
 {
     struct sim_mount *mount = *state;
-    const char *later[] = {"old appended", "rewritten", "o"},
-               *left[] = {"appended", "rewritten", "o"};
+    const char *later[] = {"old appended", "rewritten", "o", "old "},
+               *left[] = {"appended", "rewritten", "o", "old "};
     for (size_t i = 0; i < ARRAY_COUNT(later); i++) {
         kv_direct_other_put(&mount->direct, "/f", "old ");
         struct sim_file file = open_as(mount, "f", O_WRONLY | O_TRUNC, FIRST);
