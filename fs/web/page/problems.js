@@ -68,7 +68,8 @@ function ofField(status, name, text) {
       Number(field(status, "quota_used")) > Number(field(status, "quota_limit")) / 2)
     return {...warning("Raise it:", QUOTA_COMMAND), text: "History is deleted early, because of the quota."};
   if (name === "history" && text.endsWith("disk nearly full") && Number(field(status, "disk_free")) < LOW_DISK)
-    return {isUrgent: false, ...diskAdvice(status), text: "History is deleted early, for the disk."};
+    return {isUrgent: false, text: "History was deleted early, because a disk was nearly full.",
+      advice: "That happens whenever the leader has less than 192 MiB free, and during an alarm."};
   if (name === "clock_behind_s")
     return {isUrgent: false, text: `The clock of this host is ${text} s behind.`, advice: "Synchronize it:",
       command: "timedatectl set-ntp true"};
