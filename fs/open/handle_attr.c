@@ -19,12 +19,12 @@
 static int rank(const struct image *image)
 {
     if (image_is_dirty(image))
-        return image->is_replaced ? 2 : 3;
+        return image->is_replaced || (!image->is_apart && image_is_bare(image)) ? 2 : 3;
     return image == image->node->open->coherent;
 }
 
-/* The wanted one of this process's handles on the node: of those with unsaved changes if there is one (a replaced
- * truncation comes last), else of those under a lock, else of all, the last opened. */
+/* The wanted one of this process's handles on the node: of those with unsaved changes if there is one (a truncation
+ * that is replaced, or in place, comes last), else of those under a lock, else of all, the last opened. */
 static struct handle *find_handle(const struct node *node, pid_t pid, bool (*wants)(const struct handle *))
 {
     struct handle *best = NULL;
@@ -103,8 +103,9 @@ static struct image *image_for(const struct node *node, pid_t pid, bool (*wants)
     if (!node_is_open(node))
         return NULL;
     const struct handle *handle = find_handle(node, pid, wants);
-    if (!handle && node->open->coherent && wants == wants_any)
-        handle = find_inherited(node, pid);
+    const struct handle *inherited = node->open->coherent && wants == wants_any ? find_inherited(node, pid) : NULL;
+    if (inherited && (!handle || rank(inherited->image) > rank(handle->image)))
+        handle = inherited;
     if (handle)
         return handle->image;
     return node->pending ? container_of(node->open->images.next, struct image, of_file) : NULL;
