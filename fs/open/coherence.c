@@ -1,6 +1,7 @@
 #include "fs/open/coherence.h"
 
 #include <errno.h>
+#include <fcntl.h>
 
 #include "fs/kernel/pager.h"
 #include "fs/open/handle.h"
@@ -389,13 +390,16 @@ bool coherence_write_back(struct fs_op *op, const struct node *node, op_step ste
     return pager_run(op, node->open, choose_write_back, step);
 }
 
+static bool is_holders_rewrite(const struct handle *handle)
+{
+    return handle->image->is_apart && handle->image->follows_lock && !handle->refused;
+}
+
 void coherence_end_rewrites(const struct node *node)
 {
-    FOR_EACH_HANDLE(link, node->open) {
-        struct handle *handle = handle_at(link);
-        if (handle->image->is_apart && handle->image->follows_lock && !handle->refused)
-            join(handle, false);
-    }
+    FOR_EACH_HANDLE(link, node->open)
+        if (is_holders_rewrite(handle_at(link)))
+            join(handle_at(link), false);
 }
 
 /* Another program's rewrite is complete only when it is closed. An empty new file is saved then,
@@ -468,6 +472,22 @@ static bool is_unsaved_rewrite(const struct handle *handle)
     return handle && handle->image->is_apart && image_is_dirty(handle->image);
 }
 
+/* Turns the rewrites of the holder that op comes from into updates in place, because their close
+ * would replace what op changes. Returns true if there was one. */
+static bool end_own_rewrites(const struct fs_op *op)
+{
+    bool has_ended = false;
+    FOR_EACH_HANDLE(link, op->node->open) {
+        struct handle *handle = handle_at(link);
+        if (!is_holders_rewrite(handle) ||
+            !process_has(op->task.fs->handles->processes, &handle->opener, op->request.pid))
+            continue;
+        join(handle, false);
+        has_ended = true;
+    }
+    return has_ended;
+}
+
 bool coherence_prepare(struct fs_op *op, op_step step)
 {
     const struct open_file *file = op->node->open;
@@ -484,8 +504,9 @@ bool coherence_prepare(struct fs_op *op, op_step step)
     if (inode_is_page_read(op) ? !inode_shows(op->node, file->coherent)
                                : handle && handle->image != file->coherent)
         return false;
-    return is_behind(file) ? catch_up(op, choose_exclusive, step)
-                           : update_if_needed(op, choose_exclusive, step);
+    if ((handle && kind != KERNEL_READ && end_own_rewrites(op)) || is_behind(file))
+        return catch_up(op, choose_exclusive, step);
+    return update_if_needed(op, choose_exclusive, step);
 }
 
 /* A holder's rewrite that has been saved shares its pages with the holder's other maps. */
@@ -515,6 +536,9 @@ bool coherence_publish(struct fs_op *op, const struct image *image, op_step step
 
 bool coherence_update(struct fs_op *op, op_step step)
 {
+    /* The kernel takes the position after an append from the size that it had before. */
+    if (op->request.kind == KERNEL_OPEN && op->request.flags & O_APPEND && end_own_rewrites(op))
+        return catch_up(op, choose_update, step);
     return update_if_needed(op, choose_update, step);
 }
 

@@ -5,7 +5,7 @@
  *
  *   - the handle of the lock; if it was opened with O_TRUNC, it stops being a rewrite;
  *   - the other handles of the locking process and of that handle's opener, except rewrites
- *     with unsaved data;
+ *     with unsaved data, until their process changes the file through a joined handle;
  *   - those of other processes, if the locking process may have inherited one of them, or they the
  *     handle of the lock.
  *

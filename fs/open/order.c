@@ -122,9 +122,21 @@ void order_on_change(struct image *image, const struct handle *handle)
     image->owes_truncation = image->yields = image->is_replaced = false;
 }
 
+/* Otherwise the next change in place would take them over, and remove what the rewrite wrote. */
+static void end_replaced_truncations(const struct image *rewrite)
+{
+    LIST_FOR_EACH(link, &rewrite->node->open->images) {
+        struct image *other = container_of(link, struct image, of_file);
+        if (other->is_apart && other->is_replaced && !other->removed && is_idle_truncation(other))
+            take_truncation(other);
+    }
+}
+
 void order_end_rewrite(struct image *image)
 {
     record_touch(&image->record);
+    if (image_is_dirty(image) && !image_is_bare(image))
+        end_replaced_truncations(image);
     image->is_apart = image->follows_lock = false;
     image->yields |= is_idle_truncation(image);
     if (image->owes_truncation)

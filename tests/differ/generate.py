@@ -271,7 +271,7 @@ class Generator:
         return self.emit(process.name, "load", name, *self.pick_span(file, start, end))
 
     def pick_usable_fd(self, process: Process, file: File, mode: Callable[[OpenFile], bool]) -> str:
-        usable = file.hidden_by() or file.opens
+        usable = file.hidden_by() if file.hidden_by() and self.chance(0.7) else file.opens
         return self.pick_fd(process, lambda each: each in usable and mode(each))
 
     def observe(self, process: Process, file: File, lock: Lock) -> bool:

@@ -144,6 +144,8 @@ class Model:
             opened = OpenFile(file, flags, process)
             if "trunc" in flags:
                 self.begin_rewrite(process, opened)
+            elif "append" in flags:
+                self.end_rewrite(self.continued_rewrite(process, opened))
         file.opens.append(opened)
         process.fds[fd] = opened
 
@@ -222,6 +224,11 @@ class Model:
         opened.file.rewriter = None
         opened.file.truncators = []
         self.note_change(opened.file, opened)
+
+    def end_rewrite(self, rewrite: OpenFile | None) -> None:
+        if rewrite:
+            rewrite.is_rewrite = False
+            self.publish(rewrite)
 
     def note_change(self, file: File, opened: OpenFile | None) -> None:
         file.is_changed = True
@@ -324,9 +331,22 @@ class Model:
             start, end = min(start, file.size), INFINITY
         require(start < end and process.holds(file, False, start, end), "read without a lock")
 
+    def continued_rewrite(self, process: Process, opened: OpenFile) -> OpenFile | None:
+        """Return the holder's own rewrite, which a change through `opened` makes visible."""
+        file = opened.file
+        rewriter = file.rewriter
+        lockers = [getattr(lock.owner, "opener", lock.owner) for lock in file.locks.held]
+        is_own = rewriter and rewriter.opener is process and opened.opener is process
+        is_written = file.size > 0 and not opened.is_rewrite
+        return rewriter if is_own and is_written and process in lockers else None
+
     def change(self, process: Process, file: File, opened: OpenFile | None, start: int,
-               end: int) -> None:
-        self.require_visible(file, opened)
+               end: int, is_mapped: bool = False) -> None:
+        rewrite = None
+        # The kernel would take the position after an append from the size before the rewrite.
+        if opened and not is_mapped and "append" not in opened.flags:
+            rewrite = self.continued_rewrite(process, opened)
+        self.require_visible(file, rewrite or opened)
         require(not opened or opened.can_write(), "not open for writing")
         if end > file.size:
             start, end = min(start, file.size), INFINITY
@@ -334,6 +354,7 @@ class Model:
         if opened and opened.is_rewrite:
             require(process.holds(file, True), "a rewrite needs a lock on the whole file")
             file.rewriter = opened
+        self.end_rewrite(rewrite)
         self.note_change(file, opened)
 
     def read_at(self, process: Process, opened: OpenFile, offset: int, size: int) -> int:
@@ -403,7 +424,7 @@ class Model:
 
     def do_store(self, process: Process, name: str, _fill: str, offset: int, size: int) -> None:
         opened = self.get_mapped(process, name, offset, size)
-        self.change(process, opened.file, opened, offset, offset + size)
+        self.change(process, opened.file, opened, offset, offset + size, is_mapped=True)
 
 
 def plan(steps: list[Step]) -> list[Planned]:
