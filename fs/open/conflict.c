@@ -561,14 +561,16 @@ static void keep_on_flat(struct flat *flat, enum err_code code)
 bool conflict_keep(struct image *image, enum err_code code, conflict_kept then)
 {
     struct conflicts *conflicts = image->handles->conflicts;
-    if (image->conflict_kept || !has_written(&image->staging))
+    bool is_final = code == ERR_CONFLICT || code == ERR_NOT_FOUND;
+    /* A truncation may be saved after its close, and then nothing else shows that it has failed. */
+    if (image->conflict_kept || !(has_written(&image->staging) || (!is_final && image_empties_file(image))))
         return false;
     struct keeping *keeping = mem_xzalloc(sizeof(*keeping));
     keeping->image = image;
     keeping->then = then;
     keeping->conflict = conflict_new(conflicts, image);
     keeping->reason = reason_of(image, code);
-    keeping->is_final = code == ERR_CONFLICT || code == ERR_NOT_FOUND;
+    keeping->is_final = is_final;
     keeping->record = record_of(image, keeping);
     image->conflict_kept = true;
     keeping->errand.conflicts = conflicts;
@@ -586,7 +588,7 @@ static void on_refused_kept(struct image *image, enum err_code code)
 
 void conflict_keep_refused(struct image *image, enum err_code code)
 {
-    if (!conflict_keep(image_ref(image), code, on_refused_kept))
+    if (has_written(&image->staging) && !conflict_keep(image_ref(image), code, on_refused_kept))
         image_unref(image);
 }
 

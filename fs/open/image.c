@@ -183,6 +183,13 @@ bool image_is_bare(const struct image *image)
     return image->node->pending && !staging_is_dirty(staging);
 }
 
+bool image_empties_file(const struct image *image)
+{
+    const struct staging *staging = &image->staging;
+    return staging->begun && staging_has_content(staging) && staging_view(staging)->size == 0 &&
+           image->file.attr.st_size > 0 && !image->removed && !image->is_replaced;
+}
+
 void image_update_pins(struct node *node)
 {
     node->pinned_revision = 0;

@@ -129,6 +129,8 @@ void image_attr(const struct image *image, struct stat *ret);
 bool image_is_dirty(const struct image *image);
 /* Whether nothing was written to it, and only an emptied or empty file is to be saved. */
 bool image_is_bare(const struct image *image);
+/* Returns true if its save would empty a file that has content. */
+bool image_empties_file(const struct image *image);
 
 /* ---- changing it ---- */
 

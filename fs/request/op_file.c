@@ -349,6 +349,16 @@ static void flush_on_saved(struct fs_op *op, enum err_code code)
         flush_on_published(op, code);
 }
 
+/* A truncation that this close does not publish may be saved by RELEASE, which cannot report an error. */
+static enum err_code foreseen_failure(struct fs_op *op, const struct handle *handle)
+{
+    struct fs *fs = op->task.fs;
+    if (!handle->changed || handle->refused || !image_empties_file(handle->image) ||
+        !process_has(fs->handles->processes, &handle->opener, op->request.pid))
+        return ERR_OK;
+    return fs_quorum_is_lost(fs) ? ERR_NO_LEADER : fs_status(fs)->refuses_space ? ERR_NO_SPACE : ERR_OK;
+}
+
 void op_flush(struct fs_op *op)
 {
     struct handle *handle = handle_of(op);
@@ -357,9 +367,9 @@ void op_flush(struct fs_op *op)
     else if ((handle->writable || (handle->is_creator && op->node->pending)) && !handle->refused && publishes(op, handle))
         image_save(handle->image, op, flush_on_saved);
     else if (handle->is_rewriter)               /* a link or a rename may have saved it */
-        flush_on_saved(op, ERR_OK);
+        flush_on_saved(op, foreseen_failure(op, handle));
     else
-        flush_on_published(op, ERR_OK);
+        flush_on_published(op, foreseen_failure(op, handle));
 }
 
 void op_fsync(struct fs_op *op)

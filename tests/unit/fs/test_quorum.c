@@ -318,6 +318,29 @@ static void test_local_reads_go_on(void **state)
     end_places(mount, &places);
 }
 
+/* cp /dev/null f: its only close does not save. */
+static void test_a_truncation_is_not_dropped_silently(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file;
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    for (size_t is_known = 0; is_known < 2; is_known++) {
+        assert_int_equal(sim_open_path(mount, "f", O_WRONLY | O_TRUNC, P1, &file), 0);
+        if (is_known)
+            lose(mount, LOST_NS);
+        mount->fs->status_ms = 0;
+        assert_int_equal(sim_flush(mount, &file, P1), is_known ? -EROFS : 0);
+        lose(mount, LOST_NS);
+        sim_release(mount, &file);
+        sim_mount_settle(mount);
+        regain(mount);
+        mount->fs->status_ms = 0;
+        assert_value(mount, "/f", "old");
+        assert_int_equal(conflicts_count(mount->fs), is_known + 1);
+        assert_int_equal(conflicts_get(mount->fs, is_known)->size, 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -328,6 +351,7 @@ int main(void)
         WITH_MOUNT(test_who_comes_late_does_not_wait_long),
         WITH_MOUNT(test_a_quorum_that_goes_meanwhile),
         WITH_MOUNT(test_local_reads_go_on),
+        WITH_MOUNT(test_a_truncation_is_not_dropped_silently),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
