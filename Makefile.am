@@ -24,7 +24,7 @@ EXTRA_DIST = LICENSE NEWS README.md .clang-format .clang-tidy .shellcheckrc .ci/
 AM_TESTS_ENVIRONMENT = \
 	SRCDIR='$(abs_top_srcdir)'; BUILDDIR='$(abs_top_builddir)'; export SRCDIR BUILDDIR;
 TEST_EXTENSIONS = .sh
-LOG_COMPILER = timeout -k 5 900 $(top_srcdir)/tests/isolate
+LOG_COMPILER = timeout -k 5 900 $(top_srcdir)/tests/isolate --network
 SH_LOG_COMPILER = $(LOG_COMPILER) $(SHELL)
 
 include proto/local.mk
