@@ -33,8 +33,6 @@ include mvcc/local.mk
 include cluster/local.mk
 include fs/local.mk
 include fs/hook/local.mk
-include fs/history/local.mk
-include fs/web/local.mk
 include tests/local.mk
 include contrib/local.mk
 

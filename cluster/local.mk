@@ -3,24 +3,24 @@ noinst_LIBRARIES += libcluster.a
 
 libcluster_a_SOURCES =
 
-# host: clock, threads, data folder
+# platform: clock, threads, data folder
 libcluster_a_SOURCES += \
-	cluster/host/client_folder.c cluster/host/client_folder.h \
-	cluster/host/clock.c cluster/host/clock.h \
-	cluster/host/configured.c cluster/host/configured.h \
-	cluster/host/datadir.c cluster/host/datadir.h \
-	cluster/host/folder_lock.c cluster/host/folder_lock.h \
-	cluster/host/foreign.c cluster/host/foreign.h \
-	cluster/host/founding.c cluster/host/founding.h \
-	cluster/host/path.c cluster/host/path.h \
-	cluster/host/remains.c cluster/host/remains.h \
-	cluster/host/net_address.c cluster/host/net_address.h \
-	cluster/host/settler.h \
-	cluster/host/settler_uv.c \
-	cluster/host/socket_owner.c cluster/host/socket_owner.h \
-	cluster/host/textfile.c cluster/host/textfile.h \
-	cluster/host/worker.h \
-	cluster/host/worker_threads.c
+	cluster/platform/client_folder.c cluster/platform/client_folder.h \
+	cluster/platform/clock.c cluster/platform/clock.h \
+	cluster/platform/configured.c cluster/platform/configured.h \
+	cluster/platform/datadir.c cluster/platform/datadir.h \
+	cluster/platform/folder_lock.c cluster/platform/folder_lock.h \
+	cluster/platform/foreign.c cluster/platform/foreign.h \
+	cluster/platform/founding.c cluster/platform/founding.h \
+	cluster/platform/path.c cluster/platform/path.h \
+	cluster/platform/remains.c cluster/platform/remains.h \
+	cluster/platform/net_address.c cluster/platform/net_address.h \
+	cluster/platform/settler.h \
+	cluster/platform/settler_uv.c \
+	cluster/platform/socket_owner.c cluster/platform/socket_owner.h \
+	cluster/platform/textfile.c cluster/platform/textfile.h \
+	cluster/platform/worker.h \
+	cluster/platform/worker_threads.c
 
 # membership: the replicated member list
 libcluster_a_SOURCES += \
@@ -183,13 +183,17 @@ include cluster/mirror/local.mk
 
 include cluster/command/local.mk
 
+include cluster/command/history/local.mk
+
+include cluster/command/web/local.mk
+
 # What a membership looks like on the wire; written and read by membership.c.
 EXTRA_DIST += proto/schema/member.proto
 libcluster_a_CFLAGS = $(AM_CFLAGS) $(UV_CFLAGS) $(NGHTTP2_CFLAGS) $(JANSSON_CFLAGS) $(PROTOBUF_C_CFLAGS) \
 	$(ZLIB_CFLAGS) $(HTTP_CFLAGS)
 $(libcluster_a_OBJECTS): | $(SCHEMA_H)
 dist_man_MANS += cluster/concordfs.8
-EXTRA_DIST += cluster/README.md cluster/host/README.md cluster/membership/README.md \
+EXTRA_DIST += cluster/README.md cluster/platform/README.md cluster/membership/README.md \
 	cluster/net/README.md cluster/rpc/README.md cluster/client/README.md cluster/peer/README.md \
 	cluster/write/README.md cluster/member/README.md cluster/api/README.md cluster/start/README.md \
 	cluster/serve/README.md cluster/command/README.md
@@ -203,7 +207,6 @@ libraft_a_SOURCES = \
 	cluster/raft/log.c \
 	cluster/raft/message.c \
 	cluster/raft/outbox.c \
-	cluster/raft/print.c cluster/raft/print.h \
 	cluster/raft/progress.c \
 	cluster/raft/quorum.c \
 	cluster/raft/raft.c cluster/raft/raft.h cluster/raft/raft_internal.h \
@@ -214,8 +217,3 @@ libraft_a_SOURCES = \
 	cluster/raft/snapshot.c \
 	cluster/raft/status.c
 EXTRA_DIST += cluster/raft/README.md
-
-# command: compact --scrub
-libcluster_a_SOURCES += cluster/command/scrub.c cluster/command/scrub.h \
-	cluster/command/repack.c cluster/command/repack.h \
-	cluster/command/file_locks.c cluster/command/file_locks.h

@@ -50,6 +50,7 @@ finds cluster/a.c '#include "mvcc/store_internal.h"' 'is for mvcc alone'
 finds fs/op.c '#include "proto/kv.h"' ''
 finds fs/op.c '#include "cluster/node.h"' direction
 finds fs/op.c '#include "mvcc/store.h"' direction
+finds fs/web/a.c '#include "cluster/node.h"' direction
 finds fs/program/main.c '#include "cluster/node.h"' ''
 finds fs/program/cmd_mount.c '#include "cluster/node.h"' ''
 finds wal/a.c '#include "tests/test.h"' direction

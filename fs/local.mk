@@ -9,10 +9,10 @@ libfs_a_SOURCES += \
 	fs/tree/lookup_cache.c fs/tree/lookup_cache.h fs/tree/task.c fs/tree/task.h \
 	fs/tree/fs.c fs/tree/fs.h fs/tree/intent.c fs/tree/intent.h fs/tree/interrupt.c \
 	fs/tree/interrupt.h fs/tree/kernel.h \
-	fs/tree/layout.c fs/tree/layout.h fs/tree/nodes.c fs/tree/nodes.h fs/tree/op.c fs/tree/op.h \
+	fs/tree/nodes.c fs/tree/nodes.h fs/tree/op.c fs/tree/op.h \
 	fs/tree/process.c fs/tree/process.h fs/tree/tree.c fs/tree/tree.h \
 	fs/tree/ids.c fs/tree/ids.h fs/tree/record.c fs/tree/record.h \
-	fs/tree/acl.c fs/tree/acl.h fs/tree/mount_lease.c fs/tree/mount_lease.h fs/tree/xattr.c fs/tree/xattr.h
+	fs/tree/mount_lease.c fs/tree/mount_lease.h
 
 # kernel: the FUSE descriptor, invalidation, inotify
 libfs_a_SOURCES += \

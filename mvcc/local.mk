@@ -64,7 +64,7 @@ libmvcc_a_SOURCES += \
 	mvcc/home/content.c mvcc/home/content.h \
 	mvcc/home/home_internal.h mvcc/home/home_leveldb.c mvcc/home/home_leveldb_copy.c \
 	mvcc/home/home_leveldb_rewrite.c mvcc/home/room.c mvcc/home/room.h \
-	mvcc/home/home_manifest.c mvcc/home/home_memory.c mvcc/home/manifest.c mvcc/home/manifest.h \
+	mvcc/home/home_manifest.c mvcc/home/manifest.c mvcc/home/manifest.h \
 	mvcc/home/load.c mvcc/home/load.h \
 	mvcc/home/preflight.c mvcc/home/preflight.h mvcc/home/restore.c mvcc/home/restore.h
 

@@ -30,6 +30,7 @@ libbase_a_SOURCES = \
 noinst_LIBRARIES += libproto.a
 
 libproto_a_SOURCES = \
+	proto/acl.c proto/acl.h \
 	proto/auth.c proto/auth.h \
 	proto/author.c proto/author.h \
 	proto/entry_put.c proto/entry_put.h \
@@ -39,6 +40,7 @@ libproto_a_SOURCES = \
 	proto/history_edit.c proto/history_edit.h \
 	proto/kv.c proto/kv.h \
 	proto/kv_pb.c proto/kv_pb.h \
+	proto/layout.c proto/layout.h \
 	proto/level.h \
 	proto/message_pb.c proto/message_pb.h \
 	proto/meta.c proto/meta.h proto/pieces.c proto/pieces.h \
@@ -48,7 +50,8 @@ libproto_a_SOURCES = \
 	proto/socket_pb.c \
 	proto/status.c proto/status.h \
 	proto/status_report.c proto/status_report.h \
-	proto/companion.h proto/when.c proto/when.h
+	proto/companion.h proto/when.c proto/when.h \
+	proto/xattr.c proto/xattr.h
 nodist_libproto_a_SOURCES = $(SCHEMA_C) $(SCHEMA_H)
 libproto_a_CPPFLAGS = $(AM_CPPFLAGS) $(PROTOBUF_C_CFLAGS)
 

@@ -2,7 +2,7 @@
 
 # the member: each links what its folder may use
 CLUSTER_LIBS = libcluster.a libraft.a libmvcc.a libwal.a libproto.a libbase.a
-CLUSTER_LDADD = $(CLUSTER_LIBS) $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) $(NET_LIBS) $(CMOCKA_LIBS) -lpthread
+CLUSTER_LDADD = libsimhome.a $(CLUSTER_LIBS) $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) $(NET_LIBS) $(CMOCKA_LIBS) -lpthread
 EXTRA_DIST += tests/sim/door/sim_worker.h
 
 # a net without a kernel
@@ -162,9 +162,9 @@ tests_unit_cluster_test_logwriter_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_logwriter_LDADD = libsimdisk.a $(CLUSTER_LDADD)
 
 UNIT += tests/unit/cluster/test_apply
-tests_unit_cluster_test_apply_SOURCES = tests/unit/cluster/test_apply.c tests/sim/door/sim_worker.c $(RAFT_STORAGE)
+tests_unit_cluster_test_apply_SOURCES = tests/unit/cluster/test_apply.c tests/sim/door/sim_worker.c
 tests_unit_cluster_test_apply_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_cluster_test_apply_LDADD = $(CLUSTER_LDADD)
+tests_unit_cluster_test_apply_LDADD = librafttest.a $(CLUSTER_LDADD)
 
 UNIT += tests/unit/cluster/test_worker
 tests_unit_cluster_test_worker_CFLAGS = $(UNIT_CFLAGS)

@@ -30,10 +30,6 @@ tests_unit_fs_test_process_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_test_process_LDADD = libfs.a libproto.a libbase.a $(CMOCKA_LIBS) -lpthread
 
 # names, nodes, options
-UNIT += tests/unit/fs/test_layout
-tests_unit_fs_test_layout_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_fs_test_layout_LDADD = libfs.a libproto.a libbase.a $(CMOCKA_LIBS)
-
 UNIT += tests/unit/fs/test_nodes
 tests_unit_fs_test_nodes_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_test_nodes_LDADD = libfs.a libbase.a $(CMOCKA_LIBS)

@@ -2,11 +2,11 @@
 dist_check_SCRIPTS += tests/script/hosts
 TESTS += tests/script/hosts
 
-check_PROGRAMS += tests/unit/hosts/test_service
-TESTS += tests/unit/hosts/test_service
-tests_unit_hosts_test_service_SOURCES = tests/unit/hosts/test_service.c tests/sim/door/kv_direct.c
-tests_unit_hosts_test_service_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_hosts_test_service_LDADD = $(CLUSTER_LDADD)
+check_PROGRAMS += tests/unit/fleet/test_service
+TESTS += tests/unit/fleet/test_service
+tests_unit_fleet_test_service_SOURCES = tests/unit/fleet/test_service.c tests/sim/door/kv_direct.c
+tests_unit_fleet_test_service_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fleet_test_service_LDADD = $(CLUSTER_LDADD)
 
 FUZZ += tests/fuzz/fuzz_hosts
 tests_fuzz_fuzz_hosts_SOURCES = tests/fuzz/fuzz_hosts.c $(FUZZ_MAIN)

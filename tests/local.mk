@@ -37,13 +37,17 @@ UNIT += tests/unit/proto/test_meta
 tests_unit_proto_test_meta_CFLAGS = $(UNIT_CFLAGS) $(PROTOBUF_C_CFLAGS)
 tests_unit_proto_test_meta_LDADD = libproto.a libbase.a $(CMOCKA_LIBS) $(PROTOBUF_C_LIBS)
 
+UNIT += tests/unit/proto/test_layout
+tests_unit_proto_test_layout_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_proto_test_layout_LDADD = libproto.a libbase.a $(CMOCKA_LIBS)
+
 include tests/wal.mk
 include tests/mvcc.mk
 include tests/raft.mk
 include tests/cluster.mk
 include tests/fs.mk
 include tests/mount.mk
-include tests/fleet.mk
+include tests/linearizability.mk
 include tests/databases.mk
 include tests/sim.mk
 include tests/bench.mk

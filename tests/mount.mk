@@ -144,7 +144,7 @@ soak = $(soak_environment) $(SHELL) $(srcdir)/tests/mount/crash-loop
 mount-check: all
 	$(MAKE) check TESTS='$(MOUNT_TESTS)'
 MOUNT_FULL = $(MOUNT_TESTS)
-mount-full: all $(MOUNT_HELPERS) $(FLEET_HELPERS) tests/lossy/lossy-restore $(check_DATA)
+mount-full: all $(MOUNT_HELPERS) $(LINEARIZABILITY_HELPERS) tests/lossy/lossy-restore $(check_DATA)
 	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' SHELL='$(SHELL)' \
 	  $(SHELL) $(srcdir)/tests/mount/full mount-full $(addprefix $(srcdir)/,$(MOUNT_FULL))
 kill-soak: all $(check_PROGRAMS)

@@ -1,4 +1,6 @@
 # Tests of mvcc.
+check_LIBRARIES += libsimhome.a
+libsimhome_a_SOURCES = tests/sim/door/home_memory.c tests/sim/door/home_memory.h
 
 # Names, sessions, settings, quota, the system range, rename.
 noinst_HEADERS += tests/unit/mvcc/tree_fixture.h
@@ -25,7 +27,7 @@ tests_unit_mvcc_test_settings_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_mvcc_test_settings_LDADD = $(TREE_TEST_LIBS)
 
 # Backends, batch, index, store.
-MVCC_LIBS = libmvcc.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) $(CMOCKA_LIBS) -lpthread
+MVCC_LIBS = libsimhome.a libmvcc.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) $(CMOCKA_LIBS) -lpthread
 
 UNIT += tests/unit/mvcc/test_backend tests/unit/mvcc/test_batch
 tests_unit_mvcc_test_backend_CFLAGS = $(UNIT_CFLAGS)

@@ -1,69 +1,62 @@
 # Tests of cluster/raft.
+check_LIBRARIES += librafttest.a
+librafttest_a_SOURCES = \
+	tests/script/raft_print.c tests/script/raft_print.h \
+	tests/script/raft_storage.c tests/script/raft_storage.h
+
 RAFT_SCRIPT_SOURCES = \
 	tests/script/script.c tests/script/script.h \
 	tests/script/raft_env.c tests/script/raft_env.h \
-	tests/script/raft_storage.c tests/script/raft_storage.h \
 	tests/script/raft_vectors.c tests/script/raft_vectors.h
 
 check_PROGRAMS += tests/script/raft-script
 tests_script_raft_script_SOURCES = tests/script/raft-script.c $(RAFT_SCRIPT_SOURCES)
-tests_script_raft_script_LDADD = libraft.a libbase.a
+tests_script_raft_script_LDADD = librafttest.a libraft.a libbase.a
 
 noinst_HEADERS += tests/unit/raft/message_types.h tests/unit/raft/raft_fixture.h
 
 RAFT_UNIT =
 UNIT += $(RAFT_UNIT)
-RAFT_STORAGE = tests/script/raft_storage.c tests/script/raft_storage.h
 
 RAFT_UNIT += tests/unit/raft/test_raft_random
-tests_unit_raft_test_raft_random_SOURCES = tests/unit/raft/test_raft_random.c $(RAFT_STORAGE)
 tests_unit_raft_test_raft_random_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_raft_test_raft_random_LDADD = libraft.a libbase.a $(CMOCKA_LIBS)
+tests_unit_raft_test_raft_random_LDADD = librafttest.a libraft.a libbase.a $(CMOCKA_LIBS)
 
 RAFT_UNIT += tests/unit/raft/test_raft_wire
-tests_unit_raft_test_raft_wire_SOURCES = tests/unit/raft/test_raft_wire.c
 tests_unit_raft_test_raft_wire_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_raft_test_raft_wire_LDADD = libraft.a libbase.a $(CMOCKA_LIBS)
+tests_unit_raft_test_raft_wire_LDADD = librafttest.a libraft.a libbase.a $(CMOCKA_LIBS)
 
 RAFT_UNIT += tests/unit/raft/test_raft_print
-tests_unit_raft_test_raft_print_SOURCES = tests/unit/raft/test_raft_print.c
 tests_unit_raft_test_raft_print_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_raft_test_raft_print_LDADD = libraft.a libbase.a $(CMOCKA_LIBS)
+tests_unit_raft_test_raft_print_LDADD = librafttest.a libraft.a libbase.a $(CMOCKA_LIBS)
 
 RAFT_UNIT += tests/unit/raft/test_raft_memory
-tests_unit_raft_test_raft_memory_SOURCES = tests/unit/raft/test_raft_memory.c $(RAFT_STORAGE)
 tests_unit_raft_test_raft_memory_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_raft_test_raft_memory_LDADD = libraft.a libbase.a $(CMOCKA_LIBS)
+tests_unit_raft_test_raft_memory_LDADD = librafttest.a libraft.a libbase.a $(CMOCKA_LIBS)
 
 RAFT_UNIT += tests/unit/raft/test_raft_core
-tests_unit_raft_test_raft_core_SOURCES = tests/unit/raft/test_raft_core.c $(RAFT_STORAGE)
 tests_unit_raft_test_raft_core_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_raft_test_raft_core_LDADD = libraft.a libbase.a $(CMOCKA_LIBS)
+tests_unit_raft_test_raft_core_LDADD = librafttest.a libraft.a libbase.a $(CMOCKA_LIBS)
 
 RAFT_UNIT += tests/unit/raft/test_raft_config
-tests_unit_raft_test_raft_config_SOURCES = tests/unit/raft/test_raft_config.c $(RAFT_STORAGE)
 tests_unit_raft_test_raft_config_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_raft_test_raft_config_LDADD = libraft.a libbase.a $(CMOCKA_LIBS)
+tests_unit_raft_test_raft_config_LDADD = librafttest.a libraft.a libbase.a $(CMOCKA_LIBS)
 
 RAFT_UNIT += tests/unit/raft/test_raft_progress
-tests_unit_raft_test_raft_progress_SOURCES = tests/unit/raft/test_raft_progress.c $(RAFT_STORAGE)
 tests_unit_raft_test_raft_progress_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_raft_test_raft_progress_LDADD = libraft.a libbase.a $(CMOCKA_LIBS)
+tests_unit_raft_test_raft_progress_LDADD = librafttest.a libraft.a libbase.a $(CMOCKA_LIBS)
 
 RAFT_UNIT += tests/unit/raft/test_raft_log
-tests_unit_raft_test_raft_log_SOURCES = tests/unit/raft/test_raft_log.c $(RAFT_STORAGE)
 tests_unit_raft_test_raft_log_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_raft_test_raft_log_LDADD = libraft.a libbase.a $(CMOCKA_LIBS)
+tests_unit_raft_test_raft_log_LDADD = librafttest.a libraft.a libbase.a $(CMOCKA_LIBS)
 
 RAFT_UNIT += tests/unit/raft/test_raft_election
-tests_unit_raft_test_raft_election_SOURCES = tests/unit/raft/test_raft_election.c $(RAFT_STORAGE)
 tests_unit_raft_test_raft_election_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_raft_test_raft_election_LDADD = libraft.a libbase.a $(CMOCKA_LIBS)
+tests_unit_raft_test_raft_election_LDADD = librafttest.a libraft.a libbase.a $(CMOCKA_LIBS)
 
 RAFT_UNIT += tests/unit/raft/test_raft_garbage
-tests_unit_raft_test_raft_garbage_SOURCES = tests/unit/raft/test_raft_garbage.c $(RAFT_STORAGE)
 tests_unit_raft_test_raft_garbage_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_raft_test_raft_garbage_LDADD = libraft.a libbase.a $(CMOCKA_LIBS)
+tests_unit_raft_test_raft_garbage_LDADD = librafttest.a libraft.a libbase.a $(CMOCKA_LIBS)
 
 # Etcd's conversations, which stand outside of this tree, and our own.
 RAFT_TALKS = tests/script/raft-conformance.sh tests/script/raft-scenarios.sh
@@ -125,8 +118,8 @@ EXTRA_DIST += \
 	tests/script/raft/vote_request_waits.txt
 
 EXTRA_PROGRAMS += tests/bench/bench_raft
-tests_bench_bench_raft_SOURCES = tests/bench/bench_raft.c $(RAFT_STORAGE)
-tests_bench_bench_raft_LDADD = libraft.a libbase.a
+tests_bench_bench_raft_SOURCES = tests/bench/bench_raft.c
+tests_bench_bench_raft_LDADD = librafttest.a libraft.a libbase.a
 
 # What the core itself costs.
 .PHONY: bench-raft

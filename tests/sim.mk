@@ -22,7 +22,7 @@ SIM_SOURCES = \
 check_PROGRAMS += tests/sim/simulate
 tests_sim_simulate_SOURCES = tests/sim/simulate.c tests/sim/door/sim_net.c tests/sim/door/sim_net_faults.c \
 	tests/sim/door/sim_net.h tests/sim/door/sim_net_internal.h $(SIM_SOURCES)
-tests_sim_simulate_LDADD = libsimdisk.a $(CLUSTER_LIBS) $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) \
+tests_sim_simulate_LDADD = libsimdisk.a libsimhome.a $(CLUSTER_LIBS) $(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) \
 	$(NET_LIBS) -lpthread
 
 # make check runs a few seeds, always the same ones.

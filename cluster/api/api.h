@@ -11,7 +11,7 @@
 #define CLUSTER_API_H
 
 #include "cluster/rpc/call_metrics.h"
-#include "cluster/host/settler.h"
+#include "cluster/platform/settler.h"
 #include "cluster/rpc/rpc.h"
 #include "proto/kv.h"
 

@@ -10,7 +10,7 @@
 
 #include "cluster/api/guard.h"
 #include "cluster/api/reply.h"
-#include "cluster/host/worker.h"
+#include "cluster/platform/worker.h"
 
 struct unary {
     struct rpc_call *call; /* NULL: the client or its deadline has ended it */

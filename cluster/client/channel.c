@@ -15,7 +15,7 @@
 
 #include "cluster/client/client.h"
 #include "cluster/client/patience.h"
-#include "cluster/host/net_address.h"
+#include "cluster/platform/net_address.h"
 #include "cluster/net/tls_context.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"

@@ -13,7 +13,7 @@
 
 #include "cluster/client/bounded.h"
 #include "cluster/client/patience.h"
-#include "cluster/host/datadir.h"
+#include "cluster/platform/datadir.h"
 #include "cluster/client/remote.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"

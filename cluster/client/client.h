@@ -24,7 +24,7 @@ struct remote_options;
 
 /* The data folder that place means, in memory that the caller frees:
  *   - a folder inside a concordfs mount: what the line "data:" of the mount's .fs/status says
- *   - the mount point of a configured member (cluster/host/configured.h), unmounted or dead: its data folder
+ *   - the mount point of a configured member (cluster/platform/configured.h), unmounted or dead: its data folder
  *   - any other folder: itself
  *   - NULL: the mount that the working directory is in; else datadir_default if a member's socket is
  *     there; else the data folder of the only concordfs mount of this host; without mounts, that of the

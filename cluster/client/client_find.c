@@ -11,9 +11,9 @@
 #include <unistd.h>
 
 #include "cluster/client/mount_table.h"
-#include "cluster/host/client_folder.h"
-#include "cluster/host/configured.h"
-#include "cluster/host/path.h"
+#include "cluster/platform/client_folder.h"
+#include "cluster/platform/configured.h"
+#include "cluster/platform/path.h"
 #include "proto/base/mem.h"
 #include "proto/status.h"
 

@@ -11,7 +11,7 @@
 
 #include <limits.h>
 
-#include "cluster/host/clock.h"
+#include "cluster/platform/clock.h"
 #include "proto/base/limits.h"
 
 #define PATIENCE_DEFAULT_MS 10000 /* a slow disk can block a member's loop for seconds */

@@ -6,7 +6,7 @@
 #include "cluster/client/client.h"
 #include "cluster/client/login.h"
 #include "cluster/client/patience.h"
-#include "cluster/host/datadir.h"
+#include "cluster/platform/datadir.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/base/text.h"

@@ -14,7 +14,7 @@
 #include "cluster/command/flags.h"
 #include "cluster/command/session.h"
 #include "cluster/command/signals.h"
-#include "cluster/host/clock.h"
+#include "cluster/platform/clock.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/base/units.h"

@@ -10,8 +10,8 @@
 
 #include "cluster/client/remote_pb.h"
 #include "cluster/member/backup/archive.h"
-#include "cluster/host/clock.h"
-#include "cluster/host/datadir.h"
+#include "cluster/platform/clock.h"
+#include "cluster/platform/datadir.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 

@@ -1,7 +1,7 @@
 #include "cluster/command/host_admin.h"
 
 #include "cluster/command/cmd_host.h"
-#include "cluster/host/clock.h"
+#include "cluster/platform/clock.h"
 
 #define FIRST_OPTION 256
 

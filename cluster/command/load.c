@@ -8,7 +8,7 @@
 
 #include "cluster/client/kv_fields.h"
 #include "cluster/client/patience.h"
-#include "cluster/host/clock.h"
+#include "cluster/platform/clock.h"
 #include "cluster/rpc/rpc_client.h"
 #include "proto/base/hash.h"
 #include "proto/base/limits.h"

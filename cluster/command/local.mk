@@ -33,16 +33,19 @@ libcluster_a_SOURCES += \
 	cluster/command/daemon.c cluster/command/daemon.h \
 	cluster/command/host_local.c cluster/command/host_local.h \
 	cluster/command/download_pb.c cluster/command/download.h \
+	cluster/command/file_locks.c cluster/command/file_locks.h \
 	cluster/command/flags.c cluster/command/flags.h \
 	cluster/command/host_list.c cluster/command/host_list.h \
 	cluster/command/load.c cluster/command/load.h \
 	cluster/command/probe_uv.c \
+	cluster/command/repack.c cluster/command/repack.h \
 	cluster/command/repair.c cluster/command/repair.h \
 	cluster/command/report.h \
 	cluster/command/report_jansson.c \
 	cluster/command/report_text.c \
 	cluster/command/revision_argument.c cluster/command/revision_argument.h \
 	cluster/command/rollout.c cluster/command/rollout.h \
+	cluster/command/scrub.c cluster/command/scrub.h \
 	cluster/command/session_pb.c cluster/command/session.h \
 	cluster/command/signals.c cluster/command/signals.h \
 	cluster/command/supervisor.c cluster/command/supervisor.h \

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "cluster/client/client.h"
-#include "cluster/host/remains.h"
+#include "cluster/platform/remains.h"
 
 enum err_code repair_open(const char *place, struct datadir *ret, struct err *err)
 {

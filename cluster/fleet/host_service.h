@@ -14,7 +14,7 @@
 #ifndef CLUSTER_FLEET_HOST_SERVICE_H
 #define CLUSTER_FLEET_HOST_SERVICE_H
 
-#include "cluster/host/clock.h"
+#include "cluster/platform/clock.h"
 #include "cluster/net/key_tls.h"
 #include "cluster/rpc/rpc.h"
 #include "proto/kv.h"

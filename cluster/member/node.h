@@ -33,9 +33,9 @@
 #ifndef CLUSTER_NODE_H
 #define CLUSTER_NODE_H
 
-#include "cluster/host/clock.h"
-#include "cluster/host/datadir.h"
-#include "cluster/host/worker.h"
+#include "cluster/platform/clock.h"
+#include "cluster/platform/datadir.h"
+#include "cluster/platform/worker.h"
 #include "cluster/membership/generations.h"
 #include "cluster/membership/membership.h"
 #include "cluster/net/net.h"

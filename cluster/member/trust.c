@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/host/net_address.h"
+#include "cluster/platform/net_address.h"
 #include "cluster/membership/place.h"
 #include "proto/base/mem.h"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "cluster/host/net_address.h"
+#include "cluster/platform/net_address.h"
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/host/textfile.h"
+#include "cluster/platform/textfile.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 

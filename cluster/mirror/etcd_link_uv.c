@@ -7,7 +7,7 @@
 
 #include "cluster/client/channel.h"
 #include "cluster/client/login.h"
-#include "cluster/host/net_address.h"
+#include "cluster/platform/net_address.h"
 #include "cluster/net/net_tls.h"
 #include "cluster/net/net_uv.h"
 #include "cluster/rpc/rpc_client.h"

@@ -1,4 +1,4 @@
-/* What a client mount keeps in order to reach its cluster: a text file (cluster/host/textfile.h).
+/* What a client mount keeps in order to reach its cluster: a text file (cluster/platform/textfile.h).
  *
  *     concordfs enrolment 1
  *     key HEX              its private key

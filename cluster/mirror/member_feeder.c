@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/host/textfile.h"
+#include "cluster/platform/textfile.h"
 #include "cluster/mirror/host_identity.h"
 #include "cluster/mirror/member_link.h"
 #include "proto/base/mem.h"

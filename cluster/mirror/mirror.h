@@ -19,8 +19,8 @@
 #ifndef CLUSTER_MIRROR_MIRROR_H
 #define CLUSTER_MIRROR_MIRROR_H
 
-#include "cluster/host/clock.h"
-#include "cluster/host/worker.h"
+#include "cluster/platform/clock.h"
+#include "cluster/platform/worker.h"
 #include "mvcc/mirror/slots.h"
 #include "proto/base/log.h"
 #include "proto/feed.h"

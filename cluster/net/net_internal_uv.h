@@ -8,7 +8,7 @@
 
 #include <uv.h>
 
-#include "cluster/host/net_address.h"
+#include "cluster/platform/net_address.h"
 #include "cluster/net/net_uv.h"
 #include "proto/base/list.h"
 

@@ -21,7 +21,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cluster/host/socket_owner.h"
+#include "cluster/platform/socket_owner.h"
 #include "cluster/net/net_internal_uv.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/host/net_address.h"
+#include "cluster/platform/net_address.h"
 #include "cluster/net/tls_pipe.h"
 #include "proto/base/check.h"
 #include "proto/base/list.h"

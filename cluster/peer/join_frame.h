@@ -7,7 +7,7 @@
 #ifndef CLUSTER_JOIN_FRAME_H
 #define CLUSTER_JOIN_FRAME_H
 
-#include "cluster/host/net_address.h"
+#include "cluster/platform/net_address.h"
 #include "cluster/membership/ticket.h"
 #include "cluster/peer/frame.h"
 

@@ -50,7 +50,7 @@
 #ifndef CLUSTER_PEER_H
 #define CLUSTER_PEER_H
 
-#include "cluster/host/clock.h"
+#include "cluster/platform/clock.h"
 #include "cluster/membership/membership.h"
 #include "cluster/net/net.h"
 #include "cluster/raft/raft.h"

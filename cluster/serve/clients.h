@@ -11,7 +11,7 @@
 
 #include <stdbool.h>
 
-#include "cluster/host/settler.h"
+#include "cluster/platform/settler.h"
 #include "cluster/rpc/budget.h"
 #include "cluster/start/start.h"
 #include "proto/base/bytes.h"

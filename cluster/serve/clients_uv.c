@@ -9,7 +9,7 @@
 #include "cluster/api/guard.h"
 #include "cluster/api/range_cache.h"
 #include "cluster/api/gateway/gateway.h"
-#include "cluster/host/net_address.h"
+#include "cluster/platform/net_address.h"
 #include "cluster/member/node.h"
 #include "cluster/net/net_tls.h"
 #include "cluster/net/net_uv.h"

@@ -7,7 +7,7 @@
 #ifndef CLUSTER_SERVE_EVENT_LOOP_H
 #define CLUSTER_SERVE_EVENT_LOOP_H
 
-#include "cluster/host/worker.h"
+#include "cluster/platform/worker.h"
 #include "cluster/rpc/budget.h"
 
 struct event_loop;

@@ -7,7 +7,7 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "cluster/host/clock.h"
+#include "cluster/platform/clock.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "cluster/host/net_address.h"
+#include "cluster/platform/net_address.h"
 
 #define INPUT_SIZE_MAX (1 * MIB) /* an invitation, and what a login shell prints around it */
 

@@ -5,7 +5,7 @@
 #include <uv.h>
 
 #include "cluster/api/auth/access.h"
-#include "cluster/host/worker.h"
+#include "cluster/platform/worker.h"
 #include "cluster/serve/clients.h"
 #include "cluster/serve/loop_uv.h"
 #include "cluster/serve/socket.h"

@@ -7,7 +7,7 @@
 #ifndef CLUSTER_LOOP_UV_H
 #define CLUSTER_LOOP_UV_H
 
-#include "cluster/host/settler.h"
+#include "cluster/platform/settler.h"
 #include "cluster/serve/event_loop.h"
 #include "cluster/start/start.h"
 #include "proto/base/log.h"

@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "cluster/fleet/reports.h"
-#include "cluster/host/founding.h"
-#include "cluster/host/remains.h"
+#include "cluster/platform/founding.h"
+#include "cluster/platform/remains.h"
 #include "cluster/net/net_tls.h"
 #include "cluster/net/net_uv.h"
 #include "cluster/serve/member_call.h"

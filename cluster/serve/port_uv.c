@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "cluster/host/clock.h"
+#include "cluster/platform/clock.h"
 #include "cluster/net/net_uv.h"
 #include "cluster/serve/clients.h"
 

@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
-#include "cluster/host/founding.h"
-#include "cluster/host/remains.h"
+#include "cluster/platform/founding.h"
+#include "cluster/platform/remains.h"
 #include "cluster/start/opening.h"
 #include "cluster/start/own_key.h"
 #include "proto/base/mem.h"

@@ -28,7 +28,7 @@
 
 #include <uv.h>
 
-#include "cluster/host/settler.h"
+#include "cluster/platform/settler.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"

@@ -4,7 +4,7 @@
 #include <strings.h>
 #include <unistd.h>
 
-#include "cluster/host/net_address.h"
+#include "cluster/platform/net_address.h"
 #include "cluster/start/start.h"
 #include "proto/base/mem.h"
 #include "proto/base/units.h"

@@ -10,7 +10,7 @@
 #ifndef CLUSTER_JOIN_H
 #define CLUSTER_JOIN_H
 
-#include "cluster/host/clock.h"
+#include "cluster/platform/clock.h"
 #include "cluster/peer/join_frame.h"
 #include "cluster/net/net.h"
 

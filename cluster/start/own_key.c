@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/host/textfile.h"
+#include "cluster/platform/textfile.h"
 
 #define FORMAT "concordfs key\nsecret %64[0-9a-f]\n%7s"
 

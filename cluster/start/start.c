@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "cluster/host/net_address.h"
-#include "cluster/host/textfile.h"
+#include "cluster/platform/net_address.h"
+#include "cluster/platform/textfile.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"

@@ -15,7 +15,7 @@
 #define CLUSTER_START_H
 
 #include "cluster/api/auth/access.h"
-#include "cluster/host/datadir.h"
+#include "cluster/platform/datadir.h"
 #include "cluster/membership/first_members.h"
 #include "cluster/membership/ticket.h"
 #include "proto/base/limits.h"

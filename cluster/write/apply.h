@@ -19,8 +19,8 @@
 #ifndef CLUSTER_APPLY_H
 #define CLUSTER_APPLY_H
 
-#include "cluster/host/clock.h"
-#include "cluster/host/worker.h"
+#include "cluster/platform/clock.h"
+#include "cluster/platform/worker.h"
 #include "cluster/membership/membership.h"
 #include "cluster/raft/raft.h"
 #include "cluster/write/divergence.h"

@@ -24,7 +24,7 @@
 #ifndef CLUSTER_DIVERGENCE_H
 #define CLUSTER_DIVERGENCE_H
 
-#include "cluster/host/clock.h"
+#include "cluster/platform/clock.h"
 #include "cluster/raft/raft.h"
 #include "mvcc/store/store.h"
 #include "proto/base/limits.h"

@@ -21,8 +21,8 @@
 #ifndef CLUSTER_LOGWRITER_H
 #define CLUSTER_LOGWRITER_H
 
-#include "cluster/host/clock.h"
-#include "cluster/host/worker.h"
+#include "cluster/platform/clock.h"
+#include "cluster/platform/worker.h"
 #include "cluster/raft/raft.h"
 #include "cluster/write/raftlog.h"
 #include "cluster/write/token.h"

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "fs/tree/layout.h"
+#include "proto/layout.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/hash.h"
 #include "proto/feed.h"

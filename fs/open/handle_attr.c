@@ -10,9 +10,9 @@
 #include "fs/open/order.h"
 #include "fs/open/permits.h"
 #include "fs/tree/cache.h"
-#include "fs/tree/acl.h"
+#include "proto/acl.h"
 #include "fs/tree/intent.h"
-#include "fs/tree/xattr.h"
+#include "proto/xattr.h"
 
 /* ---- what a process sees ---- */
 

@@ -4,9 +4,9 @@
 #include <unistd.h>
 
 #include "fs/open/handles.h"
-#include "fs/tree/acl.h"
+#include "proto/acl.h"
 #include "fs/tree/cache.h"
-#include "fs/tree/xattr.h"
+#include "proto/xattr.h"
 
 #define OPEN_TO_EXECUTE 040 /* the kernel's __FMODE_EXEC among the flags of an OPEN */
 

@@ -7,8 +7,8 @@
 #include <sys/stat.h>
 
 #include "cluster/command/supervisor.h"
-#include "cluster/host/client_folder.h"
-#include "cluster/host/founding.h"
+#include "cluster/platform/client_folder.h"
+#include "cluster/platform/founding.h"
 #include "cluster/mirror/etcd_feeder.h"
 #include "cluster/mirror/member_feeder.h"
 #include "cluster/serve/socket.h"

@@ -10,7 +10,7 @@
 #include "cluster/client/bounded.h"
 #include "cluster/client/client.h"
 #include "cluster/command/cmd.h"
-#include "cluster/host/datadir.h"
+#include "cluster/platform/datadir.h"
 #include "fs/program/mountpoint.h"
 #include "fs/tree/fs.h"
 #include "proto/base/mem.h"

@@ -13,7 +13,7 @@
 #include "cluster/client/client.h"
 #include "cluster/command/cmd.h"
 #include "cluster/command/terminal.h"
-#include "cluster/host/datadir.h"
+#include "cluster/platform/datadir.h"
 #include "config.h"
 #include "fs/program/cmd_mount.h"
 #include "fs/program/mount_note.h"

@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "cluster/command/cmd.h"
-#include "fs/history/commands.h"
+#include "cluster/command/history/commands.h"
 #include "fs/program/cmd_mount.h"
 #include "fs/program/handover.h"
-#include "fs/web/cmd_web.h"
+#include "cluster/command/web/cmd_web.h"
 #include "proto/base/check.h"
 
 static const struct command commands[] = {

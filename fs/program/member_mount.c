@@ -5,7 +5,7 @@
 
 #include "cluster/command/supervisor.h"
 #include "cluster/fleet/reports.h"
-#include "cluster/host/founding.h"
+#include "cluster/platform/founding.h"
 #include "cluster/serve/loop_uv.h"
 #include "fs/program/mount.h"
 

@@ -11,7 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cluster/host/datadir.h"
+#include "cluster/platform/datadir.h"
 #include "fs/kernel/remount.h"
 #include "fs/program/mountpoint.h"
 #include "fs/tree/process.h"

@@ -9,7 +9,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "cluster/host/datadir.h"
+#include "cluster/platform/datadir.h"
 #include "fs/program/mount_note.h"
 #include "fs/restart/restart.h"
 #include "proto/base/mem.h"

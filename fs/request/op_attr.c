@@ -15,10 +15,10 @@
 #include "fs/special/control.h"
 #include "fs/special/past_access.h"
 #include "fs/special/snapshot.h"
-#include "fs/tree/acl.h"
+#include "proto/acl.h"
 #include "fs/tree/cache.h"
 #include "fs/tree/tree.h"
-#include "fs/tree/xattr.h"
+#include "proto/xattr.h"
 #include "proto/base/check.h"
 
 #define BLOCK_SIZE 4096

@@ -13,7 +13,7 @@
 #include "fs/request/requests.h"
 #include "fs/staging/fetch.h"
 #include "fs/tree/cache.h"
-#include "fs/tree/xattr.h"
+#include "proto/xattr.h"
 #include "proto/base/check.h"
 
 #define IS_SYNC(flags) (((flags) & O_DSYNC) != 0)     /* O_SYNC holds that bit too */

@@ -5,9 +5,9 @@
 
 #include "fs/open/handles.h"
 #include "fs/open/permits.h"
-#include "fs/tree/acl.h"
+#include "proto/acl.h"
 #include "fs/tree/cache.h"
-#include "fs/tree/xattr.h"
+#include "proto/xattr.h"
 
 /* What the request needs of its own node, as for access(2). */
 static int wants_of(const struct fs_op *op)

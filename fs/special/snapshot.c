@@ -6,9 +6,9 @@
 #include "fs/open/permits.h"
 #include "fs/special/past_access.h"
 #include "fs/special/snapshot_pin.h"
-#include "fs/tree/acl.h"
+#include "proto/acl.h"
 #include "fs/tree/cache.h"
-#include "fs/tree/xattr.h"
+#include "proto/xattr.h"
 #include "proto/base/hash.h"
 #include "proto/when.h"
 

@@ -4,7 +4,7 @@
 #include <linux/capability.h>
 #include <unistd.h>
 
-#include "fs/tree/acl.h"
+#include "proto/acl.h"
 #include "fs/tree/process.h"
 
 #define SET_ID_BITS (S_ISUID | S_ISGID)

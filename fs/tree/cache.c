@@ -1,8 +1,8 @@
 #include "fs/tree/cache.h"
 
-#include "fs/tree/acl.h"
+#include "proto/acl.h"
 #include "fs/tree/op.h"
-#include "fs/tree/xattr.h"
+#include "proto/xattr.h"
 
 #define ALONE_TIMEOUT_NS (KV_ALONE_MS * NS_PER_MS)
 #define PAST_TIMEOUT_NS (86400 * NS_PER_S) /* of directories' names: the past does not change */

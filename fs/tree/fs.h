@@ -11,7 +11,7 @@
 #include <errno.h>
 
 #include "fs/tree/kernel.h"
-#include "fs/tree/layout.h"
+#include "proto/layout.h"
 #include "fs/tree/nodes.h"
 #include "proto/base/list.h"
 #include "proto/base/log.h"

@@ -17,7 +17,7 @@
 #define FS_OP_H
 
 #include "fs/tree/kernel.h"
-#include "fs/tree/layout.h"
+#include "proto/layout.h"
 #include "fs/tree/task.h"
 
 struct fs_op;

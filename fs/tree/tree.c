@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <unistd.h>
 
-#include "fs/tree/acl.h"
+#include "proto/acl.h"
 #include "fs/tree/cache.h"
 #include "proto/base/check.h"
 

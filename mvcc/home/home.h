@@ -1,6 +1,6 @@
 /* The door to where a member's stores live: the current one, copies of it that go out to other members,
  * and one that arrives from another member and takes its place. home_leveldb.c is the real one, on a
- * data folder; home_memory.c keeps backends in memory, for tests and the simulator.
+ * data folder; tests/sim/door/home_memory.c keeps backends in memory.
  *
  *     the leader                                  the follower
  *     store_checkpoint                            home_incoming_begin     manifest
@@ -312,27 +312,5 @@ enum err_code home_leveldb_new(const char *data_folder, struct home **ret,
                                struct err *err) MUST_USE;
 /* No copy and no backend is open. An unfinished arrival goes. NULL is fine. */
 void home_leveldb_free(struct home *home);
-
-/* ---- memory ---- */
-
-struct rand;
-
-/* What survives a simulated crash. A copy is one file, "rows". */
-struct home_memory;
-struct home_memory *home_memory_new(size_t log_size_max);       /* as backend_memory_new */
-void home_memory_free(struct home_memory *memory);              /* nothing of it is open; NULL is fine */
-struct home *home_memory_door(struct home_memory *memory);
-/* The current store's rows; NULL before the first home_open. The memory's own; until the next flip. */
-struct backend_memory *home_memory_current(struct home_memory *memory);
-/* No copy is made of it any more: NO_SPACE. Until the next flip. */
-void home_memory_refuse_copies(struct home_memory *memory);
-/* The disk is full, or has room again: stores are not opened, nothing begins to arrive, and the current one's
- * backend does as backend_memory_fill says. */
-void home_memory_fill(struct home_memory *memory, bool is_full);
-/* What is free from now on, of which home_reserve takes; without limit until then. */
-void home_memory_set_free(struct home_memory *memory, uint64_t free_bytes);
-/* The power goes; no backend and no copy is open. An unfinished arrival vanishes. Of the current store
- * and of a finished arrival each loses the batches after one that is drawn, at or above its durable one. */
-void home_memory_crash(struct home_memory *memory, struct rand *rand);
 
 #endif

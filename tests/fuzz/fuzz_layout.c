@@ -1,6 +1,6 @@
 /* Names: any bytes as a key have a path that leads back, and any path that leads to a key is its
  * only one. */
-#include "fs/tree/layout.h"
+#include "proto/layout.h"
 #include "proto/base/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

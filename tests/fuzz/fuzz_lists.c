@@ -1,7 +1,7 @@
 /* What mounts read from the store about a file: its list of pieces, the locks of another host, an
  * ACL. And the edits that they send. */
 #include "fs/lock/set.h"
-#include "fs/tree/acl.h"
+#include "proto/acl.h"
 #include "proto/base/check.h"
 #include "proto/piece_edit.h"
 

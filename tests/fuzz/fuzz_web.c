@@ -1,6 +1,6 @@
 /* Requests of the page: none is admitted without the token, and parameters keep their bytes. */
 #include "cluster/rpc/http1_parser.h"
-#include "fs/web/request.h"
+#include "cluster/command/web/request.h"
 #include "proto/base/check.h"
 
 #define TOKEN "0123456789abcdef0123456789abcdef"

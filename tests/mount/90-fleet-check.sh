@@ -3,4 +3,4 @@
 # has an order. "make fleet-check MINUTES=30" for the long form, with all kinds of faults.
 FAULTS=${FAULTS:-kill freeze leader}
 export FAULTS
-exec "$(dirname "$0")/../fleet/rounds" "${FLEET_SECONDS:-20}"
+exec "$(dirname "$0")/../linearizability/rounds" "${FLEET_SECONDS:-20}"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/raft/print.h"
+#include "tests/script/raft_print.h"
 #include "proto/base/check.h"
 #include "tests/script/raft_vectors.h"
 

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "cluster/raft/print.h"
+#include "tests/script/raft_print.h"
 
 /* --- quorum ----------------------------------------------------------------------------------- */
 

@@ -20,7 +20,7 @@ configure() { printf 'MOUNTPOINT=/mnt/cfg\nOPTIONS=%s\n' "$2" | write "/etc/conc
 make_member() { configure "$1" "" && must systemctl start "concordfs-mount@$1" && must systemctl stop "concordfs-mount@$1"; }
 rejoin() { must sh -c "concordfs member invite --data $members/a $* | concordfs rejoin --data /mnt/cfg"; }
 
-# Prints standard input and its checksum, as in cluster/host/textfile.h.
+# Prints standard input and its checksum, as in cluster/platform/textfile.h.
 seal() {
     local text sum=0xffffffff byte _
     text=$(cat)

@@ -12,7 +12,7 @@
 
 #include "cluster/api/auth/password.h"
 #include "cluster/api/auth/tokens.h"
-#include "cluster/host/clock.h"
+#include "cluster/platform/clock.h"
 
 #define ACCESS_TTL_DEFAULT_S 300 /* etcd's, of a simple token */
 #define ACCESS_HASHES_MAX 64     /* with the default cost, the last one waits for five seconds */

@@ -12,7 +12,7 @@
 #ifndef CLUSTER_LEASES_H
 #define CLUSTER_LEASES_H
 
-#include "cluster/host/clock.h"
+#include "cluster/platform/clock.h"
 #include "cluster/member/part/common.h"
 #include "cluster/member/part/part.h"
 #include "cluster/raft/raft.h"

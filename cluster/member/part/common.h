@@ -14,9 +14,9 @@
 #ifndef CLUSTER_COMMON_H
 #define CLUSTER_COMMON_H
 
-#include "cluster/host/clock.h"
-#include "cluster/host/datadir.h"
-#include "cluster/host/worker.h"
+#include "cluster/platform/clock.h"
+#include "cluster/platform/datadir.h"
+#include "cluster/platform/worker.h"
 #include "cluster/membership/membership.h"
 #include "cluster/peer/peer.h"
 #include "cluster/raft/raft.h"

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "cluster/host/textfile.h"
+#include "cluster/platform/textfile.h"
 #include "proto/level.h"
 
 #define ID "%016" PRIx64

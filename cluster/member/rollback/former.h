@@ -11,7 +11,7 @@
 #ifndef CLUSTER_FORMER_H
 #define CLUSTER_FORMER_H
 
-#include "cluster/host/datadir.h"
+#include "cluster/platform/datadir.h"
 #include "cluster/member/rollback/lineage.h"
 #include "cluster/peer/peer.h"
 

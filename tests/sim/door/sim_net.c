@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/host/clock.h"
+#include "cluster/platform/clock.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 

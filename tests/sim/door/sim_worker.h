@@ -4,8 +4,8 @@
 
 #include <stddef.h>
 
-#include "cluster/host/clock.h"
-#include "cluster/host/worker.h"
+#include "cluster/platform/clock.h"
+#include "cluster/platform/worker.h"
 
 struct sim_worker {
     struct worker door;

@@ -22,7 +22,7 @@ int mutants_run(const struct mutants_options *options)
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "cluster/host/clock.h"
+#include "cluster/platform/clock.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "tests/sim/world/sim_run.h"

@@ -20,6 +20,7 @@
 #include "tests/sim/door/sim_folder.h"
 #include "tests/sim/door/sim_home.h"
 #include "tests/sim/door/sim_net.h"
+#include "tests/sim/door/home_memory.h"
 
 enum sim_host_state {
     HOST_UP,

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/host/remains.h"
+#include "cluster/platform/remains.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"

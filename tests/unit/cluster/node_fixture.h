@@ -12,6 +12,7 @@
 #include "proto/kv_pb.h"
 #include "tests/sim/door/sim_worker.h"
 #include "wal/disk.h"
+#include "tests/sim/door/home_memory.h"
 
 #define MEMBER_ID 7
 

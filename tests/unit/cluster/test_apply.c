@@ -5,6 +5,7 @@
 #include "mvcc/home/home.h"
 #include "tests/script/raft_storage.h"
 #include "tests/sim/door/sim_worker.h"
+#include "tests/sim/door/home_memory.h"
 
 /* One voter, and a store that applies what it committed. */
 struct fixture {

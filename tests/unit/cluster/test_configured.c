@@ -1,8 +1,8 @@
-/* cluster/host/configured: the members in conf files and fstab. */
+/* cluster/platform/configured: the members in conf files and fstab. */
 #include "tests/test.h"
 
-#include "cluster/host/client_folder.h"
-#include "cluster/host/configured.h"
+#include "cluster/platform/client_folder.h"
+#include "cluster/platform/configured.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 

@@ -9,7 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cluster/host/datadir.h"
+#include "cluster/platform/datadir.h"
 #include "proto/base/check.h"
 
 static const struct identity someone = {.cluster_id = 0x1234, .member_id = 5, .generation = 6,

@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cluster/host/textfile.h"
+#include "cluster/platform/textfile.h"
 #include "cluster/membership/generations.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"

@@ -5,7 +5,7 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "cluster/host/clock.h"
+#include "cluster/platform/clock.h"
 #include "cluster/serve/loop_uv.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"

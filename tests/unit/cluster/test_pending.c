@@ -1,7 +1,7 @@
 /* cluster/pending: what stands in a log, and what a proposer makes of it. */
 #include "tests/test.h"
 
-#include "cluster/host/clock.h"
+#include "cluster/platform/clock.h"
 #include "cluster/write/pending.h"
 #include "cluster/write/propose.h"
 #include "proto/base/limits.h"

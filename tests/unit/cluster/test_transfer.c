@@ -2,6 +2,7 @@
 #include "cluster/member/node_internal.h"
 #include "cluster/member/storage/transfer_internal.h"
 #include "tests/unit/cluster/node_fixture.h"
+#include "tests/sim/door/home_memory.h"
 
 #define SENDER 8
 #define RECEIVER 9

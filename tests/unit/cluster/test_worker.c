@@ -5,7 +5,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "cluster/host/worker.h"
+#include "cluster/platform/worker.h"
 #include "proto/base/check.h"
 
 struct errand {

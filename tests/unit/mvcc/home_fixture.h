@@ -6,6 +6,7 @@
 #include "proto/base/hash.h"
 #include "proto/base/rand.h"
 #include "tests/unit/mvcc/store_fixture.h"
+#include "tests/sim/door/home_memory.h"
 
 #define CHUNK 4099                      /* no file's size is a multiple of it */
 

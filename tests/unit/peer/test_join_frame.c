@@ -2,7 +2,7 @@
  * strange ones. */
 #include "tests/test.h"
 
-#include "cluster/host/net_address.h"
+#include "cluster/platform/net_address.h"
 #include "cluster/peer/join_frame.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"

@@ -4,7 +4,7 @@
 #include "cluster/net/net_internal_uv.h"
 #include "tests/unit/peer/net_fixture.h"
 
-#include "cluster/host/net_address.h"
+#include "cluster/platform/net_address.h"
 
 /* ---- streams that do not come about ---- */
 

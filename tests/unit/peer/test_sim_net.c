@@ -1,7 +1,7 @@
 /* The simulated net keeps the door's promises (cluster/net/net.h), and its faults are those it says. */
 #include "tests/test.h"
 
-#include "cluster/host/clock.h"
+#include "cluster/platform/clock.h"
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"

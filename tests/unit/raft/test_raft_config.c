@@ -2,7 +2,7 @@
  * majorities say. */
 #include "tests/test.h"
 
-#include "cluster/raft/print.h"
+#include "tests/script/raft_print.h"
 #include "cluster/raft/raft_internal.h"
 
 #define LAST 20 /* of the log when a member is added */

@@ -2,7 +2,7 @@
  * over; copies of messages; looking in. */
 #include "tests/unit/raft/raft_fixture.h"
 
-#include "cluster/raft/print.h"
+#include "tests/script/raft_print.h"
 #include "tests/unit/raft/message_types.h"
 
 /* --- a start ---------------------------------------------------------------------------------- */

@@ -1,7 +1,7 @@
 /* Text forms that no conversation shows. */
 #include "tests/test.h"
 
-#include "cluster/raft/print.h"
+#include "tests/script/raft_print.h"
 
 static void assert_text(struct buf *buf, const char *expected)
 {

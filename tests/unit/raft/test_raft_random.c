@@ -7,7 +7,7 @@
 
 #include <inttypes.h>
 
-#include "cluster/raft/print.h"
+#include "tests/script/raft_print.h"
 #include "cluster/raft/raft.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"

@@ -1,0 +1,567 @@
+#include "cluster/command/history/change_log.h"
+
+#include <stdlib.h>
+
+#include "proto/base/limits.h"
+#include "proto/base/mem.h"
+
+#define PAGE_FIRST 32
+#define SAVE_NS (60 * (kv_time)NS_PER_S) /* the steps of one save are closer than this */
+#define TEMPORARIES_MAX 64               /* saves that overlap in time */
+
+/* A file whose changes from revision first on are not reported. */
+struct temporary {
+    struct buf key;
+    kv_rev first;
+};
+
+struct change_log {
+    struct client *client;
+    struct history_scope scope; /* with its name at the current position */
+    struct buf key;             /* of scope */
+    kv_rev since, until;
+    kv_rev floor;
+    kv_time floor_time;
+
+    struct arena page; /* of points */
+    struct history_point *points;
+    size_t point_count, position;
+    uint32_t page_size;
+    kv_rev next; /* where the next page begins; 0: at the newest revision */
+    bool is_last_page, skims;
+    bool is_complete; /* no folder above the scope was renamed earlier either */
+
+    struct log_entry entry;
+    struct change_list changes; /* its arena also has the notes */
+    struct buf earlier_key;     /* of the scope before entry, if was_renamed */
+    bool was_renamed;
+    kv_rev newest_rename; /* that was followed */
+
+    struct temporary temporaries[TEMPORARIES_MAX];
+    size_t temporary_count; /* ever added; the oldest is overwritten */
+};
+
+struct change_log *change_log_new(struct client *client, struct history_scope scope, kv_rev since,
+                                  kv_rev until)
+{
+    struct change_log *log = mem_xalloc(sizeof(*log));
+    *log = (struct change_log){
+        .client = client, .since = since, .until = until, .page_size = PAGE_FIRST};
+    buf_append(&log->key, scope.key);
+    log->scope = (struct history_scope){scope.kind, buf_bytes(&log->key)};
+    return log;
+}
+
+void change_log_skim(struct change_log *log)
+{
+    log->skims = true;
+    log->next = log->until;
+}
+
+void change_log_free(struct change_log *log)
+{
+    for (size_t i = 0; i < TEMPORARIES_MAX; i++)
+        buf_release(&log->temporaries[i].key);
+    change_list_release(&log->changes);
+    arena_release(&log->page);
+    buf_release(&log->earlier_key);
+    buf_release(&log->key);
+    free(log);
+}
+
+kv_rev change_log_floor(const struct change_log *log, kv_time *ret_time)
+{
+    *ret_time = log->floor_time;
+    return log->floor > log->since && log->floor > 1 ? log->floor : 0;
+}
+
+struct bytes change_log_name(const struct change_log *log)
+{
+    return log->scope.key;
+}
+
+kv_rev change_log_renamed(const struct change_log *log)
+{
+    return log->newest_rename;
+}
+
+/* ---- names ---- */
+
+static bool is_within(struct bytes key, struct bytes folder)
+{
+    return history_scope_contains(&(struct history_scope){HISTORY_TREE, folder}, key);
+}
+
+static struct bytes last_component(struct bytes key)
+{
+    const uint8_t *slash = key.size ? memrchr(key.data, '/', key.size) : NULL;
+    return slash ? bytes_skip(key, (size_t)(slash + 1 - key.data)) : key;
+}
+
+static bool contains(struct bytes text, struct bytes part)
+{
+    return text.size && part.size && memmem(text.data, text.size, part.data, part.size);
+}
+
+/* "f~", "f.bak", ".f.Xa3k9" */
+static bool is_named_after(struct bytes key, struct bytes file)
+{
+    struct bytes name = last_component(key), own = last_component(file);
+    return (name.size > own.size && contains(name, own)) ||
+           (name.size && name.data[name.size - 1] == '~');
+}
+
+static bool has_temporary_name(struct bytes key, struct bytes file)
+{
+    struct bytes name = last_component(key);
+    bool is_of_sed =
+        name.size == strlen("sedXXXXXX") && bytes_starts_with(name, BYTES_LITERAL("sed"));
+    return is_of_sed || is_named_after(key, file) || bytes_starts_with(name, BYTES_LITERAL(".")) ||
+           contains(name, BYTES_LITERAL("tmp"));
+}
+
+/* ---- the changes of the entry ---- */
+
+static struct file_change *find_change(const struct change_log *log, struct bytes key)
+{
+    struct file_change *found = NULL;
+    for (size_t i = 0; i < log->changes.count; i++) {
+        struct file_change *change = &log->changes.items[i];
+        if (bytes_equal(change->difference.key, key) && (!found || change->difference.after.exists))
+            found = change;
+    }
+    return found;
+}
+
+/* Removes the changes at and below key, except renames. Returns their number. */
+static size_t remove_changes(struct change_log *log, struct bytes key)
+{
+    size_t count = log->changes.count;
+    log->changes.count = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct file_change *change = &log->changes.items[i];
+        if (change->from.size || !is_within(change->difference.key, key))
+            log->changes.items[log->changes.count++] = *change;
+    }
+    return count - log->changes.count;
+}
+
+static void add_temporary(struct change_log *log, struct bytes key, kv_rev first)
+{
+    struct temporary *temporary = &log->temporaries[log->temporary_count++ % TEMPORARIES_MAX];
+    buf_assign(&temporary->key, key);
+    temporary->first = first;
+}
+
+static bool is_temporary(const struct change_log *log, struct bytes key)
+{
+    for (size_t i = 0; i < TEMPORARIES_MAX && i < log->temporary_count; i++) {
+        const struct temporary *temporary = &log->temporaries[i];
+        if (log->entry.revision >= temporary->first && bytes_equal(key, buf_bytes(&temporary->key)))
+            return true;
+    }
+    return false;
+}
+
+static void remove_temporaries(struct change_log *log)
+{
+    size_t count = log->changes.count;
+    log->changes.count = 0;
+    for (size_t i = 0; i < count; i++)
+        if (!is_temporary(log, log->changes.items[i].difference.key))
+            log->changes.items[log->changes.count++] = log->changes.items[i];
+}
+
+/* Compares the one file at key between revision before and the entry. ret->aspects is 0 if nothing
+ * differs. */
+static enum err_code compare_file(struct change_log *log, struct bytes key, kv_rev before,
+                                  struct history_difference *ret, struct err *err)
+{
+    size_t count = log->changes.count;
+    enum err_code code = reader_compare(log->client, (struct history_scope){HISTORY_FILE, key},
+                                        before, log->entry.revision, &log->changes, err);
+    *ret = log->changes.count > count ? log->changes.items[count].difference
+                                      : (struct history_difference){0};
+    log->changes.count = count;
+    return code;
+}
+
+static bool is_same_save(const struct change_log *log, kv_time time)
+{
+    return time > log->entry.time - SAVE_NS;
+}
+
+static struct bytes join(struct arena *arena, struct bytes first, struct bytes second)
+{
+    uint8_t *joined = arena_alloc(arena, first.size + second.size + 1);
+    if (first.size)
+        memcpy(joined, first.data, first.size);
+    if (second.size)
+        memcpy(joined + first.size, second.data, second.size);
+    return bytes_of(joined, first.size + second.size);
+}
+
+/* Reads area + key, with its value only in the system range. *ret is zeroed if it does not exist,
+ * and otherwise borrows from the client. */
+static enum err_code read_key(struct change_log *log, const char *area, struct bytes key,
+                              kv_rev revision, struct kv_item *ret, struct err *err)
+{
+    struct socket_response response;
+    struct socket_request request = {
+        .kind = SOCKET_RANGE,
+        .range = {.key = join(&log->changes.arena, bytes_of_text(area), key),
+                  .revision = revision,
+                  .serializable = true,
+                  .keys_only = !area[0],
+                  .want_times = true}};
+    enum err_code code = client_call(log->client, &request, &response, err);
+    const struct kv_range_result *result = &response.result.range;
+    *ret = code == ERR_OK && result->count ? result->items[0] : (struct kv_item){0};
+    return code;
+}
+
+/* ---- renames ---- */
+
+/* Handles a file that was moved over an existing one. */
+static enum err_code note_replacement(struct change_log *log, const struct note_rename *rename,
+                                      struct err *err)
+{
+    struct kv_item source;
+    enum err_code code = read_key(log, "", rename->from, log->entry.revision - 1, &source, err);
+    if (code != ERR_OK || source.create_revision == 0)
+        return code;
+    struct file_change *change = find_change(log, rename->to);
+    if (is_same_save(log, source.create_time) && has_temporary_name(rename->from, rename->to)) {
+        add_temporary(log, rename->from, source.create_revision);
+    } else if (change) {
+        change->from = rename->from;
+        remove_changes(log, rename->from);
+    }
+    return ERR_OK;
+}
+
+/* Replaces the deletions and creations that rename has caused by one change. */
+static enum err_code note_move(struct change_log *log, const struct note_rename *rename,
+                               struct err *err)
+{
+    kv_rev revision = log->entry.revision;
+    struct history_difference source, target;
+    enum err_code code = compare_file(log, rename->from, revision - 1, &source, err);
+    if (code == ERR_OK)
+        code = compare_file(log, rename->to, revision - 1, &target, err);
+    if (code != ERR_OK)
+        return code;
+    const struct file_change *known = find_change(log, rename->to);
+    bool is_file = source.before.exists && target.after.exists;
+    if (!is_file && (known ? !known->difference.is_directory : source.before.exists))
+        return ERR_OK; /* the file was first saved in this revision, or has replaced an equal one */
+    if (remove_changes(log, rename->from) + remove_changes(log, rename->to) == 0)
+        return ERR_OK;
+    struct history_state folder = {.exists = true, .meta = {.type = META_DIRECTORY}};
+    struct history_difference moved = {.key = rename->to,
+                                       .is_directory = !is_file,
+                                       .before = is_file ? source.before : folder,
+                                       .after = is_file ? target.after : folder};
+    struct file_change *change = change_list_add(&log->changes, &moved, revision - 1, revision);
+    change->kind = rename->is_exchange ? CHANGE_EXCHANGED : CHANGE_RENAMED;
+    change->from = rename->from;
+    if (log->scope.kind != HISTORY_EVERYTHING && bytes_equal(rename->to, log->scope.key)) {
+        buf_assign(&log->earlier_key, rename->from);
+        log->was_renamed = true;
+    }
+    return ERR_OK;
+}
+
+/* Turns the rename of a folder above the scope into a rename of the scope. */
+static struct note_rename narrow(struct change_log *log, struct note_rename rename)
+{
+    struct bytes key = log->scope.key;
+    if (log->scope.kind == HISTORY_EVERYTHING)
+        return rename;
+    if (rename.is_exchange && is_within(key, rename.from))
+        rename = (struct note_rename){.from = rename.to, .to = rename.from, .is_exchange = true};
+    struct bytes rest = is_within(key, rename.to)     ? bytes_skip(key, rename.to.size)
+                        : is_within(key, rename.from) ? bytes_skip(key, rename.from.size)
+                                                      : BYTES_EMPTY;
+    rename.from = join(&log->changes.arena, rename.from, rest);
+    rename.to = join(&log->changes.arena, rename.to, rest);
+    return rename;
+}
+
+static enum err_code note_rename(struct change_log *log, struct note_rename rename, struct err *err)
+{
+    rename = narrow(log, rename);
+    bool has_target = history_scope_contains(&log->scope, rename.to);
+    if (rename.is_link || !(has_target || history_scope_contains(&log->scope, rename.from)))
+        return ERR_OK;
+    const struct file_change *target = find_change(log, rename.to);
+    if (!rename.is_exchange && target && target->kind == CHANGE_MODIFIED &&
+        !target->difference.is_directory)
+        return note_replacement(log, &rename, err);
+    return note_move(log, &rename, err);
+}
+
+/* ---- saves that move the old file away ---- */
+
+/* Finds the previous change of the file at key, if it belongs to the same save as the entry. Sets
+ * ret->revision to 0 otherwise. */
+static enum err_code find_previous_step(struct change_log *log, struct bytes key,
+                                        struct log_entry *ret, struct err *err)
+{
+    struct arena *arena = &log->changes.arena;
+    struct history_result result;
+    struct history_query query = {.kind = HISTORY_LOG,
+                                  .scope = {HISTORY_FILE, key},
+                                  .serializable = true,
+                                  .revision = log->entry.revision - 1,
+                                  .limit = 1,
+                                  .want_notes = true};
+    enum err_code code = client_query_history(log->client, &query, &result, err);
+    *ret = (struct log_entry){0};
+    if (code == ERR_OK && result.count && is_same_save(log, result.points[0].time) &&
+        note_decode(arena_copy(arena, result.points[0].note), arena, &ret->note) &&
+        bytes_equal(ret->note.host, log->entry.note.host))
+        ret->revision = result.points[0].revision;
+    return code;
+}
+
+/* Returns the rename that made a backup, if step consists of one. */
+static const struct note_rename *backup_of(const struct log_entry *step)
+{
+    const struct note_rename *rename = step->note.renames;
+    bool is_backup = step->revision && step->note.rename_count == 1 && !rename->is_link &&
+                     !rename->is_exchange && is_named_after(rename->to, rename->from);
+    return is_backup ? rename : NULL;
+}
+
+/* Handles a file that has appeared at key, after step has removed an earlier one. */
+static enum err_code note_rewrite(struct change_log *log, struct bytes key,
+                                  const struct log_entry *step, struct err *err)
+{
+    const struct note_rename *backup = backup_of(step);
+    struct history_difference difference;
+    if (step->note.rename_count == 0)
+        log->was_renamed = false; /* "rm f; mv f.new f" replaces f */
+    if (!backup || !bytes_equal(backup->from, key) ||
+        bytes_equal(backup->to, log->changes.items[0].from))
+        return ERR_OK;
+    log->was_renamed = false;
+    enum err_code code = compare_file(log, key, step->revision - 1, &difference, err);
+    if (code != ERR_OK || !difference.before.exists)
+        return code;
+    struct bytes source = log->changes.items[0].from;
+    struct kv_item item = {0};
+    log->changes.count = 0;
+    change_list_add(&log->changes, &difference, step->revision - 1, log->entry.revision);
+    if (!history_scope_contains(&log->scope, backup->to))
+        add_temporary(log, backup->to, step->revision); /* otherwise note_cleanup decides */
+    if (source.size && has_temporary_name(source, key))
+        code = read_key(log, "", source, log->entry.revision - 1, &item, err);
+    if (item.create_revision && is_same_save(log, item.create_time))
+        add_temporary(log, source, item.create_revision);
+    return code;
+}
+
+/* Handles the deletion of key, which is part of a save if the file that it backs up exists again.
+ */
+static enum err_code note_cleanup(struct change_log *log, struct bytes key,
+                                  const struct log_entry *step, struct err *err)
+{
+    const struct note_rename *backup = backup_of(step);
+    bool is_rewritten = false, has_overwritten = false;
+    if (!backup || !bytes_equal(backup->to, key) ||
+        !history_scope_contains(&log->scope, backup->from))
+        return ERR_OK;
+    enum err_code code =
+        reader_exists(log->client, (struct history_scope){HISTORY_FILE, backup->from},
+                      log->entry.revision, &is_rewritten, err);
+    if (code == ERR_OK && is_rewritten)
+        code = reader_exists(log->client, (struct history_scope){HISTORY_FILE, key},
+                             step->revision - 1, &has_overwritten, err);
+    if (code != ERR_OK || !is_rewritten || has_overwritten)
+        return code;
+    log->changes.count = 0;
+    add_temporary(log, key, step->revision);
+    return ERR_OK;
+}
+
+static enum err_code note_save(struct change_log *log, struct err *err)
+{
+    if (log->changes.count != 1 || log->entry.note.action || log->entry.revision - 1 <= log->floor)
+        return ERR_OK;
+    struct file_change change = log->changes.items[0];
+    struct bytes key = change.difference.key;
+    struct log_entry step;
+    if (change.difference.is_directory || change.kind == CHANGE_MODIFIED ||
+        change.kind == CHANGE_EXCHANGED || !history_scope_contains(&log->scope, key))
+        return ERR_OK;
+    enum err_code code = find_previous_step(log, key, &step, err);
+    if (code != ERR_OK || !step.revision)
+        return code;
+    return change.kind == CHANGE_DELETED ? note_cleanup(log, key, &step, err)
+                                         : note_rewrite(log, key, &step, err);
+}
+
+/* ---- revisions ---- */
+
+static enum err_code read_page(struct change_log *log, struct err *err)
+{
+    struct history_result result;
+    struct history_query query = {.kind = HISTORY_LOG,
+                                  .scope = log->scope,
+                                  .serializable = log->next != 0,
+                                  .revision = log->next,
+                                  .limit = log->page_size,
+                                  .want_notes = true};
+    enum err_code code = client_query_history(log->client, &query, &result, err);
+    if (code != ERR_OK)
+        return code;
+    arena_clear(&log->page);
+    log->points = ARENA_NEW_ARRAY(&log->page, struct history_point, result.count + 1);
+    for (size_t i = 0; i < result.count; i++) {
+        log->points[i] = result.points[i];
+        log->points[i].note = arena_copy(&log->page, result.points[i].note);
+    }
+    log->point_count = result.count;
+    log->position = 0;
+    log->next = result.next;
+    log->is_last_page = result.next <= log->since;
+    log->floor = result.floor;
+    log->floor_time = result.floor_time;
+    if (log->page_size < HISTORY_PAGE_MAX)
+        log->page_size *= 2;
+    return ERR_OK;
+}
+
+/* Discards the rest of the page, and continues below revision with the earlier name. */
+static void follow_rename(struct change_log *log, kv_rev revision)
+{
+    log->entry.revision = revision;
+    if (!log->newest_rename)
+        log->newest_rename = revision;
+    buf_assign(&log->key, buf_bytes(&log->earlier_key));
+    log->scope.key = buf_bytes(&log->key);
+    log->next = revision - 1;
+    log->is_last_page = log->next <= log->since || log->next <= log->floor;
+    log->point_count = log->position = 0;
+    log->page_size = PAGE_FIRST;
+}
+
+static enum err_code read_changes(struct change_log *log, struct err *err)
+{
+    struct log_entry *entry = &log->entry;
+    struct comparison comparison = {log->scope, entry->revision - 1, entry->revision,
+                                    .is_known = true};
+    bool reads_all = !log->skims || entry->note.rename_count;
+    enum err_code code;
+    do
+        code = reader_compare_page(log->client, &comparison, &log->changes, err);
+    while (code == ERR_OK && !comparison.is_done && reads_all);
+    entry->is_cut = !comparison.is_done;
+    comparison_release(&comparison);
+    return code;
+}
+
+static enum err_code read_entry(struct change_log *log, const struct history_point *point,
+                                struct err *err)
+{
+    struct log_entry *entry = &log->entry;
+    change_list_clear(&log->changes);
+    *entry = (struct log_entry){.revision = point->revision, .time = point->time};
+    entry->has_note =
+        point->note.size && note_decode(point->note, &log->changes.arena, &entry->note);
+    if (!entry->has_note)
+        entry->note = (struct note){0};
+    if (entry->revision > log->until && entry->note.rename_count == 0)
+        return ERR_OK;
+    log->was_renamed = false;
+    enum err_code code = read_changes(log, err);
+    for (size_t i = entry->note.rename_count; i > 0 && code == ERR_OK; i--)
+        code = note_rename(log, entry->note.renames[i - 1], err);
+    remove_temporaries(log);
+    if (code == ERR_OK && entry->has_note)
+        code = note_save(log, err);
+    if (code != ERR_OK)
+        return code;
+    if (log->was_renamed)
+        follow_rename(log, entry->revision);
+    entry->changes = log->changes.items;
+    entry->change_count = entry->revision > log->until ? 0 : log->changes.count;
+    return ERR_OK;
+}
+
+/* ---- folders that were renamed while the scope did not exist ---- */
+
+/* Follows the rename that has created folder, if there is one before the last entry. */
+static enum err_code follow_folder(struct change_log *log, struct bytes folder, struct err *err)
+{
+    struct kv_item record, stored;
+    struct note note;
+    kv_rev position = log->entry.revision ? log->entry.revision - 1 : 0;
+    enum err_code code = read_key(log, KV_DIR_PREFIX, folder, position, &record, err);
+    kv_rev created = record.create_revision;
+    if (code != ERR_OK || created <= log->since || created <= log->floor)
+        return code;
+    code = read_key(log, KV_NOTE_KEY, BYTES_EMPTY, created, &stored, err);
+    if (stored.mod_revision != created || !note_decode(stored.value, &log->changes.arena, &note))
+        return code;
+    for (size_t i = 0; i < note.rename_count && log->is_complete; i++) {
+        if (!is_within(folder, note.renames[i].to))
+            continue;
+        buf_assign(&log->earlier_key, narrow(log, note.renames[i]).from);
+        follow_rename(log, created);
+        log->is_complete = false;
+    }
+    return ERR_OK;
+}
+
+static enum err_code follow_folders(struct change_log *log, struct err *err)
+{
+    enum err_code code = ERR_OK;
+    struct bytes folder = log->scope.key;
+    log->is_complete = true;
+    while (code == ERR_OK && log->is_complete &&
+           (folder = history_scope_of_directory(kv_lookup_of(folder).directory).key).size)
+        code = follow_folder(log, folder, err);
+    return code;
+}
+
+enum err_code change_log_next(struct change_log *log, const struct log_entry **ret, struct err *err)
+{
+    enum err_code code = ERR_OK;
+    log->entry.change_count = 0;
+    while (code == ERR_OK && log->entry.change_count == 0) {
+        if (log->position < log->point_count && log->points[log->position].revision > log->since)
+            code = read_entry(log, &log->points[log->position++], err);
+        else if (log->position == log->point_count && !log->is_last_page)
+            code = read_page(log, err);
+        else if (log->position == log->point_count && !log->is_complete)
+            code = follow_folders(log, err);
+        else
+            break;
+    }
+    if (code == ERR_OK)
+        *ret = log->entry.change_count ? &log->entry : NULL;
+    return code;
+}
+
+enum err_code change_log_find_omitted(const struct change_log *log, struct history_scope scope,
+                                      kv_rev *ret_until, struct err *err)
+{
+    kv_rev renamed = change_log_renamed(log);
+    struct history_result result;
+    struct history_query query = {.kind = HISTORY_LOG,
+                                  .scope = scope,
+                                  .serializable = true,
+                                  .revision = renamed - 1,
+                                  .limit = 1};
+    *ret_until = 0;
+    if (!renamed)
+        return ERR_OK;
+    enum err_code code = client_query_history(log->client, &query, &result, err);
+    kv_rev last = code == ERR_OK && result.count ? result.points[0].revision : 0;
+    bool exists = false;
+    if (last && (code = reader_exists(log->client, scope, last, &exists, err)) == ERR_OK)
+        *ret_until = exists ? renamed : last;
+    return code == ERR_COMPACTED ? ERR_OK : code;
+}

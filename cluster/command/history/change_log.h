@@ -1,0 +1,55 @@
+/* The log of a file or folder as data: its revisions, newest first, with authors and changes.
+ *
+ * The log follows the scope to its earlier name when it, or a folder above it, was renamed. It
+ * recognises the two ways in which editors save by rename, and reports them as a modification:
+ *
+ *     write tmp; rename tmp f           The log of f stays with f.
+ *     rename f f~; write f; delete f~   The change is relative to f before the rename.
+ *
+ * Changes of the files tmp and f~ are left out of a folder's log if their names and short lives
+ * identify them as temporary; a backup that stays, or that overwrites a file, is reported.
+ *
+ * All of this needs notes (proto/author.h); without them, a rename is a
+ * deletion and a creation.
+ */
+#ifndef CLUSTER_COMMAND_HISTORY_CHANGE_LOG_H
+#define CLUSTER_COMMAND_HISTORY_CHANGE_LOG_H
+
+#include "cluster/command/history/reader.h"
+
+struct change_log;
+
+struct log_entry {
+    kv_rev revision;
+    kv_time time;
+    bool has_note; /* otherwise the author is unknown */
+    struct note note;
+    const struct file_change *changes;
+    size_t change_count; /* at least 1 */
+    bool is_cut;         /* there are more changes; see change_log_skim */
+};
+
+/* Reports the revisions above since, up to and including until. scope has the current name. */
+struct change_log *change_log_new(struct client *client, struct history_scope scope, kv_rev since,
+                                  kv_rev until);
+/* Makes it quick: it begins at until, which this member has, so it needs no quorum and follows no
+ * later rename. Of a revision without renames, it reads only one page of changes. */
+void change_log_skim(struct change_log *log);
+void change_log_free(struct change_log *log);
+
+/* Sets *ret to the next entry, which lives until the next call, or to NULL at the end. */
+enum err_code change_log_next(struct change_log *log, const struct log_entry **ret,
+                              struct err *err) MUST_USE;
+/* After the end: returns the oldest readable revision and its time (0: unknown) if compaction has
+ * deleted revisions above since, and otherwise 0. */
+kv_rev change_log_floor(const struct change_log *log, kv_time *ret_time);
+/* Returns the name that the scope had before the entries so far. It lives until the next call. */
+struct bytes change_log_name(const struct change_log *log);
+/* Returns the revision that gave the scope its current name, if the log has passed it; or 0. */
+kv_rev change_log_renamed(const struct change_log *log);
+/* If the log has followed that rename, and scope had something else before it, sets *ret_until to
+ * the revision that ended this. Otherwise, and after an error, it is 0. */
+enum err_code change_log_find_omitted(const struct change_log *log, struct history_scope scope,
+                                      kv_rev *ret_until, struct err *err) MUST_USE;
+
+#endif

@@ -1,0 +1,225 @@
+/* concordfs pin: creates, lists and deletes pins. */
+#include <inttypes.h>
+
+#include "cluster/command/terminal.h"
+#include "cluster/command/history/commands.h"
+#include "cluster/command/history/describe.h"
+#include "cluster/command/history/output.h"
+#include "proto/when.h"
+
+static const char help[] =
+    "usage: concordfs pin [OPTION..] NAME [WHEN] [--] [PATH]\n"
+    "       concordfs pin [OPTION..] --list [PATH]\n"
+    "       concordfs pin [OPTION..] --delete NAME [PATH]\n"
+    "\n"
+    "Keeps the folder PATH as it was at the revision WHEN, even after that revision is compacted.\n"
+    "The pin is the directory PATH/.snapshot/NAME, and commands accept NAME as a revision. WHEN\n"
+    "defaults to now, and PATH to the working directory.\n"
+    "\n"
+    "  -l, --list          list the pins at and below PATH: name, folder, revision and its time,\n"
+    "                      separated by tabs\n"
+    "  -d, --delete        release a pin\n" INVOCATION_HELP "\n" REVISION_ARGUMENT_HELP "\n"
+    "Examples:\n"
+    "  concordfs pin before-upgrade\n"
+    "  concordfs pin last-good \"yesterday 09:00\" /etc/app\n"
+    "  concordfs pin --delete before-upgrade\n"
+    "\n"
+    "Exit status: 0 done, 1 failed, 2 usage, 3 no such folder or pin.\n";
+
+static const struct option options[] = {
+    {"list", no_argument, NULL, 'l'},
+    {"delete", no_argument, NULL, 'd'},
+    INVOCATION_OPTIONS,
+    {0},
+};
+
+struct pin_command {
+    struct invocation invocation;
+    bool lists, deletes;
+};
+
+static int take_option(void *context, int option)
+{
+    struct pin_command *command = context;
+    command->lists |= option == 'l';
+    command->deletes |= option == 'd';
+    return CMD_OK;
+}
+
+/* ---- output ---- */
+
+static void print_json(const struct invocation *invocation, const struct history_pin *pin)
+{
+    struct buf json = {0}, path = {0};
+    location_append_path(&invocation->location, pin->scope.key, &path);
+    buf_append_format(&json, "{\"revision\":%" PRId64, pin->source);
+    describe_json_text("name", pin->name, &json);
+    describe_json_text("path", buf_bytes(&path), &json);
+    describe_json_text("key", pin->scope.key, &json);
+    describe_json_time("time", pin->time, &json);
+    describe_json_time("created", pin->created, &json);
+    buf_append_u8(&json, '}');
+    output_json(&json);
+    buf_release(&path);
+}
+
+/* Escapes also in a pipe, where a tab or a newline would break the table. */
+static void print_column(struct bytes text)
+{
+    struct buf escaped = {0};
+    terminal_escape(text, TERMINAL_NAME, &escaped);
+    printf("%.*s", (int)escaped.size, escaped.size ? (const char *)escaped.data : "");
+    buf_release(&escaped);
+}
+
+static void print_row(const struct invocation *invocation, const struct history_pin *pin)
+{
+    char time[LOCAL_TIME_SIZE];
+    struct buf path = {0};
+    location_append_path(&invocation->location, pin->scope.key, &path);
+    print_column(pin->name);
+    putchar('\t');
+    print_column(buf_bytes(&path));
+    printf("\t%" PRId64 "\t%s\n", pin->source,
+           pin->time ? local_time_format(pin->time, time) : "-");
+    buf_release(&path);
+}
+
+static void print_outcome(struct invocation *invocation, const char *verb,
+                          const struct history_pin *pin)
+{
+    if (invocation->is_json) {
+        print_json(invocation, pin);
+        putchar('\n');
+        return;
+    }
+    terminal_print_line(stdout, "%s the pin \"%s\" of \"%s\" at revision %" PRId64, verb,
+                        invocation->words[0], invocation_path(invocation), pin->source);
+}
+
+/* ---- actions ---- */
+
+static int list_pins(struct invocation *invocation)
+{
+    struct err err = {0};
+    struct history_result result;
+    if (invocation->word_count > 1)
+        return cmd_usage("pin", "too many arguments");
+    int status = invocation_open(invocation, invocation->word_count ? invocation->words[0] : NULL);
+    if (status != CMD_OK)
+        return status;
+    struct history_query query = {.kind = HISTORY_PINS, .scope = invocation->location.scope};
+    enum err_code code = client_query_history(&invocation->client, &query, &result, &err);
+    if (code != ERR_OK)
+        return invocation_fail(invocation, code, &err);
+    if (!invocation->is_json) {
+        for (size_t i = 0; i < result.count; i++)
+            print_row(invocation, &result.pins[i]);
+        return CMD_OK;
+    }
+    putchar('[');
+    for (size_t i = 0; i < result.count; i++) {
+        fputs(i ? "," : "", stdout);
+        print_json(invocation, &result.pins[i]);
+    }
+    puts("]");
+    return CMD_OK;
+}
+
+/* Finds the pin that the first word names in the invocation's folder, but not in a folder above. */
+static enum err_code find_pin(struct invocation *invocation, struct history_pin *ret,
+                              struct err *err)
+{
+    struct history_result result;
+    const char *name = invocation->words[0];
+    struct history_query query = {
+        .kind = HISTORY_PINS, .scope = invocation->location.scope, .name = bytes_of_text(name)};
+    enum err_code code = client_query_history(&invocation->client, &query, &result, err);
+    if (code != ERR_OK)
+        return code;
+    if (result.count == 0 || !history_scope_equal(&result.pins[0].scope, &query.scope))
+        return err_set(err, ERR_NOT_FOUND,
+                       "the folder \"%s\" has no pin \"%s\"; \"concordfs pin --list\" prints the "
+                       "folder of each pin",
+                       invocation_path(invocation), name);
+    *ret = result.pins[0];
+    ret->scope = query.scope; /* these outlive the response */
+    ret->name = query.name;
+    return ERR_OK;
+}
+
+static int delete_pin(struct invocation *invocation)
+{
+    struct err err = {0};
+    struct history_pin pin = {0};
+    struct socket_response response;
+    if (invocation->word_count > 2)
+        return cmd_usage("pin", "too many arguments");
+    int status =
+        invocation_open(invocation, invocation->word_count == 2 ? invocation->words[1] : NULL);
+    if (status != CMD_OK)
+        return status;
+    enum err_code code = find_pin(invocation, &pin, &err);
+    struct history_change change = {.action = HISTORY_UNPIN, .scope = pin.scope, .name = pin.name};
+    if (code == ERR_OK)
+        code = invocation_change(invocation, &change, &response, &err);
+    if (code != ERR_OK)
+        return invocation_fail(invocation, code, &err);
+    print_outcome(invocation, "deleted", &pin);
+    return CMD_OK;
+}
+
+static int create_pin(struct invocation *invocation)
+{
+    struct err err = {0};
+    struct history_pin pin = {0};
+    struct socket_response response;
+    struct revision_argument when = {0};
+    const char *name = invocation->words[0], *when_text = NULL;
+    if (!when_is_pin_name(bytes_of_text(name)))
+        return cmd_usage("pin",
+                         "\"%s\" cannot name a pin: use a file name that does not read as a "
+                         "revision or a time, and does not begin with \"-\", \"@\" or \".\"",
+                         name);
+    int status = invocation_open_when_and_path(invocation, &when_text);
+    if (status == CMD_OK && when_text)
+        status = invocation_resolve(invocation, when_text, REVISION_TO_READ, &when);
+    if (status != CMD_OK)
+        return status;
+    struct history_change change = {.action = HISTORY_PIN,
+                                    .scope = invocation->location.scope,
+                                    .revision = when.revision,
+                                    .name = bytes_of_text(name)};
+    enum err_code code = invocation_change(invocation, &change, &response, &err);
+    if (code == ERR_NOT_FOUND)
+        err_set(&err, code, "\"%s\" is no folder%s", invocation_path(invocation),
+                when_text ? " at that revision" : "");
+    else if (code == ERR_OK && (code = find_pin(invocation, &pin, &err)) != ERR_OK)
+        err_wrap(&err, code, "the pin was created, but cannot be read");
+    if (code != ERR_OK)
+        return invocation_fail(invocation, code, &err);
+    print_outcome(invocation, "created", &pin);
+    return CMD_OK;
+}
+
+static int run(struct pin_command *command)
+{
+    struct invocation *invocation = &command->invocation;
+    if (command->lists && command->deletes)
+        return cmd_usage("pin", "only one of --list and --delete");
+    if (command->lists)
+        return list_pins(invocation);
+    if (invocation->word_count == 0 || !invocation->words[0][0])
+        return cmd_usage("pin", "NAME is missing");
+    return command->deletes ? delete_pin(invocation) : create_pin(invocation);
+}
+
+int cmd_pin(int argc, char **argv)
+{
+    struct pin_command command = {0};
+    struct invocation_syntax syntax = {"pin", help, ":hld", options, take_option, &command};
+    int status = invocation_parse(&command.invocation, &syntax, argc, argv);
+    if (status == CMD_OK && !command.invocation.has_helped)
+        status = run(&command);
+    return invocation_finish(&command.invocation, status);
+}

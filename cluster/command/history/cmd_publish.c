@@ -1,0 +1,379 @@
+/* concordfs publish: makes a folder of the cluster equal to a local one, in one revision. */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cluster/client/mount_table.h"
+#include "cluster/command/child.h"
+#include "cluster/command/flags.h"
+#include "cluster/platform/path.h"
+#include "cluster/command/history/commands.h"
+#include "cluster/command/history/output.h"
+#include "cluster/command/history/patch.h"
+#include "cluster/command/history/publish_upload.h"
+#include "cluster/command/history/publish_wait.h"
+#include "cluster/command/history/restore_risks.h"
+#include "proto/base/mem.h"
+
+#define ATTEMPTS_MAX 5 /* while others change the folder */
+
+static const char help[] =
+    "usage: concordfs publish [OPTION..] SOURCE DIR\n"
+    "\n"
+    "Makes the folder DIR of a mount equal to the local folder SOURCE, in one revision. It\n"
+    "compares content, type and execute bit, and sends only what differs. Existing files keep\n"
+    "their owner and other permissions; new ones get the owner of DIR and their mode in SOURCE.\n"
+    "\n"
+    "  -n, --dry-run       only print the diff\n"
+    "  -m, --message TEXT  store TEXT for \"concordfs log\"\n"
+    "  --check COMMAND     publish only if this shell command succeeds\n"
+    "  --exclude PATTERN   neither send nor delete such paths; .git is always excluded, unless a\n"
+    "                      PATTERN is empty\n"
+    "  --preserve          also copy modes, owners, times of files, ACLs and extended attributes\n"
+    "  --force             publish even if SOURCE has no files, a file is locked, or the quota\n"
+    "                      has no space to undo\n"
+    "  --wait              wait until the hosts have applied the change, as \"concordfs wait\"\n"
+    "  --rollback          wait, and restore the previous state if a host's command fails\n"
+    "  --timeout TIME      wait at most so long (default: 2m; 0: no limit)\n"
+    "  --group NAME        wait only for the hosts of this group\n"
+    "  --ignore-absent     do not wait for hosts that were offline before\n" INVOCATION_COLOR_HELP
+        INVOCATION_HELP "\n"
+    "Examples:\n"
+    "  concordfs publish --dry-run ./conf.d /cfg/nginx\n"
+    "  concordfs publish ./conf.d /cfg/nginx --wait --rollback -m \"$(git log -1 --format=%s)\"\n"
+    "\n"
+    "Exit status: 0 done, 1 failed, superseded or rolled back, 2 usage.\n";
+
+enum {
+    OPTION_CHECK = INVOCATION_OPTIONS_END,
+    OPTION_EXCLUDE,
+    OPTION_PRESERVE,
+    OPTION_FORCE,
+    OPTION_WAIT,
+    OPTION_ROLLBACK,
+    OPTION_TIMEOUT,
+    OPTION_GROUP,
+    OPTION_IGNORE_ABSENT,
+};
+
+static const struct option options[] = {
+    {"dry-run", no_argument, NULL, 'n'},
+    {"message", required_argument, NULL, 'm'},
+    {"check", required_argument, NULL, OPTION_CHECK},
+    {"exclude", required_argument, NULL, OPTION_EXCLUDE},
+    {"preserve", no_argument, NULL, OPTION_PRESERVE},
+    {"force", no_argument, NULL, OPTION_FORCE},
+    {"wait", no_argument, NULL, OPTION_WAIT},
+    {"rollback", no_argument, NULL, OPTION_ROLLBACK},
+    {"timeout", required_argument, NULL, OPTION_TIMEOUT},
+    {"group", required_argument, NULL, OPTION_GROUP},
+    {"ignore-absent", no_argument, NULL, OPTION_IGNORE_ABSENT},
+    INVOCATION_OPTIONS,
+    {0},
+};
+
+struct publish_command {
+    struct invocation invocation;
+    bool is_dry_run, is_forced, waits;
+    const char *check;
+    struct bytes message;
+    struct exclusions exclusions;
+    struct publish_wait wait;
+
+    struct source_tree source;
+    struct publish_plan plan;
+    struct patch_writer writer;
+    kv_rev revision; /* that the publish has made; 0: none */
+};
+
+/* ---- options ---- */
+
+static int take_timeout(struct publish_command *command)
+{
+    struct flags flags;
+    int timeout_ms = 0;
+    flags_init(&flags, "publish");
+    int status = flags_take_time(&flags, "--timeout", optarg, &timeout_ms);
+    flags_release(&flags);
+    command->wait.options.timeout_ms = timeout_ms ? timeout_ms : -1;
+    return status;
+}
+
+static int take_option(void *context, int option)
+{
+    struct publish_command *command = context;
+    struct exclusions *exclusions = &command->exclusions;
+    command->is_dry_run |= option == 'n';
+    command->is_forced |= option == OPTION_FORCE;
+    command->plan.preserves |= option == OPTION_PRESERVE;
+    command->waits |= option == OPTION_WAIT || option == OPTION_ROLLBACK;
+    command->wait.rolls_back |= option == OPTION_ROLLBACK;
+    command->wait.options.ignores_absent |= option == OPTION_IGNORE_ABSENT;
+    if (option == OPTION_CHECK && command->check)
+        return cmd_usage("publish", "--check is given twice; join the commands with &&");
+    if (option == OPTION_CHECK)
+        command->check = optarg;
+    else if (option == 'm')
+        command->message = bytes_of_text(optarg);
+    else if (option == OPTION_GROUP)
+        command->wait.options.group = optarg;
+    else if (option == OPTION_EXCLUDE)
+        exclusions->patterns[optarg[0] ? exclusions->count++ : 0] = optarg;
+    return option == OPTION_TIMEOUT ? take_timeout(command) : CMD_OK;
+}
+
+static int check_usage(const struct publish_command *command)
+{
+    const struct invocation *invocation = &command->invocation;
+    const struct rollout_options *wait = &command->wait.options;
+    if (invocation->word_count > 2)
+        return cmd_usage("publish", "too many arguments");
+    if (invocation->word_count < 2 || !invocation->words[0][0] || !invocation->words[1][0])
+        return cmd_usage("publish", "SOURCE and DIR are needed");
+    if (command->message.size > HISTORY_MESSAGE_SIZE_MAX)
+        return cmd_usage("publish", "the message has more than %d bytes", HISTORY_MESSAGE_SIZE_MAX);
+    if (command->check && !command->check[strspn(command->check, " \t\n")])
+        return cmd_usage("publish", "the command of --check is empty");
+    if (!command->waits && (wait->timeout_ms || wait->group || wait->ignores_absent))
+        return cmd_usage("publish", "--timeout, --group and --ignore-absent need --wait");
+    return CMD_OK;
+}
+
+/* ---- the source ---- */
+
+static bool is_same_mount(const struct location *left, const struct location *right)
+{
+    return left->whole && right->whole && strcmp(left->whole, right->whole) == 0;
+}
+
+/* A publish into its own source would delete or copy that source. A snapshot has no location. */
+static bool overlaps(const struct location *target, const char *source)
+{
+    struct location location = {0};
+    char *real = realpath(source, NULL);
+    enum err_code code = real ? location_of_path(real, &location, &(struct err){0}) : ERR_IO;
+    bool is_nested = code == ERR_NOT_FOUND && target->path && path_below(target->path, real);
+    if (code == ERR_OK && is_same_mount(&location, target))
+        is_nested = history_scope_contains(&location.scope, target->scope.key) ||
+                    history_scope_contains(&target->scope, location.scope.key);
+    location_release(&location);
+    free(real);
+    return is_nested;
+}
+
+static enum err_code run_check(const struct publish_command *command, struct err *err)
+{
+    struct child child = {0};
+    char *script = mem_xformat("exec >&2; %s", command->check);
+    char *source = path_absolute(command->source.root);
+    char *variable = mem_xformat("CONCORDFS_SOURCE=%s", source);
+    char *argv[] = {(char *)"/bin/sh", (char *)"-c", script, NULL};
+    enum err_code code = ERR_OK;
+    if (!child_start(&child, argv, (char *[]){variable, NULL}, -1))
+        code = err_set(err, ERR_IO, "cannot run the check: %s", strerror(errno));
+    child_wait(&child);
+    if (!code && child.status)
+        code = err_set(err, ERR_INVALID, "the check has failed with status %d; nothing was changed",
+                       child.status);
+    free(script);
+    free(source);
+    free(variable);
+    return code;
+}
+
+/* The scan comes before the check, so that a later change of a checked file is noticed. */
+static enum err_code open_source(struct publish_command *command, struct err *err)
+{
+    const char *root = command->invocation.words[0];
+    command->source = (struct source_tree){.root = root, .exclusions = &command->exclusions};
+    if (overlaps(&command->invocation.location, root))
+        return err_set(err, ERR_INVALID, "\"%s\" and \"%s\" overlap; neither may contain the other",
+                       root, command->invocation.words[1]);
+    enum err_code code = source_tree_scan(&command->source, err);
+    if (!code && command->source.file_count == 0 && !command->is_forced)
+        code = err_set(err, ERR_INVALID, "\"%s\" has no files; --force deletes all files in \"%s\"",
+                       root, command->invocation.words[1]);
+    return code || !command->check ? code : run_check(command, err);
+}
+
+/* ---- publishing ---- */
+
+static enum err_code attempt(struct publish_command *command, bool *ret_may_repeat, struct err *err)
+{
+    struct publish_plan *plan = &command->plan;
+    size_t risk_count = 0;
+    enum err_code code = publish_plan_make(plan, err);
+    if (!code && !command->is_dry_run)
+        code = publish_wait_check(&command->wait, err);
+    if (!code && plan->changes.count && (!command->is_forced || command->is_dry_run))
+        code = restore_risks_print(&command->invocation, &plan->changes, HISTORY_PUBLISH,
+                                   &risk_count, err);
+    if (!code && (command->is_dry_run || plan->changes.count == 0))
+        code = source_tree_verify(&command->source, err);
+    else if (!code && risk_count)
+        code = err_set(err, ERR_INVALID, "nothing was changed; --force publishes anyway");
+    else if (!code)
+        code =
+            publish_upload(&command->invocation, plan, command->message, &command->revision, err);
+    *ret_may_repeat = code == ERR_CONFLICT || code == ERR_COMPACTED;
+    return code;
+}
+
+static enum err_code publish(struct publish_command *command, struct err *err)
+{
+    bool may_repeat = true;
+    enum err_code code = ERR_OK;
+    command->plan.client = &command->invocation.client;
+    command->plan.location = &command->invocation.location;
+    command->wait.plan = &command->plan;
+    command->plan.source = &command->source;
+    for (int i = 0; i < ATTEMPTS_MAX && may_repeat; i++)
+        code = attempt(command, &may_repeat, err);
+    if (may_repeat)
+        return err_wrap(err, ERR_CONFLICT, "nothing was changed in %d attempts", ATTEMPTS_MAX);
+    return code;
+}
+
+/* ---- output ---- */
+
+/* With --data, DIR is a key, which is easily taken for a path. */
+static void warn_of_key(const struct invocation *invocation)
+{
+    const char *typed = invocation->words[1];
+    struct location as_path = {0};
+    if (typed[0] != '/')
+        invocation_warn(invocation, bytes_of_text(typed),
+                        "is a key without a leading \"/\", which a mount with the default prefix "
+                        "does not show");
+    else if (location_of_path(typed, &as_path, &(struct err){0}) == ERR_OK &&
+             !history_scope_equal(&as_path.scope, &invocation->location.scope))
+        invocation_warn(invocation, bytes_of_text(typed),
+                        "is taken as a key, not as the path in a mount; for that, omit --data");
+    location_release(&as_path);
+}
+
+static void warn_of_links(const struct publish_command *command)
+{
+    const struct change_list *changes = &command->plan.changes;
+    for (size_t i = 0; i < changes->count; i++) {
+        const struct history_difference *difference = &changes->items[i].difference;
+        if (!difference->is_directory && difference->before.meta.links > 1)
+            invocation_warn(&command->invocation, difference->key,
+                            "leaves its other hard links; a rollback or restore joins only those "
+                            "within the folder again");
+    }
+}
+
+static enum err_code read_source(struct patch_writer *writer, struct bytes key, struct buf *ret,
+                                 struct err *err)
+{
+    struct publish_command *command = container_of(writer, struct publish_command, writer);
+    const struct source_entry *entry = publish_plan_source(&command->plan, key);
+    return source_tree_read(&command->source, entry, 0, (size_t)entry->status.st_size, ret, err);
+}
+
+/* Prints the patches of a dry run, and in JSON the changes. */
+static enum err_code print_changes(struct publish_command *command, struct err *err)
+{
+    struct invocation *invocation = &command->invocation;
+    const struct change_list *changes = &command->plan.changes;
+    struct buf patch = {0};
+    enum err_code code = ERR_OK;
+    command->writer = (struct patch_writer){.client = &invocation->client,
+                                            .location = &invocation->location,
+                                            .read_after = read_source};
+    for (size_t i = 0; i < changes->count && !code; i++) {
+        buf_clear(&patch);
+        if (command->is_dry_run)
+            code = patch_append(&command->writer, changes->items, changes->count, i, &patch, err);
+        if (!code && invocation->is_json)
+            output_change_json(invocation, &changes->items[i], command->is_dry_run ? &patch : NULL,
+                               i == 0);
+        else if (!code)
+            output_patch(invocation, buf_bytes(&patch));
+    }
+    buf_release(&patch);
+    return code;
+}
+
+/* Appends "3 files". Folders are counted only if no file changes. */
+static void format_count(const struct change_list *changes, struct buf *ret)
+{
+    size_t files = 0;
+    for (size_t i = 0; i < changes->count; i++)
+        files += !changes->items[i].difference.is_directory;
+    size_t count = files ? files : changes->count;
+    buf_append_format(ret, "%zu %s%s", count, files || !count ? "file" : "folder",
+                      count == 1 ? "" : "s");
+}
+
+static int report(struct publish_command *command)
+{
+    struct invocation *invocation = &command->invocation;
+    kv_rev revision = command->revision ? command->revision : command->plan.revision;
+    struct buf line = {0};
+    struct err err = {0};
+    warn_of_links(command);
+    if (invocation->is_json)
+        printf("{\"revision\":%" PRId64 ",\"changed\":%s,\"dry_run\":%s,\"changes\":[", revision,
+               command->revision ? "true" : "false", command->is_dry_run ? "true" : "false");
+    enum err_code code = print_changes(command, &err);
+    if (code)
+        return cmd_fail_reading("publish", code, &err);
+    if (invocation->is_json)
+        putchar(']');
+    if (!command->is_dry_run)
+        buf_append_format(&line, "revision %" PRId64 ": ", revision);
+    format_count(&command->plan.changes, &line);
+    int status = CMD_OK;
+    if (command->is_dry_run) {
+        fflush(stdout);
+        fprintf(stderr, "dry run: %.*s would change\n", (int)line.size, (const char *)line.data);
+    } else if (command->waits) {
+        buf_append(&line, BYTES_LITERAL(" changed"));
+        status = publish_wait(invocation, &command->wait, revision, command->revision != 0,
+                              buf_bytes(&line));
+    } else if (!invocation->is_json) {
+        printf("%.*s changed\n", (int)line.size, (const char *)line.data);
+    }
+    if (invocation->is_json)
+        puts("}");
+    buf_release(&line);
+    return status;
+}
+
+static int run(struct publish_command *command)
+{
+    struct invocation *invocation = &command->invocation;
+    struct err err = {0};
+    int status = check_usage(command);
+    if (status == CMD_OK)
+        status = invocation_open(invocation, invocation->words[1]);
+    if (status != CMD_OK)
+        return status;
+    if (invocation->data)
+        warn_of_key(invocation);
+    enum err_code code = open_source(command, &err);
+    if (!code)
+        code = publish(command, &err);
+    if (code == ERR_INVALID || code == ERR_IO)
+        return cmd_fail_reading("publish", code, &err);
+    return code ? invocation_fail(invocation, code, &err) : report(command);
+}
+
+int cmd_publish(int argc, char **argv)
+{
+    struct publish_command command = {
+        .exclusions = {(const char **)mem_xalloc(((size_t)argc + 1) * sizeof(char *)), 1}};
+    struct invocation_syntax syntax = {"publish", help, ":hnm:", options, take_option, &command};
+    command.exclusions.patterns[0] = ".git";
+    int status = invocation_parse(&command.invocation, &syntax, argc, argv);
+    if (status == CMD_OK && !command.invocation.has_helped)
+        status = run(&command);
+    patch_writer_release(&command.writer);
+    publish_plan_release(&command.plan);
+    source_tree_release(&command.source);
+    free((void *)command.exclusions.patterns);
+    return invocation_finish(&command.invocation, status);
+}

@@ -1,0 +1,72 @@
+/* concordfs revision: prints the revision of a time or a pin. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cluster/command/history/commands.h"
+#include "cluster/command/history/describe.h"
+#include "cluster/command/history/output.h"
+
+static const char help[] =
+    "usage: concordfs revision [OPTION..] TIME [PATH]\n"
+    "\n"
+    "Prints the last revision at or before TIME. For a pin, it prints the revision that was "
+    "pinned.\n"
+    "PATH selects the mount, and the folder of a pin.\n"
+    "\n" INVOCATION_HELP "\n" REVISION_ARGUMENT_HELP "\n"
+    "Examples:\n"
+    "  concordfs revision \"2 days ago\"\n"
+    "  cp -a .snapshot/$(concordfs revision yesterday) /backup/cfg\n"
+    "\n"
+    "Exit status: 0 found, 1 failed (the time is in the future, or before the history), 2 usage.\n";
+
+static const struct option options[] = {INVOCATION_OPTIONS, {0}};
+
+/* Fails unless the history has revision. */
+static int check_number(struct invocation *invocation, kv_rev revision)
+{
+    struct err err = {0};
+    struct socket_response response;
+    struct socket_request request = {
+        .kind = SOCKET_RANGE,
+        .range = {.key = BYTES_LITERAL("/"), .revision = revision, .keys_only = true}};
+    enum err_code code = client_call(&invocation->client, &request, &response, &err);
+    return code == ERR_OK ? CMD_OK : invocation_fail(invocation, code, &err);
+}
+
+static int run(struct invocation *invocation)
+{
+    struct revision_argument when;
+    if (invocation->word_count < 1 || invocation->word_count > 2)
+        return cmd_usage("revision",
+                         invocation->word_count ? "too many arguments" : "TIME is missing");
+    int status = revision_argument_check("revision", "TIME", invocation->words[0], 1);
+    if (status == CMD_OK)
+        status = invocation->word_count == 2 ? invocation_open(invocation, invocation->words[1])
+                                             : invocation_open_anywhere(invocation);
+    if (status == CMD_OK)
+        status = invocation_resolve(invocation, invocation->words[0], REVISION_NUMBER, &when);
+    if (status == CMD_OK && revision_argument_is_number(invocation->words[0], &when.revision))
+        status = check_number(invocation, when.revision);
+    if (status != CMD_OK)
+        return status;
+    if (!invocation->is_json) {
+        printf("%" PRId64 "\n", when.revision);
+        return CMD_OK;
+    }
+    struct buf json = {0};
+    buf_append_format(&json, "{\"revision\":%" PRId64, when.revision);
+    describe_json_time("time", when.time, &json);
+    buf_append(&json, BYTES_LITERAL("}\n"));
+    output_json(&json);
+    return CMD_OK;
+}
+
+int cmd_revision(int argc, char **argv)
+{
+    struct invocation invocation;
+    struct invocation_syntax syntax = {"revision", help, ":h", options, NULL, NULL};
+    int status = invocation_parse(&invocation, &syntax, argc, argv);
+    if (status == CMD_OK && !invocation.has_helped)
+        status = run(&invocation);
+    return invocation_finish(&invocation, status);
+}

@@ -1,0 +1,312 @@
+#include "cluster/command/history/describe.h"
+
+#include <grp.h>
+#include <inttypes.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <sys/sysmacros.h>
+#include <time.h>
+
+#include "cluster/api/gateway/json.h"
+#include "cluster/command/terminal.h"
+#include "proto/layout.h"
+#include "proto/xattr.h"
+#include "proto/base/base64.h"
+
+#define NAME_CACHE_SIZE 32
+#define ACCOUNT_NAME_SIZE 256
+
+static const struct {
+    unsigned aspect;
+    const char *name;
+} aspect_names[] = {
+    {HISTORY_TYPE, "type"},   {HISTORY_CONTENT, "content"}, {HISTORY_MODE, "mode"},
+    {HISTORY_OWNER, "owner"}, {HISTORY_XATTRS, "xattrs"},   {HISTORY_MTIME, "mtime"},
+    {HISTORY_LINKS, "links"},
+};
+
+const char *describe_kind(enum change_kind kind)
+{
+    static const char *const names[] = {"created", "deleted", "modified", "renamed", "exchanged"};
+    return names[kind];
+}
+
+const char *describe_type(enum meta_type type)
+{
+    static const char *const names[] = {"file",        "symlink",      "fifo",     "socket",
+                                        "char-device", "block-device", "directory"};
+    return names[type];
+}
+
+unsigned describe_mode(const struct history_state *state)
+{
+    if (state->meta.has_mode)
+        return state->meta.mode;
+    return state->meta.type == META_DIRECTORY ? 0755 : 0644;
+}
+
+/* Returns the name of a user or group, or else its number, until the next call. Lookups may use
+ * the network, so they are cached. */
+static const char *account_name(uint32_t id, bool is_group)
+{
+    static struct {
+        uint32_t id;
+        char name[ACCOUNT_NAME_SIZE];
+    } cache[2][NAME_CACHE_SIZE];
+    size_t slot = id % NAME_CACHE_SIZE;
+    char *name = cache[is_group][slot].name;
+    if (name[0] && cache[is_group][slot].id == id)
+        return name;
+    const struct passwd *user = is_group ? NULL : getpwuid(id);
+    const struct group *group = is_group ? getgrgid(id) : NULL;
+    if (user || group)
+        snprintf(name, ACCOUNT_NAME_SIZE, "%s", user ? user->pw_name : group->gr_name);
+    else
+        snprintf(name, ACCOUNT_NAME_SIZE, "%" PRIu32, id);
+    cache[is_group][slot].id = id;
+    return name;
+}
+
+static struct bytes program_of(const struct author *author)
+{
+    return bytes_of(author->program, strnlen(author->program, sizeof(author->program)));
+}
+
+/* ---- text ---- */
+
+static void append_type(const struct meta *meta, struct buf *ret)
+{
+    buf_append(ret, bytes_of_text(describe_type(meta->type)));
+    if (meta->type == META_CHAR_DEVICE || meta->type == META_BLOCK_DEVICE)
+        buf_append_format(ret, " %u:%u", major(meta->rdev), minor(meta->rdev));
+}
+
+void describe_owner(const struct meta *meta, struct buf *ret)
+{
+    if (!meta->has_owner) {
+        buf_append(ret, BYTES_LITERAL("default"));
+        return;
+    }
+    buf_append_format(ret, "%s:", account_name(meta->uid, false));
+    buf_append(ret, bytes_of_text(account_name(meta->gid, true)));
+}
+
+/* Appends the names that one has and other lacks. If changed is set, it also marks other values. */
+static void append_xattrs(const struct meta *one, const struct meta *other, const char *missing,
+                          const char *changed, struct buf *ret)
+{
+    for (size_t i = 0; i < one->xattr_count; i++) {
+        bool is_found;
+        const struct meta_xattr *xattr = &one->xattrs[i];
+        size_t place = xattr_place(other, xattr->name, &is_found);
+        if (is_found && (!changed || bytes_equal(xattr->value, other->xattrs[place].value)))
+            continue;
+        buf_append_format(ret, " %s", is_found ? changed : missing);
+        buf_append(ret, xattr->name);
+    }
+}
+
+static void append_values(const struct history_difference *difference, unsigned aspect,
+                          struct buf *ret)
+{
+    const struct meta *before = &difference->before.meta, *after = &difference->after.meta;
+    if (aspect == HISTORY_MODE) {
+        buf_append_format(ret, " %04o -> %04o", describe_mode(&difference->before),
+                          describe_mode(&difference->after));
+    } else if (aspect == HISTORY_XATTRS) {
+        append_xattrs(before, after, "-", NULL, ret);
+        append_xattrs(after, before, "+", "", ret);
+    } else if (aspect == HISTORY_TYPE || aspect == HISTORY_OWNER) {
+        void (*append)(const struct meta *, struct buf *) =
+            aspect == HISTORY_TYPE ? append_type : describe_owner;
+        buf_append_u8(ret, ' ');
+        append(before, ret);
+        buf_append(ret, BYTES_LITERAL(" -> "));
+        append(after, ret);
+    }
+}
+
+void describe_aspects(const struct history_difference *difference, unsigned aspects,
+                      struct buf *ret)
+{
+    const char *separator = "";
+    aspects &= difference->aspects & ~(unsigned)HISTORY_CONTENT;
+    for (size_t i = 0; i < ARRAY_COUNT(aspect_names); i++) {
+        if (!(aspects & aspect_names[i].aspect))
+            continue;
+        buf_append_format(ret, "%s%s", separator, aspect_names[i].name);
+        append_values(difference, aspect_names[i].aspect, ret);
+        separator = ", ";
+    }
+}
+
+static void append_path(const struct location *location, struct bytes key, bool is_directory,
+                        struct buf *ret)
+{
+    location_append_path(location, key, ret);
+    if (is_directory && (ret->size == 0 || ret->data[ret->size - 1] != '/'))
+        buf_append_u8(ret, '/');
+}
+
+void describe_change(const struct location *location, const struct file_change *change,
+                     struct buf *ret)
+{
+    const struct history_difference *difference = &change->difference;
+    unsigned aspects = difference->aspects & ~(unsigned)(HISTORY_EXISTENCE | HISTORY_CONTENT);
+    if (aspects != difference->aspects || aspects != HISTORY_MTIME)
+        aspects &= ~(unsigned)HISTORY_MTIME; /* it changes with everything else */
+    if (change->kind == CHANGE_RENAMED || change->kind == CHANGE_EXCHANGED) {
+        append_path(location, change->from, difference->is_directory, ret);
+        buf_append(ret, bytes_of_text(change->kind == CHANGE_RENAMED ? " -> " : " <-> "));
+    }
+    append_path(location, difference->key, difference->is_directory, ret);
+    if (change->kind == CHANGE_MODIFIED && change->from.size) {
+        buf_append(ret, BYTES_LITERAL(" (replaced by "));
+        append_path(location, change->from, false, ret);
+        buf_append_u8(ret, ')');
+    }
+    if (aspects) {
+        bool has_content = difference->aspects & HISTORY_CONTENT;
+        buf_append(ret, bytes_of_text(has_content ? " (content, " : " ("));
+        describe_aspects(difference, aspects, ret);
+        buf_append_u8(ret, ')');
+    }
+}
+
+void describe_author(const struct note *note, struct buf *ret)
+{
+    const struct author *author = &note->author;
+    if (note->api_user.size)
+        buf_append(ret, note->api_user);
+    else
+        buf_append(ret,
+                   bytes_of_text(author->has_uid ? account_name(author->uid, false) : "unknown"));
+    buf_append_u8(ret, '@');
+    buf_append(ret, note->host);
+    if (author->has_login_uid && !(author->has_uid && author->uid == author->login_uid))
+        buf_append_format(ret, " (login %s)", account_name(author->login_uid, false));
+    if (note->api_user.size || author->program[0]) {
+        buf_append(ret, BYTES_LITERAL("  "));
+        buf_append(ret, note->api_user.size ? BYTES_LITERAL("etcd API") : program_of(author));
+    }
+}
+
+void describe_action(const struct note *note, struct buf *ret)
+{
+    if (note->action == HISTORY_RESTORE && note->pin.size)
+        buf_append_format(ret, "restored the pin \"%.*s\"", (int)note->pin.size,
+                          (const char *)note->pin.data);
+    else if (note->action == HISTORY_RESTORE)
+        buf_append_format(ret, "restored revision %" PRId64, note->source);
+    else if (note->action == HISTORY_PUBLISH)
+        buf_append(ret, BYTES_LITERAL("published"));
+}
+
+/* ---- JSON ---- */
+
+static bool is_utf8(struct bytes text)
+{
+    for (size_t size; text.size; text = bytes_skip(text, size))
+        if ((size = bytes_utf8_size(text)) == 0)
+            return false;
+    return true;
+}
+
+void describe_json_text(const char *name, struct bytes text, struct buf *ret)
+{
+    buf_append_format(ret, ",\"%s\":", name);
+    json_write_text(text, ret);
+    if (is_utf8(text))
+        return;
+    buf_append_format(ret, ",\"%s_base64\":\"", name);
+    base64_encode(text, ret);
+    buf_append_u8(ret, '"');
+}
+
+static void append_json_time(const char *name, kv_time time, struct buf *ret)
+{
+    char text[sizeof("2026-12-24T09:00:30")] = "";
+    struct tm civil;
+    struct timespec parts = layout_timespec(time);
+    if (gmtime_r(&parts.tv_sec, &civil))
+        strftime(text, sizeof(text), "%FT%T", &civil);
+    buf_append_format(ret, ",\"%s\":\"%s.%09ldZ\"", name, text, parts.tv_nsec);
+}
+
+void describe_json_time(const char *name, kv_time time, struct buf *ret)
+{
+    if (time)
+        append_json_time(name, time, ret);
+    else
+        buf_append_format(ret, ",\"%s\":null", name);
+}
+
+static void append_json_path(const char *name, const struct location *location, struct bytes key,
+                             struct buf *ret)
+{
+    struct buf path = {0};
+    location_append_path(location, key, &path);
+    describe_json_text(name, buf_bytes(&path), ret);
+    buf_release(&path);
+}
+
+static void append_json_state(const char *name, const struct history_state *state, struct buf *ret)
+{
+    const struct meta *meta = &state->meta;
+    if (!state->exists) {
+        buf_append_format(ret, ",\"%s\":null", name);
+        return;
+    }
+    buf_append_format(ret, ",\"%s\":{\"type\":\"%s\"", name, describe_type(meta->type));
+    if (meta->type != META_DIRECTORY)
+        buf_append_format(ret, ",\"size\":%" PRIu64, state->size);
+    if (meta->has_mode)
+        buf_append_format(ret, ",\"mode\":\"%04" PRIo32 "\"", meta->mode);
+    if (meta->has_owner)
+        buf_append_format(ret, ",\"uid\":%" PRIu32 ",\"gid\":%" PRIu32, meta->uid, meta->gid);
+    if (meta->has_mtime)
+        append_json_time("mtime", meta->mtime, ret);
+    buf_append_u8(ret, '}');
+}
+
+void describe_change_json(const struct location *location, const struct file_change *change,
+                          struct buf *ret)
+{
+    const struct history_difference *difference = &change->difference;
+    const char *separator = "";
+    buf_append_format(ret, "\"change\":\"%s\"", describe_kind(change->kind));
+    append_json_path("path", location, difference->key, ret);
+    describe_json_text("key", difference->key, ret);
+    if (change->from.size)
+        append_json_path("from", location, change->from, ret);
+    buf_append(ret, BYTES_LITERAL(",\"aspects\":["));
+    for (size_t i = 0; i < ARRAY_COUNT(aspect_names); i++) {
+        if (difference->aspects & aspect_names[i].aspect) {
+            buf_append_format(ret, "%s\"%s\"", separator, aspect_names[i].name);
+            separator = ",";
+        }
+    }
+    buf_append_u8(ret, ']');
+    append_json_state("before", &difference->before, ret);
+    append_json_state("after", &difference->after, ret);
+}
+
+void describe_author_json(const struct note *note, struct buf *ret)
+{
+    const struct author *author = &note->author;
+    if (note->host.size)
+        describe_json_text("host", note->host, ret);
+    if (author->has_uid) {
+        buf_append_format(ret, ",\"uid\":%" PRIu32, author->uid);
+        describe_json_text("user", bytes_of_text(account_name(author->uid, false)), ret);
+    }
+    if (author->has_login_uid) {
+        buf_append_format(ret, ",\"login_uid\":%" PRIu32, author->login_uid);
+        describe_json_text("login_user", bytes_of_text(account_name(author->login_uid, false)),
+                           ret);
+    }
+    if (author->program[0])
+        describe_json_text("program", program_of(author), ret);
+    if (note->api_user.size)
+        describe_json_text("api_user", note->api_user, ret);
+}

@@ -1,0 +1,41 @@
+/* Descriptions of changes and authors, as text and as JSON. Everything appends to a buffer, and
+ * escapes nothing for a terminal. User and group names are those of this host. */
+#ifndef CLUSTER_COMMAND_HISTORY_DESCRIBE_H
+#define CLUSTER_COMMAND_HISTORY_DESCRIBE_H
+
+#include "cluster/command/history/location.h"
+#include "cluster/command/history/reader.h"
+
+/* Returns "created", "deleted", "modified", "renamed" or "exchanged". */
+const char *describe_kind(enum change_kind kind);
+/* Returns "file", "symlink", "directory", "fifo", "socket", "char-device" or "block-device". */
+const char *describe_type(enum meta_type type);
+/* Returns the permission bits, or the default of a mount. */
+unsigned describe_mode(const struct history_state *state);
+
+/* Appends the given aspects of a difference, except content and existence, separated by commas:
+ * "mode 0644 -> 0600, owner root:root -> www:www". */
+void describe_aspects(const struct history_difference *difference, unsigned aspects,
+                      struct buf *ret);
+/* Appends the paths of change and what else there is to know: "old/ -> new/", "f (mtime)". */
+void describe_change(const struct location *location, const struct file_change *change,
+                     struct buf *ret);
+/* Appends "root@b (login alice)  vim". */
+void describe_author(const struct note *note, struct buf *ret);
+/* Appends "root:www", or "default". */
+void describe_owner(const struct meta *meta, struct buf *ret);
+/* Appends what a restore or a publish has done, as in "restored revision 12"; otherwise nothing. */
+void describe_action(const struct note *note, struct buf *ret);
+
+/* Appends ,"name":"text". If text is not UTF-8, its invalid bytes become U+FFFD, and the member
+ * NAME_base64 follows with the exact bytes. */
+void describe_json_text(const char *name, struct bytes text, struct buf *ret);
+/* Appends the members of an object, without braces. */
+void describe_change_json(const struct location *location, const struct file_change *change,
+                          struct buf *ret);
+/* Appends the members that note has, each after a comma. */
+void describe_author_json(const struct note *note, struct buf *ret);
+/* Appends ,"name":"2026-12-24T09:00:30.250000000Z", or null for 0. */
+void describe_json_time(const char *name, kv_time time, struct buf *ret);
+
+#endif

@@ -1,0 +1,13 @@
+/* The hunks of a unified diff of two texts, from diff(1). The texts never reach a disk. */
+#ifndef CLUSTER_COMMAND_HISTORY_HUNKS_H
+#define CLUSTER_COMMAND_HISTORY_HUNKS_H
+
+#include "proto/base/bytes.h"
+#include "proto/base/err.h"
+
+/* Appends the hunks, without the two lines of names; nothing if the texts are equal. Fails with IO
+ * if diff cannot be run. */
+enum err_code hunks_append(struct bytes before, struct bytes after, struct buf *ret,
+                           struct err *err) MUST_USE;
+
+#endif

@@ -1,0 +1,80 @@
+#include "cluster/command/history/output.h"
+
+#include "cluster/command/terminal.h"
+#include "cluster/command/history/describe.h"
+
+static void write_colored(const struct invocation *invocation, const char *color, struct bytes text,
+                          enum terminal_kind kind)
+{
+    bool is_colored = invocation->has_color && color[0];
+    if (is_colored)
+        printf("\033[%sm", color);
+    terminal_write(stdout, text, kind);
+    if (is_colored)
+        fputs("\033[m", stdout);
+}
+
+void output_text(const struct invocation *invocation, const char *color, struct bytes text)
+{
+    write_colored(invocation, color, text, TERMINAL_NAME);
+}
+
+void output_change(const struct invocation *invocation, const char *indent,
+                   const struct file_change *change)
+{
+    enum { KIND_WIDTH = 10 };
+    static const char *const colors[] = {[CHANGE_CREATED] = COLOR_GREEN,
+                                         [CHANGE_DELETED] = COLOR_RED,
+                                         [CHANGE_MODIFIED] = COLOR_NONE,
+                                         [CHANGE_RENAMED] = COLOR_CYAN,
+                                         [CHANGE_EXCHANGED] = COLOR_CYAN};
+    struct buf line = {0};
+    buf_append_format(&line, "%-*s", KIND_WIDTH, describe_kind(change->kind));
+    describe_change(&invocation->location, change, &line);
+    fputs(indent, stdout);
+    output_text(invocation, colors[change->kind], buf_bytes(&line));
+    putchar('\n');
+    buf_release(&line);
+}
+
+/* In a header, "---" and "+++" begin names; in a hunk, they are changed lines. */
+static const char *color_of_line(uint8_t first, bool *is_in_hunk)
+{
+    if (first == '@' || first == 'd' || first == '#')
+        *is_in_hunk = first == '@';
+    if (!*is_in_hunk)
+        return COLOR_BOLD;
+    if (first == '@')
+        return COLOR_CYAN;
+    return first == '+' ? COLOR_GREEN : first == '-' ? COLOR_RED : COLOR_NONE;
+}
+
+void output_patch(const struct invocation *invocation, struct bytes patch)
+{
+    bool is_in_hunk = false;
+    while (patch.size) {
+        const uint8_t *end = memchr(patch.data, '\n', patch.size);
+        struct bytes line = bytes_of(patch.data, end ? (size_t)(end - patch.data) : patch.size);
+        write_colored(invocation, color_of_line(patch.data[0], &is_in_hunk), line, TERMINAL_TEXT);
+        putchar('\n');
+        patch = bytes_skip(patch, line.size + 1);
+    }
+}
+
+void output_json(struct buf *json)
+{
+    terminal_write(stdout, buf_bytes(json), TERMINAL_JSON);
+    buf_release(json);
+}
+
+void output_change_json(const struct invocation *invocation, const struct file_change *change,
+                        const struct buf *patch, bool is_first)
+{
+    struct buf json = {0};
+    buf_append(&json, bytes_of_text(is_first ? "{" : ",{"));
+    describe_change_json(&invocation->location, change, &json);
+    if (patch)
+        describe_json_text("patch", buf_bytes(patch), &json);
+    buf_append_u8(&json, '}');
+    output_json(&json);
+}

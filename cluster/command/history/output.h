@@ -1,0 +1,28 @@
+/* Standard output of the history commands. On a terminal, users' text is escaped (terminal.h). */
+#ifndef CLUSTER_COMMAND_HISTORY_OUTPUT_H
+#define CLUSTER_COMMAND_HISTORY_OUTPUT_H
+
+#include "cluster/command/history/invocation.h"
+
+/* Parameters of the terminal's SGR sequence. */
+#define COLOR_NONE ""
+#define COLOR_BOLD "1"
+#define COLOR_RED "31"
+#define COLOR_GREEN "32"
+#define COLOR_YELLOW "33"
+#define COLOR_CYAN "36"
+
+/* Prints a part of a line, in color if the invocation has colours. */
+void output_text(const struct invocation *invocation, const char *color, struct bytes text);
+/* Prints a line such as "modified  app.conf". */
+void output_change(const struct invocation *invocation, const char *indent,
+                   const struct file_change *change);
+/* Prints whole lines of a patch (patch.h). */
+void output_patch(const struct invocation *invocation, struct bytes patch);
+/* Prints change as a JSON object, after a comma unless is_first. patch may be NULL. */
+void output_change_json(const struct invocation *invocation, const struct file_change *change,
+                        const struct buf *patch, bool is_first);
+/* Prints a part of a JSON text, and empties json. */
+void output_json(struct buf *json);
+
+#endif

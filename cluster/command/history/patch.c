@@ -1,0 +1,295 @@
+#include "cluster/command/history/patch.h"
+
+#include <inttypes.h>
+
+#include "cluster/command/history/describe.h"
+#include "cluster/command/history/hunks.h"
+
+/* git's object ids of no file and of an empty one. Without them, patch takes the deletion of an
+ * empty file for a reversed patch. */
+#define NO_OBJECT "0000000"
+#define EMPTY_OBJECT "e69de29"
+
+/* One side of the diff of a file. */
+struct side {
+    struct bytes key;
+    const struct history_state *state; /* NULL: there is no file or link */
+    struct bytes content;
+};
+
+void patch_writer_release(struct patch_writer *writer)
+{
+    buf_release(&writer->before);
+    buf_release(&writer->after);
+    change_list_release(&writer->retyped);
+}
+
+/* ---- names ---- */
+
+/* Returns the size of the first character of text if it needs no escape, and otherwise 0. */
+static size_t plain_size(struct bytes text)
+{
+    uint8_t first = text.data[0];
+    bool is_c1 = first == 0xc2 && text.size > 1 && text.data[1] < 0xa0;
+    if (first < ' ' || first == 0x7f || is_c1 || first == '"' || first == '\\')
+        return 0;
+    return bytes_utf8_size(text);
+}
+
+/* Escapes as C does. Returns true if text needs quotes. */
+static bool append_escaped(struct bytes text, struct buf *ret)
+{
+    bool needs_quotes = false;
+    while (text.size) {
+        size_t size = plain_size(text);
+        uint8_t first = text.data[0];
+        if (size)
+            buf_append(ret, bytes_of(text.data, size));
+        else if (first == '"' || first == '\\')
+            buf_append_format(ret, "\\%c", first);
+        else
+            buf_append_format(ret, "\\%03o", first);
+        needs_quotes |= size == 0 || first == ' ';
+        text = bytes_skip(text, size ? size : 1);
+    }
+    return needs_quotes;
+}
+
+static void append_name(const struct patch_writer *writer, const char *lead, const char *prefix,
+                        struct bytes key, struct buf *ret)
+{
+    struct buf path = {0}, escaped = {0};
+    location_append_patch_path(writer->location, key, &path);
+    const char *quote = append_escaped(buf_bytes(&path), &escaped) ? "\"" : "";
+    buf_append_format(ret, "%s%s%s", lead, quote, prefix);
+    buf_append(ret, buf_bytes(&escaped));
+    buf_append(ret, bytes_of_text(quote));
+    buf_release(&path);
+    buf_release(&escaped);
+}
+
+/* ---- comments ---- */
+
+static void begin_comment(const struct patch_writer *writer, struct bytes key, struct buf *ret)
+{
+    append_name(writer, "# ", "", key, ret);
+    buf_append(ret, BYTES_LITERAL(": "));
+}
+
+static bool has_content(const struct history_state *state)
+{
+    return state->exists && (state->meta.type == META_FILE || state->meta.type == META_SYMLINK);
+}
+
+/* Names the attributes that have changed, and the creation or deletion of what has no content. */
+static void comment_attributes(const struct patch_writer *writer, const struct file_change *change,
+                               unsigned aspects, struct buf *ret)
+{
+    const struct history_difference *difference = &change->difference;
+    const struct history_state *state =
+        difference->after.exists ? &difference->after : &difference->before;
+    struct buf text = {0};
+    if (change->kind == CHANGE_MODIFIED)
+        describe_aspects(difference, aspects, &text);
+    else if (!has_content(state))
+        buf_append_format(&text, "%s %s", describe_type(state->meta.type),
+                          describe_kind(change->kind));
+    if (text.size) {
+        begin_comment(writer, difference->key, ret);
+        append_escaped(buf_bytes(&text), ret);
+        if (change->kind != CHANGE_MODIFIED && change->from.size)
+            append_name(writer, ", was ", "", change->from, ret);
+        buf_append_u8(ret, '\n');
+    }
+    buf_release(&text);
+}
+
+static void comment_content(const struct patch_writer *writer, const char *what,
+                            const struct side *before, const struct side *after, struct buf *ret)
+{
+    begin_comment(writer, after->key, ret);
+    if (before->state && after->state)
+        buf_append_format(ret, "%s changed, %" PRIu64 " -> %" PRIu64 " bytes\n", what,
+                          before->state->size, after->state->size);
+    else if (before->state)
+        buf_append_format(ret, "%s deleted, %" PRIu64 " bytes\n", what, before->state->size);
+    else if (after->state)
+        buf_append_format(ret, "%s created, %" PRIu64 " bytes\n", what, after->state->size);
+}
+
+/* ---- files and links ---- */
+
+static unsigned git_mode(const struct history_state *state)
+{
+    return state->meta.type == META_SYMLINK ? 0120000 : 0100000 | describe_mode(state);
+}
+
+static void append_header(const struct patch_writer *writer, const struct side *before,
+                          const struct side *after, struct buf *ret)
+{
+    append_name(writer, "diff --git ", "a/", before->key, ret);
+    append_name(writer, " ", "b/", after->key, ret);
+    buf_append_u8(ret, '\n');
+    if (before->state && after->state) {
+        /* patch changes a link only if the header says that it is one */
+        if (git_mode(before->state) != git_mode(after->state) ||
+            after->state->meta.type == META_SYMLINK)
+            buf_append_format(ret, "old mode %06o\nnew mode %06o\n", git_mode(before->state),
+                              git_mode(after->state));
+    } else if (after->state) {
+        buf_append_format(ret, "new file mode %06o\n%s", git_mode(after->state),
+                          after->state->size ? "" : "index " NO_OBJECT ".." EMPTY_OBJECT "\n");
+    } else if (before->state) {
+        buf_append_format(ret, "deleted file mode %06o\n%s", git_mode(before->state),
+                          before->state->size ? "" : "index " EMPTY_OBJECT ".." NO_OBJECT "\n");
+    }
+    if (!bytes_equal(before->key, after->key)) {
+        append_name(writer, "rename from ", "", before->key, ret);
+        append_name(writer, "\nrename to ", "", after->key, ret);
+        buf_append_u8(ret, '\n');
+    }
+}
+
+static void append_label(const struct patch_writer *writer, const char *lead, const char *prefix,
+                         const struct side *side, struct buf *ret)
+{
+    if (side->state)
+        append_name(writer, lead, prefix, side->key, ret);
+    else
+        buf_append_format(ret, "%s/dev/null", lead);
+    buf_append_u8(ret, '\n');
+}
+
+static enum err_code append_diff(const struct patch_writer *writer, const struct side *before,
+                                 const struct side *after, struct buf *ret, struct err *err)
+{
+    bool is_equal = bytes_equal(before->content, after->content);
+    if (is_equal && before->state && after->state && bytes_equal(before->key, after->key) &&
+        git_mode(before->state) == git_mode(after->state))
+        return ERR_OK;
+    append_header(writer, before, after, ret);
+    if (is_equal)
+        return ERR_OK;
+    append_label(writer, "--- ", "a/", before, ret);
+    append_label(writer, "+++ ", "b/", after, ret);
+    return hunks_append(before->content, after->content, ret, err);
+}
+
+/* A change of the type is a deletion and a creation. */
+static enum err_code append_file(const struct patch_writer *writer, const struct side *before,
+                                 const struct side *after, struct buf *ret, struct err *err)
+{
+    if (!before->state || !after->state || before->state->meta.type == after->state->meta.type)
+        return append_diff(writer, before, after, ret, err);
+    enum err_code code = append_diff(writer, before, &(struct side){.key = before->key}, ret, err);
+    if (code == ERR_OK)
+        code = append_diff(writer, &(struct side){.key = after->key}, after, ret, err);
+    return code;
+}
+
+static bool is_large(const struct side *side)
+{
+    return side->state && side->state->size > PATCH_FILE_SIZE_MAX;
+}
+
+static bool is_binary(const struct side *side)
+{
+    return side->content.size && memchr(side->content.data, 0, side->content.size);
+}
+
+static enum err_code read_side(struct patch_writer *writer, struct side *side, kv_rev revision,
+                               struct buf *memory, struct err *err)
+{
+    if (!side->state || side->state->size == 0)
+        return ERR_OK;
+    enum err_code code = memory == &writer->after && writer->read_after
+                             ? writer->read_after(writer, side->key, memory, err)
+                             : reader_content(writer->client, side->key, revision, memory, err);
+    side->content = buf_bytes(memory);
+    return code;
+}
+
+/* ---- keys that change between file and folder ---- */
+
+/* Returns true if patch cannot create key, because something that it deletes is in the way. */
+static bool is_obstructed(struct patch_writer *writer, const struct file_change *changes,
+                          size_t count, size_t index)
+{
+    struct change_list *retyped = &writer->retyped;
+    const struct history_difference *difference = &changes[index].difference;
+    struct bytes key = difference->key;
+    if (index + 1 < count && bytes_equal(key, changes[index + 1].difference.key) &&
+        (changes[index].kind == CHANGE_DELETED || changes[index + 1].kind == CHANGE_DELETED))
+        change_list_add(retyped, &(struct history_difference){.key = key}, 0, 0);
+    /* In the order of keys, those that begin with a retyped key are adjacent. */
+    while (retyped->count &&
+           !bytes_starts_with(key, retyped->items[retyped->count - 1].difference.key))
+        retyped->count--;
+    for (size_t i = 0; i < retyped->count && changes[index].kind == CHANGE_CREATED; i++)
+        if (history_scope_contains(
+                &(struct history_scope){HISTORY_TREE, retyped->items[i].difference.key}, key))
+            return true;
+    return false;
+}
+
+/* ---- one change ---- */
+
+/* Reads both contents if they may differ. Sets *ret_reason if no diff of them can be shown. */
+static enum err_code read_contents(struct patch_writer *writer, const struct file_change *change,
+                                   struct side *before, struct side *after, const char **ret_reason,
+                                   struct err *err)
+{
+    bool is_move = change->kind == CHANGE_RENAMED;
+    if (!is_move &&
+        !(change->difference.aspects & (HISTORY_EXISTENCE | HISTORY_TYPE | HISTORY_CONTENT)))
+        return ERR_OK;
+    if (is_large(before) || is_large(after)) {
+        const struct history_difference *difference = &change->difference;
+        if (!is_move || difference->before.size != difference->after.size)
+            *ret_reason = "large file";
+        return ERR_OK;
+    }
+    enum err_code code = read_side(writer, before, change->before_revision, &writer->before, err);
+    if (code == ERR_OK)
+        code = read_side(writer, after, change->after_revision, &writer->after, err);
+    if ((is_binary(before) || is_binary(after)) && !bytes_equal(before->content, after->content))
+        *ret_reason = "binary file";
+    return code;
+}
+
+enum err_code patch_append(struct patch_writer *writer, const struct file_change *changes,
+                           size_t count, size_t index, struct buf *ret, struct err *err)
+{
+    const struct file_change *change = &changes[index];
+    const struct history_difference *difference = &change->difference;
+    struct side before = {.key = change->kind == CHANGE_RENAMED ? change->from : difference->key,
+                          .state = has_content(&difference->before) ? &difference->before : NULL};
+    struct side after = {.key = difference->key,
+                         .state = has_content(&difference->after) ? &difference->after : NULL};
+    unsigned aspects = HISTORY_TYPE | HISTORY_OWNER | HISTORY_XATTRS;
+    const char *reason = NULL;
+    enum err_code code = ERR_OK;
+    if (change->kind == CHANGE_EXCHANGED) {
+        begin_comment(writer, difference->key, ret);
+        append_name(writer, "exchanged with ", "", change->from, ret);
+        buf_append_u8(ret, '\n');
+        return ERR_OK;
+    }
+    if (is_obstructed(writer, changes, count, index))
+        reason = "file in place of another type";
+    else if (difference->before.exists && !before.state)
+        reason = "special file";
+    else
+        code = read_contents(writer, change, &before, &after, &reason, err);
+    if (code != ERR_OK)
+        return code;
+    comment_attributes(writer, change, reason || !after.state ? aspects | HISTORY_MODE : aspects,
+                       ret);
+    if (!before.state && !after.state)
+        return ERR_OK;
+    if (!reason)
+        return append_file(writer, &before, &after, ret, err);
+    if (before.state || !difference->before.exists)
+        comment_content(writer, reason, &before, &after, ret);
+    return ERR_OK;
+}

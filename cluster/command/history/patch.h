@@ -1,0 +1,38 @@
+/* Formats changes as a unified diff with git's extended headers, which "patch -p1" applies.
+ *
+ * What a patch cannot express is named in a comment, which patch ignores:
+ *
+ *     # app.conf: owner root:root -> www:www
+ *     # logo.png: binary file changed, 5120 -> 5377 bytes
+ *
+ * A file that replaces a folder, and the files of a folder that replaces a file, are also only
+ * named, because patch deletes last and would fail to create them.
+ */
+#ifndef CLUSTER_COMMAND_HISTORY_PATCH_H
+#define CLUSTER_COMMAND_HISTORY_PATCH_H
+
+#include "cluster/command/history/location.h"
+#include "cluster/command/history/reader.h"
+#include "proto/base/limits.h"
+
+#define PATCH_FILE_SIZE_MAX (16 * MIB) /* larger files are not read */
+
+/* One patch. Fill in the first two or three fields, and zero the others. */
+struct patch_writer {
+    struct client *client;
+    const struct location *location;
+    /* Replaces ret by the new content of a file. NULL: it is read from the change's revision. */
+    enum err_code (*read_after)(struct patch_writer *writer, struct bytes key, struct buf *ret,
+                                struct err *err);
+    struct buf before, after;   /* contents */
+    struct change_list retyped; /* keys that have changed between file and folder */
+};
+
+/* Appends the part of the patch for changes[index], which is nothing if only its time or its link
+ * count has changed. Calls must come in the order of keys. Errors: those of reader.h and hunks.h.
+ */
+enum err_code patch_append(struct patch_writer *writer, const struct file_change *changes,
+                           size_t count, size_t index, struct buf *ret, struct err *err) MUST_USE;
+void patch_writer_release(struct patch_writer *writer);
+
+#endif

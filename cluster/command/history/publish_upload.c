@@ -1,0 +1,206 @@
+#include "cluster/command/history/publish_upload.h"
+
+#include <time.h>
+
+#include "proto/base/rand.h"
+#include "proto/history_edit.h"
+#include "proto/pieces.h"
+
+#define RENEWAL_S (PUBLISH_LEASE_S / 5)
+#define INLINE_EDITS_SIZE ((size_t)PIECE_SIZE) /* up to it, edits contain files of any size */
+
+struct upload {
+    const struct publish_plan *plan;
+    struct err *err;
+    struct buf edits, content, record, list;
+
+    int64_t lease; /* 0: not granted yet */
+    time_t renewed_s;
+    uint64_t last_piece;
+    /* Pieces that are sent together. */
+    struct kv_op puts[TXN_OPS_MAX];
+    size_t put_count, put_bytes;
+    struct arena put_arena;
+};
+
+/* ---- staging ---- */
+
+static enum err_code call_lease(struct upload *upload, enum socket_lease_use use, int64_t ttl_s,
+                                struct err *err)
+{
+    struct socket_response response;
+    struct socket_request request = {
+        .kind = SOCKET_LEASE, .lease = {.id = upload->lease, .ttl_s = ttl_s}, .lease_use = use};
+    return client_call(upload->plan->client, &request, &response, err);
+}
+
+static enum err_code hold_lease(struct upload *upload)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    if (upload->lease && now.tv_sec - upload->renewed_s < RENEWAL_S)
+        return ERR_OK;
+    enum socket_lease_use use = upload->lease ? SOCKET_LEASE_RENEW : SOCKET_LEASE_STAGE;
+    if (!upload->lease)
+        upload->lease = (int64_t)(rand_system_seed() >> 1 | 1);
+    upload->renewed_s = now.tv_sec;
+    return call_lease(upload, use, PUBLISH_LEASE_S, upload->err);
+}
+
+static enum err_code flush_pieces(struct upload *upload)
+{
+    if (upload->put_count == 0)
+        return ERR_OK;
+    struct socket_response response;
+    struct socket_request request = {
+        .kind = SOCKET_TXN, .txn = {.success = upload->puts, .success_count = upload->put_count}};
+    enum err_code code = hold_lease(upload);
+    for (size_t i = 0; i < upload->put_count; i++)
+        upload->puts[i].put.lease = upload->lease;
+    if (!code)
+        code = client_call(upload->plan->client, &request, &response, upload->err);
+    upload->put_count = upload->put_bytes = 0;
+    arena_clear(&upload->put_arena);
+    return code == ERR_NOT_FOUND ? err_set(upload->err, ERR_CONFLICT, "the staged data has expired")
+                                 : code;
+}
+
+/* Stages data as the piece upload->last_piece. */
+static enum err_code stage(struct upload *upload, struct bytes data)
+{
+    bool is_full =
+        upload->put_count == TXN_OPS_MAX || upload->put_bytes + data.size > PIECE_SIZE_MAX;
+    enum err_code code = is_full ? flush_pieces(upload) : ERR_OK;
+    upload->put_bytes += data.size;
+    upload->puts[upload->put_count++] =
+        (struct kv_op){.kind = KV_OP_PUT,
+                       .put = {.key = piece_key(++upload->last_piece, &upload->put_arena),
+                               .value = arena_copy(&upload->put_arena, data)}};
+    return code;
+}
+
+/* Stages data, and appends it to upload->list. */
+static enum err_code stage_extent(struct upload *upload, struct bytes data, uint64_t *last_id)
+{
+    enum err_code code = stage(upload, data);
+    piece_list_append(&upload->list, last_id,
+                      &(struct piece_extent){.id = upload->last_piece, .size = data.size});
+    return code;
+}
+
+static size_t extent_size(uint64_t size, uint64_t offset)
+{
+    return size - offset < PIECE_SIZE ? size - offset : PIECE_SIZE;
+}
+
+/* ---- edits ---- */
+
+static enum err_code stage_large(struct upload *upload, const struct source_entry *entry,
+                                 struct history_edit *edit)
+{
+    uint64_t size = (uint64_t)entry->status.st_size, last_id = 0;
+    enum err_code code = ERR_OK;
+    if (size > FILE_SIZE_LIMIT)
+        return err_set(upload->err, ERR_TOO_BIG, "\"%s\" is larger than any file in a mount can be",
+                       entry->path);
+    buf_clear(&upload->list);
+    for (uint64_t offset = 0; offset < size && !code; offset += PIECE_SIZE) {
+        code = source_tree_read(upload->plan->source, entry, offset, extent_size(size, offset),
+                                &upload->content, upload->err);
+        if (!code)
+            code = stage_extent(upload, buf_bytes(&upload->content), &last_id);
+    }
+    edit->kind = HISTORY_EDIT_LIST;
+    edit->data = buf_bytes(&upload->list);
+    return code;
+}
+
+static enum err_code add_content(struct upload *upload, struct history_edit *edit)
+{
+    const struct source_entry *entry = publish_plan_source(upload->plan, edit->key);
+    if (entry->status.st_size > (off_t)FILE_SIZE_WHOLE)
+        return stage_large(upload, entry, edit);
+    size_t size = (size_t)entry->status.st_size;
+    enum err_code code =
+        source_tree_read(upload->plan->source, entry, 0, size, &upload->content, upload->err);
+    if (code || size <= VALUE_INLINE_MAX || upload->edits.size + size <= INLINE_EDITS_SIZE) {
+        edit->kind = HISTORY_EDIT_BYTES;
+        edit->data = buf_bytes(&upload->content);
+        return code;
+    }
+    code = stage(upload, buf_bytes(&upload->content));
+    edit->kind = HISTORY_EDIT_PIECE;
+    edit->piece = upload->last_piece;
+    return code;
+}
+
+static enum err_code add_edit(struct upload *upload, const struct history_difference *difference)
+{
+    struct history_edit edit = {.key = difference->key, .is_directory = difference->is_directory};
+    enum err_code code = ERR_OK;
+    if (difference->after.exists) {
+        buf_clear(&upload->record);
+        meta_encode(&difference->after.meta, &upload->record);
+        edit.kind = HISTORY_EDIT_ATTRIBUTES;
+        edit.record = buf_bytes(&upload->record);
+        if (!edit.is_directory &&
+            (difference->aspects & (HISTORY_EXISTENCE | HISTORY_TYPE | HISTORY_CONTENT)))
+            code = add_content(upload, &edit);
+    }
+    history_edit_append(&edit, &upload->edits);
+    return code;
+}
+
+static enum err_code stage_edits(struct upload *upload, struct history_change *change)
+{
+    const struct buf *edits = &upload->edits;
+    uint64_t last_id = 0;
+    enum err_code code = ERR_OK;
+    buf_clear(&upload->list);
+    for (size_t offset = 0; offset < edits->size && !code; offset += PIECE_SIZE)
+        code = stage_extent(
+            upload, bytes_of(edits->data + offset, extent_size(edits->size, offset)), &last_id);
+    change->edits = buf_bytes(&upload->list);
+    change->are_edits_staged = true;
+    return code;
+}
+
+static enum err_code prepare(struct upload *upload, struct history_change *change)
+{
+    const struct change_list *changes = &upload->plan->changes;
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; i < changes->count && !code; i++)
+        code = add_edit(upload, &changes->items[i].difference);
+    change->edits = buf_bytes(&upload->edits);
+    if (!code && upload->edits.size > HISTORY_EDITS_SIZE_MAX)
+        code = stage_edits(upload, change);
+    if (!code)
+        code = flush_pieces(upload);
+    if (!code)
+        code = source_tree_verify(upload->plan->source, upload->err);
+    return code;
+}
+
+enum err_code publish_upload(struct invocation *invocation, const struct publish_plan *plan,
+                             struct bytes message, kv_rev *ret_revision, struct err *err)
+{
+    struct socket_response response;
+    struct upload upload = {.plan = plan, .err = err, .last_piece = rand_system_seed() >> 1};
+    struct history_change change = {.action = HISTORY_PUBLISH,
+                                    .scope = plan->location->scope,
+                                    .unchanged_since = plan->revision,
+                                    .message = message};
+    enum err_code code = prepare(&upload, &change);
+    if (!code)
+        code = invocation_change(invocation, &change, &response, err);
+    if (!code)
+        *ret_revision = response.result.txn.succeeded ? response.revision : 0;
+    if (upload.lease && code != ERR_TIMEOUT)
+        (void)call_lease(&upload, SOCKET_LEASE_STAGE, 0, &(struct err){0}); /* or it expires */
+    buf_release(&upload.edits);
+    buf_release(&upload.content);
+    buf_release(&upload.record);
+    buf_release(&upload.list);
+    arena_release(&upload.put_arena);
+    return code;
+}

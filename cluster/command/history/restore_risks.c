@@ -1,0 +1,201 @@
+#include "cluster/command/history/restore_risks.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cluster/command/file_locks.h"
+#include "cluster/member/history/retention.h"
+#include "proto/base/mem.h"
+#include "proto/companion.h"
+#include "proto/status_report.h"
+
+struct risks {
+    struct invocation *invocation;
+    const struct change_list *plan;
+    const struct location *mount; /* where unpublished locks can be seen */
+    struct err *err;
+    uint64_t quota_used, quota_limit;
+    bool has_published_locks;
+    size_t count;
+    struct change_list *locked; /* not NULL: locked files are collected instead of reported */
+};
+
+static void report(struct risks *risks, struct bytes key, const char *text)
+{
+    invocation_warn(risks->invocation, key, text);
+    risks->count++;
+}
+
+/* ---- locks ---- */
+
+/* Asks the mount, which also knows the locks that it has not published. */
+static bool is_locked_in_mount(const struct risks *risks, struct bytes key)
+{
+    char *path = location_absolute_path(risks->mount, key);
+    struct stat attributes;
+    bool is_file = path && lstat(path, &attributes) == 0 && S_ISREG(attributes.st_mode);
+    int fd = is_file ? open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC) : -1;
+    free(path);
+    if (fd < 0)
+        return false;
+    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    bool is_locked = (fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK) ||
+                     (flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK);
+    close(fd);
+    return is_locked;
+}
+
+static enum err_code check_locks(struct risks *risks, const struct history_difference *difference,
+                                 bool is_alone)
+{
+    struct bytes key = difference->key, stem = companion_stem(key);
+    bool is_file = difference->before.exists && difference->before.meta.type == META_FILE;
+    bool is_locked = false;
+    enum err_code code = ERR_OK;
+    if (risks->has_published_locks)
+        code = file_locks_protect(&risks->invocation->client, key, &is_locked, risks->err);
+    if (is_alone && !is_locked)
+        is_locked = (is_file && is_locked_in_mount(risks, key)) ||
+                    (stem.size && is_locked_in_mount(risks, stem));
+    if (is_locked && risks->locked)
+        change_list_add(risks->locked, difference, 0, 0);
+    else if (is_locked)
+        report(risks, key, "is protected by a lock; stop the program that uses it");
+    return code;
+}
+
+/* ---- hard links ---- */
+
+static int by_file_id(const void *left, const void *right)
+{
+    uint64_t a = (*(const struct history_difference *const *)left)->before.meta.file_id;
+    uint64_t b = (*(const struct history_difference *const *)right)->before.meta.file_id;
+    return a < b ? -1 : a > b;
+}
+
+/* A file is split if some of its names get another state, and the others stay. */
+static void check_links(struct risks *risks)
+{
+    size_t size = sizeof(struct history_difference *), count = 0;
+    const struct history_difference **linked = mem_xalloc((risks->plan->count + 1) * size);
+    for (size_t i = 0; i < risks->plan->count; i++) {
+        const struct history_difference *difference = &risks->plan->items[i].difference;
+        if (!difference->is_directory && difference->before.meta.links > 1)
+            linked[count++] = difference;
+    }
+    qsort(linked, count, size, by_file_id);
+    for (size_t first = 0, end = 0; first < count; first = end) {
+        while (end < count && by_file_id(&linked[first], &linked[end]) == 0)
+            end++;
+        for (size_t i = first; i < end && end - first < linked[i]->before.meta.links; i++)
+            if (linked[i]->after.exists && linked[i]->aspects != HISTORY_LINKS)
+                report(risks, linked[i]->key,
+                       "would be split from its other hard links, and an undo would not join "
+                       "them; restore a folder that has all of them, or copy from .snapshot");
+    }
+    free(linked);
+}
+
+/* This is no risk: nothing is lost, and a later restore of the folder joins the links again. */
+static void warn_of_lone_link(const struct risks *risks)
+{
+    for (size_t i = 0; i < risks->plan->count; i++) {
+        const struct history_difference *difference = &risks->plan->items[i].difference;
+        if (!difference->is_directory && difference->after.meta.links > 1 &&
+            difference->after.meta.file_id != difference->before.meta.file_id &&
+            bytes_equal(difference->key, risks->invocation->location.scope.key))
+            invocation_warn(risks->invocation, difference->key,
+                            "had other hard links, and becomes a separate file; to join them, "
+                            "restore a folder that has all of them");
+    }
+}
+
+/* ---- the quota ---- */
+
+/* What the restore replaces becomes history, which may have only its share of the free quota. */
+static void check_quota(struct risks *risks)
+{
+    uint64_t replaced = 0, used = risks->quota_used;
+    for (size_t i = 0; i < risks->plan->count; i++) {
+        const struct history_difference *difference = &risks->plan->items[i].difference;
+        if (difference->aspects & (HISTORY_EXISTENCE | HISTORY_CONTENT | HISTORY_TYPE))
+            replaced += difference->before.size;
+    }
+    replaced = replaced < used ? replaced : used; /* files may be sparse */
+    uint64_t room = (risks->quota_limit > used ? risks->quota_limit - used : 0) + replaced;
+    if (replaced > room / 4 * RETENTION_SHARE_NUMERATOR)
+        report(risks, risks->invocation->location.scope.key,
+               "may lose its current state within seconds after the change, because the quota is "
+               "nearly full; to keep it, raise the quota or use \"concordfs pin\" first");
+}
+
+/* Sets *ret_is_alone if the cluster has one member, whose mount publishes no locks. */
+static enum err_code read_status(struct risks *risks, bool *ret_is_alone)
+{
+    struct socket_response response;
+    struct socket_request request = {.kind = SOCKET_STATUS};
+    enum err_code code = client_call(&risks->invocation->client, &request, &response, risks->err);
+    if (code != ERR_OK || !response.report)
+        return code;
+    for (const struct status_field *field = response.report->fields; field; field = field->next) {
+        if (bytes_equal(field->name, BYTES_LITERAL("quota_used")))
+            risks->quota_used = field->number;
+        if (bytes_equal(field->name, BYTES_LITERAL("quota_limit")))
+            risks->quota_limit = field->number;
+    }
+    request = (struct socket_request){.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
+    code = client_call(&risks->invocation->client, &request, &response, risks->err);
+    if (code == ERR_OK && response.report)
+        *ret_is_alone = response.report->members == response.report->last_member;
+    return code;
+}
+
+static enum err_code check_all_locks(struct risks *risks, bool is_alone)
+{
+    const struct change_list *plan = risks->plan;
+    struct location of_member = {0};
+    risks->mount = &risks->invocation->location;
+    if (is_alone && !risks->mount->mountpoint &&
+        location_of_socket(risks->invocation->client.path, &of_member))
+        risks->mount = &of_member;
+    enum err_code code =
+        file_locks_exist(&risks->invocation->client, 0, &risks->has_published_locks, risks->err);
+    for (size_t i = 0; i < plan->count && code == ERR_OK; i++)
+        if (!plan->items[i].difference.is_directory)
+            code = check_locks(risks, &plan->items[i].difference, is_alone);
+    risks->mount = NULL;
+    location_release(&of_member);
+    return code;
+}
+
+enum err_code restore_risks_print(struct invocation *invocation, const struct change_list *plan,
+                                  enum history_action action, size_t *ret_count, struct err *err)
+{
+    struct risks risks = {.invocation = invocation, .plan = plan, .err = err};
+    bool is_alone = true;
+    enum err_code code = read_status(&risks, &is_alone);
+    if (code == ERR_OK) {
+        check_quota(&risks);
+        if (action == HISTORY_RESTORE) {
+            check_links(&risks);
+            warn_of_lone_link(&risks);
+        }
+        code = check_all_locks(&risks, is_alone);
+    }
+    *ret_count = risks.count;
+    return code;
+}
+
+enum err_code restore_risks_find_locked(struct invocation *invocation,
+                                        const struct change_list *plan, struct change_list *ret,
+                                        struct err *err)
+{
+    struct risks risks = {.invocation = invocation, .plan = plan, .err = err, .locked = ret};
+    bool is_alone = true;
+    enum err_code code = read_status(&risks, &is_alone);
+    return code ? code : check_all_locks(&risks, is_alone);
+}

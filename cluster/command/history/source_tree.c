@@ -1,0 +1,287 @@
+#include "cluster/command/history/source_tree.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <stdlib.h>
+#include <sys/xattr.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "proto/base/limits.h"
+#include "proto/base/mem.h"
+
+/* The kernel's file times advance in steps of at most 10 ms. */
+#define TIME_STEP_NS (20 * NS_PER_MS)
+
+/* ---- exclusions ---- */
+
+static bool pattern_matches(const char *pattern, const char *path, bool is_directory)
+{
+    size_t size = strlen(pattern);
+    bool needs_directory = size && pattern[size - 1] == '/';
+    if (needs_directory && !is_directory)
+        return false;
+    char *glob = bytes_to_text(bytes_of(pattern, size - needs_directory));
+    const char *slash = strrchr(path, '/');
+    size_t skipped = strncmp(glob, "./", 2) == 0 ? 2 : glob[0] == '/';
+    bool matches =
+        fnmatch(glob + skipped, slash && !strchr(glob, '/') ? slash + 1 : path, FNM_PATHNAME) == 0;
+    free(glob);
+    return matches;
+}
+
+static bool any_matches(const struct exclusions *exclusions, const char *path, bool is_directory)
+{
+    for (size_t i = 0; i < exclusions->count; i++)
+        if (pattern_matches(exclusions->patterns[i], path, is_directory))
+            return true;
+    return false;
+}
+
+bool exclusions_match(const struct exclusions *exclusions, struct bytes path, bool is_directory)
+{
+    char *text = bytes_to_text(path), *slash;
+    bool matches = path.size && any_matches(exclusions, text, is_directory);
+    while (!matches && (slash = strrchr(text, '/'))) {
+        *slash = '\0';
+        matches = any_matches(exclusions, text, true);
+    }
+    free(text);
+    return matches;
+}
+
+/* ---- errors ---- */
+
+/* Returns a path that the caller frees. That of the root ends in '/', which follows a link. */
+static char *full_path(const struct source_tree *tree, const char *path)
+{
+    size_t size = strlen(tree->root);
+    return mem_xformat("%s%s%s", tree->root, size && tree->root[size - 1] != '/' ? "/" : "", path);
+}
+
+static enum err_code unreadable(const char *path, struct err *err)
+{
+    return err_set(err, ERR_IO, "cannot read \"%s\": %s", path, strerror(errno));
+}
+
+static enum err_code has_changed(const struct source_tree *tree, const char *path, struct err *err)
+{
+    char *full = full_path(tree, path);
+    err_set(err, ERR_IO, "\"%s\" has changed during the publish; try again, or --exclude it", full);
+    free(full);
+    return ERR_IO;
+}
+
+/* ---- scanning ---- */
+
+static bool is_publishable(mode_t mode)
+{
+    return S_ISREG(mode) || S_ISDIR(mode) || S_ISLNK(mode);
+}
+
+static enum err_code add_entry(struct source_tree *tree, const char *path, struct err *err)
+{
+    if (path[0] && any_matches(tree->exclusions, path, false))
+        return ERR_OK;
+    struct stat status;
+    char *full = full_path(tree, path);
+    enum err_code code = lstat(full, &status) == 0 ? ERR_OK : unreadable(full, err);
+    if (!code && !is_publishable(status.st_mode))
+        code = err_set(err, ERR_INVALID, "\"%s\" is no file, folder or symbolic link; --exclude it",
+                       full);
+    free(full);
+    if (code || (path[0] && S_ISDIR(status.st_mode) && any_matches(tree->exclusions, path, true)))
+        return code;
+    if (tree->count == tree->capacity) {
+        tree->capacity = tree->capacity * 2 + 16;
+        tree->entries = mem_xrealloc(tree->entries, tree->capacity * sizeof *tree->entries);
+    }
+    tree->entries[tree->count++] = (struct source_entry){
+        .path = (const char *)arena_copy(&tree->arena, bytes_of(path, strlen(path) + 1)).data,
+        .status = status};
+    tree->file_count += !S_ISDIR(status.st_mode);
+    return ERR_OK;
+}
+
+static enum err_code add_children(struct source_tree *tree, size_t index, struct err *err)
+{
+    const char *folder = tree->entries[index].path;
+    char *full = full_path(tree, folder);
+    size_t before = tree->count;
+    DIR *directory = opendir(full);
+    enum err_code code = directory ? ERR_OK : unreadable(full, err);
+    while (directory && !code) {
+        errno = 0;
+        const struct dirent *child = readdir(directory);
+        if (!child) {
+            code = errno ? unreadable(full, err) : ERR_OK;
+            break;
+        }
+        if (strcmp(child->d_name, ".") == 0 || strcmp(child->d_name, "..") == 0)
+            continue;
+        char *path = mem_xformat("%s%s%s", folder, folder[0] ? "/" : "", child->d_name);
+        code = add_entry(tree, path, err);
+        free(path);
+    }
+    tree->entries[index].has_children = tree->count > before;
+    if (directory)
+        closedir(directory);
+    free(full);
+    return code;
+}
+
+static int by_path(const void *left, const void *right)
+{
+    return strcmp(((const struct source_entry *)left)->path,
+                  ((const struct source_entry *)right)->path);
+}
+
+static enum err_code scan(struct source_tree *tree, struct err *err)
+{
+    enum err_code code = add_entry(tree, "", err);
+    for (size_t i = 0; i < tree->count && !code; i++)
+        if (S_ISDIR(tree->entries[i].status.st_mode))
+            code = add_children(tree, i, err);
+    if (!code)
+        qsort(tree->entries, tree->count, sizeof *tree->entries, by_path);
+    return code;
+}
+
+/* A second write within one step of the clock would leave the change time as it is. */
+static void outwait_recent_writes(const struct source_tree *tree)
+{
+    struct timespec now;
+    bool has_recent = false;
+    clock_gettime(CLOCK_REALTIME, &now);
+    for (size_t i = 0; i < tree->count; i++)
+        has_recent |= tree->entries[i].status.st_ctim.tv_sec >= now.tv_sec - 1;
+    if (has_recent)
+        nanosleep(&(struct timespec){.tv_nsec = TIME_STEP_NS}, NULL);
+}
+
+enum err_code source_tree_scan(struct source_tree *tree, struct err *err)
+{
+    enum err_code code = scan(tree, err);
+    if (!code)
+        outwait_recent_writes(tree);
+    return code;
+}
+
+/* The times of a folder also change with its excluded names. */
+static bool is_same(const struct stat *left, const struct stat *right)
+{
+    if (left->st_mode != right->st_mode || left->st_uid != right->st_uid ||
+        left->st_gid != right->st_gid)
+        return false;
+    return S_ISDIR(left->st_mode) ||
+           (left->st_ino == right->st_ino && left->st_size == right->st_size &&
+            left->st_ctim.tv_sec == right->st_ctim.tv_sec &&
+            left->st_ctim.tv_nsec == right->st_ctim.tv_nsec);
+}
+
+enum err_code source_tree_verify(const struct source_tree *tree, struct err *err)
+{
+    struct source_tree again = {.root = tree->root, .exclusions = tree->exclusions};
+    enum err_code code = scan(&again, err);
+    for (size_t i = 0; !code && (i < tree->count || i < again.count); i++) {
+        int order = i == tree->count   ? 1
+                    : i == again.count ? -1
+                                       : by_path(&tree->entries[i], &again.entries[i]);
+        if (order || !is_same(&tree->entries[i].status, &again.entries[i].status))
+            code = has_changed(tree, (order > 0 ? &again : tree)->entries[i].path, err);
+    }
+    source_tree_release(&again);
+    return code;
+}
+
+void source_tree_release(struct source_tree *tree)
+{
+    free(tree->entries);
+    arena_release(&tree->arena);
+    *tree = (struct source_tree){0};
+}
+
+/* ---- reading ---- */
+
+/* Returns the number of bytes, or -1 with errno. */
+static ssize_t read_file(const char *path, uint64_t offset, uint8_t *to, size_t size)
+{
+    int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    ssize_t count = fd < 0 ? -1 : 1;
+    size_t done = 0;
+    while (count > 0 && done < size &&
+           (count = pread(fd, to + done, size - done, (off_t)(offset + done))) > 0)
+        done += (size_t)count;
+    int error = errno;
+    if (fd >= 0)
+        close(fd);
+    errno = error;
+    return count < 0 ? -1 : (ssize_t)done;
+}
+
+enum err_code source_tree_read(const struct source_tree *tree, const struct source_entry *entry,
+                               uint64_t offset, size_t size, struct buf *ret, struct err *err)
+{
+    struct stat status;
+    char *full = full_path(tree, entry->path);
+    buf_clear(ret);
+    uint8_t *to = buf_extend(ret, size + 1);
+    ssize_t count = S_ISLNK(entry->status.st_mode) ? readlink(full, (char *)to, size + 1)
+                                                   : read_file(full, offset, to, size);
+    ret->size = size;
+    enum err_code code = count < 0 || lstat(full, &status) != 0 ? unreadable(full, err)
+                         : (size_t)count != size || !is_same(&entry->status, &status)
+                             ? has_changed(tree, entry->path, err)
+                             : ERR_OK;
+    free(full);
+    return code;
+}
+
+static bool is_portable_xattr(struct bytes name)
+{
+    return bytes_starts_with(name, BYTES_LITERAL("user.")) ||
+           bytes_starts_with(name, BYTES_LITERAL("system.posix_acl_")) ||
+           bytes_equal(name, XATTR_CAPABILITY);
+}
+
+static int by_name(const void *left, const void *right)
+{
+    return bytes_compare(((const struct meta_xattr *)left)->name,
+                         ((const struct meta_xattr *)right)->name);
+}
+
+enum err_code source_tree_read_xattrs(const struct source_tree *tree,
+                                      const struct source_entry *entry, struct arena *arena,
+                                      struct meta *ret, struct err *err)
+{
+    char *full = full_path(tree, entry->path);
+    char *names = mem_xalloc(XATTR_LIST_SIZE_MAX), *value = mem_xalloc(XATTR_SIZE_MAX);
+    ssize_t size = llistxattr(full, names, XATTR_LIST_SIZE_MAX);
+    enum err_code code = size < 0 && errno != ENOTSUP ? unreadable(full, err) : ERR_OK;
+    size_t count = 0, total = 0;
+    for (ssize_t at = 0; at < size; at++)
+        count += names[at] == '\0';
+    ret->xattrs = ARENA_NEW_ARRAY(arena, struct meta_xattr, count + 1);
+    ret->xattr_count = 0;
+    for (const char *name = names; count-- > 0 && !code; name += strlen(name) + 1) {
+        if (!is_portable_xattr(bytes_of_text(name)))
+            continue;
+        ssize_t value_size = lgetxattr(full, name, value, XATTR_SIZE_MAX);
+        if (value_size < 0)
+            code = unreadable(full, err);
+        else if ((total += strlen(name) + (size_t)value_size) > XATTR_SIZE_MAX)
+            code = err_set(err, ERR_INVALID, "\"%s\" has more than %d bytes of extended attributes",
+                           full, XATTR_SIZE_MAX);
+        else
+            ret->xattrs[ret->xattr_count++] =
+                (struct meta_xattr){arena_copy(arena, bytes_of_text(name)),
+                                    arena_copy(arena, bytes_of(value, (size_t)value_size))};
+    }
+    qsort(ret->xattrs, ret->xattr_count, sizeof *ret->xattrs, by_name);
+    free(names);
+    free(value);
+    free(full);
+    return code;
+}

@@ -1,0 +1,56 @@
+/* The local folder that a publish reads.
+ *
+ * A scan notes the identity, size and change time of every file. Reads and source_tree_verify fail
+ * if they have changed, so whatever succeeds has seen one state of the folder.
+ *
+ * Errors: IO, with the path in the text; INVALID for a fifo, socket or device.
+ */
+#ifndef CLUSTER_COMMAND_HISTORY_SOURCE_TREE_H
+#define CLUSTER_COMMAND_HISTORY_SOURCE_TREE_H
+
+#include <sys/stat.h>
+
+#include "proto/meta.h"
+
+/* Shell patterns. One without a '/' matches a name at any depth, any other a path from the top of
+ * the tree. A final '/' restricts it to folders. */
+struct exclusions {
+    const char **patterns;
+    size_t count;
+};
+
+/* Returns true if a pattern matches the relative path or a folder above it. */
+bool exclusions_match(const struct exclusions *exclusions, struct bytes path, bool is_directory);
+
+struct source_entry {
+    const char *path; /* relative; empty for the folder itself */
+    struct stat status;
+    bool has_children;
+};
+
+/* Fill in the first two fields, and zero the others. */
+struct source_tree {
+    const char *root; /* may be a symbolic link; those below it are not followed */
+    const struct exclusions *exclusions;
+    struct source_entry *entries; /* the first is the folder itself */
+    size_t count, capacity;
+    size_t file_count; /* of entries that are no folders */
+    struct arena arena;
+};
+
+enum err_code source_tree_scan(struct source_tree *tree, struct err *err) MUST_USE;
+/* Scans again, and fails if anything differs. */
+enum err_code source_tree_verify(const struct source_tree *tree, struct err *err) MUST_USE;
+void source_tree_release(struct source_tree *tree);
+
+/* Replaces ret by size bytes of a file from offset on, or by the whole target of a link. */
+enum err_code source_tree_read(const struct source_tree *tree, const struct source_entry *entry,
+                               uint64_t offset, size_t size, struct buf *ret,
+                               struct err *err) MUST_USE;
+/* Sets the extended attributes of ret, in arena. Security labels belong to a host, and are left
+ * out. */
+enum err_code source_tree_read_xattrs(const struct source_tree *tree,
+                                      const struct source_entry *entry, struct arena *arena,
+                                      struct meta *ret, struct err *err) MUST_USE;
+
+#endif

@@ -1,0 +1,25 @@
+/* The requests of the page, api/NAME. They only read, and only the member's own state, so all but
+ * "hosts" work without a quorum. page/types.d.ts describes the responses; they are no public
+ * interface.
+ *
+ *     status                                    the member, its peers and its metrics
+ *     activity  step                            revisions in each of 60 steps of so many seconds
+ *     hosts
+ *     log       path author since until limit   a page of changes
+ *     diff      path revision|from to           a page of the files of a change or a comparison
+ *     files     path at                         a page of a folder, or a file
+ *
+ * With "file", path is only the file of that key. A page begins after "after". Times are in "zone".
+ * Content that is not world-readable is sent only for the keys of "reveal". A pin is the one that
+ * its name means in the folder "pinned", or else at path.
+ */
+#ifndef CLUSTER_COMMAND_WEB_API_H
+#define CLUSTER_COMMAND_WEB_API_H
+
+#include "cluster/command/web/request.h"
+
+/* Appends the response, which is {"error": ...} after a failure. Returns false if there is no such
+ * request. Blocks, and changes the time zone of the process. */
+bool web_api_call(const char *data, const struct web_request *request, struct buf *ret);
+
+#endif

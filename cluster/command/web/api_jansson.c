@@ -1,0 +1,72 @@
+#include <stdlib.h>
+#include <time.h>
+
+#include "cluster/command/web/api.h"
+#include "cluster/command/web/call_jansson.h"
+
+#define MEMBER_PATIENCE_MS 4000
+
+static const struct handler {
+    const char *name;
+    enum err_code (*run)(struct web_call *call);
+} handlers[] = {
+    {"api/status", web_status},
+    {"api/activity", web_activity},
+    {"api/hosts", web_hosts},
+    {"api/log", web_log},
+    {"api/diff", web_diff},
+    {"api/files", web_files},
+    {0},
+};
+
+/* Times that a user types are those of the browser. TZ could also name any file. */
+static void use_zone(struct bytes zone)
+{
+    const char *name = (const char *)zone.data;
+    if (zone.size && name[0] != '/' && !strpbrk(name, ".:") && setenv("TZ", name, 1) == 0)
+        tzset();
+}
+
+static json_t *error_of(enum err_code code, const struct err *err)
+{
+    const char *text = code == ERR_FUTURE ? "this revision does not exist yet"
+                       : strncmp(err->text, "mvcc:", strlen("mvcc:")) == 0
+                           ? "this revision was compacted"
+                           : err->text;
+    const char *kind = code == ERR_NOT_FOUND                       ? "missing"
+                       : code == ERR_COMPACTED                     ? "compacted"
+                       : code == ERR_INVALID || code == ERR_FUTURE ? "invalid"
+                                                                   : "failed";
+    return json_pack("{s{ss so}}", "error", "kind", kind, "text",
+                     web_line(bytes_of_text(text[0] ? text : err_text(code))));
+}
+
+static int append(const char *text, size_t size, void *to)
+{
+    buf_append(to, bytes_of(text, size));
+    return 0;
+}
+
+bool web_api_call(const char *data, const struct web_request *request, struct buf *ret)
+{
+    const struct handler *handler = handlers;
+    while (handler->name && !bytes_equal(request->name, bytes_of_text(handler->name)))
+        handler++;
+    if (!handler->name)
+        return false;
+    struct web_call call = {.data = data, .query = request->query, .response = json_object()};
+    use_zone(call_parameter(&call, "zone"));
+    enum err_code code = client_open(&call.client, data, &call.err);
+    call.client.timeout_ms = MEMBER_PATIENCE_MS;
+    if (!code)
+        code = handler->run(&call);
+    if (code) {
+        json_decref(call.response);
+        call.response = error_of(code, &call.err);
+    }
+    (void)json_dump_callback(call.response, append, ret, JSON_COMPACT);
+    json_decref(call.response);
+    client_close(&call.client);
+    arena_release(&call.arena);
+    return true;
+}

@@ -1,0 +1,154 @@
+#include "cluster/command/web/call_jansson.h"
+
+#include <stdlib.h>
+
+#include "cluster/command/cmd.h"
+#include "cluster/command/terminal.h"
+#include "cluster/command/history/reader.h"
+#include "cluster/command/web/request.h"
+#include "proto/base/limits.h"
+
+struct bytes call_parameter(struct web_call *call, const char *name)
+{
+    struct bytes query = call->query, found = BYTES_EMPTY;
+    struct buf value = {0};
+    if (web_next_parameter(&query, name, &value)) {
+        buf_append_u8(&value, 0);
+        found = arena_copy(&call->arena, buf_bytes(&value));
+        found.size--;
+    }
+    buf_release(&value);
+    return found;
+}
+
+int64_t call_number(struct web_call *call, const char *name, int64_t minimum, int64_t maximum,
+                    int64_t fallback)
+{
+    const char *text = (const char *)call_parameter(call, name).data;
+    long long number;
+    return text && cmd_parse_number(text, minimum, maximum, &number) == ERR_OK ? number : fallback;
+}
+
+struct history_scope call_pin_scope(struct web_call *call, struct history_scope scope)
+{
+    struct bytes pinned = call_parameter(call, "pinned");
+    struct history_scope outer = revision_argument_scope(pinned);
+    return pinned.data && history_scope_contains(&outer, scope.key) ? outer : scope;
+}
+
+enum err_code call_revision(struct web_call *call, const char *name, const char *fallback,
+                            const struct history_scope *scope, enum revision_use use,
+                            struct revision_argument *ret)
+{
+    struct bytes given = call_parameter(call, name);
+    const char *text = given.size ? (const char *)given.data : fallback;
+    struct history_scope where = call_pin_scope(call, *scope);
+    enum err_code code = revision_argument_find(&call->client, text, &where, use, ret, &call->err);
+    if (!code && use == REVISION_TO_READ && ret->revision == 0)
+        return err_set(&call->err, ERR_INVALID, "revisions begin with 1");
+    return code;
+}
+
+bool call_reveals(const struct web_call *call, struct bytes key)
+{
+    struct bytes query = call->query;
+    struct buf value = {0};
+    bool is_found = false;
+    while (!is_found && web_next_parameter(&query, "reveal", &value))
+        is_found = bytes_equal(buf_bytes(&value), key);
+    buf_release(&value);
+    return is_found;
+}
+
+static json_t *take_string(struct buf *text)
+{
+    json_t *string = json_stringn(text->size ? (const char *)text->data : "", text->size);
+    buf_release(text);
+    return string;
+}
+
+static json_t *escaped(struct bytes text, enum terminal_kind kind)
+{
+    struct buf shown = {0};
+    terminal_escape(text, kind, &shown);
+    return take_string(&shown);
+}
+
+json_t *web_line(struct bytes text)
+{
+    return escaped(text, TERMINAL_NAME);
+}
+
+json_t *web_text(struct bytes text)
+{
+    return escaped(text, TERMINAL_TEXT);
+}
+
+json_t *web_take_line(struct buf *text)
+{
+    json_t *string = web_line(buf_bytes(text));
+    buf_release(text);
+    return string;
+}
+
+json_t *web_key(struct bytes key, bool is_directory)
+{
+    struct buf encoded = {0};
+    web_encode(key, &encoded);
+    if (is_directory)
+        buf_append_u8(&encoded, '/');
+    return take_string(&encoded);
+}
+
+json_t *web_time(kv_time time)
+{
+    return time ? json_integer(time / NS_PER_MS) : json_null();
+}
+
+static enum err_code find_folder(struct web_call *call, struct history_scope scope, kv_rev revision,
+                                 bool *is_found)
+{
+    struct history_result result;
+    struct history_query query = {.kind = HISTORY_LIST,
+                                  .scope = scope,
+                                  .serializable = true,
+                                  .revision = revision,
+                                  .limit = 1};
+    enum err_code code = client_query_history(&call->client, &query, &result, &call->err);
+    *is_found |= code == ERR_OK;
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
+enum err_code call_add_restore(struct web_call *call, const char *when, kv_rev revision,
+                               struct bytes path, json_t *commands)
+{
+    struct history_scope scope = revision_argument_scope(path);
+    bool did_exist = false, is_folder = false;
+    if (path.size == 0 || memchr(path.data, 0, path.size))
+        return ERR_OK;
+    struct revision_argument found;
+    enum err_code code = revision_argument_is_number(when, &found.revision)
+                             ? ERR_OK
+                             : revision_argument_find(&call->client, when, &scope, REVISION_TO_READ,
+                                                      &found, &call->err);
+    if (!code && found.revision != revision) /* a folder further down has a pin of the same name */
+        return ERR_OK;
+    if (!code)
+        code = reader_exists(&call->client, scope, revision, &did_exist, &call->err);
+    if (!code)
+        code = find_folder(call, scope, revision, &is_folder);
+    if (!code)
+        code = find_folder(call, scope, 0, &is_folder);
+    struct buf command = {0};
+    char *word = bytes_to_text(path);
+    buf_append_format(&command, "concordfs restore%s --data", is_folder ? " --dry-run" : "");
+    terminal_shell_word(call->data, &command);
+    buf_append_format(&command, "%s%s", did_exist ? "" : " --force", word[0] == '-' ? " --" : "");
+    terminal_shell_word(when, &command);
+    terminal_shell_word(word, &command);
+    free(word);
+    json_array_append_new(commands, json_pack("{so so sb sb}", "text", take_string(&command),
+                                              "path", web_key(path, false), "isDryRun", is_folder,
+                                              "deletes", !did_exist));
+    return code;
+}

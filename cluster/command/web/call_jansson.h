@@ -1,0 +1,57 @@
+/* What the handlers of api.h share. Each adds its members to call->response. */
+#ifndef CLUSTER_COMMAND_WEB_CALL_JANSSON_H
+#define CLUSTER_COMMAND_WEB_CALL_JANSSON_H
+
+#include <jansson.h>
+
+#include "cluster/command/revision_argument.h"
+
+struct web_call {
+    const char *data;
+    struct bytes query;
+    struct client client;
+    json_t *response;
+    struct arena arena;
+    struct err err;
+};
+
+enum err_code web_status(struct web_call *call) MUST_USE;
+enum err_code web_activity(struct web_call *call) MUST_USE;
+enum err_code web_hosts(struct web_call *call) MUST_USE;
+enum err_code web_log(struct web_call *call) MUST_USE;
+enum err_code web_diff(struct web_call *call) MUST_USE;
+enum err_code web_files(struct web_call *call) MUST_USE;
+
+/* ---- parameters; they live as long as the call ---- */
+
+/* A NUL follows the result. Its data is NULL if the parameter is missing. */
+struct bytes call_parameter(struct web_call *call, const char *name);
+/* Returns fallback unless the parameter is a number from minimum to maximum. */
+int64_t call_number(struct web_call *call, const char *name, int64_t minimum, int64_t maximum,
+                    int64_t fallback);
+/* Returns where the names of pins are looked up for scope. That is the folder "pinned" if it
+ * contains scope, so that a user who goes down stays in the pin, whatever other pins are there. */
+struct history_scope call_pin_scope(struct web_call *call, struct history_scope scope);
+/* Resolves a revision, a time or a pin. A missing or empty parameter counts as fallback. */
+enum err_code call_revision(struct web_call *call, const char *name, const char *fallback,
+                            const struct history_scope *scope, enum revision_use use,
+                            struct revision_argument *ret) MUST_USE;
+bool call_reveals(const struct web_call *call, struct bytes key);
+
+/* ---- values. Control characters and bytes that are not UTF-8 become \xHH. ---- */
+
+json_t *web_line(struct bytes text);
+json_t *web_text(struct bytes text); /* keeps line ends and tabs */
+/* As web_line, and releases text. */
+json_t *web_take_line(struct buf *text);
+/* As a parameter has it, so no byte is lost. A folder's ends with '/'. */
+json_t *web_key(struct bytes key, bool is_directory);
+/* In ms; null for 0. */
+json_t *web_time(kv_time time);
+
+/* Appends to the array commands the one that makes path what it was at revision, which when names;
+ * none if no arguments can name both. For a folder it has --dry-run. */
+enum err_code call_add_restore(struct web_call *call, const char *when, kv_rev revision,
+                               struct bytes path, json_t *commands) MUST_USE;
+
+#endif

@@ -1,0 +1,171 @@
+/* The requests status, activity and hosts. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "cluster/command/host_admin.h"
+#include "cluster/command/survey_format.h"
+#include "cluster/command/terminal.h"
+#include "cluster/command/web/call_jansson.h"
+#include "proto/base/limits.h"
+#include "proto/base/mem.h"
+#include "proto/status_report.h"
+
+#define STEP_COUNT 60
+#define STEP_MAX_S 86400
+#define LAG_CHANGES_MAX 100
+
+/* ---- status ---- */
+
+static json_t *fields_of(const struct status_report *report)
+{
+    json_t *fields = json_array();
+    for (const struct status_field *field = report->fields; field; field = field->next) {
+        json_t *value = field->type == STATUS_TEXT     ? web_line(field->text)
+                        : field->type == STATUS_NUMBER ? json_integer((json_int_t)field->number)
+                        : field->type == STATUS_FLAG   ? json_boolean(field->number)
+                                                       : json_null();
+        json_array_append_new(fields, json_pack("[oo]", web_line(field->name), value));
+    }
+    return fields;
+}
+
+static json_t *number_if(bool is_known, int64_t number)
+{
+    return is_known ? json_integer(number) : json_null();
+}
+
+static json_t *members_of(const struct status_report *list)
+{
+    json_t *members = json_array();
+    for (const struct status_member *member = list->members; member; member = member->next) {
+        struct buf word = {0};
+        char *name = member->name.size ? bytes_to_text(member->name)
+                                       : mem_xformat("%016" PRIx64, member->id);
+        /* A new leader has 0 until the member responds. */
+        bool is_known = member->has_match && member->match_index > 0;
+        terminal_shell_word(name, &word);
+        json_array_append_new(
+            members,
+            json_pack("{so so so sb sb sb sb sb so so}", "name", web_line(bytes_of_text(name)),
+                      "word", web_take_line(&word), "address", web_line(member->address), "isVoter",
+                      member->is_voter, "isLeader", member->is_leader, "isSelf", member->is_self,
+                      "hasJoined", member->has_joined, "isLowOnDisk", member->is_low_on_disk,
+                      "match", number_if(is_known, (int64_t)member->match_index), "heardMs",
+                      number_if(member->was_heard, (int64_t)member->heard_ms)));
+        free(name);
+    }
+    return members;
+}
+
+/* Returns the whole HTTP response, or as much of it as arrives in time. */
+static json_t *read_metrics(const struct web_call *call)
+{
+    static const char request[] = "GET /metrics HTTP/1.0\r\n\r\n";
+    struct timeval patience = {.tv_sec = call->client.timeout_ms / 1000};
+    struct buf text = {0};
+    int fd = client_connect(call->client.path, call->client.timeout_ms);
+    if (fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience)) == 0 &&
+        send(fd, request, strlen(request), MSG_NOSIGNAL) > 0) {
+        uint8_t space[16 * KIB];
+        for (ssize_t size; (size = read(fd, space, sizeof(space))) > 0;)
+            buf_append(&text, bytes_of(space, (size_t)size));
+    }
+    if (fd >= 0)
+        close(fd);
+    json_t *metrics = web_text(buf_bytes(&text));
+    buf_release(&text);
+    return metrics;
+}
+
+enum err_code web_status(struct web_call *call)
+{
+    struct socket_request request = {.kind = SOCKET_STATUS};
+    struct socket_response response = {0};
+    struct buf word = {0};
+    enum err_code code = client_call(&call->client, &request, &response, &call->err);
+    if (code || !response.report)
+        return code ? code : err_set(&call->err, ERR_INVALID, "the member is too old");
+    json_object_set_new(call->response, "fields", fields_of(response.report));
+    request = (struct socket_request){.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
+    if ((code = client_call(&call->client, &request, &response, &call->err)) != ERR_OK)
+        return code;
+    terminal_shell_word(call->data, &word);
+    json_object_set_new(call->response, "members", members_of(response.report));
+    json_object_set_new(call->response, "dataWord", web_take_line(&word));
+    json_object_set_new(call->response, "metrics", read_metrics(call));
+    return ERR_OK;
+}
+
+/* ---- activity ---- */
+
+enum err_code web_activity(struct web_call *call)
+{
+    int64_t step = call_number(call, "step", 1, STEP_MAX_S, 60) * NS_PER_S;
+    kv_time times[STEP_COUNT + 1], first = (host_admin_now() / step + 1 - STEP_COUNT) * step;
+    for (int64_t i = 0; i <= STEP_COUNT; i++)
+        times[i] = first + i * step;
+    struct history_query query = {
+        .kind = HISTORY_TIMES, .serializable = true, .times = times, .time_count = STEP_COUNT + 1};
+    struct history_result result;
+    enum err_code code = client_query_history(&call->client, &query, &result, &call->err);
+    if (code)
+        return code;
+    json_t *counts = json_array();
+    kv_rev oldest = result.floor ? result.floor : 1;
+    for (size_t i = 1; i < result.count; i++) {
+        kv_rev before = result.points[i - 1].revision, after = result.points[i].revision;
+        before = before ? before : oldest;
+        kv_rev count = after > before ? (after - before) % RESTORE_REVISION_GAP : 0;
+        json_array_append_new(counts, number_if(after || oldest == 1, count));
+    }
+    json_object_set_new(call->response, "first", web_time(first));
+    json_object_set_new(call->response, "counts", counts);
+    return ERR_OK;
+}
+
+/* ---- hosts ---- */
+
+static json_t *host_of(const struct survey *survey, const struct survey_host *host)
+{
+    const struct presence *presence = &host->presence;
+    const struct host_report *report = presence->entry ? &presence->entry->report : NULL;
+    struct survey_lag lag = survey_lag_of(survey, host);
+    struct buf reason = {0};
+    char id[MEMBER_KEY_TEXT_SIZE];
+    survey_format_id(host, id);
+    survey_format_reason(host, &reason);
+    return json_pack(
+        "{ss so so so ss so so so so so sb so}", "id", id, "name",
+        web_line(bytes_of_text(host->record.name)), "group",
+        web_line(bytes_of_text(host->record.group)), "prefix", web_key(host->prefix->key, false),
+        "state", standing_name(host->standing), "reason", web_take_line(&reason), "revision",
+        number_if(report && report->cluster_id, report ? report->revision : 0), "wanted",
+        number_if(!host->prefix->wanted.is_bound, host->prefix->wanted.revision), "lagSeconds",
+        number_if(lag.changes, lag.seconds), "version",
+        web_line(bytes_of_text(report ? report->version : "")), "isConnected",
+        presence->is_connected, "seen", web_time(survey_last_seen(survey, host)));
+}
+
+enum err_code web_hosts(struct web_call *call)
+{
+    struct survey *survey;
+    struct survey_options options = {.change_limit = LAG_CHANGES_MAX};
+    enum err_code code = survey_open(&survey, &call->client, &options, &call->err);
+    if (!code)
+        code = survey_complete(survey, &call->err);
+    if (!code) {
+        struct buf silent = {0};
+        json_t *hosts = json_array();
+        survey_sort(survey);
+        for (size_t i = 0; i < survey->host_count; i++)
+            json_array_append_new(hosts, host_of(survey, &survey->hosts[i]));
+        survey_format_silent_members(survey, &silent);
+        json_object_set_new(call->response, "hosts", hosts);
+        json_object_set_new(call->response, "silent", web_text(buf_bytes(&silent)));
+        buf_release(&silent);
+    }
+    survey_free(survey);
+    return code;
+}

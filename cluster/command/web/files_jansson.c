@@ -1,0 +1,128 @@
+/* The request files. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "cluster/command/history/describe.h"
+#include "cluster/command/web/call_jansson.h"
+#include "cluster/command/web/privacy.h"
+#include "proto/base/limits.h"
+#include "proto/base/mem.h"
+
+#define NAMES_MAX 100
+#define CONTENT_BYTES_MAX MIB
+
+static json_t *attributes_of(struct bytes key, const struct history_state *state)
+{
+    const struct meta *meta = &state->meta;
+    struct buf owner = {0};
+    if (meta->has_owner)
+        describe_owner(meta, &owner);
+    return json_pack("{so ss sI so so so}", "key", web_key(key, meta->type == META_DIRECTORY),
+                     "type", describe_type(meta->type), "size", (json_int_t)state->size, "mode",
+                     meta->has_mode ? json_sprintf("%04o", meta->mode) : json_string(""), "owner",
+                     web_take_line(&owner), "time", web_time(meta->has_mtime ? meta->mtime : 0));
+}
+
+static json_t *folder_key(struct history_scope scope)
+{
+    return web_key(scope.key, scope.kind != HISTORY_EVERYTHING);
+}
+
+static enum err_code add_folder(struct web_call *call, struct history_scope scope, kv_rev revision)
+{
+    struct bytes after = call_parameter(call, "after");
+    struct history_result result;
+    struct history_query query = {.kind = HISTORY_LIST,
+                                  .scope = scope,
+                                  .serializable = true,
+                                  .revision = revision,
+                                  .limit = NAMES_MAX,
+                                  .after = after,
+                                  .has_after = after.size > 0};
+    enum err_code code = client_query_history(&call->client, &query, &result, &call->err);
+    if (code)
+        return code;
+    json_t *names = json_array();
+    for (size_t i = 0; i < result.count; i++)
+        json_array_append_new(
+            names, attributes_of(result.differences[i].key, &result.differences[i].after));
+    json_object_set_new(call->response, "path", folder_key(scope));
+    json_object_set_new(call->response, "names", names);
+    if (result.more && result.count)
+        json_object_set_new(
+            call->response, "next",
+            web_key(kv_lookup_of(result.differences[result.count - 1].key).name, false));
+    return ERR_OK;
+}
+
+static enum err_code add_file(struct web_call *call, struct bytes key, kv_rev revision,
+                              const struct history_state *found)
+{
+    struct change_list copy = {0}; /* found ends with the next request */
+    const struct history_state *state =
+        &change_list_add(&copy, &(struct history_difference){.after = *found}, 0, 0)
+             ->difference.after;
+    struct privacy privacy = {.client = &call->client};
+    struct buf content = {0};
+    bool is_shown = true, is_large = state->size > CONTENT_BYTES_MAX;
+    enum err_code code = call_reveals(call, key)
+                             ? ERR_OK
+                             : privacy_check(&privacy, key, revision, state, &is_shown, &call->err);
+    if (!code && is_shown && !is_large)
+        code = reader_content(&call->client, key, revision, &content, &call->err);
+    bool is_binary = content.size && memchr(content.data, 0, content.size);
+    const char *withheld = is_large ? "large" : !is_shown ? "private" : is_binary ? "binary" : NULL;
+    json_object_set_new(call->response, "path", web_key(key, false));
+    json_object_set_new(call->response, "file", attributes_of(key, state));
+    json_object_set_new(call->response, withheld ? "withheld" : "content",
+                        withheld ? json_string(withheld) : web_text(buf_bytes(&content)));
+    buf_release(&content);
+    change_list_release(&copy);
+    return code;
+}
+
+/* Those of the folders at and below scope. */
+static enum err_code add_pins(struct web_call *call, struct history_scope scope)
+{
+    struct history_query query = {.kind = HISTORY_PINS, .scope = scope, .serializable = true};
+    struct history_result result;
+    enum err_code code = client_query_history(&call->client, &query, &result, &call->err);
+    json_t *pins = json_array();
+    for (size_t i = 0; !code && i < result.count; i++) {
+        const struct history_pin *pin = &result.pins[i];
+        json_array_append_new(pins,
+                              json_pack("{so so so}", "name", web_key(pin->name, false), "path",
+                                        folder_key(pin->scope), "time", web_time(pin->time)));
+    }
+    json_object_set_new(call->response, "pins", pins);
+    return code;
+}
+
+enum err_code web_files(struct web_call *call)
+{
+    struct bytes path = call_parameter(call, "path");
+    struct history_scope scope = revision_argument_scope(path);
+    struct revision_argument at;
+    struct history_state file = {0};
+    enum err_code code = call_revision(call, "at", "now", &scope, REVISION_TO_READ, &at);
+    bool is_plain = path.size == scope.key.size;
+    if (!code && path.size && (is_plain || call_parameter(call, "file").size))
+        code = privacy_find_file(&call->client, path, at.revision, &file, &call->err);
+    if (code)
+        return code;
+    char *when = at.revision == at.source ? mem_xformat("%" PRId64, at.source)
+                                          : bytes_to_text(call_parameter(call, "at"));
+    json_object_set_new(call->response, "revision", json_integer(at.source));
+    if (at.revision != at.source)
+        json_object_set_new(call->response, "pinned", folder_key(call_pin_scope(call, scope)));
+    json_t *commands = json_array();
+    json_object_set_new(call->response, "commands", commands);
+    code = file.exists ? add_file(call, path, at.revision, &file)
+                       : add_folder(call, scope, at.revision);
+    if (!code && !file.exists)
+        code = add_pins(call, scope);
+    if (!code && call_parameter(call, "at").size && (is_plain || !file.exists))
+        code = call_add_restore(call, when, at.revision, path, commands);
+    free(when);
+    return code;
+}

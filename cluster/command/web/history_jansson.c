@@ -1,0 +1,378 @@
+/* The requests log and diff. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cluster/client/patience.h"
+#include "cluster/command/history/change_log.h"
+#include "cluster/command/history/describe.h"
+#include "cluster/command/history/patch.h"
+#include "cluster/command/web/call_jansson.h"
+#include "cluster/command/web/privacy.h"
+
+#define ENTRIES_MAX 50
+#define NAMED_CHANGES_MAX 4 /* of an entry */
+#define FILES_MAX 20        /* of a diff */
+#define PATCH_BYTES_MAX (64 * KIB)
+#define SEARCH_MS 1500 /* then a page ends early */
+#define NUMBER_SIZE 24
+
+static const struct location keys = {0};
+
+static json_t *change_of(const struct file_change *change)
+{
+    const struct history_difference *difference = &change->difference;
+    struct buf text = {0};
+    describe_change(&keys, change, &text);
+    return json_pack("{ss so so}", "kind", describe_kind(change->kind), "key",
+                     web_key(difference->key, difference->is_directory), "text",
+                     web_take_line(&text));
+}
+
+static json_t *author_of(const struct log_entry *entry)
+{
+    struct buf text = {0};
+    if (entry->has_note)
+        describe_author(&entry->note, &text);
+    else
+        buf_append(&text, BYTES_LITERAL("unknown"));
+    return web_take_line(&text);
+}
+
+static json_t *entry_of(const struct log_entry *entry)
+{
+    struct buf action = {0};
+    json_t *changes = json_array();
+    for (size_t i = 0; i < entry->change_count && i < NAMED_CHANGES_MAX; i++)
+        json_array_append_new(changes, change_of(&entry->changes[i]));
+    describe_action(&entry->note, &action);
+    return json_pack("{sI so so so so so sI sb}", "revision", (json_int_t)entry->revision, "time",
+                     web_time(entry->time), "author", author_of(entry), "action",
+                     web_take_line(&action), "message", web_line(entry->note.message), "changes",
+                     changes, "count", (json_int_t)entry->change_count, "isCut", entry->is_cut);
+}
+
+/* ---- log ---- */
+
+static bool has_author(const struct log_entry *entry, struct bytes wanted)
+{
+    json_t *author = author_of(entry);
+    char *words = bytes_to_text(wanted), *rest = words;
+    bool is_match = true;
+    for (const char *word; is_match && (word = strsep(&rest, " ")) != NULL;)
+        is_match = strcasestr(json_string_value(author), word) != NULL;
+    free(words);
+    json_decref(author);
+    return is_match;
+}
+
+static enum err_code read_log(struct web_call *call, struct change_log *log, bool is_folder)
+{
+    struct bytes author = call_parameter(call, "author");
+    size_t limit = (size_t)call_number(call, "limit", 1, ENTRIES_MAX, ENTRIES_MAX);
+    int64_t until_ms = deadline_after_ms(SEARCH_MS);
+    json_t *entries = json_array();
+    const struct log_entry *entry = NULL;
+    enum err_code code;
+    json_object_set_new(call->response, "entries", entries);
+    while ((code = change_log_next(log, &entry, &call->err)) == ERR_OK && entry) {
+        if (has_author(entry, author))
+            json_array_append_new(entries, entry_of(entry));
+        if (json_array_size(entries) == limit || deadline_left_ms(until_ms) == 0)
+            break;
+    }
+    kv_time time = 0;
+    kv_rev floor = code || entry ? 0 : change_log_floor(log, &time);
+    if (floor)
+        json_object_set_new(
+            call->response, "floor",
+            json_pack("{sI so}", "revision", (json_int_t)floor, "time", web_time(time)));
+    if (!code && entry)
+        json_object_set_new(call->response, "next",
+                            json_pack("{sI so so}", "revision", (json_int_t)entry->revision, "time",
+                                      web_time(entry->time), "path",
+                                      web_key(change_log_name(log), is_folder)));
+    return code;
+}
+
+enum err_code web_log(struct web_call *call)
+{
+    struct bytes path = call_parameter(call, "path");
+    struct history_scope scope = call_parameter(call, "file").size
+                                     ? (struct history_scope){HISTORY_FILE, path}
+                                     : revision_argument_scope(path);
+    struct revision_argument since, until = {0}, now = {0};
+    enum err_code code = call_revision(call, "since", "0", &scope, REVISION_BOUND, &since);
+    if (!code)
+        code = call_revision(call, "until", "now", &scope, REVISION_BOUND, &until);
+    if (!code)
+        code = revision_argument_find(&call->client, "now", NULL, REVISION_BOUND, &now, &call->err);
+    if (code)
+        return code;
+    kv_rev last = call_number(call, "after", 1, now.revision, now.revision + 1) - 1;
+    last = until.revision < last ? until.revision : last;
+    if (since.revision >= last) {
+        json_object_set_new(call->response, "entries", json_array());
+        return ERR_OK;
+    }
+    struct change_log *log = change_log_new(&call->client, scope, since.revision, last);
+    change_log_skim(log);
+    kv_rev omitted = 0;
+    code = read_log(call, log, path.size > scope.key.size);
+    if (!code)
+        code = change_log_find_omitted(log, scope, &omitted, &call->err);
+    if (omitted)
+        json_object_set_new(call->response, "omitted", json_integer(omitted));
+    change_log_free(log);
+    return code;
+}
+
+/* ---- diff ---- */
+
+struct diff {
+    struct web_call *call;
+    kv_rev revision;    /* that commands restore */
+    const char *before; /* its name */
+    struct patch_writer writer;
+    struct privacy privacy;
+    json_t *files;
+    int64_t until_ms;
+};
+
+static bool is_full(const struct diff *diff)
+{
+    size_t count = json_array_size(diff->files);
+    return count >= FILES_MAX || (count && deadline_left_ms(diff->until_ms) == 0);
+}
+
+static enum err_code may_show(struct diff *diff, const struct file_change *change, bool *ret)
+{
+    const struct history_difference *difference = &change->difference;
+    struct err *err = &diff->call->err;
+    *ret = true;
+    if (difference->is_directory || call_reveals(diff->call, difference->key))
+        return ERR_OK;
+    enum err_code code = privacy_check(
+        &diff->privacy, change->kind == CHANGE_RENAMED ? change->from : difference->key,
+        change->before_revision, &difference->before, ret, err);
+    return code ? code
+                : privacy_check(&diff->privacy, difference->key, change->after_revision,
+                                &difference->after, ret, err);
+}
+
+/* The key of the root is empty, but an empty path means all keys, also those outside the root. */
+static struct bytes path_of(const struct file_change *change)
+{
+    return change->difference.key.size ? change->difference.key : BYTES_LITERAL("/");
+}
+
+/* An empty path gets no command. */
+static enum err_code add_commands(struct diff *diff, json_t *object, struct bytes first,
+                                  struct bytes second)
+{
+    json_t *commands = json_array();
+    json_object_set_new(object, "commands", commands);
+    enum err_code code =
+        call_add_restore(diff->call, diff->before, diff->revision, first, commands);
+    return code ? code
+                : call_add_restore(diff->call, diff->before, diff->revision, second, commands);
+}
+
+/* A part of a line would look like a change, unless the line is very long. */
+static size_t cut_size(struct bytes patch)
+{
+    size_t size = PATCH_BYTES_MAX;
+    while (size > PATCH_BYTES_MAX / 2 && patch.data[size - 1] != '\n')
+        size--;
+    return size;
+}
+
+static enum err_code add_file(struct diff *diff, const struct file_change *change)
+{
+    struct buf patch = {0};
+    bool is_shown;
+    enum err_code code = may_show(diff, change, &is_shown);
+    if (!code && is_shown)
+        code = patch_append(&diff->writer, change, 1, 0, &patch, &diff->call->err);
+    bool is_cut = patch.size > PATCH_BYTES_MAX;
+    if (is_cut)
+        patch.size = cut_size(buf_bytes(&patch));
+    json_t *file = change_of(change);
+    json_object_set_new(file, "patch", is_shown ? web_text(buf_bytes(&patch)) : json_null());
+    json_object_set_new(file, "isCut", json_boolean(is_cut));
+    if (!code)
+        code = add_commands(diff, file, change->from, path_of(change));
+    json_array_append_new(diff->files, file);
+    buf_release(&patch);
+    return code;
+}
+
+static enum err_code compare(struct diff *diff, struct history_scope scope, kv_rev from, kv_rev to)
+{
+    struct web_call *call = diff->call;
+    struct bytes last = call_parameter(call, "after");
+    struct comparison comparison = {scope, from, to, .is_known = true, .is_started = last.size > 0};
+    struct change_list page = {0};
+    size_t index = 0;
+    buf_append(&comparison.last_key, last);
+    enum err_code code = reader_compare_page(&call->client, &comparison, &page, &call->err);
+    for (; !code && index < page.count; index++) {
+        const struct history_difference *difference = &page.items[index].difference;
+        if (is_full(diff) && !bytes_equal(last, difference->key))
+            break;
+        last = difference->key;
+        if (difference->aspects & ~(unsigned)(HISTORY_MTIME | HISTORY_LINKS))
+            code = add_file(diff, &page.items[index]);
+    }
+    if (index < page.count || !comparison.is_done)
+        json_object_set_new(call->response, "next", web_key(last, false));
+    comparison_release(&comparison);
+    change_list_release(&page);
+    return code;
+}
+
+/* Shortens *common, a key or a folder with its '/', until it contains key. */
+static void widen(struct bytes *common, struct bytes key)
+{
+    struct history_scope scope = revision_argument_scope(*common);
+    while (!history_scope_contains(&scope, key)) {
+        *common = kv_lookup_of(scope.key).directory;
+        scope = revision_argument_scope(*common);
+    }
+}
+
+/* Returns the smallest path that contains the changes of entry that were read. */
+static struct bytes common_path(const struct log_entry *entry)
+{
+    struct bytes common = path_of(entry->changes);
+    for (size_t i = 0; i < entry->change_count; i++) {
+        widen(&common, entry->changes[i].difference.key);
+        if (entry->changes[i].from.size)
+            widen(&common, entry->changes[i].from);
+    }
+    return common;
+}
+
+/* Lets comparison continue after the folder common, if it is inside it. */
+static void skip_folder(struct comparison *comparison, struct bytes common)
+{
+    struct buf end = {0};
+    buf_append(&end, revision_argument_scope(common).key);
+    buf_append_u8(&end, '/');
+    bool is_inside = bytes_starts_with(buf_bytes(&comparison->last_key), buf_bytes(&end));
+    buf_append_u8(&end, UINT8_MAX);
+    if (is_inside && bytes_compare(buf_bytes(&comparison->last_key), buf_bytes(&end)) < 0)
+        buf_assign(&comparison->last_key, buf_bytes(&end));
+    buf_release(&end);
+}
+
+/* Adds the command for an entry that is cut. It reads only changes outside the common path. */
+static enum err_code add_large_command(struct diff *diff, struct history_scope scope,
+                                       const struct log_entry *entry)
+{
+    struct comparison rest = {scope, entry->revision - 1, entry->revision, .is_known = true,
+                              .is_started = true};
+    struct bytes common = common_path(entry);
+    struct change_list page = {0};
+    enum err_code code = ERR_OK;
+    buf_append(&rest.last_key, entry->changes[entry->change_count - 1].difference.key);
+    while (!code && common.size && !rest.is_done) {
+        skip_folder(&rest, common);
+        change_list_clear(&page);
+        code = reader_compare_page(&diff->call->client, &rest, &page, &diff->call->err);
+        for (size_t i = 0; i < page.count; i++)
+            widen(&common, page.items[i].difference.key);
+    }
+    change_list_release(&page);
+    comparison_release(&rest);
+    return code ? code : add_commands(diff, diff->call->response, common, BYTES_EMPTY);
+}
+
+static enum err_code add_large_entry(struct diff *diff, struct history_scope scope,
+                                     const struct log_entry *entry)
+{
+    enum err_code code = add_large_command(diff, scope, entry);
+    return code ? code : compare(diff, scope, entry->revision - 1, entry->revision);
+}
+
+static enum err_code add_entry(struct diff *diff, const struct log_entry *entry)
+{
+    size_t index = (size_t)call_number(diff->call, "after", 0, INT32_MAX, 0);
+    enum err_code code = ERR_OK;
+    if (entry->change_count > 1)
+        code = add_commands(diff, diff->call->response, common_path(entry), BYTES_EMPTY);
+    while (!code && index < entry->change_count && !is_full(diff))
+        code = add_file(diff, &entry->changes[index++]);
+    if (index < entry->change_count)
+        json_object_set_new(diff->call->response, "next", json_sprintf("%zu", index));
+    return code;
+}
+
+static enum err_code diff_revision(struct diff *diff, struct history_scope scope)
+{
+    struct web_call *call = diff->call;
+    struct revision_argument at;
+    struct history_state root;
+    const struct log_entry *entry = NULL;
+    char before[NUMBER_SIZE];
+    enum err_code code = call_revision(call, "revision", "now", &scope, REVISION_NUMBER, &at);
+    if (!code) /* the log would only be empty if that revision cannot be read */
+        code = privacy_find_file(&call->client, BYTES_LITERAL("/"),
+                                 at.revision > 1 ? at.revision - 1 : 0, &root, &call->err);
+    if (code || at.revision < 2)
+        return code;
+    struct change_log *log = change_log_new(&call->client, scope, at.revision - 1, at.revision);
+    change_log_skim(log);
+    code = change_log_next(log, &entry, &call->err);
+    if (!code && entry) {
+        /* An editor's save may have begun earlier. */
+        diff->revision = entry->changes[0].before_revision;
+        snprintf(before, sizeof(before), "%" PRId64, diff->revision);
+        diff->before = before;
+        json_object_set_new(call->response, "entry", entry_of(entry));
+        code = entry->is_cut ? add_large_entry(diff, scope, entry) : add_entry(diff, entry);
+        diff->before = NULL;
+    }
+    change_log_free(log);
+    return code;
+}
+
+static enum err_code diff_range(struct diff *diff, struct bytes path)
+{
+    struct web_call *call = diff->call;
+    struct history_scope scope = revision_argument_scope(path);
+    struct revision_argument from, to = {0};
+    enum err_code code = call_revision(call, "from", "now", &scope, REVISION_TO_READ, &from);
+    if (!code)
+        code = call_revision(call, "to", "now", &scope, REVISION_TO_READ, &to);
+    if (code)
+        return code;
+    char before[NUMBER_SIZE];
+    snprintf(before, sizeof(before), "%" PRId64, from.source);
+    diff->before =
+        from.revision == from.source ? before : (const char *)call_parameter(call, "from").data;
+    diff->revision = from.revision;
+    json_object_set_new(call->response, "from", json_integer(from.source));
+    json_object_set_new(call->response, "to", json_integer(to.source));
+    code = compare(diff, scope, from.revision, to.revision);
+    if (!code)
+        code = add_commands(diff, call->response, path, BYTES_EMPTY);
+    diff->before = NULL;
+    return code;
+}
+
+enum err_code web_diff(struct web_call *call)
+{
+    struct bytes path = call_parameter(call, "path");
+    struct diff diff = {.call = call,
+                        .writer = {.client = &call->client, .location = &keys},
+                        .privacy = {.client = &call->client},
+                        .files = json_array(),
+                        .until_ms = deadline_after_ms(SEARCH_MS)};
+    json_object_set_new(call->response, "files", diff.files);
+    enum err_code code = call_parameter(call, "revision").size
+                             ? diff_revision(&diff, revision_argument_scope(path))
+                             : diff_range(&diff, path);
+    patch_writer_release(&diff.writer);
+    return code;
+}

@@ -1,0 +1,179 @@
+// The responses of cluster/command/web/api.h, and what the modules share. Times are in ms.
+
+/** Bytes, percent-encoded except for "/". The key of a folder ends with "/". */
+type Key = string;
+
+/** The parameters of an address or a request, encoded as keys are. */
+type Params = {[name: string]: Key | undefined};
+
+type Content = Node | string | number | false | null | undefined | Content[];
+
+interface Context {
+  params: Params;
+  status: Status;
+  /** Files whose content the user has asked for, since the address changed. */
+  revealed: Key[];
+  signal: AbortSignal;
+}
+
+interface View {
+  title: string;
+  /** How often it is loaded. Without this, whenever the revision changes. */
+  everyMs?: number;
+  controls(params: Params): Content;
+  content(context: Context): Promise<Content>;
+}
+
+interface Member {
+  name: string;
+  /** Its name for a shell, after a space. */
+  word: string;
+  address: string;
+  isVoter: boolean;
+  isLeader: boolean;
+  isSelf: boolean;
+  hasJoined: boolean;
+  isLowOnDisk: boolean;
+  match: number | null;
+  heardMs: number | null;
+}
+
+interface Status {
+  /** Those of "concordfs status"; a name may be repeated. */
+  fields: [string, string | number | boolean | null][];
+  members: Member[];
+  /** The data folder for a shell, after a space. */
+  dataWord: string;
+  metrics: string;
+}
+
+interface Activity {
+  first: number;
+  /** null: before the history. */
+  counts: (number | null)[];
+}
+
+interface Host {
+  /** Empty for the mount of a member. */
+  id: string;
+  name: string;
+  group: string;
+  prefix: Key;
+  state: string;
+  reason: string;
+  revision: number | null;
+  wanted: number | null;
+  lagSeconds: number | null;
+  version: string;
+  isConnected: boolean;
+  seen: number | null;
+}
+
+interface Hosts {
+  hosts: Host[];
+  silent: string;
+}
+
+interface Change {
+  kind: string;
+  key: Key;
+  text: string;
+}
+
+interface Entry {
+  revision: number;
+  time: number;
+  author: string;
+  action: string;
+  message: string;
+  /** The first of count. */
+  changes: Change[];
+  count: number;
+  /** There are more than count. */
+  isCut: boolean;
+}
+
+interface Log {
+  entries: Entry[];
+  next?: {revision: number; time: number; path: Key};
+  floor?: {revision: number; time: number | null};
+  /** The path had something else until this revision. */
+  omitted?: number;
+}
+
+interface Restore {
+  text: string;
+  path: Key;
+  isDryRun: boolean;
+  /** The path did not exist then. */
+  deletes: boolean;
+}
+
+interface FileDiff extends Change {
+  /** null: it is not world-readable. */
+  patch: string | null;
+  isCut: boolean;
+  commands: Restore[];
+}
+
+interface Diff {
+  files: FileDiff[];
+  entry?: Entry;
+  from?: number;
+  to?: number;
+  commands?: Restore[];
+  next?: Key;
+}
+
+interface Attributes {
+  key: Key;
+  type: string;
+  size: number;
+  mode: string;
+  owner: string;
+  time: number | null;
+}
+
+interface Pin {
+  name: Key;
+  path: Key;
+  time: number | null;
+}
+
+interface Files {
+  path: Key;
+  revision: number;
+  /** Where the name of the pin that is shown was looked up. */
+  pinned?: Key;
+  commands: Restore[];
+  names?: Attributes[];
+  pins?: Pin[];
+  next?: Key;
+  file?: Attributes;
+  content?: string;
+  withheld?: "private" | "large" | "binary";
+}
+
+interface Responses {
+  status: Status;
+  activity: Activity;
+  hosts: Hosts;
+  log: Log;
+  diff: Diff;
+  files: Files;
+}
+
+interface Problem {
+  isUrgent: boolean;
+  text: string;
+  advice?: string;
+  command?: string;
+  link?: string;
+}
+
+/** Mean durations in ms; null: there was none. */
+interface Sample {
+  time: number;
+  save: number | null;
+  flush: number | null;
+}

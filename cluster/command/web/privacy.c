@@ -1,0 +1,97 @@
+#include "cluster/command/web/privacy.h"
+
+#include <sys/stat.h>
+
+#include "proto/status.h"
+
+static bool allows(const struct meta *meta, unsigned bit, bool by_default)
+{
+    for (size_t i = 0; i < meta->xattr_count; i++)
+        if (bytes_equal(meta->xattrs[i].name, BYTES_LITERAL("system.posix_acl_access")))
+            return false;
+    return meta->has_mode ? meta->mode & bit : by_default;
+}
+
+static enum err_code learn_default(struct privacy *privacy, struct err *err)
+{
+    struct socket_response response = {0};
+    enum err_code code = client_call(
+        privacy->client, &(struct socket_request){.kind = SOCKET_STATUS}, &response, err);
+    privacy->is_known = true;
+    privacy->has_private_keys = code || status_find(response.status, STATUS_CLIENT_KEYS).size ||
+                                status_find(response.status, STATUS_FMASK).size;
+    privacy->has_private_folders = code || status_find(response.status, STATUS_DMASK).size;
+    return code;
+}
+
+static enum err_code check_folder(const struct privacy *privacy, struct bytes folder,
+                                  kv_rev revision, bool *is_public, struct err *err)
+{
+    struct buf key = {0};
+    struct arena arena = {0};
+    struct meta meta;
+    meta_directory_key(&key, folder);
+    struct socket_response response;
+    struct socket_request request = {
+        .kind = SOCKET_RANGE,
+        .range = {.key = buf_bytes(&key), .revision = revision, .serializable = true}};
+    enum err_code code = client_call(privacy->client, &request, &response, err);
+    if (code || !response.result.range.count ||
+        meta_decode(response.result.range.items[0].value, &arena, &meta) != ERR_OK)
+        meta = (struct meta){0};
+    *is_public &= allows(&meta, S_IXOTH, !privacy->has_private_folders);
+    arena_release(&arena);
+    buf_release(&key);
+    return code;
+}
+
+enum err_code privacy_find_file(struct client *client, struct bytes key, kv_rev revision,
+                                struct history_state *ret, struct err *err)
+{
+    struct history_result result;
+    struct history_query query = {.kind = HISTORY_DIFF,
+                                  .scope = {HISTORY_FILE, key},
+                                  .serializable = true,
+                                  .other = revision};
+    enum err_code code = client_query_history(client, &query, &result, err);
+    *ret = !code && result.count ? result.differences[0].after : (struct history_state){0};
+    return code;
+}
+
+/* *ret_revision stays 0 if the file exists. */
+static enum err_code find_last(struct client *client, struct bytes key, kv_rev *ret_revision,
+                               struct history_state *ret, struct err *err)
+{
+    struct history_result result;
+    struct history_query query = {
+        .kind = HISTORY_LOG, .scope = {HISTORY_FILE, key}, .serializable = true, .limit = 1};
+    enum err_code code = privacy_find_file(client, key, 0, ret, err);
+    if (code || ret->exists)
+        return code;
+    if ((code = client_query_history(client, &query, &result, err)) != ERR_OK || !result.count)
+        return code;
+    *ret_revision = result.points[0].revision - 1;
+    return privacy_find_file(client, key, *ret_revision, ret, err);
+}
+
+enum err_code privacy_check(struct privacy *privacy, struct bytes key, kv_rev revision,
+                            const struct history_state *state, bool *is_public, struct err *err)
+{
+    struct history_state now = {0};
+    kv_rev last = 0;
+    if (!state->exists || !*is_public)
+        return ERR_OK;
+    enum err_code code = privacy->is_known ? ERR_OK : learn_default(privacy, err);
+    if (!code)
+        code = find_last(privacy->client, key, &last, &now, err);
+    *is_public = allows(&state->meta, S_IROTH, !privacy->has_private_keys) &&
+                 (!now.exists || allows(&now.meta, S_IROTH, !privacy->has_private_keys));
+    for (size_t size = 0; size < key.size && !code && *is_public; size++) {
+        if (key.data[size] != '/')
+            continue;
+        code = check_folder(privacy, bytes_of(key.data, size), revision, is_public, err);
+        if (!code)
+            code = check_folder(privacy, bytes_of(key.data, size), last, is_public, err);
+    }
+    return code;
+}

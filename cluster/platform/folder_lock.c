@@ -1,0 +1,71 @@
+#include "cluster/platform/folder_lock.h"
+
+#include <poll.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "proto/base/note.h"
+
+#define POLL_MS 10
+#define GRACE_MS 100 /* other commands lock the file briefly, to see whether a member runs */
+
+/* Returns 0 if the file names no process. */
+static long holder_of(int fd)
+{
+    char text[32] = "";
+    return pread(fd, text, sizeof text - 1, 0) > 0 ? strtol(text, NULL, 10) : 0;
+}
+
+/* Returns true if process was killed, or if its first thread has exited. */
+static bool is_ending(long process)
+{
+    static const char state[] = "State:\tZ", pending[] = "ShdPnd:";
+    char text[256];
+    bool ends = false;
+    snprintf(text, sizeof text, "/proc/%ld/status", process);
+    FILE *status = fopen(text, "re");
+    if (!status)
+        return false;
+    while (!ends && fgets(text, sizeof text, status))
+        ends = strncmp(text, state, strlen(state)) == 0 ||
+               (strncmp(text, pending, strlen(pending)) == 0 &&
+                strtoull(text + strlen(pending), NULL, 16) >> (SIGKILL - 1) & 1);
+    fclose(status);
+    return ends;
+}
+
+static enum err_code refuse(const char *folder, long holder, struct err *err)
+{
+    char name[32] = "(unknown)";
+    if (holder > 0)
+        snprintf(name, sizeof name, "%ld", holder);
+    return err_set(err, ERR_BUSY,
+                   "\"%s\" is in use by process %s: stop it, or choose another folder with --data",
+                   folder, name);
+}
+
+enum err_code folder_lock_take(int fd, const char *path, const char *folder, struct err *err)
+{
+    int limit_ms = GRACE_MS;
+    for (int waited_ms = 0; flock(fd, LOCK_EX | LOCK_NB) != 0; waited_ms += POLL_MS) {
+        long holder = holder_of(fd);
+        if (is_ending(holder))
+            limit_ms = waited_ms + GRACE_MS;
+        if (waited_ms >= limit_ms)
+            return refuse(folder, holder, err);
+        if (waited_ms >= FOLDER_LOCK_WAIT_MS)
+            return err_set(err, ERR_BUSY,
+                           "\"%s\" is in use by process %ld, which was killed and has not ended "
+                           "after %d s: check its disk",
+                           folder, holder, FOLDER_LOCK_WAIT_MS / 1000);
+        (void)poll(NULL, 0, POLL_MS);
+    }
+    char text[32];
+    snprintf(text, sizeof text, "%ld\n", (long)getpid());
+    return note_overwrite(fd, path, text, err);
+}

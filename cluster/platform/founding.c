@@ -1,0 +1,293 @@
+#include "cluster/platform/founding.h"
+
+#include <limits.h>
+#include <mntent.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cluster/platform/configured.h"
+#include "cluster/platform/foreign.h"
+#include "cluster/platform/path.h"
+#include "cluster/platform/textfile.h"
+#include "proto/base/mem.h"
+
+#define FSTAB "/etc/fstab"
+#define MOUNTS "/proc/self/mounts"
+#define RESTORING "restoring"
+#define JOIN_FAILED "join-failed"
+
+/* ---- the disk ---- */
+
+/* Returns the mount point of the first line of the table at file that matches path, or NULL. The
+ * caller frees it. */
+static char *find_line(const char *file,
+                       bool (*matches)(const struct mntent *line, const char *path),
+                       const char *path)
+{
+    FILE *table = setmntent(file, "re");
+    if (!table)
+        return NULL;
+    struct mntent line;
+    char strings[4 * PATH_MAX], *found = NULL;
+    while (!found && getmntent_r(table, &line, strings, sizeof(strings)))
+        if (matches(&line, path))
+            found = mem_xstrdup(line.mnt_dir);
+    endmntent(table);
+    return found;
+}
+
+static bool is_mount_on(const struct mntent *line, const char *path)
+{
+    return strcmp(line->mnt_dir, path) == 0;
+}
+
+static bool is_mounted(const char *path)
+{
+    char *found = find_line(MOUNTS, is_mount_on, path);
+    bool is_found = found != NULL;
+    free(found);
+    return is_found;
+}
+
+/* Resolves only mount points that are not in the table as written, because a path through an
+ * unreachable network filesystem would block. The root is not in the table of a chroot. */
+static bool is_missing_disk_of(const struct mntent *line, const char *path)
+{
+    if (line->mnt_dir[0] != '/' || strcmp(line->mnt_type, MNTTYPE_SWAP) == 0 ||
+        strcmp(line->mnt_type, MNTTYPE_IGNORE) == 0 || is_mounted(line->mnt_dir) ||
+        !path_is_within(path, line->mnt_dir))
+        return false;
+    char *real = realpath(line->mnt_dir, NULL);
+    bool is_missing = !real || (strcmp(real, "/") != 0 && !is_mounted(real));
+    free(real);
+    return is_missing;
+}
+
+static enum err_code check_disk(const char *path, struct err *err)
+{
+    char *missing = find_line(FSTAB, is_missing_disk_of, path);
+    if (!missing)
+        return ERR_OK;
+    err_set(err, ERR_IO,
+            "\"%s\" is in " FSTAB " but not mounted, and the data folder \"%s\" is on it: mount it "
+            "first (in fstab: x-systemd.requires-mounts-for=%s)",
+            missing, path, missing);
+    free(missing);
+    return ERR_IO;
+}
+
+/* Compares text only, because another mount may be frozen. */
+static bool is_own_mount_around(const struct mntent *line, const char *real)
+{
+    size_t size = strlen(line->mnt_dir);
+    return strcmp(line->mnt_type, "fuse.concordfs") == 0 &&
+           strncmp(real, line->mnt_dir, size) == 0 && (real[size] == '/' || real[size] == 0);
+}
+
+static enum err_code check_outside_mounts(const char *path, struct err *err)
+{
+    char *real = path_resolve(path);
+    char *around = real ? find_line(MOUNTS, is_own_mount_around, real) : NULL;
+    enum err_code code = ERR_OK;
+    if (around)
+        code = err_set(err, ERR_INVALID,
+                       "the data folder \"%s\" lies in the concordfs mount \"%s\": name a folder "
+                       "on a local disk with --data",
+                       path, around);
+    free(around);
+    free(real);
+    return code;
+}
+
+enum err_code founding_check_disk(const char *path, struct err *err)
+{
+    if (access(MOUNTS, R_OK) != 0)
+        return ERR_OK;
+    enum err_code code = check_outside_mounts(path, err);
+    return code == ERR_OK ? check_disk(path, err) : code;
+}
+
+enum err_code founding_check_place(const char *path, struct err *err)
+{
+    enum err_code code = datadir_refuse_client(path, err);
+    if (code == ERR_OK && !datadir_may_have_identity(path))
+        code = founding_check_disk(path, err);
+    return code == ERR_OK ? foreign_check_files(path, err) : code;
+}
+
+/* ---- configured members ---- */
+
+/* Returns a member that is configured for mountpoint, or NULL if there is none or one of them has
+ * the data folder data. */
+static const struct configured_member *find_other_owner(const struct configured *configured,
+                                                        const char *mountpoint, const char *data)
+{
+    const struct configured_member *owner = NULL;
+    for (size_t i = 0; i < configured->count; i++) {
+        const struct configured_member *member = &configured->members[i];
+        if (!member->mountpoint || !path_is_same(member->mountpoint, mountpoint))
+            continue;
+        if (path_is_same(member->data, data))
+            return NULL;
+        owner = member;
+    }
+    return owner;
+}
+
+static enum err_code check_mountpoint(const char *mountpoint, const char *data, bool is_client,
+                                      struct err *err)
+{
+    struct configured configured;
+    configured_read(&configured);
+    const struct configured_member *owner = find_other_owner(&configured, mountpoint, data);
+    enum err_code code = ERR_OK;
+    /* A line of fstab is known to be a client's only after its first start. */
+    bool may_be_own =
+        is_client && owner && owner->has_peers && strcmp(owner->data, DATADIR_OF_ROOT) == 0;
+    if (owner && !may_be_own) {
+        char *command = configured_start_command(owner);
+        code = err_set(err, ERR_INVALID,
+                       "\"%s\" belongs to the member in %s, whose data folder is \"%s\": start it "
+                       "with \"%s\", or choose another mount point",
+                       mountpoint, owner->source, owner->data, command);
+        free(command);
+    }
+    configured_release(&configured);
+    return code;
+}
+
+enum err_code founding_check_mountpoint(const char *mountpoint, const char *data, struct err *err)
+{
+    return check_mountpoint(mountpoint, data, false, err);
+}
+
+enum err_code founding_check_client_mountpoint(const char *mountpoint, const char *data,
+                                               struct err *err)
+{
+    return check_mountpoint(mountpoint, data, true, err);
+}
+
+static enum err_code check_configured_alone(const char *data, struct err *err)
+{
+    struct configured configured;
+    configured_read(&configured);
+    enum err_code code = ERR_OK;
+    for (size_t i = 0; code == ERR_OK && i < configured.count; i++) {
+        const struct configured_member *member = &configured.members[i];
+        if (!member->has_peers || !path_is_same(member->data, data))
+            continue;
+        char *command = configured_start_command(member);
+        code = err_set(err, ERR_INVALID,
+                       "%s gives \"%s\" other members, so no cluster of one is created in it: "
+                       "start it with \"%s\"",
+                       member->source, data, command);
+        free(command);
+    }
+    configured_release(&configured);
+    return code;
+}
+
+/* ---- restores and joins ---- */
+
+static enum err_code set_mark(const struct datadir *folder, const char *name, struct err *err)
+{
+    struct disk_file *file = NULL;
+    enum err_code code = disk_open(folder->disk, name, DISK_CREATE, 0, &file, NULL, err);
+    disk_close(folder->disk, file);
+    return code == ERR_OK || code == ERR_EXISTS ? disk_sync_folder(folder->disk, "", err) : code;
+}
+
+static bool has_file(const struct datadir *folder, const char *name)
+{
+    struct disk_file *file = NULL;
+    struct err ignored;
+    enum err_code code = disk_open(folder->disk, name, DISK_READ, 0, &file, NULL, &ignored);
+    disk_close(folder->disk, file);
+    return code == ERR_OK;
+}
+
+enum err_code founding_begin_restore(const struct datadir *folder, struct err *err)
+{
+    return set_mark(folder, RESTORING, err);
+}
+
+bool founding_has_unfinished_restore(const struct datadir *folder)
+{
+    return has_file(folder, RESTORING);
+}
+
+void founding_note_failed_join(const struct datadir *folder)
+{
+    struct err ignored;
+    (void)!set_mark(folder, JOIN_FAILED, &ignored);
+}
+
+void founding_remove_marks(const struct datadir *folder)
+{
+    const char *marks[] = {RESTORING, JOIN_FAILED};
+    struct err ignored;
+    for (size_t i = 0; i < ARRAY_COUNT(marks); i++)
+        if (has_file(folder, marks[i]))
+            (void)!textfile_remove(folder->disk, marks[i], &ignored);
+}
+
+/* ---- former members ---- */
+
+/* Returns true if the text file exists and does not contain part. */
+static bool exists_without(const struct datadir *folder, const char *name, const char *part)
+{
+    struct buf text = {0};
+    struct err ignored;
+    enum err_code code = textfile_read(folder->disk, name, &text, &ignored);
+    buf_append_u8(&text, 0);
+    bool is_without = code == ERR_OK && !strstr((const char *)text.data, part);
+    explicit_bzero(text.data, text.size);
+    buf_release(&text);
+    return is_without;
+}
+
+/* A failed first start also leaves a founder's key, options and the generations of a cluster that
+ * has not formed. But it is repeated with its addresses, and makes no reserve before its log. */
+static bool had_peers(const struct datadir *folder, const struct founding *founding)
+{
+    if (exists_without(folder, "generations", "\nformed no\n") ||
+        exists_without(folder, "key", "\nfounder\n"))
+        return true;
+    bool has_listened =
+        has_file(folder, "options") && !exists_without(folder, "options", "\nlisten ");
+    if (founding->names_members || !(has_listened || has_file(folder, "generations")))
+        return false;
+    char *log = datadir_route(folder, DATADIR_WAL);
+    bool has_lost_log = has_file(folder, "reserve") && access(log, F_OK) != 0;
+    free(log);
+    return has_lost_log || !founding->names_address;
+}
+
+enum err_code founding_check(const struct datadir *folder, const struct founding *founding,
+                             struct err *err)
+{
+    if (founding_has_unfinished_restore(folder))
+        return err_set(err, ERR_INVALID,
+                       "a restore or import into \"%s\" did not finish: run \"concordfs snapshot "
+                       "restore\" or \"concordfs import\" again, or empty the folder to create an "
+                       "empty cluster",
+                       folder->path);
+    if (has_file(folder, JOIN_FAILED))
+        return err_set(err, ERR_INVALID,
+                       "a join into \"%s\" has failed: repeat it with a valid invitation, or empty "
+                       "the folder to create a new cluster",
+                       folder->path);
+    if (had_peers(folder, founding))
+        return err_set(
+            err, ERR_INVALID,
+            "\"%s\" has no file \"identity\" but was set up for other members: put its files back, "
+            "repeat its first command, or join again; empty the folder to create a new cluster",
+            folder->path);
+    enum err_code code =
+        founding->names_members ? ERR_OK : check_configured_alone(folder->path, err);
+    if (code == ERR_OK && founding->mountpoint)
+        code = founding_check_mountpoint(founding->mountpoint, folder->path, err);
+    return code;
+}

@@ -1,0 +1,55 @@
+#include "cluster/platform/path.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/base/mem.h"
+
+char *path_resolve(const char *path)
+{
+    char *head = mem_xstrdup(path), *rest = mem_xstrdup(""), *real;
+    while (!(real = realpath(*head ? head : "/", NULL))) {
+        char *slash = strrchr(head, '/');
+        const char *name = slash ? slash + 1 : head;
+        char *longer = mem_xformat("%s%s%s", *name ? "/" : "", name, rest);
+        free(rest);
+        rest = longer;
+        if (slash) {
+            *slash = 0;
+            continue;
+        }
+        real = realpath(".", NULL);
+        break;
+    }
+    char *whole = real ? mem_xformat("%s%s", strcmp(real, "/") ? real : "", rest) : NULL;
+    free(real);
+    free(head);
+    free(rest);
+    return whole;
+}
+
+bool path_is_within(const char *path, const char *folder)
+{
+    char *inner = path_resolve(path), *outer = path_resolve(folder);
+    size_t size = outer ? strlen(outer) : 0;
+    bool is_within = inner && outer && strncmp(inner, outer, size) == 0 &&
+                     (inner[size] == '/' || inner[size] == 0);
+    free(inner);
+    free(outer);
+    return is_within;
+}
+
+bool path_is_same(const char *one, const char *other)
+{
+    return path_is_within(one, other) && path_is_within(other, one);
+}
+
+char *path_absolute(const char *path)
+{
+    if (!path)
+        return NULL;
+    char *here = path[0] == '/' ? NULL : realpath(".", NULL);
+    char *whole = here ? mem_xformat("%s/%s", here, path) : mem_xstrdup(path);
+    free(here);
+    return whole;
+}
