@@ -73,3 +73,6 @@ include tests/hook.mk
 include tests/publish.mk
 include tests/restart.mk
 include tests/web.mk
+
+# Unit tests compile three times as fast without optimisation. The libraries that they test keep it.
+tests/unit/%.o: override CFLAGS += -O0 -U_FORTIFY_SOURCE
