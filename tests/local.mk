@@ -2,6 +2,9 @@
 # not link.
 noinst_HEADERS += tests/test.h
 dist_check_SCRIPTS += tests/isolate
+EXTRA_DIST += tests/lib.sh
+dist_check_SCRIPTS += tests/test_lib.sh
+TESTS += tests/test_lib.sh
 
 UNIT =
 UNIT_CFLAGS = $(AM_CFLAGS) $(CMOCKA_CFLAGS)

@@ -30,7 +30,7 @@ change_and_wait() { # WHAT
     local begun result
     begun=$(now_ms)
     c put --data "$(data "$leader")" /app/changed "$begun" >/dev/null
-    result=$(c wait --data "$(data "$leader")") || bad "$result"
+    result=$(c wait --data "$(data "$leader")") || wrong "$result"
     echo "$1: ${result#*: }, $(($(now_ms) - begun)) ms after the put"
 }
 

@@ -42,7 +42,7 @@ members=(a b c)
 clean_up() {
     kill_all
     [ ${#etcd_pids[@]} = 0 ] || kill -9 "${etcd_pids[@]}" 2>/dev/null
-    [ -n "${KEEP:-}" ] || rm -rf "$work"
+    remove_work
 }
 
 authority='' scheme=http etcd_tls=() our_tls=()
@@ -65,7 +65,7 @@ start_etcd() { # SIDE NAME LIST
 }
 
 start_ours() { # NAME LIST
-    serve "$1" --cluster "$2" --listen-client "${client[ours.$1]}" "${our_tls[@]}" || bad "$1 does not start"
+    serve "$1" --cluster "$2" --listen-client "${client[ours.$1]}" "${our_tls[@]}" || wrong "$1 does not start"
 }
 
 list_of() { # SIDE PREFIX: NAME=PREFIX+ADDRESS,..

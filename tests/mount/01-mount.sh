@@ -18,7 +18,7 @@ one_line() { # command..: fails with status 1 and one line
 out=$("$program" mount --data "$data" "$mnt" 2>&1) || die "mount: $out"
 is_mounted || die "it has returned and nothing is mounted"
 echo 8080 >"$mnt/port"
-is 8080 "$(cat "$mnt/port")" "the first file"
+is "the first file" "$(cat "$mnt/port")" 8080
 "$program" status "$mnt" >"$work/status" || wrong "status ended with $?"
 grep -q revision "$work/status" || wrong "status: $(cat "$work/status")"
 sed 's/:.*//' "$work/status" | while read -r word; do
@@ -27,9 +27,9 @@ done >"$work/out"
 [ ! -s "$work/out" ] || wrong "$(cat "$work/out")"
 
 # The same key space through the socket.
-is 8080 "$("$program" get --data "$data" --print-value-only /port)" "get of a file"
+is "get of a file" "$("$program" get --data "$data" --print-value-only /port)" 8080
 "$program" put --data "$data" /app/name "from the socket" >/dev/null || wrong put
-is "from the socket" "$(cat "$mnt/app/name")" "a key put by the command"
+is "a key put by the command" "$(cat "$mnt/app/name")" "from the socket"
 "$program" ls --data "$data" / >"$work/ls" || wrong ls
 grep -q port "$work/ls" || wrong "ls: $(cat "$work/ls")"
 "$program" del --data "$data" /app/name >/dev/null || wrong del
@@ -42,7 +42,7 @@ one_line "$program" mount --data "$work/data2" "$work/absent/place"
 one_line "$program" mount --data "$data" -o no_such_option "$work/other"
 one_line "$program" mount --data /dev/null/data "$work/other"
 ! grep -q " $work/other " /proc/self/mountinfo || wrong "a failed mount is mounted"
-is 8080 "$(cat "$mnt/port")" "after refused mounts"
+is "after refused mounts" "$(cat "$mnt/port")" 8080
 
 "$program" umount "$mnt" || wrong "umount"
 ! is_mounted || wrong "still mounted"
@@ -52,24 +52,24 @@ one_line "$program" get --data "$data" /port
 
 # It comes back, in the foreground too, and after its daemon was killed.
 start_mount
-is 8080 "$(cat "$mnt/port")" "after a restart"
+is "after a restart" "$(cat "$mnt/port")" 8080
 kill_mount
-refuses "not connected" cat "$mnt/port"
+fails_with "not connected" cat "$mnt/port"
 start_mount
-is 8080 "$(cat "$mnt/port")" "after a kill"
+is "after a kill" "$(cat "$mnt/port")" 8080
 before=$(revision)
 echo 8081 >"$mnt/port"
-is $((before + 1)) "$(revision)" "revisions of one save"
+is "revisions of one save" "$(revision)" $((before + 1))
 # A signal is an orderly end.
 kill -TERM "$daemon"
 status=0
 wait "$daemon" || status=$?
 daemon=
-is 0 "$status" "status after SIGTERM"
+is "status after SIGTERM" "$status" 0
 ! is_mounted || wrong "still mounted after SIGTERM"
 start_mount
-is 8081 "$(cat "$mnt/port")" "after SIGTERM"
+is "after SIGTERM" "$(cat "$mnt/port")" 8081
 # sendfile(2) and copy_file_range(2) read as far as a file's size says.
 python3 -c 'import shutil, sys; shutil.copyfile(*sys.argv[1:])' "$mnt/.fs/revision" "$work/revision"
-is "$(revision)" "$(cat "$work/revision")" "a copy of .fs/revision"
+is "a copy of .fs/revision" "$(cat "$work/revision")" "$(revision)"
 finish

@@ -18,30 +18,30 @@ sudo_run() { # UID
     MAKEFLAGS='' PATH=$work/bin:$PATH SUDO_UID=$1 SUDO_GID=$1 "$work/top/contrib/run" "$mnt" --data "$data"
 }
 
-say "--- a new filesystem belongs to the user who called sudo, and an existing one keeps its owner"
+say "a new filesystem belongs to the user who called sudo, and an existing one keeps its owner"
 ends 0 sudo_run 1234
-is 4 "$(grep -c '^== compiled' "$work/out")" "lines of progress"
+is "lines of progress" "$(grep -c '^== compiled' "$work/out")" 4
 grep -q "data  *$data\$" "$work/out" || wrong "the data folder is not named: $(cat "$work/out")"
 silent "the user saves" as_user touch "$mnt/file"
 ends 0 sudo_run 1234
 grep -q 'already mounted' "$work/out" || wrong "a second run: $(cat "$work/out")"
 "$program" umount "$mnt"
 ends 0 sudo_run 4321
-is 1234:1234 "$(stat -c %u:%g "$mnt")" "the owner after a run by another user"
+is "the owner after a run by another user" "$(stat -c %u:%g "$mnt")" 1234:1234
 "$program" umount "$mnt"
 
-say "--- relative paths with spaces"
+say "relative paths with spaces"
 odd_run() { (cd "$work" && MAKEFLAGS='' PATH=$work/bin:$PATH top/contrib/run "a/it's cfg" --data "my data"); }
 ends 0 odd_run
 [ -f "$work/my data/identity" ] || wrong "the data folder is elsewhere: $(cat "$work/out")"
 ends 0 odd_run
 ends 0 sh -c "$(sed -n 's/^  unmount  //p' "$work/out")"
 
-say "--- a build that fails shows the error"
+say "a build that fails shows the error"
 printf 'all:\n\t@echo "a.c:1: error: planted"; false\n' >"$work/top/build/Makefile"
-refuses "error: planted" sudo_run 1234
+fails_with "error: planted" sudo_run 1234
 
-say "--- a mount that fails names the reason"
+say "a mount that fails names the reason"
 mount_after() { # COMMAND [PREFIX..]: runs COMMAND in a new mount namespace, and mounts there
     first=$1
     shift
@@ -49,10 +49,10 @@ mount_after() { # COMMAND [PREFIX..]: runs COMMAND in a new mount namespace, and
 }
 empty_dev='mount -t tmpfs none /dev && mknod -m 666 /dev/null c 1 3'
 install -d -o 1234 "$work/own"
-refuses "/dev/fuse: Permission denied; mount as root" mount_after "$empty_dev && mknod -m 600 /dev/fuse c 10 229" \
+fails_with "/dev/fuse: Permission denied; mount as root" mount_after "$empty_dev && mknod -m 600 /dev/fuse c 10 229" \
     setpriv --reuid 1234 --regid 1234 --clear-groups
-refuses "fusermount3: .*$mnt" mount_after "$empty_dev && mknod -m 666 /dev/fuse c 10 229" \
+fails_with "fusermount3: .*$mnt" mount_after "$empty_dev && mknod -m 666 /dev/fuse c 10 229" \
     setpriv --reuid 1234 --regid 1234 --clear-groups
 rm -r "$work/own/data"
-refuses "/dev/fuse: No such file or directory; run \"modprobe fuse\"" mount_after "$empty_dev"
+fails_with "/dev/fuse: No such file or directory; run \"modprobe fuse\"" mount_after "$empty_dev"
 finish

@@ -15,7 +15,7 @@ figure "cp -a: $(find "$work/back" -type f | wc -l) files, $(du -sk --apparent-s
 cp -a "$mnt/copy" "$mnt/copy2"
 same "$work/source" "$mnt/copy2" "source and a copy within the mount"
 rm -r "$mnt/copy2"
-is copy "$(ls "$mnt")" "what is left after rm -r"
+is "what is left after rm -r" "$(ls "$mnt")" copy
 
 # What the kernel remembers does not count: ask again after a restart, and after a kill.
 stop_mount

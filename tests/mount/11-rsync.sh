@@ -14,17 +14,17 @@ sent() { # OPTION..: how many files rsync had to send
         sed -n 's/^Number of regular files transferred: //p' | tr -d ,
 }
 files=$(find "$work/source" -type f | wc -l)
-is "$files" "$(sent --checksum)" "files sent by the first run"
+is "files sent by the first run" "$(sent --checksum)" "$files"
 same "$work/source" "$mnt/copy"
 before=$(revision)
-is 0 "$(sent --checksum)" "files sent by the second run"
+is "files sent by the second run" "$(sent --checksum)" 0
 figure "rsync -a --checksum: $files files sent, then $(sent --checksum)"
 silent "a second run" rsync -a --modify-window=-1 --checksum --itemize-changes "$work/source/" "$mnt/copy/"
 silent "a run by size and time" rsync -a --modify-window=-1 --itemize-changes "$work/source/" "$mnt/copy/"
-is "$before" "$(revision)" "the revision after runs that had nothing to do"
+is "the revision after runs that had nothing to do" "$(revision)" "$before"
 
 echo changed >"$work/source/a name with spaces/and a file"
-is 1 "$(sent)" "files sent after one changed"
+is "files sent after one changed" "$(sent)" 1
 same "$work/source" "$mnt/copy"
 rm "$work/source/a name with spaces/dangling"
 rsync -a --modify-window=-1 --delete "$work/source/" "$mnt/copy/"

@@ -14,7 +14,7 @@ tar -C "$mnt/copy" -xpf "$work/tree.tar"
 same "$work/source" "$mnt/copy" "source and what tar extracted"
 before=$(revision)
 tar -C "$mnt/copy" --format=posix -cf "$work/back.tar" .
-is "$before" "$(revision)" "the revision after tar c"
+is "the revision after tar c" "$(revision)" "$before"
 mkdir "$work/back"
 tar -C "$work/back" -xpf "$work/back.tar"
 same "$work/source" "$work/back" "source and what came back"
@@ -34,7 +34,7 @@ done
 before=$(revision)
 tar -C "$mnt/plain" --overwrite -xpf "$work/plain.tar"
 commits=$(($(revision) - before))
-is 100 "$commits" "commits for 100 files"
+is "commits for 100 files" "$commits" 100
 # Without --overwrite tar opens with O_EXCL, which is a promise of its own: one commit more.
 before=$(revision)
 tar -C "$mnt/exclusive" -xpf "$work/plain.tar"

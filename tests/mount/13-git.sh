@@ -36,7 +36,7 @@ git checkout -q -b work
 echo more >>d2/f2
 git rm -q d3/f3
 git mv d4 moved
-is 2 "$(git status --porcelain | grep -cE '^( M|D )')" "what status saw"
+is "what status saw" "$(git status --porcelain | grep -cE '^( M|D )')" 2
 git commit -qam "a change"
 git checkout -q main
 silent "status on main" git status --porcelain
@@ -45,10 +45,10 @@ git tag -a -m tagged v1
 git gc -q 2>"$work/gc" || wrong "gc: $(cat "$work/gc")"
 git fsck --strict >"$work/fsck" 2>&1 || wrong "fsck after gc: $(cat "$work/fsck")"
 git push -q origin work 2>"$work/push" || wrong "push: $(cat "$work/push")"
-is "$(git rev-parse work)" "$(git -C "$work/origin" rev-parse work)" "what was pushed"
+is "what was pushed" "$(git -C "$work/origin" rev-parse work)" "$(git rev-parse work)"
 git clone -q "$mnt/clone" "$mnt/clone2" || wrong "a clone within the mount"
 git clone -q "$mnt/clone" "$work/back" || wrong "a clone out of the mount"
-is "$(git rev-parse main)" "$(git -C "$work/back" rev-parse HEAD)" "what came back"
+is "what came back" "$(git -C "$work/back" rev-parse HEAD)" "$(git rev-parse main)"
 
 cd /
 kill_mount

@@ -23,7 +23,7 @@ if optional vi; then
     both "printf '%s\n' '5d' '\$a' 'the last line' . wq | vi -es f"
     both "printf '%s\n' '1i' first . 'w' '2d' 'wq' | vi -es f"
     both "printf '%s\n' 'a' 'a new file' . wq | vi -es new"
-    is "the last line" "$(tail -n 1 "$mnt/there/f")" "what vi wrote"
+    is "what vi wrote" "$(tail -n 1 "$mnt/there/f")" "the last line"
     silent "what vi left" find "$mnt" -name '*.sw?' -o -name '*~'
 fi
 both "sed -i 's/1/one/g' f"
@@ -42,11 +42,11 @@ both 'exec 3<>rw; echo hello >&3; exec 3>&-; exec 3<>rw; printf HE >&3; exec 3>&
 # An editor's save is one content for whoever reads beside it, and few commits.
 before=$(revision)
 echo 8080 >"$mnt/port"
-is $((before + 1)) "$(revision)" "commits of echo"
+is "commits of echo" "$(revision)" $((before + 1))
 before=$(revision)
 cat /dev/null >"$mnt/port"
-is $((before + 1)) "$(revision)" "commits of a truncation by cat"
+is "commits of a truncation by cat" "$(revision)" $((before + 1))
 before=$(revision)
 cat "$mnt/port" "$mnt/there/f" >/dev/null
-is "$before" "$(revision)" "commits of reading"
+is "commits of reading" "$(revision)" "$before"
 finish

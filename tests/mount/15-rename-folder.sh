@@ -18,12 +18,12 @@ inode=$(stat -c %i "$mnt/place/old/f7")
 before=$(revision)
 entries=$(status_of entries)
 mv "$mnt/place/old" "$mnt/place/new"
-is 1 $(($(status_of entries) - entries)) "log entries of one rename"
-is 1 $(($(revision) - before)) "revisions of one rename"
+is "log entries of one rename" $(($(status_of entries) - entries)) 1
+is "revisions of one rename" $(($(revision) - before)) 1
 figure "mv of a folder of $count files: $(($(status_of entries) - entries)) log entry"
 same "$work/old" "$mnt/place/new"
-is new "$(ls "$mnt/place")" "names afterwards"
-is "$inode" "$(stat -c %i "$mnt/place/new/f7")" "the inode number after the rename"
+is "names afterwards" "$(ls "$mnt/place")" new
+is "the inode number after the rename" "$(stat -c %i "$mnt/place/new/f7")" "$inode"
 mv "$mnt/place/new" "$mnt/moved"
 same "$work/old" "$mnt/moved" "after a move to another folder"
 # The past has it under its old name, the present under the new one.
@@ -34,14 +34,14 @@ kill_mount
 start_mount
 same "$work/old" "$mnt/moved" "after a kill"
 # Into itself is refused; onto an empty folder it goes, onto a full one not.
-refuses "subdirectory of itself" mv "$mnt/moved" "$mnt/moved/sub/below"
+fails_with "subdirectory of itself" mv "$mnt/moved" "$mnt/moved/sub/below"
 mkdir "$mnt/empty" "$mnt/full"
 echo x >"$mnt/full/x"
 mv -T "$mnt/moved" "$mnt/empty"
 same "$work/old" "$mnt/empty" "onto an empty folder"
-refuses "not empty" mv -T "$mnt/empty" "$mnt/full"
+fails_with "not empty" mv -T "$mnt/empty" "$mnt/full"
 rm -r "$mnt/empty"
-is "full place" "$(ls "$mnt" | tr '\n' ' ' | sed 's/ $//')" "names at the end"
+is "names at the end" "$(ls "$mnt" | tr '\n' ' ' | sed 's/ $//')" "full place"
 # Whoever writes to a file in it while it is renamed has written to it, under its new name: before the close,
 # and at the same moment.
 mkdir "$mnt/here"

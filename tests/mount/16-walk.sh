@@ -31,7 +31,7 @@ both 'tar -cf - --sort=name --format=gnu . | tar -tvf - | grep "^-"'
 
 find "$mnt" >"$work/all"
 ! grep -qE '/\.(fs|snapshot)(/|$)' "$work/all" || wrong "a hidden folder is listed"
-is "copy" "$(ls -A "$mnt")" "names in the root"
+is "names in the root" "$(ls -A "$mnt")" "copy"
 [ -d "$mnt/.snapshot" ] && [ -d "$mnt/copy/.snapshot" ] && [ -d "$mnt/.fs" ] || wrong "hidden folders"
 # That holds with a pin and with older revisions, too.
 mkdir -p "$mnt/pinned/sub"
@@ -39,15 +39,15 @@ head -c 200000 /dev/zero >"$mnt/pinned/sub/old"
 mkdir "$mnt/pinned/.snapshot/kept"
 ls "$mnt/pinned/.snapshot" "$mnt/pinned/.snapshot/@history/sub/old" >/dev/null
 rm "$mnt/pinned/sub/old"
-is "$mnt/pinned $mnt/pinned/sub" "$(find "$mnt/pinned" | xargs)" "find beside a pin"
-is "0 0" "$(du -ak "$mnt/pinned" | cut -f1 | xargs)" "du beside a pin"
+is "find beside a pin" "$(find "$mnt/pinned" | xargs)" "$mnt/pinned $mnt/pinned/sub"
+is "du beside a pin" "$(du -ak "$mnt/pinned" | cut -f1 | xargs)" "0 0"
 if optional rsync; then
     rsync -a "$mnt/pinned/" "$work/synced"
-    is sub "$(cd "$work/synced" && find . -mindepth 1 -printf '%P')" "rsync beside a pin"
+    is "rsync beside a pin" "$(cd "$work/synced" && find . -mindepth 1 -printf '%P')" sub
 fi
 silent "rm -r beside a pin" rm -r "$mnt/pinned"
 mkdir "$mnt/pinned"
-is 200000 "$(wc -c <"$mnt/pinned/.snapshot/kept/sub/old")" "the pin after rm -r of its folder"
+is "the pin after rm -r of its folder" "$(wc -c <"$mnt/pinned/.snapshot/kept/sub/old")" 200000
 # du counts what is there, and df shows a size, a use and the names.
 [ "$(du -s "$mnt/copy" | cut -f1)" -gt 100 ] || wrong "du: $(du -s "$mnt/copy")"
 df -P "$mnt" | awk -v at="$mnt" 'NR == 2 { exit !($2 > 0 && $4 > 0 && $6 == at) }' || wrong "df: $(df -P "$mnt")"
@@ -56,7 +56,7 @@ stat -f -c '%l %S' "$mnt" | grep -q '^255 ' || wrong "the longest name: $(stat -
 # Inode numbers are as many as there are names.
 total=$(find "$mnt/copy" | wc -l)
 [ "$total" -gt "$count" ] || wrong "only $total names"
-is "$total" "$(find "$mnt/copy" -printf '%i\n' | sort -u | wc -l)" "different inode numbers"
+is "different inode numbers" "$(find "$mnt/copy" -printf '%i\n' | sort -u | wc -l)" "$total"
 find "$mnt/copy" -printf '%i %p\n' | sort >"$work/inodes"
 figure "find: $total names; du: $(du -sk "$mnt/copy" | cut -f1) KiB; df: $(df -Pk "$mnt" | awk 'NR == 2 { print $3 " of " $2 }') KiB"
 kill_mount

@@ -25,21 +25,21 @@ end() {
 echo old >"$mnt/name"
 begin "$mnt/new" whole
 mv "$mnt/new" "$mnt/name"
-is whole "$(cat "$mnt/name")" "a file that was renamed while it was written"
+is "a file that was renamed while it was written" "$(cat "$mnt/name")" whole
 end
-is "whole end" "$(tr '\n' ' ' <"$mnt/name" | sed 's/ $//')" "that file once it was closed"
+is "that file once it was closed" "$(tr '\n' ' ' <"$mnt/name" | sed 's/ $//')" "whole end"
 
 mkdir "$mnt/d" "$mnt/empty"
 begin "$mnt/d/f" content
-is f "$(ls "$mnt/d")" "a name that is being made, listed"
-refuses "not empty" rmdir "$mnt/d"
-refuses "not empty" mv -T "$mnt/empty" "$mnt/d"
+is "a name that is being made, listed" "$(ls "$mnt/d")" f
+fails_with "not empty" rmdir "$mnt/d"
+fails_with "not empty" mv -T "$mnt/empty" "$mnt/d"
 mv "$mnt/d" "$mnt/moved"
 end
-is "content end" "$(tr '\n' ' ' <"$mnt/moved/f" | sed 's/ $//')" "a file made in a folder that was moved"
+is "a file made in a folder that was moved" "$(tr '\n' ' ' <"$mnt/moved/f" | sed 's/ $//')" "content end"
 
 begin "$mnt/moved/g" gone
 rm -r "$mnt/moved"
 end
-is "empty name" "$(ls "$mnt" | tr '\n' ' ' | sed 's/ $//')" "names at the end"
+is "names at the end" "$(ls "$mnt" | tr '\n' ' ' | sed 's/ $//')" "empty name"
 finish

@@ -67,7 +67,7 @@ recorded=$(ls -d "$work"/at/*.names | wc -l)
 [ "$recorded" -ge $((looks - 1)) ] || wrong "only $recorded of $looks revisions were recorded"
 before=$(revision)
 compare "at once"
-is "$before" "$(revision)" "the revision after looking"
+is "the revision after looking" "$(revision)" "$before"
 kill_mount
 start_mount
 compare "after a kill"
@@ -75,10 +75,10 @@ figure "$changes changes, $before revisions: $recorded of them copied out by cp 
 
 # The past does not change, and there is no future.
 at=$(basename "$(ls "$work"/at/*.names | head -n 1)" .names)
-refuses "read-only" touch "$mnt/.snapshot/$at/app/new"
-refuses "read-only" sh -c "echo x >'$mnt/.snapshot/$at/new'"
-refuses "no such file" ls "$mnt/.snapshot/$((before + 1000))"
-refuses "no such file" ls "$mnt/.snapshot/nonsense"
+fails_with "read-only" touch "$mnt/.snapshot/$at/app/new"
+fails_with "read-only" sh -c "echo x >'$mnt/.snapshot/$at/new'"
+fails_with "no such file" ls "$mnt/.snapshot/$((before + 1000))"
+fails_with "no such file" ls "$mnt/.snapshot/nonsense"
 cp -a "$mnt/.snapshot/$at/app" "$mnt/restored"
 diff -r --no-dereference "$work/at/$at" "$mnt/restored" || wrong "restored by cp -a"
 
@@ -92,11 +92,11 @@ tar -C "$mnt/.snapshot/$first/same" --listed-incremental="$list" -cf "$work/back
 sleep 1.1                               # tar compares times by their seconds
 echo c >"$mnt/same/sub/file"
 second=$(revision)
-is "./sub/file" "$(tar -C "$mnt/.snapshot/$second/same" --listed-incremental="$list" -cvf "$work/backup.tar" . |
-    grep -v '/$')" "what an incremental backup has"
-is "$(stat -c %i "$mnt/.snapshot/$first/same/sub")" "$(stat -c %i "$mnt/.snapshot/$second/same/sub")" \
-    "the inode number of a folder"
-is 1 "$(diff -rq "$mnt/.snapshot/$first/same" "$mnt/.snapshot/$second/same" | wc -l)" "files that differ"
+is "what an incremental backup has" "$(tar -C "$mnt/.snapshot/$second/same" --listed-incremental="$list" -cvf "$work/backup.tar" . |
+    grep -v '/$')" "./sub/file"
+is "the inode number of a folder" "$(stat -c %i "$mnt/.snapshot/$second/same/sub")" \
+    "$(stat -c %i "$mnt/.snapshot/$first/same/sub")"
+is "files that differ" "$(diff -rq "$mnt/.snapshot/$first/same" "$mnt/.snapshot/$second/same" | wc -l)" 1
 
 # Modes are those of then, so cp -a restores them. What is closed today is closed in the past, for the same users.
 stop_mount
@@ -108,41 +108,41 @@ if optional setpriv; then
     for name in file folder/file gone secret; do echo "$name" >"$mnt/open/$name"; done
     ln -s "a target" "$mnt/open/folder/link"
     past=$mnt/.snapshot/$(revision)/open
-    for name in file folder/file gone; do is "$name" "$(plain cat "$past/$name")" "$name of the past"; done
+    for name in file folder/file gone; do is "$name of the past" "$(plain cat "$past/$name")" "$name"; done
     chmod 600 "$mnt/open/file"
     chmod 700 "$mnt/open/folder"
     chmod 600 "$mnt/open/secret"
     rm "$mnt/open/gone" "$mnt/open/secret"
-    refuses 'permission denied' plain cat "$past/file"
-    refuses 'permission denied' plain cat "$past/folder/file"
-    refuses 'permission denied' plain ls "$past/folder"
+    fails_with 'permission denied' plain cat "$past/file"
+    fails_with 'permission denied' plain cat "$past/folder/file"
+    fails_with 'permission denied' plain ls "$past/folder"
     # The kernel knows the names below from root's walk.
-    is "a target" "$(readlink "$past/folder/link")" "a link, for root"
-    is file "$(stat -c %n "$past/folder/file" | sed 's/.*\///')" "a file in a closed folder, for root"
-    refuses 'permission denied' plain stat "$past/folder/file"
-    refuses 'permission denied' plain readlink -v "$past/folder/link"
-    refuses 'permission denied' plain cat "$past/secret"
+    is "a link, for root" "$(readlink "$past/folder/link")" "a target"
+    is "a file in a closed folder, for root" "$(stat -c %n "$past/folder/file" | sed 's/.*\///')" file
+    fails_with 'permission denied' plain stat "$past/folder/file"
+    fails_with 'permission denied' plain readlink -v "$past/folder/link"
+    fails_with 'permission denied' plain cat "$past/secret"
     echo public >"$mnt/open/secret"
-    refuses 'permission denied' plain cat "$past/secret"
+    fails_with 'permission denied' plain cat "$past/secret"
     at=${past%/open}
-    refuses 'permission denied' plain cat "$mnt/open/.snapshot/${at##*/}/folder/file"
-    is gone "$(plain cat "$past/gone")" "a file that is gone today"
-    is file "$(cat "$past/file")" "the file, for root"
-    is '-rw-r--r-- file drwxr-xr-x folder -rw-r--r-- gone -rw-r--r-- secret' \
-        "$(echo $(ls -l "$past" | awk 'NR > 1 { print substr($1, 1, 10), $NF }'))" "what ls -l shows"
-    is '644 755 644' "$(echo $(stat -c %a "$past/file" "$past/folder" "$past/gone"))" "what stat shows"
+    fails_with 'permission denied' plain cat "$mnt/open/.snapshot/${at##*/}/folder/file"
+    is "a file that is gone today" "$(plain cat "$past/gone")" gone
+    is "the file, for root" "$(cat "$past/file")" file
+    is "what ls -l shows" \
+        "$(echo $(ls -l "$past" | awk 'NR > 1 { print substr($1, 1, 10), $NF }'))" '-rw-r--r-- file drwxr-xr-x folder -rw-r--r-- gone -rw-r--r-- secret'
+    is "what stat shows" "$(echo $(stat -c %a "$past/file" "$past/folder" "$past/gone"))" '644 755 644'
     chmod 640 "$mnt/open/file"
     chgrp 3000 "$mnt/open/file"
-    is file "$(setpriv --reuid 1000 --regid 1000 --groups 2000,3000 cat "$past/file")" "the file, for its group"
-    refuses 'permission denied' plain cat "$past/file"
+    is "the file, for its group" "$(setpriv --reuid 1000 --regid 1000 --groups 2000,3000 cat "$past/file")" file
+    fails_with 'permission denied' plain cat "$past/file"
     chmod 644 "$mnt/open/file"
-    is file "$(plain cat "$past/file")" "the file, opened again"
+    is "the file, opened again" "$(plain cat "$past/file")" file
     cp -a "$past" "$work/open"
     chmod -R 700 "$mnt/open"
     cp -a "$past/." "$mnt/open/"
     for copy in "$work/open" "$mnt/open"; do
-        is '755 644 755 644 644 644' "$(cd "$copy" && echo $(stat -c %a . file folder folder/file gone secret))" \
-            "modes restored by cp -a in $copy"
+        is "modes restored by cp -a in $copy" "$(cd "$copy" && echo $(stat -c %a . file folder folder/file gone secret))" \
+            '755 644 755 644 644 644'
     done
     rm -r "$mnt/open"
 fi
@@ -169,8 +169,8 @@ held=$mnt/.snapshot/$(revision)/held
 exec 5<"$held"
 echo newer >"$mnt/held"
 "$program" compact --data "$data" "$(revision)" >/dev/null
-is 4 "$(stat -c %s - <&5)" "the size of an open file of a compacted snapshot"
-is old "$(cat <&5)" "an open file of a compacted snapshot"
+is "the size of an open file of a compacted snapshot" "$(stat -c %s - <&5)" 4
+is "an open file of a compacted snapshot" "$(cat <&5)" old
 ! stat "$held" >/dev/null 2>&1 || wrong "the name of an open file of a compacted snapshot"
 exec 5<&-
 finish

@@ -13,23 +13,23 @@ mkdir "$mnt/d"
 cd "$mnt/d"
 echo first >f
 between=$(date +%s.%N)
-is first "$(cat ".snapshot/@$between/f")" "a time after the newest revision"
+is "a time after the newest revision" "$(cat ".snapshot/@$between/f")" first
 echo second >f
 second=$(revision)
 for name in "@$between" "$(date -u -d "@$between" +%FT%T.%N)" "$(date -u -d "@$between" +%FT%T.%NZ)" \
     "$(TZ=EAST-5:30 date -d "@$between" +%FT%T.%N%:z)"; do
-    is first "$(plain cat ".snapshot/$name/f")" "the file at $name"
+    is "the file at $name" "$(plain cat ".snapshot/$name/f")" first
 done
 for name in "@$before" 2001-01-01 2200-01-01 2026-02-30 yesterday .git; do
-    refuses 'no such file' ls ".snapshot/$name"
+    fails_with 'no such file' ls ".snapshot/$name"
 done
-is "$second" "$(revision)" "the revision after looking"
+is "the revision after looking" "$(revision)" "$second"
 
 # The kernel does not remember that a future time was absent.
 soon=$(date -d '+0.5 seconds' +%s.%N)
 [ ! -e ".snapshot/@$soon" ] || say "the time had passed already"
 sleep 0.6
-is second "$(cat ".snapshot/@$soon/f")" "a time that has come"
+is "a time that has come" "$(cat ".snapshot/@$soon/f")" second
 
 for count in $(seq 25); do
     echo "$count" >f
@@ -38,12 +38,12 @@ done
 # A full hour during the test adds a name.
 names .snapshot >"$work/names"
 case $(wc -l <"$work/names") in 20 | 21) ;; *) wrong "listed: $(cat "$work/names")" ;; esac
-is "$(seq 7 25)" "$(while read -r name; do plain cat ".snapshot/$name/f"; done <"$work/names" |
-    uniq | tail -n 19)" "the listed changes, in order"
+is "the listed changes, in order" "$(while read -r name; do plain cat ".snapshot/$name/f"; done <"$work/names" |
+    uniq | tail -n 19)" "$(seq 7 25)"
 ends 0 plain ls -l .snapshot
-is "$(wc -l <"$work/names")" "$(grep -c '^drwxr-xr-x' "$work/out")" "folders in ls -l"
+is "folders in ls -l" "$(grep -c '^drwxr-xr-x' "$work/out")" "$(wc -l <"$work/names")"
 last=$(tail -n 1 "$work/names")
-is 25 "$(cd .snapshot && cd "${last%_r*}"*"${last#*_r}" && cat f)" "cd to a completed name"
+is "cd to a completed name" "$(cd .snapshot && cd "${last%_r*}"*"${last#*_r}" && cat f)" 25
 
 # A buffer of one entry, and a rewind.
 python3 - "$(wc -l <"$work/names")" <<'END' || wrong "getdents with a small buffer"
@@ -62,14 +62,14 @@ assert count()[-1] > first[-1]
 END
 
 chmod 711 .
-refuses 'permission denied' plain ls .snapshot
+fails_with 'permission denied' plain ls .snapshot
 chmod 700 .
 cd "$mnt"
-refuses 'permission denied' plain cat ".snapshot/@$between/d/f"
+fails_with 'permission denied' plain cat ".snapshot/@$between/d/f"
 
 # The kernel has this name in its cache.
-is first "$(cat "d/.snapshot/@$between/f")" "before the compaction"
+is "before the compaction" "$(cat "d/.snapshot/@$between/f")" first
 concordfs compact "$second" >/dev/null
-refuses 'no such file' cat "d/.snapshot/@$between/f"
-is second "$(cat "d/.snapshot/@$soon/f")" "a time after the compaction"
+fails_with 'no such file' cat "d/.snapshot/@$between/f"
+is "a time after the compaction" "$(cat "d/.snapshot/@$soon/f")" second
 finish

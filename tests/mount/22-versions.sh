@@ -5,7 +5,7 @@
 need_command setpriv
 chmod 755 "$work"
 plain() { setpriv --reuid 1000 --regid 1000 --clear-groups "$@"; }
-denied() { refuses 'permission denied' plain "$@"; }
+denied() { fails_with 'permission denied' plain "$@"; }
 
 start_mount -o allow_other
 mkdir -p "$mnt/d/sub"
@@ -17,22 +17,22 @@ floor=$(revision)
 echo three >f.new
 mv f.new f
 rm f
-is "one two three" "$(cat "$history"/f/* | xargs)" "the versions of a deleted file"
+is "the versions of a deleted file" "$(cat "$history"/f/* | xargs)" "one two three"
 for version in "$history"/f/*; do
     at=$(echo "${version##*_r}" | sed 's/^0*//')
-    is "$(stat -c '%F %a %u %s %y %i' ".snapshot/$at/f")" \
-        "$(plain stat -c '%F %a %u %s %y %i' "$version")" "the attributes of $version"
+    is "the attributes of $version" \
+        "$(plain stat -c '%F %a %u %s %y %i' "$version")" "$(stat -c '%F %a %u %s %y %i' ".snapshot/$at/f")"
 done
 cp -a "$version" f
-is three "$(plain cat f)" "a version that was copied back"
-refuses read-only rm "$version"
-refuses read-only sh -c "echo x >>'$version'"
-refuses 'no such file' ls "$history/never"
+is "a version that was copied back" "$(plain cat f)" three
+fails_with read-only rm "$version"
+fails_with read-only sh -c "echo x >>'$version'"
+fails_with 'no such file' ls "$history/never"
 
 for count in $(seq 300); do echo "$count" >sub/many; done
-is "$(seq 300)" "$(plain sh -c "cat '$history'/sub/many/*")" "versions on several pages"
-is "f sub" "$(cd "$history" && echo *)" "the names in @history"
-is 300 "$(find "$history/sub" -type f | wc -l)" "find in @history"
+is "versions on several pages" "$(plain sh -c "cat '$history'/sub/many/*")" "$(seq 300)"
+is "the names in @history" "$(cd "$history" && echo *)" "f sub"
+is "find in @history" "$(find "$history/sub" -type f | wc -l)" 300
 head -c 3000000 /dev/urandom >"$work/large"
 cat "$work/large" >large
 rm large
@@ -61,9 +61,9 @@ denied ls "$history/sub"
 denied stat "$1"
 (cd "$history/sub/hidden" && ! plain ls 2>/dev/null) || wrong "a working directory in @history"
 chmod 755 sub
-is secret "$(cat "$1")" "a version in a closed folder, for root"
-refuses 'no such file' plain stat "$history/sub/hidden"
+is "a version in a closed folder, for root" "$(cat "$1")" secret
+fails_with 'no such file' plain stat "$history/sub/hidden"
 
 concordfs compact "$((floor + 1))" >/dev/null
-is "two three three" "$(cat "$history"/f/* | grep . | xargs)" "the versions after a compaction"
+is "the versions after a compaction" "$(cat "$history"/f/* | grep . | xargs)" "two three three"
 finish

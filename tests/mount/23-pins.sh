@@ -10,9 +10,9 @@ files() { # Folders in the past have their own times.
         -o -printf '%P %y %m %U %G %T@ %s %n %l\n' \) | sort)
 }
 assert_pin() {
-    is "$(files "$work/tree")" "$(files "$pin")" "the pin $1"
+    is "the pin $1" "$(files "$pin")" "$(files "$work/tree")"
     diff -r --no-dereference "$work/tree" "$pin" || wrong "the content of the pin $1"
-    is "$(stat -c %i "$pin/small")" "$(stat -c %i "$pin/sub/hard")" "hard links in the pin $1"
+    is "hard links in the pin $1" "$(stat -c %i "$pin/sub/hard")" "$(stat -c %i "$pin/small")"
 }
 
 mkdir -p "$work/tree/sub/empty"
@@ -26,7 +26,7 @@ start_mount -o allow_other
 cp -a "$work/tree" "$mnt/d"
 pin=$mnt/d/.snapshot/kept
 mkdir "$pin"
-refuses exists mkdir "$pin"
+fails_with exists mkdir "$pin"
 exec 3<"$pin/large"
 rm -r "$mnt"/d/*
 concordfs compact "$(revision)" >/dev/null
@@ -42,39 +42,39 @@ data=$work/restored
 ends 0 "$program" snapshot restore --data "$data" "$work/backup"
 start_mount -o allow_other
 assert_pin "in a restored backup"
-is kept "$(cd "$mnt/d/.snapshot" && echo k*)" "the listed pin"
+is "the listed pin" "$(cd "$mnt/d/.snapshot" && echo k*)" kept
 
 # Not even for the owner of the folder.
-is 'k*' "$(cd "$mnt/d/.snapshot" && plain sh -c 'echo k*')" "the listing of another user"
-refuses 'no such file' plain cat "$pin/small"
-refuses 'permission denied' plain mkdir "$mnt/d/.snapshot/mine"
-refuses 'no such file' plain rmdir "$pin"
+is "the listing of another user" "$(cd "$mnt/d/.snapshot" && plain sh -c 'echo k*')" 'k*'
+fails_with 'no such file' plain cat "$pin/small"
+fails_with 'permission denied' plain mkdir "$mnt/d/.snapshot/mine"
+fails_with 'no such file' plain rmdir "$pin"
 cd "$pin"
 ls sub >/dev/null
-refuses 'permission denied' plain cat small
-refuses 'permission denied' plain ls
-refuses 'permission denied' plain stat --cached=always sub
+fails_with 'permission denied' plain cat small
+fails_with 'permission denied' plain ls
+fails_with 'permission denied' plain stat --cached=always sub
 cd /
 
 for name in 99999999999999 2200-01-01 15m .hidden; do
-    refuses invalid mkdir "$mnt/d/.snapshot/$name"
+    fails_with invalid mkdir "$mnt/d/.snapshot/$name"
 done
-refuses read-only rmdir "$mnt/d/.snapshot/$(revision)"
-refuses read-only mv "$pin" "$pin.new"
+fails_with read-only rmdir "$mnt/d/.snapshot/$(revision)"
+fails_with read-only mv "$pin" "$pin.new"
 echo live >"$mnt/d/small"
-refuses read-only rm -rf "$pin"
+fails_with read-only rm -rf "$pin"
 assert_pin "after rm -r"
-is live "$(cat "$mnt/d/small")" "the live file after rm -r of a pin"
+is "the live file after rm -r of a pin" "$(cat "$mnt/d/small")" live
 rmdir "$pin"
-refuses 'no such file' cat "$pin/small"
+fails_with 'no such file' cat "$pin/small"
 
 concordfs put .concordfs/config/rename_keys 100 >/dev/null
 (cd "$mnt/d" && seq 110 | xargs touch)
-refuses 'too large' mkdir "$pin"
+fails_with 'too large' mkdir "$pin"
 grep -q 'pin "kept".*rename_keys' "$log" || wrong "the log does not name the setting"
 stop_mount
 start_mount -o ro
-refuses read-only mkdir "$pin"
+fails_with read-only mkdir "$pin"
 stop_mount
 
 # The member's user need not be root, or own the folder. The capabilities replace fusermount3.
@@ -85,8 +85,8 @@ start_mount -o allow_other
 mkdir "$mnt/e"
 echo pinned >"$mnt/e/f"
 $member mkdir "$mnt/e/.snapshot/own"
-is pinned "$($member cat "$mnt/e/.snapshot/own/f")" "a pin of the member's user"
-refuses 'no such file' plain ls "$mnt/e/.snapshot/own"
+is "a pin of the member's user" "$($member cat "$mnt/e/.snapshot/own/f")" pinned
+fails_with 'no such file' plain ls "$mnt/e/.snapshot/own"
 $member rmdir "$mnt/e/.snapshot/own"
 stop_mount
 
@@ -98,13 +98,13 @@ mkdir "$(at a)/d"
 for content in first second; do
     echo "$content" >"$(at a)/d/f"
     mkdir "$(at a)/d/.snapshot/kept"
-    is "$content" "$(cat "$(at b)/d/.snapshot/kept/f")" "a pin of another host"
+    is "a pin of another host" "$(cat "$(at b)/d/.snapshot/kept/f")" "$content"
     rmdir "$(at c)/d/.snapshot/kept"
 done
-refuses 'no such file' ls "$(at b)/d/.snapshot/kept"
+fails_with 'no such file' ls "$(at b)/d/.snapshot/kept"
 between=$(date +%s.%N)
-is second "$(cat "$(at b)/d/.snapshot/@$between/f" "$(at c)/d/.snapshot/@$between/f" | uniq)" \
-    "the present time on other members"
+is "the present time on other members" "$(cat "$(at b)/d/.snapshot/@$between/f" "$(at c)/d/.snapshot/@$between/f" | uniq)" \
+    second
 
 # A member that returns after a scrub receives a whole store.
 kill_hosts c

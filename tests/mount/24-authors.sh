@@ -26,12 +26,12 @@ by() { # PROGRAM COMMAND..
     shift
     plain "$@"
     cat f >/dev/null 2>&1 || true # waits for a save that the last close has begun
-    is "$wanted" "$(author)" "the author of: $*"
+    is "the author of: $*" "$(author)" "$wanted"
 }
 
 start_mount -o allow_other
 mkdir -m 777 "$mnt/d"
-is "0 mkdir" "$(author)" "the author of a change by root"
+is "the author of a change by root" "$(author)" "0 mkdir"
 cd "$mnt/d"
 saves="for _ in 1 2 3 4 5; do echo x >f; done" # then the mount has cached the process
 by touch touch f
@@ -46,12 +46,12 @@ by ln ln f g
 by mv mv g h
 by rm rm h
 plain seq 3 >f
-is "100 seq" "$(author)" "the author of a file that root has opened"
+is "the author of a file that root has opened" "$(author)" "100 seq"
 
 # The login uid outlasts a change of user, as with sudo.
 if sh -c 'echo 1234 >/proc/self/loginuid' 2>/dev/null; then
     sh -c "$saves; echo 1234 >/proc/self/loginuid; echo x >f"
-    is 1234 "$(author login)" "the login uid"
+    is "the login uid" "$(author login)" 1234
 else
     say "without the login uid, which cannot be set here"
 fi

@@ -17,7 +17,7 @@ once() { # text, command: published in one step from "old" to this text, in one 
     until [ -s "$work/among" ]; do sleep 0.01; done
     sh -c "$2" >"$work/out" 2>&1 || wrong "$2: status $?: $(cat "$work/out")"
     printf '%b' "$1" | cmp -s - "$file" || wrong "$2: gave $(head -c 100 "$file")"
-    is 1 $(($(revision) - before)) "commits of: $2"
+    is "commits of: $2" $(($(revision) - before)) 1
     : >"$work/stop"
     wait "$reader" || wrong "$2: a reader saw $(cat "$work/among")"
     rm -f "$work/stop"
@@ -68,8 +68,8 @@ for worker in 1 2 3 4; do
 done
 # shellcheck disable=SC2086
 wait $workers
-is 80 "$(sort -u f | grep -cE '^worker [1-4] line [0-9]+$')" "appended lines"
-is 80 "$(wc -l <f)" "lines in all"
+is "appended lines" "$(sort -u f | grep -cE '^worker [1-4] line [0-9]+$')" 80
+is "lines in all" "$(wc -l <f)" 80
 # A program killed in the middle of its save: its bytes are its own affair, but the file is whole.
 printf 'old\n' >f
 python3 -c "

@@ -11,7 +11,7 @@ saves=$(sed -n 's/^\([0-9]*\) saves$/\1/p' "$work/out")
 before=$(revision)
 "$(compiled threads)" "$mnt" "$rounds" >"$work/out" 2>&1 || wrong "$(cat "$work/out")"
 saves=$(sed -n 's/^\([0-9]*\) saves$/\1/p' "$work/out")
-is "$saves" $(($(revision) - before)) "commits"
-is $((4 * rounds)) "$saves" "saves"
+is "commits" $(($(revision) - before)) "$saves"
+is "saves" "$saves" $((4 * rounds))
 figure "$saves saves by threads, $(($(revision) - before)) commits"
 finish

@@ -28,10 +28,10 @@ done
 # shellcheck disable=SC2086
 wait $writers
 
-is ok "$(query 'pragma integrity_check')" "the integrity check"
+is "the integrity check" "$(query 'pragma integrity_check')" ok
 query 'select distinct writer, number from t' | sort >"$work/found"
 for writer in 1 2 3 4 5 6 7 8; do
-    is $rows "$(wc -l <"$work/rows-$writer")" "the rows that writer $writer has committed"
+    is "the rows that writer $writer has committed" "$(wc -l <"$work/rows-$writer")" $rows
     sed "s/^/$writer /" "$work/rows-$writer" >>"$work/all"
 done
 sort "$work/all" >"$work/committed"

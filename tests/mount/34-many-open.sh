@@ -42,7 +42,7 @@ let_go() { # what it is to do: the files are saved by close, or left behind
 others_go_on() {
     echo "$1" >"$work/small"
     silent "a small file" cp "$work/small" "$mnt/small"
-    is "$1" "$(cat "$mnt/small")" "a small file"
+    is "a small file" "$(cat "$mnt/small")" "$1"
     head -c 1000000 /dev/urandom >"$work/large"
     silent "a large file" cp "$work/large" "$mnt/large"
     silent "a large file" cmp "$work/large" "$mnt/large"
@@ -60,17 +60,17 @@ start_mount
 make_files "$count"
 memory=$(memory_kib)
 hold "$count"
-is "$count" "$(cat "$work/held")" "files that are open and whole"
+is "files that are open and whole" "$(cat "$work/held")" "$count"
 memory=$(($(memory_kib) - memory))
 figure "$count MiB unsaved take $((memory / 1024)) MiB of memory"
 has_tsan || grep -q __asan_init "$program" || [ "$memory" -lt 131072 ] || wrong "they take $memory KiB of memory"
-is 0 "$(whole)" "files that are saved before they are closed"
+is "files that are saved before they are closed" "$(whole)" 0
 others_go_on one
 let_go kill
 stop_mount
 start_mount
-is "$count" "$(whole)" "files that are saved after their program was killed"
-is 0 "$(find "$data" -maxdepth 1 -name 'unsaved*' | wc -l)" "files left in the data folder"
+is "files that are saved after their program was killed" "$(whole)" "$count"
+is "files left in the data folder" "$(find "$data" -maxdepth 1 -name 'unsaved*' | wc -l)" 0
 stop_mount
 
 # ---- the disk is small: the share ends ----
@@ -83,12 +83,12 @@ make_files 400
 hold 400
 read -r held error <"$work/held"
 figure "$held of 400 MiB fit beside a small disk's log"
-is ENOSPC "${error-}" "what a write beyond the share says"
+is "what a write beyond the share says" "${error-}" ENOSPC
 [ "$held" -ge 32 ] || wrong "only $held files fit"
 others_go_on two
-is 1 "$(grep -c "process $holder (python3) has [0-9]* MiB in open files" "$log")" "lines about the program"
+is "lines about the program" "$(grep -c "process $holder (python3) has [0-9]* MiB in open files" "$log")" 1
 let_go save
-is "$held" "$(tail -n 1 "$work/held")" "files that are saved after all"
-is "$held" "$(whole)" "files that are whole"
+is "files that are saved after all" "$(tail -n 1 "$work/held")" "$held"
+is "files that are whole" "$(whole)" "$held"
 others_go_on three
 finish

@@ -11,15 +11,15 @@ setfattr -n user.colour -v red f
 setfattr -n user.empty f
 setfattr -n user.binary -v 0x00ff00 f
 setfattr -n user.on -v folder d
-is red "$(getfattr --only-values -n user.colour f)" "an attribute"
-is 'user.binary user.colour user.empty' "$(getfattr f 2>/dev/null | grep user | sort | tr '\n' ' ' | sed 's/ $//')" "the list"
-is folder "$(getfattr --only-values -n user.on d)" "an attribute of a folder"
+is "an attribute" "$(getfattr --only-values -n user.colour f)" red
+is "the list" "$(getfattr f 2>/dev/null | grep user | sort | tr '\n' ' ' | sed 's/ $//')" 'user.binary user.colour user.empty'
+is "an attribute of a folder" "$(getfattr --only-values -n user.on d)" folder
 setfattr -n user.colour -v blue f
-is blue "$(getfattr --only-values -n user.colour f)" "a replaced attribute"
+is "a replaced attribute" "$(getfattr --only-values -n user.colour f)" blue
 setfattr -x user.empty f
-refuses "no such attribute" getfattr -n user.empty f
-refuses "no such attribute" setfattr -x user.never f
-is x "$(cat f)" "the content"
+fails_with "no such attribute" getfattr -n user.empty f
+fails_with "no such attribute" setfattr -x user.never f
+is "the content" "$(cat f)" x
 
 python3 - f <<'END' || wrong "flags and sizes"
 import errno, os, sys
@@ -67,22 +67,22 @@ END
 mv f g
 mv d e
 echo more >>g
-is green "$(getfattr --only-values -n user.colour g)" "after a rename and an append"
+is "after a rename and an append" "$(getfattr --only-values -n user.colour g)" green
 echo new >g
-is green "$(getfattr --only-values -n user.colour g)" "after a rewrite"
-is folder "$(getfattr --only-values -n user.on e)" "of a renamed folder"
+is "after a rewrite" "$(getfattr --only-values -n user.colour g)" green
+is "of a renamed folder" "$(getfattr --only-values -n user.on e)" folder
 cp -a g copy
-is green "$(getfattr --only-values -n user.colour copy)" "of a copy"
+is "of a copy" "$(getfattr --only-values -n user.colour copy)" green
 echo n >n && mv n g
-refuses "no such attribute" getfattr -n user.colour g
+fails_with "no such attribute" getfattr -n user.colour g
 rm copy && echo again >copy
-refuses "no such attribute" getfattr -n user.colour copy
+fails_with "no such attribute" getfattr -n user.colour copy
 setfattr -n user.kept -v yes copy
 at=$(revision)
 setfattr -n user.kept -v no copy
 cd /
 kill_mount
 start_mount
-is no "$(getfattr --only-values -n user.kept "$mnt/copy")" "after a kill"
-is yes "$(getfattr --only-values -n user.kept "$mnt/.snapshot/$at/copy")" "in the past"
+is "after a kill" "$(getfattr --only-values -n user.kept "$mnt/copy")" no
+is "in the past" "$(getfattr --only-values -n user.kept "$mnt/.snapshot/$at/copy")" yes
 finish

@@ -6,13 +6,13 @@ start_mount
 cd "$mnt"
 
 mkfifo -m 620 pipe
-is 'p 620' "$(find pipe -printf '%y %m')" "a fifo"
+is "a fifo" "$(find pipe -printf '%y %m')" 'p 620'
 ( echo through >pipe ) &
-is through "$(cat pipe)" "through the fifo"
+is "through the fifo" "$(cat pipe)" through
 mv pipe moved
 mknod null c 1 3
 mknod disk b 7 200
-is '1:3 7:c8' "$(stat -c %t:%T null disk | tr '\n' ' ' | sed 's/ $//')" "device numbers"
+is "device numbers" "$(stat -c %t:%T null disk | tr '\n' ' ' | sed 's/ $//')" '1:3 7:c8'
 python3 -c "
 import socket
 s = socket.socket(socket.AF_UNIX)
@@ -22,7 +22,7 @@ c = socket.socket(socket.AF_UNIX)
 c.connect('sock')
 c.send(b'hello')
 assert s.accept()[0].recv(5) == b'hello'" || wrong "a socket"
-is s "$(find sock -printf %y)" "a socket's type"
+is "a socket's type" "$(find sock -printf %y)" s
 
 echo x >f
 ln -s f link
@@ -33,30 +33,30 @@ ln -s nowhere dangling
 long=$(printf '%0*d' 4000 0)
 ln -s "$long" long
 ln -s "$(printf 'odd \001\377 bytes')" odd
-is x "$(cat link)$(cat chain | tr -d x)$(cat absolute | tr -d x)" "through links"
-is "$long" "$(readlink long)" "a long target"
-is "$(printf 'odd \001\377 bytes')" "$(readlink odd)" "odd bytes in a target"
-refuses "too many levels" cat loop
-refuses "no such file" cat dangling
+is "through links" "$(cat link)$(cat chain | tr -d x)$(cat absolute | tr -d x)" x
+is "a long target" "$(readlink long)" "$long"
+is "odd bytes in a target" "$(readlink odd)" "$(printf 'odd \001\377 bytes')"
+fails_with "too many levels" cat loop
+fails_with "no such file" cat dangling
 echo made >dangling
-is made "$(cat nowhere)" "a file made through a link"
-is 4000 "$(stat -c %s long)" "a link's size"
+is "a file made through a link" "$(cat nowhere)" made
+is "a link's size" "$(stat -c %s long)" 4000
 rm link
-refuses "no such file" cat chain
-is x "$(cat f)" "the file after its link was removed"
+fails_with "no such file" cat chain
+is "the file after its link was removed" "$(cat f)" x
 chown -h 1000:1000 chain
-is 1000 "$(stat -c %u chain)" "a link's owner"
+is "a link's owner" "$(stat -c %u chain)" 1000
 touch -h -d '2020-01-01 00:00:00' chain
-is 1577836800 "$(TZ=UTC stat -c %Y chain)" "a link's time"
+is "a link's time" "$(TZ=UTC stat -c %Y chain)" 1577836800
 
 ln f hard
-is 2 "$(stat -c %h f)" "links of a file"
+is "links of a file" "$(stat -c %h f)" 2
 mkdir -p a/b c
-is '3 2' "$(stat -c %h a c | tr '\n' ' ' | sed 's/ $//')" "links of folders"
-refuses "not empty" rmdir a
-refuses "is a directory" unlink a
-refuses "not a directory" rmdir f
-refuses "not a directory" cat f/x
+is "links of folders" "$(stat -c %h a c | tr '\n' ' ' | sed 's/ $//')" '3 2'
+fails_with "not empty" rmdir a
+fails_with "is a directory" unlink a
+fails_with "not a directory" rmdir f
+fails_with "not a directory" cat f/x
 find . -mindepth 1 -printf '%P %y %m %U %G %l\n' | sort >"$work/before"
 cd /
 kill_mount

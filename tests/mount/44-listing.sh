@@ -7,10 +7,10 @@ count=5000
 need_command python3
 start_mount
 mkdir "$mnt/many" "$mnt/late"
-is '0 0o400 False False' "$(python3 "$SRCDIR/tests/mount/late_listing.py" "$mnt/late")" "files that changed during a listing"
+is "files that changed during a listing" "$(python3 "$SRCDIR/tests/mount/late_listing.py" "$mnt/late")" '0 0o400 False False'
 "$(compiled listing)" "$mnt/many" "$count" >"$work/out" 2>&1 || wrong "$(tail -n 5 "$work/out")"
-is "$count" "$(ls -f "$mnt/many" | grep -c '^stays-[0-9]*$')" "names by ls"
-is "$count" "$(find "$mnt/many" | grep '/stays-[0-9]*$' | sort -u | wc -l)" "names by find"
+is "names by ls" "$(ls -f "$mnt/many" | grep -c '^stays-[0-9]*$')" "$count"
+is "names by find" "$(find "$mnt/many" | grep '/stays-[0-9]*$' | sort -u | wc -l)" "$count"
 
 most=4096
 # ThreadSanitizer keeps four bytes about each one that is used, AddressSanitizer what was freed.
@@ -30,7 +30,7 @@ grows() { # TEXT COMMAND..
     echo 5 >"/proc/$daemon/clear_refs"
     start=$(resident VmRSS)
     "$@" >"$work/names"
-    is "$count" "$(grep -c '^stays-[0-9]*$' "$work/names")" "names by $1, $about"
+    is "names by $1, $about" "$(grep -c '^stays-[0-9]*$' "$work/names")" "$count"
     grown=$(($(resident VmHWM) - start))
     figure "$1 of $count names, $about: the daemon grew by $grown KiB (from $start)"
     [ "$grown" -lt "$most" ] || wrong "$1 of $count names, $about: the daemon grew by $grown KiB"

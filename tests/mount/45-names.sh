@@ -17,7 +17,7 @@ done
 silent "copy" cp -a "$work/local" "$mnt/copy"
 same "$work/local" "$mnt/copy"
 for name in $names; do
-    is "$name/$name" "$(value "/copy/$name/$name")" "the key of $name"
+    is "the key of $name" "$(value "/copy/$name/$name")" "$name/$name"
 done
 revision=$(revision)
 silent "the snapshot" diff -r "$work/local" "$mnt/copy/.snapshot/$revision"
@@ -42,19 +42,19 @@ concordfs put /keys own >/dev/null
 for key in / /. /.. /.snapshot /%_ /%@ /%2E /%2Esnapshot /a%00b "/$(printf '%0300d' 0)"; do
     concordfs put "/keys$key" "$key" >/dev/null
 done
-is "own" "$(cat "$mnt/keys/%@")" "the value of a folder"
-is "%252E %252Esnapshot %25@ %25_ %2E %2E%2E %2Esnapshot %@ %_ $(printf '%0253d' 0)%+ a%2500b" \
-    "$(cd "$mnt/keys" && echo *)" "the listing"
-is / "$(cat "$mnt/keys/%_")" "an empty component"
-is /.snapshot "$(cat "$mnt/keys/%2Esnapshot")" ".snapshot"
-is /%2E "$(cat "$mnt/keys/%252E")" "%2E"
-is /a%00b "$(cat "$mnt/keys/a%2500b")" "a%00b"
-is "/$(printf '%0300d' 0)" "$(cat "$mnt/keys/$(printf '%0253d' 0)%+/$(printf '%047d' 0)")" "a long component"
+is "the value of a folder" "$(cat "$mnt/keys/%@")" "own"
+is "the listing" \
+    "$(cd "$mnt/keys" && echo *)" "%252E %252Esnapshot %25@ %25_ %2E %2E%2E %2Esnapshot %@ %_ $(printf '%0253d' 0)%+ a%2500b"
+is "an empty component" "$(cat "$mnt/keys/%_")" /
+is ".snapshot" "$(cat "$mnt/keys/%2Esnapshot")" /.snapshot
+is "%2E" "$(cat "$mnt/keys/%252E")" /%2E
+is "a%00b" "$(cat "$mnt/keys/a%2500b")" /a%00b
+is "a long component" "$(cat "$mnt/keys/$(printf '%0253d' 0)%+/$(printf '%047d' 0)")" "/$(printf '%0300d' 0)"
 echo new >"$mnt/keys/a%2500b"
-is new "$(value /keys/a%00b)" "a save under an escaped name"
+is "a save under an escaped name" "$(value /keys/a%00b)" new
 mkdir "$mnt/keys/folder"
 echo own >"$mnt/keys/folder/%@"
-is own "$(value /keys/folder)" "a new value of a folder"
+is "a new value of a folder" "$(value /keys/folder)" own
 silent "removal of escaped names" rm -r "$mnt/keys"
-is "" "$(concordfs get --prefix /keys --keys-only)" "what is left"
+is "what is left" "$(concordfs get --prefix /keys --keys-only)" ""
 finish

@@ -10,7 +10,7 @@ as() {
     shift
     setpriv --reuid "$user" --regid "$user" --clear-groups "$@"
 }
-denied() { refuses 'permission denied' as 1000 "$@"; }
+denied() { fails_with 'permission denied' as 1000 "$@"; }
 
 check_folders() {
     cd "$mnt"
@@ -36,16 +36,16 @@ check_folders() {
         denied ls "$name/a/b/.snapshot/$old"
     done
     denied stat "opened/a/.snapshot/$old"
-    is acl "$(as 1001 cat "acl/a/b/.snapshot/$old/key")" "a user whom the old ACL names"
-    is public "$(as 1000 cat "public/a/b/.snapshot/$old/key")" "a path that was always open"
-    is opened "$(cat "opened/a/b/.snapshot/$old/key")" "a closed path, for root"
+    is "a user whom the old ACL names" "$(as 1001 cat "acl/a/b/.snapshot/$old/key")" acl
+    is "a path that was always open" "$(as 1000 cat "public/a/b/.snapshot/$old/key")" public
+    is "a closed path, for root" "$(cat "opened/a/b/.snapshot/$old/key")" opened
 
     # The kernel does not walk the folders above a working directory or a descriptor.
     cd "$mnt/.snapshot/$old/top/opened/a/b"
     denied cat key
     denied ls
     cd "$mnt/top/closed_later/a/b"
-    is closed_later "$(as 1000 cat key)" "the live file"
+    is "the live file" "$(as 1000 cat key)" closed_later
     denied cat ".snapshot/$old/key"
     cd /
     denied cat /proc/self/fd/3/key 3<"$mnt/top/opened/a/b/.snapshot/$old"
@@ -69,7 +69,7 @@ check_listed() {
     ls -lR "$past" "listed/closed/sub/.snapshot/$(basename "${past%/*}")" >/dev/null
     denied stat "listed/closed/sub/.snapshot/$(basename "${past%/*}")/f"
     denied stat "$past/acl/f"
-    is 2 "$(as 1000 stat -c %s "$past/open/sub/f")" "a file that was always public"
+    is "a file that was always public" "$(as 1000 stat -c %s "$past/open/sub/f")" 2
     chmod 700 listed/open
     denied stat "$past/open/f"
     denied stat "$past/open/sub/f"
@@ -84,11 +84,11 @@ check_listed() {
     old=$(revision)
     ls -lR "listed/.snapshot/$old" >/dev/null
     mv listed renamed
-    refuses 'no such file' stat "renamed/.snapshot/$old/open/f"
+    fails_with 'no such file' stat "renamed/.snapshot/$old/open/f"
     ls -lR "$past" >/dev/null
     concordfs compact "$(revision)" >/dev/null
-    refuses 'no such file' stat "$past/open/f"
-    refuses 'no such file' cat "$past/open/f"
+    fails_with 'no such file' stat "$past/open/f"
+    fails_with 'no such file' cat "$past/open/f"
 }
 
 start_mount -o allow_other

@@ -31,18 +31,18 @@ chmod 1777 "$there/tmp"
 
 # A name that both make.
 meanwhile open 'exec 3<>new' 'echo mine >&3; sleep 2; cat new; cat <&3' 'umask 077; echo secret >new'
-is secret "$(cat "$there/open/new")" "root's new file"
+is "root's new file" "$(cat "$there/open/new")" secret
 ! grep -q secret "$work/user" || wrong "the user reads root's new file: $(cat "$work/user")"
 
 # A file that is no longer the user's.
 user open 'echo x >tool; chmod 755 tool'
 meanwhile open 'exec 3<tool' 'chmod 4755 /proc/self/fd/3 && echo changed' 'chown 0:0 tool'
-is 755 "$(stat -c %a "$there/open/tool")" "the mode of root's file"
+is "the mode of root's file" "$(stat -c %a "$there/open/tool")" 755
 ! grep -q changed "$work/user" || wrong "a former owner changes the mode"
 
 # A folder that is closed while the user is in it.
 meanwhile open 'exec 3<.' 'mkdir made; echo x >file; ls' 'chmod 700 .'
-is "new tool" "$(cd "$there/open" && echo ./* | sed 's#\./##g')" "names in the closed folder"
+is "names in the closed folder" "$(cd "$there/open" && echo ./* | sed 's#\./##g')" "new tool"
 
 # An ACL still counts when another host has replaced the file.
 echo secret >"$there/tmp/denied"
@@ -50,9 +50,9 @@ setfacl -m u:1000:0 "$there/tmp/denied"
 exec 7<"$here/tmp/denied"
 echo other >"$there/tmp/next"
 mv "$there/tmp/next" "$there/tmp/denied"
-is other "$(cat "$here/tmp/denied")" "the replacement of a file with an ACL"
+is "the replacement of a file with an ACL" "$(cat "$here/tmp/denied")" other
 ! user tmp 'cat /proc/self/fd/7' 2>/dev/null || wrong "the user reopens a replaced file against its ACL"
-is secret "$(cat <&7)" "the replaced file, for root"
+is "the replaced file, for root" "$(cat <&7)" secret
 exec 7<&-
 
 # Root replaces a file while the user removes it.
@@ -65,7 +65,7 @@ while [ "$round" -lt "$rounds" ]; do
     remover=$!
     mv -f "$there/tmp/root" "$there/tmp/f"
     wait "$remover" || :
-    is "root $round" "$(cat "$there/tmp/f" 2>&1)" "root's file in a sticky folder"
+    is "root's file in a sticky folder" "$(cat "$there/tmp/f" 2>&1)" "root $round"
     rm -f "$there/tmp/f"
 done
 finish

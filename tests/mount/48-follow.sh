@@ -46,6 +46,6 @@ done
 # shellcheck disable=SC2086
 kill $readers
 for name in $names; do
-    is "first second third fourth fifth " "$(tr '\n' ' ' <"$work/$name")" "$name"
+    is "$name" "$(tr '\n' ' ' <"$work/$name")" "first second third fourth fifth "
 done
 finish

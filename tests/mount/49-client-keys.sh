@@ -16,30 +16,30 @@ ln "$mnt/linked" "$mnt/second"
 inode=$(stat -c %i "$mnt/program")
 before=$(revision)
 ends 0 ctl put /program new
-is 755 "$(mode program)" "the mode after a client's put"
-is $((before + 1)) "$(revision)" "the revision"
-is "$inode new 1" "$(stat -c %i "$mnt/program") $(cat "$mnt/program") $(getfattr --absolute-names --only-values -n user.kept "$mnt/program")" "the rest"
+is "the mode after a client's put" "$(mode program)" 755
+is "the revision" "$(revision)" $((before + 1))
+is "the rest" "$(stat -c %i "$mnt/program") $(cat "$mnt/program") $(getfattr --absolute-names --only-values -n user.kept "$mnt/program")" "$inode new 1"
 ends 0 ctl put /linked new
-is "755 6755 old" "$(mode linked) $(mode second) $(cat "$mnt/second")" "another name of the old program"
+is "another name of the old program" "$(mode linked) $(mode second) $(cat "$mnt/second")" "755 6755 old"
 concordfs put /second newer >"$work/out"
-is 6755 "$(mode second)" "the mode after a put by root on this host"
+is "the mode after a put by root on this host" "$(mode second)" 6755
 
 ends 0 ctl put /secret 1
-is 644 "$(mode secret)" "a client's key"
+is "a client's key" "$(mode secret)" 644
 concordfs put .concordfs/config/client_keys private >"$work/out"
-is 600 "$(mode secret)" "a client's key with client_keys=private"
-refuses "Permission denied" setpriv --reuid 65534 --regid 65534 --clear-groups cat "$mnt/secret"
+is "a client's key with client_keys=private" "$(mode secret)" 600
+fails_with "Permission denied" setpriv --reuid 65534 --regid 65534 --clear-groups cat "$mnt/secret"
 echo ours >"$mnt/new"
-is 644 "$(mode new)" "a file made on the mount"
+is "a file made on the mount" "$(mode new)" 644
 stop_mount
 
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout "$work/key.pem" -out "$work/cert.pem" \
     -days 2 -subj /CN=member 2>"$work/err"
 start_mount --cert "$work/cert.pem" --key "$work/key.pem" --client-ca "$work/cert.pem"
-is 600 "$(mode secret)" "a client's key after a restart"
-is 0 "$(grep -c '^warning: ' "$mnt/.fs/status")" "warnings with private keys"
+is "a client's key after a restart" "$(mode secret)" 600
+is "warnings with private keys" "$(grep -c '^warning: ' "$mnt/.fs/status")" 0
 concordfs put .concordfs/config/client_keys shared >"$work/out"
-is 644 "$(mode secret)" "a client's key with client_keys=shared"
+is "a client's key with client_keys=shared" "$(mode secret)" 644
 ends 0 concordfs status
-is 1 "$(grep -c '^warning: .*client_keys private' "$work/out")" "warnings with certificates and shared keys"
+is "warnings with certificates and shared keys" "$(grep -c '^warning: .*client_keys private' "$work/out")" 1
 finish

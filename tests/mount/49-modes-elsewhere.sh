@@ -15,9 +15,9 @@ make_files() { # FOLDER UMASK USER
 }
 check_files() { # FOLDER FILE_MODE FOLDER_MODE USER
     for name in file fifo exclusive copy preserved renamed link; do
-        is "$2 $4 $4" "$(stat -c '%a %u %g' "$mnt/$1/$name")" "$1/$name"
+        is "$1/$name" "$(stat -c '%a %u %g' "$mnt/$1/$name")" "$2 $4 $4"
     done
-    is "$3 $4 $4" "$(stat -c '%a %u %g' "$mnt/$1/folder")" "$1/folder"
+    is "$1/folder" "$(stat -c '%a %u %g' "$mnt/$1/folder")" "$3 $4 $4"
 }
 
 start_mount -o "$private"
@@ -25,13 +25,13 @@ make_files private 077 1000
 concordfs put /client/key value >"$work/out"
 concordfs put /client/changed value >"$work/out"
 chmod 600 "$mnt/client/changed"
-is "600 1000" "$(stat -c '%a %u' "$mnt/client/key")" "a key without metadata"
+is "a key without metadata" "$(stat -c '%a %u' "$mnt/client/key")" "600 1000"
 stop_mount
 
 start_mount -o allow_other
 check_files private 600 700 1000
-is "644 0" "$(stat -c '%a %u' "$mnt/client/key")" "that key with other defaults"
-is 600 "$(stat -c %a "$mnt/client/changed")" "a key after chmod to the default mode"
+is "that key with other defaults" "$(stat -c '%a %u' "$mnt/client/key")" "644 0"
+is "a key after chmod to the default mode" "$(stat -c %a "$mnt/client/changed")" 600
 make_files public 022 0
 stop_mount
 

@@ -7,14 +7,14 @@ start_mount
 # A put is seen by the next read and stat, though the kernel remembers names and sizes for a second.
 echo first >"$mnt/file"
 for round in 1 2 3 4 5 6 7 8 9 10; do
-    is "$((round + 5))" "$(wc -c <"$mnt/file" | tr -d ' ')" "size in round $round"
+    is "size in round $round" "$(wc -c <"$mnt/file" | tr -d ' ')" "$((round + 5))"
     printf 'round%*s' "$((round + 2))" . | concordfs put /file >"$work/out"
-    is "$((round + 7))" "$(stat -c %s "$mnt/file")" "stat after put $round"
+    is "stat after put $round" "$(stat -c %s "$mnt/file")" "$((round + 7))"
     printf 'round%*s' "$((round + 1))" . >"$mnt/file"
 done
 [ ! -e "$mnt/new" ] || wrong "new is there already"
 concordfs put /new 1 >"$work/out"
-is 1 "$(cat "$mnt/new")" "a name that was missing a moment ago"
+is "a name that was missing a moment ago" "$(cat "$mnt/new")" 1
 concordfs del /new >"$work/out"
 [ ! -e "$mnt/new" ] || wrong "a deleted key is still a file"
 
@@ -29,10 +29,10 @@ concordfs put /lost theirs >"$work/out"
 printf XX >&3
 exec 3>&-
 ends 1 wait "$writer"                   # its close says ESTALE
-is theirs "$(cat "$mnt/lost")" "the file that was saved meanwhile"
-is 1 "$(ls "$mnt/.fs/conflicts" | grep -c -- '-lost$')" "what is kept of the writes that were refused"
-is XX23456789 "$(cat "$mnt/.fs/conflicts/"*-lost)" "the content that was refused"
-is 400 "$(stat -c %a "$mnt/.fs/conflicts/"*-lost)" "its mode"
+is "the file that was saved meanwhile" "$(cat "$mnt/lost")" theirs
+is "what is kept of the writes that were refused" "$(ls "$mnt/.fs/conflicts" | grep -c -- '-lost$')" 1
+is "the content that was refused" "$(cat "$mnt/.fs/conflicts/"*-lost)" XX23456789
+is "its mode" "$(stat -c %a "$mnt/.fs/conflicts/"*-lost)" 400
 grep -q 'conflicts: 1' "$mnt/.fs/status" || wrong "the status does not tell"
 
 # ls shows what the mount shows.
@@ -51,26 +51,26 @@ ends 3 concordfs ls /tree/missing
 echo mode >"$mnt/kept"
 chmod 600 "$mnt/kept"
 concordfs put /kept again >"$work/out"
-is 600 "$(stat -c %a "$mnt/kept")" "the mode after a put"
+is "the mode after a put" "$(stat -c %a "$mnt/kept")" 600
 concordfs del /kept >"$work/out"
 concordfs put /kept reborn >"$work/out"
-is 644 "$(stat -c %a "$mnt/kept")" "the mode of a key that came again"
+is "the mode of a key that came again" "$(stat -c %a "$mnt/kept")" 644
 
 # The past is the same past.
 good=$(revision)
 concordfs put /kept changed >"$work/out"
-is reborn "$(concordfs get --rev "$good" --print-value-only /kept)" "get --rev"
-is reborn "$(cat "$mnt/.snapshot/$good/kept")" ".snapshot of the same revision"
+is "get --rev" "$(concordfs get --rev "$good" --print-value-only /kept)" reborn
+is ".snapshot of the same revision" "$(cat "$mnt/.snapshot/$good/kept")" reborn
 concordfs compact --physical "$(revision)" >"$work/out"
 ends 1 concordfs get --rev "$good" /kept
 [ ! -e "$mnt/.snapshot/$good/kept" ] || wrong "a compacted revision is still there"
-is changed "$(cat "$mnt/kept")" "the newest version after a compaction"
+is "the newest version after a compaction" "$(cat "$mnt/kept")" changed
 
 # Everything is deleted but the system range: directories stay, and settings.
 concordfs put .concordfs/config/max_file_size 1000 >"$work/out"
 concordfs del --prefix '' >"$work/out"
-is 0 "$(concordfs get --prefix '' --count-only)" "keys after deleting all"
-is 1000 "$(concordfs get --print-value-only .concordfs/config/max_file_size)" "a setting"
+is "keys after deleting all" "$(concordfs get --prefix '' --count-only)" 0
+is "a setting" "$(concordfs get --print-value-only .concordfs/config/max_file_size)" 1000
 [ -d "$mnt/tree/empty" ] || wrong "an empty directory went with the keys"
 [ ! -e "$mnt/file" ] || wrong "a file stayed"
 save_large() { dd if=/dev/zero of="$mnt/big" bs=2000 count=1 2>"$work/err"; }
@@ -95,7 +95,7 @@ for i in 1 2 3 4 5 6 7 8; do head -c 900000 /dev/urandom >"$mnt/large$i"; done
 for i in 1 2 3 4 5 6 7 8; do cat "$mnt/large$i" && echo; done >"$work/theirs"
 concordfs get --prefix /large --print-value-only >"$work/got"
 cmp "$work/got" "$work/theirs" || wrong "eight large values differ"
-is 8 "$(concordfs get --prefix /large --count-only)" "their count"
+is "their count" "$(concordfs get --prefix /large --count-only)" 8
 
 # Nobody else talks to the member.
 if optional setpriv; then
@@ -112,6 +112,6 @@ ends 0 "$program" wal dump "$data"
 wait "$daemon" || wrong "the daemon ended with $?"
 daemon=
 start_mount
-is 8 "$(concordfs get --prefix /large --count-only)" "keys after a stop"
+is "keys after a stop" "$(concordfs get --prefix /large --count-only)" 8
 stop_mount
 finish

@@ -50,7 +50,7 @@ dir/file modify
 dir/file close_write
 ./dir/file close_write
 END
-is new "$(cat "$mnt/dir/file")" "the content after it was heard"
+is "the content after it was heard" "$(cat "$mnt/dir/file")" new
 
 # Names nobody here has ever looked at, and one that has a directory of its own.
 watch dir
@@ -90,7 +90,7 @@ unseen/file modify
 unseen/file close_write
 unseen/other attrib
 END
-is 600 "$(stat -c %a "$mnt/unseen/other")" "the mode of a file that was not looked at"
+is "the mode of a file that was not looked at" "$(stat -c %a "$mnt/unseen/other")" 600
 
 # Other things than files; and records.
 watch dir ./dir/file
@@ -109,8 +109,8 @@ dir/file attrib
 dir/folder attrib dir
 dir/folder delete dir
 END
-is 640 "$(stat -c %a "$mnt/dir/file")" "the mode that was heard of"
-is target "$(readlink "$mnt/dir/link")" "the link that was heard of"
+is "the mode that was heard of" "$(stat -c %a "$mnt/dir/file")" 640
+is "the link that was heard of" "$(readlink "$mnt/dir/link")" target
 [ -p "$mnt/dir/pipe" ] || wrong "no pipe"
 [ ! -e "$mnt/dir/folder" ] || wrong "the folder is there again"
 chmod 644 "$mnt/dir/file"
@@ -141,10 +141,10 @@ dir/file moved_to
 dir/file moved_from
 away/c moved_to
 END
-is 2 "$(cat "$mnt/dir/file")" "the file after the exchange"
-is new "$(cat "$mnt/away/c")" "the other after the exchange"
-is 3 "$(cat "$mnt/dir/wood/x")" "a file of the folder that moved"
-is "c" "$(ls "$mnt/away")" "the names of away"
+is "the file after the exchange" "$(cat "$mnt/dir/file")" 2
+is "the other after the exchange" "$(cat "$mnt/away/c")" new
+is "a file of the folder that moved" "$(cat "$mnt/dir/wood/x")" 3
+is "the names of away" "$(ls "$mnt/away")" "c"
 for name in a b c tree; do [ ! -e "$mnt/dir/$name" ] || wrong "$name is still there"; done
 
 # touch opens the file, and programs wait for the end of that; not for the end of a chmod.
@@ -157,7 +157,7 @@ dir/file attrib
 dir/file close_write
 dir/file attrib
 END
-is 1000000000 "$(stat -c %Y "$mnt/dir/file")" "the time that was heard of"
+is "the time that was heard of" "$(stat -c %Y "$mnt/dir/file")" 1000000000
 
 # Who watches a file hears that another host replaced or removed it; there is nothing to hear after that. The notifier
 # finds the name gone already, or with another file.
@@ -233,12 +233,12 @@ END
 
 # Nobody watches: nothing is opened, and the mount stays as it was.
 concordfs put /dir/unseen 1
-is 1 "$(cat "$mnt/dir/unseen")" "what nobody watched"
+is "what nobody watched" "$(cat "$mnt/dir/unseen")" 1
 
 # Who is in a directory without a record keeps knowing where he is while names come below it.
 concordfs put /plain/a 1
 (cd "$mnt/plain" && concordfs put /plain/b 1 && readlink /proc/self/cwd >"$work/cwd")
-is "$mnt/plain" "$(cat "$work/cwd")" "the working directory"
+is "the working directory" "$(cat "$work/cwd")" "$mnt/plain"
 
 # A file that is watched while somebody holds its old version: the watch is on a node of its own by then.
 if [ "$(awk '/CapEff/ { print $2 }' /proc/self/status)" != 0 ]; then
@@ -251,7 +251,7 @@ if [ "$(awk '/CapEff/ { print $2 }' /proc/self/status)" != 0 ]; then
         tries=$((tries + 1))
         sleep 0.01
     done
-    is 2 "$(grep -c close_write "$heard")" "close_write of a node whose name has another one"
+    is "close_write of a node whose name has another one" "$(grep -c close_write "$heard")" 2
     exec 9<&-
     kill "$watcher"
     wait "$watcher" 2>/dev/null || true
@@ -274,7 +274,7 @@ hears "changes below another mount" </dev/null
 umount "$mnt/covered"
 ls -l --time-style=full-iso "$outside" | diff "$work/outside.before" - >"$work/diff" ||
     wrong "a replay went outside: $(cat "$work/diff")"
-is "b c" "$(echo $(ls "$mnt/covered"))" "the names below the other mount"
+is "the names below the other mount" "$(echo $(ls "$mnt/covered"))" "b c"
 stop_mount
 
 # A mount that nobody may change: changes come from elsewhere alone.
@@ -283,7 +283,7 @@ echo 1 >"$work/made"
 for command in "touch $mnt/dir/file" "sh -c 'echo x >$mnt/dir/file'" "sh -c 'echo x >$mnt/dir/none'" \
     "mkdir $mnt/dir/none" "rm $mnt/dir/file" "mv $mnt/dir/file $mnt/dir/none" "chmod 600 $mnt/dir/file" \
     "ln -s x $mnt/dir/none" "mkfifo $mnt/dir/none" "rmdir $mnt/away" "cp $work/made $mnt/dir/file"; do
-    refuses 'read-only' sh -c "$command"
+    fails_with 'read-only' sh -c "$command"
 done
 watch dir
 concordfs put /dir/file other
@@ -300,7 +300,7 @@ dir/late close_write
 dir/late moved_from
 dir/later moved_to
 END
-is other "$(cat "$mnt/dir/file")" "the content on a mount that is read-only"
+is "the content on a mount that is read-only" "$(cat "$mnt/dir/file")" other
 concordfs del /dir/later
 stop_mount
 
@@ -309,7 +309,7 @@ start_mount -o inotify=off
 watch dir ./dir/file
 concordfs put /dir/file quiet
 concordfs put /dir/quiet 1
-is quiet "$(cat "$mnt/dir/file")" "the content"
+is "the content" "$(cat "$mnt/dir/file")" quiet
 rm "$mnt/dir/quiet"
 tries=0
 until grep -q 'dir/quiet delete' "$heard" || [ "$tries" -gt 500 ]; do

@@ -59,11 +59,11 @@ for reader in one two; do
     done
     plain "$work/$reader" | sed -n "/\"revision\":$first,/,/\"path\":\"moved\"/p" >"$work/got"
     diff "$work/wanted" "$work/got" >"$work/diff" || wrong "$reader: $(cat "$work/diff")"
-    is 3 "$(grep -c '"kind":"delete","path":"moved' "$work/$reader")" "what rm -r did, for $reader"
+    is "what rm -r did, for $reader" "$(grep -c '"kind":"delete","path":"moved' "$work/$reader")" 3
 done
 if optional jq; then
-    is "$first" "$(jq -s "map(select(.path == \"file\" and .kind == \"modify\"))[-1].revision" "$work/one")" \
-        "what jq reads"
+    is "what jq reads" "$(jq -s "map(select(.path == \"file\" and .kind == \"modify\"))[-1].revision" "$work/one")" \
+        "$first"
 fi
 
 # One who comes later goes on where another stopped; a signal ends who waits.
@@ -74,29 +74,29 @@ kill "$one" "$two"
 wait "$one" "$two" 2>/dev/null || true
 status=0
 timeout -s INT 0.2 cat "$mnt/.fs/watch" >"$work/out" || status=$?
-is 124 "$status" "the status of one who waits and is interrupted"
+is "the status of one who waits and is interrupted" "$status" 124
 
 # What is forgotten is said to be.
 concordfs compact "$last"
 lines_from "$before" 1
-is "{\"revision\":$before,\"kind\":\"lost\",\"resume\":$last}" "$(cat "$work/late")" "what is lost"
+is "what is lost" "$(cat "$work/late")" "{\"revision\":$before,\"kind\":\"lost\",\"resume\":$last}"
 
 # It is no file to write.
-refuses 'read-only' sh -c "echo x >'$mnt/.fs/watch'"
-refuses 'no such file' cat "$mnt/.fs/watch?rev=0"
+fails_with 'read-only' sh -c "echo x >'$mnt/.fs/watch'"
+fails_with 'no such file' cat "$mnt/.fs/watch?rev=0"
 
 # It tells names of folders that are closed to others, so it is closed to them.
-is 400 "$(stat -c %a "$mnt/.fs/watch")" "the mode"
-is 400 "$(stat -c %a "$mnt/.fs/watch?rev=1")" "the mode of one that begins earlier"
+is "the mode" "$(stat -c %a "$mnt/.fs/watch")" 400
+is "the mode of one that begins earlier" "$(stat -c %a "$mnt/.fs/watch?rev=1")" 400
 stop_mount
 chmod 755 "$work"
 start_mount -o allow_other
 if optional setpriv; then
     for name in watch 'watch?rev=1'; do
-        refuses 'permission denied' setpriv --reuid 1000 --regid 1000 --clear-groups cat "$mnt/.fs/$name"
+        fails_with 'permission denied' setpriv --reuid 1000 --regid 1000 --clear-groups cat "$mnt/.fs/$name"
     done
-    is "$(revision)" "$(setpriv --reuid 1000 --regid 1000 --clear-groups cat "$mnt/.fs/revision")" \
-        "the revision that everybody may read"
+    is "the revision that everybody may read" "$(setpriv --reuid 1000 --regid 1000 --clear-groups cat "$mnt/.fs/revision")" \
+        "$(revision)"
 fi
 
 # The mount ends although somebody reads.
@@ -108,6 +108,6 @@ umount -l "$mnt"
 status=0
 wait "$daemon" || status=$?
 daemon=
-is 0 "$status" "the daemon's status"
+is "the daemon's status" "$status" 0
 wait "$one" 2>/dev/null || true
 finish

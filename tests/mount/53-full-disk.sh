@@ -38,18 +38,18 @@ sleep 2                 # the member is idle then
 until_it nearly_fill
 until_it is_alarmed
 before=$(revision)
-refuses "no space left" writes "$mnt/new"
-refuses "no space left" makes "$mnt/new"
-refuses "no space left" writes "$mnt/file"
-refuses "no space left" adds "$mnt/file"
-refuses "no space left" overwrites "$mnt/file"
-refuses "failed to truncate.*no space left" truncate -s 2 "$mnt/file"
-refuses "no space left" mkdir "$mnt/other"
-refuses "no space left" mv "$mnt/file" "$mnt/moved"
-refuses "no space left" cp "$mnt/file" "$mnt/copy"
-is before "$(cat "$mnt/file")" "what was there"
-is "file folder more" "$(echo $(ls "$mnt"))" "names"
-is "$before" "$(revision)" "nothing was changed"
+fails_with "no space left" writes "$mnt/new"
+fails_with "no space left" makes "$mnt/new"
+fails_with "no space left" writes "$mnt/file"
+fails_with "no space left" adds "$mnt/file"
+fails_with "no space left" overwrites "$mnt/file"
+fails_with "failed to truncate.*no space left" truncate -s 2 "$mnt/file"
+fails_with "no space left" mkdir "$mnt/other"
+fails_with "no space left" mv "$mnt/file" "$mnt/moved"
+fails_with "no space left" cp "$mnt/file" "$mnt/copy"
+is "what was there" "$(cat "$mnt/file")" before
+is "names" "$(echo $(ls "$mnt"))" "file folder more"
+is "nothing was changed" "$(revision)" "$before"
 silent "rm" rm "$mnt/more"
 silent "rmdir" rmdir "$mnt/folder"
 "$program" compact --data "$mnt" "$(revision)" >"$work/out" || wrong "compact ended with $?"
@@ -58,18 +58,18 @@ rm "$ballast"
 until_it is_calm
 silent "a save" writes "$mnt/new"
 silent "an addition" adds "$mnt/file"
-is "before text" "$(tr '\n' ' ' <"$mnt/file" | sed 's/ $//')" "what was added"
+is "what was added" "$(tr '\n' ' ' <"$mnt/file" | sed 's/ $//')" "before text"
 
 # Each save that the shell was not warned of is there, although the alarm comes between two of them.
 until_it nearly_fill &
 count=0
 while sh -c 'echo "$1" >"$2"' sh "$((count + 1))" "$mnt/count" 2>/dev/null; do
     count=$((count + 1))
-    is "$count" "$(cat "$mnt/count")" "a save before the alarm"
+    is "a save before the alarm" "$(cat "$mnt/count")" "$count"
     [ "$count" -lt 20000 ] || die "no save is refused"
 done
 wait $!
-is "" "$(ls "$mnt/.fs/conflicts")" "conflicts"
+is "conflicts" "$(ls "$mnt/.fs/conflicts")" ""
 rm "$ballast"
 
 # Saves just after another program has taken the space. The shell must get the error.
@@ -77,7 +77,7 @@ refuses_after_filling() { # KIB-LEFT BYTES COMMAND: it may use $text of so many 
     until_it is_calm
     until_it test -e "$data/reserve"
     sleep 2             # the member is idle then
-    refuses "no space left" bash -c 'printf -v text "%$2s"; file=$5
+    fails_with "no space left" bash -c 'printf -v text "%$2s"; file=$5
         for _ in 1 2 3 4 5; do
             fallocate -l "$(($(df -k --output=avail "$3" | tail -n 1) - $1))K" "$4" 2>/dev/null && break
         done
@@ -88,9 +88,9 @@ refuses_after_filling 1000 3000000 'echo "$text" >"$file"'
 refuses_after_filling 0 100000 'echo "$text" >>"$file"'
 refuses_after_filling 0 0 'true >"$file"'
 refuses_after_filling 0 0 'truncate -s 100 "$file"'
-grep -q "failed to truncate" "$work/refuses" || wrong "only close refuses a larger size"
+grep -q "failed to truncate" "$work/failure" || wrong "only close refuses a larger size"
 stop_mount
 start_mount
-is text "$(cat "$mnt/new")" "after a restart"
+is "after a restart" "$(cat "$mnt/new")" text
 stop_mount
 finish

@@ -22,7 +22,7 @@ shown() { find "$mnt/.fs/conflicts" -mindepth 1 -printf '%f\n'; }
 name_of() { conflicts list | cut -f 1 | grep -e "-$1\$"; }
 
 ends 0 conflicts
-is 0 "$(wc -c <"$work/out" | tr -d ' ')" "a list without conflicts"
+is "a list without conflicts" "$(wc -c <"$work/out" | tr -d ' ')" 0
 ends 3 conflicts drop none
 ends 2 conflicts drop
 ends 2 conflicts forget
@@ -32,12 +32,12 @@ odd=$(printf 'o\033[31m\tdd')
 lose "$odd"
 kill_mount
 umount -l "$mnt"
-is 700 "$(stat -c %a "$data/conflicts")" "the mode of the folder"
-is 600 "$(stat -c %a "$data/conflicts/"*-kept)" "the mode of a record"
+is "the mode of the folder" "$(stat -c %a "$data/conflicts")" 700
+is "the mode of a record" "$(stat -c %a "$data/conflicts/"*-kept)" 600
 
 # While the member is stopped.
 ends 0 conflicts list
-is 4 "$(wc -l <"$work/out" | tr -d ' ')" "conflicts after a kill"
+is "conflicts after a kill" "$(wc -l <"$work/out" | tr -d ' ')" 4
 tab=$(printf '\t')
 grep -q "^20.*Z-[0-9]*-kept${tab}11${tab}/kept${tab}the file was changed meanwhile\$" "$work/out" ||
     wrong "the line of a conflict: $(cat "$work/out")"
@@ -45,32 +45,32 @@ grep -qF '/o\x1b[31m\x09dd' "$work/out" || wrong "a name with control characters
 kept=$(name_of kept)
 ends 1 conflicts restore "$kept"
 ends 0 conflicts restore "$kept" "$work/restored"
-is XX23456789 "$(cat "$work/restored")" "a conflict that is restored as a file"
-is 3 "$(conflicts list | wc -l | tr -d ' ')" "conflicts without the restored one"
+is "a conflict that is restored as a file" "$(cat "$work/restored")" XX23456789
+is "conflicts without the restored one" "$(conflicts list | wc -l | tr -d ' ')" 3
 
 start_mount
-is 3 "$(shown | wc -l | tr -d ' ')" "conflicts of an earlier run"
-is XX23456789 "$(cat "$mnt/.fs/conflicts/"*-gone)" "the content of one"
-is "$(name_of gone)" "$(shown | grep -e '-gone$')" "its name"
-is 3, "$(status_of conflicts)" "their number in .fs/status"
+is "conflicts of an earlier run" "$(shown | wc -l | tr -d ' ')" 3
+is "the content of one" "$(cat "$mnt/.fs/conflicts/"*-gone)" XX23456789
+is "its name" "$(shown | grep -e '-gone$')" "$(name_of gone)"
+is "their number in .fs/status" "$(status_of conflicts)" 3,
 "$program" status --data "$data" | grep -q '^conflicts: 3, ' || wrong "their number in the status"
 grep -q '"concordfs conflicts"' "$mnt/.fs/status" || wrong "the command is not named"
 
 # A file that was changed since is not overwritten unless that is wanted.
 ends 1 conflicts restore "$(name_of changed)"
 grep -q -- '--force' "$work/err" || wrong "the refusal: $(cat "$work/err")"
-is theirs "$(cat "$mnt/changed")" "a file that was changed since"
+is "a file that was changed since" "$(cat "$mnt/changed")" theirs
 ends 0 conflicts restore --force "$(name_of changed)"
-is XX23456789 "$(cat "$mnt/changed")" "a file that is overwritten"
+is "a file that is overwritten" "$(cat "$mnt/changed")" XX23456789
 
 # One that is gone comes back with its mode.
 rm "$mnt/gone"
 ends 0 conflicts restore "$(name_of gone)"
-is XX23456789 "$(cat "$mnt/gone")" "a file that was gone"
-is 640 "$(stat -c %a "$mnt/gone")" "its mode"
-is 1, "$(status_of conflicts)" "conflicts that are left"
+is "a file that was gone" "$(cat "$mnt/gone")" XX23456789
+is "its mode" "$(stat -c %a "$mnt/gone")" 640
+is "conflicts that are left" "$(status_of conflicts)" 1,
 
 ends 0 conflicts drop "$(conflicts list | cut -f 1)"
 ! grep -q '^conflicts:' "$mnt/.fs/status" || wrong "the status counts what was dropped"
-is 0 "$(shown | wc -l | tr -d ' ')" "conflicts in the end"
+is "conflicts in the end" "$(shown | wc -l | tr -d ' ')" 0
 finish

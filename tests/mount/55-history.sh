@@ -6,7 +6,7 @@ start_mount
 
 line() { sed -n "s/^$1: //p" "$mnt/.fs/status"; }
 
-is complete "$(line history)" "the history of a new store"
+is "the history of a new store" "$(line history)" complete
 concordfs put .concordfs/config/quota 1048576 >"$work/out"
 echo kept >"$mnt/kept"
 dd if=/dev/urandom of="$work/source" bs=1000 count=100 status=none
@@ -16,14 +16,14 @@ while [ "$round" -lt 60 ]; do           # 6 MB
     cp "$work/source" "$mnt/file" || die "save $round was refused"
 done
 cmp "$work/source" "$mnt/file" || wrong "the file differs"
-is kept "$(cat "$mnt/kept")" "a file that was not written again"
+is "a file that was not written again" "$(cat "$mnt/kept")" kept
 case $(line history) in
 *"shortened: quota nearly full") ;;
 *) wrong "the status says of the history: $(line history)" ;;
 esac
 newest=$(revision)
 echo changed >"$mnt/kept"
-is kept "$(cat "$mnt/.snapshot/$newest/kept")" "the past that fits"
+is "the past that fits" "$(cat "$mnt/.snapshot/$newest/kept")" kept
 [ ! -e "$mnt/.snapshot/3/kept" ] || wrong "the oldest history is still there"
 
 # Live data that does not fit is refused.
@@ -32,7 +32,7 @@ round=0
 while [ "$round" -lt 12 ] && cp "$work/source" "$mnt/more$round" 2>"$work/err"; do
     round=$((round + 1))
 done
-is 8 "$round" "files that fit beside the first two"
+is "files that fit beside the first two" "$round" 8
 grep -qi "no space left" "$work/err" || wrong "the refusal: $(cat "$work/err")"
 
 # A shell notices errors of write, not of close.
@@ -41,16 +41,16 @@ for size in 10000 1000 100 10; do
     while head -c "$size" "$work/source" 2>"$work/err" >"$mnt/more-$round"; do round=$((round + 1)); done
 done 2>"$work/err"
 if (echo 9090 >"$mnt/kept") 2>"$work/err"; then
-    is 9090 "$(cat "$mnt/kept")" "a line that echo has written without an error"
+    is "a line that echo has written without an error" "$(cat "$mnt/kept")" 9090
 else
-    is changed "$(cat "$mnt/kept")" "a file after a refused echo"
+    is "a file after a refused echo" "$(cat "$mnt/kept")" changed
 fi
 
 # The command waits for the quota, and its output is what scripts know.
 rm "$mnt"/more*
 used=$(line quota)
 newest=$(revision)
-is "compacted revision $newest" "$(concordfs compact "$newest")" "the output of compact"
+is "the output of compact" "$(concordfs compact "$newest")" "compacted revision $newest"
 [ "${used%% *}" -gt "$(line quota | sed 's/ .*//')" ] || wrong "compact returned before the quota had room"
 echo more >"$mnt/kept"
 newest=$(revision)
@@ -58,7 +58,7 @@ concordfs compact -v "$newest" | grep -q '^freed [0-9][0-9]* bytes$' || wrong "c
 
 # The time is what people type, and stored as seconds.
 concordfs put .concordfs/config/history "12 h" >"$work/out"
-is 43200 "$(concordfs get --print-value-only .concordfs/config/history)" "12 hours"
+is "12 hours" "$(concordfs get --print-value-only .concordfs/config/history)" 43200
 if concordfs put .concordfs/config/history soon >"$work/out" 2>&1; then wrong "\"soon\" was accepted"; fi
 grep -q 'for example 30d' "$work/out" || wrong "the refusal: $(cat "$work/out")"
 stop_mount

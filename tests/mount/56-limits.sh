@@ -24,26 +24,26 @@ ends 1 env -C "$work" "$program" mount --data '' "$mnt"
 # ---- names, keys, links ----
 
 echo 1 >"$(letters 255)"
-refuses 'too long' touch "$(letters 256)"
+fails_with 'too long' touch "$(letters 256)"
 letters 16384 >"$work/key"
 ends 0 concordfs put "$(cat "$work/key")" v
 ends 0 concordfs del "$(cat "$work/key")"
 ends 1 concordfs put "$(cat "$work/key")x" v
 grep -q '16385.*16384' "$work/err" || wrong "a key that is too long: $(cat "$work/err")"
 ln -s "$(letters 4095)" link
-is 4095 "$(readlink link | tr -d '\n' | wc -c)" 'a long link'
-refuses 'too long' ln -s "$(letters 4096)" longer
+is 'a long link' "$(readlink link | tr -d '\n' | wc -c)" 4095
+fails_with 'too long' ln -s "$(letters 4096)" longer
 
 # ---- sizes ----
 
 truncate -s 1G whole
-refuses 'too large' truncate -s $((1024 * 1024 * 1024 + 1)) whole
+fails_with 'too large' truncate -s $((1024 * 1024 * 1024 + 1)) whole
 ends 0 concordfs put .concordfs/config/max_file_size 8589934592
 ends 1 concordfs put .concordfs/config/max_file_size 8589934593
 ends 0 concordfs put .concordfs/config/max_file_size 1048576
 sleep 0.2       # a mount keeps the settings for 50 ms
 letters 1048576 >whole
-refuses 'too large' sh -c 'head -c 1048577 /dev/zero >more'
+fails_with 'too large' sh -c 'head -c 1048577 /dev/zero >more'
 ends 0 concordfs put /put - <whole
 { cat whole; echo; } >"$work/large"
 ends 1 concordfs put /put - <"$work/large"
@@ -59,20 +59,20 @@ rm -f whole more put
 
 : >attributes
 setfattr -n user.large -v "$(letters 65000)" attributes
-refuses 'no space' setfattr -n user.more -v "$(letters 1000)" attributes
+fails_with 'no space' setfattr -n user.more -v "$(letters 1000)" attributes
 setfattr -x user.large attributes
 gives 'no space' xattr "$mnt/attributes" 5957
-is '5957 listed' "$(tail -n 1 "$work/limits")" 'attributes without a value'
+is 'attributes without a value' "$(tail -n 1 "$work/limits")" '5957 listed'
 
 for year in 1500:1677 2261:2261 2300:2262; do
     touch -d "${year%:*}-06-01" attributes
-    is "${year#*:}" "$(date -r attributes +%Y)" "a time in ${year%:*}"
+    is "a time in ${year%:*}" "$(date -r attributes +%Y)" "${year#*:}"
 done
 
 # ---- one transaction, one rename ----
 
 gives '^ok' txn "$data" 128
-is 128 "$(find txn -type f | wc -l)" 'files of the largest transaction'
+is 'files of the largest transaction' "$(find txn -type f | wc -l)" 128
 gives 'too many' txn "$data" 129
 rm -r txn
 
@@ -85,9 +85,9 @@ gives '^ok' rename "$mnt/many" "$mnt/moved"
 gives '^ok' rename "$mnt/moved" "$mnt/many"
 gives '^ok' fill "$data" 100002
 gives '100000' delete "$data" /many/0100001
-is 100002 "$(concordfs get --prefix /many/ --count-only)" 'keys after a refused delete'
+is 'keys after a refused delete' "$(concordfs get --prefix /many/ --count-only)" 100002
 gives '^ok' delete "$data" /many/0100000
-is 2 "$(concordfs get --prefix /many/ --count-only)" 'keys after the largest delete'
+is 'keys after the largest delete' "$(concordfs get --prefix /many/ --count-only)" 2
 
 # ---- how many at once ----
 

@@ -14,17 +14,17 @@ for name in plain 'with  spaces' '*' '$HOME' "it's \"quoted\"" -dash 100% é "$n
     mkdir -p "$mnt/ours/$name" "$mnt/theirs"
     echo "$name" >"$mnt/ours/$name/$name"
     chmod 600 "$mnt/ours/$name/$name"
-    is "$name" "$(value "/ours/$name/$name")" "what the client reads of $name"
-    is OK "$(ctl put -- "/theirs/$name" "of $name")" "the put of $name"
-    is "of $name" "$(cat "$mnt/theirs/$name")" "what the mount reads of $name"
-    is 1 "$(ctl del -- "/theirs/$name")" "the deletion of $name"
+    is "what the client reads of $name" "$(value "/ours/$name/$name")" "$name"
+    is "the put of $name" "$(ctl put -- "/theirs/$name" "of $name")" OK
+    is "what the mount reads of $name" "$(cat "$mnt/theirs/$name")" "of $name"
+    is "the deletion of $name" "$(ctl del -- "/theirs/$name")" 1
     [ ! -e "$mnt/theirs/$name" ] || wrong "$name is still there"
 done
 
 # The keys of the filesystem itself: metadata, folders, settings.
 mkdir -m 700 "$mnt/empty"
 ctl get '' --from-key --keys-only >"$work/keys"
-is 11 "$(grep -c ^/ours/ "$work/keys")" "the keys that a client is shown"
+is "the keys that a client is shown" "$(grep -c ^/ours/ "$work/keys")" 11
 ! grep -q concordfs "$work/keys" || wrong "a client is shown keys of the filesystem: $(grep concordfs "$work/keys")"
 ends 1 ctl get .concordfs/ --prefix
 ends 1 ctl put .concordfs/config/history 1
@@ -45,19 +45,19 @@ until [ "$(grep -c ^/ "$work/events")" -ge 4 ] || [ "$tries" -gt 600 ]; do
     sleep 0.1
 done
 kill "$watcher"
-is "PUT /watched DELETE /watched PUT /moved DELETE /moved" \
-    "$(grep -E '^(/|PUT|DELETE)' "$work/events" | xargs)" "the events"
+is "the events" \
+    "$(grep -E '^(/|PUT|DELETE)' "$work/events" | xargs)" "PUT /watched DELETE /watched PUT /moved DELETE /moved"
 
 # A file that lives as long as a lease.
 lease=$(ctl lease grant 600 | awk '{ print $2 }')
 silent "a put with a lease" test "$(ctl put /leased 1 --lease "$lease")" = OK
-is 1 "$(cat "$mnt/leased")" "the file with a lease"
+is "the file with a lease" "$(cat "$mnt/leased")" 1
 ctl lease revoke "$lease" >"$work/out"
 [ ! -e "$mnt/leased" ] || wrong "the file outlives its lease"
-is held "$(ctl lock /locks/one echo held)" "a command under a lock"
+is "a command under a lock" "$(ctl lock /locks/one echo held)" held
 
 # An exchange that depends on what a program wrote.
 echo old >"$mnt/compared"
 printf 'value("/compared") = "old\\n"\n\nput /compared new\n\nget /compared\n\n' | ctl txn >"$work/out"
-is new "$(cat "$mnt/compared")" "the txn: $(cat "$work/out")"
+is "the txn: $(cat "$work/out")" "$(cat "$mnt/compared")" new
 finish

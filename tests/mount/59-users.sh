@@ -13,8 +13,8 @@ attributes() { stat -c '%u %a' "$mnt/$1"; }
 ctl put /secret 1 >"$work/out"
 echo ours >"$mnt/file"
 chmod 644 "$mnt/file"
-is "0 644" "$(attributes secret)" "a key before there are users"
-refuses "root user does not exist" ctl auth enable
+is "a key before there are users" "$(attributes secret)" "0 644"
+fails_with "root user does not exist" ctl auth enable
 for command in "user add root:pw" "user grant-role root root" "user add u:pw" "user add certified --no-password" "role add r" \
     "role grant-permission r readwrite /app/ --prefix" "user grant-role u r" "auth enable"; do
     # shellcheck disable=SC2086
@@ -22,12 +22,12 @@ for command in "user add root:pw" "user grant-role root root" "user add u:pw" "u
 done
 
 # The mount.
-is "0 600" "$(attributes secret)" "a key of a client"
-is "0 644" "$(attributes file)" "a file with a mode"
+is "a key of a client" "$(attributes secret)" "0 600"
+is "a file with a mode" "$(attributes file)" "0 644"
 (umask 022 && echo new >"$mnt/new")
-is "0 644" "$(attributes new)" "a new file"
+is "a new file" "$(attributes new)" "0 644"
 chmod 640 "$mnt/secret"
-is "0 640" "$(attributes secret)" "a key with a mode of its own"
+is "a key with a mode of its own" "$(attributes secret)" "0 640"
 
 # Keys: /x, which nobody but root may.
 x=0a022f78
@@ -54,7 +54,7 @@ all_say() { # TEXT TOKEN METHOD..
     shift
     asks "$@" >"$work/asked" || wrong "asks ended with status $?"
     shift
-    is "$#" "$(wc -l <"$work/asked")" "the number of answers"
+    is "the number of answers" "$(wc -l <"$work/asked")" "$#"
     ! grep -vxE "[A-Za-z0-9.]*/[A-Za-z]* $text" "$work/asked" >"$work/others" || wrong "not \"$text\": $(cat "$work/others")"
 }
 # shellcheck disable=SC2086
@@ -69,15 +69,15 @@ all_say ".*rpc error: code = Unauthenticated desc = etcdserver: invalid auth tok
 all_say ".*rpc error: code = PermissionDenied desc = etcdserver: permission denied" u:pw "$watch"
 
 # What a user may, and root.
-is OK "$(ctl --user u:pw put /app/a 1)" "a put with the right to it"
-is "/app/a 1" "$(ctl --user u:pw get /app/ --prefix | xargs)" "a range with the right to it"
-refuses "permission denied" ctl --user u:pw get / --prefix
-refuses "permission denied" ctl --user u:pw get .concordfs/ --prefix
+is "a put with the right to it" "$(ctl --user u:pw put /app/a 1)" OK
+is "a range with the right to it" "$(ctl --user u:pw get /app/ --prefix | xargs)" "/app/a 1"
+fails_with "permission denied" ctl --user u:pw get / --prefix
+fails_with "permission denied" ctl --user u:pw get .concordfs/ --prefix
 ends 0 ctl --user root:pw put .concordfs/config/history 86400
-is 86400 "$(ctl --user root:pw get --print-value-only .concordfs/config/history)" "a setting, read by root"
-refuses "authentication failed, invalid user ID or password" ctl --user u:wrong get /app/a
-refuses "authentication failed, invalid user ID or password" ctl --user nobody:pw get /app/a
-refuses "authentication failed, invalid user ID or password" ctl --user certified:x get /app/a
+is "a setting, read by root" "$(ctl --user root:pw get --print-value-only .concordfs/config/history)" 86400
+fails_with "authentication failed, invalid user ID or password" ctl --user u:wrong get /app/a
+fails_with "authentication failed, invalid user ID or password" ctl --user nobody:pw get /app/a
+fails_with "authentication failed, invalid user ID or password" ctl --user certified:x get /app/a
 
 # A watch ends when its right does.
 : >"$work/events"
@@ -91,15 +91,15 @@ done
 ends 0 ctl --user root:pw user revoke-role u r
 wait "$watcher" || true
 grep -q "canceled by the server" "$work/events" || wrong "the watch says: $(cat "$work/events")"
-refuses "permission denied" ctl --user u:pw get /app/a
+fails_with "permission denied" ctl --user u:pw get /app/a
 
 # All of it is there after a restart, and after a kill.
 kill_mount
 start_mount
-is "0 600" "$(attributes app/a)" "a key of a client, after a restart"
-refuses "user name is empty" ctl get /app/a
-is 1 "$(ctl --user root:pw get --print-value-only /app/a)" "what root reads"
-is "/app/a 1" "$(concordfs get /app/a | xargs)" "what the host itself reads"
+is "a key of a client, after a restart" "$(attributes app/a)" "0 600"
+fails_with "user name is empty" ctl get /app/a
+is "what root reads" "$(ctl --user root:pw get --print-value-only /app/a)" 1
+is "what the host itself reads" "$(concordfs get /app/a | xargs)" "/app/a 1"
 ends 0 ctl --user root:pw user grant-role u r
 ends 0 ctl --user root:pw user grant-role certified r
 stop_mount
@@ -128,15 +128,15 @@ if optional openssl; then
         ETCDCTL_API=3 "$ETCDCTL" --endpoints "https://127.0.0.1:$port" --cacert "$work/ca.pem" --cert "$work/$name.pem" \
             --key "$work/$name.key" "$@"
     }
-    is 1 "$(as certified get --print-value-only /app/a)" "what the user of a certificate reads"
-    refuses "permission denied" as certified get /secret
-    refuses "permission denied" as stranger get /app/a
-    is 1 "$(as stranger --user root:pw get --print-value-only /secret)" "what root reads with a signed token"
-    is 1 "$(as certified --user u:pw get --print-value-only /app/a)" "what a user reads with a signed token"
+    is "what the user of a certificate reads" "$(as certified get --print-value-only /app/a)" 1
+    fails_with "permission denied" as certified get /secret
+    fails_with "permission denied" as stranger get /app/a
+    is "what root reads with a signed token" "$(as stranger --user root:pw get --print-value-only /secret)" 1
+    is "what a user reads with a signed token" "$(as certified --user u:pw get --print-value-only /app/a)" 1
     stop_mount
 fi
 start_mount -o cert=none,key=none,client_ca=none --auth-token simple
 ends 0 ctl --user root:pw auth disable
-is "0 644" "$(attributes app/a)" "a key when users do not count any more"
-is 1 "$(ctl get --print-value-only /app/a)" "what everybody reads"
+is "a key when users do not count any more" "$(attributes app/a)" "0 644"
+is "what everybody reads" "$(ctl get --print-value-only /app/a)" 1
 finish

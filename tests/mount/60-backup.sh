@@ -27,12 +27,12 @@ writer=$!
 until [ -e "$mnt/left" ]; do sleep 0.01; done
 ends 0 concordfs snapshot save "$work/backup"
 wait "$writer"
-is 600 "$(stat -c %a "$work/backup")" "the mode of a backup"
+is "the mode of a backup" "$(stat -c %a "$work/backup")" 600
 ends 0 ctl snapshot save "$work/by-etcdctl"
 ends 0 "$program" snapshot status "$work/by-etcdctl"
 last=$(revision)
-is "revision: $last" "$(head -n 1 "$work/out")" "the revision of etcdctl's backup"
-is "revision: $last" "$(concordfs snapshot save - | "$program" snapshot status - | head -n 1)" "a backup through a pipe"
+is "the revision of etcdctl's backup" "$(head -n 1 "$work/out")" "revision: $last"
+is "a backup through a pipe" "$(concordfs snapshot save - | "$program" snapshot status - | head -n 1)" "revision: $last"
 ends 1 concordfs snapshot save "$work/missing/backup"
 says "No such file or directory"
 ends 0 concordfs snapshot save --no-history "$work/present"
@@ -69,9 +69,9 @@ says "not a backup of concordfs"
 ends 0 "$program" snapshot restore --data "$data" "$work/backup"
 start_mount --listen-client "127.0.0.1:$port"
 same "$work/tree" "$mnt/tree" "the restored tree"
-is "$(cat "$mnt/left")" "$(cat "$mnt/right")" "the keys of one txn"
-is old "$(cat "$mnt/.snapshot/$old/tree/file")" "the restored history"
-is reader "$(ctl role list)" "the restored roles"
+is "the keys of one txn" "$(cat "$mnt/right")" "$(cat "$mnt/left")"
+is "the restored history" "$(cat "$mnt/.snapshot/$old/tree/file")" old
+is "the restored roles" "$(ctl role list)" reader
 [ "$(revision)" -gt $((last + 1000000)) ] || wrong "revision $(revision) is not far above $last"
 ends 1 ctl get /left --rev "$last"
 says "compacted"
@@ -82,7 +82,7 @@ ends 0 ctl lease revoke "$lease"
 echo after >"$mnt/after"
 kill_mount
 start_mount
-is after "$(cat "$mnt/after")" "a save after the restore"
+is "a save after the restore" "$(cat "$mnt/after")" after
 before=$(($(revision) - 1))
 ends 0 concordfs put .concordfs/config/history 1
 while [ -e "$mnt/.snapshot/$before" ]; do sleep 0.1; done

@@ -67,7 +67,7 @@ for archive in "$SRCDIR"/tests/released/*.tar.xz; do
         echo new >"$mnt/new" || wrong "$release, $state: nothing can be saved"
         stop_mount
         start_mount
-        is new "$(cat "$mnt/new")" "$release, $state: a file saved after the upgrade"
+        is "$release, $state: a file saved after the upgrade" "$(cat "$mnt/new")" new
         stop_mount
     done
 done

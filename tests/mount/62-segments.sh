@@ -28,7 +28,7 @@ for round in $(seq "$rounds"); do
         cp "$work/large" "$mnt/large.$i" || wrong "round $round"
     done
     "$program" compact --data "$data" "$(cat "$mnt/.fs/revision")" >/dev/null || wrong "compact"
-    is "" "$(unwritten)" "unwritten extents in round $round"
+    is "unwritten extents in round $round" "$(unwritten)" ""
     echo "$((round * 8 * 900000 / 1048576)) MiB: $(cd "$data/wal" && ls -i | tr '\n' ' ')"
     inodes >>"$work/inodes"
 done

@@ -27,6 +27,6 @@ END
 ! grep 'broken row' "$work/theirs" || wrong "rows of the table do not run"
 diff "$work/theirs" "$work/ours" | grep '^[<>]' >"$work/diff" || true
 ! grep -vFf "$work/known" "$work/diff" || wrong "these rows differ from ext4"
-is "$(wc -l <"$work/known")" "$(grep -c '^>' "$work/diff")" "the rows that differ"
+is "the rows that differ" "$(grep -c '^>' "$work/diff")" "$(wc -l <"$work/known")"
 figure "$(wc -l <"$work/ours") operations, $(grep -c '^>' "$work/diff") differ from ext4"
 finish

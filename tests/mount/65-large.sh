@@ -19,11 +19,11 @@ mv "$b/folder" "$b/moved"
 silent "the changed file" cmp "$work/second" "$a/moved/file"
 silent "its history" cmp "$work/first" "$c/.snapshot/$first/folder/file"
 cp -a "$c/.snapshot/$(cat "$c/.fs/revision")" "$work/copy"
-is 2 "$(stat -c %h "$work/copy/link")" "the links in a copy of a snapshot"
+is "the links in a copy of a snapshot" "$(stat -c %h "$work/copy/link")" 2
 
 # Clients get it by name, and its size otherwise. Up to 1.5 MiB they always get it.
 at_c get /link --print-value-only | head -c -1 | cmp - "$work/second" || wrong "the value by its name"
-is "concordfs: large value of 12345678 bytes; get this key by its name" "$(at_c get /moved/ --prefix --print-value-only)" "a range"
+is "a range" "$(at_c get /moved/ --prefix --print-value-only)" "concordfs: large value of 12345678 bytes; get this key by its name"
 head -c 1500000 "$work/first" >"$a/medium"
 at_c get /medium --prefix --print-value-only | head -c -1 | cmp - "$a/medium" || wrong "a value of 1.5 MB in a range"
 
@@ -34,20 +34,20 @@ patch "$b/link" won 0
 exec 7>&-
 patch "$work/second" lost 0
 silent "the conflict" cmp "$work/second" "$a"/.fs/conflicts/*
-is won "$(head -c 3 "$a/link")" "the file after the conflict"
+is "the file after the conflict" "$(head -c 3 "$a/link")" won
 
 # The quota is a tenth of the disk, in whole GiB, and at least 2.
 quota=$(stat -f -c '%b %S' "$work" | awk '{ gib = int($1 * $2 / 10 / 2^30); printf "%.0f\n", (gib < 2 ? 2 : gib) * 2^30 }')
 until [ "$(($(stat -f -c '%b * %S' "$b")))" = "$quota" ]; do sleep 0.1; done
 
 truncate -s 1G "$a/sparse"
-is 1073741824 "$(stat -c %s "$b/sparse")" "the largest file"
+is "the largest file" "$(stat -c %s "$b/sparse")" 1073741824
 ends 1 truncate -s +1 "$a/sparse"
 ends 0 at_c put .concordfs/config/quota 30000000
 sleep 0.2       # a mount keeps the settings for 50 ms
 ends 1 dd if=/dev/zero of="$a/medium" bs=1M count=40
 grep -q 'error writing.*No space' "$work/err" || wrong "the write above the quota: $(cat "$work/err")"
-is 1500000 "$(stat -c %s "$b/medium")" "the file that was not replaced"
+is "the file that was not replaced" "$(stat -c %s "$b/medium")" 1500000
 until [ "$(stat -f -c %a "$b")" -gt 3800 ]; do sleep 0.1; done      # the pieces of the refused file go
 silent "a file that fits without history" cp "$work/first" "$b/again"
 
@@ -56,7 +56,7 @@ ends 0 "$program" snapshot restore --data "$data" "$work/backup"
 start_mount
 silent "the restored file" cmp "$a/link" "$mnt/moved/file"
 echo short >"$mnt/link"
-is short "$(cat "$mnt/moved/file")" "the restored link"
+is "the restored link" "$(cat "$mnt/moved/file")" short
 
 head -c 3000000 /dev/urandom >"$work/long"
 cp "$work/long" "$mnt/long"

@@ -18,7 +18,7 @@ for host in $hosts; do
     jobs="$jobs $!"
 done
 await "flock has failed"
-is 60 "$(cat "$b/count")" "the count under flock"
+is "the count under flock" "$(cat "$b/count")" 60
 
 jobs=
 for host in $hosts; do
@@ -26,7 +26,7 @@ for host in $hosts; do
     jobs="$jobs $!"
 done
 await "lockf has failed"
-is 210 "$(cat "$c/count")" "the count under POSIX locks"
+is "the count under POSIX locks" "$(cat "$c/count")" 210
 
 exec 7<"$a/lock"
 flock -s 7
@@ -41,7 +41,7 @@ locker cross "$a/count" 1 2 "$work" >"$work/crossed" &
 jobs=$!
 other=$(locker cross "$b/count" 2 1 "$work")
 await "a deadlock is not survived"
-is deadlock "$(echo "$other" | cat - "$work/crossed" | grep . | sort -u)" "two hosts that wait for each other"
+is "two hosts that wait for each other" "$(echo "$other" | cat - "$work/crossed" | grep . | sort -u)" deadlock
 
 # inserts DATABASE: each host inserts, and $work/told gets a line for each row that was confirmed.
 inserts() {
@@ -55,16 +55,16 @@ inserts() {
         jobs="$jobs $!"
     done
     await "sqlite3 has failed"
-    is "ok $(wc -l <"$work/told")" "$(sqlite3 "$c/$1" 'pragma integrity_check; select count(*) from t' | xargs)" "the rows of $1"
+    is "the rows of $1" "$(sqlite3 "$c/$1" 'pragma integrity_check; select count(*) from t' | xargs)" "ok $(wc -l <"$work/told")"
     figure "$1: rows of the hosts: $(sort "$work/told" | uniq -c | xargs)"
 }
 sqlite3 "$a/journal.db" 'create table t (x)'
 inserts journal.db
-is $((${FULL:+1}15 * 6)) "$(wc -l <"$work/told")" "the confirmed rows with a journal"
+is "the confirmed rows with a journal" "$(wc -l <"$work/told")" $((${FULL:+1}15 * 6))
 
 sqlite3 "$a/wal.db" 'pragma journal_mode=wal; create table t (x)' >/dev/null
 sqlite3 "$a/wal.db" 'select * from t' ".system sqlite3 $b/wal.db 'insert into t values (1)' || echo refused" >"$work/out" 2>&1
 grep -q refused "$work/out" || wrong "a second host has opened a database in WAL mode"
 inserts wal.db
-is "" "$(grep -h 'was changed meanwhile' "$work"/?/log)" "saves on an old version"
+is "saves on an old version" "$(grep -h 'was changed meanwhile' "$work"/?/log)" ""
 finish

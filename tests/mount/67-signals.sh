@@ -16,7 +16,7 @@ for _ in range(100):
     assert ctypes.CDLL(None).fsync(file) == 0
 signal.setitimer(signal.ITIMER_REAL, 0)" "$(at a)/serves"
 kill_hosts b c
-is "EINTR after SIGINT" "$(python3 -c "
+is "the end of the call" "$(python3 -c "
 import ctypes, errno, signal, sys, threading
 sent = []
 def send(number):
@@ -29,5 +29,5 @@ signal.signal(signal.SIGINT, lambda *_: None)
 access = ctypes.CDLL(None, use_errno=True).access
 threading.Timer(0.5, send, [signal.SIGUSR1]).start()
 access(sys.argv[1].encode(), 0)
-print(errno.errorcode[ctypes.get_errno()], 'after', sent[-1])" "$(at a)/serves")" "the end of the call"
+print(errno.errorcode[ctypes.get_errno()], 'after', sent[-1])" "$(at a)/serves")" "EINTR after SIGINT"
 finish

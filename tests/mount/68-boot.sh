@@ -26,13 +26,13 @@ network_up() {
 
 ends 0 from_fstab -f -v "$mnt"
 [ ! -e "$data/identity" ] || wrong "mount -f has started a member"
-refuses "unknown mount option" from_fstab -o odd "$mnt"
-refuses "does not resolve" from_fstab "$mnt"
+fails_with "unknown mount option" from_fstab -o odd "$mnt"
+fails_with "does not resolve" from_fstab "$mnt"
 network_up
 ends 0 from_fstab -s -o odd "$mnt"
 ends 0 from_fstab -a
 cp /bin/true "$mnt/program"
-refuses "denied" env "$mnt/program"
+fails_with "denied" env "$mnt/program"
 findmnt -no OPTIONS "$mnt" | grep -qw sync || wrong "the mount is not synchronous"
 kill -HUP "$(cat "$data/lock")"
 ends 0 "$program" health --timeout 1m "$mnt"
@@ -42,7 +42,7 @@ ends 0 "$program" umount "$mnt"
 ip address del 192.0.2.1/32 dev lo
 ends 0 from_fstab -a
 silent "a file without the network" cmp /bin/true "$mnt/program"
-is 2 "$(grep -c "waiting for this host's address" "$data/log")" "what is waited for"
+is "what is waited for" "$(grep -c "waiting for this host's address" "$data/log")" 2
 network_up
 until [ "$(grep -c 'this host has the address' "$data/log")" = 2 ]; do sleep 0.1; done
 ends 0 "$program" health --timeout 1m --endpoints 192.0.2.1:2379

@@ -22,10 +22,10 @@ serves_around_bad_sectors() {
     damage "$work/values" "$work/3"
     mount -o loop "$work/image" "$work/disk"
     start_mount
-    refuses "input/output error" cat "$mnt/small-0600"
+    fails_with "input/output error" cat "$mnt/small-0600"
     grep -q "\"$table\"; the rest is served.*concordfs rebuild" "$log" || wrong "the log does not name the table"
     silent "a file in the rest of the table" cmp "$work/small-1100" "$mnt/small-1100"
-    refuses "input/output error" cat "$mnt/3"
+    fails_with "input/output error" cat "$mnt/3"
     grep -q "\"$values\"; the rest is served" "$log" || wrong "the log does not name the value file"
     silent "a file in the rest of the value file" cmp "$work/6" "$mnt/6"
     silent "a save" cp "$work/1" "$mnt/new"
@@ -47,7 +47,7 @@ start_mount
 fill_store
 start_mount
 truncate -s 900K "$table"
-refuses "connect" cat "$mnt/small-1100"
+fails_with "connect" cat "$mnt/small-1100"
 wait "$daemon" || true
 grep -q "\"$table\", so this member ends" "$log" || wrong "the log does not say why it ends"
 
@@ -67,7 +67,7 @@ for kind in ext4 btrfs xfs; do
     dd if=/dev/zero of="$work/disk/filler-rest" bs=4k 2>/dev/null || true
     sync -f "$work/disk"
     for number in 1 2 3; do cp "$work/1" "$mnt/$number" 2>/dev/null || true; done
-    is before "$(cat "$mnt/file")" "a file on full $kind"
+    is "a file on full $kind" "$(cat "$mnt/file")" before
     rm "$work"/disk/filler-*
     until cp "$work/1" "$mnt/file" 2>/dev/null; do sleep 0.2; done
     kill_mount

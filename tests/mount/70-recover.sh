@@ -9,7 +9,7 @@ comes_up() {
     until_serves "$1" "$(now_ms)"
 }
 comes_back() {
-    "$program" member invite --data "$(data_of a)" --replace b | "$program" rejoin --data "$(data_of b)" || fail "b does not rejoin"
+    "$program" member invite --data "$(data_of a)" --replace b | "$program" rejoin --data "$(data_of b)" || keep_and_die "b does not rejoin"
     comes_up b
 }
 # A copy of the image has what has reached the device. One that was made during a write is no state of the device: repeat it.
@@ -29,10 +29,10 @@ recover() {
     comes_up a
     comes_back
     for host in a b; do
-        is "$before" "$(numbers $host)" "the inode numbers on $host"
-        is old "$(cat "$(at $host)/.snapshot/$old/file")" "the history on $host"
+        is "the inode numbers on $host" "$(numbers $host)" "$before"
+        is "the history on $host" "$(cat "$(at $host)/.snapshot/$old/file")" old
     done
-    is unsaved "$(cat "$(at b)"/.fs/conflicts/*)" "what b could not save"
+    is "what b could not save" "$(cat "$(at b)"/.fs/conflicts/*)" unsaved
 }
 
 form
@@ -45,7 +45,7 @@ import os, sys
 mine = os.open(sys.argv[1], os.O_WRONLY)
 os.write(mine, b'unsaved')
 open(sys.argv[2], 'w').write('theirs')
-os.close(mine)" "$(at b)/other" "$(at a)/other" 2>/dev/null && fail "there was no conflict"
+os.close(mine)" "$(at b)/other" "$(at a)/other" 2>/dev/null && keep_and_die "there was no conflict"
 before=$(numbers a)
 kill_hosts a b c
 recover true
@@ -66,7 +66,7 @@ for kind in ext4 btrfs xfs; do
     kill_hosts a b
     cut_power
     recover cut_power
-    is "$kind" "$(cat "$(at b)/link")" "the last save on $kind"
+    is "the last save on $kind" "$(cat "$(at b)/link")" "$kind"
     kill_hosts a b
     rm -f "$(data_of a)" "$work/disk/data/reserve"
     mv "$work/disk/data" "$(data_of a)"

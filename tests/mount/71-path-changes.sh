@@ -48,18 +48,18 @@ for change in by_mount by_rename by_link; do
     echo old >"$mnt/file"
     silent "a large file, $change" cp "$work/large" "$mnt/large"
     make_conflict
-    is "$data" "$(status_of data)" "the folder in the status, $change"
+    is "the folder in the status, $change" "$(status_of data)" "$data"
     "$program" status --data "$own" | grep -qxF "data: $resolved" || wrong "the status command does not name the folder, $change"
     ends 0 "$program" snapshot save --data "$own" "$work/backup"
     ends 0 "$program" stop --data "$own"
-    is "$before" "$(fingerprint "$data")" "the other folder, $change"
+    is "the other folder, $change" "$(fingerprint "$data")" "$before"
     [ ! -e "$own/sock" ] || wrong "the member's socket stays, $change"
     ! grep /proc/self "$own/log" || wrong "the log shows a route, $change"
 
     ends 0 "$program" mount --data "$own" "$mnt"
     daemon=$(cat "$own/lock")
     silent "the large file after a restart, $change" cmp "$work/large" "$mnt/large"
-    is unsaved "$(cat "$mnt"/.fs/conflicts/*)" "the conflict, $change"
+    is "the conflict, $change" "$(cat "$mnt"/.fs/conflicts/*)" unsaved
     ends 0 "$program" umount "$mnt"
     daemon=
     umount -l "$work/own"

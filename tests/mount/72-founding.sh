@@ -13,8 +13,8 @@ mount -t tmpfs tmpfs /var/lib
 
 founds() { # DATA
     ends 0 "$program" mount --data "$1" "$mnt"
-    is "concordfs: created a new cluster of one member, data in \"$1\"" "$(cat "$work/err")" "the report"
-    is 1 "$(grep -c 'created a new cluster' "$1/log")" "reports in the log"
+    is "the report" "$(cat "$work/err")" "concordfs: created a new cluster of one member, data in \"$1\""
+    is "reports in the log" "$(grep -c 'created a new cluster' "$1/log")" 1
     ends 0 "$program" umount "$mnt"
 }
 starts_again() { # DATA
@@ -24,7 +24,7 @@ starts_again() { # DATA
 is_refused() { # TEXT DATA OPTION..
     text=$1 folder=$2
     shift 2
-    refuses "$text" "$program" mount --data "$folder" "$@" "$mnt"
+    fails_with "$text" "$program" mount --data "$folder" "$@" "$mnt"
     [ ! -e "$folder/identity" ] || wrong "$folder has become a member"
     ! is_mounted || die "mounted in spite of: $text"
 }
@@ -44,7 +44,7 @@ for place in "$work/late\\040disk/" "$work/link"; do
     is_refused "not mounted" "$work/late disk/a/b"
     is_refused "not mounted" "$work/link/a" --name a --cluster a=127.0.0.1:1,b=127.0.0.1:2
     is_refused "not mounted" "$work/link" --listen 127.0.0.1:1 --join 127.0.0.1:2
-    refuses "not mounted" "$program" snapshot restore --data "$work/link/a" "$work/backup"
+    fails_with "not mounted" "$program" snapshot restore --data "$work/link/a" "$work/backup"
     silent "the bare mount point" ls -A "$work/late disk"
     mount -t tmpfs tmpfs "$work/late disk"
     founds "$work/link/a"
@@ -65,7 +65,7 @@ wait "$restore" 2>/dev/null || true
 exec 7>&-
 for remains in "$work/failed" "$work/killed"; do
     is_refused "restore.*did not finish" "$remains"
-    refuses "restore.*did not finish" "$program" serve --data "$remains"
+    fails_with "restore.*did not finish" "$program" serve --data "$remains"
     ends 0 "$program" snapshot restore --data "$remains" "$work/backup"
     starts_again "$remains"
 done
@@ -75,12 +75,12 @@ lost=$work/lost
 keeps_its_data() { # WHAT-IS-FOUND
     is_refused "no file .identity. but holds $1.*put the file back" "$lost"
     is_refused "$1" "$lost" --listen 127.0.0.1:1 --join 127.0.0.1:2
-    refuses "$1" "$program" snapshot restore --data "$lost" "$work/backup"
+    fails_with "$1" "$program" snapshot restore --data "$lost" "$work/backup"
     ends 78 env CONCORDFS_SUPERVISED=1 "$program" serve --data "$lost"
 }
 has_its_data() {
     ends 0 "$program" mount --data "$lost" "$mnt"
-    is precious "$(cat "$mnt/file")" "the file"
+    is "the file" "$(cat "$mnt/file")" precious
     ends 0 "$program" umount "$mnt"
 }
 ends 0 "$program" mount --data "$lost" "$mnt"
@@ -92,7 +92,7 @@ has_its_data
 mkdir "$work/away"
 mv "$lost/identity" "$work/away"
 keeps_its_data "the log of a member"
-refuses "put the file back" "$program" recover --yes --data "$lost"
+fails_with "put the file back" "$program" recover --yes --data "$lost"
 mv "$lost/wal/seal" "$work/away"
 echo damage >"$lost/wal/seal"
 keeps_its_data "a log that cannot be read"
@@ -105,7 +105,7 @@ mv "$work/away/CURRENT" "$lost/store"
 mv "$lost/store" "$lost/store-1"
 keeps_its_data "a store from another member"
 mv "$work/away/identity" "$work/away/wal" "$lost"
-refuses "current. is missing.*store-1" "$program" mount --data "$lost" "$mnt"
+fails_with "current. is missing.*store-1" "$program" mount --data "$lost" "$mnt"
 mv "$lost/store-1" "$lost/store"
 rm -f "$lost/options" "$lost/key" "$lost/generations"
 has_its_data
@@ -144,17 +144,17 @@ for file in store/shop/orders store/000003.log copies/2025/tax.pdf wal/0001 disc
     echo mine >"$work/used/$file"
     is_refused "$file.*did not write" "$work/used"
     is_refused "$file.*did not write" "$work/used" --listen 127.0.0.1:1 --join 127.0.0.1:2
-    refuses "$file.*did not write" "$program" snapshot restore --data "$work/used" "$work/backup"
-    is mine "$(find "$work/used" -type f -exec cat {} +)" "the content beside $file"
+    fails_with "$file.*did not write" "$program" snapshot restore --data "$work/used" "$work/backup"
+    is "the content beside $file" "$(find "$work/used" -type f -exec cat {} +)" mine
 done
 mv "$work/used/reserve" "$work/used/notes"
 founds "$work/used"
 mkdir -p "$work/used/copies"
 cp "$work/backup" "$work/used/copies"
-refuses "copies/backup.*did not write" "$program" mount --data "$work/used" "$mnt"
+fails_with "copies/backup.*did not write" "$program" mount --data "$work/used" "$mnt"
 ends 0 "$program" mount --data "$data" "$mnt"
-refuses "lies in the concordfs mount" "$program" snapshot restore --data "$mnt" "$work/backup"
-refuses "lies in the concordfs mount" "$program" serve --data "$work/mnt-link/a/b"
+fails_with "lies in the concordfs mount" "$program" snapshot restore --data "$mnt" "$work/backup"
+fails_with "lies in the concordfs mount" "$program" serve --data "$work/mnt-link/a/b"
 silent "the mount" ls "$mnt"
 ends 0 "$program" umount "$mnt"
 
@@ -168,7 +168,7 @@ is_refused "no cluster of one.*mount $mnt" "$work/joiner"
 
 # The default data folder is used for a configured mount point only if it is named.
 cp -a "$data" /var/lib/concordfs
-refuses "belongs to the member in /etc/fstab" "$program" mount "$mnt"
+fails_with "belongs to the member in /etc/fstab" "$program" mount "$mnt"
 starts_again /var/lib/concordfs
 : >/etc/fstab
 
@@ -203,7 +203,7 @@ is_refused "belongs to the member in /etc/fstab" "$work/stray"
 # Refusals name a remedy.
 for part in wal store; do
     mv "$data/$part" "$work/away"
-    refuses "put it back, or restore a backup" "$program" serve --data "$data"
+    fails_with "put it back, or restore a backup" "$program" serve --data "$data"
     mv "$work/away/$part" "$data"
 done
 cp "$program" /var/lib/program
@@ -211,5 +211,5 @@ chown -R 4321 /var/lib/concordfs
 ends 0 "$program" serve --data /var/lib/concordfs
 grep -q 'warning.*chown -R 4321' "$work/err" || wrong "root is not warned of another user's folder"
 ends 0 "$program" stop --data /var/lib/concordfs
-refuses "chown -R 4321" setpriv --reuid 4321 --regid 4321 --clear-groups /var/lib/program serve --data /var/lib/concordfs
+fails_with "chown -R 4321" setpriv --reuid 4321 --regid 4321 --clear-groups /var/lib/program serve --data /var/lib/concordfs
 finish

@@ -7,10 +7,10 @@
 ends_by_itself() { # HOST STATUS
     got=0
     wait "$(pid_of "$1")" || got=$?
-    is "$2" "$got" "the exit status of $1"
+    is "the exit status of $1" "$got" "$2"
     gives_errors "$1"
 }
-gives_errors() { refuses "not connected" dd if=/dev/null of="$(at "$1")/saved"; }
+gives_errors() { fails_with "not connected" dd if=/dev/null of="$(at "$1")/saved"; }
 is_bare() {
     ! grep -q " $(at "$1") " /proc/self/mountinfo || wrong "$1 is still mounted"
     silent "the folder below the mount of $1" ls -A "$(at "$1")"
@@ -24,7 +24,7 @@ form
 
 # Its connection is aborted: a forced unmount fails, because the mount is in use.
 exec 7<"$(at c)"
-refuses busy umount -f "$(at c)"
+fails_with busy umount -f "$(at c)"
 ends_by_itself c 0
 exec 7<&-
 comes_up c
@@ -33,11 +33,11 @@ comes_up c
 ends 0 "$program" member remove --data "$(data_of a)" c
 ends_by_itself c 4
 grep -q "concordfs umount $(at c)" "$work/c/log" || wrong "the log does not say how to remove the mount"
-refuses '"log" in its data folder' "$program" status "$(at c)"
+fails_with '"log" in its data folder' "$program" status "$(at c)"
 ends 4 "$program" mount --data "$(data_of c)" "$(at c)"
 gives_errors c
 silent "the list of conflicts" "$program" conflicts --data "$(data_of c)"
-"$program" member invite --data "$(data_of a)" | "$program" rejoin --data "$(data_of c)" >/dev/null || fail "c does not rejoin"
+"$program" member invite --data "$(data_of a)" | "$program" rejoin --data "$(data_of c)" >/dev/null || keep_and_die "c does not rejoin"
 comes_up c
 ends 0 "$program" stop --data "$(data_of c)"
 is_bare c
@@ -65,7 +65,7 @@ start_mount
 while date | dd of="$mnt/file" conv=fsync 2>/dev/null && kill -0 "$daemon" 2>/dev/null; do :; done
 wait "$daemon" && wrong "a member whose disk failed ended with status 0"
 daemon=
-refuses "not connected" dd if=/dev/null of="$mnt/saved"
+fails_with "not connected" dd if=/dev/null of="$mnt/saved"
 MOUNT_ENV=
 # Without --data, as the member of the default folder and with no other mount in view.
 # shellcheck disable=SC2016

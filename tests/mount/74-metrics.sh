@@ -29,8 +29,8 @@ names=$(grep -oE '\b(etcd|concordfs|grpc|process)_[a-z_]+' "$SRCDIR/contrib/moni
 for name in $names; do
     grep -q "^${name}[ {]" "$work/metrics" || wrong "an alert uses $name, which is not exported"
 done
-is 4 "$(total etcd_network_active_peers)" "connections of a and b"
-is 0 "$(total concordfs_history_cut_short)" "a complete history"
+is "connections of a and b" "$(total etcd_network_active_peers)" 4
+is "a complete history" "$(total concordfs_history_cut_short)" 0
 
 # A value of 100,000 bytes goes in and out through gRPC, and to the other members.
 value=$(head -c 100000 /dev/zero | tr '\0' x)
@@ -38,7 +38,7 @@ endpoint=unix:$(data_of a)/sock
 "$program" put --endpoints "$endpoint" /large "$value" >"$work/out"
 "$program" get --endpoints "$endpoint" /large >"$work/out"
 for direction in received sent; do
-    is 100 $(($(total "etcd_network_client_grpc_${direction}_bytes_total") / 1000)) "kB $direction"
+    is "kB $direction" $(($(total "etcd_network_client_grpc_${direction}_bytes_total") / 1000)) 100
     reaches "etcd_network_peer_${direction}_bytes_total" 100000
 done
 reaches etcd_network_peer_round_trip_time_seconds_count 1
@@ -47,7 +47,7 @@ reaches concordfs_history_age_seconds 1
 changes='concordfs_mount_request_duration_seconds_count{operation="change"}'
 before=$(total "$changes")
 "$program" put --data "$(data_of a)" /edited 0123456789 >"$work/out"
-is "$before" "$(total "$changes")" "changes through the mounts after a put"
+is "changes through the mounts after a put" "$(total "$changes")" "$before"
 mkdir "$(at a)/folder"
 reaches "$changes" $((before + 1))
 
@@ -61,17 +61,17 @@ put /edited theirs
 printf XX >&3
 exec 3>&-
 ends 1 wait "$writer"
-is 1 "$(total 'concordfs_mount_conflicts ')" "conflicts"
-is 1 "$(total concordfs_mount_conflicts_created_total)" "created conflicts"
+is "conflicts" "$(total 'concordfs_mount_conflicts ')" 1
+is "created conflicts" "$(total concordfs_mount_conflicts_created_total)" 1
 
 # Each member warns once, however many compactions the quota needs.
 put .concordfs/config/quota 1048576
 for _ in $(seq 30); do put /large "$value"; done
 reaches 'concordfs_history_cut_short{reason="quota"}' 2
 warning='history is cut short to .* instead of 30 d, because the quota .* raise it'
-for host in a b; do is 1 "$(grep -c "$warning" "$work/$host/log")" "warnings of $host"; done
+for host in a b; do is "warnings of $host" "$(grep -c "$warning" "$work/$host/log")" 1; done
 
-is 0 "$(total concordfs_quota_full)" "a quota that history has filled"
+is "a quota that history has filled" "$(total concordfs_quota_full)" 0
 key=0
 for size in 100000 10000 1000 100; do
     while put "/fill$key" "$(head -c "$size" /dev/zero | tr '\0' x)" 2>"$work/err"; do

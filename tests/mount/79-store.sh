@@ -14,20 +14,12 @@ on() { # HOST COMMAND ARGUMENT..
     shift 2
     "$program" "$command" --data "$member" "$@"
 }
-eventually() { # TEXT COMMAND..
-    text=$1 began=$(now_ms)
-    shift
-    until "$@" 2>/dev/null; do
-        [ $(($(now_ms) - began)) -lt "$wait_ms" ] || fail "never: $text"
-        sleep 0.05
-    done
-}
 
 # shellcheck disable=SC2317
 has_pieces() { [ "$(on a get --prefix --keys-only .concordfs/piece/ | grep -c .)" -eq "$1" ]; }
 # shellcheck disable=SC2317
 has_level() { [ "$(on c status | sed -n 's/^level: //p')" -ge 4 ]; }
-eventually "the level rises" has_level
+until_true "the level rises" has_level
 
 # Open files that another host removes or replaces. The large one exceeds the memory for copies.
 head -c 40M /dev/urandom >"$work/large"
@@ -38,7 +30,7 @@ rm "$a/large"
 echo new >"$a/small"
 on b compact "$(cat "$b/.fs/revision")" >/dev/null
 cmp - "$work/large" <&7 || wrong "a removed file differs after a compaction"
-is old "$(cat <&8)" "a replaced file after a compaction"
+is "a replaced file after a compaction" "$(cat <&8)" old
 exec 7<&- 8<&-
 
 # A restart frees the chunks of its own unfinished rewrite, and not those of another host.
@@ -53,30 +45,30 @@ writer_c=$!
 exec 7>"$work/to-b" 8>"$work/to-c"
 cat "$work/part" >&7
 cat "$work/part" >&8
-eventually "both hosts upload" has_pieces 16
-is "found 0 leases" "$(on a lease list)" "the leases that a client sees"
+until_true "both hosts upload" has_pieces 16
+is "the leases that a client sees" "$(on a lease list)" "found 0 leases"
 kill_hosts c
 exec 8>&-
 wait "$writer_c" || true
 options="-o ro"
 start c 7>&-
-eventually "the restart frees its chunks" has_pieces 8
+until_true "the restart frees its chunks" has_pieces 8
 exec 7>&-
 wait "$writer_b" || wrong "the other host's save has failed"
 cmp "$a/of-b" "$work/part" || wrong "the other host's file differs"
-is old "$(cat "$a/of-c")" "the file that the killed host was rewriting"
+is "the file that the killed host was rewriting" "$(cat "$a/of-c")" old
 
 ln -s v1 "$a/current"
-eventually "the read-only mount serves" test -L "$c/current"
-is v1 "$(readlink "$c/current")" "a link on a read-only mount"
+until_true "the read-only mount serves" test -L "$c/current"
+is "a link on a read-only mount" "$(readlink "$c/current")" v1
 on a put /current v2 >/dev/null
-is v2 "$(readlink "$c/current")" "a link on a read-only mount after a put"
+is "a link on a read-only mount after a put" "$(readlink "$c/current")" v2
 
 # The quota is lowered to less than the files take, reserve included.
 cp "$work/part" "$a/more"
 on a put .concordfs/config/quota 1048576 >/dev/null
-refuses "no space" cp "$work/part" "$a/refused"
-is new "$(flock -s "$b/small" cat "$b/small")" "reading under a lock with a full quota"
+fails_with "no space" cp "$work/part" "$a/refused"
+is "reading under a lock with a full quota" "$(flock -s "$b/small" cat "$b/small")" new
 ends 1 flock "$a/small" flock -n "$b/small" true
 ends 0 flock "$b/small" rm "$b/more"
 finish

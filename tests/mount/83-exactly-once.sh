@@ -22,7 +22,7 @@ export FLEET CONCORDFS
 printf '#!/bin/sh\n[ "$1" != mount ] || { shift; set -- mount -o timeo=200s "$@"; }\nexec %s "$@"\n' \
     "'$program'" >"$CONCORDFS"
 chmod +x "$CONCORDFS"
-fleet() { sh "$SRCDIR/contrib/fleet" "$@" >>"$log" 2>&1 </dev/null || fail "contrib/fleet $*"; }
+fleet() { sh "$SRCDIR/contrib/fleet" "$@" >>"$log" 2>&1 </dev/null || keep_and_die "contrib/fleet $*"; }
 
 end() {
     status_of_test=$1
@@ -34,10 +34,6 @@ end() {
     clean_up "$status_of_test"
 }
 trap 'end $?' EXIT
-fail() {
-    KEEP=1
-    die "$*"
-}
 
 at() { echo "$FLEET/$1"; }
 data_of() { echo "$FLEET/.fleet/$1"; }
@@ -47,7 +43,7 @@ other_leads() {
     victim=$(leader) tries=0
     while [ "$victim" = c ] || [ -z "$victim" ]; do
         tries=$((tries + 1))
-        [ "$tries" -lt 100 ] || fail "neither a nor b leads"
+        [ "$tries" -lt 100 ] || keep_and_die "neither a nor b leads"
         "$program" member --data "$(data_of a)" transfer a >/dev/null 2>&1 || sleep 0.1
         victim=$(leader)
     done
@@ -57,7 +53,7 @@ all_serve() {
     for host in $hosts; do
         until timeout -s KILL 3 ls "$(at "$host")" >/dev/null 2>&1; do
             tries=$((tries + 1))
-            [ "$tries" -lt 300 ] || fail "$host does not serve"
+            [ "$tries" -lt 300 ] || keep_and_die "$host does not serve"
             sleep 0.1
         done
     done
@@ -69,10 +65,10 @@ until_more() { # TEXT: each of the writers has gone on, twice
     tries=0
     until all_notes | paste "$work/before" - |
         awk 'NF != 2 || $2 < $1 + 2 { behind = 1 } END { exit behind }'; do
-        kill -0 "$writers" 2>/dev/null || fail "$1: the writers ended: $(cat "$work/said")"
-        kill -0 "$putter" 2>/dev/null || fail "$1: plain puts: $(cat "$puts")"
+        kill -0 "$writers" 2>/dev/null || keep_and_die "$1: the writers ended: $(cat "$work/said")"
+        kill -0 "$putter" 2>/dev/null || keep_and_die "$1: plain puts: $(cat "$puts")"
         tries=$((tries + 1))
-        [ "$tries" -lt 1200 ] || fail "$1: saves do not go on"
+        [ "$tries" -lt 1200 ] || keep_and_die "$1: saves do not go on"
         sleep 0.05
     done
 }
@@ -94,7 +90,7 @@ both_start() {
     fleet start a &
     starting=$!
     fleet start b
-    wait "$starting" || fail "a does not start"
+    wait "$starting" || keep_and_die "a does not start"
 }
 
 # --- plain puts: NAME of what happens meanwhile ---
@@ -143,7 +139,7 @@ deafen_c() { # WORD..: until a has something of each that c has not heard of
         [ "$untold" = no ] || break
         fleet heal
         tries=$((tries + 1))
-        [ "$tries" -lt 100 ] || fail "c is told of everything"
+        [ "$tries" -lt 100 ] || keep_and_die "c is told of everything"
         until_more "before c is deaf"
     done
 }
@@ -217,9 +213,9 @@ put_more_than_is_kept() { # INDEX
     tries=0
     until [ "$(marked_by a)" -gt $(($1 + 2500)) ] && [ "$(marked_by b)" -gt $(($1 + 2500)) ]; do
         tries=$((tries + 1))
-        [ "$tries" -le 40 ] || fail "the others keep their logs"
+        [ "$tries" -le 40 ] || keep_and_die "the others keep their logs"
         "$BUILDDIR/tests/script/many" "$(data_of a)" 1500 16000 /many >"$work/many" 2>&1 ||
-            fail "$(cat "$work/many")"
+            keep_and_die "$(cat "$work/many")"
     done
 }
 applied_by_a() { awk '$1 == "applied:" { print $2 }' "$(at a)/.fs/status"; }
@@ -257,7 +253,7 @@ for host in $hosts; do
     for worker in $(seq 0 $((workers - 1))); do
         echo "$worker $(awk '{ print $1 + 0 }' "$notes.$worker")"
     done | diff - "$work/found" >"$work/verdict" || wrong "the log on $host: $(cat "$work/verdict")"
-    is log "$(ls "$(at "$host")/once")" "what is left on $host"
+    is "what is left on $host" "$(ls "$(at "$host")/once")" log
 done
 figure "$(acknowledged) rounds, each call once; the leader killed $kills times"
 finish

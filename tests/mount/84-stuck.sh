@@ -11,15 +11,6 @@ end() {
 }
 trap 'end $?' EXIT
 
-until_true() { # TEXT COMMAND..
-    text=$1 tries=0
-    shift
-    until "$@"; do
-        tries=$((tries + 1))
-        [ "$tries" -lt 1000 ] || die "$text"
-        sleep 0.01
-    done
-}
 # D, R .. of each of its threads; nothing once it has ended.
 states() {
     for task in "/proc/$1/task"/*; do
@@ -28,7 +19,6 @@ states() {
 }
 waits_in_the_kernel() { states "$1" | grep -q D; }
 is_dead() { ! states "$1" | grep -q '[RS]'; }
-has_ended() { [ "$(states "$1" | paste -sd '')" = Z ] || [ -z "$(states "$1")" ]; }
 
 MOUNT_ENV="STALL=$STALL LD_PRELOAD=$library ASAN_OPTIONS=verify_asan_link_order=0"
 start_mount
@@ -41,31 +31,31 @@ cat "$mnt/d/known" >"$work/out"
 : >"$STALL.notes"
 "$program" del --data "$data" /d/known >"$work/removed" 2>&1 &
 remover=$!
-until_true "no name is forgotten" [ -e "$STALL.note" ]
+until_true "a name is forgotten" [ -e "$STALL.note" ]
 
 # A request holds the directory's lock, and will not be answered.
 : >"$STALL.answers"
 (cd "$mnt/d" && exec mkdir new) >"$work/made" 2>&1 &
 maker=$!
-until_true "no folder is made" [ -e "$STALL.answer" ]
+until_true "a folder is made" [ -e "$STALL.answer" ]
 rm "$STALL.notes"
-until_true "nothing waits for the lock of the directory" waits_in_the_kernel "$daemon"
+until_true "a thread waits for the lock of the directory" waits_in_the_kernel "$daemon"
 
 killed=$daemon daemon=
 kill -9 "$killed"
-until_true "kill -9 kills nothing" is_dead "$killed"
+until_true "kill -9 stops all threads" is_dead "$killed"
 if has_ended "$killed"; then
     say "this kernel lets go by itself"
 else
     kill -0 "$maker" 2>/dev/null || wrong "whoever uses the mount does not wait"
 fi
 start_mount
-until_true "the killed daemon is still there" has_ended "$killed"
+until_true "the killed daemon ends" has_ended "$killed"
 status=0
 wait "$maker" || status=$?
 [ "$status" != 0 ] || wrong "a folder was made, as somebody was told"
 [ -d "$mnt/d/new" ] || wrong "it was made, and has gone"
 [ ! -e "$mnt/d/known" ] || wrong "what was removed is back"
 echo 2 >"$mnt/d/known"
-is 2 "$(cat "$mnt/d/known")" "a file in that directory"
+is "a file in that directory" "$(cat "$mnt/d/known")" 2
 finish

@@ -50,17 +50,17 @@ for propagation in private shared; do
     start_mount
     first=$(mounts)
     replace "$propagation"
-    is "$first" "$(mounts)" "the line in /proc/mounts, $propagation"
+    is "the line in /proc/mounts, $propagation" "$(mounts)" "$first"
     [ "$propagation" = private ] || [ -s "$peer/mnt/shared-1" ] || wrong "the other place does not show it"
     stop_mount
-    is "" "$(ls "$mnt")" "the folder below, $propagation"
+    is "the folder below, $propagation" "$(ls "$mnt")" ""
 done
 
 # An older kernel: the dead mount stays below the new one, and goes with it, however that is unmounted.
 MOUNT_ENV="LD_PRELOAD=$BUILDDIR/tests/mount/older.so ASAN_OPTIONS=verify_asan_link_order=0"
 start_mount
 replace older
-is 2 "$(mounts | wc -l)" "mounts by an older kernel"
+is "mounts by an older kernel" "$(mounts | wc -l)" 2
 stop_mount
 start_mount
 kill_mount
@@ -68,8 +68,8 @@ start_mount
 umount "$mnt"
 wait "$daemon" || wrong "the daemon ended with $?"
 daemon=
-is "" "$(mounts)" "mounts after umount(8)"
-is "" "$(ls "$mnt")" "the folder below, by an older kernel"
+is "mounts after umount(8)" "$(mounts)" ""
+is "the folder below, by an older kernel" "$(ls "$mnt")" ""
 # The command and the daemon that ends both remove the dead mount. To come second is no error.
 start_mount
 kill_mount
@@ -77,7 +77,7 @@ start_mount
 kill_mount
 # shellcheck disable=SC2086
 silent "umount that comes second" env $MOUNT_ENV DETACHED_BEFORE=1 "$program" umount "$mnt"
-is "" "$(mounts)" "mounts after it"
+is "mounts after it" "$(mounts)" ""
 MOUNT_ENV=
 
 # A second mount of the filesystem, as a container has one, keeps the member running. When it stops, it leaves alone
@@ -91,7 +91,7 @@ mount -t tmpfs other "$mnt"
 ends 0 "$program" stop --data "$data"
 wait "$daemon" || wrong "the daemon ended with $?"
 daemon=
-is other "$(mounts | cut -d ' ' -f 1)" "what was mounted in its place"
+is "what was mounted in its place" "$(mounts | cut -d ' ' -f 1)" other
 umount -l "$work/second" "$mnt"
 
 # Unmounted, by either command, and mounted at once.
@@ -101,5 +101,5 @@ for round in 1 2 3 4 5 6; do
     if [ $((round % 2)) = 0 ]; then umount "$mnt"; else "$program" umount "$mnt"; fi
 done
 start_mount
-is 6 "$(find "$mnt" -name 'large-*' -size +800k | wc -l)" "files of all rounds"
+is "files of all rounds" "$(find "$mnt" -name 'large-*' -size +800k | wc -l)" 6
 finish

@@ -22,22 +22,22 @@ for reader in $readers; do ! wait "$reader" || wrong "a strict read without a qu
 took=$(($(now_ms) - begun))
 [ "$took" -lt $((programs * 1000 / 2)) ] || wrong "$programs programs waited for each other: $took ms"
 
-refuses 'Read-only' mkdir "$mnt_a/new"
-refuses 'Read-only' rmdir "$mnt_a/folder"
-refuses 'Read-only' rm "$mnt_a/f1"
-refuses 'Read-only' mv "$mnt_a/f1" "$mnt_a/g"
-refuses 'Read-only' ln -s target "$mnt_a/link"
-refuses 'Read-only' touch "$mnt_a/f1"
-refuses 'Read-only' touch "$mnt_a/new"
-refuses 'timed out' cat "$mnt_a/f1"
-refuses 'timed out' ls "$mnt_a"
+fails_with 'Read-only' mkdir "$mnt_a/new"
+fails_with 'Read-only' rmdir "$mnt_a/folder"
+fails_with 'Read-only' rm "$mnt_a/f1"
+fails_with 'Read-only' mv "$mnt_a/f1" "$mnt_a/g"
+fails_with 'Read-only' ln -s target "$mnt_a/link"
+fails_with 'Read-only' touch "$mnt_a/f1"
+fails_with 'Read-only' touch "$mnt_a/new"
+fails_with 'timed out' cat "$mnt_a/f1"
+fails_with 'timed out' ls "$mnt_a"
 "$program" get --data "$(data_of a)" /f1 >"$work/got" 2>&1 && wrong "a read through the socket without a quorum"
-is "concordfs get: timed out" "$(cat "$work/got")" "what a read says"
+is "what a read says" "$(cat "$work/got")" "concordfs get: timed out"
 
 since=$(now_ms)
 start b
 until_serves a "$since"
-is 1 "$(cat "$mnt_a/f1")" "a file after the quorum came back"
+is "a file after the quorum came back" "$(cat "$mnt_a/f1")" 1
 mkdir "$mnt_a/new" || wrong "mkdir after the quorum came back"
 [ -d "$mnt_a/folder" ] || wrong "what could not be removed is gone"
 start c

@@ -20,17 +20,17 @@ own=$(field "$web" data)
 
 # The tree.
 same "$app" "$web"
-is "$(stat -c %i "$web/file") 2" "$(stat -c '%i %h' "$web/hard")" "a hard link"
-refuses denied as_nobody cat "$web/private"
+is "a hard link" "$(stat -c '%i %h' "$web/hard")" "$(stat -c %i "$web/file") 2"
+fails_with denied as_nobody cat "$web/private"
 if optional setfacl; then
     setfacl -m u:65534:r "$app/private"
     caught_up "$web"
-    is secret "$(as_nobody cat "$web/private")" "a file with an ACL"
+    is "a file with an ACL" "$(as_nobody cat "$web/private")" secret
 fi
 for change in "touch $web/new" "rm $web/file" "mkdir $web/new" "chmod 600 $web/file" "mv $web/file $web/new" \
     "truncate -s 0 $web/file" "mkdir $web/.snapshot/@pin"; do
     # shellcheck disable=SC2086
-    refuses "Read-only" $change
+    fails_with "Read-only" $change
 done
 ends 1 flock "$web/file" flock -n "$web/file" true
 ends 0 flock "$web/file" flock -n "$app/file" true
@@ -39,19 +39,19 @@ ends 0 flock "$web/file" flock -n "$app/file" true
 before=$(revision)
 "$(compiled inotify)" "$work/events" "$work/ready" "$web" &
 watcher=$!
-eventually "the watcher" test -e "$work/ready"
+until_true "the watcher" test -e "$work/ready"
 echo two >"$app/file"
 mv "$app/link" "$app/moved"
-eventually "inotify" grep -q "moved.*moved_to" "$work/events"
+until_true "inotify" grep -q "moved.*moved_to" "$work/events"
 grep -q "file.*modify" "$work/events" || wrong "no event of the file: $(cat "$work/events")"
 kill "$watcher"
 caught_up "$web"
 same "$app" "$web"
-is one "$(cat "$web/.snapshot/$before/file")" "a snapshot"
+is "a snapshot" "$(cat "$web/.snapshot/$before/file")" one
 timeout 60 grep -qE '"(file|hard)"' "$web/.fs/watch?rev=$((before + 1))" || wrong ".fs/watch"
 
 # Commands.
-is two "$("$program" get --data "$web" --print-value-only /app/file)" "get"
+is "get" "$("$program" get --data "$web" --print-value-only /app/file)" two
 ends 3 "$program" get --data "$web" /app2/file
 ends 0 "$program" ls --data "$web" /app/
 says moved
@@ -61,7 +61,7 @@ ends 0 "$program" log "$web"
 says moved
 for command in "put /app/x y" "compact 2" "watch /app/" "lease list" "member list"; do
     # shellcheck disable=SC2086
-    refuses "run the command on a member" "$program" $command --data "$web"
+    fails_with "run the command on a member" "$program" $command --data "$web"
 done
 ends 0 "$program" status --json "$web"
 python3 -c 'import json, sys; s = json.load(sys.stdin); assert s["role"] == "client" and s["age_s"] < 60' <"$work/out" ||
@@ -72,20 +72,20 @@ says "^healthy: revision"
 # Several mounts, and their folders.
 mount_client "$work/strict" --join "$invitation" -o reads=strict,prefix=/app/dir/
 [ "$own" != "$(field "$work/strict" data)" ] || wrong "two mounts have one folder"
-is 700 "$(stat -c %a "$own")" "the mode of the data folder"
+is "the mode of the data folder" "$(stat -c %a "$own")" 700
 for i in $(seq 20); do
     echo "$i" >"$app/dir/count"
-    is "$i" "$(cat "$work/strict/count")" "a strict read"
+    is "a strict read" "$(cat "$work/strict/count")" "$i"
 done
 ends 0 "$program" stop "$work/strict"
 mkdir "$work/other"
-refuses "in use" "$program" mount --data "$own" "$work/other"
-refuses "not of a member" "$program" serve --data "$own"
-refuses "belongs to a member" "$program" mount --join "$invitation" --data "$data" "$work/other"
-refuses "for members" "$program" mount --listen 127.0.0.1:2380 "$work/strict"
-refuses "has the prefix" "$program" mount -o prefix=/app2/ "$work/strict"
-refuses "leave out --endpoints" "$program" mount --endpoints 127.0.0.1:1 "$work/strict"
-refuses "secret" "$program" mount --join "$(cat "$invitation")" "$work/other"
+fails_with "in use" "$program" mount --data "$own" "$work/other"
+fails_with "not of a member" "$program" serve --data "$own"
+fails_with "belongs to a member" "$program" mount --join "$invitation" --data "$data" "$work/other"
+fails_with "for members" "$program" mount --listen 127.0.0.1:2380 "$work/strict"
+fails_with "has the prefix" "$program" mount -o prefix=/app2/ "$work/strict"
+fails_with "leave out --endpoints" "$program" mount --endpoints 127.0.0.1:1 "$work/strict"
+fails_with "secret" "$program" mount --join "$(cat "$invitation")" "$work/other"
 [ ! -e /var/lib/concordfs ] || wrong "the member's default folder was made"
 
 # fstab, also when the invitation is gone.
@@ -101,7 +101,7 @@ for _ in first second; do
     note_client "$work/boot"
     rm -f "$work/once.inv" "$work/ran"
     date +%N >"$app/file"
-    eventually "on_change" test -e "$work/ran"
+    until_true "on_change" test -e "$work/ran"
     ends 0 "$program" umount "$work/boot"
 done
 umount /sbin
@@ -113,7 +113,7 @@ if optional fusermount3 && as_nobody test -x "$program" && mknod -m 666 /var/lib
     chown -R 65534 "$work/home"
     ends 0 as_nobody env -u XDG_STATE_HOME HOME="$work/home" "$program" mount --join - "$work/home/app" <"$invitation"
     echo "$work"/home/.local/state/concordfs-clients/* >>"$clients"
-    is "$(cat "$app/file")" "$(as_nobody cat "$work/home/app/file")" "an ordinary user's mount"
+    is "an ordinary user's mount" "$(as_nobody cat "$work/home/app/file")" "$(cat "$app/file")"
     ends 0 as_nobody "$program" health "$work/home/app"
     ends 0 as_nobody "$program" umount "$work/home/app"
 else
@@ -123,21 +123,21 @@ fi
 # The keys of clients are private once they must log in.
 concordfs put /app/key value >"$work/out"
 caught_up "$web"
-is 644 "$(stat -c %a "$web/key")" "a key"
+is "a key" "$(stat -c %a "$web/key")" 644
 concordfs put .concordfs/config/client_keys private >"$work/out"
 is_private() { [ "$(stat -c %a "$web/key")" = 600 ]; }
-eventually "a private key" is_private
+until_true "a private key" is_private
 
 # A failed command and a revocation need an operator. The files stay.
 touch "$work/broken"
 mount_client "$work/gone" --join "$invitation" --name gone --on-change "test ! -e $work/broken"
 is_unhealthy() { ! "$program" health "$work/gone" >"$work/health" && grep -q "$1" "$work/health"; }
-eventually "a failed command" is_unhealthy "alarm: the --on-change command failed with status 1"
+until_true "a failed command" is_unhealthy "alarm: the --on-change command failed with status 1"
 rm "$work/broken"
 ends 0 "$program" host retry "$work/gone"
-eventually "a repeated command" "$program" health "$work/gone"
+until_true "a repeated command" "$program" health "$work/gone"
 ends 0 "$program" host revoke gone --data "$mnt"
-eventually "a revocation" is_unhealthy "alarm: "
+until_true "a revocation" is_unhealthy "alarm: "
 same "$app" "$work/gone"
 ends 0 "$program" umount "$work/gone"
 
@@ -147,16 +147,16 @@ cp -a "$app" "$same_as"
 caught_up "$web"
 ends 0 "$program" umount "$web"
 stop_mount
-refuses "no local copy yet" "$program" mount --join "$invitation" "$work/other"
-refuses "no local copy yet" "$program" mount "$work/other"
+fails_with "no local copy yet" "$program" mount --join "$invitation" "$work/other"
+fails_with "no local copy yet" "$program" mount "$work/other"
 mount_client "$web"
 same "$same_as" "$web"
-is 600 "$(stat -c %a "$web/key")" "a private key after a boot"
-is_too_old() { ! "$program" health --max-age 1s "$web"; }
-eventually "an old copy" is_too_old
+is "a private key after a boot" "$(stat -c %a "$web/key")" 600
+is_too_old() { ! "$program" health --max-age 1s "$web" >"$work/out" 2>"$work/err"; }
+until_true "an old copy" is_too_old
 says "^unhealthy.*more than 1 s"
 ends 0 "$program" umount "$web"
 mount_client "$web" -o reads=strict,timeo=200ms
-refuses "timed out" cat "$web/file"
+fails_with "timed out" cat "$web/file"
 ends 0 "$program" umount "$web"
 finish

@@ -30,7 +30,7 @@ for round in 1 2 3; do
     }
     mount_client "$web" --data "$lossy" --join "$invitation"
     MOUNT_ENV=
-    eventually "a checkpoint" has_reached "$web" durable $(($(revision) + 5))
+    until_true "a checkpoint" has_reached "$web" durable $(($(revision) + 5))
     durable=$(field "$web" durable)
     kill_client "$web"
     touch "$work/enough"
@@ -40,7 +40,7 @@ for round in 1 2 3; do
     mount_client "$web" --data "$lossy"
     at=$(cat "$web/.fs/revision")
     [ "$at" -ge "$durable" ] || wrong "revision $at after a crash, but $durable was durable"
-    is "$(cat "$app/.snapshot/$at/a" "$app/.snapshot/$at/b")" "$(cat "$web/a" "$web/b")" "the files of revision $at"
+    is "the files of revision $at" "$(cat "$web/a" "$web/b")" "$(cat "$app/.snapshot/$at/a" "$app/.snapshot/$at/b")"
     ends 0 "$program" umount "$web"
     ip link set lo up
 done
@@ -63,38 +63,38 @@ exec 3<"$web/large" 4<"$web/small"
 ip link set lo up
 caught_up "$web"
 has_one_copy() { [ "$(find "$own" -name 'copy-*' | wc -l)" = 1 ]; }
-eventually "the old copy is removed" has_one_copy
-is 2 "$(grep -c 'fetched a new copy' "$own/log")" "seeds"
+until_true "the old copy is removed" has_one_copy
+is "seeds" "$(grep -c 'fetched a new copy' "$own/log")" 2
 same "$app" "$web"
 silent "a large file that is open" cmp "$work/large" - <&3
-is old "$(cat <&4)" "a small file that is open"
+is "a small file that is open" "$(cat <&4)" old
 exec 3<&- 4<&-
 
 # A full disk, also at boot.
 fill() { cat /dev/zero >>"$work/disk/filler" 2>/dev/null || true; }
-eventually "a checkpoint" has_reached "$web" durable "$(revision)"
+until_true "a checkpoint" has_reached "$web" durable "$(revision)"
 fill
 cp "$work/large" "$app/large"
 has_alarm() { ! "$program" health "$web" >"$work/health" && grep -q "alarm: .*$1" "$work/health"; }
-eventually "an alarm of the disk" has_alarm ""
-is new "$(cat "$web/small")" "a file on a full disk"
+until_true "an alarm of the disk" has_alarm ""
+is "a file on a full disk" "$(cat "$web/small")" new
 for _ in 1 2; do
     ends 0 "$program" umount "$web"
     fill
     mount_client "$web" --data "$own"
-    is new "$(cat "$web/small")" "a file after a boot on a full disk"
+    is "a file after a boot on a full disk" "$(cat "$web/small")" new
 done
 rm "$work/disk/filler"
 caught_up "$web"
 same "$app" "$web"
-eventually "health" "$program" health "$web"
+until_true "health" "$program" health "$web"
 
 # A file that is too large for the disk leaves nothing behind.
 head -c 30000000 /dev/urandom >"$app/huge"
-eventually "an alarm of the file" has_alarm "no space for a file"
+until_true "an alarm of the file" has_alarm "no space for a file"
 rm "$app/huge"
 caught_up "$web"
-eventually "health without that file" "$program" health "$web"
+until_true "health without that file" "$program" health "$web"
 
 # A damaged copy is fetched again.
 ends 0 "$program" umount "$web"
@@ -107,13 +107,13 @@ for file in "$own"/copy-?/*.ldb; do
     head -c 64 /dev/urandom | dd of="$file" bs=1 seek=$(($(stat -c %s "$file") / 2)) conv=notrunc 2>/dev/null
 done
 mount_client "$web" --data "$own"
-eventually "a copy with a damaged block is replaced" diff -r "$app" "$web"
+until_true "a copy with a damaged block is replaced" diff -r "$app" "$web"
 
-eventually "a checkpoint" has_reached "$web" durable "$(revision)"
+until_true "a checkpoint" has_reached "$web" durable "$(revision)"
 ends 0 "$program" umount "$web"
 truncate -s 1000 "$own"/copy-?/*.val
 mount_client "$web" --data "$own"
-eventually "a copy with a damaged value file is replaced" diff -r "$app" "$web"
+until_true "a copy with a damaged value file is replaced" diff -r "$app" "$web"
 
 # The space of replaced files returns when their history ends.
 mount_client "$work/roomy" --data "$work/roomy-data" --join "$invitation"
@@ -123,7 +123,7 @@ for _ in 1 2 3 4 5 6 7 8; do
     caught_up "$work/roomy"
 done
 is_collected() { [ "$(du -sm "$work/roomy-data" | cut -f 1)" -lt 120 ]; }
-eventually "value files are collected" is_collected
+until_true "value files are collected" is_collected
 same "$app" "$work/roomy"
 ends 0 "$program" umount "$work/roomy"
 cp "$work/large" "$app/large"
@@ -139,7 +139,7 @@ put /app/small first
 first=$(revision)
 put /app/only-first 1
 caught_up "$web"
-is firstfirst "$(cat "$web/small" "$web/.snapshot/$first/small")" "before the cluster goes back"
+is "before the cluster goes back" "$(cat "$web/small" "$web/.snapshot/$first/small")" firstfirst
 exec 3<"$web/small"
 stop_mount
 rm -r "$data"
@@ -147,15 +147,15 @@ mv "$work/earlier" "$data"
 ip link set lo down
 start_source 3<&-
 put /app/small other
-is "$first" "$(revision)" "the revision of the other value"
+is "the revision of the other value" "$(revision)" "$first"
 ip link set lo up
-eventually "an alarm of the source" has_alarm "adopt"
-is first "$(cat "$web/small")" "the copy stays"
+until_true "an alarm of the source" has_alarm "adopt"
+is "the copy stays" "$(cat "$web/small")" first
 ends 0 "$program" host adopt "$web"
-eventually "health after adoption" "$program" health "$web"
-is "$first" "$(cat "$web/.fs/revision")" "the adopted revision"
-is otherother "$(cat "$web/small" "$web/.snapshot/$first/small")" "an adopted file"
-is first "$(cat <&3)" "a file that was open"
+until_true "health after adoption" "$program" health "$web"
+is "the adopted revision" "$(cat "$web/.fs/revision")" "$first"
+is "an adopted file" "$(cat "$web/small" "$web/.snapshot/$first/small")" otherother
+is "a file that was open" "$(cat <&3)" first
 exec 3<&-
 same "$app" "$web"
 
@@ -173,8 +173,8 @@ start_source
 for i in 1 2 3 4; do put /elsewhere "$i"; done
 concordfs compact "$(revision)" >"$work/out"
 mount_client "$web" --data "$own"
-eventually "an alarm of the older seed" has_alarm "adopt"
-is newest "$(cat "$web/small")" "the copy stays after a compaction"
+until_true "an alarm of the older seed" has_alarm "adopt"
+is "the copy stays after a compaction" "$(cat "$web/small")" newest
 
 # Not even adoption changes the prefix of a mount.
 ends 0 "$program" umount "$web"
@@ -183,7 +183,7 @@ grep -q 'no file is below "/other/"' "$work/err" || wrong "no warning of an empt
 cp "$work/out" "$work/other.inv"
 mount_client "$web" --data "$own" --join "$work/other.inv"
 ends 0 "$program" host adopt "$web"
-eventually "an alarm of the prefix" has_alarm 'offers "/other/"'
-is newest "$(cat "$web/small")" "the copy stays with another prefix"
+until_true "an alarm of the prefix" has_alarm 'offers "/other/"'
+is "the copy stays with another prefix" "$(cat "$web/small")" newest
 ends 0 "$program" umount "$web"
 finish

@@ -19,6 +19,6 @@ kill_hosts a b
 # A wait for the quorum would outlast the test.
 ends 0 timeout 100 "$program" mount -o reads=local,timeo=1h --data "$(data_of c)" "$(at c)"
 cp "$(data_of c)/lock" "$work/c/pid"
-is 150 "$(tr -d ' ' <"$(at c)/order-c/current")" "a file without a quorum"
+is "a file without a quorum" "$(tr -d ' ' <"$(at c)/order-c/current")" 150
 ends 0 "$program" umount "$(at c)"
 finish

@@ -18,7 +18,7 @@ count() {
 await_lease() {
     began=$(now_ms)
     until cat "$(at "$1")/serves" >/dev/null && [ "$(line "$1" 'read lease')" = held ]; do
-        [ $(($(now_ms) - began)) -lt 90000 ] || fail "$1 gets no lease"
+        [ $(($(now_ms) - began)) -lt 90000 ] || keep_and_die "$1 gets no lease"
         sleep 0.05
     done
 }
@@ -36,7 +36,7 @@ for host in $hosts; do
     start_ms=$(now_ms)
     count "$host"
     rounds_before=$rounds grants_before=$grants reads_before=$reads
-    is "" "$(git -C "$(at "$host")/repository" --no-optional-locks status --porcelain)" "git status"
+    is "git status" "$(git -C "$(at "$host")/repository" --no-optional-locks status --porcelain)" ""
     count "$host"
     rounds=$((rounds - rounds_before)) grants=$((grants - grants_before))
     reads=$((reads - reads_before))
@@ -46,11 +46,11 @@ for host in $hosts; do
     [ "$reads" -ge 100 ] || wrong "$host served only $reads reads under its lease"
     [ "$rounds" -le "$renewals_max" ] || wrong "$host sent $rounds requests for $grants renewals"
 done
-is 3 "$(grep -c '^member .* reads=lease' "$work/status")" "marked members"
+is "marked members" "$(grep -c '^member .* reads=lease' "$work/status")" 3
 
 for number in $(seq 50); do
     echo "$number" >"$(at a)/value"
-    is "$number $number" "$(cat "$(at b)/value") $(cat "$(at c)/value")" "the value on other hosts"
+    is "the value on other hosts" "$(cat "$(at b)/value") $(cat "$(at c)/value")" "$number $number"
 done
 
 # A holder that was frozen has no lease when it continues.
@@ -58,5 +58,5 @@ await_lease c
 kill -STOP "$(pid_of c)"
 until echo new >"$(at a)/value"; do sleep 0.1; done 2>/dev/null
 kill -CONT "$(pid_of c)"
-is new "$(cat "$(at c)/value")" "the value after a pause"
+is "the value after a pause" "$(cat "$(at c)/value")" new
 finish

@@ -15,26 +15,26 @@ start_kept() {
 empty_log() { ! grep -E 'Sanitizer|runtime error|check failed' "$log" || wrong "the daemon has failed"; : >"$log"; }
 # gives_up TEXT STATUS: a program that waits gets an error, and the mount can be made again.
 gives_up() {
-    refuses "not connected\|connection abort" cat "$mnt/file"
+    fails_with "not connected\|connection abort" cat "$mnt/file"
     ends_with "$2" "after: $1"
     logged "$1"
     logged "gives errors until it is mounted again"
 }
 mounts_again() {
     start_kept
-    is "1 0" "$(cat "$mnt/file") $(field restarts)" "the file and the restarts of a new mount"
+    is "the file and the restarts of a new mount" "$(cat "$mnt/file") $(field restarts)" "1 0"
 }
 
 say "a member that concordfs mount starts has no keeper"
 start_mount
-is "off $daemon" "$(field restart) $(cat "$data/lock")" "the default"
+is "the default" "$(field restart) $(cat "$data/lock")" "off $daemon"
 echo 1 >"$mnt/file"
 stop_mount
-refuses "restart_limit" "$program" mount --data "$data" -o restart_limit=0 "$mnt"
+fails_with "restart_limit" "$program" mount --data "$data" -o restart_limit=0 "$mnt"
 
 start_kept
 [ "$(field restart)" = on ] || { say "this kernel cannot resend requests" && finish; }
-is "$daemon" "$(field keeper)" "the keeper"
+is "the keeper" "$(field keeper)" "$daemon"
 [ "$(cat "$data/lock")" != "$daemon" ] || wrong "the lock names the keeper"
 
 say "open files survive, but unsaved data gives errors and is not saved"
@@ -45,24 +45,24 @@ exec 3<"$mnt/read" 4>"$mnt/unsaved" 5<"$mnt/removed" 6>>"$mnt/renamed" 7>"$mnt/s
 python3 -c 'import os, signal, sys
 os.write(4, b"half"); os.write(7, b"half"); open(sys.argv[1], "w"); signal.pause()' "$work/written" &
 writer=$!
-eventually "the writes" test -e "$work/written"
+until_true "the writes" test -e "$work/written"
 rm "$mnt/removed"
 mv "$mnt/renamed" "$mnt/new-name"
 crash
-is "read removed" "$(cat <&3) $(cat <&5)" "files that are open for reading"
+is "files that are open for reading" "$(cat <&3) $(cat <&5)" "read removed"
 echo more >&6
-refuses "Input/output error" sh -c 'env echo rest >&4'
+fails_with "Input/output error" sh -c 'env echo rest >&4'
 kill "$writer"
 exec 3<&- 4>&- 5<&- 6>&- 7>&-
-is "unsaved" "$(cat "$mnt/unsaved")" "the file whose rewrite was lost"
-is "renamed more" "$(xargs <"$mnt/new-name")" "a renamed file that is open for appending"
-refuses "Input/output error" mv "$mnt/stage" "$mnt/live"
+is "the file whose rewrite was lost" "$(cat "$mnt/unsaved")" "unsaved"
+is "a renamed file that is open for appending" "$(xargs <"$mnt/new-name")" "renamed more"
+fails_with "Input/output error" mv "$mnt/stage" "$mnt/live"
 echo tail >>"$mnt/stage/temporary"
-refuses "Input/output error" mv "$mnt/stage/temporary" "$mnt/file"
+fails_with "Input/output error" mv "$mnt/stage/temporary" "$mnt/file"
 echo whole >"$mnt/stage/temporary"
 silent "a rename after a rewrite" mv "$mnt/stage" "$mnt/live"
 logged 'unsaved changes of "/unsaved" may be lost'
-is 1 "$(field restarts)" "the restarts"
+is "the restarts" "$(field restarts)" 1
 logged "after restart 1"
 if optional curl; then
     curl -s --unix-socket "$data/sock" http://localhost/metrics | grep -qx 'concordfs_mount_restarts_total 1' ||
@@ -80,7 +80,7 @@ sleep 0.3
 kill -CONT "$daemon"
 wait "$mounter" || wrong "mount during a restart: $(cat "$work/mounted")"
 wait "$getter" || wrong "get during a restart"
-is "2 1" "$(field restarts) $(grep -c " $mnt " /proc/self/mountinfo)" "the restarts and the mounts"
+is "the restarts and the mounts" "$(field restarts) $(grep -c " $mnt " /proc/self/mountinfo)" "2 1"
 ends 1 "$program" mount --data "$data" "$mnt"
 
 say "new files, appends and other links are not published in part"
@@ -97,8 +97,8 @@ echo footer >>"$mnt/fresh"
 echo footer >>"$mnt/log"
 crash
 for name in fresh next link log; do
-    refuses "Input/output error" mv "$mnt/$name" "$mnt/$name.done"
-    refuses "Input/output error" python3 -c 'import ctypes, os, sys
+    fails_with "Input/output error" mv "$mnt/$name" "$mnt/$name.done"
+    fails_with "Input/output error" python3 -c 'import ctypes, os, sys
 if ctypes.CDLL(None, use_errno=True).renameat2(-100, sys.argv[1].encode(), -100, sys.argv[2].encode(), 2):
     sys.exit(os.strerror(ctypes.get_errno()))' "$mnt/file" "$mnt/$name"
 done
@@ -122,12 +122,12 @@ time.sleep(int(sys.argv[3]))' "$mnt" "$(cat "$data/lock")" "$([ -n "${FULL-}" ] 
 touch "$mnt/touched"
 truncate -s 2 "$mnt/after/moved"
 for name in touched after/moved; do
-    refuses "Input/output error" mv "$mnt/$name" "$mnt/published"
+    fails_with "Input/output error" mv "$mnt/$name" "$mnt/published"
 done
 
 say "the close of a child saves the file if the parent has closed it"
 echo old >"$mnt/handed"
-is "old new" "$(python3 -c 'import os, signal, subprocess, sys
+is "the file before and after that close" "$(python3 -c 'import os, signal, subprocess, sys
 daemon, (reader, writer) = int(sys.argv[2]), os.pipe()
 file = os.open(sys.argv[1], os.O_WRONLY | os.O_TRUNC)
 if not os.fork():
@@ -140,7 +140,7 @@ if not os.fork():
     os._exit(0)
 os.close(file)
 os.write(writer, b"x")
-os.wait()' "$mnt/handed" "$(cat "$data/lock")")$(cat "$mnt/handed")" "the file before and after that close"
+os.wait()' "$mnt/handed" "$(cat "$data/lock")")$(cat "$mnt/handed")" "old new"
 
 say "a lock on an emptied file survives, whether the file is new or not"
 for round in new existing; do
@@ -160,7 +160,7 @@ done
 say "a listing goes on behind a name that was deleted"
 mkdir "$mnt/many"
 (cd "$mnt/many" && seq -f 'a-file-with-a-long-name-%g' 300 | xargs touch)
-is "300 300" "$(python3 -c 'import os, subprocess, sys
+is "the names, and the different ones" "$(python3 -c 'import os, subprocess, sys
 names = []
 for entry in os.scandir(sys.argv[2] + "/many"):
     names.append(entry.name)
@@ -168,7 +168,7 @@ for entry in os.scandir(sys.argv[2] + "/many"):
         os.unlink(entry.path)
     if len(names) == 3:
         subprocess.run([sys.argv[1], "upgrade", sys.argv[2]], check=True, stdout=subprocess.DEVNULL)
-print(len(names), len(set(names)))' "$program" "$mnt")" "the names, and the different ones"
+print(len(names), len(set(names)))' "$program" "$mnt")" "300 300"
 
 say "it ends as a mount without a keeper does"
 stop_mount
@@ -176,7 +176,7 @@ for end in 'kill -TERM $daemon' 'kill -TERM $(cat "$data/lock")' '"$program" sto
     'crash; kill -TERM $daemon'; do
     start_kept
     crash
-    is 1 "$(field restarts)" "the restarts"
+    is "the restarts" "$(field restarts)" 1
     eval "$end"
     ends_with 0 "after $end"
     ! is_mounted || die "it is mounted after $end"
@@ -186,7 +186,7 @@ say "too many crashes"
 start_kept 3
 for count in 1 2; do
     crash
-    is "$count" "$(field restarts)" "the restarts"
+    is "the restarts" "$(field restarts)" "$count"
 done
 crash
 gives_up "crash 3 within a minute" 137
@@ -195,11 +195,11 @@ mounts_again
 say "the keeper is killed"
 kill -9 "$daemon"
 ends_with 137 "of the keeper"
-eventually "the daemon notices it" grep "keeper has ended; a crash needs a remount" "$mnt/.fs/status"
+until_true "the daemon notices it" grep "keeper has ended; a crash needs a remount" "$mnt/.fs/status"
 logged "the keeper has ended"
 echo 2 >"$mnt/other"
 crash
-refuses "not connected\|connection abort" cat "$mnt/file"
+fails_with "not connected\|connection abort" cat "$mnt/file"
 mounts_again
 
 say "the table is damaged"
@@ -219,8 +219,8 @@ with open(sys.argv[1], "r+b") as file, mmap.mmap(file.fileno(), 0) as table:
     while (at := table.find(b"victim-folder")) >= 0:
         table[at] = 0' "$(table)"
 crash
-refuses "stale" cat /proc/self/fd/3/name
-is "sound victim" "$(cat /proc/self/fd/4/name) $(cat "$mnt/victim-folder/name")" "other folders, and paths"
+fails_with "stale" cat /proc/self/fd/3/name
+is "other folders, and paths" "$(cat /proc/self/fd/4/name) $(cat "$mnt/victim-folder/name")" "sound victim"
 logged "a part of the table of open files is damaged"
 exec 3<&- 4<&-
 stop_mount
@@ -251,16 +251,16 @@ MOUNT_ENV="STALL=$STALL LD_PRELOAD=$BUILDDIR/tests/mount/stall.so ASAN_OPTIONS=v
 echo 1 >"$mnt/sound/known"
 : >"$STALL.notes"
 "$program" del --data "$data" /sound/known >/dev/null 2>&1 &
-eventually "a note" test -e "$STALL.note"
+until_true "a note" test -e "$STALL.note"
 : >"$STALL.answers"
 (cd "$mnt/sound" && exec mkdir new) 2>"$work/made" &
 maker=$!
-eventually "a response" test -e "$STALL.answer"
+until_true "a response" test -e "$STALL.answer"
 rm "$STALL.notes"
-eventually "the notifier waits" sh -c 'grep -q "^State:.D" /proc/$0/task/*/status' "$(cat "$data/lock")"
+until_true "the notifier waits" sh -c 'grep -q "^State:.D" /proc/$0/task/*/status' "$(cat "$data/lock")"
 crash
 rm "$STALL.answers"
 ! wait "$maker" || wrong "mkdir has succeeded without a response"
 grep -q "timed out" "$work/made" || wrong "mkdir: $(cat "$work/made")"
-is "name new" "$(cd "$mnt/sound" && echo *)" "the folder"
+is "the folder" "$(cd "$mnt/sound" && echo *)" "name new"
 finish

@@ -20,13 +20,13 @@ upgrade_in_use() {
     locker=$!
     grep -m 1 . <&4 >"$work/event" 3<&- &
     watcher=$!
-    eventually "both wait" is_waiting "$locker"
+    until_true "both wait" is_waiting "$locker"
     before=$(cat "$data/lock")
     ends 0 "$next" upgrade "$mnt"
-    is "$before 1" "$(cat "$data/lock") $(field upgrades)" "the process and the upgrades"
+    is "the process and the upgrades" "$(cat "$data/lock") $(field upgrades)" "$before 1"
     runs_next "$before" || wrong "the daemon runs the old program"
-    eventually "the keeper runs the new program" runs_next "$daemon"
-    is "1 " "$(cat <&3) $(cat "$work/locked")" "the open file, and the lock"
+    until_true "the keeper runs the new program" runs_next "$daemon"
+    is "the open file, and the lock" "$(cat <&3) $(cat "$work/locked")" "1 "
     exec 3<&- 4<&-
     echo 2 >"$mnt/file"
     { wait "$locker" && wait "$watcher"; } || wrong "a request that waited has failed"
@@ -39,17 +39,17 @@ await_keeper
 upgrade_in_use
 if [ "$(field restart)" = on ]; then
     crash
-    is "1 1" "$(field restarts) $(field upgrades)" "restarts and upgrades"
+    is "restarts and upgrades" "$(field restarts) $(field upgrades)" "1 1"
     runs_next "$(cat "$data/lock")" || wrong "the old program was restarted"
 fi
 stop_mount
 
 say "on a kernel that cannot resend requests"
 MOUNT_ENV="LD_PRELOAD=$BUILDDIR/tests/mount/older.so ASAN_OPTIONS=verify_asan_link_order=0" start_mount -o restart=on
-is "off, because it needs Linux 6.9; a crash needs a remount" "$(field restart)" "the status"
+is "the status" "$(field restart)" "off, because it needs Linux 6.9; a crash needs a remount"
 upgrade_in_use
 crash
-refuses "not connected\|connection abort" cat "$mnt/file"
+fails_with "not connected\|connection abort" cat "$mnt/file"
 ends_with 137 "after a crash"
 
 say "without a keeper"
@@ -63,7 +63,7 @@ file = os.open(sys.argv[1], os.O_WRONLY | os.O_TRUNC)
 os.write(file, b"first "); open(sys.argv[2], "w"); open(sys.argv[3]).read()
 os.write(file, b"second"); os.close(file)' "$mnt/file" "$work/written" "$(mkfifo "$work/fifo" && echo "$work/fifo")" &
 writer=$!
-eventually "the write" test -e "$work/written"
+until_true "the write" test -e "$work/written"
 "$program" upgrade "$mnt" 2>"$work/err" &
 upgrader=$!
 for count in 1 2 3; do echo "$count" >"$mnt/other"; done
@@ -71,29 +71,29 @@ for count in 1 2 3; do echo "$count" >"$mnt/other"; done
 grep -q "process $writer (python.*) has unsaved data in \"/file\"" "$work/err" || wrong "upgrade: $(cat "$work/err")"
 : >"$work/fifo"
 wait "$writer" || wrong "the writer has failed"
-is "first second 1" "$(cat "$mnt/file") $(field upgrades)" "the file and the upgrades"
+is "the file and the upgrades" "$(cat "$mnt/file") $(field upgrades)" "first second 1"
 
 say "a program that cannot serve the mount"
 cp "$program" "$mnt/program"
-refuses "the program is on the mount" "$mnt/program" upgrade "$mnt"
+fails_with "the program is on the mount" "$mnt/program" upgrade "$mnt"
 
 say "commands take turns"
 for _ in 1 2 3; do "$program" upgrade "$mnt" >/dev/null & echo $!; done >"$work/commands"
 while read -r command; do wait "$command" || wrong "one of three upgrades"; done <"$work/commands"
-is 4 "$(field upgrades)" "the upgrades"
+is "the upgrades" "$(field upgrades)" 4
 
 say "the new program sees that it could not start"
 cp "$data/identity" "$work/identity"
 echo x >>"$data/identity"
-refuses "cannot take over: .*identity.* is damaged" "$program" upgrade "$mnt"
+fails_with "cannot take over: .*identity.* is damaged" "$program" upgrade "$mnt"
 cp "$work/identity" "$data/identity"
-is 4 "$(field upgrades)" "the upgrades"
+is "the upgrades" "$(field upgrades)" 4
 
 say "the new daemon cannot start"
 mv "$data/store/CURRENT" "$work/CURRENT"
-refuses "must be made again" "$program" upgrade "$mnt"
+fails_with "must be made again" "$program" upgrade "$mnt"
 ends_with 1 "after a failed start"
-refuses "not connected" cat "$mnt/file"
+fails_with "not connected" cat "$mnt/file"
 logged "gives errors until it is mounted again"
 mv "$work/CURRENT" "$data/store/CURRENT"
 
@@ -103,7 +103,7 @@ if optional openssl; then
     pick_port
     start_mount --listen-client "127.0.0.1:$port" --cert "$work/cert" --key "$work/key"
     mv "$work/key" "$work/moved"
-    refuses "cannot take over: --cert" "$program" upgrade "$mnt"
+    fails_with "cannot take over: --cert" "$program" upgrade "$mnt"
     mv "$work/moved" "$work/key"
     ends 0 "$program" upgrade "$mnt"
     stop_mount
@@ -136,6 +136,6 @@ fi
 
 say "a member without a mount"
 "$program" serve --data "$data"
-refuses "restart it instead" "$program" upgrade "$data"
+fails_with "restart it instead" "$program" upgrade "$data"
 "$program" stop "$data"
 finish

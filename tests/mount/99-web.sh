@@ -31,8 +31,8 @@ join() { "$program" mount --join "$work/web.inv" --name "$1" --data "$work/$1.da
 join web1 true
 join web2 "! grep -q broken $work/web2/conf || { echo '<img src=x onerror=alert(1)><script>alert(2)<'; exit 7; }"
 
-refuses "client mount" "$program" web "$work/web1"
-refuses "in use" "$program" web --port 2390 "$(at a)"
-refuses "mode 600" "$program" web --token-file "$work/web.inv" "$(at a)"
+fails_with "client mount" "$program" web "$work/web1"
+fails_with "in use" "$program" web --port 2390 "$(at a)"
+fails_with "mode 600" "$program" web --token-file "$work/web.inv" "$(at a)"
 python3 -B "$SRCDIR/tests/web/page.py" "$program" "$work" || wrong "the page"
 finish

@@ -4,7 +4,6 @@
 #   start_source OPTION..      starts the member, and at first makes $app and $invitation
 #   mount_client DIR OPTION..  mounts in the background, with the default data folder
 #   field DIR NAME             a value of the mount's status
-#   eventually TEXT COMMAND..  waits until the command succeeds
 #   caught_up DIR              waits until DIR has the member's revision
 #   kill_client DIR            kill -9, for its keeper too
 # shellcheck shell=sh disable=SC2154
@@ -31,7 +30,7 @@ start_source() {
     start_mount --listen-hosts 127.0.0.1:2390 "$@"
     [ ! -e "$invitation" ] || return 0
     mkdir "$app"
-    eventually "an invitation" invite
+    until_true "an invitation" invite
 }
 invite() { "$program" host invite web --prefix /app/ --uses 100 --data "$mnt" >"$invitation"; }
 field() { sed -n "s/^$2: //p" "$1/.fs/status"; }
@@ -44,18 +43,9 @@ mount_client() {
     env ${MOUNT_ENV-} "$program" mount "$@" "$folder" || die "a client mount has failed: $*"
     note_client "$folder"
 }
-eventually() {
-    about=$1
-    shift
-    for _ in $(seq 1200); do
-        ! "$@" >"$work/out" 2>"$work/err" || return 0
-        sleep 0.05
-    done
-    die "in vain: $about: $(cat "$work/out" "$work/err")"
-}
 has_reached() { [ "$(field "$1" "$2")" -ge "$3" ]; }
 shows_revision() { [ "$(cat "$1/.fs/revision")" -ge "$2" ]; }
-caught_up() { eventually "$1 catches up" shows_revision "$1" "$(revision)"; }
+caught_up() { until_true "$1 catches up" shows_revision "$1" "$(revision)"; }
 kill_client() {
     folder=$(field "$1" data)
     kill_with_keeper "$folder"

@@ -1,40 +1,29 @@
-# What every test through a real mount begins with. Sourced first:
+# The fixture of tests through a real mount. It adds to tests/lib.sh, and is sourced first:
 #
 #     . "$(dirname "$0")/lib.sh"
 #
 # It gives the test a folder of its own, $work, with $mnt mounted from the data in $data, and takes all
-# of that away at the end, however it ends. A test that cannot run here (no /dev/fuse, not root) is
-# skipped, or fails where CI=true. FULL=1 asks for the long forms.
+# of that away at the end, however it ends. It sets -e, and needs root and /dev/fuse. FULL=1 asks for the
+# long forms.
 #
 #   start_mount OPTION..    mounts $mnt, in the foreground of a background job; $daemon is its pid
 #   stop_mount              unmounts, and wants the daemon to end with status 0
 #   kill_mount              kill -9
-#   wrong TEXT              notes a failure and goes on;  die TEXT ends the test
 #   same A B [TEXT]         two folders hold the same: names, types, modes, owners, times, links, bytes
-#   is WANTED GOT TEXT      two words are equal
-#   ends STATUS COMMAND..   the command ends with that status; what it says is in $work/out and $work/err
-#   silent TEXT COMMAND..   the command succeeds and says nothing; not "is '' $(command)", which holds
-#                           when the command fails
-#   refuses ERRNO COMMAND.. the command fails with that error in its message
 #   concordfs COMMAND ARG.. a command of the program; the mount names the member
-#   pick_port               $port: nothing listens there;  ctl ARGUMENT..  etcdctl, which asks that port
+#   ctl ARGUMENT..          etcdctl, connected to the port of pick_port
 #   compiled NAME           the path of tests/mount/NAME
 #   revision                the mount's revision
 #   status_of WORD          the number behind that word in the mount's status
-#   figure TEXT             a line that "make mount-full" repeats
 #   mount_image KIND        a new filesystem in $work/image, at $work/disk; fails if this host cannot
-#   optional COMMAND        whether it is there; in CI it must be
+#   keep_and_die TEXT       like die, and keeps $work
 #
-# The test ends with "finish", which fails if anything was wrong.
-set -eu
+# The test ends with "finish", which also stops the mount.
+set -e
+# shellcheck source=tests/lib.sh
+. "$(dirname "$0")/../lib.sh"
 umask 022
-LC_ALL=C
-export LC_ALL
-
-: "${SRCDIR:=$(cd "$(dirname "$0")/../.." && pwd)}" "${BUILDDIR:=$PWD}" "${FULL:=}" "${CI:=}"
-program=${CONCORDFS:-$BUILDDIR/concordfs}
-test_name=$(basename "$0" .sh)
-failures=0
+: "${FULL:=}"
 daemon=
 
 has_tsan() { grep -q __tsan_init "$program"; }  # several times slower, and several times larger
@@ -48,15 +37,9 @@ if [ -z "${MOUNT_TEST_LIMITED-}" ]; then    # a test that hangs ends, and its mo
     exec timeout -k 20 "${MOUNT_TEST_SECONDS:-$limit}" "${SHELL_OF_TEST:-/bin/sh}" "$0" "$@"
 fi
 
-say() { printf '%s\n' "$*"; }
-figure() { say "figure: $*"; }
-wrong() {
-    say "wrong: $*"
-    failures=$((failures + 1))
-}
-die() {
-    say "wrong: $*"
-    exit 1
+keep_and_die() {
+    KEEP=1
+    die "$*"
 }
 mount_image() {
     rm -f "$work/image"
@@ -65,37 +48,18 @@ mount_image() {
     figure "$1: cannot be made here"
     return 1
 }
-skip() {
-    [ "$CI" != true ] || die "cannot run here, and CI wants it to: $*"
-    say "skipped: $*"
-    exit 77
-}
-optional() {
-    ! command -v "$1" >/dev/null 2>&1 || return 0
-    [ "$CI" != true ] || wrong "there is no $1"
-    say "without $1, which is not there"
-    return 1
-}
-need_command() {
-    for command in "$@"; do
-        command -v "$command" >/dev/null 2>&1 || skip "there is no $command"
-    done
-}
 
-[ -c /dev/fuse ] || skip "there is no /dev/fuse"
-[ "$(id -u)" = 0 ] || skip "must be root"
-[ -x "$program" ] || die "there is no $program"
+need_fuse
+need_root
+need_program
 
-# Not below the source folder: git and find would look upwards.
-work=$(mktemp -d "${TMPDIR:-/tmp}/concordfs-mount-XXXXXX")
+make_work mount
 data=$work/data
 mnt=$work/mnt
 log=$work/log
 : >"$log"
 mkdir "$data" "$mnt"
 trap 'clean_up $?' EXIT
-trap 'exit 143' TERM
-trap 'exit 130' INT
 
 clean_up() {
     status=$1
@@ -106,26 +70,18 @@ clean_up() {
     [ -z "$daemon" ] || kill -9 "$daemon" 2>/dev/null
     # What the daemon wrote is shown where something went wrong, and a sanitizer's report is wrong.
     if grep -qE 'Sanitizer|runtime error|check failed' "$log"; then
-        say "wrong: the daemon reported a mistake of its own"
+        echo "wrong: the daemon reported a mistake of its own"
         status=1
     fi
     if [ "$status" != 0 ] && [ "$status" != 77 ]; then
-        say "--- the daemon said:"
+        say "the daemon said:"
         tail -n "${LOG_LINES:-60}" "$log"
     fi
-    if [ -n "${KEEP-}" ]; then
-        say "kept: $work"
-    else
-        rm -rf "$work"
-    fi
+    remove_work
     exit "$status"
 }
 
-finish() {
-    [ -z "$daemon" ] || stop_mount
-    [ "$failures" = 0 ] || die "$failures failures"
-    exit 0
-}
+on_finish() { [ -z "$daemon" ] || stop_mount; }
 
 is_mounted() { awk -v at="$mnt" '$5 == at { found = 1 } END { exit !found }' /proc/self/mountinfo; }
 
@@ -183,10 +139,6 @@ kill_with_keeper() { # DATA
 }
 
 : "${ETCDCTL:=etcdctl}"
-pick_port() {
-    port=$((10000 + $$ % 15000))
-    while grep -qi ":$(printf %04X "$port") 00000000:0000 0A" /proc/net/tcp; do port=$((port + 1)); done
-}
 ctl() { ETCDCTL_API=3 "$ETCDCTL" --endpoints "127.0.0.1:$port" "$@"; }
 
 compiled() { printf '%s\n' "$BUILDDIR/tests/mount/$1"; }
@@ -212,28 +164,5 @@ same() {
     diff -r --no-dereference "$1" "$2" >"$work/describe.diff" 2>&1 ||
         wrong "${3-$1 and $2} differ in content: $(head -n 6 "$work/describe.diff")"
 }
-ends() { # STATUS command..
-    wanted=$1
-    shift
-    got=0
-    "$@" >"$work/out" 2>"$work/err" || got=$?
-    is "$wanted" "$got" "the status of: $*"
-}
-is() { [ "$1" = "$2" ] || wrong "$3: wanted \"$1\", got \"$2\""; }
 
-silent() {
-    about=$1
-    shift
-    "$@" >"$work/silent" 2>&1 || wrong "$about: status $? of: $*"
-    [ ! -s "$work/silent" ] || wrong "$about: $(head -n 4 "$work/silent")"
-}
 
-refuses() {
-    want=$1
-    shift
-    if "$@" >"$work/refuses" 2>&1; then
-        wrong "succeeded: $*"
-    else
-        grep -qi "$want" "$work/refuses" || wrong "$*: wanted \"$want\": $(head -n 2 "$work/refuses")"
-    fi
-}

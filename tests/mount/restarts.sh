@@ -1,7 +1,6 @@
 # For tests of restarts and upgrades on $mnt. Sourced after lib.sh.
 #
 #   field NAME                 a value of the mount's status
-#   eventually TEXT COMMAND..  waits until the command succeeds
 #   table                      the path of the keeper's table of open files
 #   await_keeper               waits until the start is complete; before that, a crash is final
 #   crash                      kills the daemon, and returns when it has let go of its files
@@ -11,28 +10,19 @@
 trap 'status=$?; flock -n "$data/lock" true || kill_with_keeper "$data" 2>/dev/null; clean_up $status' EXIT
 
 field() { sed -n "s/^$1: //p" "$mnt/.fs/status"; }
-eventually() {
-    about=$1
-    shift
-    for _ in $(seq 3000); do
-        ! "$@" >"$work/out" 2>&1 || return 0
-        sleep 0.02
-    done
-    die "in vain: $about: $(cat "$work/out")"
-}
 table() { find "/proc/$daemon/fd" -lname '/memfd:*'; }
 keeper_has_mount() { [ -n "$(table)" ]; }
-await_keeper() { [ "$(field restart)" != on ] || eventually "the keeper gets the mount" keeper_has_mount; }
+await_keeper() { [ "$(field restart)" != on ] || until_true "the keeper gets the mount" keeper_has_mount; }
 has_no_files() { [ ! -e "/proc/$1/fd/1" ]; }
 crash() {
     killed=$(cat "$data/lock")
     kill -9 "$killed"
-    eventually "the daemon ends" has_no_files "$killed"
+    until_true "the daemon ends" has_no_files "$killed"
 }
-logged() { is 1 "$(grep -c -- "$1" "$log")" "lines in the log with: $1"; }
+logged() { is "lines in the log with: $1" "$(grep -c -- "$1" "$log")" 1; }
 ends_with() {
     status=0
     wait "$daemon" || status=$?
     daemon=
-    is "$1" "$status" "the exit status $2"
+    is "the exit status $2" "$status" "$1"
 }

@@ -11,17 +11,11 @@
 #   start HOST                  in the background; HOST/started is when, in ms
 #   until_serves HOST SINCE     a strict read and a save have succeeded there; HOST/took is how long after SINCE
 #   kill_hosts HOST..           -9, all at once; gone when it returns
-#   fail TEXT                   ends the test and keeps its folder
 hosts="a b c" wait_ms=60000 options=
 
 at() { echo "$work/$1/mnt"; }
 data_of() { echo "$work/$1/data"; }
 pid_of() { cat "$work/$1/pid"; }
-now_ms() { date +%s%3N; }
-fail() {
-    KEEP=1
-    die "$*"
-}
 
 end_hosts() {
     for host in $hosts; do
@@ -38,14 +32,11 @@ end() {
 }
 trap 'end $?' EXIT
 
-port_is_free() { ! grep -qi ":$(printf %04X "$1") 00000000:0000 0A" /proc/net/tcp; }
 list=
-pick_ports() {
-    port=$((10000 + $$ % 15000))
+make_list() {
     for host in $hosts; do
-        until port_is_free "$port"; do port=$((port + 1)); done
+        pick_port
         list="$list${list:+,}$host=127.0.0.1:$port"
-        port=$((port + 1))
     done
 }
 start() { # HOST
@@ -69,14 +60,14 @@ serves() { # a mount whose daemon is gone is still in the table, and one that is
 } >/dev/null 2>&1
 until_serves() {
     until serves "$1"; do
-        kill -0 "$(pid_of "$1")" 2>/dev/null || fail "$1 ended: $(tail -n 3 "$work/$1/log")"
-        [ $(($(now_ms) - $2)) -lt "$wait_ms" ] || fail "$1 does not serve"
+        kill -0 "$(pid_of "$1")" 2>/dev/null || keep_and_die "$1 ended: $(tail -n 3 "$work/$1/log")"
+        [ $(($(now_ms) - $2)) -lt "$wait_ms" ] || keep_and_die "$1 does not serve"
         sleep 0.005
     done
     echo $(($(now_ms) - $2)) >"$work/$1/took"
 }
 form() {
-    pick_ports
+    make_list
     for host in $hosts; do mkdir -p "$(data_of "$host")" "$(at "$host")"; done
     for host in $hosts; do start "$host"; done
     tries=0

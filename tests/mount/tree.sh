@@ -40,6 +40,6 @@ make_tree() {
         done
     )
     # Beside them stand a file and a link with spaces in their names.
-    is $(($2 + 2)) "$(find "$1" ! -type d | wc -l)" "names in the tree"
+    is "names in the tree" "$(find "$1" ! -type d | wc -l)" $(($2 + 2))
     figure "tree: $2 names, $(find "$1" -type f | wc -l) files, $(find "$1/doc" ! -type d | wc -l) of them documentation"
 }

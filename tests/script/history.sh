@@ -6,13 +6,9 @@
 #   fails STATUS PART ARGUMENT..   the program exits with STATUS, and its output contains PART
 #   changes ARGUMENT..      prints the changes of a log on one line, without the headings
 #   json EXPRESSION         evaluates it in Python; "all" has the JSON lines of standard input
-#   finish                  says how many checks failed, and ends
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "$0")/lib.sh" || exit 1 # with no $work, the cleanup would unmount everything
-if [ ! -c /dev/fuse ]; then
-    echo "skipped: there is no /dev/fuse"
-    exit 77
-fi
+need_fuse
 export PATH=$BUILDDIR:$PATH TZ=UTC
 unset NO_COLOR "${!CONCORDFS_@}"
 umask 022
@@ -45,9 +41,4 @@ json() {
     python3 -c 'import json, sys
 all = [json.loads(line) for line in sys.stdin.buffer]
 print(eval(sys.argv[1]))' "$1"
-}
-finish() {
-    echo "$checks checks, $failures failed"
-    [ "$failures" = 0 ]
-    exit
 }

@@ -112,7 +112,7 @@ check_authentication() {
 }
 
 check_import() { # number of keys
-    client fill "${at[source]}" "$1" || bad "the source cannot be filled"
+    client fill "${at[source]}" "$1" || wrong "the source cannot be filled"
     check_interruption
     check_copy "$1"
     check_busy_source

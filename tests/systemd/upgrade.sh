@@ -28,7 +28,7 @@ main=$(property $unit MainPID)
 is "the main process" "$main" "$(field /mnt/cfg keeper)"
 
 say "the package is upgraded"
-(cd "$BUILDDIR" && "$SRCDIR/contrib/debian/build" 1.1 "${root:?}" >/dev/null) || bad "the next package"
+(cd "$BUILDDIR" && "$SRCDIR/contrib/debian/build" 1.1 "${root:?}" >/dev/null) || wrong "the next package"
 must sh -c 'dpkg -i /concordfs_1.1_*.deb'
 for mount in $mounts; do
     is "upgrades of $mount" "$(field "$mount" upgrades)" 1

@@ -1,0 +1,209 @@
+# shellcheck shell=sh
+# The library of all shell tests, for any POSIX shell. A test in a folder directly below tests/
+# sources it first, or sources a fixture that does: mount/lib.sh, script/lib.sh, script/guide.sh.
+#
+#     . "$(dirname "$0")/../lib.sh"
+#
+# It sets -u, LC_ALL=C, $SRCDIR, $BUILDDIR and $program (CONCORDFS selects another program).
+# Variables and functions that begin with "lib_" are private.
+#
+# Assertions. Each adds one to $checks, reports a failure with "wrong" and returns 0, so the test
+# continues, also under "set -e". In a subshell, a failure is printed but not counted.
+#
+#   is WHAT GOT WANTED            the two strings are equal
+#   holds WHAT TEXT PART          TEXT contains PART
+#   silent WHAT COMMAND..         it succeeds and prints nothing
+#   ends STATUS COMMAND..         it exits with STATUS; its output is in $work/out and $work/err
+#   fails_with PATTERN COMMAND..  it fails, and "grep -i PATTERN" matches its output, $work/failure
+#   refused PART ARGUMENT..       $program exits with 1, 2 or 3, and its output contains PART
+#
+# Waiting.
+#
+#   until_true WHAT COMMAND..     repeats COMMAND, in this shell and without its output, until it
+#                                 succeeds. After $WAIT_S seconds it reports a failure and returns
+#                                 1, which ends a test that has "set -e"
+#   has_ended PID                 tests whether all threads of the process have exited
+#   now_ms                        prints the time in milliseconds
+#
+# Reporting.
+#
+#   say TEXT                      prints a heading or a note
+#   figure TEXT                   prints a measurement, which "make mount-full" repeats
+#   wrong TEXT                    prints a failure, adds one to $failures and calls on_failure
+#   die TEXT                      the same, and exits with 1
+#   finish                        calls on_finish, prints the counts, and exits: with 1 if anything
+#                                 was wrong
+#   on_failure, on_finish         do nothing, unless a fixture or a test redefines them
+#
+# Requirements. With CI=true, a missing requirement is a failure.
+#
+#   skip REASON                   exits with 77
+#   need_command NAME..           skips the test if a command is missing; so do need_root, need_fuse
+#   optional NAME                 tests whether the command exists
+#   need_program                  dies if $program is not built
+#
+# Resources.
+#
+#   make_work NAME                creates the folder $work, which silent, ends and fails_with need.
+#                                 A test that sets its own EXIT trap calls remove_work there
+#   remove_work                   removes it, unless KEEP=1
+#   pick_port                     sets $port to a free TCP port, another one at each call
+#   port_is_free PORT             tests whether nothing listens on it
+set -u
+export LC_ALL=C
+: "${SRCDIR:=$(cd "$(dirname "$0")/../.." && pwd)}" "${BUILDDIR:=$PWD}" "${CI:=}" "${WAIT_S:=120}"
+program=${CONCORDFS:-$BUILDDIR/concordfs}
+checks=0 failures=0
+
+# --- reporting ---
+
+on_failure() { :; }
+on_finish() { :; }
+
+say() { printf '%s\n' "--- $*"; }
+figure() { printf 'figure: %s\n' "$*"; }
+wrong() {
+    failures=$((failures + 1))
+    printf 'wrong: %s\n' "$*"
+    on_failure
+}
+die() {
+    wrong "$*"
+    exit 1
+}
+finish() {
+    on_finish
+    echo "$checks checks, $failures failed"
+    exit $((failures > 0))
+}
+
+# --- requirements ---
+
+skip() {
+    [ "$CI" != true ] || die "cannot run here, and CI requires it: $*"
+    printf 'skipped: %s\n' "$*"
+    exit 77
+}
+need_command() {
+    for lib_name in "$@"; do
+        command -v "$lib_name" >/dev/null || skip "there is no $lib_name"
+    done
+}
+need_root() { [ "$(id -u)" = 0 ] || skip "must be root"; }
+need_fuse() { { [ -c /dev/fuse ] && [ -w /dev/fuse ]; } || skip "there is no usable /dev/fuse"; }
+need_program() { [ -x "$program" ] || die "there is no $program"; }
+optional() {
+    ! command -v "$1" >/dev/null || return 0
+    [ "$CI" != true ] || wrong "there is no $1"
+    say "without $1, which is not installed"
+    return 1
+}
+
+# --- resources ---
+
+# The folder is outside the source tree, because git and other tools search parent folders.
+make_work() {
+    work=$(mktemp -d "${TMPDIR:-/tmp}/concordfs-$1-XXXXXX") || die "cannot create a folder"
+    trap remove_work EXIT
+    trap 'exit 130' INT
+    trap 'exit 143' TERM
+}
+remove_work() {
+    if [ -n "${KEEP-}" ]; then echo "kept: $work"; else rm -rf "$work"; fi
+}
+
+# 0A is the state LISTEN.
+port_is_free() { ! grep -qs ":$(printf %04X "$1") 0*:0000 0A" /proc/net/tcp /proc/net/tcp6; }
+
+# The range is below the kernel's ephemeral ports. The factor separates tests with adjacent PIDs.
+lib_last_port=$((10000 + $$ * 97 % 15000))
+pick_port() {
+    port=$((lib_last_port + 1))
+    until port_is_free "$port"; do port=$((port + 1)); done
+    lib_last_port=$port
+}
+
+# --- assertions ---
+
+is() {
+    [ $# = 3 ] || die "usage: is WHAT GOT WANTED; got $# arguments: $*"
+    checks=$((checks + 1))
+    [ "$2" = "$3" ] || wrong "$1: got \"$2\", wanted \"$3\""
+}
+holds() {
+    [ $# = 3 ] || die "usage: holds WHAT TEXT PART; got $# arguments: $*"
+    checks=$((checks + 1))
+    case $2 in *"$3"*) ;; *) wrong "$1: \"$2\" has no \"$3\"" ;; esac
+}
+
+# Runs COMMAND. The callers keep their state in their arguments, since POSIX has no local variables
+# and COMMAND may use this library too.
+lib_run() { # IGNORED COMMAND..
+    shift
+    [ $# -gt 0 ] || die "an assertion has no command"
+    "$@"
+}
+silent() {
+    checks=$((checks + 1))
+    lib_run "$@" >"$work/silent" 2>&1 || wrong "status $?: $*"
+    [ ! -s "$work/silent" ] || wrong "$1: $(head -n 4 "$work/silent")"
+}
+ends() {
+    if lib_run "$@" >"$work/out" 2>"$work/err"; then lib_status=0; else lib_status=$?; fi
+    lib_wanted=$1
+    shift
+    is "the status of: $*" "$lib_status" "$lib_wanted"
+}
+fails_with() {
+    checks=$((checks + 1))
+    if lib_run "$@" >"$work/failure" 2>&1; then
+        wrong "succeeded: fails_with $*"
+    else
+        grep -qi -- "$1" "$work/failure" || wrong "fails_with $*: $(head -n 2 "$work/failure")"
+    fi
+}
+refused() {
+    lib_wanted=$1 lib_status=0
+    shift
+    lib_output=$(timeout "$WAIT_S" "$program" "$@" 2>&1) || lib_status=$?
+    checks=$((checks + 1))
+    case $lib_status in 1 | 2 | 3) ;; *) wrong "$*: exit status $lib_status" ;; esac
+    holds "$*" "$lib_output" "$lib_wanted"
+}
+
+# --- waiting ---
+
+now_ms() { date +%s%3N; }
+
+# Sets $lib_now_s from a monotonic clock, without a fork.
+lib_read_clock() { IFS=. read -r lib_now_s lib_rest </proc/uptime; }
+
+lib_poll() { # DEADLINE COMMAND..
+    until lib_run "$@" >/dev/null 2>&1; do
+        lib_read_clock
+        [ "$lib_now_s" -le "$1" ] || return 1
+        # Most conditions hold soon. Longer waits poll less often.
+        if [ $(($1 - lib_now_s)) -ge "$WAIT_S" ]; then sleep 0.05; else sleep 0.1; fi
+    done
+}
+lib_wait() { # WHAT COMMAND..
+    shift
+    lib_read_clock
+    lib_poll $((lib_now_s + WAIT_S)) "$@"
+}
+until_true() {
+    [ $# -ge 2 ] || die "usage: until_true WHAT COMMAND.."
+    checks=$((checks + 1))
+    # The last attempt keeps its output, which often explains the failure.
+    if lib_wait "$@" || lib_run "$@" >&2; then return 0; fi
+    wrong "$1: not within $WAIT_S s"
+    return 1
+}
+
+# A zombie's other threads may still run, and keep its files open and locked.
+has_ended() {
+    { read -r lib_rest <"/proc/$1/stat"; } 2>/dev/null || return 0
+    case ${lib_rest##*') '} in Z*) ;; *) return 1 ;; esac
+    set -- "/proc/$1/task"/*
+    [ $# = 1 ]
+}
