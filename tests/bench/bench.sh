@@ -5,16 +5,16 @@
 # daemon, and runs bench_fs over them. BENCH_DIR chooses the disk (default: $TMPDIR or /tmp);
 # BENCH_QUICK=1 is a run of seconds. BASELINE=PROGRAM measures another build in the same run.
 # AGED=yes ages the stores first (aged.sh); without BASELINE, a fresh store is then the baseline.
-set -eu
+set -e
+# shellcheck source=tests/lib.sh
+. "$(dirname "$0")/../lib.sh"
 . "$(dirname "$0")/device.sh"
 . "$(dirname "$0")/aged.sh"
-here=${BUILDDIR:-.}
-program=${CONCORDFS:-$here/concordfs}
 base=$(mktemp -d "${BENCH_DIR:-${TMPDIR:-/tmp}}/concordfs-bench-XXXXXX")
 memory=$(mktemp -d /dev/shm/concordfs-bench-XXXXXX)
 empty=
 
-finish() {
+clean_up() {
     for name in ours baseline c b a; do
         [ -d "$base/$name" ] || continue
         "$program" umount "$base/$name" 2>/dev/null || fusermount3 -uz "$base/$name" 2>/dev/null || :
@@ -25,7 +25,7 @@ finish() {
     fi
     rm -rf "$base" "$memory"
 }
-trap finish EXIT
+trap clean_up EXIT
 trap 'exit 1' INT TERM
 
 mkdir "$base/ours" "$base/disk" "$base/empty" "$base/source"
@@ -39,7 +39,7 @@ if [ -n "${BASELINE-}${AGED-}" ]; then
     BENCH_BASELINE_PID=$(cat "$base/baseline.data/lock")
     export BENCH_BASELINE="$base/baseline" BENCH_BASELINE_PID
 fi
-"$here/tests/bench/empty-fuse" "$base/empty" &
+"$BUILDDIR/tests/bench/empty-fuse" "$base/empty" &
 empty=$!
 for _ in 1 2 3 4 5 6 7 8 9 10; do
     mountpoint -q "$base/empty" && break
@@ -88,9 +88,9 @@ copy_costs() {
 
 # Starts three members, of which a leads.
 start_follower() {
-    port=$((10000 + $$ % 15000)) join=
+    join=
     for name in a b c; do
-        while grep -qi ":$(printf %04X "$port") 00000000:0000 0A" /proc/net/tcp; do port=$((port + 1)); done
+        pick_port
         mkdir "$base/$name"
         "$program" mount --data "$base/$name.data" --name "$name" --listen "127.0.0.1:$port" ${join:+--join "$join"} \
             "$base/$name" 2>"$base/log" || { cat "$base/log" >&2 && exit 1; }
@@ -102,7 +102,7 @@ start_follower() {
 }
 
 measure() {
-    "$here/tests/bench/bench_fs" "$base/ours" "$(cat "$base/data/lock")" "$base/disk" "$memory" "$base/empty" "$@"
+    "$BUILDDIR/tests/bench/bench_fs" "$base/ours" "$(cat "$base/data/lock")" "$base/disk" "$memory" "$base/empty" "$@"
 }
 
 echo "the disk's filesystem is $kind; Linux $(uname -r)"

@@ -13,10 +13,10 @@
 # takes, whose limit is 64 members. BENCH_DIR chooses the disk (default: $TMPDIR or /tmp).
 #
 # "cut" needs root and network namespaces, "visibility" and idle mounts /dev/fuse; without, they are left out.
-set -eu
+set -e
+# shellcheck source=tests/lib.sh
+. "$(dirname "$0")/../lib.sh"
 self=$(cd "$(dirname "$0")" && pwd)/$(basename "$0")
-here=${BUILDDIR:-.}
-program=${CONCORDFS:-$here/concordfs}
 FULL=${FULL:-0}
 [ "$FULL" != 0 ] || FULL=
 IDLE=${IDLE:-${FULL:+61}}
@@ -28,20 +28,13 @@ IDLE=${IDLE:-8}
 add_idle() { # FOLDER JOIN COUNT
     for number in $(seq "$3"); do
         mkdir -p "$1/idle-$number"
+        pick_port
         "$program" mount --data "$1/idle-data-$number" --name "idle-$number" --join "$2" --learner \
-            --listen "127.0.0.1:$(free_port)" "$1/idle-$number" >"$1/idle-$number.out" 2>&1 || {
+            --listen "127.0.0.1:$port" "$1/idle-$number" >"$1/idle-$number.out" 2>&1 || {
             cat "$1/idle-$number.out" >&2
             return 1
         }
     done
-}
-# Below the ports that the kernel gives to clients; whoever asks twice gets another.
-free_port() {
-    while :; do
-        port=$((10000 + $(od -An -N2 -tu2 /dev/urandom) % 20000))
-        grep -q "^ *[0-9]*: [0-9A-F]*:$(printf %04X $port) " /proc/net/tcp || break
-    done
-    echo "$port"
 }
 if [ "${1-}" = --add-idle ]; then
     add_idle "$BENCH_FOLDER" "$BENCH_JOIN" "$BENCH_IDLE"
@@ -69,11 +62,11 @@ remove_network() {
         [ ! -e "/run/netns/$netns-$host" ] || ip netns del "$netns-$host"
     done
 }
-finish() {
+clean_up() {
     clear_folder
     remove_network
 }
-trap finish EXIT
+trap clean_up EXIT
 trap 'exit 1' INT TERM
 
 has_fuse() {
@@ -101,7 +94,7 @@ make_network() {
 # --- workloads ---
 
 processes() { # WORKLOAD [NETNS]: see bench_cluster.c
-    "$here/tests/bench/bench_cluster" "$base" "$@"
+    "$BUILDDIR/tests/bench/bench_cluster" "$base" "$@"
 }
 bench_puts() {
     if has_fuse "puts with idle mounts"; then
@@ -119,7 +112,11 @@ bench_cut() {
     remove_network
 }
 mount_voters() {
-    list="a=127.0.0.1:$(free_port),b=127.0.0.1:$(free_port),c=127.0.0.1:$(free_port)"
+    list=
+    for host in a b c; do
+        pick_port
+        list="$list${list:+,}$host=127.0.0.1:$port"
+    done
     started=
     for host in a b c; do
         mkdir "$base/$host"
@@ -137,7 +134,7 @@ look_both_ways() { # leader, follower, another one, name
     for way in "$1 $2 leader" "$2 $3 follower"; do
         # shellcheck disable=SC2086
         set -- "$1" "$2" "$3" "$4" $way
-        "$here/tests/bench/bench_visibility" "$base/$5" "$base/$6" "${count:-500}" "$4-$7"
+        "$BUILDDIR/tests/bench/bench_visibility" "$base/$5" "$base/$6" "${count:-500}" "$4-$7"
     done
 }
 bench_visibility() {

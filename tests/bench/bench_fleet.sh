@@ -11,10 +11,8 @@ TMPDIR=${BENCH_DIR:-${TMPDIR:-/tmp}} ENCRYPTED=yes
 . "$(dirname "$0")/aged.sh"
 feeds=${FEEDS:-1000} mounts=${MOUNTS:-50} files=1000
 generator=$BUILDDIR/tests/bench/bench_fleet
-if [ "$(id -u)" != 0 ] || [ ! -w /dev/fuse ]; then
-    echo "skipped: it needs root and /dev/fuse"
-    exit 77
-fi
+need_root
+need_fuse
 shopt -s nullglob
 ulimit -n $((4 * feeds + 1024)) || exit 1
 trap 'umount -lq "$work"/mnt/*; clean_up' EXIT
@@ -24,7 +22,6 @@ start_ours() { # NAME LIST
         --listen-client "${client[ours.$1]}" "${our_tls[@]}" 2>>"$work/log" &
 }
 term() { status_has "$leader" '^term:' | tr -dc 0-9; }
-now_ms() { echo $(($(date +%s%N) / 1000000)); }
 hosts_on() { c host list --data "$(data "$leader")" | awk -v on="$1" '$9 == "now" && $10 == on' | wc -l; }
 change_and_wait() { # WHAT
     local begun result
@@ -82,7 +79,7 @@ echo "elections: $(($(term) - before)) meanwhile, $((before - first_term)) befor
 exec 7>&-
 wait
 
-[ "$mounts" -gt 0 ] || exit $((failures > 0))
+[ "$mounts" -gt 0 ] || finish
 cat "$work"/mnt/host1/file-* >/dev/null
 sleep 2
 awk -v files=$files -v disk="$(du -sk "$(data host1)" | cut -f 1)" '{ kib[$1] = $2 } END {
@@ -90,4 +87,4 @@ awk -v files=$files -v disk="$(du -sk "$(data host1)" | cut -f 1)" '{ kib[$1] = 
         files, kib["VmRSS:"] / 1024, kib["RssAnon:"] / 1024, disk / 1024 }' "/proc/$(pid_of host1)/status"
 mount -t tmpfs tmpfs "$work/mnt/tmpfs" && touch "$work/mnt/tmpfs/file-1"
 "$generator" stat "$work/mnt/host1/file-1" "$work/mnt/tmpfs/file-1"
-[ "$failures" = 0 ]
+finish

@@ -5,14 +5,14 @@
 # reads=strict, and of the program BASELINE with its defaults. Without BASELINE, the second one is
 # the baseline. BENCH_DIR chooses the disk (default: $TMPDIR or /tmp). See bench_leases.py.
 # AGED=yes ages the stores first (aged.sh).
-set -eu
+set -e
+# shellcheck source=tests/lib.sh
+. "$(dirname "$0")/../lib.sh"
 . "$(dirname "$0")/aged.sh"
-program=${CONCORDFS:-${BUILDDIR:-.}/concordfs}
 base=$(mktemp -d "${BENCH_DIR:-${TMPDIR:-/tmp}}/concordfs-bench-XXXXXX")
 daemons=
-port=$((10000 + $$ % 15000))
 
-finish() {
+clean_up() {
     {
         for pid in $daemons; do kill -9 "$pid" || :; done
         for mount in "$base"/*/?; do fusermount3 -uz "$mount" || :; done
@@ -20,15 +20,16 @@ finish() {
     } 2>/dev/null
     rm -rf "$base"
 }
-trap finish EXIT
+trap clean_up EXIT
 trap 'exit 1' INT TERM
+
+serves() { [ -f "$1/.fs/status" ] && echo >"$1/serves"; }
 
 # Starts three members, with the mounts NAME/a, NAME/b and NAME/c.
 form() { # NAME PROGRAM OPTIONS
     list=
     for host in a b c; do
-        port=$((port + 1))
-        while grep -qi ":$(printf %04X $port) " /proc/net/tcp; do port=$((port + 1)); done
+        pick_port
         list="$list${list:+,}$host=127.0.0.1:$port"
     done
     for host in a b c; do
@@ -37,13 +38,8 @@ form() { # NAME PROGRAM OPTIONS
             "$base/$1/$host" 2>>"$base/$1/log" &
         daemons="$daemons $!"
     done
-    tries=0
     for host in a b c; do
-        until [ -f "$base/$1/$host/.fs/status" ] && echo >"$base/$1/$host/serves"; do
-            tries=$((tries + 1))
-            [ $tries -lt 300 ] || { cat "$base/$1/log" && exit 1; }
-            sleep 0.1
-        done 2>/dev/null
+        until_true "$host serves" serves "$base/$1/$host" || die "$(cat "$base/$1/log")"
     done
     age_store "$2" "$base/$1/data-a" "$base/$1/a"
 }

@@ -8,11 +8,11 @@
 # The last table compares the largest number of keys with the smallest. A line is over a limit where the time or the
 # peak of the memory grows by more than 12 for each factor of 10, another program's save or read waits for more than
 # 100 ms, or the daemon keeps more than 64 MiB. Status 1 then.
-set -eu
+set -e
+# shellcheck source=tests/lib.sh
+. "$(dirname "$0")/../lib.sh"
 . "$(dirname "$0")/aged.sh"
-here=${BUILDDIR:-.}
-program=${CONCORDFS:-$here/concordfs}
-base=${BENCH_SCALE_DIR:-$here/bench-scale}
+base=${BENCH_SCALE_DIR:-$BUILDDIR/bench-scale}
 steps='idle get-10 count get get-json ls-command find ls ls-snapshot del compact'
 [ $# -gt 0 ] || set -- 100000 1000000
 mnt=$base/mnt
@@ -26,7 +26,6 @@ trap leave EXIT
 trap 'exit 1' INT TERM
 
 figure_of() { awk -v name="$1:" '$1 == name { print $2 }' "/proc/$daemon/status"; }
-now_ms() { echo $(($(date +%s%N) / 1000000)); }
 
 run() {
     case $1 in
@@ -48,7 +47,7 @@ run() {
 measure() {
     before=$(figure_of VmRSS)
     echo 5 >"/proc/$daemon/clear_refs"          # the peak begins anew
-    "$here/tests/bench/bench_scale" probe "$mnt/probe" >"$base/waits" &
+    "$BUILDDIR/tests/bench/bench_scale" probe "$mnt/probe" >"$base/waits" &
     probe=$!
     start=$(now_ms)                             # what is printed goes nowhere: others wait for the same disk
     run "$1" >/dev/null 2>"$base/err" || { cat "$base/err" >&2; exit 1; }
@@ -70,7 +69,7 @@ begin() {
     age_store "$program" "$data" "$mnt"
     mkdir "$mnt/big" "$mnt/probe"
     echo "$1 keys are written"
-    "$here/tests/bench/bench_scale" fill "$data" /big/file- "$1"
+    "$BUILDDIR/tests/bench/bench_scale" fill "$data" /big/file- "$1"
     "$program" umount "$mnt"
     : >"$results"
 }

@@ -15,23 +15,21 @@
 #   ${peer[SIDE.NAME]}        where its peers connect
 #
 # The rest is that of tests/script/lib.sh.
-set -u
-: "${SRCDIR:=$(cd "$(dirname "$0")/../.." && pwd)}" "${BUILDDIR:=$PWD}" "${ETCD:=}" "${ETCDCTL:=}" "${SIDE:=ours}"
+# shellcheck source=tests/lib.sh
+. "$(dirname "$0")/../lib.sh"
+: "${ETCD:=}" "${ETCDCTL:=}" "${SIDE:=ours}"
 etcd_folder=$BUILDDIR/tests/etcd
 
-etcd_program() {
-    command -v go >/dev/null 2>&1 || {
-        echo "skipped: there is no Go to build $1 with" >&2
-        return 1
-    }
-    mkdir -p "$etcd_folder/bin" &&
-        (cd "$SRCDIR/tests/etcd" && go build -buildvcs=false -mod=readonly -o "$etcd_folder/bin/$1" "./$1") >&2 &&
-        echo "$etcd_folder/bin/$1"
+build_program() {
+    need_command go
+    mkdir -p "$etcd_folder/bin"
+    (cd "$SRCDIR/tests/etcd" && go build -buildvcs=false -mod=readonly -o "$etcd_folder/bin/$1" "./$1") >&2 ||
+        skip "$1 cannot be built"
 }
 # Before the home folder changes, where Go keeps what it built.
-[ -n "$ETCD" ] || ETCD=$(etcd_program etcd) || exit 77
-[ -n "$ETCDCTL" ] || ETCDCTL=$(etcd_program etcdctl) || exit 77
-for name in ${PROGRAMS-}; do etcd_program "$name" >/dev/null || exit 77; done
+[ -n "$ETCD" ] || { build_program etcd && ETCD=$etcd_folder/bin/etcd; }
+[ -n "$ETCDCTL" ] || { build_program etcdctl && ETCDCTL=$etcd_folder/bin/etcdctl; }
+for name in ${PROGRAMS-}; do build_program "$name"; done
 
 . "$SRCDIR/tests/script/lib.sh"
 

@@ -2,39 +2,35 @@
 # A store arrives in a data folder, and the power fails, or a call, at each point of it. What a start
 # finds is the old store, the old store and a finished arrival, or the new one; never less than was told,
 # and it can go on from there. FULL=1 tries every point in each way.
-set -eu
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
+set -e
+# shellcheck source=tests/lib.sh
+. "$(dirname "$0")/../lib.sh"
+make_work lossy
 subject=$BUILDDIR/tests/lossy/home-subject restore=$BUILDDIR/tests/lossy/lossy-restore
-step=11 failures=0 points=0
+step=11
 [ -z "${FULL:-}" ] || step=1
 
-wrong() {
-    echo "wrong: $*"
-    failures=$((failures + 1))
-}
-
-mkdir "$folder/first"
-"$subject" prepare "$folder/first" || { echo "prepare"; exit 1; }
-rm -rf "$folder/first/sender"
+mkdir "$work/first"
+"$subject" prepare "$work/first" || die "prepare"
+rm -rf "$work/first/sender"
 
 start() {
-    rm -rf "$folder/run" "$folder/image"
-    cp -a "$folder/first" "$folder/run"
-    "$restore" init "$folder/run/data" "$folder/image"
+    rm -rf "$work/run" "$work/image"
+    cp -a "$work/first" "$work/run"
+    "$restore" init "$work/run/data" "$work/image"
 }
 run() { # NAME=VALUE..
     status=0
-    env LOSSY_SYNC_US=0 LOSSY_DIR="$folder/run/data" LOSSY_IMAGE="$folder/image" \
+    env LOSSY_SYNC_US=0 LOSSY_DIR="$work/run/data" LOSSY_IMAGE="$work/image" \
         LD_PRELOAD="$BUILDDIR/tests/lossy/liblossy.so" ASAN_OPTIONS=verify_asan_link_order=0 \
-        "$@" "$subject" arrive "$folder/run" >"$folder/told" 2>&1 || status=$?
+        "$@" "$subject" arrive "$work/run" >"$work/told" 2>&1 || status=$?
 }
 check() { # words for what was done
-    points=$((points + 1))
-    if "$subject" check "$folder/run" "$folder/told" >"$folder/found" 2>&1; then
-        grep '^found: ' "$folder/found" >>"$folder/all"
+    checks=$((checks + 1))
+    if "$subject" check "$work/run" "$work/told" >"$work/found" 2>&1; then
+        grep '^found: ' "$work/found" >>"$work/all"
     else
-        wrong "$*: $(cat "$folder/found"); told: $(tr '\n' ' ' <"$folder/told")"
+        wrong "$*: $(cat "$work/found"); told: $(tr '\n' ' ' <"$work/told")"
     fi
 }
 
@@ -45,12 +41,12 @@ power() { # first point, keep
         start
         run LOSSY_KILL_AFTER="$n"
         [ "$status" = 137 ] || break
-        "$restore" crash --seed "$n" ${2:+--keep "$2"} "$folder/run/data" "$folder/image" >/dev/null ||
+        "$restore" crash --seed "$n" ${2:+--keep "$2"} "$work/run/data" "$work/image" >/dev/null ||
             wrong "restore at $n"
         check "power fails at $n, keep ${2:-drawn}"
         n=$((n + step))
     done
-    [ "$status" = 0 ] || wrong "without a fault it ends with $status: $(cat "$folder/told")"
+    [ "$status" = 0 ] || wrong "without a fault it ends with $status: $(cat "$work/told")"
     [ "$n" -gt 100 ] || wrong "only $n calls were followed"
 }
 power 1 0
@@ -58,25 +54,25 @@ power 3 256
 power 5 ""
 
 # A call fails, once or from there on; the process ends, and the disk has what it has.
-fails() { # first point, fault
+fail_calls() { # first point, fault
     n=$1
     while :; do
         start
         run LOSSY_FAIL="$(echo "$2" | sed "s/N/$n/")"
         [ "$status" = 0 ] && break
-        [ "$status" = 1 ] || wrong "$2 at $n: it ended with $status: $(cat "$folder/told")"
+        [ "$status" = 1 ] || wrong "$2 at $n: it ended with $status: $(cat "$work/told")"
         check "$2 at $n"
         n=$((n + ${3:-$step}))
     done
 }
-fails 1 N+:ENOSPC:write
-fails 2 N:ENOSPC:write
-fails 1 N:EIO:sync 3
-fails 1 N+:EIO:sync 3
-fails 1 N:EIO:rename 1
+fail_calls 1 N+:ENOSPC:write
+fail_calls 2 N:ENOSPC:write
+fail_calls 1 N:EIO:sync 3
+fail_calls 1 N+:EIO:sync 3
+fail_calls 1 N:EIO:rename 1
 
 for word in old arrived new; do
-    grep -q "^found: $word" "$folder/all" || wrong "never found: $word"
+    grep -q "^found: $word" "$work/all" || wrong "never found: $word"
 done
-sort "$folder/all" | uniq -c
-[ "$failures" = 0 ] || { echo "$failures of $points points"; exit 1; }
+sort "$work/all" | uniq -c
+finish

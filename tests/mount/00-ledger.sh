@@ -1,16 +1,12 @@
 #!/bin/sh
 # The witness itself: on a local folder its ledger holds, and each kind of damage is found.
-set -eu
-: "${BUILDDIR:=$PWD}"
+set -e
+# shellcheck source=tests/lib.sh
+. "$(dirname "$0")/../lib.sh"
+make_work ledger
 ledger=$BUILDDIR/tests/mount/ledger
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
-failures=0
-wrong() {
-    echo "wrong: $*"
-    failures=$((failures + 1))
-}
 finds() { # what was done: verify notices, and the folder is made good again
+    checks=$((checks + 1))
     "$ledger" verify "$work/dir" "$work/book" >"$work/out" 2>&1 && wrong "not found: $1"
     rm -rf "$work/dir"
     cp -a "$work/good" "$work/dir"
@@ -50,4 +46,4 @@ finds "neither what was nor what was intended"
 # An acknowledged one must have happened.
 printf 'A %s\n' "${line#A }" >>"$work/book.0"
 finds "acknowledged and not there"
-[ "$failures" = 0 ]
+finish

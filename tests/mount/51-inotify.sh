@@ -25,11 +25,7 @@ watch() { # PATH..
 hears() { # ABOUT, then the lines on standard input
     cat >"$work/wanted"
     concordfs put /dir/end 1
-    tries=0
-    until grep -q 'dir/end ' "$heard" || [ "$tries" -gt 500 ]; do
-        tries=$((tries + 1))
-        sleep 0.01
-    done
+    until_true "$1: the last event" grep -q 'dir/end ' "$heard"
     grep -v 'dir/end ' "$heard" >"$work/got" || true
     diff "$work/wanted" "$work/got" >"$work/diff" || wrong "$1: $(cat "$work/diff")"
     kill "$watcher"
@@ -246,11 +242,8 @@ if [ "$(awk '/CapEff/ { print $2 }' /proc/self/status)" != 0 ]; then
     watch dir/file
     concordfs put /dir/file newer
     concordfs put /dir/file newest
-    tries=0
-    until [ "$(grep -c close_write "$heard")" -ge 2 ] || [ "$tries" -gt 200 ]; do
-        tries=$((tries + 1))
-        sleep 0.01
-    done
+    has_two_closes() { [ "$(grep -c close_write "$heard")" -ge 2 ]; }
+    until_true "two close_write events" has_two_closes
     is "close_write of a node whose name has another one" "$(grep -c close_write "$heard")" 2
     exec 9<&-
     kill "$watcher"
@@ -311,11 +304,7 @@ concordfs put /dir/file quiet
 concordfs put /dir/quiet 1
 is "the content" "$(cat "$mnt/dir/file")" quiet
 rm "$mnt/dir/quiet"
-tries=0
-until grep -q 'dir/quiet delete' "$heard" || [ "$tries" -gt 500 ]; do
-    tries=$((tries + 1))
-    sleep 0.01
-done
+until_true "the event of a local removal" grep -q 'dir/quiet delete' "$heard"
 ! grep -v 'dir/file open$\|dir/quiet delete$' "$heard" || wrong "heard although inotify=off"
 kill "$watcher"
 finish

@@ -52,11 +52,7 @@ cat >"$work/wanted" <<END
 {"revision":$((first + 5)),"kind":"rename","path":"moved","from":"folder","directory":true}
 END
 for reader in one two; do
-    tries=0
-    until grep -q "\"revision\":$last," "$work/$reader" || [ "$tries" -gt 1000 ]; do
-        tries=$((tries + 1))
-        sleep 0.01
-    done
+    until_true "$reader has the last revision" grep -q "\"revision\":$last," "$work/$reader"
     plain "$work/$reader" | sed -n "/\"revision\":$first,/,/\"path\":\"moved\"/p" >"$work/got"
     diff "$work/wanted" "$work/got" >"$work/diff" || wrong "$reader: $(cat "$work/diff")"
     is "what rm -r did, for $reader" "$(grep -c '"kind":"delete","path":"moved' "$work/$reader")" 3

@@ -8,14 +8,6 @@ mkdir -p "$data"
 mount -t tmpfs -o size=700m,mode=700 tmpfs "$data" || skip "no tmpfs can be mounted"
 start_mount
 ballast=$data/ballast
-until_it() { # COMMAND..
-    tries=0
-    until "$@" >"$work/out" 2>&1; do
-        tries=$((tries + 1))
-        [ "$tries" -lt 300 ] || die "not within 30 s: $*: $(cat "$work/out")"
-        sleep 0.1
-    done
-}
 is_alarmed() { grep -q '^alarm: disk nearly full' "$mnt/.fs/status"; }
 is_calm() { ! is_alarmed; }
 # What the daemon sets aside may still be growing: then there is less room than there was.
@@ -33,10 +25,10 @@ makes() { sh -c ': >"$1"' sh "$1"; }
 echo before >"$mnt/file"
 echo before >"$mnt/more"
 mkdir "$mnt/folder"
-until_it test -e "$data/reserve"
+until_true "the reserve exists" test -e "$data/reserve"
 sleep 2                 # the member is idle then
-until_it nearly_fill
-until_it is_alarmed
+until_true "the disk is nearly full" nearly_fill
+until_true "the alarm is raised" is_alarmed
 before=$(revision)
 fails_with "no space left" writes "$mnt/new"
 fails_with "no space left" makes "$mnt/new"
@@ -55,13 +47,13 @@ silent "rmdir" rmdir "$mnt/folder"
 "$program" compact --data "$mnt" "$(revision)" >"$work/out" || wrong "compact ended with $?"
 
 rm "$ballast"
-until_it is_calm
+until_true "the alarm ends" is_calm
 silent "a save" writes "$mnt/new"
 silent "an addition" adds "$mnt/file"
 is "what was added" "$(tr '\n' ' ' <"$mnt/file" | sed 's/ $//')" "before text"
 
 # Each save that the shell was not warned of is there, although the alarm comes between two of them.
-until_it nearly_fill &
+until_true "the disk is nearly full" nearly_fill &
 count=0
 while sh -c 'echo "$1" >"$2"' sh "$((count + 1))" "$mnt/count" 2>/dev/null; do
     count=$((count + 1))
@@ -74,8 +66,8 @@ rm "$ballast"
 
 # Saves just after another program has taken the space. The shell must get the error.
 refuses_after_filling() { # KIB-LEFT BYTES COMMAND: it may use $text of so many bytes, and $file
-    until_it is_calm
-    until_it test -e "$data/reserve"
+    until_true "the alarm ends" is_calm
+    until_true "the reserve exists" test -e "$data/reserve"
     sleep 2             # the member is idle then
     fails_with "no space left" bash -c 'printf -v text "%$2s"; file=$5
         for _ in 1 2 3 4 5; do

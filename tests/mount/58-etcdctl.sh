@@ -39,11 +39,8 @@ rm "$mnt/moved"
 # Not through ctl: kill would end only the subshell of that function.
 ETCDCTL_API=3 "$ETCDCTL" --endpoints "127.0.0.1:$port" watch / --prefix --rev "$from" >"$work/events" &
 watcher=$!
-tries=0
-until [ "$(grep -c ^/ "$work/events")" -ge 4 ] || [ "$tries" -gt 600 ]; do
-    tries=$((tries + 1))
-    sleep 0.1
-done
+has_four_events() { [ "$(grep -c ^/ "$work/events")" -ge 4 ]; }
+until_true "four events" has_four_events
 kill "$watcher"
 is "the events" \
     "$(grep -E '^(/|PUT|DELETE)' "$work/events" | xargs)" "PUT /watched DELETE /watched PUT /moved DELETE /moved"

@@ -83,11 +83,8 @@ fails_with "authentication failed, invalid user ID or password" ctl --user certi
 : >"$work/events"
 ctl --user u:pw watch /app/ --prefix >"$work/events" 2>&1 &
 watcher=$!
-tries=0
-until grep -q ^PUT "$work/events" || [ "$tries" -gt 300 ]; do
-    ctl --user root:pw put /app/watched 1 >"$work/out"
-    tries=$((tries + 1))
-done
+sees_put() { ctl --user root:pw put /app/watched 1 && grep -q ^PUT "$work/events"; }
+until_true "the watch begins" sees_put
 ends 0 ctl --user root:pw user revoke-role u r
 wait "$watcher" || true
 grep -q "canceled by the server" "$work/events" || wrong "the watch says: $(cat "$work/events")"

@@ -14,13 +14,13 @@ total() {
     { scrape a && scrape b; } |
         awk -v series="$1" 'index($0, series) == 1 { sum += $NF } END { printf "%d\n", sum }'
 }
+is_at_least() {
+    sum=$(total "$1")
+    echo "$1 is $sum"
+    [ "$sum" -ge "$2" ]
+}
 reaches() { # SERIES AT_LEAST
-    tries=0
-    until [ "$(total "$1")" -ge "$2" ]; do
-        tries=$((tries + 1))
-        [ "$tries" -lt 300 ] || die "$1 is $(total "$1"), not at least $2"
-        sleep 0.1
-    done
+    until_true "$1 reaches $2" is_at_least "$1" "$2"
 }
 put() { "$program" put --data "$(data_of a)" "$@" >"$work/out"; }
 

@@ -49,13 +49,8 @@ other_leads() {
     done
 }
 all_serve() {
-    tries=0
     for host in $hosts; do
-        until timeout -s KILL 3 ls "$(at "$host")" >/dev/null 2>&1; do
-            tries=$((tries + 1))
-            [ "$tries" -lt 300 ] || keep_and_die "$host does not serve"
-            sleep 0.1
-        done
+        until_true "$host serves" timeout -s KILL 3 ls "$(at "$host")" || keep_and_die "$host does not serve"
     done
 }
 acknowledged() { cat "$notes".[0-9]* | awk '{ sum += $1 } END { print sum + 0 }'; }

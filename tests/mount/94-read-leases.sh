@@ -15,13 +15,8 @@ count() {
     reads=$(sed -n 's/^lease_reads: //p' "$work/status")
 }
 # A slow flush excludes a member for a while.
-await_lease() {
-    began=$(now_ms)
-    until cat "$(at "$1")/serves" >/dev/null && [ "$(line "$1" 'read lease')" = held ]; do
-        [ $(($(now_ms) - began)) -lt 90000 ] || keep_and_die "$1 gets no lease"
-        sleep 0.05
-    done
-}
+has_lease() { cat "$(at "$1")/serves" && [ "$(line "$1" 'read lease')" = held ]; }
+await_lease() { until_true "$1 has a lease" has_lease "$1" || keep_and_die "$1 gets no lease"; }
 
 mkdir "$work/repository"
 for number in $(seq 100); do echo "$number" >"$work/repository/file-$number"; done

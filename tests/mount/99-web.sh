@@ -22,11 +22,8 @@ start a
 until_serves a "$(now_ms)"
 mkdir "$(at a)/app" "$work/web1" "$work/web2"
 echo "port = 80" >"$(at a)/app/conf"
-tries=0
-until "$program" host invite web --prefix /app/ --uses 2 --data "$(data_of a)" >"$work/web.inv" 2>"$work/err"; do
-    [ $((tries += 1)) -lt 300 ] || die "no invitation: $(cat "$work/err")"
-    sleep 0.1
-done
+invite() { "$program" host invite web --prefix /app/ --uses 2 --data "$(data_of a)" >"$work/web.inv"; }
+until_true "an invitation" invite
 join() { "$program" mount --join "$work/web.inv" --name "$1" --data "$work/$1.data" --on-change "$2" "$work/$1"; }
 join web1 true
 join web2 "! grep -q broken $work/web2/conf || { echo '<img src=x onerror=alert(1)><script>alert(2)<'; exit 7; }"

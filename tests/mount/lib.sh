@@ -97,20 +97,22 @@ start_mount() {
     # shellcheck disable=SC2086
     env ${MOUNT_ENV-} "$program" mount -f --data "$data" "$@" "$mnt" >>"$log" 2>&1 &
     daemon=$!
-    tries=0
-    # A mount whose daemon was killed is still in the table, and stat may be answered from what the kernel
-    # remembers: only one that answers an open counts.
-    until is_mounted && cat "$mnt/.fs/revision" >/dev/null 2>&1; do
-        kill -0 "$daemon" 2>/dev/null || {
-            status=0
-            wait "$daemon" || status=$?
-            daemon=
-            die "the mount ended with status $status: $(tail -n 3 "$log")"
-        }
-        tries=$((tries + 1))
-        [ "$tries" -lt 1500 ] || die "the mount does not serve"
-        sleep 0.02
-    done
+    is_serving=
+    until_true "the mount serves" serves_or_has_ended || exit 1
+    [ -z "$is_serving" ] || return 0
+    status=0
+    wait "$daemon" || status=$?
+    daemon=
+    die "the mount ended with status $status: $(tail -n 3 "$log")"
+}
+# A mount whose daemon was killed is still in the table, and stat may be answered from what the kernel
+# remembers: only one that answers an open counts.
+serves_or_has_ended() {
+    if [ -e "$mnt/.fs/revision" ] && is_mounted && cat "$mnt/.fs/revision"; then
+        is_serving=yes
+    else
+        has_ended "$daemon"
+    fi
 }
 
 stop_mount() {

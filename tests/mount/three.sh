@@ -66,16 +66,14 @@ until_serves() {
     done
     echo $(($(now_ms) - $2)) >"$work/$1/took"
 }
+write_first_files() {
+    [ -f "$work/a/mnt/.fs/revision" ] && echo serves >"$(at a)/serves" &&
+        mkdir -p "$(at a)/by-a" "$(at a)/by-b" "$(at a)/by-c"
+}
 form() {
     make_list
     for host in $hosts; do mkdir -p "$(data_of "$host")" "$(at "$host")"; done
     for host in $hosts; do start "$host"; done
-    tries=0
-    until [ -f "$(at a)/.fs/revision" ] && echo serves >"$(at a)/serves" &&
-        mkdir -p "$(at a)/by-a" "$(at a)/by-b" "$(at a)/by-c"; do
-        tries=$((tries + 1))
-        [ "$tries" -lt 300 ] || die "the cluster does not form"
-        sleep 0.1
-    done 2>/dev/null
+    until_true "the cluster forms" write_first_files || exit 1
     for host in $hosts; do until_serves "$host" "$(now_ms)"; done
 }

@@ -1,12 +1,12 @@
 # shellcheck shell=bash
-# Runs the commands of a Markdown page and checks their output. A test sources this file first.
+# Runs the commands of a Markdown page and checks their output. It adds to tests/lib.sh, and is sourced first.
 #
-#   need_tools TOOL..        skips the test if one is missing;  need_network: if it cannot create namespaces
+#   need_network             skips the test if it cannot create namespaces
 #   make_hosts HOST..        creates the hosts for prompts such as "a$ "
 #   make_cluster             creates hosts a, b and c with the cluster of deploy.md
 #   on HOST COMMAND          runs a shell command on a host
 #   run_page FILE [SECTION]  runs FILE, or its section "## SECTION"; the first wrong command ends the test
-#   finish COUNT             fails if fewer commands ran, or if a mount is left outside the hosts
+#   finish_page COUNT        ends the test; fails if fewer commands ran, or if a mount is left outside the hosts
 #
 # Only "console" fences are run. A line that begins with a prompt is a command, continued after a trailing "\". The
 # lines up to the next command are its complete output, in which "..." matches any text. A command that has no
@@ -15,36 +15,22 @@
 # Commands after "$ " run in the shell of the test, in a new home folder. A command after "a$ " runs in a new shell on
 # host a. The Nth host has the addresses 10.0.0.N, 10.1.0.N and 10.2.0.N, and its own name, home folder, /mnt and
 # /var/lib. "ssh HOST COMMAND" works between hosts. Their network is not connected to that of the machine.
-set -u
-: "${SRCDIR:=$(cd "$(dirname "$0")/../.." && pwd)}" "${BUILDDIR:=$PWD}" "${CI:=}"
-: "${WAIT_S:=30}"
+# shellcheck source=tests/lib.sh
+. "$(dirname "$0")/../lib.sh"
 
-fail() {
-    printf 'wrong: %s\n' "$*"
-    exit 1
-}
-skip() {
-    [ "$CI" != true ] || fail "cannot run here, and CI requires it: $*"
-    echo "skipped: $*"
-    exit 77
-}
-need_tools() {
-    local tool
-    for tool in "$@"; do command -v "$tool" >/dev/null || skip "there is no $tool"; done
-}
 need_network() {
     local error
-    [ "$(id -u)" = 0 ] || skip "must be root"
-    need_tools ip nsenter unshare
+    need_root
+    need_command ip nsenter unshare
     error=$(unshare --net sh -c 'ip link add name b type bridge && ip link add name v type veth' 2>&1) ||
         skip "no network namespaces: $error"
 }
-[ -c /dev/fuse ] || skip "there is no /dev/fuse"
-[ -x "$BUILDDIR/concordfs" ] || fail "there is no $BUILDDIR/concordfs"
+need_fuse
+need_program
 
-work=$(mktemp -d "${TMPDIR:-/tmp}/concordfs-${0##*/}-XXXXXX")
+make_work "${0##*/}"
 # FLEET: there may be other fleets on this machine.
-export BUILDDIR HOME=$work PATH=$BUILDDIR:$PATH LC_ALL=C FLEET=$work/fleet
+export BUILDDIR HOME=$work PATH=${program%/*}:$PATH FLEET=$work/fleet
 unset XDG_STATE_HOME "${!CONCORDFS_@}" "${!ETCDCTL_@}" http_proxy https_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY all_proxy
 cd "$work" || exit 1
 host_names=() hub_pid='' command_count=0
@@ -60,10 +46,9 @@ clean_up() {
         on "$host" 'findmnt -nr -t fuse.concordfs -o TARGET | grep ^/mnt/ | xargs -rn1 concordfs stop' >/dev/null 2>&1
     done
     [ -z "$hub_pid" ] || { kill -9 "$hub_pid" && wait "$hub_pid"; } 2>/dev/null
-    rm -rf "$work"
+    remove_work
 }
 trap clean_up EXIT
-trap 'exit 1' INT TERM
 
 # --- hosts ---
 
@@ -73,13 +58,6 @@ in_hub() {
     nsenter --net="$ns/net" --mount="$ns/mnt" --pid="$ns/pid_for_children" "$@"
 }
 on() { in_hub "$work/bin/ssh" "$@"; }
-wait_for_file() {
-    local deadline=$((SECONDS + WAIT_S))
-    until [ -e "$1" ]; do
-        [ "$SECONDS" -lt "$deadline" ] || fail "$1 does not appear"
-        sleep 0.02
-    done
-}
 make_hub() {
     # shellcheck disable=SC2016
     unshare --net --mount --pid --kill-child --mount-proc bash -ec '
@@ -87,7 +65,7 @@ make_hub() {
         touch "$1"
         sleep 900 & wait' - "$work/hub" &
     hub_pid=$!
-    wait_for_file "$work/hub"
+    until_true "the hub starts" test -e "$work/hub" || exit 1
 }
 make_host() { # HOST NUMBER
     local folder=$work/hosts/$1
@@ -101,15 +79,15 @@ make_host() { # HOST NUMBER
         for network in 0 1 2; do ip address add "10.$network.0.$2/24" dev eth0; done
         ip link set dev lo up
         sleep 900 &
-        echo $! >"$3/pid"' - "$1" "$2" "$folder" || fail "host $1 does not start"
-    in_hub ip link set dev "to-$1" master bridge up || fail "host $1 has no network"
+        echo $! >"$3/pid"' - "$1" "$2" "$folder" || die "host $1 does not start"
+    in_hub ip link set dev "to-$1" master bridge up || die "host $1 has no network"
     host_names+=("$1")
 }
 make_hosts() {
     local host
     need_network
     # A copy, because the build folder may be below /mnt or /var/lib.
-    install -D "$BUILDDIR/concordfs" "$work/bin/concordfs"
+    install -D "$program" "$work/bin/concordfs"
     cat >"$work/bin/ssh" <<END
 #!/bin/bash
 export HOME="$work/hosts/\$1/home" PATH="$work/bin:\$PATH"
@@ -162,7 +140,7 @@ run_command() { # HOST COMMAND EXPECTED
         if ! is_repeatable "$2" || [ "$SECONDS" -ge "$guide_deadline" ]; then break; fi
         sleep 0.1
     done
-    fail "$(printf 'exit status %s\n--- the page has:\n%s\n--- it printed:\n%s' "$guide_status" "$guide_expected" \
+    die "$(printf 'exit status %s\n--- the page has:\n%s\n--- it printed:\n%s' "$guide_status" "$guide_expected" \
         "$(<"$work/out")")"
 }
 run_page() {
@@ -181,12 +159,13 @@ run_page() {
             guide_output+=$guide_line$'\n'
         fi
     done 3<"$work/lines"
-    [ -n "$guide_command" ] || fail "$1 has no commands${2:+ in the section \"$2\"}"
+    [ -n "$guide_command" ] || die "$1 has no commands${2:+ in the section \"$2\"}"
     run_command "$guide_host" "$guide_command" "$guide_output"
 }
-finish() {
-    [ -z "$(mounts)" ] || fail "the page leaves its mount behind"
-    [ ! -e "$FLEET" ] || fail "the page leaves its fleet behind"
-    [ "$command_count" -ge "$1" ] || fail "$command_count commands ran, expected at least $1"
+finish_page() {
+    [ -z "$(mounts)" ] || die "the page leaves its mount behind"
+    [ ! -e "$FLEET" ] || die "the page leaves its fleet behind"
+    [ "$command_count" -ge "$1" ] || die "$command_count commands ran, expected at least $1"
     echo "$command_count commands passed"
+    exit $((failures > 0))
 }

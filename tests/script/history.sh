@@ -9,7 +9,7 @@
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "$0")/lib.sh" || exit 1 # with no $work, the cleanup would unmount everything
 need_fuse
-export PATH=$BUILDDIR:$PATH TZ=UTC
+export PATH=${program%/*}:$PATH TZ=UTC
 unset NO_COLOR "${!CONCORDFS_@}"
 umask 022
 

@@ -20,7 +20,7 @@ export HOME=$work
 
 c() { "$program" "$@"; }
 data() { echo "$work/$1"; }
-pid_of() { cat "$(data "$1")/lock" 2>/dev/null; }
+pid_of() { cat "$work/$1/lock" 2>/dev/null; }
 kill_all() {
     local lock pid
     for lock in "$work"/*/lock; do
@@ -49,10 +49,10 @@ serve() { # name, options: in the background
     shift
     c serve --data "$(data "$name")" --name "$name" "$@"
 }
-voters() { c member list --data "$(data "$1")" | grep -c ' voter'; }
-leader() { c member list --data "$(data "$1")" | awk '/ leader/ { print $2 }'; }
-log_has() { grep -qs -- "$2" "$(data "$1")/log"; }
-get_is() { [ "$(c get --print-value-only --data "$(data "$1")" "$2")" = "$3" ]; }
+voters() { c member list --data "$work/$1" | grep -c ' voter'; }
+leader() { c member list --data "$work/$1" | awk '/ leader/ { print $2 }'; }
+log_has() { grep -qs -- "$2" "$work/$1/log"; }
+get_is() { [ "$(c get --print-value-only --data "$work/$1" "$2")" = "$3" ]; }
 killed() { # names
     local name pid
     for name in "$@"; do
@@ -61,7 +61,7 @@ killed() { # names
         until_true "$name is gone" has_ended "$pid"
     done
 }
-status_has() { c status "$(data "$1")" | grep -- "$2"; }
+status_has() { c status "$work/$1" | grep -- "$2"; }
 first_is() { [ "$(voters "$1")" = "$2" ]; }
 all_stop() {
     local name

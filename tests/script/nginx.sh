@@ -5,7 +5,7 @@
 # shellcheck source-path=SCRIPTDIR
 . "$(dirname "$0")/guide.sh"
 PATH=$PATH:/usr/sbin
-need_tools nginx curl
+need_command nginx curl
 nginx_hosts=()
 
 unmount_clients() {
@@ -31,7 +31,7 @@ http {
     include /etc/nginx/conf.d/*.conf;
 }
 END
-        on "$host" "mount --bind '$etc' /etc && nginx 2>nginx.log" || fail "no nginx on $host"
+        on "$host" "mount --bind '$etc' /etc && nginx 2>nginx.log" || die "no nginx on $host"
         nginx_hosts+=("$host")
     done
 }

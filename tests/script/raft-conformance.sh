@@ -1,12 +1,10 @@
 #!/bin/sh
 # The raft core against the conversations of etcd-io/raft. They are data that stands beside this tree
 # or where RAFT_TESTDATA says; without them there is nothing to compare with.
+# shellcheck source=tests/lib.sh
+. "$(dirname "$0")/../lib.sh"
 data=${RAFT_TESTDATA:-$SRCDIR/../shared/raft-testdata}
-if ! [ -d "$data" ]; then
-    echo "raft-conformance: no conversations in '$data' (set RAFT_TESTDATA)"
-    [ "$CI" = true ] && exit 1
-    exit 77
-fi
+[ -d "$data" ] || skip "no conversations in '$data' (set RAFT_TESTDATA)"
 unset REWRITE
 count=0
 status=0
