@@ -119,7 +119,7 @@ done
 # Of renames in one folder the first few, in order: never the second without the first.
 for seed in $(seq 1 40); do
     start; run "$writer" $base rename f g rename g h; crash --seed "$seed" --keep 128
-    [ "$(ls "$dir" | wc -l)" = 1 ] && [ "$(wc -c <"$dir"/[fgh])" = 10000 ] || wrong "names by seed $seed"
+    [ "$(ls "$dir" | wc -l)" = 1 ] && [ "$(cat "$dir"/[fgh] | wc -c)" = 10000 ] || wrong "names by seed $seed"
 done
 # The same seed gives the same.
 start; run "$writer" $base write f 0 9000 b rename f g; cp -r "$dir" "$work/dir2"
