@@ -19,7 +19,7 @@ commit() {
 }
 wants() { # status, the findings as FILE:LINE in order of the checks
     status=0
-    CI=$ci SINCE=$since sh contrib/lint build >out 2>&1 || status=$?
+    ANALYZE_RECENT=$recent CI=$ci SINCE=$since sh contrib/lint build >out 2>&1 || status=$?
     found=$(sed -nE 's/^([a-z_/.]+:[0-9]+):.*(warning:|error:|\[SC|undefined).*/\1/p' out | tr '\n' ' ')
     [ "$status" = "$1" ] && [ "$found" = "${2:+$2 }" ] && return
     echo "wanted: status $1 and ${2:-no findings}; got status $status and $found; lint said:"
@@ -54,7 +54,7 @@ echo 'int  old;' >old.h
 plant goes
 commit
 since=$(git rev-parse HEAD)
-ci=false
+ci=false recent=
 wants 0 ''
 
 mkdir moved
@@ -75,7 +75,23 @@ commit
 wants 1 'new.c:5 new:3 new.py:3 new.py:3'
 git mv new.c renamed.c
 wants 1 'renamed.c:5 new:3 new.py:3 new.py:3'
-git rm -qf renamed.c new new.py
+git rm -qf new new.py
+
+# The analyzer can be limited to the files that were changed last; a move is no change. The other
+# checks of clang-tidy still see every new file.
+commit
+printf '#define TWICE(a) a * 2\n' >macro.c
+commit
+plant last
+rm last last.py
+commit
+git mv renamed.c again.c
+recent=1
+wants 1 'last.c:5 macro.c:1'
+echo 'int changed;' >>again.c
+wants 1 'again.c:5 macro.c:1'
+recent=
+git rm -qf again.c last.c macro.c
 wants 0 ''
 
 echo 'int  badly_formatted;' >new.h
