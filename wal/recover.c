@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "proto/base/check.h"
 #include "proto/base/crc32c.h"
@@ -439,7 +440,8 @@ static enum err_code check_rest(struct recover *recover, const struct seal *seal
         if (code || bytes.size == 0)
             break;
         crc = crc32c(crc, bytes);
-        for (size_t i = 0; fresh && !touched && i < bytes.size; i++)
+        bool is_zero = !bytes.data[0] && memcmp(bytes.data, bytes.data + 1, bytes.size - 1) == 0;
+        for (size_t i = 0; fresh && !is_zero && !touched && i < bytes.size; i++)
             touched = bytes.data[i] ? offset + i : 0;
         offset += bytes.size;
     }
