@@ -1,10 +1,11 @@
 #!/bin/sh
 # Five hosts take one lock again and again while members are killed and cut off, also for longer than a lease.
+# shellcheck disable=SC2317 # functions are called through until_true
 . "$(dirname "$0")/lib.sh"
 need_command python3
 need_command ip
-times=150
-[ -z "$FULL" ] || times=10000
+faults=3 turns_between=190
+[ -z "$FULL" ] || faults=12 turns_between=3850
 FLEET=$work/fleet
 export FLEET
 fleet() { "$SRCDIR/contrib/fleet" "$@" >>"$log" 2>&1; }
@@ -15,26 +16,47 @@ fleet 5 "$FLEET" --voters 5 || die "the fleet does not start"
 
 echo 0 >"$FLEET/a/counter"
 for host in a b c d e; do
-    python3 "$SRCDIR/tests/mount/locker.py" count "$FLEET/$host/counter" "$times" flock >"$work/$host.turns" &
+    python3 "$SRCDIR/tests/mount/locker.py" until "$FLEET/$host/counter" "$work" "$host" >"$work/$host.turns" &
     lockers="$lockers $!"
 done
-turns() { cat "$work"/*.turns | wc -l; }
-until_turns() { while [ "$(turns)" -lt "$1" ]; do sleep 0.1; done; }
+# shellcheck disable=SC2086 # a pattern
+turns() { cat "$work"/$1.turns | wc -l; }
+has_turns() { [ "$(turns "$1")" -ge "$2" ]; }
+await_turns() { until_true "$3" has_turns "$1" $(($(turns "$1") + $2)); } # HOSTS COUNT WHAT
+find_holder() {
+    set -- "$work"/held-by-*
+    [ -e "$1" ] && host=${1##*-}
+}
 
-faults=1
-[ -z "$FULL" ] || faults=12
+# In the first three of six faults, the holder has read the number, and saves the next one after it has lost the lock. In
+# the others it goes on at once, so the fault finds it anywhere in its turn.
+cut_off() {
+    if [ "$is_paused" = yes ]; then
+        await_turns "[!$host]" 4 "the others get the lock of $host"
+    else
+        sleep 13
+    fi
+}
+[ -z "$FULL" ] || WAIT_S=900
 for fault in $(seq "$faults"); do
-    until_turns $((fault * 4 * times / (faults + 1)))
-    host=$(tail -v -n 1 "$work"/*.turns | awk '/^==>/ { name = $2 } $1 + 0 > most { most = $1; last = name } END { print last }')
-    host=$(basename "$host" .turns)     # it had the lock last
+    await_turns '*' "$turns_between" "turns before fault $fault"
+    : >"$work/hold"
+    until_true "a host holds the lock" find_holder
+    is_paused=yes
+    [ $(((fault - 1) % 6)) -lt 3 ] || { is_paused=no && rm "$work/held-by-$host"; }
     case $((fault % 3)) in
     1) fleet kill "$host" && fleet start "$host" ;;
-    2) fleet isolate "$host" && sleep 13 && fleet heal ;;
-    0) fleet freeze "$host" && sleep 13 && fleet thaw "$host" ;;
+    2) fleet isolate "$host" && cut_off && fleet heal ;;
+    0) fleet freeze "$host" && cut_off && fleet thaw "$host" ;;
     esac || die "fault $fault, of $host"
+    rm -f "$work/held-by-$host"
+    await_turns "$host" 2 "$host gets the lock after fault $fault"
 done
+await_turns '*' "$turns_between" "turns after the last fault"
+: >"$work/stop"
 for locker in $lockers; do wait "$locker" || wrong "a locker has failed"; done
 lockers=
+for host in a b c d e; do has_turns "$host" 1 || wrong "$host never had the lock"; done
 ends 0 python3 "$SRCDIR/tests/mount/locker.py" judge "$FLEET/a/counter" "$work"/*.turns
 figure "$faults faults: $(cat "$work/out" "$work/err")"
 finish

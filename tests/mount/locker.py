@@ -1,4 +1,6 @@
 """usage: locker.py count FILE TIMES flock|lockf     adds 1 to the number in FILE so many times, under a lock on it
+       locker.py until FILE FOLDER NAME            the same with flock, until FOLDER/stop exists. Under the lock, it renames
+                                                   FOLDER/hold to FOLDER/held-by-NAME, and saves when that is removed
        locker.py judge FILE LOG..                  checks what those have printed
        locker.py cross FILE MINE THEIRS FOLDER     locks one byte, waits for another program, and asks for that one's byte
 
@@ -9,13 +11,15 @@ import fcntl
 import os
 import sys
 import time
+from collections.abc import Callable
 
 
-def add_one(path: str, kind: str) -> None:
+def add_one(path: str, kind: str, before_save: Callable[[], None]) -> None:
     with open(path, "r+b", buffering=0) as file:
         getattr(fcntl, kind)(file, fcntl.LOCK_EX)
         locked = time.monotonic()
         number = int(file.read(20)) + 1
+        before_save()
         file.truncate(0)
         os.pwrite(file.fileno(), b"%d" % number, 0)
         saving = time.monotonic()
@@ -23,16 +27,30 @@ def add_one(path: str, kind: str) -> None:
         print(number, locked, saving, flush=True)
 
 
-def count(path: str, times: int, kind: str) -> None:
+def count(path: str, times: int, kind: str, before_save: Callable[[], None] = lambda: None) -> None:
     for _ in range(times):
         for tries_left in reversed(range(2400)):
             try:
-                add_one(path, kind)
+                add_one(path, kind, before_save)
                 break
             except OSError:
                 if not tries_left:
                     raise
                 time.sleep(0.05)
+
+
+def count_until_stopped(path: str, folder: str, name: str) -> None:
+    def hold_on_request() -> None:
+        held = f"{folder}/held-by-{name}"
+        try:
+            os.rename(f"{folder}/hold", held)
+        except FileNotFoundError:
+            return
+        while os.path.exists(held):
+            time.sleep(0.01)
+
+    while not os.path.exists(f"{folder}/stop"):
+        count(path, 1, "flock", hold_on_request)
 
 
 def judge(path: str, logs: list[str]) -> None:
@@ -60,6 +78,8 @@ def cross(path: str, mine: str, theirs: str, folder: str) -> None:
 
 if sys.argv[1] == "count":
     count(sys.argv[2], int(sys.argv[3]), sys.argv[4])
+elif sys.argv[1] == "until":
+    count_until_stopped(*sys.argv[2:])
 elif sys.argv[1] == "judge":
     judge(sys.argv[2], sys.argv[3:])
 else:
