@@ -20,11 +20,12 @@ TESTS =
 EXTRA_DIST = LICENSE NEWS README.md .clang-format .clang-tidy .shellcheckrc .ci/run
 
 # A test finds its data under SRCDIR and what was built under BUILDDIR, both absolute. One that
-# hangs is ended.
+# hangs is ended. Each is a session, because Linux divides the CPU among sessions: a test in the
+# session of make would starve beside the daemons of other tests.
 AM_TESTS_ENVIRONMENT = \
 	SRCDIR='$(abs_top_srcdir)'; BUILDDIR='$(abs_top_builddir)'; export SRCDIR BUILDDIR;
 TEST_EXTENSIONS = .sh
-LOG_COMPILER = timeout -k 5 900 $(top_srcdir)/tests/isolate --network
+LOG_COMPILER = setsid -w timeout -k 5 900 $(top_srcdir)/tests/isolate --network
 SH_LOG_COMPILER = $(LOG_COMPILER) $(SHELL)
 
 include proto/local.mk
