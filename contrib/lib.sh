@@ -5,6 +5,7 @@
 #   die TEXT       one line on stderr, exit 1
 #   need PACKAGE.. installs the Debian packages that are missing, and nothing when none is
 #   build FOLDER FLAG..  autoreconf, configure (once) and make, out of tree, in FOLDER
+#   compile WHAT TARGET  make in the current folder, with progress; ends the script if that fails
 
 set -eu
 top=$(cd "$(dirname "$0")/.." && pwd)
@@ -82,9 +83,9 @@ need() {
 jobs() { nproc 2>/dev/null || echo 2; }
 
 # Reads the output of make, and prints a line for each quarter of STEPS compiled files.
-show_progress() { # STEPS
+show_progress() { # STEPS WHAT
     compiled=0 shown=0
-    [ "$1" -eq 0 ] || say "compiling $1 files"
+    [ "$1" -eq 0 ] || say "compiling $1 files of $2"
     while read -r step _; do
         [ "$step" = CC ] && [ "$compiled" -lt "$1" ] || continue
         compiled=$((compiled + 1))
@@ -92,6 +93,16 @@ show_progress() { # STEPS
         shown=$((compiled * 4 / $1))
         say "compiled $((shown * 25)) %"
     done
+}
+
+compile() { # WHAT TARGET
+    # In a dry run config.h counts as changed, and "all" does not pass -o on to "all-am".
+    steps=$(make -n -o config.h "$(echo "$2" | sed 's/^all$/all-am/')" 2>/dev/null | grep -c '"  CC  ' || true)
+    rm -f make.failed
+    { make -j"$(jobs)" "$2" 2>&1 || touch make.failed; } | tee make.out | show_progress "$steps" "$1"
+    [ -e make.failed ] || return 0
+    grep -vE '^  [A-Z]+ +[^ ]+$' make.out | tail -n 40 >&2
+    die "the build failed; its output is in $PWD/make.out"
 }
 
 build() {
@@ -110,10 +121,5 @@ build() {
             die "configure failed; all it said is in $folder/configure.out"
         }
     fi
-    steps=$(make -n -o config.h all-am 2>/dev/null | grep -c '"  CC  ' || true)
-    rm -f make.failed
-    { make -j"$(jobs)" all 2>&1 || touch make.failed; } | tee make.out | show_progress "$steps"
-    [ -e make.failed ] || return 0
-    grep -vE '^  [A-Z]+ +[^ ]+$' make.out | tail -n 40 >&2
-    die "the build failed; its output is in $folder/make.out"
+    compile "the program" all
 }

@@ -22,7 +22,7 @@ format:
 lint:
 	@$(SHELL) $(srcdir)/contrib/lint lint
 lint-build: all
-	@$(MAKE) $(check_PROGRAMS) $(EXTRA_PROGRAMS)
+	@$(MAKE) check-programs $(EXTRA_PROGRAMS)
 lint-flags:
 	@echo $(DEFS) $(DEFAULT_INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) -std=c11 \
 	  $(FUSE_CFLAGS) $(UV_CFLAGS) $(PROTOBUF_C_CFLAGS) $(CMOCKA_CFLAGS)
