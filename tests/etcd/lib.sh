@@ -31,6 +31,7 @@ build_program() {
 [ -n "$ETCDCTL" ] || { build_program etcdctl && ETCDCTL=$etcd_folder/bin/etcdctl; }
 for name in ${PROGRAMS-}; do build_program "$name"; done
 
+# shellcheck source=tests/script/lib.sh
 . "$SRCDIR/tests/script/lib.sh"
 
 declare -A client=() peer=()

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Debian's etcdctl, as it is, and programs of the mount: what one writes the other reads, under any name, and watches,
 # leases and locks of etcd work on files. Nobody is shown the keys of the filesystem itself.
+# shellcheck disable=SC2317  # until_true calls the conditions
 . "$(dirname "$0")/lib.sh"
 need_command "$ETCDCTL"
 pick_port

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Users and roles: each service refuses clients without a token, with a wrong one, and with a role that may not, in etcd's
 # words; on the mount what clients have put is root's alone. With etcdctl as it is, and a program that shows any token.
+# shellcheck disable=SC2317  # until_true calls the conditions
 . "$(dirname "$0")/lib.sh"
 need_command "$ETCDCTL"
 pick_port

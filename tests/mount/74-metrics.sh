@@ -2,6 +2,7 @@
 # Members export every metric that the shipped alert rules use, and the values follow events:
 # traffic, a conflict, history that is cut short, a full quota, a dead member.
 # shellcheck source=tests/mount/lib.sh
+# shellcheck disable=SC2317  # until_true calls the conditions
 . "$(dirname "$0")/lib.sh"
 need_command curl
 # shellcheck source=tests/mount/three.sh

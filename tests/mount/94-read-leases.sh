@@ -1,5 +1,6 @@
 #!/bin/sh
 # reads=lease: git status on a quiet cluster sends only renewals, and reads stay linearizable.
+# shellcheck disable=SC2317  # until_true calls the conditions
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/three.sh"
 need_command git
