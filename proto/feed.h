@@ -11,8 +11,8 @@
  * The feed has only keys that feed_covers accepts, and only those bytes of pieces that their values
  * use. It has no leases, authors or pins, and no rename with an end outside the prefix.
  *
- * Encoding: protobuf, one field for each item, numbered by its kind. Unknown kinds and fields are
- * skipped; a change that a host must understand needs a new FEED_VERSION.
+ * Encoding: proto/schema/feed.proto, one field for each item, numbered by its kind. Unknown kinds
+ * and fields are skipped; a change that a host must understand needs a new FEED_VERSION.
  *
  * Pure.
  */

@@ -1,6 +1,8 @@
 /* What a mount tells the cluster about itself, for "concordfs wait" and "concordfs host list".
  * Members keep reports in memory. All text in them is untrusted.
  *
+ * Encoding: proto/schema/report.proto.
+ *
  * Pure.
  */
 #ifndef PROTO_HOST_REPORT_H

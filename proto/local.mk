@@ -35,7 +35,8 @@ libproto_a_SOURCES = \
 	proto/author.c proto/author.h \
 	proto/entry_put.c proto/entry_put.h \
 	proto/entry_width.c \
-	proto/feed.c proto/feed.h proto/fleet_range.h proto/host_report.c proto/host_report.h \
+	proto/feed.c proto/feed.h proto/flat_pb.c proto/flat_pb.h proto/fleet_range.h \
+	proto/host_report.h proto/host_report_pb.c \
 	proto/history.c proto/history.h proto/history_pb.c \
 	proto/history_edit.c proto/history_edit.h \
 	proto/kv.c proto/kv.h \
@@ -56,31 +57,19 @@ nodist_libproto_a_SOURCES = $(SCHEMA_C) $(SCHEMA_H)
 libproto_a_CPPFLAGS = $(AM_CPPFLAGS) $(PROTOBUF_C_CFLAGS)
 
 # What protoc-c makes of the schema: built, never committed. One run writes the .c and the .h.
-SCHEMA = proto/schema/api.proto proto/schema/history.proto proto/schema/kv.proto proto/schema/raft.proto proto/schema/record.proto
-SCHEMA_C = proto/schema/api.pb-c.c proto/schema/history.pb-c.c proto/schema/kv.pb-c.c proto/schema/raft.pb-c.c proto/schema/record.pb-c.c
-SCHEMA_H = proto/schema/api.pb-c.h proto/schema/history.pb-c.h proto/schema/kv.pb-c.h proto/schema/raft.pb-c.h proto/schema/record.pb-c.h
+SCHEMA = proto/schema/api.proto proto/schema/feed.proto proto/schema/fleet.proto \
+	proto/schema/history.proto proto/schema/hosts.proto proto/schema/kv.proto \
+	proto/schema/raft.proto proto/schema/record.proto proto/schema/report.proto
+SCHEMA_C = $(SCHEMA:.proto=.pb-c.c)
+SCHEMA_H = $(SCHEMA:.proto=.pb-c.h)
 EXTRA_DIST += $(SCHEMA)
 BUILT_SOURCES += $(SCHEMA_C) $(SCHEMA_H)
 CLEANFILES += $(SCHEMA_C) $(SCHEMA_H)
 
-SCHEMA_MAKE = $(AM_V_GEN)$(MKDIR_P) proto/schema && \
-	$(PROTOC_C) --proto_path=$(srcdir)/proto/schema --c_out=proto/schema
-proto/schema/api.pb-c.c: $(srcdir)/proto/schema/api.proto
-	$(SCHEMA_MAKE) $(srcdir)/proto/schema/api.proto
-proto/schema/history.pb-c.c: $(srcdir)/proto/schema/history.proto
-	$(SCHEMA_MAKE) $(srcdir)/proto/schema/history.proto
-proto/schema/kv.pb-c.c: $(srcdir)/proto/schema/kv.proto
-	$(SCHEMA_MAKE) $(srcdir)/proto/schema/kv.proto
-proto/schema/raft.pb-c.c: $(srcdir)/proto/schema/raft.proto
-	$(SCHEMA_MAKE) $(srcdir)/proto/schema/raft.proto
-proto/schema/record.pb-c.c: $(srcdir)/proto/schema/record.proto
-	$(SCHEMA_MAKE) $(srcdir)/proto/schema/record.proto
-proto/schema/api.pb-c.h: proto/schema/api.pb-c.c
-proto/schema/history.pb-c.h: proto/schema/history.pb-c.c
-proto/schema/kv.pb-c.h: proto/schema/kv.pb-c.c
-proto/schema/raft.pb-c.h: proto/schema/raft.pb-c.c
-proto/schema/record.pb-c.h: proto/schema/record.pb-c.c
+proto/schema/%.pb-c.c proto/schema/%.pb-c.h: $(srcdir)/proto/schema/%.proto
+	$(AM_V_GEN)$(MKDIR_P) proto/schema && \
+	$(PROTOC_C) --proto_path=$(srcdir)/proto/schema --c_out=proto/schema $<
 # For those who make one target without "make all" before.
-proto/libproto_a-history_pb.$(OBJEXT) proto/libproto_a-kv_pb.$(OBJEXT) proto/libproto_a-socket_pb.$(OBJEXT): $(SCHEMA_H)
+$(libproto_a_OBJECTS): | $(SCHEMA_H)
 
 EXTRA_DIST += proto/README.md proto/base/README.md

@@ -8,7 +8,11 @@ tests_unit_fleet_test_service_SOURCES = tests/unit/fleet/test_service.c tests/si
 tests_unit_fleet_test_service_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fleet_test_service_LDADD = $(CLUSTER_LDADD)
 
+UNIT += tests/unit/fleet/test_schema
+tests_unit_fleet_test_schema_CFLAGS = $(UNIT_CFLAGS) $(PROTOBUF_C_CFLAGS)
+tests_unit_fleet_test_schema_LDADD = $(CLUSTER_LDADD)
+
 FUZZ += tests/fuzz/fuzz_hosts
 tests_fuzz_fuzz_hosts_SOURCES = tests/fuzz/fuzz_hosts.c $(FUZZ_MAIN)
-tests_fuzz_fuzz_hosts_LDADD = libcluster.a libraft.a libproto.a libbase.a $(NET_LIBS)
+tests_fuzz_fuzz_hosts_LDADD = libcluster.a libraft.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(NET_LIBS)
 tests_fuzz_fuzz_hosts_LDFLAGS = $(FUZZ_LINK_FLAGS)

@@ -4,7 +4,7 @@ TESTS += tests/script/rollout
 
 UNIT += tests/unit/cluster/test_standing
 tests_unit_cluster_test_standing_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_cluster_test_standing_LDADD = libcluster.a libproto.a libbase.a $(CMOCKA_LIBS)
+tests_unit_cluster_test_standing_LDADD = libcluster.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(CMOCKA_LIBS)
 
 UNIT += tests/unit/cluster/test_rollout
 tests_unit_cluster_test_rollout_CFLAGS = $(UNIT_CFLAGS)

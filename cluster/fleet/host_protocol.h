@@ -11,7 +11,8 @@
  *     FAILED_PRECONDITION  it does not know this FEED_VERSION
  *     any other status     try another member
  *
- * Encoding: protobuf. Decoders return false for malformed input, and borrow from it. Pure.
+ * Encoding: proto/schema/hosts.proto. Decoders return false for malformed input, and borrow from
+ * it. Pure.
  */
 #ifndef CLUSTER_FLEET_HOST_PROTOCOL_H
 #define CLUSTER_FLEET_HOST_PROTOCOL_H

@@ -8,8 +8,8 @@
  *     mount/ID         the prefix of that member's own mount, if it has --on-change
  *     revoked/ID       a host that must not return with the invitation that it has
  *
- * A group is only a name in the records of hosts and invitations. Values are protobuf. Decoders
- * return false for malformed input, and what they return borrows from it.
+ * A group is only a name in the records of hosts and invitations. proto/schema/fleet.proto defines
+ * the values. Decoders return false for malformed input, and what they return borrows from it.
  *
  * Only the member itself, and root or its user on the local socket, can read these keys, with a
  * range that begins with KV_FLEET_PREFIX.
@@ -42,6 +42,8 @@
 
 /* Returns true for 1 to 64 letters, digits, '.', '-' and '_', of which the first is no '-'. */
 bool fleet_name_is_valid(struct bytes name);
+/* Copies name, or returns false if it is not valid. */
+bool fleet_name_copy(struct bytes name, char ret[FLEET_NAME_SIZE]) MUST_USE;
 
 struct fleet_host {
     struct member_key id;       /* the fingerprint of its key; the only unique field */

@@ -5,7 +5,8 @@
  * change gets the next sequence number, so a reader needs only a cursor. The epoch of a cursor
  * tells a restarted member from its earlier process.
  *
- * Times are monotonic ms of the local process. Pages carry them as ages.
+ * Times are monotonic ms of the local process. Pages (proto/schema/report.proto) carry them as
+ * ages.
  *
  * Pure.
  */

@@ -1,34 +1,16 @@
 #include "cluster/fleet/report_table.h"
 
-#include <stdio.h>
-
 #include "proto/base/hash.h"
 #include "proto/base/limits.h"
 #include "proto/base/wire.h"
+#include "proto/flat_pb.h"
+#include "proto/schema/report.pb-c.h"
 
 #define AGE_MAX_MS ((uint64_t)1 << 48)
 
-/* Pages are protobuf messages with these fields. Unknown ones are skipped. */
-enum {
-    PAGE_REQUEST = 1,
-    PAGE_EPOCH,
-    PAGE_SEQUENCE,
-    PAGE_TOKEN,
-    PAGE_MORE,
-    PAGE_SOURCE,
-    PAGE_ENTRY
-};
-enum { SOURCE_ID = 1, SOURCE_NAME, SOURCE_OUTDATED, SOURCE_COMPLETE, SOURCE_STARTED, SOURCE_HEARD };
-enum {
-    ENTRY_MEMBER = 1,
-    ENTRY_ID,
-    ENTRY_PREFIX,
-    ENTRY_GROUP,
-    ENTRY_IS_CONNECTED,
-    ENTRY_CONNECTED,
-    ENTRY_SEEN,
-    ENTRY_REPORT,
-};
+/* The repeated fields of a page, which are written and read one at a time. */
+#define PAGE_SOURCE 6
+#define PAGE_ENTRY 7
 
 /* ---- the table ---- */
 
@@ -95,26 +77,38 @@ void report_table_remove(struct report_table *table, struct report_entry *entry)
 
 /* ---- writing pages ---- */
 
-static void put_time(struct buf *ret, uint32_t number, int64_t time_ms, int64_t now_ms)
+/* Returns whether the age is present. */
+static bool age_encode(int64_t time_ms, int64_t now_ms, uint64_t *ret_ms)
 {
-    if (time_ms != REPORT_NEVER)
-        wire_put_u64(ret, number, time_ms < now_ms ? (uint64_t)(now_ms - time_ms) : 0);
+    if (time_ms != REPORT_NEVER && time_ms < now_ms)
+        *ret_ms = (uint64_t)(now_ms - time_ms);
+    return time_ms != REPORT_NEVER;
+}
+
+static void put_message(struct buf *ret, uint32_t number, ProtobufCMessage *message)
+{
+    struct buf encoded = {0};
+    flat_encode(message, &encoded);
+    wire_put_bytes(ret, number, buf_bytes(&encoded));
+    buf_release(&encoded);
 }
 
 static void entry_encode(const struct report_entry *entry, int64_t now_ms, struct buf *ret)
 {
-    struct buf fields = {0}, report = {0};
+    Report__Entry message = REPORT__ENTRY__INIT;
+    struct buf report = {0};
     host_report_encode(&entry->report, &report);
-    wire_put_u64(&fields, ENTRY_MEMBER, entry->member_id);
-    wire_put_some_bytes(&fields, ENTRY_ID, buf_bytes(&entry->id));
-    wire_put_some_bytes(&fields, ENTRY_PREFIX, buf_bytes(&entry->prefix));
-    wire_put_some_bytes(&fields, ENTRY_GROUP, bytes_of_text(entry->group));
-    wire_put_some_u64(&fields, ENTRY_IS_CONNECTED, entry->is_connected);
-    put_time(&fields, ENTRY_CONNECTED, entry->connected_ms, now_ms);
-    put_time(&fields, ENTRY_SEEN, entry->seen_ms, now_ms);
-    wire_put_some_bytes(&fields, ENTRY_REPORT, buf_bytes(&report));
-    wire_put_bytes(ret, PAGE_ENTRY, buf_bytes(&fields));
-    buf_release(&fields);
+    message.has_member_id = true;
+    message.member_id = entry->member_id;
+    message.id = message_field(buf_bytes(&entry->id));
+    message.prefix = message_field(buf_bytes(&entry->prefix));
+    message.group = flat_text(entry->group);
+    message.is_connected = entry->is_connected;
+    message.has_connected_age_ms =
+        age_encode(entry->connected_ms, now_ms, &message.connected_age_ms);
+    message.has_seen_age_ms = age_encode(entry->seen_ms, now_ms, &message.seen_age_ms);
+    message.report = message_field(buf_bytes(&report));
+    put_message(ret, PAGE_ENTRY, &message.base);
     buf_release(&report);
 }
 
@@ -142,44 +136,39 @@ void report_table_read(const struct report_table *table, uint64_t member_id, siz
 
 static void source_encode(const struct report_source *source, int64_t now_ms, struct buf *ret)
 {
-    struct buf fields = {0};
-    wire_put_u64(&fields, SOURCE_ID, source->id);
-    wire_put_some_bytes(&fields, SOURCE_NAME, bytes_of_text(source->name));
-    wire_put_some_u64(&fields, SOURCE_OUTDATED, source->is_outdated);
-    put_time(&fields, SOURCE_COMPLETE, source->complete_ms, now_ms);
-    put_time(&fields, SOURCE_STARTED, source->started_ms, now_ms);
-    put_time(&fields, SOURCE_HEARD, source->heard_ms, now_ms);
-    wire_put_bytes(ret, PAGE_SOURCE, buf_bytes(&fields));
-    buf_release(&fields);
+    Report__Source message = REPORT__SOURCE__INIT;
+    message.has_id = true;
+    message.id = source->id;
+    message.name = flat_text(source->name);
+    message.is_outdated = source->is_outdated;
+    message.has_complete_age_ms = age_encode(source->complete_ms, now_ms, &message.complete_age_ms);
+    message.has_started_age_ms = age_encode(source->started_ms, now_ms, &message.started_age_ms);
+    message.has_heard_age_ms = age_encode(source->heard_ms, now_ms, &message.heard_age_ms);
+    put_message(ret, PAGE_SOURCE, &message.base);
 }
 
 void report_page_encode(const struct report_page *page, int64_t now_ms, struct buf *ret)
 {
-    wire_put_some_u64(ret, PAGE_REQUEST, page->is_request);
-    wire_put_some_u64(ret, PAGE_EPOCH, page->cursor.epoch);
-    wire_put_some_u64(ret, PAGE_SEQUENCE, page->cursor.sequence);
-    wire_put_some_u64(ret, PAGE_TOKEN, page->token);
-    wire_put_some_u64(ret, PAGE_MORE, page->has_more);
+    Report__Page message = REPORT__PAGE__INIT;
+    message.is_request = page->is_request;
+    message.epoch = page->cursor.epoch;
+    message.sequence = page->cursor.sequence;
+    message.token = page->token;
+    message.has_more = page->has_more;
+    flat_encode(&message.base, ret);
     for (size_t i = 0; i < page->source_count; i++)
         source_encode(&page->sources[i], now_ms, ret);
 }
 
 /* ---- reading pages ---- */
 
-static int64_t read_time(struct cursor *cursor, const struct wire_field *field, int64_t now_ms)
+/* Returns false if the age is out of range. */
+static bool age_decode(bool is_present, uint64_t age_ms, int64_t now_ms, int64_t *ret_ms)
 {
-    uint64_t age_ms = wire_u64(cursor, field);
-    cursor->failed |= age_ms > AGE_MAX_MS;
-    return cursor->failed ? now_ms : now_ms - (int64_t)age_ms;
-}
-
-static void read_name(struct cursor *cursor, const struct wire_field *field,
-                      char ret[REPORT_NAME_SIZE])
-{
-    struct bytes name = wire_bytes(cursor, field);
-    cursor->failed |= name.size >= REPORT_NAME_SIZE;
-    if (name.size && !cursor->failed)
-        (void)snprintf(ret, REPORT_NAME_SIZE, "%.*s", (int)name.size, (const char *)name.data);
+    if (age_ms > AGE_MAX_MS)
+        return false;
+    *ret_ms = is_present ? now_ms - (int64_t)age_ms : REPORT_NEVER;
+    return true;
 }
 
 struct decoded_entry {
@@ -189,74 +178,46 @@ struct decoded_entry {
 
 static bool entry_decode(struct bytes from, int64_t now_ms, struct decoded_entry *ret)
 {
-    struct cursor cursor = cursor_of(from);
-    struct wire_field field;
+    Report__Entry message = REPORT__ENTRY__INIT;
     struct report_entry *entry = &ret->fields;
-    *ret = (struct decoded_entry){.fields = {.connected_ms = now_ms, .seen_ms = now_ms}};
-    while (wire_next(&cursor, &field)) {
-        if (field.number == ENTRY_MEMBER)
-            entry->member_id = wire_u64(&cursor, &field);
-        else if (field.number == ENTRY_ID)
-            ret->id = wire_bytes(&cursor, &field);
-        else if (field.number == ENTRY_PREFIX)
-            ret->prefix = wire_bytes(&cursor, &field);
-        else if (field.number == ENTRY_GROUP)
-            read_name(&cursor, &field, entry->group);
-        else if (field.number == ENTRY_IS_CONNECTED)
-            entry->is_connected = wire_bool(&cursor, &field);
-        else if (field.number == ENTRY_CONNECTED)
-            entry->connected_ms = read_time(&cursor, &field, now_ms);
-        else if (field.number == ENTRY_SEEN)
-            entry->seen_ms = read_time(&cursor, &field, now_ms);
-        else if (field.number == ENTRY_REPORT &&
-                 !host_report_decode(wire_bytes(&cursor, &field), &entry->report))
-            return false;
-    }
-    return !cursor.failed && ret->id.size <= KEY_SIZE_MAX && ret->prefix.size <= KEY_SIZE_MAX;
+    bool is_valid = flat_decode(from, &message.base);
+    *ret = (struct decoded_entry){
+        .fields = {.member_id = message.member_id, .is_connected = message.is_connected},
+        .id = message_bytes(message.id),
+        .prefix = message_bytes(message.prefix)};
+    return is_valid && ret->id.size <= KEY_SIZE_MAX && ret->prefix.size <= KEY_SIZE_MAX &&
+           flat_copy_text(message.group, entry->group, sizeof entry->group) &&
+           age_decode(true, message.connected_age_ms, now_ms, &entry->connected_ms) &&
+           age_decode(true, message.seen_age_ms, now_ms, &entry->seen_ms) &&
+           host_report_decode(message_bytes(message.report), &entry->report);
 }
 
 static bool source_decode(struct bytes from, int64_t now_ms, struct report_source *ret)
 {
-    struct cursor cursor = cursor_of(from);
-    struct wire_field field;
-    *ret = (struct report_source){
-        .complete_ms = REPORT_NEVER, .started_ms = REPORT_NEVER, .heard_ms = REPORT_NEVER};
-    while (wire_next(&cursor, &field)) {
-        if (field.number == SOURCE_ID)
-            ret->id = wire_u64(&cursor, &field);
-        else if (field.number == SOURCE_NAME)
-            read_name(&cursor, &field, ret->name);
-        else if (field.number == SOURCE_OUTDATED)
-            ret->is_outdated = wire_bool(&cursor, &field);
-        else if (field.number == SOURCE_COMPLETE)
-            ret->complete_ms = read_time(&cursor, &field, now_ms);
-        else if (field.number == SOURCE_STARTED)
-            ret->started_ms = read_time(&cursor, &field, now_ms);
-        else if (field.number == SOURCE_HEARD)
-            ret->heard_ms = read_time(&cursor, &field, now_ms);
-    }
-    return !cursor.failed;
+    Report__Source message = REPORT__SOURCE__INIT;
+    bool is_valid = flat_decode(from, &message.base);
+    *ret = (struct report_source){.id = message.id, .is_outdated = message.is_outdated};
+    return is_valid && flat_copy_text(message.name, ret->name, sizeof ret->name) &&
+           age_decode(message.has_complete_age_ms, message.complete_age_ms, now_ms,
+                      &ret->complete_ms) &&
+           age_decode(message.has_started_age_ms, message.started_age_ms, now_ms,
+                      &ret->started_ms) &&
+           age_decode(message.has_heard_age_ms, message.heard_age_ms, now_ms, &ret->heard_ms);
 }
 
 bool report_page_decode(struct bytes from, int64_t now_ms, struct report_page *ret)
 {
+    Report__Page message = REPORT__PAGE__INIT;
     struct cursor cursor = cursor_of(from);
     struct wire_field field;
     struct decoded_entry entry;
-    bool is_valid = true;
-    *ret = (struct report_page){0};
+    bool is_valid = flat_decode(from, &message.base);
+    *ret = (struct report_page){.is_request = message.is_request,
+                                .cursor = {message.epoch, message.sequence},
+                                .token = message.token,
+                                .has_more = message.has_more};
     while (is_valid && wire_next(&cursor, &field)) {
-        if (field.number == PAGE_REQUEST)
-            ret->is_request = wire_bool(&cursor, &field);
-        else if (field.number == PAGE_EPOCH)
-            ret->cursor.epoch = wire_u64(&cursor, &field);
-        else if (field.number == PAGE_SEQUENCE)
-            ret->cursor.sequence = wire_u64(&cursor, &field);
-        else if (field.number == PAGE_TOKEN)
-            ret->token = wire_u64(&cursor, &field);
-        else if (field.number == PAGE_MORE)
-            ret->has_more = wire_bool(&cursor, &field);
-        else if (field.number == PAGE_ENTRY)
+        if (field.number == PAGE_ENTRY)
             is_valid = entry_decode(wire_bytes(&cursor, &field), now_ms, &entry);
         else if (field.number == PAGE_SOURCE)
             is_valid = ret->source_count < ARRAY_COUNT(ret->sources) &&

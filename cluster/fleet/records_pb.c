@@ -1,0 +1,216 @@
+#include "cluster/fleet/records.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "proto/flat_pb.h"
+#include "proto/schema/fleet.pb-c.h"
+
+bool fleet_name_is_valid(struct bytes name)
+{
+    static const char allowed[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
+    for (size_t i = 0; i < name.size; i++)
+        if (!memchr(allowed, name.data[i], sizeof allowed - 1))
+            return false;
+    return name.size > 0 && name.size < FLEET_NAME_SIZE && name.data[0] != '-';
+}
+
+bool fleet_name_copy(struct bytes name, char ret[FLEET_NAME_SIZE])
+{
+    return fleet_name_is_valid(name) && flat_copy_text(message_field(name), ret, FLEET_NAME_SIZE);
+}
+
+/* ---- hosts ---- */
+
+struct bytes fleet_host_key(const char *prefix, const struct member_key *id,
+                            char space[FLEET_RECORD_KEY_SIZE])
+{
+    char text[MEMBER_KEY_TEXT_SIZE];
+    member_key_format(id, text);
+    (void)snprintf(space, FLEET_RECORD_KEY_SIZE, "%s%s", prefix, text);
+    return bytes_of_text(space);
+}
+
+bool fleet_host_id(struct bytes key, struct member_key *ret)
+{
+    struct bytes prefix = BYTES_LITERAL(FLEET_HOST_PREFIX);
+    char text[MEMBER_KEY_TEXT_SIZE] = "";
+    if (!bytes_starts_with(key, prefix) || key.size != prefix.size + sizeof text - 1)
+        return false;
+    memcpy(text, key.data + prefix.size, sizeof text - 1);
+    *ret = (struct member_key){0};
+    return member_key_parse(text, ret);
+}
+
+void fleet_host_encode(const struct fleet_host *host, struct buf *ret)
+{
+    Fleet__Host message = FLEET__HOST__INIT;
+    message.name = flat_text(host->name);
+    message.group = flat_text(host->group);
+    message.mountpoint = flat_text(host->mountpoint);
+    message.prefix = message_field(host->prefix);
+    message.machine = flat_array(host->machine, sizeof host->machine);
+    message.invitation = host->invitation;
+    message.rights = host->rights;
+    message.enrolled = host->enrolled;
+    message.seen = host->seen;
+    flat_encode(&message.base, ret);
+}
+
+bool fleet_host_decode(const struct kv_item *item, struct fleet_host *ret)
+{
+    Fleet__Host message = FLEET__HOST__INIT;
+    bool is_valid = flat_decode(item->value, &message.base);
+    *ret = (struct fleet_host){.prefix = message_bytes(message.prefix),
+                               .invitation = message.invitation,
+                               .rights = message.rights,
+                               .enrolled = message.enrolled,
+                               .seen = message.seen};
+    return is_valid && ret->enrolled >= 0 && ret->seen >= 0 && feed_prefix_is_valid(ret->prefix) &&
+           fleet_name_copy(message_bytes(message.name), ret->name) &&
+           fleet_name_copy(message_bytes(message.group), ret->group) &&
+           flat_copy_text(message.mountpoint, ret->mountpoint, sizeof ret->mountpoint) &&
+           flat_copy_array(message.machine, ret->machine, sizeof ret->machine) &&
+           fleet_host_id(item->key, &ret->id);
+}
+
+/* ---- invitations ---- */
+
+uint64_t fleet_invitation_id(const uint8_t hash[INVITATION_HASH_SIZE])
+{
+    return get_be64(hash);
+}
+
+struct bytes fleet_numbered_key(const char *prefix, uint64_t id, char space[FLEET_RECORD_KEY_SIZE])
+{
+    (void)snprintf(space, FLEET_RECORD_KEY_SIZE, "%s%016" PRIx64, prefix, id);
+    return bytes_of_text(space);
+}
+
+void fleet_invitation_encode(const struct fleet_invitation *invitation, struct buf *ret)
+{
+    Fleet__Invitation message = FLEET__INVITATION__INIT;
+    message.hash = flat_array(invitation->hash, sizeof invitation->hash);
+    message.group = flat_text(invitation->group);
+    message.prefix = message_field(invitation->prefix);
+    message.uses = invitation->uses;
+    message.expires = invitation->expires;
+    flat_encode(&message.base, ret);
+}
+
+bool fleet_invitation_decode(const struct kv_item *item, struct fleet_invitation *ret)
+{
+    Fleet__Invitation message = FLEET__INVITATION__INIT;
+    bool is_valid = flat_decode(item->value, &message.base);
+    *ret = (struct fleet_invitation){.prefix = message_bytes(message.prefix),
+                                     .uses = message.uses,
+                                     .used = item->version - 1,
+                                     .expires = message.expires};
+    return is_valid && ret->uses >= 0 && ret->uses <= INT32_MAX && ret->expires >= 0 &&
+           feed_prefix_is_valid(ret->prefix) &&
+           flat_copy_array(message.hash, ret->hash, sizeof ret->hash) &&
+           fleet_name_copy(message_bytes(message.group), ret->group);
+}
+
+/* ---- revocations and the adoption ---- */
+
+void fleet_revocation_encode(const struct fleet_revocation *revocation, struct buf *ret)
+{
+    Fleet__Revocation message = FLEET__REVOCATION__INIT;
+    message.invitation = revocation->invitation;
+    message.expires = revocation->expires;
+    flat_encode(&message.base, ret);
+}
+
+bool fleet_revocation_decode(struct bytes from, struct fleet_revocation *ret)
+{
+    Fleet__Revocation message = FLEET__REVOCATION__INIT;
+    bool is_valid = flat_decode(from, &message.base);
+    *ret = (struct fleet_revocation){.invitation = message.invitation, .expires = message.expires};
+    return is_valid && ret->expires >= 0;
+}
+
+void fleet_adoption_encode(const struct fleet_adoption *adoption, struct buf *ret)
+{
+    Fleet__Adoption message = FLEET__ADOPTION__INIT;
+    message.cluster_id = adoption->cluster_id;
+    message.time = adoption->time;
+    flat_encode(&message.base, ret);
+}
+
+bool fleet_adoption_decode(struct bytes from, struct fleet_adoption *ret)
+{
+    Fleet__Adoption message = FLEET__ADOPTION__INIT;
+    bool is_valid = flat_decode(from, &message.base);
+    *ret = (struct fleet_adoption){.cluster_id = message.cluster_id, .time = message.time};
+    return is_valid && ret->time >= 0;
+}
+
+/* ---- the fleet key ---- */
+
+void fleet_key_encode(const struct fleet_key *key, struct buf *ret)
+{
+    Fleet__Key message = FLEET__KEY__INIT;
+    message.current = flat_array(key->current.bytes, KEY_SECRET_SIZE);
+    if (key->has_next)
+        message.next = flat_array(key->next.bytes, KEY_SECRET_SIZE);
+    flat_encode(&message.base, ret);
+}
+
+bool fleet_key_decode(struct bytes from, struct fleet_key *ret)
+{
+    Fleet__Key message = FLEET__KEY__INIT;
+    bool is_valid = flat_decode(from, &message.base);
+    *ret = (struct fleet_key){.has_next = message.has_next};
+    return is_valid && flat_copy_array(message.current, ret->current.bytes, KEY_SECRET_SIZE) &&
+           (!ret->has_next || flat_copy_array(message.next, ret->next.bytes, KEY_SECRET_SIZE));
+}
+
+/* ---- members ---- */
+
+void fleet_member_encode(const struct fleet_member *member, struct buf *ret)
+{
+    Fleet__Member message = FLEET__MEMBER__INIT;
+    message.id = member->id;
+    message.addresses = message_field(member->addresses);
+    message.has_open_clients = member->has_open_clients;
+    flat_encode(&message.base, ret);
+}
+
+bool fleet_member_decode(struct bytes from, struct fleet_member *ret)
+{
+    Fleet__Member message = FLEET__MEMBER__INIT;
+    bool is_valid = flat_decode(from, &message.base);
+    *ret = (struct fleet_member){.id = message.id,
+                                 .addresses = message_bytes(message.addresses),
+                                 .has_open_clients = message.has_open_clients};
+    return is_valid;
+}
+
+bool fleet_has_member(const struct kv_status *status, uint64_t id)
+{
+    for (size_t i = 0; i < status->member_count; i++)
+        if (status->members[i].id == id)
+            return true;
+    return false;
+}
+
+/* ---- members' mounts ---- */
+
+void fleet_mount_encode(const struct fleet_mount *mount, struct buf *ret)
+{
+    Fleet__Mount message = FLEET__MOUNT__INIT;
+    message.member_id = mount->member_id;
+    message.prefix = message_field(mount->prefix);
+    flat_encode(&message.base, ret);
+}
+
+bool fleet_mount_decode(struct bytes from, struct fleet_mount *ret)
+{
+    Fleet__Mount message = FLEET__MOUNT__INIT;
+    bool is_valid = flat_decode(from, &message.base);
+    *ret = (struct fleet_mount){message.member_id, message_bytes(message.prefix)};
+    return is_valid && ret->member_id &&
+           (!ret->prefix.size || ret->prefix.data[ret->prefix.size - 1] == '/');
+}
