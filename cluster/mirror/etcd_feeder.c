@@ -69,21 +69,24 @@ struct etcd_feeder {
     struct mirror_feeder intake;
     struct feeder_context daemon;
     struct etcd_feeder_options options;
-    struct etcd_link *link;
+    struct etcd_link link;
     struct etcd_items items;
     struct buf key, end; /* of the prefix */
     struct etcd_rollback rollback;
     bool needs_seed; /* the copy has missed events */
     struct session session;
-    void (*closed)(void *context);
-    void *closed_context;
 };
+
+static struct etcd_feeder *of_link(void *link)
+{
+    return container_of(link, struct etcd_feeder, link);
+}
 
 static void fail(struct etcd_feeder *etcd, enum err_code code, const char *text)
 {
     struct err why;
     err_set(&why, code, "%s", text);
-    etcd_link_fail(etcd->link, &why);
+    grpc_link_fail(etcd->link.grpc, &why, NULL);
 }
 
 static bool was_rolled_back(const struct etcd_feeder *etcd)
@@ -112,7 +115,7 @@ static void request_range(struct etcd_feeder *etcd, struct kv_range range, page_
     struct buf request = {0};
     etcd_encode_range(&range, &request);
     etcd->session.on_page = on_page;
-    etcd_link_request(etcd->link, ETCD_RANGE_PATH, &request);
+    etcd_link_request(&etcd->link, ETCD_RANGE_PATH, &request);
 }
 
 /* A linearizable read that any role for the prefix permits. */
@@ -153,9 +156,10 @@ static bool try_report(struct etcd_feeder *etcd)
     pause_ms = FEED_PROGRESS_MS + (pause_ms < PROOF_PAUSE_MAX_MS ? pause_ms : PROOF_PAUSE_MAX_MS);
     session->target = 0;
     session->bridge_attempts = 0;
-    etcd_link_works(etcd->link);
-    etcd_link_set_alarm(etcd->link,
-                        session->barrier_wanted != session->barrier_checked ? 0 : pause_ms);
+    grpc_link_establish(etcd->link.grpc);
+    grpc_link_set_alarm(etcd->link.grpc, session->barrier_wanted != session->barrier_checked
+                                             ? 0
+                                             : (uint64_t)pause_ms);
     return true;
 }
 
@@ -191,12 +195,13 @@ static void bridge(struct etcd_feeder *etcd)
     struct session *session = &etcd->session;
     struct kv_range range = prefix_at(etcd, session->delivered);
     struct buf request = {0};
-    etcd_link_set_alarm(etcd->link, BRIDGE_AGAIN_MS);
+    grpc_link_set_alarm(etcd->link.grpc, BRIDGE_AGAIN_MS);
     if (++session->bridge_attempts > BRIDGE_ATTEMPTS_MAX) {
         fail(etcd, ERR_NO_LEADER, "its watch delivers nothing");
     } else if (session->has_reliable_progress) {
         etcd_encode_progress_request(&request);
-        etcd_link_send_to_watch(etcd->link, &request);
+        grpc_link_send(etcd->link.grpc, buf_bytes(&request));
+        buf_release(&request);
     } else if (session->counted == session->delivered) {
         request_proof(etcd);
     } else {
@@ -217,10 +222,10 @@ static void on_checked(struct etcd_feeder *etcd, const struct etcd_page *page)
 
 static void on_alarm(void *context)
 {
-    struct etcd_feeder *etcd = context;
+    struct etcd_feeder *etcd = of_link(context);
     struct session *session = &etcd->session;
     if (session->on_page || session->is_paused)
-        etcd_link_set_alarm(etcd->link, QUIET_MS);
+        grpc_link_set_alarm(etcd->link.grpc, QUIET_MS);
     else if (!session->is_watching)
         fail(etcd, ERR_NO_LEADER, "it does not create the watch");
     else if (session->target)
@@ -236,8 +241,9 @@ static void start_watch(struct etcd_feeder *etcd)
     struct buf request = {0};
     etcd_encode_watch(buf_bytes(&etcd->key), buf_bytes(&etcd->end), etcd->session.delivered + 1,
                       &request);
-    etcd_link_set_alarm(etcd->link, (int64_t)BRIDGE_ATTEMPTS_MAX * BRIDGE_AGAIN_MS);
-    etcd_link_send_to_watch(etcd->link, &request);
+    grpc_link_set_alarm(etcd->link.grpc, (uint64_t)BRIDGE_ATTEMPTS_MAX * BRIDGE_AGAIN_MS);
+    grpc_link_send(etcd->link.grpc, buf_bytes(&request));
+    buf_release(&request);
 }
 
 static void end_revision(struct etcd_feeder *etcd)
@@ -285,22 +291,22 @@ static void take_events(struct etcd_feeder *etcd, const struct etcd_watch_respon
              response->revision > session->delivered)
         session->delivered = response->revision;
     if (session->target && !try_report(etcd))
-        etcd_link_set_alarm(etcd->link, QUIET_MS);
+        grpc_link_set_alarm(etcd->link.grpc, QUIET_MS);
 }
 
 /* Ends each event of the link that may have added items. */
 static void pass_items(struct etcd_feeder *etcd)
 {
     etcd_items_flush(&etcd->items);
-    if (!etcd_link_endpoint(etcd->link) || mirror_wants_input(etcd->daemon.mirror))
+    if (!grpc_link_is_connected(etcd->link.grpc) || mirror_wants_input(etcd->daemon.mirror))
         return;
     etcd->session.is_paused = true;
-    etcd_link_pause(etcd->link, true);
+    grpc_link_pause(etcd->link.grpc, true);
 }
 
 static void on_watch_response(void *context, struct bytes message)
 {
-    struct etcd_feeder *etcd = context;
+    struct etcd_feeder *etcd = of_link(context);
     struct arena arena = {0};
     struct etcd_watch_response response;
     struct err why;
@@ -310,10 +316,10 @@ static void on_watch_response(void *context, struct bytes message)
         fail(etcd, ERR_COMPACTED, "it has compacted changes before it sent them");
     } else if (response.is_canceled) {
         err_set(&why, ERR_DENIED, "it has canceled the watch: %s", response.reason);
-        etcd_link_fail(etcd->link, &why);
+        grpc_link_fail(etcd->link.grpc, &why, NULL);
     } else if (response.is_created) {
         etcd->session.is_watching = true;
-        etcd_link_set_alarm(etcd->link, 0);
+        grpc_link_set_alarm(etcd->link.grpc, 0);
     } else {
         take_events(etcd, &response);
     }
@@ -372,7 +378,7 @@ static void compare(struct etcd_feeder *etcd, const struct comparison *compariso
     const struct kv_request *request = &comparison->request;
     etcd->session.comparison = NULL;
     if (code)
-        etcd_link_fail(etcd->link, &request->err);
+        grpc_link_fail(etcd->link.grpc, &request->err, NULL);
     else if (etcd_items_digest(etcd->items.prefix, &request->result.range) != comparison->digest)
         fail_for_rollback(etcd);
     else if (etcd->session.pager.is_done)
@@ -446,7 +452,7 @@ static void on_newest(struct etcd_feeder *etcd, const struct etcd_page *page)
     } else if (position->cluster_id != page->cluster_id) {
         err_set(&why, ERR_CONFLICT, "its cluster id is %" PRIx64 ", not %" PRIx64 ADOPT_ADVICE,
                 page->cluster_id, position->cluster_id);
-        etcd_link_fail(etcd->link, &why);
+        grpc_link_fail(etcd->link.grpc, &why, NULL);
     } else if (!bytes_equal(state.source.prefix, etcd->items.prefix)) {
         fail(etcd, ERR_CONFLICT, "the copy is of another prefix" ADOPT_ADVICE);
     } else if (page->newest < position->point.revision || was_rolled_back(etcd)) {
@@ -466,12 +472,12 @@ static void on_status(struct etcd_feeder *etcd, struct bytes message, const stru
 
 static void on_connected(void *context)
 {
-    etcd_link_request(((struct etcd_feeder *)context)->link, ETCD_STATUS_PATH, &(struct buf){0});
+    etcd_link_request(context, ETCD_STATUS_PATH, &(struct buf){0});
 }
 
 static void on_response(void *context, struct bytes message, const struct err *err)
 {
-    struct etcd_feeder *etcd = context;
+    struct etcd_feeder *etcd = of_link(context);
     page_handler *on_page = etcd->session.on_page;
     struct arena arena = {0};
     struct etcd_page page;
@@ -482,7 +488,7 @@ static void on_response(void *context, struct bytes message, const struct err *e
     else if (err && err->code == ERR_COMPACTED && on_page == on_page_to_compare)
         start_seed(etcd);
     else if (err)
-        etcd_link_fail(etcd->link, err);
+        grpc_link_fail(etcd->link.grpc, err, NULL);
     else if (!etcd_decode_page(message, &arena, &page))
         fail(etcd, ERR_CORRUPT, "its response to a range is malformed");
     else if (on_page != on_newest && page.cluster_id != etcd->session.position.cluster_id)
@@ -505,7 +511,7 @@ static void end_session(struct etcd_feeder *etcd, const char *problem)
 
 static void on_lost(void *context, const struct err *why)
 {
-    struct etcd_feeder *etcd = context;
+    struct etcd_feeder *etcd = of_link(context);
     struct err verdict;
     if (why && why->code == ERR_NO_LEADER && was_rolled_back(etcd)) {
         err_set(&verdict, ERR_CONFLICT, "etcd is unreachable, and " ROLLBACK_TEXT);
@@ -525,7 +531,7 @@ static struct etcd_feeder *of_intake(struct mirror_feeder *intake)
 
 static void on_mirror_failed(struct mirror_feeder *intake, const struct err *why)
 {
-    etcd_link_fail(of_intake(intake)->link, why);
+    grpc_link_fail(of_intake(intake)->link.grpc, why, NULL);
 }
 
 static void on_barrier_wanted(struct mirror_feeder *intake, uint64_t barrier)
@@ -533,13 +539,13 @@ static void on_barrier_wanted(struct mirror_feeder *intake, uint64_t barrier)
     struct etcd_feeder *etcd = of_intake(intake);
     etcd->session.barrier_wanted = barrier;
     if (etcd->session.is_watching && !etcd->session.target)
-        etcd_link_set_alarm(etcd->link, 0);
+        grpc_link_set_alarm(etcd->link.grpc, 0);
 }
 
 static void on_drained(struct mirror_feeder *intake)
 {
     of_intake(intake)->session.is_paused = false;
-    etcd_link_pause(of_intake(intake)->link, false);
+    grpc_link_pause(of_intake(intake)->link.grpc, false);
 }
 
 /* ---- the daemon's calls ---- */
@@ -552,35 +558,29 @@ static struct etcd_feeder *of_feeder(struct feeder *feeder)
 static void describe(struct feeder *feeder, struct buf *ret)
 {
     const struct etcd_feeder *etcd = of_feeder(feeder);
-    const char *endpoint = etcd_link_endpoint(etcd->link);
     buf_append_format(ret, "endpoints: %s\n", etcd->options.endpoints);
-    if (endpoint)
-        buf_append_format(ret, "endpoint: %s\n", endpoint);
+    if (grpc_link_is_connected(etcd->link.grpc))
+        buf_append_format(ret, "endpoint: %s\n", grpc_link_address(etcd->link.grpc));
 }
 
 static void reconnect(struct feeder *feeder)
 {
-    etcd_link_restart(of_feeder(feeder)->link);
+    etcd_link_restart(&of_feeder(feeder)->link);
 }
 
-static void on_link_closed(void *context)
+static void release(void *context)
 {
-    struct etcd_feeder *etcd = context;
-    void (*closed)(void *context) = etcd->closed;
-    void *closed_context = etcd->closed_context;
+    struct etcd_feeder *etcd = of_link(context);
     buf_release(&etcd->key);
     buf_release(&etcd->end);
     free(etcd);
-    closed(closed_context);
 }
 
 static void close_feeder(struct feeder *feeder, void (*closed)(void *context), void *context)
 {
     struct etcd_feeder *etcd = of_feeder(feeder);
-    etcd->closed = closed;
-    etcd->closed_context = context;
     end_session(etcd, NULL);
-    etcd_link_close(etcd->link, on_link_closed);
+    grpc_link_close(etcd->link.grpc, closed, context);
 }
 
 enum err_code etcd_feeder_open(struct feeder **ret, const struct feeder_context *context,
@@ -590,7 +590,8 @@ enum err_code etcd_feeder_open(struct feeder **ret, const struct feeder_context 
                                                    .response = on_response,
                                                    .watch_response = on_watch_response,
                                                    .lost = on_lost,
-                                                   .alarm = on_alarm};
+                                                   .alarm = on_alarm,
+                                                   .release = release};
     struct bytes prefix = bytes_of_text(options->prefix);
     if (prefix.size && prefix.data[prefix.size - 1] != '/')
         return err_set(err, ERR_INVALID, "the prefix \"%s\" must end with \"/\"", options->prefix);
@@ -602,12 +603,12 @@ enum err_code etcd_feeder_open(struct feeder **ret, const struct feeder_context 
         .intake = {on_mirror_failed, on_barrier_wanted, on_drained},
         .daemon = *context,
         .options = *options,
+        .link = {.daemon = &etcd->daemon, .options = &etcd->options, .events = &events},
         .items = {.daemon = &etcd->daemon, .prefix = prefix},
         .rollback = etcd_rollback_read(context->data_path)};
-    enum err_code code =
-        etcd_link_open(&etcd->link, &etcd->daemon, &etcd->options, &events, etcd, err);
+    enum err_code code = etcd_link_open(&etcd->link, err);
     if (code) {
-        free(etcd);
+        grpc_link_close(etcd->link.grpc, NULL, NULL);
         return code;
     }
     buf_assign(&etcd->key, prefix.size ? prefix : SOURCE_ALL);

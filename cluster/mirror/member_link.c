@@ -1,0 +1,282 @@
+#include "cluster/mirror/member_link.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cluster/fleet/host_protocol.h"
+#include "cluster/mirror/grpc_link.h"
+#include "proto/base/mem.h"
+#include "proto/base/rand.h"
+
+#define SILENCE_S (5 * HOST_KEEPALIVE_MS / 1000)
+#define CONNECT_S 4
+#define CONNECT_STEP_S 3 /* more after each failed round: members may be slow, not dead */
+#define CONNECT_STEPS_MAX 9
+#define SUSPENSION_MEMORY_MS 600000
+
+static const struct grpc_backoff after_refusal = {1000, HOST_REFUSED_PAUSE_MAX_MS},
+                                 after_bad_feed = {200, 60000},
+                                 after_unusable_feed = {4000, 300000};
+
+struct member_link {
+    const struct member_link_events *events;
+    void *context;
+    struct grpc_link *grpc;
+    struct rand rand;
+    struct host_hello hello;
+    struct buf invited;               /* the invitation's addresses */
+    struct fleet_directory directory; /* the cluster's addresses, then those */
+    size_t current_count;             /* of the first kind */
+    size_t next_address;
+    char group[FLEET_NAME_SIZE];
+
+    unsigned suspensions; /* in a row */
+    uint64_t suspended_ms, sent_ms;
+    struct host_report report;
+    struct buf encoded_report;
+    bool has_report;
+
+    /* Of the current connection. */
+    struct host_request pending;
+    bool is_send_scheduled, is_suspended;
+};
+
+static void set_directory(struct member_link *link, const struct fleet_directory *directory)
+{
+    link->directory = *directory;
+    link->current_count = directory->address_count;
+    (void)fleet_directory_add(&link->directory, buf_bytes(&link->invited));
+}
+
+/* Spreads the hosts over the members. One that has just failed comes later. */
+static void pick_first_address(struct member_link *link, const char *failed)
+{
+    size_t count = link->current_count;
+    link->next_address = count ? rand_below(&link->rand, count) : 0;
+    if (count && strcmp(link->directory.addresses[link->next_address], failed) == 0)
+        link->next_address = (link->next_address + 1) % count;
+}
+
+/* Fills ret, and returns it. */
+static const struct err *error_of(enum err_code code, struct bytes text, struct err *ret)
+{
+    err_set(ret, code, "%.*s", (int)(text.size < ERR_TEXT_SIZE ? text.size : ERR_TEXT_SIZE),
+            (const char *)text.data);
+    return ret;
+}
+
+/* ---- sending ---- */
+
+static void on_send(void *context)
+{
+    struct member_link *link = context;
+    struct buf message = {0};
+    link->pending.report = link->report;
+    host_request_encode(&link->pending, &message);
+    link->pending = (struct host_request){0};
+    link->is_send_scheduled = false;
+    link->sent_ms = grpc_link_now_ms(link->grpc);
+    grpc_link_send(link->grpc, buf_bytes(&message));
+    buf_release(&message);
+}
+
+/* Returns the request that is sent next, soon. Without a connection it is discarded. */
+static struct host_request *next_request(struct member_link *link)
+{
+    bool is_early = grpc_link_now_ms(link->grpc) - link->sent_ms < HOST_REQUEST_INTERVAL_MS;
+    if (!link->is_send_scheduled)
+        grpc_link_set_alarm(link->grpc, is_early ? HOST_REQUEST_INTERVAL_MS : 0);
+    link->is_send_scheduled = true;
+    return &link->pending;
+}
+
+/* ---- receiving ---- */
+
+static void take_welcome(struct member_link *link, const struct host_response *response)
+{
+    struct fleet_directory directory;
+    if (response->group[0]) {
+        memcpy(link->group, response->group, sizeof link->group);
+        link->hello.was_displaced = false;
+        grpc_link_establish(link->grpc);
+        grpc_link_set_timeout(link->grpc, SILENCE_S);
+    }
+    if (!fleet_directory_parse(response->directory, &directory))
+        return;
+    set_directory(link, &directory);
+    if (link->events->welcomed)
+        link->events->welcomed(link->context, link->group, &directory);
+}
+
+/* Each event may end the connection. */
+static void on_message(void *context, struct bytes message)
+{
+    struct member_link *link = context;
+    struct host_response response;
+    struct err why;
+    if (!host_response_decode(message, &response)) {
+        grpc_link_fail(link->grpc, &(struct err){ERR_INVALID, "malformed response"}, NULL);
+        return;
+    }
+    if (response.group[0] || response.directory.size)
+        take_welcome(link, &response);
+    if (grpc_link_is_connected(link->grpc) && response.waiting.size)
+        link->events->lost(link->context, error_of(ERR_CONFLICT, response.waiting, &why), false);
+    if (grpc_link_is_connected(link->grpc) && response.feed.size && !link->is_suspended)
+        link->events->feed(link->context, response.feed);
+}
+
+static void on_stream_ended(void *context, enum grpc_status status, struct bytes text)
+{
+    struct member_link *link = context;
+    bool is_refused = status == GRPC_PERMISSION_DENIED || status == GRPC_ABORTED;
+    link->hello.was_displaced |= status == GRPC_ABORTED;
+    struct err why;
+    error_of(is_refused ? ERR_DENIED : ERR_NO_LEADER,
+             text.size ? text : BYTES_LITERAL("the member has ended the stream"), &why);
+    grpc_link_fail(link->grpc, &why, is_refused ? &after_refusal : NULL);
+}
+
+/* ---- connecting ---- */
+
+static struct grpc_target choose(void *context, unsigned round_count)
+{
+    struct member_link *link = context;
+    unsigned steps = round_count < CONNECT_STEPS_MAX ? round_count : CONNECT_STEPS_MAX;
+    link->next_address %= link->directory.address_count;
+    return (struct grpc_target){.address = link->directory.addresses[link->next_address++],
+                                .is_encrypted = true,
+                                .address_count = link->directory.address_count,
+                                .timeout_s = CONNECT_S + steps * CONNECT_STEP_S};
+}
+
+static void on_connected(void *context, const struct member_key *key)
+{
+    static const struct err wrong_key = {
+        ERR_DENIED, "it does not have the fleet key: this is another port or cluster, or the key "
+                    "was replaced and this host needs a new invitation"};
+    struct member_link *link = context;
+    if (!key || !fleet_directory_has_key(&link->directory, key)) {
+        grpc_link_fail(link->grpc, &wrong_key, NULL);
+        return;
+    }
+    link->is_send_scheduled = link->is_suspended = false;
+    *next_request(link) = (struct host_request){
+        .has_hello = true, .hello = link->hello, .has_report = link->has_report};
+    link->pending.hello.position = link->events->begin(link->context);
+}
+
+static void on_lost(void *context, struct grpc_loss *loss)
+{
+    struct member_link *link = context;
+    const char *address = grpc_link_address(link->grpc);
+    if (loss->cause != GRPC_LOST_BY_NET)
+        err_wrap(&loss->why, loss->why.code, "%s", address);
+    if (loss->was_established)
+        pick_first_address(link, address);
+    link->events->lost(link->context, &loss->why, loss->is_last);
+}
+
+static void release(void *context)
+{
+    struct member_link *link = context;
+    buf_release(&link->invited);
+    buf_release(&link->encoded_report);
+    free(link);
+}
+
+/* ---- the interface ---- */
+
+struct member_link *member_link_new(const struct member_link_options *options)
+{
+    const struct fleet_directory *invited = &options->invitation->directory;
+    struct member_link *link = mem_xzalloc(sizeof *link);
+    struct host_hello *hello = &link->hello;
+    link->events = options->events;
+    link->context = options->context;
+    rand_init(&link->rand, rand_system_seed());
+    hello->version = FEED_VERSION;
+    memcpy(hello->secret, options->invitation->secret, sizeof hello->secret);
+    memcpy(hello->machine, options->machine, sizeof hello->machine);
+    (void)snprintf(hello->name, sizeof hello->name, "%s", options->name);
+    (void)snprintf(hello->mountpoint, sizeof hello->mountpoint, "%s",
+                   options->mountpoint ? options->mountpoint : "");
+    CHECK(invited->address_count > 0);
+    for (size_t i = 0; i < invited->address_count; i++)
+        buf_append_format(&link->invited, "%s%s", i ? "," : "", invited->addresses[i]);
+    set_directory(link, options->learned ? options->learned : invited);
+    pick_first_address(link, "");
+
+    struct grpc_link_owner owner = {.context = link,
+                                    .stream_path = HOST_CALL_PATH,
+                                    .silent_text = "the member does not respond, or has no quorum",
+                                    .unread_text = "the member does not read",
+                                    .choose = choose,
+                                    .connected = on_connected,
+                                    .stream_message = on_message,
+                                    .stream_ended = on_stream_ended,
+                                    .alarm = on_send,
+                                    .lost = on_lost,
+                                    .release = release};
+    link->grpc = grpc_link_new(options->loop, owner);
+    struct net_tls_options tls = {.member = &(struct tls_member){.secret = &options->key}};
+    CHECK(grpc_link_use_tls(link->grpc, tls, NULL) == ERR_OK);
+    return link;
+}
+
+void member_link_close(struct member_link *link, void (*closed)(void *context), void *context)
+{
+    grpc_link_close(link->grpc, closed, context);
+}
+
+void member_link_report(struct member_link *link, const struct host_report *report)
+{
+    struct buf encoded = {0};
+    host_report_encode(report, &encoded);
+    bool is_new =
+        !link->has_report || !bytes_equal(buf_bytes(&encoded), buf_bytes(&link->encoded_report));
+    buf_release(&link->encoded_report);
+    link->encoded_report = encoded;
+    link->report = *report;
+    link->has_report = true;
+    if (is_new)
+        next_request(link)->has_report = true;
+}
+
+void member_link_request_barrier(struct member_link *link, uint64_t barrier)
+{
+    next_request(link)->barrier = barrier;
+}
+
+void member_link_pause(struct member_link *link, bool is_paused)
+{
+    grpc_link_pause(link->grpc, is_paused);
+}
+
+void member_link_suspend(struct member_link *link, enum err_code why)
+{
+    uint64_t now_ms = grpc_link_now_ms(link->grpc);
+    if (!grpc_link_is_connected(link->grpc))
+        return;
+    next_request(link)->suspends = link->is_suspended = true;
+    grpc_link_pause(link->grpc, false);
+    if (now_ms - link->suspended_ms > SUSPENSION_MEMORY_MS)
+        link->suspensions = 0;
+    link->suspended_ms = now_ms;
+    grpc_link_replace(link->grpc,
+                      why == ERR_NO_SPACE || why == ERR_CONFLICT ? &after_unusable_feed
+                                                                 : &after_bad_feed,
+                      link->suspensions++);
+}
+
+void member_link_reconnect(struct member_link *link)
+{
+    link->suspensions = 0;
+    grpc_link_restart(link->grpc);
+}
+
+const char *member_link_address(const struct member_link *link)
+{
+    bool is_welcomed = grpc_link_state(link->grpc) == GRPC_LINK_ESTABLISHED;
+    return is_welcomed ? grpc_link_address(link->grpc) : NULL;
+}
