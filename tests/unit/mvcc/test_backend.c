@@ -52,15 +52,25 @@ static void test_memory_crash_to_durable(void **state)
     (void)state;
     struct backend_memory *memory = backend_memory_new(100);
     struct backend *backend = backend_memory_open(memory);
-    for (int i = 0; i < 50; i++)
-        put(backend, "counter", "xxxxxxxxx");
+    char value[24];
+    for (int batch = 1; batch <= 50; batch++) {
+        snprintf(value, sizeof(value), "batch %03d", batch);
+        put(backend, "counter", value);
+    }
+    put(backend, "counter", "last");
     uint64_t durable = backend_memory_durable(memory);
     assert_true(durable > 0 && durable < 50);
-    put(backend, "counter", "last");
+    backend_memory_trim(memory);
+    snprintf(value, sizeof(value), "batch %03d", (int)durable - 1);
+    assert_false(backend_memory_contains(memory, bytes_of_text(value)));
     backend_close(backend);
     backend_memory_crash(memory, durable);
     backend = backend_memory_open(memory);
-    assert_true(has(backend, "counter"));
+    struct buf found = {0};
+    assert_ok(backend->ops->get(backend, NULL, BYTES_LITERAL("counter"), &found, NULL));
+    snprintf(value, sizeof(value), "batch %03d", (int)durable);
+    assert_bytes_equal(buf_bytes(&found), bytes_of_text(value));
+    buf_release(&found);
     backend_close(backend);
     backend_memory_free(memory);
 }
