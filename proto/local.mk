@@ -18,6 +18,7 @@ libbase_a_SOURCES = \
 	proto/base/list.h \
 	proto/base/log.c proto/base/log.h \
 	proto/base/mem.c proto/base/mem.h \
+	proto/base/mount_table.c proto/base/mount_table.h \
 	proto/base/mutant.c proto/base/mutant.h \
 	proto/base/note.c proto/base/note.h \
 	proto/base/rand.c proto/base/rand.h \

@@ -24,6 +24,10 @@ UNIT += tests/unit/proto/test_log
 tests_unit_proto_test_log_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_proto_test_log_LDADD = libbase.a $(CMOCKA_LIBS)
 
+UNIT += tests/unit/proto/test_mount_table
+tests_unit_proto_test_mount_table_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_proto_test_mount_table_LDADD = libbase.a $(CMOCKA_LIBS)
+
 UNIT += tests/unit/proto/test_status
 tests_unit_proto_test_status_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_proto_test_status_LDADD = libproto.a libbase.a $(CMOCKA_LIBS)

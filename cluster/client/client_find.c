@@ -10,11 +10,11 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "cluster/client/mount_table.h"
 #include "cluster/platform/client_folder.h"
 #include "cluster/platform/configured.h"
 #include "cluster/platform/path.h"
 #include "proto/base/mem.h"
+#include "proto/base/mount_table.h"
 #include "proto/status.h"
 
 #define STATUS_TEXT_MAX 65536

@@ -7,7 +7,6 @@ libcluster_a_SOURCES += \
 	cluster/client/client_remote_pb.c \
 	cluster/client/kv_fields.h \
 	cluster/client/login.h cluster/client/login_pb.c \
-	cluster/client/mount_table.c cluster/client/mount_table.h \
 	cluster/client/patience.h \
 	cluster/client/remote.c cluster/client/remote.h \
 	cluster/client/remote_pb.c cluster/client/remote_pb.h

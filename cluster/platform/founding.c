@@ -12,42 +12,22 @@
 #include "cluster/platform/path.h"
 #include "cluster/platform/textfile.h"
 #include "proto/base/mem.h"
+#include "proto/base/mount_table.h"
 
 #define FSTAB "/etc/fstab"
-#define MOUNTS "/proc/self/mounts"
 #define RESTORING "restoring"
 #define JOIN_FAILED "join-failed"
 
 /* ---- the disk ---- */
 
-/* Returns the mount point of the first line of the table at file that matches path, or NULL. The
- * caller frees it. */
-static char *find_line(const char *file,
-                       bool (*matches)(const struct mntent *line, const char *path),
-                       const char *path)
-{
-    FILE *table = setmntent(file, "re");
-    if (!table)
-        return NULL;
-    struct mntent line;
-    char strings[4 * PATH_MAX], *found = NULL;
-    while (!found && getmntent_r(table, &line, strings, sizeof(strings)))
-        if (matches(&line, path))
-            found = mem_xstrdup(line.mnt_dir);
-    endmntent(table);
-    return found;
-}
-
-static bool is_mount_on(const struct mntent *line, const char *path)
-{
-    return strcmp(line->mnt_dir, path) == 0;
-}
-
 static bool is_mounted(const char *path)
 {
-    char *found = find_line(MOUNTS, is_mount_on, path);
-    bool is_found = found != NULL;
-    free(found);
+    struct mount_table mounts;
+    bool is_found = false;
+    mount_table_read(&mounts);
+    for (size_t i = 0; !is_found && i < mounts.count; i++)
+        is_found = strcmp(mounts.entries[i].mountpoint, path) == 0;
+    mount_table_release(&mounts);
     return is_found;
 }
 
@@ -67,45 +47,49 @@ static bool is_missing_disk_of(const struct mntent *line, const char *path)
 
 static enum err_code check_disk(const char *path, struct err *err)
 {
-    char *missing = find_line(FSTAB, is_missing_disk_of, path);
-    if (!missing)
+    FILE *table = setmntent(FSTAB, "re");
+    if (!table)
         return ERR_OK;
-    err_set(err, ERR_IO,
-            "\"%s\" is in " FSTAB " but not mounted, and the data folder \"%s\" is on it: mount it "
-            "first (in fstab: x-systemd.requires-mounts-for=%s)",
-            missing, path, missing);
-    free(missing);
-    return ERR_IO;
+    struct mntent line;
+    char strings[4 * PATH_MAX];
+    enum err_code code = ERR_OK;
+    while (code == ERR_OK && getmntent_r(table, &line, strings, sizeof(strings)))
+        if (is_missing_disk_of(&line, path))
+            code = err_set(err, ERR_IO,
+                           "\"%s\" is in " FSTAB " but not mounted, and the data folder \"%s\" is "
+                           "on it: mount it first (in fstab: x-systemd.requires-mounts-for=%s)",
+                           line.mnt_dir, path, line.mnt_dir);
+    endmntent(table);
+    return code;
 }
 
 /* Compares text only, because another mount may be frozen. */
-static bool is_own_mount_around(const struct mntent *line, const char *real)
-{
-    size_t size = strlen(line->mnt_dir);
-    return strcmp(line->mnt_type, "fuse.concordfs") == 0 &&
-           strncmp(real, line->mnt_dir, size) == 0 && (real[size] == '/' || real[size] == 0);
-}
-
-static enum err_code check_outside_mounts(const char *path, struct err *err)
+static enum err_code check_outside_mounts(const struct mount_table *mounts, const char *path,
+                                          struct err *err)
 {
     char *real = path_resolve(path);
-    char *around = real ? find_line(MOUNTS, is_own_mount_around, real) : NULL;
     enum err_code code = ERR_OK;
-    if (around)
-        code = err_set(err, ERR_INVALID,
-                       "the data folder \"%s\" lies in the concordfs mount \"%s\": name a folder "
-                       "on a local disk with --data",
-                       path, around);
-    free(around);
+    for (size_t i = 0; real && code == ERR_OK && i < mounts->count; i++) {
+        const struct mount_entry *mount = &mounts->entries[i];
+        size_t size = strlen(mount->mountpoint);
+        if (mount->has_our_type && strncmp(real, mount->mountpoint, size) == 0 &&
+            (real[size] == '/' || real[size] == 0))
+            code = err_set(err, ERR_INVALID,
+                           "the data folder \"%s\" lies in the concordfs mount \"%s\": name a "
+                           "folder on a local disk with --data",
+                           path, mount->mountpoint);
+    }
     free(real);
     return code;
 }
 
 enum err_code founding_check_disk(const char *path, struct err *err)
 {
-    if (access(MOUNTS, R_OK) != 0)
+    struct mount_table mounts;
+    if (!mount_table_read(&mounts))
         return ERR_OK;
-    enum err_code code = check_outside_mounts(path, err);
+    enum err_code code = check_outside_mounts(&mounts, path, err);
+    mount_table_release(&mounts);
     return code == ERR_OK ? check_disk(path, err) : code;
 }
 

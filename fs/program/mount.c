@@ -18,6 +18,7 @@
 #include "fs/restart/restart.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
+#include "proto/base/mount_table.h"
 
 #define TABLE_POLL_MS 1000
 #define STOP_POLL_MS 2
@@ -188,7 +189,7 @@ static void on_table_alarm(struct event_alarm *alarm)
 
 static void follow_table(struct mount *mount)
 {
-    mount->table = fopen("/proc/self/mountinfo", "re");
+    mount->table = mount_table_open(0);
     mount->is_detached = mount->table && !is_mounted(mount);
     mount->table_alarm.fire = on_table_alarm;
     event_alarm_set(mount->events, &mount->table_alarm, TABLE_POLL_MS);

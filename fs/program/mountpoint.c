@@ -3,71 +3,33 @@
 #include <errno.h>
 #include <limits.h>
 #include <spawn.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "fs/kernel/remount.h"
 #include "proto/base/mem.h"
-
-#define OUR_TYPE "fuse.concordfs"
+#include "proto/base/mount_table.h"
 
 extern char **environ;
 
 /* ---- what is mounted ---- */
 
-/* Undoes mountinfo's octal escapes (of blank, tab, newline and backslash) in place. */
-static void unescape(char *text)
-{
-    char *to = text;
-    for (const char *from = text; *from; to++) {
-        unsigned value;
-        if (*from == '\\' && sscanf(from + 1, "%3o", &value) == 1) {
-            *to = (char)value;
-            from += 4;
-        } else {
-            *to = *from++;
-        }
-    }
-    *to = 0;
-}
-
-/* A line: id parent major:minor root mountpoint options... - type source options. */
-static bool line_is_ours(char *line, const char *path, unsigned *ret_minor)
-{
-    char *place = line, *field = NULL;
-    unsigned minor = 0;
-    for (int i = 0; i < 5; i++) {
-        if (!(field = strsep(&place, " ")))
-            return false;
-        if (i == 2 && sscanf(field, "%*u:%u", &minor) != 1)
-            return false;
-    }
-    char *type = place ? strstr(place, " - ") : NULL;
-    if (!type || strncmp(type + 3, OUR_TYPE " ", strlen(OUR_TYPE) + 1) != 0)
-        return false;
-    unescape(field);
-    if (strcmp(field, path) != 0)
-        return false;
-    *ret_minor = minor;
-    return true;
-}
-
 bool mountpoint_device(const char *path, unsigned *ret_minor)
 {
-    FILE *file = fopen("/proc/self/mountinfo", "re");
-    char *line = NULL;
-    size_t room = 0;
+    struct mount_table table;
     bool found = false;
-    while (file && getline(&line, &room, file) > 0)
-        found |= line_is_ours(line, path, ret_minor);       /* the last one lies above */
-    free(line);
-    if (file)
-        fclose(file);
+    mount_table_read(&table);
+    for (size_t i = table.count; !found && i-- > 0;) {      /* the last one lies above */
+        found = table.entries[i].has_our_type && strcmp(table.entries[i].mountpoint, path) == 0;
+        if (found)
+            *ret_minor = minor(table.entries[i].device);
+    }
+    mount_table_release(&table);
     return found;
 }
 

@@ -22,6 +22,7 @@
 
 #include "fs/tree/intent.h"
 #include "proto/author.h"
+#include "proto/base/mount_table.h"
 
 #define KNOWN_THREADS 64        /* each has one place, by its number */
 #define KNOWN_STARTS 16         /* each costs a descriptor */
@@ -350,16 +351,11 @@ bool process_is_left_alone(struct process_door *door, pid_t group, const struct 
 
 static bool is_attached(pid_t id, uint64_t mount)
 {
-    char path[48], *line = NULL;
-    size_t room = 0;
-    snprintf(path, sizeof(path), "/proc/%d/mountinfo", (int)id);
-    FILE *file = fopen(path, "re");
-    bool found = !file;
-    while (!found && getline(&line, &room, file) > 0)
-        found = strtoull(line, NULL, 10) == mount;
-    free(line);
-    if (file)
-        fclose(file);
+    struct mount_table table;
+    bool found = !mount_table_take_file(mount_table_open(id), &table);
+    for (size_t i = 0; !found && i < table.count; i++)
+        found = table.entries[i].id == mount;
+    mount_table_release(&table);
     return found;
 }
 

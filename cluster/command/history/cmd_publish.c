@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/client/mount_table.h"
 #include "cluster/command/child.h"
 #include "cluster/command/flags.h"
 #include "cluster/platform/path.h"
@@ -15,6 +14,7 @@
 #include "cluster/command/history/publish_wait.h"
 #include "cluster/command/history/restore_risks.h"
 #include "proto/base/mem.h"
+#include "proto/base/mount_table.h"
 
 #define ATTEMPTS_MAX 5 /* while others change the folder */
 

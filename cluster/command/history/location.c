@@ -7,8 +7,8 @@
 
 #include "cluster/client/bounded.h"
 #include "cluster/client/client.h"
-#include "cluster/client/mount_table.h"
 #include "cluster/command/revision_argument.h"
+#include "proto/base/mount_table.h"
 #include "proto/layout.h"
 #include "proto/base/mem.h"
 

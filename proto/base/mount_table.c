@@ -1,12 +1,12 @@
-#include "cluster/client/mount_table.h"
+#include "proto/base/mount_table.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/sysmacros.h>
 
 #include "proto/base/mem.h"
 
+#define OUR_TYPE "fuse.concordfs"
 #define SOURCE_PREFIX "concordfs:"
 
 /* mountinfo writes blank, tab, newline and backslash as three octal digits. */
@@ -28,7 +28,7 @@ static char *unescape(const char *from)
 static char *prefix_of(const char *type, const char *source)
 {
     bool has_prefix = strncmp(source, SOURCE_PREFIX, strlen(SOURCE_PREFIX)) == 0;
-    if (strcmp(type, "fuse.concordfs") != 0 && !(strcmp(type, "fuse") == 0 && has_prefix))
+    if (strcmp(type, OUR_TYPE) != 0 && !(strcmp(type, "fuse") == 0 && has_prefix))
         return NULL;
     return unescape(has_prefix ? source + strlen(SOURCE_PREFIX) : "/");
 }
@@ -53,18 +53,26 @@ static bool parse_line(char *line, struct mount_entry *ret)
         .device = makedev((unsigned)major, (unsigned)strtoul(minor + 1, NULL, 10)),
         .root = unescape(fields[3]),
         .mountpoint = unescape(fields[4]),
-        .prefix = prefix_of(type, source)};
+        .prefix = prefix_of(type, source),
+        .has_our_type = strcmp(type, OUR_TYPE) == 0};
     return true;
 }
 
-void mount_table_read(struct mount_table *ret)
+FILE *mount_table_open(pid_t thread)
+{
+    char path[48] = "/proc/self/mountinfo";
+    if (thread)
+        snprintf(path, sizeof(path), "/proc/%d/mountinfo", (int)thread);
+    return fopen(path, "re");
+}
+
+bool mount_table_take_file(FILE *file, struct mount_table *ret)
 {
     *ret = (struct mount_table){0};
-    FILE *file = fopen("/proc/self/mountinfo", "re");
     char *line = NULL;
     size_t line_capacity = 0, capacity = 0;
     if (!file)
-        return;
+        return false;
     while (getline(&line, &line_capacity, file) > 0) {
         if (ret->count == capacity) {
             capacity = capacity * 2 + 64;
@@ -74,6 +82,12 @@ void mount_table_read(struct mount_table *ret)
     }
     free(line);
     fclose(file);
+    return true;
+}
+
+bool mount_table_read(struct mount_table *ret)
+{
+    return mount_table_take_file(mount_table_open(0), ret);
 }
 
 void mount_table_release(struct mount_table *table)

@@ -1,8 +1,17 @@
-/* The mounts that this process sees, from /proc/self/mountinfo. Nothing here accesses a mount. */
-#ifndef CLUSTER_CLIENT_MOUNT_TABLE_H
-#define CLUSTER_CLIENT_MOUNT_TABLE_H
+/* Reads the kernel's mount table, /proc/PID/mountinfo (proc(5)).
+ *
+ * No function accesses a mount point, not even with stat: that would block on a frozen FUSE mount,
+ * and in a daemon on its own mount. Paths are compared as text.
+ *
+ * Invariants
+ *   - A table is a copy, in the kernel's order. It includes mounts that others cover.
+ *   - Paths are unescaped and may have any length. Malformed lines are skipped.
+ */
+#ifndef PROTO_BASE_MOUNT_TABLE_H
+#define PROTO_BASE_MOUNT_TABLE_H
 
 #include <stdbool.h>
+#include <stdio.h>
 #include <sys/types.h>
 
 struct mount_entry {
@@ -11,6 +20,7 @@ struct mount_entry {
     char *mountpoint;
     char *root;   /* what is mounted, as a path in its filesystem: "/" unless it is a bind mount */
     char *prefix; /* of the keys; NULL if the filesystem is not concordfs */
+    bool has_our_type; /* "fuse.concordfs"; the type "fuse" may have a prefix too */
 };
 
 struct mount_table {
@@ -18,8 +28,13 @@ struct mount_table {
     size_t count;
 };
 
-/* The table is empty if /proc cannot be read. */
-void mount_table_read(struct mount_table *ret);
+/* Opens the table that thread sees; 0 is this process. Returns NULL if /proc cannot be read.
+ * poll(2) reports POLLPRI on the file once after each change. The caller closes it. */
+FILE *mount_table_open(pid_t thread);
+/* Reads file to its end and closes it. Returns false, with an empty table, if file is NULL. */
+bool mount_table_take_file(FILE *file, struct mount_table *ret);
+/* Reads the table of this process. Returns false, with an empty table, if /proc cannot be read. */
+bool mount_table_read(struct mount_table *ret);
 void mount_table_release(struct mount_table *table);
 
 /* Returns the visible mount that contains path, or NULL. path is absolute and has no symbolic
