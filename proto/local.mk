@@ -40,6 +40,7 @@ libproto_a_SOURCES = \
 	proto/host_report.h proto/host_report_pb.c \
 	proto/history.c proto/history.h proto/history_pb.c \
 	proto/history_edit.c proto/history_edit.h \
+	proto/json_text.h proto/json_text_jansson.c \
 	proto/kv.c proto/kv.h \
 	proto/kv_pb.c proto/kv_pb.h \
 	proto/layout.c proto/layout.h \
@@ -55,7 +56,7 @@ libproto_a_SOURCES = \
 	proto/companion.h proto/when.c proto/when.h \
 	proto/xattr.c proto/xattr.h
 nodist_libproto_a_SOURCES = $(SCHEMA_C) $(SCHEMA_H)
-libproto_a_CPPFLAGS = $(AM_CPPFLAGS) $(PROTOBUF_C_CFLAGS)
+libproto_a_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS) $(PROTOBUF_C_CFLAGS)
 
 # What protoc-c makes of the schema: built, never committed. One run writes the .c and the .h.
 SCHEMA = proto/schema/api.proto proto/schema/feed.proto proto/schema/fleet.proto \

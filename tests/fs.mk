@@ -45,7 +45,7 @@ libsimmount_a_SOURCES = \
 	tests/sim/door/sim_kernel.c tests/sim/door/sim_kernel.h \
 	tests/sim/door/sim_mount.c tests/sim/door/sim_mount.h
 SIM_MOUNT_LDADD = libsimmount.a libfs.a libmvcc.a libproto.a libbase.a \
-	$(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) $(FUSE_LIBS) $(CMOCKA_LIBS) -lpthread
+	$(PROTOBUF_C_LIBS) $(LEVELDB_LIBS) $(FUSE_LIBS) $(JANSSON_LIBS) $(CMOCKA_LIBS) -lpthread
 
 UNIT += tests/unit/fs/test_kv_direct
 tests_unit_fs_test_kv_direct_CFLAGS = $(UNIT_CFLAGS)

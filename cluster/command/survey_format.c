@@ -4,6 +4,7 @@
 
 #include "cluster/command/terminal.h"
 #include "proto/base/limits.h"
+#include "proto/json_text.h"
 
 struct survey_lag survey_lag_of(const struct survey *survey, const struct survey_host *host)
 {
@@ -97,16 +98,8 @@ void survey_format_silent_members(const struct survey *survey, struct buf *ret)
 static void json_string(struct bytes text, struct buf *ret)
 {
     struct buf quoted = {0};
-    for (size_t i = 0; i < text.size; i++) {
-        uint8_t byte = text.data[i];
-        if (byte < ' ')
-            buf_append_format(&quoted, "\\u%04x", byte);
-        else
-            buf_append_format(&quoted, "%s%c", byte == '"' || byte == '\\' ? "\\" : "", byte);
-    }
-    buf_append_u8(ret, '"');
+    json_text_append(text, &quoted);
     terminal_escape(buf_bytes(&quoted), TERMINAL_JSON, ret);
-    buf_append_u8(ret, '"');
     buf_release(&quoted);
 }
 

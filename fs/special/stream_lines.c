@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "fs/special/stream.h"
+#include "proto/json_text.h"
 #include "proto/meta.h"
 #include "proto/status.h"
 
@@ -158,39 +159,27 @@ static bool is_rename(const struct change *changes, size_t count, size_t *ret_fr
 
 /* ---- text ---- */
 
-/* Appends it as the inside of a JSON string. False: some bytes could not be shown. */
-static bool append_string(struct buf *ret, struct bytes text)
-{
-    bool whole = true;
-    while (text.size) {
-        size_t size = bytes_utf8_size(text);
-        uint8_t first = text.data[0];
-        if (size == 0)
-            buf_append(ret, BYTES_LITERAL("\xef\xbf\xbd"));
-        else if (first < ' ' || first == '"' || first == '\\' || first == 0x7f)
-            buf_append_format(ret, "\\u%04x", first);
-        else
-            buf_append(ret, bytes_of(text.data, size));
-        whole = whole && size;
-        text = bytes_skip(text, size ? size : 1);
-    }
-    return whole;
-}
-
-/* ,"name":"path" and where that does not say all of it ,"name_hex":"70617468" */
+/* ,"name":"path" and where that does not say all of it ,"name_hex":"70617468"
+ * Quotes, backslashes and DEL are "\u00hh" too, so that a script can cut a path at the next quote. */
 static void append_path(const struct layout *layout, const char *name, struct bytes key, struct buf *ret)
 {
-    struct buf path = {0};
+    struct buf path = {0}, json = {0};
     (void)layout_path_of_key(layout->prefix, key, &path);
-    buf_append_format(ret, ",\"%s\":\"", name);
-    bool whole = append_string(ret, buf_bytes(&path));
-    buf_append_u8(ret, '"');
+    buf_append_format(ret, ",\"%s\":", name);
+    bool whole = json_text_append(buf_bytes(&path), &json);
+    for (const uint8_t *at = json.data; at < json.data + json.size; at++) {
+        if (*at == 0x7f || (*at == '\\' && (at[1] == '"' || at[1] == '\\')))
+            buf_append_format(ret, "\\u%04x", *at == 0x7f ? *at : *++at);
+        else
+            buf_append_u8(ret, *at);
+    }
     if (!whole) {
         buf_append_format(ret, ",\"%s_hex\":\"", name);
         for (size_t i = 0; i < path.size; i++)
             buf_append_format(ret, "%02x", path.data[i]);
         buf_append_u8(ret, '"');
     }
+    buf_release(&json);
     buf_release(&path);
 }
 

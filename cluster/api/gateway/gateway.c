@@ -8,6 +8,7 @@
 #include "cluster/rpc/rpc_local.h"
 #include "proto/base/list.h"
 #include "proto/base/mem.h"
+#include "proto/json_text.h"
 
 #define TYPE "application/json"
 #define MESSAGES_PER_TURN 64 /* of one stream, in each direction; then others have their turn */
@@ -70,9 +71,9 @@ static int http_status(enum grpc_status status)
 static void put_error(enum grpc_status status, struct bytes text, struct buf *to)
 {
     buf_append(to, BYTES_LITERAL("{\"error\":"));
-    json_write_text(text, to);
+    json_text_append(text, to);
     buf_append_format(to, ",\"code\":%d,\"message\":", (int)status);
-    json_write_text(text, to);
+    json_text_append(text, to);
     buf_append_u8(to, '}');
 }
 

@@ -23,7 +23,5 @@ void json_write(const struct schema *schema, struct bytes message, enum json_sty
  * field has another type; err says which. */
 enum err_code json_read(const struct schema *schema, struct bytes *text, struct buf *ret,
                         struct err *err) MUST_USE;
-/* Appends a string with its quotes. from is UTF-8; other bytes become U+FFFD. */
-void json_write_text(struct bytes from, struct buf *to);
 
 #endif

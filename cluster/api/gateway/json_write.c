@@ -4,6 +4,7 @@
 #include "cluster/api/gateway/json.h"
 #include "proto/base/base64.h"
 #include "proto/base/wire.h"
+#include "proto/json_text.h"
 
 static void put(struct buf *to, const char *text)
 {
@@ -11,25 +12,6 @@ static void put(struct buf *to, const char *text)
 }
 
 /* ---- values ---- */
-
-void json_write_text(struct bytes from, struct buf *to)
-{
-    buf_append_u8(to, '"');
-    while (from.size) {
-        size_t size = bytes_utf8_size(from);
-        uint8_t first = from.data[0];
-        if (size == 0)
-            put(to, "\\ufffd");
-        else if (first == '"' || first == '\\')
-            buf_append_format(to, "\\%c", first);
-        else if (first < 0x20)
-            buf_append_format(to, "\\u%04x", first);
-        else
-            buf_append(to, bytes_of(from.data, size));
-        from = bytes_skip(from, size ? size : 1);
-    }
-    buf_append_u8(to, '"');
-}
 
 static void number_write(const struct schema_field *field, uint64_t value, enum json_style style,
                          struct buf *to)
@@ -69,7 +51,7 @@ static void value_write(const struct schema_field *field, const struct wire_fiel
         enum_write(field, value->value, style, to);
         break;
     case SCHEMA_TEXT:
-        json_write_text(value->bytes, to);
+        json_text_append(value->bytes, to);
         break;
     case SCHEMA_MESSAGE:
         json_write(field->message, value->bytes, style, to);

@@ -7,8 +7,8 @@
 #include <sys/sysmacros.h>
 #include <time.h>
 
-#include "cluster/api/gateway/json.h"
 #include "cluster/command/terminal.h"
+#include "proto/json_text.h"
 #include "proto/layout.h"
 #include "proto/xattr.h"
 #include "proto/base/base64.h"
@@ -204,19 +204,10 @@ void describe_action(const struct note *note, struct buf *ret)
 
 /* ---- JSON ---- */
 
-static bool is_utf8(struct bytes text)
-{
-    for (size_t size; text.size; text = bytes_skip(text, size))
-        if ((size = bytes_utf8_size(text)) == 0)
-            return false;
-    return true;
-}
-
 void describe_json_text(const char *name, struct bytes text, struct buf *ret)
 {
     buf_append_format(ret, ",\"%s\":", name);
-    json_write_text(text, ret);
-    if (is_utf8(text))
+    if (json_text_append(text, ret))
         return;
     buf_append_format(ret, ",\"%s_base64\":\"", name);
     base64_encode(text, ret);

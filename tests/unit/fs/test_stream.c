@@ -166,6 +166,9 @@ static void test_names_that_are_no_text(void **state)
                         "{\"revision\":4,\"kind\":\"create\",\"path\":\"\xef\xbf\xbd\xef\xbf\xbd\xef\xbf\xbd"
                         "\xef\xbf\xbd\xef\xbf\xbd\xef\xbf\xbd\xf0\x9f\x98\x80\","
                         "\"path_hex\":\"e08080eda080f09f9880\"}\n");
+    kv_direct_other_put(&mount->direct, "/\x7f\\u\\", "1");
+    assert_string_equal(lines_now(mount, &stream, 4096),
+                        "{\"revision\":5,\"kind\":\"create\",\"path\":\"\\u007f\\u005cu\\u005c\"}\n");
     sim_release(mount, &stream);
 }
 
