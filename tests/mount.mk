@@ -122,8 +122,9 @@ MOUNT_TESTS = \
 	tests/mount/90-fleet-check.sh \
 	tests/mount/94-read-leases.sh
 dist_check_SCRIPTS += $(MOUNT_TESTS)
-EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/b54eea7.tar.xz tests/released/README.md tests/README.md tests/mount/hold.py tests/mount/sqlite.py tests/mount/lib.sh tests/mount/three.sh tests/released/levels.sh tests/mount/tree.sh tests/mount/crash-loop \
-	tests/mount/fleet-kills tests/mount/full tests/mount/upgrade \
+EXTRA_DIST += tests/released/7c238c9.tar.xz tests/released/b54eea7.tar.xz tests/released/1e8569d.tar.xz \
+	tests/released/README.md tests/README.md tests/mount/hold.py tests/mount/sqlite.py tests/mount/lib.sh tests/mount/three.sh tests/released/levels.sh tests/mount/tree.sh tests/mount/crash-loop \
+	tests/mount/fleet-kills tests/mount/full tests/mount/upgrade tests/mount/upgrade-clients \
 	tests/mount/coherence.py tests/mount/large.py tests/mount/locker.py tests/mount/operations.py tests/mount/late_listing.py
 TESTS += $(MOUNT_TESTS)
 
@@ -157,7 +158,7 @@ power-soak: all $(check_PROGRAMS) $(check_DATA)
 
 # make upgrade-check: members and mounts of each release and of this program in one cluster. The old programs are
 # built from the history, once. RELEASES=b54eea7 selects one; OLD_CONCORDFS=/path/to/concordfs names an existing one.
-RELEASES = 7c238c9 b54eea7
+RELEASES = 7c238c9 b54eea7 1e8569d
 OLD_CONCORDFS = $(RELEASES:%=$(abs_top_builddir)/released-%/concordfs)
 .PHONY: upgrade-check
 $(RELEASES:%=$(abs_top_builddir)/released-%/concordfs):
@@ -168,5 +169,6 @@ upgrade-check: all tests/mount/ledger $(OLD_CONCORDFS)
 	@for old in $(OLD_CONCORDFS); do \
 	  echo "== upgrade from $$old"; \
 	  SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' $(srcdir)/tests/script/upgrade $$old && \
-	  $(soak_environment) CI=true $(SHELL) $(srcdir)/tests/mount/upgrade $$old || exit 1; \
+	  $(soak_environment) CI=true $(SHELL) $(srcdir)/tests/mount/upgrade $$old && \
+	  $(soak_environment) CI=true $(SHELL) $(srcdir)/tests/mount/upgrade-clients $$old || exit 1; \
 	done

@@ -1,6 +1,7 @@
 #!/bin/sh
 # What earlier releases have stored opens whole, after a clean stop, after a kill and from a backup
-# (tests/released/README.md).
+# (tests/released/README.md). The folders of 0.3 name a fixed port, so the test has its own network.
+[ -n "${IS_APART-}" ] || IS_APART=yes exec "$(dirname "$0")/../isolate" --network sh "$0"
 . "$(dirname "$0")/lib.sh"
 need_command xz getfattr
 
@@ -19,9 +20,12 @@ list_more() {
     concordfs user get alice
     concordfs role get app
     concordfs get -w fields outside/leased | grep Lease
+    [ -d site ] || return 0
+    (list app/.snapshot/kept)
+    "$program" log --json site | grep -oE '"(program|message)": *"[^"]*"'
 }
 
-# The old history has times, but no authors.
+# The history of each release has times. It has authors from 0.3 on.
 check_history() { # REVISION
     (cd "$mnt" && "$program" log --json) >"$work/log.json"
     time=$(python3 -c 'import json, sys
@@ -30,7 +34,21 @@ print([entry["time"] for entry in map(json.loads, sys.stdin)
     (list "$mnt/.snapshot/$time") >"$work/then"
     silent "$release, $state: files at $time that differ" diff "$work/then" "$work/$release/then.txt"
     ends 0 "$program" log -n 1 "$mnt"
-    grep -q unknown "$work/out" || wrong "$release, $state: the log names an author"
+    case $release in
+    7c238c9 | b54eea7) grep -q unknown "$work/out" || wrong "$release, $state: the log names an author" ;;
+    *) ! grep -q unknown "$work/out" || wrong "$release, $state: the log names no author" ;;
+    esac
+}
+
+# No member is running. The second start reads what this version has left in the folder.
+check_client_mount() {
+    data=$work/$release/host
+    for start in first second; do
+        start_mount
+        (list "$mnt") >"$work/host"
+        silent "$release, $start start of the client mount" diff "$work/host" "$work/$release/host.txt"
+        stop_mount
+    done
 }
 
 # Each archive has a file of a million bytes.
@@ -70,5 +88,6 @@ for archive in "$SRCDIR"/tests/released/*.tar.xz; do
         is "$release, $state: a file saved after the upgrade" "$(cat "$mnt/new")" new
         stop_mount
     done
+    [ ! -d "$work/$release/host" ] || check_client_mount
 done
 finish

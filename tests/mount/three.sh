@@ -6,6 +6,7 @@
 # It takes them away at the end, however the test ends.
 #
 #   options                     of each mount; set it before form
+#   options_of HOST             prints them; a test redefines it if they differ between hosts
 #   form                        the three begin, and serve; $(at HOST)/serves is there from then on
 #   at, data_of, pid_of HOST    its mount, its data folder, its daemon
 #   start HOST                  in the background; HOST/started is when, in ms
@@ -15,6 +16,7 @@ hosts="a b c" wait_ms=60000 options=
 
 at() { echo "$work/$1/mnt"; }
 data_of() { echo "$work/$1/data"; }
+options_of() { echo "$options"; }
 pid_of() { cat "$work/$1/pid"; }
 
 end_hosts() {
@@ -42,8 +44,8 @@ make_list() {
 start() { # HOST
     first=
     [ -e "$(data_of "$1")/identity" ] || first="--name $1 --cluster $list"
-    # shellcheck disable=SC2086
-    "$program" mount -f $options --data "$(data_of "$1")" $first "$(at "$1")" >>"$work/$1/log" 2>&1 &
+    # shellcheck disable=SC2046,SC2086
+    "$program" mount -f $(options_of "$1") --data "$(data_of "$1")" $first "$(at "$1")" >>"$work/$1/log" 2>&1 &
     echo $! >"$work/$1/pid"
     now_ms >"$work/$1/started"
 }
