@@ -115,8 +115,10 @@ remove_work() {
 # 0A is the state LISTEN.
 port_is_free() { ! grep -qs ":$(printf %04X "$1") 0*:0000 0A" /proc/net/tcp /proc/net/tcp6; }
 
-# The range is below the kernel's ephemeral ports. The factor separates tests with adjacent PIDs.
-lib_last_port=$((10000 + $$ * 97 % 15000))
+# The range is below the kernel's ephemeral ports. It begins at random, because tests that share a
+# network may have the same PID in different namespaces.
+IFS=- read -r lib_random lib_rest </proc/sys/kernel/random/uuid
+lib_last_port=$((10000 + 0x$lib_random % 15000))
 pick_port() {
     port=$((lib_last_port + 1))
     until port_is_free "$port"; do port=$((port + 1)); done
