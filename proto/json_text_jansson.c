@@ -2,34 +2,47 @@
 
 #include <ctype.h>
 #include <jansson.h>
+#include <stdlib.h>
 
 #include "proto/base/check.h"
 
-/* Respells "\u001F" and "\n", which arrive as chunks of their own, as "\u001f" and "\u000a". */
-static int append_chunk(const char *chunk, size_t size, void *ret)
+/* Appends UTF-8 text without quotes. jansson's "\u001F" and "\n" become "\u001f" and "\u000a". */
+static void append_valid(struct bytes text, struct buf *ret)
 {
     static const char letters[] = "btnvfr"; /* for U+0008 to U+000D */
-    if (size == 6 && memcmp(chunk, "\\u", 2) == 0)
-        buf_append_format(ret, "%.5s%c", chunk, tolower(chunk[5]));
-    else if (size == 2 && chunk[0] == '\\' && strchr(letters, chunk[1]))
-        buf_append_format(ret, "\\u%04x", (int)('\b' + (strchr(letters, chunk[1]) - letters)));
-    else
-        buf_append(ret, bytes_of(chunk, size));
-    return 0;
+    json_t *string = json_stringn((const char *)text.data, text.size);
+    char *json = json_dumps(string, JSON_ENCODE_ANY);
+    CHECK(json);
+    for (char *at = json + 1; at[1];) {
+        size_t size = *at == '\\' ? 2 : 1;
+        const char *letter = size == 2 ? strchr(letters, at[1]) : NULL;
+        if (size == 2 && at[1] == 'u')
+            at[5] = (char)tolower(at[5]);
+        if (letter)
+            buf_append_format(ret, "\\u%04x", (int)('\b' + (letter - letters)));
+        else
+            buf_append(ret, bytes_of(at, size));
+        at += size;
+    }
+    free(json);
+    json_decref(string);
 }
 
 bool json_text_append(struct bytes text, struct buf *ret)
 {
-    struct buf valid = {0};
-    for (size_t at = 0, size; at < text.size; at += size ? size : 1) {
-        size = bytes_utf8_size(bytes_skip(text, at));
-        buf_append(&valid, size ? bytes_of(text.data + at, size) : BYTES_LITERAL("\xef\xbf\xbd"));
+    bool is_utf8 = true;
+    buf_append_u8(ret, '"');
+    while (text.size) {
+        size_t valid = 0, size;
+        while (valid < text.size && (size = bytes_utf8_size(bytes_skip(text, valid))))
+            valid += size;
+        if (valid)
+            append_valid(bytes_of(text.data, valid), ret);
+        else
+            buf_append(ret, BYTES_LITERAL("\\ufffd"));
+        is_utf8 = is_utf8 && valid;
+        text = bytes_skip(text, valid ? valid : 1);
     }
-    bool is_utf8 = valid.size == text.size;
-    json_t *string = json_stringn(valid.size ? (const char *)valid.data : "", valid.size);
-    int result = json_dump_callback(string, append_chunk, ret, JSON_ENCODE_ANY);
-    CHECK(result == 0);
-    json_decref(string);
-    buf_release(&valid);
+    buf_append_u8(ret, '"');
     return is_utf8;
 }

@@ -168,10 +168,14 @@ static void append_path(const struct layout *layout, const char *name, struct by
     buf_append_format(ret, ",\"%s\":", name);
     bool whole = json_text_append(buf_bytes(&path), &json);
     for (const uint8_t *at = json.data; at < json.data + json.size; at++) {
-        if (*at == 0x7f || (*at == '\\' && (at[1] == '"' || at[1] == '\\')))
+        if (*at == 0x7f || (*at == '\\' && at[1] != 'u')) {
             buf_append_format(ret, "\\u%04x", *at == 0x7f ? *at : *++at);
-        else
+        } else if (*at == '\\' && memcmp(at, "\\ufffd", 6) == 0) {
+            buf_append(ret, BYTES_LITERAL("\xef\xbf\xbd"));
+            at += 5;
+        } else {
             buf_append_u8(ret, *at);
+        }
     }
     if (!whole) {
         buf_append_format(ret, ",\"%s_hex\":\"", name);

@@ -54,7 +54,7 @@ static void json_stays_valid(void **state)
     rollout_format_json(&result, &text);
     buf_append_u8(&text, 0);
     assert_non_null(
-        strstr((const char *)text.data, "\"message\":\"a\\\"\\\\\\u000a\\u001b\uFFFD\","));
+        strstr((const char *)text.data, "\"message\":\"a\\\"\\\\\\u000a\\u001b\\ufffd\","));
     buf_release(&text);
 }
 

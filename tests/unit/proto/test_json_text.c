@@ -16,7 +16,7 @@ static void test_each_byte(void **state)
     (void)state;
     for (int code = 0; code <= UINT8_MAX; code++) {
         uint8_t text[] = {'A', (uint8_t)code, 'F'};
-        char json[16] = "\"A\uFFFDF\"";
+        char json[16] = "\"A\\ufffdF\"";
         if (code < ' ')
             snprintf(json, sizeof(json), "\"A\\u%04xF\"", code);
         else if (code < 0x80)
@@ -37,10 +37,11 @@ static void test_valid_text(void **state)
 static void test_invalid_text(void **state)
 {
     (void)state;
-    expect(BYTES_LITERAL("\xc0\xa2"), "\"\uFFFD\uFFFD\"", false);           /* overlong */
-    expect(BYTES_LITERAL("\xed\xa0\x80"), "\"\uFFFD\uFFFD\uFFFD\"", false); /* surrogate */
-    expect(BYTES_LITERAL("\xf4\x90\x80\x80"), "\"\uFFFD\uFFFD\uFFFD\uFFFD\"", false); /* too high */
-    expect(BYTES_LITERAL("\xe2\x80\""), "\"\uFFFD\uFFFD\\\"\"", false); /* truncated */
+    expect(BYTES_LITERAL("\xc0\xa2"), "\"\\ufffd\\ufffd\"", false);            /* overlong */
+    expect(BYTES_LITERAL("\xed\xa0\x80"), "\"\\ufffd\\ufffd\\ufffd\"", false); /* surrogate */
+    expect(BYTES_LITERAL("\xf4\x90\x80\x80"), "\"\\ufffd\\ufffd\\ufffd\\ufffd\"",
+           false);                                                        /* too high */
+    expect(BYTES_LITERAL("\xe2\x80\""), "\"\\ufffd\\ufffd\\\"\"", false); /* truncated */
 }
 
 int main(void)
