@@ -1,6 +1,7 @@
 #!/bin/sh
 # What earlier releases have stored opens whole, after a clean stop, after a kill and from a backup
 # (tests/released/README.md). The folders of 0.3 name a fixed port, so the test has its own network.
+# shellcheck disable=SC2317  # until_true calls the conditions
 [ -n "${IS_APART-}" ] || IS_APART=yes exec "$(dirname "$0")/../isolate" --network sh "$0"
 . "$(dirname "$0")/lib.sh"
 need_command xz getfattr
@@ -68,11 +69,7 @@ for archive in "$SRCDIR"/tests/released/*.tar.xz; do
     for state in $states; do
         data=$work/$release/$state
         start_mount
-        for _ in $(seq 600); do
-            ! has_migrated || break
-            sleep 0.1
-        done
-        has_migrated || wrong "$release, $state: large values stay in the tables"
+        until_true "$release, $state: large values leave the tables" has_migrated
         (list "$mnt") >"$work/now"
         silent "$release, $state: files that differ" diff "$work/now" "$work/$release/now.txt"
         (list "$mnt/.snapshot/$(cat "$work/$release/rev")") >"$work/then"
