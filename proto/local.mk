@@ -23,6 +23,7 @@ libbase_a_SOURCES = \
 	proto/base/note.c proto/base/note.h \
 	proto/base/rand.c proto/base/rand.h \
 	proto/base/trace.c proto/base/trace.h \
+	proto/base/suggestion.c proto/base/suggestion.h \
 	proto/base/text.c proto/base/text.h \
 	proto/base/units.c proto/base/units.h \
 	proto/base/varint.h \

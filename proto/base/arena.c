@@ -62,6 +62,12 @@ struct bytes arena_copy(struct arena *arena, struct bytes from)
     return bytes_of(place, from.size);
 }
 
+char *arena_text(struct arena *arena, struct bytes from)
+{
+    char *text = arena_zalloc(arena, from.size + 1);
+    return from.size ? memcpy(text, from.data, from.size) : text;
+}
+
 void arena_clear(struct arena *arena)
 {
     struct arena_chunk *kept = NULL;

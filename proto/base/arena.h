@@ -17,6 +17,7 @@ struct arena {
 void *arena_alloc(struct arena *arena, size_t size);            /* aligned for any type; not zeroed */
 void *arena_zalloc(struct arena *arena, size_t size);
 struct bytes arena_copy(struct arena *arena, struct bytes from);
+char *arena_text(struct arena *arena, struct bytes from);       /* a copy that ends with NUL */
 /* Ends every allocation; keeps one chunk of ordinary size for the next use. */
 void arena_clear(struct arena *arena);
 void arena_release(struct arena *arena);
