@@ -2,14 +2,16 @@
 #include "cluster/command/cmd.h"
 
 #include <errno.h>
-#include <getopt.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/command/options.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/check.h"
+#include "proto/base/mem.h"
+#include "proto/base/suggestion.h"
 #include "proto/kv.h"
 
 static int fail(const char *command, enum err_code code, const struct err *err, const char *note)
@@ -41,14 +43,6 @@ int cmd_usage(const char *command, const char *format, ...)
     terminal_print_line(stderr, "concordfs %s: %s; \"concordfs %s --help\" tells more", command, text, command);
     free(text);
     return CMD_USAGE;
-}
-
-int cmd_bad_option(const char *command, int option, char **argv)
-{
-    const char *word = argv[optind - 1];
-    if (option == ':')
-        return cmd_usage(command, "option needs a value: \"%s\"", word);
-    return cmd_usage(command, "unknown option: \"%s\"", word);
 }
 
 int cmd_parse_keys(const char *command, struct cmd_keys keys, int count, char **words,
@@ -102,13 +96,39 @@ int cmd_finish(const char *command, int status)
     return CMD_FAILED;
 }
 
-int cmd_run(const struct command *table, int argc, char **argv)
+const char *cmd_action_name(const struct command *command, size_t index)
 {
-    for (const struct command *row = table; row->name; row++)
-        if (!strcmp(row->name, argv[0]))
-            return row->run(argc, argv);
-    terminal_print_line(stderr, "concordfs: unknown command: \"%s\"; \"concordfs --help\" lists them all",
-                        argv[0]);
+    CHECK(index < command->actions.count);
+    const void *row = (const char *)command->actions.rows + index * command->actions.row_size;
+    return *(const char *const *)row;
+}
+
+int cmd_execute(const struct command *command, int argc, char **argv)
+{
+    struct command_line line = {.command = command};
+    void *state = mem_xzalloc(command->state_size);
+    if (command->defaults)
+        memcpy(state, command->defaults, command->state_size);
+    int status = (command->parse ? command->parse : options_parse)(state, &line, argc, argv);
+    if (status == CMD_OK)
+        status = command->run(state, &line);
+    arena_release(&line.arena);
+    free(state);
+    return status == CMD_HELPED ? cmd_finish(command->name, CMD_OK) : status;
+}
+
+int cmd_run(const struct command *const *table, int argc, char **argv)
+{
+    struct suggestion suggestion = {.typed = bytes_of_text(argv[0])};
+    for (; *table; table++) {
+        if (!strcmp((*table)->name, argv[0]))
+            return cmd_execute(*table, argc, argv);
+        suggestion_consider(&suggestion, (*table)->name);
+    }
+    suggestion_consider(&suggestion, "--help");
+    suggestion_consider(&suggestion, "--version");
+    terminal_print_line(stderr, "concordfs: unknown command: \"%s\"%s; \"concordfs --help\" lists them all",
+                        argv[0], suggestion_text(&suggestion));
     return CMD_USAGE;
 }
 
@@ -123,22 +143,22 @@ static const char *const group_titles[CMD_GROUP_COUNT] = {
     [CMD_GROUP_MONITORING] = "Monitoring and diagnosis",
 };
 
-static void list_group(const struct command *table, enum cmd_group group)
+static void list_group(const struct command *const *table, enum cmd_group group)
 {
     enum { NAME_WIDTH = 9, ARGUMENTS_WIDTH = 26 };
     bool has_title = false;
-    for (const struct command *row = table; row->name; row++) {
+    for (const struct command *row; (row = *table); table++) {
         if (row->group != group)
             continue;
         if (!has_title)
             printf("\n%s:\n", group_titles[group]);
         has_title = true;
         printf("  %-*s  %-*s  %s\n", NAME_WIDTH, row->name, ARGUMENTS_WIDTH, row->arguments,
-               row->help);
+               row->summary);
     }
 }
 
-void cmd_list(const struct command *table)
+void cmd_list(const struct command *const *table)
 {
     for (enum cmd_group group = 0; group < CMD_GROUP_COUNT; group++)
         list_group(table, group);

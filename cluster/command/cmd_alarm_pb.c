@@ -16,14 +16,11 @@ static const char help[] =
     "deletes and compactions work. Members of concordfs end it by themselves when there is room "
     "again.\n"
     "An alarm that a client has raised lasts until disarm.\n"
-    "\n"
-    "  -w, --write-out F   simple (default), json or fields\n" FLAGS_HELP "\n"
+    "\n" OPTIONS_HELP "\n"
     "Example:\n"
     "  concordfs alarm list\n"
     "\n"
     "Exit status: 0 done, 1 failed, 2 usage.\n";
-
-static const struct option options[] = {{"write-out", required_argument, NULL, 'w'}, FLAGS, {0}};
 
 static void print_one(const Api__AlarmMember *alarm)
 {
@@ -66,11 +63,7 @@ static const struct rpc_command_action actions[] = {
     {"list", "", 0, 0, ALARM, &schema_alarm_response, &api__alarm_response__descriptor, NULL,
      print_list},
     {"disarm", "", 0, 0, NULL, NULL, NULL, NULL, disarm},
-    {0},
 };
 
-int cmd_alarm(int argc, char **argv)
-{
-    static const struct rpc_command_spec spec = {"alarm", help, options, actions};
-    return rpc_command_run(&spec, argc, argv);
-}
+COMMAND(alarm, CMD_GROUP_MONITORING, "list|disarm", "list or clear the alarms that block writes",
+        help, rpc_command_rows, RPC_COMMAND(actions));

@@ -29,17 +29,13 @@ static const char auth_help[] =
     "\n"
     "root on the host of any member, and the user that runs it, still read and change everything "
     "there.\n"
-    "\n"
-    "  -w, --write-out F   simple (default), json or fields\n" FLAGS_HELP "\n"
+    "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs user add root\n"
     "  concordfs auth enable\n"
     "  concordfs get --endpoints a:2379 --user root /app/port\n"
     "\n"
     "Exit status: 0 done, 1 failed, 2 usage.\n";
-
-static const struct option auth_options[] = {
-    {"write-out", required_argument, NULL, 'w'}, FLAGS, {0}};
 
 /* Gives the user root the role root, which has to be there. */
 static enum err_code make_root(struct rpc_command *command, struct err *err)
@@ -93,14 +89,10 @@ static const struct rpc_command_action auth_actions[] = {
      NULL, print_disabled},
     {"status", "", 0, 0, AUTH("AuthStatus"), &schema_auth_status_response,
      &api__auth_status_response__descriptor, NULL, print_status},
-    {0},
 };
 
-int cmd_auth(int argc, char **argv)
-{
-    static const struct rpc_command_spec spec = {"auth", auth_help, auth_options, auth_actions};
-    return rpc_command_run(&spec, argc, argv);
-}
+COMMAND(auth, CMD_GROUP_ACCESS, "enable|disable|status", "require etcd clients to authenticate",
+        auth_help, rpc_command_rows, RPC_COMMAND(auth_actions));
 
 /* ---- user ---- */
 
@@ -114,25 +106,30 @@ static const char user_help[] =
     "The users of etcd's API. add and passwd ask for the password twice, without echo. Where "
     "standard input is\n"
     "no terminal, they read it from there, once.\n"
-    "\n"
-    "  --interactive=false   read the password from standard input\n"
-    "  --new-user-password P the password; other users of this host can see it\n"
-    "  --no-password         the user logs in by a certificate alone\n"
-    "  --detail              with get: also print the permissions of the roles\n"
-    "  -w, --write-out F     simple (default), json or fields\n" FLAGS_HELP "\n"
+    "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs user add alice\n"
     "  concordfs user grant-role alice app\n"
     "\n"
     "Exit status: 0 done, 1 failed, 2 usage, 3 no such user or role.\n";
 
-static const struct option user_options[] = {
-    {"interactive", optional_argument, NULL, RPC_OPTION_INTERACTIVE},
-    {"new-user-password", required_argument, NULL, RPC_OPTION_NEW_PASSWORD},
-    {"no-password", no_argument, NULL, RPC_OPTION_NO_PASSWORD},
-    {"detail", no_argument, NULL, RPC_OPTION_DETAIL},
-    {"write-out", required_argument, NULL, 'w'},
-    FLAGS,
+static int take_interactive(const struct option_use *use)
+{
+    *(bool *)use->field = !use->value || strcmp(use->value, "false") != 0;
+    return CMD_OK;
+}
+
+static const struct option_row user_options[] = {
+    {"interactive", 0, "BOOL", "false: read the password from standard input",
+     OPTION_CALL(struct rpc_command, is_interactive, take_interactive), .is_value_optional = true,
+     .choices = "false"},
+    {"new-user-password", 0, "P", "the password; other users of this host can see it",
+     OPTION_TEXT(struct rpc_command, new_password)},
+    {"no-password", 0, NULL, "the user logs in by a certificate alone",
+     OPTION_FLAG(struct rpc_command, has_no_password)},
+    {"detail", 0, NULL, "with get: also print the permissions of the roles",
+     OPTION_FLAG(struct rpc_command, wants_detail)},
+    {.group = rpc_command_rows},
     {0},
 };
 
@@ -305,11 +302,7 @@ static const struct rpc_command_action user_actions[] = {
      &api__response__descriptor, fill_user_and_role, print_granted},
     {"revoke-role", "NAME and ROLE", 2, 2, AUTH("UserRevokeRole"), &schema_header_response,
      &api__response__descriptor, fill_user_and_role, print_revoked},
-    {0},
 };
 
-int cmd_user(int argc, char **argv)
-{
-    static const struct rpc_command_spec spec = {"user", user_help, user_options, user_actions};
-    return rpc_command_run(&spec, argc, argv);
-}
+COMMAND(user, CMD_GROUP_ACCESS, "add|delete|list|..", "manage users", user_help, user_options,
+        RPC_COMMAND(user_actions));

@@ -1,12 +1,11 @@
 /* concordfs bench: load on a server of etcd's API, ours or etcd's own. */
-#include <getopt.h>
 #include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "cluster/command/cmd.h"
 #include "cluster/command/load.h"
+#include "cluster/command/options.h"
 #include "cluster/client/remote.h"
 #include "proto/base/limits.h"
 #include "proto/base/units.h"
@@ -19,139 +18,64 @@ static const char help[] =
     "/bench/ of that server. put draws its keys, and fill writes each in turn. range reads all "
     "keys, list\n"
     "does so in pages at one revision, and count counts them.\n"
-    "\n"
-    "  --endpoints LIST    the servers, HOST:PORT,...; default: 127.0.0.1:2379\n"
-    "  --cacert FILE       encrypts: certificates of authorities that may have signed the "
-    "servers'\n"
-    "  --cert FILE, --key FILE     who the clients are\n"
-    "  --clients N         clients at a time; default: 1. For watch: watchers of one key\n"
-    "  --conns N           connections that they share; default: one for each client, at most 100\n"
-    "  --total N           requests of all clients, or events of all watchers; default: 10000\n"
-    "  --keys N            keys that are written or read; default: 10000\n"
-    "  --prefix KEY        of these keys; default: /bench/\n"
-    "  --namespaces N      names keys as Kubernetes does, PREFIX NAMESPACE/NAME, in N namespaces\n"
-    "  --limit N           keys in a range or page; default: all, for list 500\n"
-    "  --random            random values, and ranges that differ each time\n"
-    "  --val-size N        bytes in a value; default: 256\n"
-    "  --rate N            requests a second of all clients; default: as many as are answered\n"
-    "\n"
+    "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs bench put --clients 64 --total 100000\n"
     "  concordfs bench get --endpoints a:2379,b:2379,c:2379 --clients 64\n"
     "\n"
     "Exit status: 0 all requests succeeded, 1 some failed, 2 usage.\n";
 
-enum {
-    OPTION_ENDPOINTS = 256,
-    OPTION_CLIENTS,
-    OPTION_CONNECTIONS,
-    OPTION_TOTAL,
-    OPTION_KEYS,
-    OPTION_PREFIX,
-    OPTION_NAMESPACES,
-    OPTION_LIMIT,
-    OPTION_RANDOM,
-    OPTION_SIZE,
-    OPTION_RATE,
-    OPTION_CACERT,
-    OPTION_CERT,
-    OPTION_KEY
-};
+static int take_size(const struct option_use *use)
+{
+    uint64_t size;
+    if (!units_bytes(bytes_of_text(use->value), &size) || size < 1 || size > 1000000)
+        return cmd_usage("bench", "--val-size is no size from 1 to 1000000 bytes: \"%s\"",
+                         use->value);
+    *(long long *)use->field = (long long)size;
+    return CMD_OK;
+}
 
-static const struct option options[] = {
-    {"endpoints", required_argument, NULL, OPTION_ENDPOINTS},
-    {"clients", required_argument, NULL, OPTION_CLIENTS},
-    {"conns", required_argument, NULL, OPTION_CONNECTIONS},
-    {"total", required_argument, NULL, OPTION_TOTAL},
-    {"keys", required_argument, NULL, OPTION_KEYS},
-    {"prefix", required_argument, NULL, OPTION_PREFIX},
-    {"namespaces", required_argument, NULL, OPTION_NAMESPACES},
-    {"limit", required_argument, NULL, OPTION_LIMIT},
-    {"random", no_argument, NULL, OPTION_RANDOM},
-    {"val-size", required_argument, NULL, OPTION_SIZE},
-    {"rate", required_argument, NULL, OPTION_RATE},
-    {"cacert", required_argument, NULL, OPTION_CACERT},
-    {"cert", required_argument, NULL, OPTION_CERT},
-    {"key", required_argument, NULL, OPTION_KEY},
-    {"help", no_argument, NULL, 'h'},
+static int take_prefix(const struct option_use *use)
+{
+    if (!*use->value || strlen(use->value) > LOAD_PREFIX_SIZE_MAX)
+        return cmd_usage("bench", "--prefix must have 1 to %d bytes", LOAD_PREFIX_SIZE_MAX);
+    return option_take_text(use);
+}
+
+static const struct option_row options[] = {
+    {"endpoints", 0, "LIST", "the servers, HOST:PORT,...; default: 127.0.0.1:2379",
+     OPTION_TEXT(struct load_options, endpoints)},
+    {"cacert", 0, "FILE", "encrypts: certificates of authorities that may have signed the servers'",
+     OPTION_TEXT(struct load_options, server.authority)},
+    {"cert", 0, "FILE", "who the clients are",
+     OPTION_TEXT(struct load_options, server.certificate)},
+    {"key", 0, "FILE", "the key of that certificate", OPTION_TEXT(struct load_options, server.key)},
+    {"clients", 0, "N", "clients at a time; default: 1. For watch: watchers of one key",
+     OPTION_NUMBER(struct load_options, clients, 1, 100000)},
+    {"conns", 0, "N", "connections that they share; default: one for each client, at most 100",
+     OPTION_NUMBER(struct load_options, connections, 1, 10000)},
+    {"total", 0, "N", "requests of all clients, or events of all watchers; default: 10000",
+     OPTION_NUMBER(struct load_options, total, 1, 100000000)},
+    {"keys", 0, "N", "keys that are written or read; default: 10000",
+     OPTION_NUMBER(struct load_options, keys, 1, 99999999)},
+    {"prefix", 0, "PREFIX", "of these keys; default: /bench/",
+     OPTION_CALL(struct load_options, prefix, take_prefix)},
+    {"namespaces", 0, "N", "names keys as Kubernetes does, PREFIX NAMESPACE/NAME, in N namespaces",
+     OPTION_NUMBER(struct load_options, namespaces, 1, 99999999)},
+    {"limit", 0, "N", "keys in a range or page; default: all, for list 500",
+     OPTION_NUMBER(struct load_options, limit, 1, 99999999)},
+    {"random", 0, NULL, "random values, and ranges that differ each time",
+     OPTION_FLAG(struct load_options, is_random)},
+    {"val-size", 0, "N", "bytes in a value; default: 256",
+     OPTION_CALL(struct load_options, value_size, take_size)},
+    {"rate", 0, "N", "requests a second of all clients; default: as many as are answered",
+     OPTION_NUMBER(struct load_options, rate, 1, 10000000)},
     {0},
 };
 
-static int take_number(const char *name, long most, long *ret)
-{
-    long long number;
-    if (cmd_parse_number(optarg, 1, most, &number) != ERR_OK)
-        return cmd_usage("bench", "%s is no number from 1 to %ld: \"%s\"", name, most, optarg);
-    *ret = (long)number;
-    return CMD_OK;
-}
-
-static int take_size(long *ret)
-{
-    uint64_t size;
-    if (!units_bytes(bytes_of_text(optarg), &size) || size < 1 || size > 1000000)
-        return cmd_usage("bench", "--val-size is no size from 1 to 1000000 bytes: \"%s\"", optarg);
-    *ret = (long)size;
-    return CMD_OK;
-}
-
-static int take_option(struct load_options *load, int option, char **argv)
-{
-    switch (option) {
-    case OPTION_ENDPOINTS:
-        load->endpoints = optarg;
-        return CMD_OK;
-    case OPTION_CACERT:
-        load->server.authority = optarg;
-        return CMD_OK;
-    case OPTION_CERT:
-        load->server.certificate = optarg;
-        return CMD_OK;
-    case OPTION_KEY:
-        load->server.key = optarg;
-        return CMD_OK;
-    case OPTION_CLIENTS:
-        return take_number("--clients", 100000, &load->clients);
-    case OPTION_CONNECTIONS:
-        return take_number("--conns", 10000, &load->connections);
-    case OPTION_TOTAL:
-        return take_number("--total", 100000000, &load->total);
-    case OPTION_KEYS:
-        return take_number("--keys", 99999999, &load->keys);
-    case OPTION_PREFIX:
-        load->prefix = optarg;
-        if (!*optarg || strlen(optarg) > LOAD_PREFIX_SIZE_MAX)
-            return cmd_usage("bench", "--prefix must have 1 to %d bytes", LOAD_PREFIX_SIZE_MAX);
-        return CMD_OK;
-    case OPTION_NAMESPACES:
-        return take_number("--namespaces", 99999999, &load->namespaces);
-    case OPTION_LIMIT:
-        return take_number("--limit", 99999999, &load->limit);
-    case OPTION_RANDOM:
-        load->is_random = true;
-        return CMD_OK;
-    case OPTION_SIZE:
-        return take_size(&load->value_size);
-    case OPTION_RATE:
-        return take_number("--rate", 10000000, &load->rate);
-    default:
-        return cmd_bad_option("bench", option, argv);
-    }
-}
-
-static int take_kind(struct load_options *load, const char *word)
-{
-    static const char *const words[] = {"put",   "get",  "range", "txn",  "watch",
-                                        "lease", "fill", "list",  "count"};
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-        if (word && strcmp(word, words[i]) == 0) {
-            load->kind = (enum load_kind)i;
-            return CMD_OK;
-        }
-    if (word)
-        return cmd_usage("bench", "unknown load: \"%s\"", word);
-    return cmd_usage("bench", "put, fill, get, range, list, count, txn, watch or lease is needed");
-}
+/* In the order of enum load_kind. */
+static const char *const kinds[] = {"put",   "get",  "range", "txn",  "watch",
+                                    "lease", "fill", "list",  "count"};
 
 /* ---- the result ---- */
 
@@ -209,33 +133,25 @@ static int run(const struct load_options *load)
     return cmd_finish("bench", CMD_OK);
 }
 
-int cmd_bench(int argc, char **argv)
+static int bench_main(void *state, struct command_line *line)
 {
-    struct load_options load = {.endpoints = "127.0.0.1:2379",
-                                .clients = 1,
-                                .total = 10000,
-                                .keys = 10000,
-                                .value_size = 256,
-                                .prefix = "/bench/",
-                                .server.dial_timeout_ms = REMOTE_DIAL_MS};
-    int status = CMD_OK, option;
-    optind = 0;
-    while (status == CMD_OK && (option = getopt_long(argc, argv, ":h", options, NULL)) != -1) {
-        if (option == 'h') {
-            fputs(help, stdout);
-            return cmd_finish("bench", CMD_OK);
-        }
-        status = take_option(&load, option, argv);
-    }
-    if (status == CMD_OK)
-        status = take_kind(&load, argv[optind]);
-    if (status == CMD_OK && argc - optind > 1)
-        status = cmd_usage("bench", "too many arguments");
-    if (!load.connections)
-        load.connections = load.clients < 100 ? load.clients : 100;
-    if (load.kind == LOAD_WATCH)
-        load.keys = 1;
-    if (load.kind == LOAD_LIST && !load.limit)
-        load.limit = 500;
-    return status == CMD_OK ? run(&load) : status;
+    struct load_options *load = state;
+    if (line->action < 0)
+        return cmd_usage("bench",
+                         "put, fill, get, range, list, count, txn, watch or lease is needed");
+    load->kind = (enum load_kind)line->action;
+    if (!load->connections)
+        load->connections = load->clients < 100 ? load->clients : 100;
+    if (load->kind == LOAD_WATCH)
+        load->keys = 1;
+    if (load->kind == LOAD_LIST && !load->limit)
+        load->limit = 500;
+    return run(load);
 }
+
+COMMAND(bench, CMD_GROUP_MONITORING, "put|get|range|txn|..", "measure a server of the etcd API",
+        help, options, bench_main,
+        CMD_DEFAULTS(struct load_options, .endpoints = "127.0.0.1:2379", .clients = 1,
+                     .total = 10000, .keys = 10000, .value_size = 256, .prefix = "/bench/",
+                     .server.dial_timeout_ms = REMOTE_DIAL_MS),
+        CMD_ACTIONS(kinds), .unknown_action = "unknown load");

@@ -18,13 +18,7 @@ static const char help[] =
     "\n"
     REVISION_ARGUMENT_HELP
     "\n"
-    "  --scrub             also erase the deleted versions from the files of every member, and wait for\n"
-    "                      that. It removes a leaked secret that was deleted or overwritten before\n"
-    "                      REVISION (default: now)\n"
-    "  -y, --yes           with --scrub: do not ask\n"
-    "  -v, --verbose       print how much was freed, also if the output is not a terminal\n"
-    "  --physical          has no effect: the command always waits\n"
-    FLAGS_HELP
+    OPTIONS_HELP
     "\n"
     "Examples:\n"
     "  concordfs compact 120\n"
@@ -35,14 +29,22 @@ static const char help[] =
     "Exit status: 0 done, 1 failed (the revision is in the future, or compacted already; a member has\n"
     "not finished the scrub), 2 usage.\n";
 
-enum { OPTION_PHYSICAL = 256, OPTION_SCRUB };
+struct choices {
+    struct flags flags;
+    bool is_verbose, is_scrub, is_sure;
+};
 
-static const struct option options[] = {
-    {"verbose", no_argument, NULL, 'v'},
-    {"physical", no_argument, NULL, OPTION_PHYSICAL},
-    {"scrub", no_argument, NULL, OPTION_SCRUB},
-    {"yes", no_argument, NULL, 'y'},
-    FLAGS,
+static const struct option_row options[] = {
+    {"scrub", 0, NULL,
+     "also erase the deleted versions from the files of every member, and wait for that. It "
+     "removes a "
+     "leaked secret that was deleted or overwritten before REVISION (default: now)",
+     OPTION_FLAG(struct choices, is_scrub)},
+    {"yes", 'y', NULL, "with --scrub: do not ask", OPTION_FLAG(struct choices, is_sure)},
+    {"verbose", 'v', NULL, "print how much was freed, also if the output is not a terminal",
+     OPTION_FLAG(struct choices, is_verbose)},
+    {"physical", 0, NULL, "has no effect: the command always waits", OPTION_IGNORED},
+    FLAGS(struct choices, flags),
     {0},
 };
 
@@ -72,54 +74,34 @@ static int compact_at(struct client *client, const char *when, bool is_verbose)
     return CMD_OK;
 }
 
-struct choices {
-    bool is_verbose, is_scrub, is_sure;
-};
-
-static int compact_run(const struct remote_options *where, const char *when, struct choices choices)
+static int compact_run(const struct choices *choices, const char *when)
 {
     struct client client = {0};
     struct err err = {0};
-    enum err_code code = client_open_at(&client, where, &err);
-    int status = code != ERR_OK     ? cmd_fail("compact", code, &err)
-                 : choices.is_scrub ? scrub_run(&client, when, choices.is_sure)
-                                    : compact_at(&client, when, choices.is_verbose);
+    enum err_code code = client_open_at(&client, &choices->flags.remote, &err);
+    int status = code != ERR_OK      ? cmd_fail("compact", code, &err)
+                 : choices->is_scrub ? scrub_run(&client, when, choices->is_sure)
+                                     : compact_at(&client, when, choices->is_verbose);
     client_close(&client);
     return cmd_finish("compact", status);
 }
 
-int cmd_compact(int argc, char **argv)
+static int compact_main(void *state, struct command_line *line)
 {
-    struct choices choices = {0};
-    struct flags flags;
-    int option, status = CMD_OK;
-    flags_init(&flags, "compact");
-    optind = 0;
-    while (status == CMD_OK && (option = getopt_long(argc, argv, ":hvy", options, NULL)) != -1) {
-        switch (option) {
-        case OPTION_PHYSICAL: break;
-        case OPTION_SCRUB: choices.is_scrub = true; break;
-        case 'y': choices.is_sure = true; break;
-        case 'v': choices.is_verbose = true; break;
-        case 'h': fputs(help, stdout); return cmd_finish("compact", CMD_OK);
-        default: status = flags_take(&flags, option, argv);
-        }
-    }
-    const char *when = optind < argc ? argv[optind] : "now";
-    if (status == CMD_OK && argc - optind > 1)
-        status = cmd_usage("compact", "too many arguments");
-    if (status == CMD_OK && argc == optind && !choices.is_scrub)
-        status = cmd_usage("compact", "REVISION is missing");
-    if (status == CMD_OK && choices.is_sure && !choices.is_scrub)
-        status = cmd_usage("compact", "--yes needs --scrub");
+    struct choices *choices = state;
+    const char *when = line->count ? line->words[0] : "now";
+    if (!line->count && !choices->is_scrub)
+        return cmd_usage("compact", "REVISION is missing");
+    if (choices->is_sure && !choices->is_scrub)
+        return cmd_usage("compact", "--yes needs --scrub");
+    int status = revision_argument_check("compact", "REVISION", when, 1);
     if (status == CMD_OK)
-        status = revision_argument_check("compact", "REVISION", when, 1);
-    if (status == CMD_OK)
-        status = flags_complete(&flags);
-    if (status == CMD_OK && choices.is_scrub && flags.remote.endpoints)
+        status = flags_complete(&choices->flags, line);
+    if (status == CMD_OK && choices->is_scrub && choices->flags.remote.endpoints)
         status = cmd_usage("compact", "--scrub needs a local member, not --endpoints");
-    if (status == CMD_OK)
-        status = compact_run(&flags.remote, when, choices);
-    flags_release(&flags);
-    return status;
+    return status == CMD_OK ? compact_run(choices, when) : status;
 }
+
+COMMAND(compact, CMD_GROUP_KEYS, "[--scrub] REVISION",
+        "delete older history, or erase it from the disks", help, options, compact_main,
+        CMD_STATE(struct choices), CMD_OPERANDS("WHEN", 1));

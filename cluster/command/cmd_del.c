@@ -17,11 +17,7 @@ static const char help[] =
     "2,500 keys are deleted in one revision, more of them in parts. Old revisions keep them until a\n"
     "compaction.\n"
     "\n"
-    "  --prefix            every key that starts with KEY (all of them when KEY is empty)\n"
-    "  --from-key          every key from KEY on\n"
-    "  --prev-kv           print the deleted keys and values, too\n"
-    "  -w, --write-out F   plain (default), json or fields\n"
-    FLAGS_HELP
+    OPTIONS_HELP
     "\n"
     "Examples:\n"
     "  concordfs del /app/port\n"
@@ -45,31 +41,16 @@ struct del {
     struct arena arena;
 };
 
-enum { OPTION_PREFIX = 256, OPTION_FROM_KEY, OPTION_PREVIOUS };
-
-static const struct option options[] = {
-    {"prefix", no_argument, NULL, OPTION_PREFIX},
-    {"from-key", no_argument, NULL, OPTION_FROM_KEY},
-    {"prev-kv", no_argument, NULL, OPTION_PREVIOUS},
-    {"write-out", required_argument, NULL, 'w'},
-    FLAGS,
+static const struct option_row options[] = {
+    {"prefix", 0, NULL, "every key that starts with KEY (all of them when KEY is empty)",
+     OPTION_FLAG(struct del, keys.is_prefix)},
+    {"from-key", 0, NULL, "every key from KEY on", OPTION_FLAG(struct del, keys.is_from_key)},
+    {"prev-kv", 0, NULL, "print the deleted keys and values, too",
+     OPTION_FLAG(struct del, want_previous)},
+    {OPTION_FORMAT(struct del, format)},
+    FLAGS(struct del, flags),
     {0},
 };
-
-static int del_option(struct del *del, int option, char **argv)
-{
-    switch (option) {
-    case OPTION_PREFIX: del->keys.is_prefix = true; break;
-    case OPTION_FROM_KEY: del->keys.is_from_key = true; break;
-    case OPTION_PREVIOUS: del->want_previous = true; break;
-    case 'w':
-        if (cmd_parse_format(optarg, &del->format) != ERR_OK)
-            return cmd_usage("del", "unknown format: \"%s\"", optarg);
-        break;
-    default: return flags_take(&del->flags, option, argv);
-    }
-    return CMD_OK;
-}
 
 /* ---- one request ---- */
 
@@ -253,28 +234,19 @@ static int del_run(struct del *del)
     return cmd_finish("del", del->deleted ? CMD_OK : CMD_NOT_FOUND);
 }
 
-int cmd_del(int argc, char **argv)
+static int del_main(void *state, struct command_line *line)
 {
-    struct del del = {0};
-    int status = CMD_OK, option;
-    flags_init(&del.flags, "del");
-    optind = 0;
-    while (status == CMD_OK && (option = getopt_long(argc, argv, ":w:h", options, NULL)) != -1) {
-        if (option == 'h') {
-            fputs(help, stdout);
-            return cmd_finish("del", CMD_OK);
-        }
-        status = del_option(&del, option, argv);
-    }
+    struct del *del = state;
+    int status = cmd_parse_keys("del", del->keys, line->count, line->words, &del->key, &del->end);
     if (status == CMD_OK)
-        status = cmd_parse_keys("del", del.keys, argc - optind, argv + optind, &del.key, &del.end);
+        status = flags_complete(&del->flags, line);
     if (status == CMD_OK)
-        status = flags_complete(&del.flags);
-    if (status == CMD_OK)
-        status = del_run(&del);
-    flags_release(&del.flags);
-    buf_release(&del.end);
-    buf_release(&del.place);
-    arena_release(&del.arena);
+        status = del_run(del);
+    buf_release(&del->end);
+    buf_release(&del->place);
+    arena_release(&del->arena);
     return status;
 }
+
+COMMAND(del, CMD_GROUP_KEYS, "KEY [END]", "delete keys", help, options, del_main,
+        CMD_STATE(struct del), CMD_OPERANDS("KEY", 2));

@@ -11,15 +11,7 @@ static const char help[] =
     "Prints a key and its value, or those of every key from KEY up to END (exclusive). A file at\n"
     "app/port of a mount is the key /app/port.\n"
     "\n"
-    "  --prefix            every key that starts with KEY (all of them when KEY is empty)\n"
-    "  --from-key          every key from KEY on\n"
-    "  --rev N             as of revision N\n"
-    "  --limit N           at most N keys\n"
-    "  --keys-only         without values\n"
-    "  --print-value-only  without keys\n"
-    "  --count-only        only how many there are\n"
-    "  -w, --write-out F   plain (default), fields, or json with keys and values in base64\n"
-    FLAGS_HELP
+    OPTIONS_HELP
     "\n"
     REVISION_ARGUMENT_HELP
     "\n"
@@ -45,49 +37,20 @@ struct get {
     size_t printed;
 };
 
-enum { OPTION_PREFIX = 256, OPTION_FROM_KEY, OPTION_REV, OPTION_LIMIT, OPTION_KEYS, OPTION_COUNT,
-       OPTION_VALUES };
-
-static const struct option options[] = {
-    {"prefix", no_argument, NULL, OPTION_PREFIX},
-    {"from-key", no_argument, NULL, OPTION_FROM_KEY},
-    {"rev", required_argument, NULL, OPTION_REV},
-    {"limit", required_argument, NULL, OPTION_LIMIT},
-    {"keys-only", no_argument, NULL, OPTION_KEYS},
-    {"count-only", no_argument, NULL, OPTION_COUNT},
-    {"print-value-only", no_argument, NULL, OPTION_VALUES},
-    {"write-out", required_argument, NULL, 'w'},
-    FLAGS,
+static const struct option_row options[] = {
+    {"prefix", 0, NULL, "every key that starts with KEY (all of them when KEY is empty)",
+     OPTION_FLAG(struct get, keys.is_prefix)},
+    {"from-key", 0, NULL, "every key from KEY on", OPTION_FLAG(struct get, keys.is_from_key)},
+    {"rev", 0, "WHEN", "as of this revision", OPTION_REVISION(struct get, revision, 0)},
+    {"limit", 0, "N", "at most N keys", OPTION_NUMBER(struct get, limit, 0, INT64_MAX)},
+    {"keys-only", 0, NULL, "without values", OPTION_FLAG(struct get, keys_only)},
+    {"print-value-only", 0, NULL, "without keys", OPTION_FLAG(struct get, values_only)},
+    {"count-only", 0, NULL, "only how many there are", OPTION_FLAG(struct get, count_only)},
+    {.help = "plain (default), fields, or json with keys and values in base64",
+     OPTION_FORMAT(struct get, format)},
+    FLAGS(struct get, flags),
     {0},
 };
-
-static int get_number(const char *name, long long *ret)
-{
-    if (cmd_parse_number(optarg, 0, INT64_MAX, ret) != ERR_OK)
-        return cmd_usage("get", "%s is not a number: \"%s\"", name, optarg);
-    return CMD_OK;
-}
-
-static int get_option(struct get *get, int option, char **argv)
-{
-    switch (option) {
-    case OPTION_PREFIX: get->keys.is_prefix = true; break;
-    case OPTION_FROM_KEY: get->keys.is_from_key = true; break;
-    case OPTION_REV:
-        get->revision = optarg;
-        return revision_argument_check("get", "--rev", optarg, 0);
-    case OPTION_LIMIT: return get_number("--limit", &get->limit);
-    case OPTION_KEYS: get->keys_only = true; break;
-    case OPTION_COUNT: get->count_only = true; break;
-    case OPTION_VALUES: get->values_only = true; break;
-    case 'w':
-        if (cmd_parse_format(optarg, &get->format) != ERR_OK)
-            return cmd_usage("get", "unknown format: \"%s\"", optarg);
-        break;
-    default: return flags_take(&get->flags, option, argv);
-    }
-    return CMD_OK;
-}
 
 static void get_print_plain(const struct get *get, const struct kv_item *item)
 {
@@ -179,28 +142,19 @@ static int get_run(struct get *get)
     return cmd_finish("get", CMD_OK);
 }
 
-int cmd_get(int argc, char **argv)
+static int get_main(void *state, struct command_line *line)
 {
-    struct get get = {0};
-    int status = CMD_OK, option;
-    flags_init(&get.flags, "get");
-    optind = 0;
-    while (status == CMD_OK && (option = getopt_long(argc, argv, ":w:h", options, NULL)) != -1) {
-        if (option == 'h') {
-            fputs(help, stdout);
-            return cmd_finish("get", CMD_OK);
-        }
-        status = get_option(&get, option, argv);
-    }
-    if (status == CMD_OK && get.keys_only && get.values_only)
-        status = cmd_usage("get", "only one of --keys-only and --print-value-only");
+    struct get *get = state;
+    if (get->keys_only && get->values_only)
+        return cmd_usage("get", "only one of --keys-only and --print-value-only");
+    int status = cmd_parse_keys("get", get->keys, line->count, line->words, &get->key, &get->end);
     if (status == CMD_OK)
-        status = cmd_parse_keys("get", get.keys, argc - optind, argv + optind, &get.key, &get.end);
+        status = flags_complete(&get->flags, line);
     if (status == CMD_OK)
-        status = flags_complete(&get.flags);
-    if (status == CMD_OK)
-        status = get_run(&get);
-    flags_release(&get.flags);
-    buf_release(&get.end);
+        status = get_run(get);
+    buf_release(&get->end);
     return status;
 }
+
+COMMAND(get, CMD_GROUP_KEYS, "KEY [END]", "print keys and their values", help, options, get_main,
+        CMD_STATE(struct get), CMD_OPERANDS("KEY", 2));

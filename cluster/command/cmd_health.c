@@ -26,21 +26,33 @@ static const char help[] =
     "that a quorum has confirmed, and has no alarm and no error. Missing members are named either "
     "way.\n"
     "A client mount is healthy if its copy is recent, and it has no alarm.\n"
-    "\n"
-    "  --max-age TIME      of a client mount's copy, since its source confirmed it; default: 60s\n"
-    "  --timeout TIME      unhealthy after this time without an answer; default: 3s\n" FLAGS_HELP
-    "\n"
+    "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs health ~/cfg || concordfs status ~/cfg\n"
     "\n"
     "Exit status: 0 healthy, 1 unhealthy, 2 usage.\n";
 
-enum { OPTION_TIMEOUT = 256, OPTION_MAX_AGE };
+struct health {
+    struct flags flags;
+    int timeout_ms, age_max_ms;
+};
 
-static const struct option options[] = {{"timeout", required_argument, NULL, OPTION_TIMEOUT},
-                                        {"max-age", required_argument, NULL, OPTION_MAX_AGE},
-                                        FLAGS,
-                                        {0}};
+static int take_timeout(const struct option_use *use)
+{
+    int status = option_take_time(use);
+    if (status == CMD_OK && !*(int *)use->field)
+        return cmd_usage("health", "--timeout is no time such as 3s: \"%s\"", use->value);
+    return status;
+}
+
+static const struct option_row options[] = {
+    {"max-age", 0, "TIME", "of a client mount's copy, since its source confirmed it; default: 60s",
+     OPTION_TIME(struct health, age_max_ms)},
+    {"timeout", 0, "TIME", "unhealthy after this time without an answer; default: 3s",
+     OPTION_CALL(struct health, timeout_ms, take_timeout)},
+    FLAGS(struct health, flags),
+    {0},
+};
 
 /* Appends the line of status with that name, if it says anything. Returns whether it does. */
 static bool add_fact(struct buf *facts, struct bytes status, const char *name)
@@ -149,32 +161,16 @@ static int check(const struct remote_options *where, int timeout_ms, int age_max
     return cmd_finish("health", strncmp(line, HEALTHY, strlen(HEALTHY)) == 0 ? CMD_OK : CMD_FAILED);
 }
 
-int cmd_health(int argc, char **argv)
+static int health_main(void *state, struct command_line *line)
 {
-    struct flags flags;
-    int option, status = CMD_OK, timeout_ms = TIMEOUT_DEFAULT_MS, age_max_ms = AGE_MAX_DEFAULT_MS;
-    flags_init(&flags, "health");
-    optind = 0;
-    while (status == CMD_OK && (option = getopt_long(argc, argv, ":h", options, NULL)) != -1) {
-        if (option == 'h') {
-            fputs(help, stdout);
-            return cmd_finish("health", CMD_OK);
-        }
-        if (option == OPTION_MAX_AGE)
-            status = flags_take_time(&flags, "--max-age", optarg, &age_max_ms);
-        else if (option != OPTION_TIMEOUT)
-            status = flags_take(&flags, option, argv);
-        else
-            status = flags_take_time(&flags, "--timeout", optarg, &timeout_ms);
-        if (status == CMD_OK && !timeout_ms)
-            status = cmd_usage("health", "--timeout is no time such as 3s: \"%s\"", optarg);
-    }
-    if (optind < argc && !flags.remote.data)
-        flags.remote.data = argv[optind++];
-    if (status == CMD_OK)
-        status = optind < argc ? cmd_usage("health", "too many arguments") : flags_complete(&flags);
-    if (status == CMD_OK)
-        status = check(&flags.remote, timeout_ms, age_max_ms);
-    flags_release(&flags);
-    return status;
+    struct health *health = state;
+    int status = flags_complete(&health->flags, line);
+    return status == CMD_OK ? check(&health->flags.remote, health->timeout_ms, health->age_max_ms)
+                            : status;
 }
+
+COMMAND(health, CMD_GROUP_MONITORING, "[DIR]", "check that a member serves requests", help, options,
+        health_main,
+        CMD_DEFAULTS(struct health, .timeout_ms = TIMEOUT_DEFAULT_MS,
+                     .age_max_ms = AGE_MAX_DEFAULT_MS),
+        CMD_PLACE);

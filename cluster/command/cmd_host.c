@@ -1,8 +1,7 @@
-/* concordfs host: selects the action. Each parses its own options. */
-#include <stdio.h>
+/* concordfs host: the options, and the choice of the action. */
+#include <stdlib.h>
 
 #include "cluster/command/cmd_host.h"
-#include "cluster/command/host_admin.h"
 #include "cluster/command/host_list.h"
 #include "cluster/command/host_local.h"
 
@@ -26,31 +25,38 @@ static const char help[] =
     "                      with DIR, on a host: let that client mount accept its source\n"
     "  retry               on a host: run the failed --on-change command of its mount again\n"
     "  rekey               announce a new fleet key to the hosts\n"
-    "\n"
-    "  --prefix PREFIX     the keys that the hosts get, such as /nginx/\n"
-    "  --uses N            how many hosts can enrol with it; default: 1\n"
-    "  --ttl TIME          for how long; default: 1d\n"
-    "  --group GROUP       all hosts of the group; revoke also removes its invitations\n"
-    "  --invitation ID     revoke this invitation; its hosts stay\n"
-    "  --finish            use the announced key, and drop the old one\n"
-    "  --json              print the list as one JSON object\n"
-    "  --data DIR          the member: its data folder, or a folder of its mount\n"
-    "\n"
+    "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs host invite web --prefix /nginx/ --uses 1000 --ttl 90d > web.inv\n"
     "  concordfs host revoke web17\n"
     "\n"
     "Exit status: 0 done, 1 failed or refused, 2 usage, 3 no such host, group or invitation.\n";
 
+static const struct option_row options[] = {
+    {"prefix", 0, "PREFIX", "the keys that the hosts get, such as /nginx/",
+     OPTION_TEXT(struct host_admin, prefix), .actions = "invite", .is_once = true},
+    {"uses", 0, "N", "how many hosts can enrol with it; default: 1",
+     OPTION_TEXT(struct host_admin, uses), .actions = "invite", .is_once = true},
+    {"ttl", 0, "TIME", "for how long; default: 1d", OPTION_TEXT(struct host_admin, ttl),
+     .actions = "invite", .is_once = true},
+    {"group", 0, "GROUP", "all hosts of the group; revoke also removes its invitations",
+     OPTION_TEXT(struct host_admin, group), .actions = "list revoke", .is_once = true},
+    {"invitation", 0, "ID", "revoke this invitation; its hosts stay",
+     OPTION_TEXT(struct host_admin, invitation), .actions = "revoke", .is_once = true},
+    {"finish", 0, NULL, "use the announced key, and drop the old one",
+     OPTION_FLAG(struct host_admin, finishes), .actions = "rekey", .is_once = true},
+    {.help = "print the list as one JSON object",
+     OPTION_JSON(struct host_admin, is_json),
+     .actions = "list",
+     .is_once = true},
+    OPTION_DATA(struct host_admin, flags.remote.data, NULL),
+    {FLAGS_REMOTE(struct host_admin, flags), .is_hidden = true},
+    {0},
+};
+
 static int retry(struct host_admin *admin)
 {
     return host_retry_mount(admin->word ? admin->word : admin->flags.remote.data);
-}
-
-static int cmd_host_retry(int argc, char **argv)
-{
-    static const struct host_action action = {.takes_word = true, .run = retry};
-    return host_admin_run(&action, argc, argv);
 }
 
 static int list(struct host_admin *admin)
@@ -58,57 +64,44 @@ static int list(struct host_admin *admin)
     enum err_code code = host_admin_connect(admin);
     if (code)
         return host_admin_finish(admin, code);
-    return cmd_finish("host", host_list(&admin->client, admin->values[HOST_OPTION_GROUP],
-                                        admin->values[HOST_OPTION_JSON] != NULL));
-}
-
-static int cmd_host_list(int argc, char **argv)
-{
-    static const struct host_action action = {
-        .options = 1U << HOST_OPTION_GROUP | 1U << HOST_OPTION_JSON, .run = list};
-    return host_admin_run(&action, argc, argv);
+    return cmd_finish("host", host_list(&admin->client, admin->group, admin->is_json));
 }
 
 static const struct action {
     const char *name;
-    int (*run)(int argc, char **argv);
+    int operands_max;
+    int (*run)(struct host_admin *admin);
 } actions[] = {
-    {"invite", cmd_host_invite}, {"invitations", cmd_host_invitations},
-    {"list", cmd_host_list},     {"revoke", cmd_host_revoke},
-    {"adopt", cmd_host_adopt},   {"retry", cmd_host_retry},
-    {"rekey", cmd_host_rekey},
+    {"invite", 1, cmd_host_invite},
+    {"invitations", 0, cmd_host_invitations},
+    {"list", 0, list},
+    {"revoke", 1, cmd_host_revoke},
+    {"adopt", 1, cmd_host_adopt},
+    {"retry", 1, retry},
+    {"rekey", 0, cmd_host_rekey},
 };
 
-int cmd_host_help(void)
+static int parse(void *state, struct command_line *line, int argc, char **argv)
 {
-    (void)fputs(help, stdout);
-    return cmd_finish("host", CMD_OK);
+    unsetenv("POSIXLY_CORRECT"); /* the action never ends the options */
+    return options_parse(state, line, argc, argv);
 }
 
-/* Returns the place of the first word that is no option, or argc. */
-static int find_action(int argc, char **argv)
+static int host_main(void *state, struct command_line *line)
 {
-    static const struct option options[] = {FLAGS, {0}};
-    optind = 0;
-    while (getopt_long(argc, argv, "+:h", options, NULL) != -1)
-        continue;
-    return optind;
+    struct host_admin *admin = state;
+    if (line->action < 0)
+        return cmd_usage("host", "an action is missing");
+    if (line->count > actions[line->action].operands_max)
+        return cmd_usage("host", "too many arguments");
+    admin->word = line->count ? line->words[0] : NULL;
+    int status = flags_complete(&admin->flags, line);
+    if (status == CMD_OK)
+        status = actions[line->action].run(admin);
+    client_close(&admin->client);
+    return status;
 }
 
-int cmd_host(int argc, char **argv)
-{
-    int place = find_action(argc, argv);
-    for (size_t i = 0; place < argc && i < ARRAY_COUNT(actions); i++) {
-        char *name = argv[place];
-        if (strcmp(actions[i].name, name) != 0)
-            continue;
-        memmove(argv + 2, argv + 1, (size_t)(place - 1) * sizeof *argv);
-        argv[1] = name;
-        return actions[i].run(argc - 1, argv + 1);
-    }
-    for (int i = 1; i < argc; i++)
-        if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0)
-            return cmd_host_help();
-    return place < argc ? cmd_usage("host", "unknown action: \"%s\"", argv[place])
-                        : cmd_usage("host", "an action is missing");
-}
+COMMAND(host, CMD_GROUP_MEMBERS, "invite|list|revoke|..", "invite, list or revoke client mounts",
+        help, options, host_main, CMD_STATE(struct host_admin), CMD_ACTIONS(actions),
+        .operands_max = 1, .parse = parse);

@@ -5,7 +5,6 @@
 #include <time.h>
 
 #include "cluster/command/cmd_host.h"
-#include "cluster/command/host_admin.h"
 #include "cluster/command/terminal.h"
 #include "cluster/fleet/host_invitation.h"
 #include "proto/base/units.h"
@@ -29,8 +28,8 @@ static const char *format_time(kv_time time, char space[TIME_TEXT_SIZE])
 
 static int parse_invitation(const struct host_admin *admin, struct fleet_invitation *ret)
 {
-    const char *prefix = admin->values[HOST_OPTION_PREFIX], *uses = admin->values[HOST_OPTION_USES];
-    const char *ttl = admin->values[HOST_OPTION_TTL];
+    const char *prefix = admin->prefix, *uses = admin->uses;
+    const char *ttl = admin->ttl;
     long long count = 1;
     uint64_t ttl_s = FLEET_DAY_NS / NS_PER_S;
     if (!admin->word)
@@ -165,7 +164,7 @@ static void warn_if_empty(struct host_admin *admin, struct bytes prefix)
     buf_release(&end);
 }
 
-static int invite(struct host_admin *admin)
+int cmd_host_invite(struct host_admin *admin)
 {
     struct host_invitation invitation = {0};
     struct search search = {.directory = &invitation.directory};
@@ -186,13 +185,6 @@ static int invite(struct host_admin *admin)
     return host_admin_finish(admin, code);
 }
 
-int cmd_host_invite(int argc, char **argv)
-{
-    static const struct host_action action = {
-        1U << HOST_OPTION_PREFIX | 1U << HOST_OPTION_USES | 1U << HOST_OPTION_TTL, true, invite};
-    return host_admin_run(&action, argc, argv);
-}
-
 static enum err_code print_record(void *context, const struct kv_item *item)
 {
     struct fleet_invitation record;
@@ -208,14 +200,8 @@ static enum err_code print_record(void *context, const struct kv_item *item)
     return ERR_OK;
 }
 
-static int list(struct host_admin *admin)
+int cmd_host_invitations(struct host_admin *admin)
 {
     enum err_code code = host_admin_walk(admin, FLEET_INVITATION_PREFIX, print_record, NULL);
     return code ? cmd_fail_reading("host", code, &admin->err) : cmd_finish("host", CMD_OK);
-}
-
-int cmd_host_invitations(int argc, char **argv)
-{
-    static const struct host_action action = {.run = list};
-    return host_admin_run(&action, argc, argv);
 }

@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "cluster/command/cmd_host.h"
-#include "cluster/command/host_admin.h"
 #include "cluster/command/terminal.h"
 
 #define ID_DIGITS_MIN 8
@@ -209,10 +208,10 @@ static enum err_code revoke_selection(struct host_admin *admin, struct selection
     return code;
 }
 
-static int run(struct host_admin *admin)
+int cmd_host_revoke(struct host_admin *admin)
 {
-    const char *invitation = admin->values[HOST_OPTION_INVITATION];
-    struct selection selection = {.host = admin->word, .group = admin->values[HOST_OPTION_GROUP]};
+    const char *invitation = admin->invitation;
+    struct selection selection = {.host = admin->word, .group = admin->group};
     uint8_t id[sizeof selection.invitation] = {0};
     if ((selection.host != NULL) + (selection.group != NULL) + (invitation != NULL) != 1)
         return cmd_usage("host", "revoke takes one of HOST, --group and --invitation");
@@ -223,11 +222,4 @@ static int run(struct host_admin *admin)
     buf_release(&selection.targets);
     buf_release(&selection.invitations);
     return host_admin_finish(admin, code);
-}
-
-int cmd_host_revoke(int argc, char **argv)
-{
-    static const struct host_action action = {
-        1U << HOST_OPTION_GROUP | 1U << HOST_OPTION_INVITATION, true, run};
-    return host_admin_run(&action, argc, argv);
 }

@@ -2,7 +2,6 @@
 #include <stdio.h>
 
 #include "cluster/command/cmd_host.h"
-#include "cluster/command/host_admin.h"
 #include "cluster/command/host_local.h"
 
 /* Stores and releases value, if the record is still as it was read. */
@@ -17,7 +16,7 @@ static enum err_code replace(struct host_admin *admin, const char *key, const st
     return host_admin_commit(admin, &txn);
 }
 
-static int adopt(struct host_admin *admin)
+int cmd_host_adopt(struct host_admin *admin)
 {
     const struct kv_item *item;
     struct fleet_adoption previous;
@@ -36,12 +35,6 @@ static int adopt(struct host_admin *admin)
     if (code == ERR_OK)
         (void)puts("hosts now replace their copies with the state of this cluster");
     return host_admin_finish(admin, code);
-}
-
-int cmd_host_adopt(int argc, char **argv)
-{
-    static const struct host_action action = {.takes_word = true, .run = adopt};
-    return host_admin_run(&action, argc, argv);
 }
 
 static enum err_code change_key(struct host_admin *admin, bool finishes)
@@ -67,9 +60,9 @@ static enum err_code change_key(struct host_admin *admin, bool finishes)
     return replace(admin, FLEET_KEY_KEY, item, &value);
 }
 
-static int rekey(struct host_admin *admin)
+int cmd_host_rekey(struct host_admin *admin)
 {
-    bool finishes = admin->values[HOST_OPTION_FINISH] != NULL;
+    bool finishes = admin->finishes;
     enum err_code code = change_key(admin, finishes);
     if (code == ERR_OK)
         (void)puts(finishes
@@ -78,10 +71,4 @@ static int rekey(struct host_admin *admin)
                        : "a new fleet key is announced; when all hosts have been connected, "
                          "run \"concordfs host rekey --finish\"");
     return host_admin_finish(admin, code);
-}
-
-int cmd_host_rekey(int argc, char **argv)
-{
-    static const struct host_action action = {.options = 1U << HOST_OPTION_FINISH, .run = rekey};
-    return host_admin_run(&action, argc, argv);
 }

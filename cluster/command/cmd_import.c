@@ -12,25 +12,30 @@ static const char help[] =
     "Makes a new cluster of one member from a running etcd 3.4 to 3.6. Copies all keys with their\n"
     "revisions and leases, and users and roles without passwords, and verifies the keys. The\n"
     "source is only read. Stop its clients first: later writes are not copied.\n"
-    "\n"
-    "  --endpoints LIST    members of the source: HOST:PORT,... concordfs(8) has the options\n"
-    "                      for certificates, users and timeouts\n"
-    "  --data DIR          the new data folder\n"
-    "  --name NAME         the name of the new member (default: the host name)\n"
-    "  --skip-unsupported  leave out keys that are reserved or too large, instead of failing\n"
-    "\n"
+    "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs import --endpoints 10.0.0.9:2379 --data /var/lib/imported\n"
     "  concordfs import --endpoints https://etcd:2379 --cacert ca.pem --user root --data new\n"
     "\n"
     "Exit status: 0 done, 1 failed, 2 usage.\n";
 
-enum { OPTION_NAME = 256, OPTION_SKIP };
+struct import_command {
+    struct flags flags;
+    struct import_options import;
+};
 
-static const struct option options[] = {{"name", required_argument, NULL, OPTION_NAME},
-                                        {"skip-unsupported", no_argument, NULL, OPTION_SKIP},
-                                        FLAGS,
-                                        {0}};
+static const struct option_row options[] = {
+    {.help = "members of the source: HOST:PORT,... concordfs(8) has the options for certificates, "
+             "users and timeouts",
+     FLAGS_REMOTE(struct import_command, flags)},
+    OPTION_DATA(struct import_command, import.data, "the new data folder"),
+    {"name", 0, "NAME", "the name of the new member (default: the host name)",
+     OPTION_TEXT(struct import_command, import.name)},
+    {"skip-unsupported", 0, NULL,
+     "leave out keys that are reserved or too large, instead of failing",
+     OPTION_FLAG(struct import_command, import.skips_unsupported)},
+    {0},
+};
 
 static void say(const char *line)
 {
@@ -92,18 +97,20 @@ static void print_steps(const struct import_summary *summary, const char *data)
              "then");
 }
 
-static int run(struct flags *flags, struct import_options *import)
+static int run(void *state, struct command_line *line)
 {
+    struct import_command *command = state;
+    struct import_options *import = &command->import;
     struct import_summary summary;
     struct err err = {0};
     if (!import->data)
         return cmd_usage("import", "--data with a new folder is missing");
-    int status = flags_complete(flags);
+    int status = flags_complete(&command->flags, line);
     if (status != CMD_OK)
         return status;
-    if (!flags->remote.endpoints)
+    if (!command->flags.remote.endpoints)
         return cmd_usage("import", "--endpoints with the address of etcd is missing");
-    import->source = flags->remote;
+    import->source = command->flags.remote;
     enum err_code code = import_run(import, &summary, &err);
     if (code) {
         cmd_fail_reading("import", code, &err);
@@ -112,31 +119,8 @@ static int run(struct flags *flags, struct import_options *import)
     print_result(&summary);
     print_writes(&summary);
     print_steps(&summary, import->data);
-    return CMD_OK;
+    return cmd_finish("import", CMD_OK);
 }
 
-int cmd_import(int argc, char **argv)
-{
-    struct flags flags;
-    struct import_options import = {.say = say};
-    int option = 0, status = CMD_OK;
-    flags_init(&flags, "import");
-    optind = 0;
-    while (status == CMD_OK && (option = getopt_long(argc, argv, ":h", options, NULL)) != -1 &&
-           option != 'h') {
-        if (option == OPTION_NAME)
-            import.name = optarg;
-        else if (option == FLAG_DATA) /* not the server to ask, as in other commands */
-            import.data = optarg;
-        else if (option == OPTION_SKIP)
-            import.skips_unsupported = true;
-        else
-            status = flags_take(&flags, option, argv);
-    }
-    if (option == 'h')
-        fputs(help, stdout);
-    else if (status == CMD_OK)
-        status = optind < argc ? cmd_usage("import", "too many arguments") : run(&flags, &import);
-    flags_release(&flags);
-    return cmd_finish("import", status);
-}
+COMMAND(import, CMD_GROUP_RECOVERY, "OPTION..", "make a new cluster from a running etcd", help,
+        options, run, CMD_DEFAULTS(struct import_command, .import.say = say));

@@ -19,21 +19,19 @@ static const char help[] =
     "A lease ends TTL seconds after it was granted or kept alive last, and its keys are deleted "
     "with it.\n"
     "\"concordfs put --lease LEASE\" attaches a key. LEASE is the number that grant prints.\n"
-    "\n"
-    "  --keys              also print the keys of the lease\n"
-    "  --once              keep it alive once, not until it ends or Ctrl-C\n"
-    "  -w, --write-out F   simple (default), json or fields\n" FLAGS_HELP "\n"
+    "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs lease grant 60\n"
     "  concordfs lease keep-alive 694d7550a8b19102\n"
     "\n"
     "Exit status: 0 done, 1 failed, 2 usage, 3 no such lease.\n";
 
-static const struct option options[] = {
-    {"keys", no_argument, NULL, RPC_OPTION_KEYS},
-    {"once", no_argument, NULL, RPC_OPTION_ONCE},
-    {"write-out", required_argument, NULL, 'w'},
-    FLAGS,
+static const struct option_row options[] = {
+    {"keys", 0, NULL, "also print the keys of the lease",
+     OPTION_FLAG(struct rpc_command, wants_keys)},
+    {"once", 0, NULL, "keep it alive once, not until it ends or Ctrl-C",
+     OPTION_FLAG(struct rpc_command, is_once)},
+    {.group = rpc_command_rows},
     {0},
 };
 
@@ -183,11 +181,7 @@ static const struct rpc_command_action actions[] = {
     {"list", "", 0, 0, LEASE("LeaseLeases"), &schema_leases_response,
      &kv__lease_leases_response__descriptor, NULL, print_list},
     {"keep-alive", "LEASE", 1, 1, NULL, NULL, NULL, parse_lease, keep_alive},
-    {0},
 };
 
-int cmd_lease(int argc, char **argv)
-{
-    static const struct rpc_command_spec spec = {"lease", help, options, actions};
-    return rpc_command_run(&spec, argc, argv);
-}
+COMMAND(lease, CMD_GROUP_COORDINATION, "grant|revoke|list|..",
+        "manage leases, which delete their keys on expiry", help, options, RPC_COMMAND(actions));

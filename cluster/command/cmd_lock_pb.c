@@ -29,6 +29,7 @@ struct contest {
     struct flags flags;
     const char *name, *value; /* value: of a candidate */
     long long ttl_s;
+    bool listens;
     struct session session;
     struct remote *remote;
     struct remote_stream turn; /* answers when it is ours */
@@ -220,9 +221,7 @@ static const char lock_help[] =
     "the lock and holds it until Ctrl-C. The lock is given up on every way out. If no server can "
     "be reached for\n"
     "the time to live, the lock may be somebody else's: then COMMAND is ended.\n"
-    "\n"
-    "  --ttl N             seconds that others wait when this host is lost; default: "
-    "10\n" FLAGS_HELP "\n"
+    "\n" OPTIONS_HELP "\n"
     "COMMAND has the key in ETCD_LOCK_KEY, and in ETCD_LOCK_REV a number that grows with each "
     "holder.\n"
     "\n"
@@ -231,10 +230,24 @@ static const char lock_help[] =
     "\n"
     "Exit status: 0 ended by a signal, 1 failed or lost, 2 usage; with COMMAND that of COMMAND.\n";
 
-enum { OPTION_TTL = 256 };
+static int take_ttl(const struct option_use *use)
+{
+    struct bytes text = bytes_of_text(use->value);
+    uint64_t ttl_s;
+    if (!units_whole_time(text, 1000, &ttl_s) || ttl_s < 1 || ttl_s > (uint64_t)TTL_MAX_S)
+        return cmd_usage(
+            "lock", "--ttl is a number of seconds from 1 to %d, or a time such as 5m, not \"%s\"%s",
+            TTL_MAX_S, use->value, units_time_hint(text));
+    *(long long *)use->field = (long long)ttl_s;
+    return CMD_OK;
+}
 
-static const struct option lock_options[] = {
-    {"ttl", required_argument, NULL, OPTION_TTL}, FLAGS, {0}};
+static const struct option_row lock_options[] = {
+    {"ttl", 0, "N", "seconds that others wait when this host is lost; default: 10",
+     OPTION_CALL(struct contest, ttl_s, take_ttl)},
+    FLAGS(struct contest, flags),
+    {0},
+};
 
 static int lock_run(struct contest *contest, char **argv)
 {
@@ -258,15 +271,18 @@ static const char elect_help[] = "usage: concordfs elect [OPTION..] NAME VALUE\n
                                  "Stands for election: waits until it leads, prints its key and "
                                  "VALUE, and leads until Ctrl-C. With -l it\n"
                                  "prints the key and the value of each leader.\n"
-                                 "\n"
-                                 "  -l, --listen        watch the election\n" FLAGS_HELP "\n"
+                                 "\n" OPTIONS_HELP "\n"
                                  "Examples:\n"
                                  "  concordfs elect scheduler \"$(hostname)\"\n"
                                  "  concordfs elect -l scheduler\n"
                                  "\n"
                                  "Exit status: 0 ended by a signal, 1 failed or lost, 2 usage.\n";
 
-static const struct option elect_options[] = {{"listen", no_argument, NULL, 'l'}, FLAGS, {0}};
+static const struct option_row elect_options[] = {
+    {"listen", 'l', NULL, "watch the election", OPTION_FLAG(struct contest, listens)},
+    FLAGS(struct contest, flags),
+    {0},
+};
 
 static int elect_run(struct contest *contest, char **argv)
 {
@@ -328,19 +344,23 @@ static int listen_run(struct contest *contest)
 
 /* ---- both ---- */
 
-static int contest_run(struct contest *contest, char **argv,
+static int contest_run(struct contest *contest, struct command_line *line,
                        int (*run)(struct contest *contest, char **argv))
 {
     struct err err = {0};
+    int status = flags_complete(&contest->flags, line);
+    if (status != CMD_OK)
+        return status;
+    contest->name = line->words[0];
     signals_catch();
     enum err_code code = remote_open(&contest->remote, &contest->flags.remote, &err);
     if (code == ERR_OK)
         remote_set_mask(contest->remote, signals_mask());
     if (code == ERR_OK && run)
         code = session_open(&contest->session, contest->remote, contest->ttl_s, &err);
-    int status = code != ERR_OK ? cmd_fail(contest->flags.command, code, &err)
-                 : run          ? run(contest, argv)
-                                : listen_run(contest);
+    status = code != ERR_OK ? cmd_fail(contest->flags.command, code, &err)
+             : run          ? run(contest, line->words + 1)
+                            : listen_run(contest);
     remote_stream_close(&contest->turn);
     session_close(&contest->session);
     remote_close(contest->remote);
@@ -348,73 +368,27 @@ static int contest_run(struct contest *contest, char **argv,
     return status;
 }
 
-static int take_ttl(struct contest *contest, const char *text)
+static int lock_main(void *state, struct command_line *line)
 {
-    uint64_t ttl_s;
-    if (!units_whole_time(bytes_of_text(text), 1000, &ttl_s) || ttl_s < 1 ||
-        ttl_s > (uint64_t)TTL_MAX_S)
-        return cmd_usage(
-            "lock", "--ttl is a number of seconds from 1 to %d, or a time such as 5m, not \"%s\"%s",
-            TTL_MAX_S, text, units_time_hint(bytes_of_text(text)));
-    contest->ttl_s = (long long)ttl_s;
-    return CMD_OK;
+    struct contest *contest = state;
+    if (!line->count)
+        return cmd_usage("lock", "NAME is missing");
+    return contest_run(contest, line, lock_run);
 }
 
-int cmd_lock(int argc, char **argv)
+static int elect_main(void *state, struct command_line *line)
 {
-    struct contest contest = {.ttl_s = LOCK_TTL_S};
-    int option, status = CMD_OK;
-    flags_init(&contest.flags, "lock");
-    optind = 0;
-    while (status == CMD_OK && (option = getopt_long(argc, argv, ":h", lock_options, NULL)) != -1) {
-        if (option == 'h') {
-            fputs(lock_help, stdout);
-            return cmd_finish("lock", CMD_OK);
-        }
-        if (option != OPTION_TTL)
-            status = flags_take(&contest.flags, option, argv);
-        else
-            status = take_ttl(&contest, optarg);
-    }
-    if (status == CMD_OK && optind == argc)
-        status = cmd_usage("lock", "NAME is missing");
-    if (status == CMD_OK)
-        status = flags_complete(&contest.flags);
-    if (status == CMD_OK) {
-        contest.name = argv[optind++];
-        status = contest_run(&contest, argv + optind, lock_run);
-    }
-    flags_release(&contest.flags);
-    return status;
+    struct contest *contest = state;
+    if (line->count != (contest->listens ? 1 : 2))
+        return cmd_usage("elect", contest->listens ? "NAME alone goes with -l"
+                                                   : "NAME and VALUE are needed, or -l NAME");
+    return contest_run(contest, line, contest->listens ? NULL : elect_run);
 }
 
-int cmd_elect(int argc, char **argv)
-{
-    struct contest contest = {.ttl_s = ELECT_TTL_S};
-    bool listens = false;
-    int option, status = CMD_OK;
-    flags_init(&contest.flags, "elect");
-    optind = 0;
-    while (status == CMD_OK &&
-           (option = getopt_long(argc, argv, ":lh", elect_options, NULL)) != -1) {
-        if (option == 'h') {
-            fputs(elect_help, stdout);
-            return cmd_finish("elect", CMD_OK);
-        }
-        if (option == 'l')
-            listens = true;
-        else
-            status = flags_take(&contest.flags, option, argv);
-    }
-    if (status == CMD_OK && argc - optind != (listens ? 1 : 2))
-        status = cmd_usage("elect", listens ? "NAME alone goes with -l"
-                                            : "NAME and VALUE are needed, or -l NAME");
-    if (status == CMD_OK)
-        status = flags_complete(&contest.flags);
-    if (status == CMD_OK) {
-        contest.name = argv[optind];
-        status = contest_run(&contest, argv + optind + 1, listens ? NULL : elect_run);
-    }
-    flags_release(&contest.flags);
-    return status;
-}
+COMMAND(lock, CMD_GROUP_COORDINATION, "NAME [-- COMMAND..]",
+        "run a command under a cluster-wide lock", lock_help, lock_options, lock_main,
+        CMD_DEFAULTS(struct contest, .ttl_s = LOCK_TTL_S), .operands_max = INT_MAX);
+
+COMMAND(elect, CMD_GROUP_COORDINATION, "NAME VALUE", "campaign in an election, or observe one",
+        elect_help, elect_options, elect_main, CMD_DEFAULTS(struct contest, .ttl_s = ELECT_TTL_S),
+        .operands_max = INT_MAX);

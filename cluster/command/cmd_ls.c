@@ -22,9 +22,7 @@ static const char help[] =
     "Lists the names below KEY as the mount shows them, a '/' after directories. Without KEY the top of\n"
     "an ordinary mount, \"/\"; with an empty KEY what stands above it, keys without a first '/' included.\n"
     "\n"
-    "  -l                  revision of the last change, size, time and name of each\n"
-    "  --rev N             as of revision N\n"
-    FLAGS_HELP
+    OPTIONS_HELP
     "\n"
     REVISION_ARGUMENT_HELP
     "\n"
@@ -59,11 +57,11 @@ struct ls {
     size_t count, capacity;
 };
 
-enum { OPTION_REV = 256 };
-
-static const struct option options[] = {
-    {"rev", required_argument, NULL, OPTION_REV},
-    FLAGS,
+static const struct option_row options[] = {
+    {NULL, 'l', NULL, "revision of the last change, size, time and name of each",
+     OPTION_FLAG(struct ls, is_long)},
+    {"rev", 0, "WHEN", "as of this revision", OPTION_REVISION(struct ls, revision_text, 0)},
+    FLAGS(struct ls, flags),
     {0},
 };
 
@@ -306,38 +304,13 @@ static int ls_run(struct ls *ls)
     return code == ERR_OK ? cmd_finish("ls", CMD_OK) : cmd_fail_reading("ls", code, &err);
 }
 
-static int ls_option(struct ls *ls, int option, char **argv)
+static int ls_main(void *state, struct command_line *line)
 {
-    switch (option) {
-    case 'l': ls->is_long = true; return CMD_OK;
-    case OPTION_REV:
-        ls->revision_text = optarg;
-        return revision_argument_check("ls", "--rev", optarg, 0);
-    default: return flags_take(&ls->flags, option, argv);
-    }
+    struct ls *ls = state;
+    ls->key = bytes_of_text(line->count ? line->words[0] : "/");
+    int status = flags_complete(&ls->flags, line);
+    return status == CMD_OK ? ls_run(ls) : status;
 }
 
-int cmd_ls(int argc, char **argv)
-{
-    struct ls ls = {.key = BYTES_LITERAL("/")};
-    int option, status = CMD_OK;
-    flags_init(&ls.flags, "ls");
-    optind = 0;
-    while (status == CMD_OK && (option = getopt_long(argc, argv, ":lh", options, NULL)) != -1) {
-        if (option == 'h') {
-            fputs(help, stdout);
-            return cmd_finish("ls", CMD_OK);
-        }
-        status = ls_option(&ls, option, argv);
-    }
-    if (status == CMD_OK && argc - optind > 1)
-        status = cmd_usage("ls", "too many arguments");
-    if (optind < argc)
-        ls.key = bytes_of_text(argv[optind]);
-    if (status == CMD_OK)
-        status = flags_complete(&ls.flags);
-    if (status == CMD_OK)
-        status = ls_run(&ls);
-    flags_release(&ls.flags);
-    return status;
-}
+COMMAND(ls, CMD_GROUP_KEYS, "[KEY]", "list keys like a directory", help, options, ls_main,
+        CMD_STATE(struct ls), CMD_OPERANDS("KEY", 1));

@@ -36,10 +36,7 @@ static const char help[] =
     "                      (accept), encrypted if the other one can (prefer), only encrypted (require)\n"
     "  key                 print the key of this member, or replace the one that the others know of MEMBER\n"
     "\n"
-    "  --replace           with invite: remove the stopped member NAME first, if there is one\n"
-    "  --force             remove even if the remaining voters have no quorum; the cluster\n"
-    "                      then waits until enough of them are reachable\n"
-    FLAGS_HELP
+    OPTIONS_HELP
     "\n"
     "Examples:\n"
     "  concordfs member list\n"
@@ -51,13 +48,20 @@ static const char help[] =
 /* How released members refuse an action that they do not know. */
 #define UNKNOWN_ACTION_TEXT "question about members does not decode"
 
-enum { OPTION_FORCE = 256, OPTION_JSON, OPTION_REPLACE };
+struct choices {
+    struct flags flags;
+    bool force, replaces, is_json;
+};
 
-static const struct option options[] = {
-    {"force", no_argument, NULL, OPTION_FORCE},
-    {"replace", no_argument, NULL, OPTION_REPLACE},
-    {"json", no_argument, NULL, OPTION_JSON},
-    FLAGS,
+static const struct option_row options[] = {
+    {"replace", 0, NULL, "with invite: remove the stopped member NAME first, if there is one",
+     OPTION_FLAG(struct choices, replaces)},
+    {"force", 0, NULL,
+     "remove even if the remaining voters have no quorum; the cluster then waits until enough of "
+     "them are reachable",
+     OPTION_FLAG(struct choices, force)},
+    {.help = "with list: print JSON", OPTION_JSON(struct choices, is_json)},
+    FLAGS(struct choices, flags),
     {0},
 };
 
@@ -113,26 +117,19 @@ static int take_word(const char *word, char to[SOCKET_WORD_SIZE])
     return CMD_OK;
 }
 
-static const struct action *action_find(const char *name)
+static int run(const struct choices *choices, const struct command_line *line)
 {
-    for (size_t i = 0; i < ARRAY_COUNT(actions); i++)
-        if (strcmp(actions[i].name, name) == 0)
-            return &actions[i];
-    return NULL;
-}
-
-static int run(const struct remote_options *where, bool force, bool replaces, bool is_json, int count, char **words)
-{
-    const struct action *action = count ? action_find(words[0]) : NULL;
+    const bool force = choices->force, replaces = choices->replaces, is_json = choices->is_json;
+    int count = line->count;
     struct socket_member member = {.force = force || replaces};
     char room[MEMBER_ADDRESS_SIZE];
     int status = CMD_OK;
-    if (!action)
-        return count ? cmd_usage("member", "unknown action: \"%s\"", words[0])
-                     : cmd_usage("member", "list, invite, add, remove, promote, demote, transfer, encryption or key is missing");
-    bool has_words = count > 1 || !action->is_optional;
-    if (has_words && count - 1 != action->words)
-        return cmd_usage("member", count - 1 > action->words ? "too many arguments"
+    if (line->action < 0)
+        return cmd_usage("member", "list, invite, add, remove, promote, demote, transfer, encryption or key is missing");
+    const struct action *action = &actions[line->action];
+    bool has_words = count > 0 || !action->is_optional;
+    if (has_words && count != action->words)
+        return cmd_usage("member", count > action->words ? "too many arguments"
                                    : action->action == SOCKET_MEMBER_KEY ? "MEMBER and KEY are needed"
                                    : action->words == 2      ? "NAME and HOST:PORT are needed"
                                                              : "MEMBER is missing");
@@ -144,32 +141,19 @@ static int run(const struct remote_options *where, bool force, bool replaces, bo
         return cmd_usage("member", "--json goes with list");
     member.action = action->action;
     if (has_words && action->words > 0)
-        status = take_word(words[1], member.target);
+        status = take_word(line->words[0], member.target);
     if (status == CMD_OK && has_words && action->words > 1)
-        status = take_word(member_address_tidy(words[2], room), member.address);
-    return status == CMD_OK ? ask(where, action, &member, is_json) : status;
+        status = take_word(member_address_tidy(line->words[1], room), member.address);
+    return status == CMD_OK ? ask(&choices->flags.remote, action, &member, is_json) : status;
 }
 
-int cmd_member(int argc, char **argv)
+static int member_main(void *state, struct command_line *line)
 {
-    struct flags flags;
-    bool force = false, replaces = false, is_json = false;
-    int option, status = CMD_OK;
-    flags_init(&flags, "member");
-    optind = 0;
-    while (status == CMD_OK && (option = getopt_long(argc, argv, ":h", options, NULL)) != -1) {
-        switch (option) {
-        case OPTION_FORCE: force = true; break;
-        case OPTION_REPLACE: replaces = true; break;
-        case OPTION_JSON: is_json = true; break;
-        case 'h': fputs(help, stdout); return cmd_finish("member", CMD_OK);
-        default: status = flags_take(&flags, option, argv);
-        }
-    }
-    if (status == CMD_OK)
-        status = flags_complete(&flags);
-    if (status == CMD_OK)
-        status = run(&flags.remote, force, replaces, is_json, argc - optind, argv + optind);
-    flags_release(&flags);
-    return status;
+    struct choices *choices = state;
+    int status = flags_complete(&choices->flags, line);
+    return status == CMD_OK ? run(choices, line) : status;
 }
+
+COMMAND(member, CMD_GROUP_MEMBERS, "list|invite|remove|..",
+        "list, invite or change the members of the cluster", help, options, member_main,
+        CMD_STATE(struct choices), CMD_ACTIONS(actions), .operands_max = 2);

@@ -11,19 +11,6 @@
 #include "proto/base/base64.h"
 #include "proto/base/wire.h"
 
-enum err_code cmd_parse_format(const char *text, enum cmd_format *ret)
-{
-    if (!strcmp(text, "plain") || !strcmp(text, "simple"))
-        *ret = CMD_PLAIN;
-    else if (!strcmp(text, "json"))
-        *ret = CMD_JSON;
-    else if (!strcmp(text, "fields"))
-        *ret = CMD_FIELDS;
-    else
-        return ERR_INVALID;
-    return ERR_OK;
-}
-
 void print_bytes(struct bytes bytes)
 {
     terminal_write(stdout, bytes, TERMINAL_TEXT);

@@ -5,13 +5,9 @@
 #define CLUSTER_CMD_PRINT_H
 
 #include "cluster/client/client.h"
+#include "cluster/command/options.h"
 
 struct schema;
-
-enum cmd_format { CMD_PLAIN, CMD_JSON, CMD_FIELDS };
-
-/* "plain" or "simple", "json", "fields"; INVALID for anything else. */
-enum err_code cmd_parse_format(const char *text, enum cmd_format *ret) MUST_USE;
 
 /* These escape control characters on a terminal (terminal.h). */
 void print_bytes(struct bytes bytes);                   /* text, which may have several lines */

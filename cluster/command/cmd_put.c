@@ -15,12 +15,7 @@ static const char help[] =
     "status 0 means that the value is durable on a majority and visible on every host. Put \"--\"\n"
     "before a KEY or VALUE that begins with '-'.\n"
     "\n"
-    "  --prev-kv           also print the previous key and value\n"
-    "  --lease LEASE       delete the key with this lease; see \"concordfs lease --help\"\n"
-    "  --ignore-value      keep the value, for example to change the lease\n"
-    "  --ignore-lease      keep the lease that the key has\n"
-    "  -w, --write-out F   plain (default), json or fields\n"
-    FLAGS_HELP
+    OPTIONS_HELP
     "\n"
     "Examples:\n"
     "  concordfs put /app/port 8080\n"
@@ -38,33 +33,24 @@ struct put {
     struct buf input;
 };
 
-enum { OPTION_PREVIOUS = 256, OPTION_LEASE, OPTION_IGNORE_VALUE, OPTION_IGNORE_LEASE };
+static int take_lease(const struct option_use *use)
+{
+    return cmd_parse_lease(use->command, use->value, use->field);
+}
 
-static const struct option options[] = {
-    {"prev-kv", no_argument, NULL, OPTION_PREVIOUS},
-    {"lease", required_argument, NULL, OPTION_LEASE},
-    {"ignore-value", no_argument, NULL, OPTION_IGNORE_VALUE},
-    {"ignore-lease", no_argument, NULL, OPTION_IGNORE_LEASE},
-    {"write-out", required_argument, NULL, 'w'},
-    FLAGS,
+static const struct option_row options[] = {
+    {"prev-kv", 0, NULL, "also print the previous key and value",
+     OPTION_FLAG(struct put, want_previous)},
+    {"lease", 0, "LEASE", "delete the key with this lease; see \"concordfs lease --help\"",
+     OPTION_CALL(struct put, lease, take_lease)},
+    {"ignore-value", 0, NULL, "keep the value, for example to change the lease",
+     OPTION_FLAG(struct put, ignore_value)},
+    {"ignore-lease", 0, NULL, "keep the lease that the key has",
+     OPTION_FLAG(struct put, ignore_lease)},
+    {OPTION_FORMAT(struct put, format)},
+    FLAGS(struct put, flags),
     {0},
 };
-
-static int put_option(struct put *put, int option, char **argv)
-{
-    switch (option) {
-    case OPTION_PREVIOUS: put->want_previous = true; break;
-    case OPTION_LEASE: return cmd_parse_lease("put", optarg, &put->lease);
-    case OPTION_IGNORE_VALUE: put->ignore_value = true; break;
-    case OPTION_IGNORE_LEASE: put->ignore_lease = true; break;
-    case 'w':
-        if (cmd_parse_format(optarg, &put->format) != ERR_OK)
-            return cmd_usage("put", "unknown format: \"%s\"", optarg);
-        break;
-    default: return flags_take(&put->flags, option, argv);
-    }
-    return CMD_OK;
-}
 
 static enum err_code put_read_input(struct buf *ret, struct err *err)
 {
@@ -86,8 +72,8 @@ static enum err_code put_read_input(struct buf *ret, struct err *err)
 
 static int put_arguments(struct put *put, int count, char **words)
 {
-    if (count < 1 || count > 2)
-        return cmd_usage("put", count ? "too many arguments" : "KEY is missing");
+    if (count < 1)
+        return cmd_usage("put", "KEY is missing");
     put->key = bytes_of_text(words[0]);
     if (put->ignore_value)
         return count == 1 ? CMD_OK : cmd_usage("put", "--ignore-value goes without VALUE");
@@ -163,26 +149,17 @@ static int put_run(struct put *put)
     return code == ERR_OK ? cmd_finish("put", CMD_OK) : cmd_fail("put", code, &err);
 }
 
-int cmd_put(int argc, char **argv)
+static int put_main(void *state, struct command_line *line)
 {
-    struct put put = {0};
-    int status = CMD_OK, option;
-    flags_init(&put.flags, "put");
-    optind = 0;
-    while (status == CMD_OK && (option = getopt_long(argc, argv, ":w:h", options, NULL)) != -1) {
-        if (option == 'h') {
-            fputs(help, stdout);
-            return cmd_finish("put", CMD_OK);
-        }
-        status = put_option(&put, option, argv);
-    }
+    struct put *put = state;
+    int status = put_arguments(put, line->count, line->words);
     if (status == CMD_OK)
-        status = put_arguments(&put, argc - optind, argv + optind);
+        status = flags_complete(&put->flags, line);
     if (status == CMD_OK)
-        status = flags_complete(&put.flags);
-    if (status == CMD_OK)
-        status = put_run(&put);
-    flags_release(&put.flags);
-    buf_release(&put.input);
+        status = put_run(put);
+    buf_release(&put->input);
     return status;
 }
+
+COMMAND(put, CMD_GROUP_KEYS, "KEY [VALUE]", "store a value, or the data from standard input", help,
+        options, put_main, CMD_STATE(struct put), CMD_OPERANDS("KEY", 2));

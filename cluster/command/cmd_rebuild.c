@@ -1,9 +1,8 @@
 /* concordfs rebuild: marks the store of a stopped member for replacement by a copy from the leader. */
-#include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/command/cmd.h"
+#include "cluster/command/options.h"
 #include "cluster/command/repair.h"
 #include "cluster/command/terminal.h"
 #include "mvcc/home/home.h"
@@ -16,8 +15,7 @@ static const char help[] =
     "store is complete. Use this for a member whose store is damaged, or that stopped because its store\n"
     "differs from the stores of the other members. The old store stays on the disk until then.\n"
     "\n"
-    "  --keep              cancel the replacement and use the old store again\n"
-    "  --data DIR          the member's data folder\n"
+    OPTIONS_HELP
     "\n"
     "A cluster of one member has no other copy: its next start reports this and keeps the old store.\n"
     "\n"
@@ -26,12 +24,15 @@ static const char help[] =
     "\n"
     "Exit status: 0 done, 1 failed (for example: it runs), 2 usage, 3 not a data folder of a member.\n";
 
-enum { OPTION_DATA = 256, OPTION_KEEP };
+struct choices {
+    const char *data;
+    bool keeps;
+};
 
-static const struct option options[] = {
-    {"data", required_argument, NULL, OPTION_DATA},
-    {"keep", no_argument, NULL, OPTION_KEEP},
-    {"help", no_argument, NULL, 'h'},
+static const struct option_row options[] = {
+    {"keep", 0, NULL, "cancel the replacement and use the old store again",
+     OPTION_FLAG(struct choices, keeps)},
+    OPTION_DATA(struct choices, data, "the member's data folder"),
     {0},
 };
 
@@ -55,11 +56,14 @@ static void say_done(const struct datadir *folder, enum home_verdict verdict)
                folder->identity.name);
 }
 
-static int rebuild(const char *place, enum home_verdict verdict)
+static int run(void *state, struct command_line *line)
 {
+    const struct choices *choices = state;
+    enum home_verdict verdict = choices->keeps ? HOME_SOUND : HOME_TO_FETCH;
     struct datadir folder = {.lock_fd = -1};
     struct err err = {0};
-    enum err_code code = repair_open(place, &folder, &err);
+    (void)line;
+    enum err_code code = repair_open(choices->data, &folder, &err);
     if (code == ERR_OK)
         code = repair_become_owner(&folder, &err);
     if (code == ERR_OK)
@@ -70,25 +74,6 @@ static int rebuild(const char *place, enum home_verdict verdict)
     return code == ERR_OK ? cmd_finish("rebuild", CMD_OK) : cmd_fail("rebuild", code, &err);
 }
 
-int cmd_rebuild(int argc, char **argv)
-{
-    enum home_verdict verdict = HOME_TO_FETCH;
-    const char *data = NULL;
-    int option;
-    optind = 0;
-    while ((option = getopt_long(argc, argv, ":h", options, NULL)) != -1) {
-        if (option == 'h') {
-            fputs(help, stdout);
-            return cmd_finish("rebuild", CMD_OK);
-        }
-        if (option == OPTION_KEEP)
-            verdict = HOME_SOUND;
-        else if (option == OPTION_DATA)
-            data = optarg;
-        else
-            return cmd_bad_option("rebuild", option, argv);
-    }
-    if (optind < argc)
-        return cmd_usage("rebuild", "too many arguments");
-    return rebuild(data, verdict);
-}
+COMMAND(rebuild, CMD_GROUP_RECOVERY, "[--keep] [--data DIR]",
+        "replace a stopped member's store with the leader's", help, options, run,
+        CMD_STATE(struct choices));

@@ -1,10 +1,8 @@
 /* concordfs recover: makes a stopped member a cluster of one. */
-#include <getopt.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/command/cmd.h"
 #include "cluster/command/flags.h"
 #include "cluster/command/repair.h"
 #include "cluster/command/terminal.h"
@@ -26,19 +24,22 @@ static const char help[] =
     "If several members are left, stop them all. Recover the one whose last entry has the highest "
     "term,\n"
     "and among those the highest index.\n"
-    "\n"
-    "  -y, --yes           do not ask\n"
-    "  --data DIR          the member's data folder\n"
-    "\n"
+    "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs recover --data /var/lib/concordfs && concordfs mount /cfg\n"
     "\n"
     "Exit status: 0 done, 1 failed or refused, 2 usage, 3 not a data folder of a member.\n";
 
-static const struct option options[] = {{"data", required_argument, NULL, 'd'},
-                                        {"yes", no_argument, NULL, 'y'},
-                                        {"help", no_argument, NULL, 'h'},
-                                        {0}};
+struct choices {
+    const char *data;
+    bool is_sure;
+};
+
+static const struct option_row options[] = {
+    {"yes", 'y', NULL, "do not ask", OPTION_FLAG(struct choices, is_sure)},
+    OPTION_DATA(struct choices, data, "the member's data folder"),
+    {0},
+};
 
 static void show(const struct former *former, const struct recovery_summary *summary)
 {
@@ -134,35 +135,21 @@ static enum err_code recover(struct datadir *folder, bool is_sure, struct err *e
     return code;
 }
 
-int cmd_recover(int argc, char **argv)
+static int recover_main(void *state, struct command_line *line)
 {
+    const struct choices *choices = state;
     struct datadir folder;
     struct err err = {0};
-    const char *data = NULL;
-    bool is_sure = false;
-    optind = 0;
-    for (int option; (option = getopt_long(argc, argv, ":d:yh", options, NULL)) != -1;) {
-        switch (option) {
-        case 'd':
-            data = optarg;
-            break;
-        case 'y':
-            is_sure = true;
-            break;
-        case 'h':
-            fputs(help, stdout);
-            return cmd_finish("recover", CMD_OK);
-        default:
-            return cmd_bad_option("recover", option, argv);
-        }
-    }
-    if (optind < argc)
-        return cmd_usage("recover", "too many arguments");
-    enum err_code code = repair_open(data, &folder, &err);
+    (void)line;
+    enum err_code code = repair_open(choices->data, &folder, &err);
     if (!code)
         code = repair_become_owner(&folder, &err);
     if (!code)
-        code = recover(&folder, is_sure, &err);
+        code = recover(&folder, choices->is_sure, &err);
     datadir_close(&folder);
     return code ? cmd_fail("recover", code, &err) : cmd_finish("recover", CMD_OK);
 }
+
+COMMAND(recover, CMD_GROUP_RECOVERY, "[--yes] [--data DIR]",
+        "continue with one member when the majority is lost", help, options, recover_main,
+        CMD_STATE(struct choices));

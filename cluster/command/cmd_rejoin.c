@@ -1,5 +1,4 @@
 /* concordfs rejoin: sets the data of a stopped member aside, and joins as a new one. */
-#include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -24,25 +23,26 @@ static const char help[] =
     "\n"
     "The invitation is read from FILE, or from standard input. HOST:PORT asks that member without "
     "one.\n"
-    "\n"
-    "  --data DIR          the member's data folder\n"
-    "  --name NAME         another name\n"
-    "  --listen H:P        another address; --advertise H:P: where the others reach it\n"
-    "  --learner           stay a learner, which does not vote\n"
-    "\n"
+    "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  ssh a concordfs member invite --replace b | concordfs rejoin && concordfs mount /cfg\n"
     "  concordfs rejoin --data /var/lib/concordfs invitation.txt\n"
     "\n"
     "Exit status: 0 done, 1 failed or refused, 2 usage, 3 not a data folder of a member.\n";
 
-static const struct option options[] = {
-    {"data", required_argument, NULL, 'd'},
-    {"name", required_argument, NULL, DAEMON_NAME},
-    {"listen", required_argument, NULL, DAEMON_LISTEN},
-    {"advertise", required_argument, NULL, DAEMON_ADVERTISE},
-    {"learner", no_argument, NULL, DAEMON_LEARNER},
-    {"help", no_argument, NULL, 'h'},
+struct choices {
+    const char *data;
+    struct start_options given;
+};
+
+static const struct option_row options[] = {
+    OPTION_DATA(struct choices, data, "the member's data folder"),
+    {"name", 0, "NAME", "another name", OPTION_TEXT(struct choices, given.name)},
+    {"listen", 0, "H:P", "another address", OPTION_TEXT(struct choices, given.listen)},
+    {"advertise", 0, "H:P", "where the others reach it",
+     OPTION_TEXT(struct choices, given.advertise)},
+    {"learner", 0, NULL, "stay a learner, which does not vote",
+     OPTION_FLAG(struct choices, given.learner)},
     {0},
 };
 
@@ -119,29 +119,19 @@ static enum err_code rejoin(const char *data, struct start_options *given, struc
     return code;
 }
 
-int cmd_rejoin(int argc, char **argv)
+static int rejoin_main(void *state, struct command_line *line)
 {
-    struct start_options given = {0};
+    struct choices *choices = state;
     struct err err = {0};
-    const char *data = NULL;
-    optind = 0;
-    for (int option; (option = getopt_long(argc, argv, ":d:h", options, NULL)) != -1;) {
-        if (option == 'h') {
-            fputs(help, stdout);
-            return cmd_finish("rejoin", CMD_OK);
-        }
-        if (option == 'd')
-            data = optarg;
-        else if (!daemon_take_option(option, optarg, &given))
-            return cmd_bad_option("rejoin", option, argv);
-    }
-    if (optind + 1 < argc)
-        return cmd_usage("rejoin", "too many arguments");
-    if (optind == argc && flags_has_terminal())
+    if (!line->count && flags_has_terminal())
         return cmd_usage(
             "rejoin",
             "an invitation is needed: pipe \"concordfs member invite\" into this command");
-    given.join = optind < argc ? argv[optind] : "-";
-    enum err_code code = rejoin(data, &given, &err);
+    choices->given.join = line->count ? line->words[0] : "-";
+    enum err_code code = rejoin(choices->data, &choices->given, &err);
     return code ? cmd_fail("rejoin", code, &err) : cmd_finish("rejoin", CMD_OK);
 }
+
+COMMAND(rejoin, CMD_GROUP_RECOVERY, "[--data DIR] [FILE]",
+        "set a member's data aside, and join as a new member", help, options, rejoin_main,
+        CMD_STATE(struct choices), CMD_OPERANDS("FILE", 1));

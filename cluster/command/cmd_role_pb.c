@@ -14,21 +14,17 @@ static const char help[] =
     "       concordfs role [OPTION..] revoke-permission ROLE KEY [END]\n"
     "\n"
     "The roles of etcd's API: a user may do what one of his roles has permission for.\n"
-    "\n"
-    "  --prefix            all keys that begin with KEY\n"
-    "  --from-key          all keys from KEY on\n"
-    "  -w, --write-out F   simple (default), json or fields\n" FLAGS_HELP "\n"
+    "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs role add app\n"
     "  concordfs role grant-permission app readwrite /app/ --prefix\n"
     "\n"
     "Exit status: 0 done, 1 failed, 2 usage, 3 no such role or permission.\n";
 
-static const struct option options[] = {
-    {"prefix", no_argument, NULL, RPC_OPTION_PREFIX},
-    {"from-key", no_argument, NULL, RPC_OPTION_FROM_KEY},
-    {"write-out", required_argument, NULL, 'w'},
-    FLAGS,
+static const struct option_row options[] = {
+    {"prefix", 0, NULL, "all keys that begin with KEY", OPTION_FLAG(struct rpc_command, is_prefix)},
+    {"from-key", 0, NULL, "all keys from KEY on", OPTION_FLAG(struct rpc_command, is_from_key)},
+    {.group = rpc_command_rows},
     {0},
 };
 
@@ -181,11 +177,7 @@ static const struct rpc_command_action actions[] = {
      &schema_header_response, &api__response__descriptor, fill_grant, print_updated},
     {"revoke-permission", "ROLE and KEY", 2, 3, AUTH("RoleRevokePermission"),
      &schema_header_response, &api__response__descriptor, fill_revoke, print_revoked},
-    {0},
 };
 
-int cmd_role(int argc, char **argv)
-{
-    static const struct rpc_command_spec spec = {"role", help, options, actions};
-    return rpc_command_run(&spec, argc, argv);
-}
+COMMAND(role, CMD_GROUP_ACCESS, "add|delete|list|..", "manage roles and their permissions", help,
+        options, RPC_COMMAND(actions));

@@ -1,5 +1,4 @@
 /* concordfs serve: a member without a mount. */
-#include <getopt.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,9 +15,7 @@ static const char help[] =
     "\n"
     "Runs a member without a mount. The member votes, stores the data and answers commands.\n"
     "\n"
-    "  -f, --foreground       stay in the foreground, write messages to standard error\n"
-    "  -d, --data DATA        data folder of the member\n"
-    DAEMON_OPTIONS_HELP
+    OPTIONS_HELP
     "\n"
     "Examples:\n"
     "  concordfs serve --name a --listen 10.0.0.1:2380 \\\n"
@@ -30,6 +27,7 @@ static const char help[] =
 
 struct serve {
     struct daemon daemon;
+    const char *data;           /* NULL: the default folder */
     struct member_options options;
     struct member *member;
     struct kv_request first;    /* tells that it serves */
@@ -118,16 +116,22 @@ static int run(void *context)
     return daemon_exit(code);
 }
 
-static const struct option options[] = {
-    {"foreground", no_argument, NULL, 'f'}, {"data", required_argument, NULL, 'd'},
-    {"help", no_argument, NULL, 'h'},       DAEMON_LONG_OPTIONS, {0},
+static const struct option_row options[] = {
+    {"foreground", 'f', NULL, "stay in the foreground, write messages to standard error",
+     OPTION_FLAG(struct serve, daemon.foreground)},
+    OPTION_DATA(struct serve, data, "data folder of the member"),
+    DAEMON_OPTIONS(struct serve, options.start),
+    {0},
 };
 
-static int start(struct serve *serve, const char *data)
+static int start(void *state, struct command_line *line)
 {
+    struct serve *serve = state;
     struct err err = {0};
     char *path;
-    enum err_code code = daemon_choose_folder(data, &path, &err);
+    (void)line;
+    serve->options.log_context = serve;
+    enum err_code code = daemon_choose_folder(serve->data, &path, &err);
     if (code == ERR_OK)
         code = daemon_try_folder(&serve->daemon, path, NULL, &serve->options.start, &err);
     int status = CMD_OK;
@@ -142,25 +146,8 @@ static int start(struct serve *serve, const char *data)
     return status;
 }
 
-int cmd_serve(int argc, char **argv)
-{
-    struct serve serve = {.daemon = {.command = "serve"},
-                          .options = {.socket = true, .log = say, .progress = progress, .announce = announce}};
-    const char *data = NULL;
-    int option;
-    serve.options.log_context = &serve;
-    optind = 0;
-    while ((option = getopt_long(argc, argv, ":fd:h", options, NULL)) != -1) {
-        if (daemon_take_option(option, optarg, &serve.options.start))
-            continue;
-        switch (option) {
-        case 'f': serve.daemon.foreground = true; break;
-        case 'd': data = optarg; break;
-        case 'h': fputs(help, stdout); return cmd_finish("serve", CMD_OK);
-        default: return cmd_bad_option("serve", option, argv);
-        }
-    }
-    if (argc > optind)
-        return cmd_usage("serve", "too many arguments");
-    return start(&serve, data);
-}
+COMMAND(serve, CMD_GROUP_MEMBERS, "[-f] [OPTION..]", "run a member without a mount", help, options,
+        start,
+        CMD_DEFAULTS(struct serve, .daemon.command = "serve",
+                     .options = {
+                         .socket = true, .log = say, .progress = progress, .announce = announce}));

@@ -23,22 +23,30 @@ static const char help[] =
     "users, at one revision. status checks a backup. restore makes a new cluster of one member "
     "from\n"
     "it, in a new data folder. FILE \"-\" is standard output or input.\n"
-    "\n"
-    "  --no-history        save only the newest version of each key\n"
-    "  --name NAME         the name of the restored member (default: the host name)\n" FLAGS_HELP
-    "\n"
+    "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs snapshot save /backup/cfg\n"
     "  concordfs snapshot restore --data /var/lib/restored /backup/cfg\n"
     "\n"
     "Exit status: 0 done, 1 failed, 2 usage.\n";
 
-enum { OPTION_NAME = 256, OPTION_NO_HISTORY };
+struct choices {
+    struct flags flags;
+    const char *name;
+    bool omits_history;
+};
 
-static const struct option options[] = {{"name", required_argument, NULL, OPTION_NAME},
-                                        {"no-history", no_argument, NULL, OPTION_NO_HISTORY},
-                                        FLAGS,
-                                        {0}};
+enum { SAVE, STATUS, RESTORE };
+static const char *const actions[] = {[SAVE] = "save", [STATUS] = "status", [RESTORE] = "restore"};
+
+static const struct option_row options[] = {
+    {"no-history", 0, NULL, "save only the newest version of each key",
+     OPTION_FLAG(struct choices, omits_history)},
+    {"name", 0, "NAME", "the name of the restored member (default: the host name)",
+     OPTION_TEXT(struct choices, name)},
+    FLAGS(struct choices, flags),
+    {0},
+};
 
 static void show_progress(uint64_t size)
 {
@@ -60,14 +68,15 @@ static bool may_be_stale(struct remote *remote)
     return code == ERR_NO_LEADER || code == ERR_TIMEOUT;
 }
 
-static int save(struct flags *flags, const char *path, bool has_history)
+static int save(struct flags *flags, struct command_line *line, bool has_history)
 {
+    const char *path = line->words[0];
     struct remote *remote = NULL;
     struct err err = {0};
     bool is_output = strcmp(path, "-") == 0;
     if (is_output && isatty(STDOUT_FILENO))
         return cmd_usage("snapshot", "standard output is a terminal; name a file, or use a pipe");
-    int status = flags_complete(flags);
+    int status = flags_complete(flags, line);
     if (status != CMD_OK)
         return status;
     enum err_code code = remote_open(&remote, &flags->remote, &err);
@@ -132,46 +141,27 @@ static int read_backup(const char *path, const char *data, const char *name)
     return CMD_OK;
 }
 
-static int run(struct flags *flags, const char *name, bool has_history, int count, char **words)
+static int run(void *state, struct command_line *line)
 {
-    if (count == 0)
+    struct choices *choices = state;
+    struct flags *flags = &choices->flags;
+    bool is_save = line->action == SAVE, is_restore = line->action == RESTORE;
+    if (line->action < 0)
         return cmd_usage("snapshot", "one of these is missing: save, status, restore");
-    bool is_save = strcmp(words[0], "save") == 0, is_restore = strcmp(words[0], "restore") == 0;
-    if (!is_save && !is_restore && strcmp(words[0], "status") != 0)
-        return cmd_usage("snapshot", "unknown action: \"%s\"", words[0]);
-    if (count != 2)
-        return cmd_usage("snapshot", "%s needs one FILE", words[0]);
-    if (name && !is_restore)
+    if (line->count != 1)
+        return cmd_usage("snapshot", "%s needs one FILE", actions[line->action]);
+    if (choices->name && !is_restore)
         return cmd_usage("snapshot", "--name is an option of restore");
-    if (!has_history && !is_save)
+    if (choices->omits_history && !is_save)
         return cmd_usage("snapshot", "--no-history is an option of save");
     if (is_restore && !flags->remote.data)
         return cmd_usage("snapshot", "restore needs --data with a new folder");
-    return is_save ? save(flags, words[1], has_history)
-                   : read_backup(words[1], is_restore ? flags->remote.data : NULL, name);
+    return cmd_finish("snapshot",
+                      is_save ? save(flags, line, !choices->omits_history)
+                              : read_backup(line->words[0], is_restore ? flags->remote.data : NULL,
+                                            choices->name));
 }
 
-int cmd_snapshot(int argc, char **argv)
-{
-    struct flags flags;
-    const char *name = NULL;
-    bool has_history = true;
-    int option = 0, status = CMD_OK;
-    flags_init(&flags, "snapshot");
-    optind = 0;
-    while (status == CMD_OK && (option = getopt_long(argc, argv, ":h", options, NULL)) != -1 &&
-           option != 'h') {
-        if (option == OPTION_NAME)
-            name = optarg;
-        else if (option == OPTION_NO_HISTORY)
-            has_history = false;
-        else
-            status = flags_take(&flags, option, argv);
-    }
-    if (option == 'h')
-        fputs(help, stdout);
-    else if (status == CMD_OK)
-        status = run(&flags, name, has_history, argc - optind, argv + optind);
-    flags_release(&flags);
-    return cmd_finish("snapshot", status);
-}
+COMMAND(snapshot, CMD_GROUP_RECOVERY, "save|status|restore FILE", "save, check or restore a backup",
+        help, options, run, CMD_STATE(struct choices), CMD_ACTIONS(actions),
+        CMD_OPERANDS("FILE", INT_MAX));

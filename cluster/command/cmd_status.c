@@ -24,10 +24,7 @@ static const char status_help[] =
     "quota, lag, flushes, members, last error. In a mount, DIR/.fs/status has the same text.\n"
     "For a client mount it prints the source, and the revision and age of the copy.\n"
     "\n"
-    "  DIR, --data DIR     the member: its data folder, or a folder of its mount; the mount of the\n"
-    "                      working directory, the default data folder or the only mount without it\n"
-    "  --endpoints LIST    a server to ask instead: HOST:PORT; a member or etcd. It says less\n"
-    "  --json              print one JSON object\n"
+    OPTIONS_HELP
     "\n"
     "Examples:\n"
     "  concordfs status\n"
@@ -41,7 +38,7 @@ static const char stop_help[] =
     "Stops a member, and with it its mount, and returns when it has ended. What is saved stays\n"
     "saved. Only root and the member's own user may do this.\n"
     "\n"
-    "  DIR, --data DIR     the member: its data folder, or a folder of its mount\n"
+    OPTIONS_HELP
     "\n"
     "Examples:\n"
     "  concordfs stop ~/cfg\n"
@@ -49,36 +46,27 @@ static const char stop_help[] =
     "\n"
     "Exit status: 0 stopped, 1 failed or not running, 2 usage.\n";
 
-static const struct option stop_options[] = {
-    {"data", required_argument, NULL, FLAG_DATA},
-    {"help", no_argument, NULL, 'h'},
+struct choices {
+    struct flags flags;
+    bool is_json;
+};
+
+static const struct option_row status_options[] = {
+    OPTION_DATA(
+        struct choices, flags.remote.data,
+        "the same as DIR, the member: its data folder, or a folder of its mount; the mount of the "
+        "working directory, the default data folder or the only mount without it"),
+    {.help = "a server to ask instead: HOST:PORT; a member or etcd. It says less",
+     FLAGS_REMOTE(struct choices, flags)},
+    {.help = "print one JSON object", OPTION_JSON(struct choices, is_json)},
     {0},
 };
 
-/* The one argument both commands have. *ret_done: nothing is left to do but return the status. */
-static int parse_place(struct flags *flags, const struct option *options, const char *help, int argc, char **argv,
-                       bool *ret_done)
-{
-    const char **place = &flags->remote.data;
-    int option, status;
-    *ret_done = true;
-    optind = 0;
-    while ((option = getopt_long(argc, argv, ":h", options, NULL)) != -1) {
-        if (option == 'h') {
-            fputs(help, stdout);
-            return cmd_finish(flags->command, CMD_OK);
-        }
-        status = option ? flags_take(flags, option, argv) : CMD_OK;     /* 0: it has set its variable */
-        if (status != CMD_OK)
-            return status;
-    }
-    if (argc - optind > 1 || (argc - optind == 1 && *place))
-        return cmd_usage(flags->command, "too many arguments");
-    if (optind < argc)
-        *place = argv[optind];
-    *ret_done = false;
-    return CMD_OK;
-}
+static const struct option_row stop_options[] = {
+    {.group = option_data_rows,
+     .help = "the same as DIR, the member: its data folder, or a folder of its mount"},
+    {0},
+};
 
 /* The mount counts them, too; but only the member has answered. */
 static void add_conflicts(const struct status_writer *to)
@@ -172,10 +160,12 @@ static enum err_code wait_for_lock(const char *folder, struct err *err)
                                  SOCKET_ANSWER_MAX_S);
 }
 
-static int stop(const char *place)
+static int stop(void *state, struct command_line *line)
 {
+    const char *place = *(const char **)state;
     char *folder = NULL;
     struct err err = {0};
+    (void)line;
     enum err_code code = client_find(place, &folder, &err);
     if (code == ERR_OK)
         code = ask_stop(folder, &err);
@@ -185,27 +175,16 @@ static int stop(const char *place)
     return code == ERR_OK ? cmd_finish("stop", CMD_OK) : cmd_fail("stop", code, &err);
 }
 
-int cmd_status(int argc, char **argv)
+static int status_main(void *state, struct command_line *line)
 {
-    struct flags flags;
-    bool is_done;
-    int is_json = 0;
-    const struct option status_options[] = {{"json", no_argument, &is_json, 1}, FLAGS, {0}};
-    flags_init(&flags, "status");
-    int status = parse_place(&flags, status_options, status_help, argc, argv, &is_done);
-    if (!is_done)
-        status = flags_complete(&flags);
-    if (!is_done && status == CMD_OK)
-        status = ask_status(&flags.remote, is_json);
-    flags_release(&flags);
-    return status;
+    struct choices *choices = state;
+    int status = flags_complete(&choices->flags, line);
+    return status == CMD_OK ? ask_status(&choices->flags.remote, choices->is_json) : status;
 }
 
-int cmd_stop(int argc, char **argv)
-{
-    struct flags flags;
-    bool is_done;
-    flags_init(&flags, "stop");
-    int status = parse_place(&flags, stop_options, stop_help, argc, argv, &is_done);
-    return is_done ? status : stop(flags.remote.data);
-}
+COMMAND(status, CMD_GROUP_MONITORING, "[DIR]",
+        "print the state of a member: leader, revision, quota", status_help, status_options,
+        status_main, CMD_STATE(struct choices), CMD_PLACE);
+
+COMMAND(stop, CMD_GROUP_MEMBERS, "[DIR]", "stop a member", stop_help, stop_options, stop,
+        CMD_STATE(const char *), CMD_PLACE);

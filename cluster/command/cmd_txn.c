@@ -22,9 +22,7 @@ static const char help[] =
     "  comparisons   value|version|create|mod|lease(\"KEY\") =|!=|<|> \"VALUE\"\n"
     "  operations    put KEY VALUE, get KEY [END], del KEY [END], with the options of these "
     "commands\n"
-    "\n"
-    "  -i, --interactive   say what comes next; also where standard input is a terminal\n"
-    "  -w, --write-out F   simple (default), json or fields\n" FLAGS_HELP "\n"
+    "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs txn < change\n"
     "\n"
@@ -37,13 +35,6 @@ static const char help[] =
     "\n"
     "Exit status: 0 done, whichever way, 1 failed, 2 usage or a line that makes no sense.\n";
 
-static const struct option options[] = {
-    {"interactive", no_argument, NULL, 'i'},
-    {"write-out", required_argument, NULL, 'w'},
-    FLAGS,
-    {0},
-};
-
 struct txn {
     struct flags flags;
     enum cmd_format format;
@@ -51,16 +42,13 @@ struct txn {
     struct buf request, answer;
 };
 
-static int take_option(struct txn *txn, int option, char **argv)
-{
-    if (option == 'i')
-        txn->is_interactive = true;
-    else if (option != 'w')
-        return flags_take(&txn->flags, option, argv);
-    else if (cmd_parse_format(optarg, &txn->format) != ERR_OK)
-        return cmd_usage("txn", "unknown format: \"%s\"", optarg);
-    return CMD_OK;
-}
+static const struct option_row options[] = {
+    {"interactive", 'i', NULL, "say what comes next; also where standard input is a terminal",
+     OPTION_FLAG(struct txn, is_interactive)},
+    {OPTION_FORMAT(struct txn, format)},
+    FLAGS(struct txn, flags),
+    {0},
+};
 
 /* ---- the text ---- */
 
@@ -164,27 +152,18 @@ static int run(struct txn *txn)
     return cmd_finish("txn", CMD_OK);
 }
 
-int cmd_txn(int argc, char **argv)
+static int txn_main(void *state, struct command_line *line)
 {
-    struct txn txn = {0};
-    int option, status = CMD_OK;
-    flags_init(&txn.flags, "txn");
-    optind = 0;
-    while (status == CMD_OK && (option = getopt_long(argc, argv, ":iw:h", options, NULL)) != -1) {
-        if (option == 'h') {
-            fputs(help, stdout);
-            return cmd_finish("txn", CMD_OK);
-        }
-        status = take_option(&txn, option, argv);
-    }
-    if (status == CMD_OK && optind < argc)
-        status = cmd_usage("txn", "it reads standard input, and takes no arguments");
+    struct txn *txn = state;
+    if (line->count)
+        return cmd_usage("txn", "it reads standard input, and takes no arguments");
+    int status = flags_complete(&txn->flags, line);
     if (status == CMD_OK)
-        status = flags_complete(&txn.flags);
-    if (status == CMD_OK)
-        status = run(&txn);
-    buf_release(&txn.request);
-    buf_release(&txn.answer);
-    flags_release(&txn.flags);
+        status = run(txn);
+    buf_release(&txn->request);
+    buf_release(&txn->answer);
     return status;
 }
+
+COMMAND(txn, CMD_GROUP_KEYS, "< TXN", "run several operations atomically, if conditions hold", help,
+        options, txn_main, CMD_STATE(struct txn), .operands_max = INT_MAX);

@@ -12,15 +12,7 @@ static const char help[] =
     "Waits until the hosts whose prefix REVISION has changed have it on their disks, and their\n"
     "--on-change commands have succeeded. Without REVISION, every host must have the last change\n"
     "of its prefix; with a time or a pin, the last change up to then. Run it on a member's host.\n"
-    "\n" REVISION_ARGUMENT_HELP "\n"
-    "  --group GROUP       only the hosts of this group; \"members\" are the members' own mounts\n"
-    "                      that have --on-change\n"
-    "  --timeout TIME      give up after this time (default: 2m; 0: never)\n"
-    "  --ignore-absent     leave out hosts that were offline before REVISION was made; without a\n"
-    "                      number, before the wait began\n"
-    "  --json              print the result and every host as one JSON object\n"
-    "  --data DIR          the member: its data folder, or a folder of its mount\n"
-    "\n"
+    "\n" REVISION_ARGUMENT_HELP "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  cp app.conf /cfg/app/ && concordfs wait --group web\n"
     "  concordfs wait --timeout 30s --ignore-absent 812\n"
@@ -28,14 +20,26 @@ static const char help[] =
     "Exit status: 0 applied on all hosts; 1 a host has failed, is late or absent, or no host is\n"
     "concerned; 2 usage.\n";
 
-enum { OPTION_GROUP = 256, OPTION_TIMEOUT, OPTION_IGNORE_ABSENT, OPTION_JSON };
+struct wait_command {
+    struct flags flags;
+    struct rollout_options rollout;
+    bool is_json;
+};
 
-static const struct option options[] = {
-    {"group", required_argument, NULL, OPTION_GROUP},
-    {"timeout", required_argument, NULL, OPTION_TIMEOUT},
-    {"ignore-absent", no_argument, NULL, OPTION_IGNORE_ABSENT},
-    {"json", no_argument, NULL, OPTION_JSON},
-    FLAGS,
+static const struct option_row options[] = {
+    {"group", 0, "GROUP",
+     "only the hosts of this group; \"members\" are the members' own mounts that have --on-change",
+     OPTION_TEXT(struct wait_command, rollout.group)},
+    {"timeout", 0, "TIME", "give up after this time (default: 2m; 0: never)",
+     OPTION_TIMEOUT(struct wait_command, rollout.timeout_ms)},
+    {"ignore-absent", 0, NULL,
+     "leave out hosts that were offline before REVISION was made; without a number, before the "
+     "wait began",
+     OPTION_FLAG(struct wait_command, rollout.ignores_absent)},
+    {.help = "print the result and every host as one JSON object",
+     OPTION_JSON(struct wait_command, is_json)},
+    OPTION_DATA(struct wait_command, flags.remote.data, NULL),
+    {FLAGS_REMOTE(struct wait_command, flags), .is_hidden = true},
     {0},
 };
 
@@ -93,46 +97,18 @@ static int connect_and_wait(const struct flags *flags, const char *when,
     return cmd_finish("wait", status);
 }
 
-int cmd_wait(int argc, char **argv)
+static int wait_main(void *state, struct command_line *line)
 {
-    struct rollout_options rollout = {.shows_progress = true};
-    struct flags flags;
-    bool is_json = false;
-    int option, status = CMD_OK;
-    flags_init(&flags, "wait");
-    optind = 0;
-    while (status == CMD_OK && (option = getopt_long(argc, argv, ":h", options, NULL)) != -1) {
-        switch (option) {
-        case OPTION_GROUP:
-            rollout.group = optarg;
-            break;
-        case OPTION_TIMEOUT:
-            status = flags_take_time(&flags, "--timeout", optarg, &rollout.timeout_ms);
-            rollout.timeout_ms = rollout.timeout_ms ? rollout.timeout_ms : -1;
-            break;
-        case OPTION_IGNORE_ABSENT:
-            rollout.ignores_absent = true;
-            break;
-        case OPTION_JSON:
-            is_json = true;
-            break;
-        case 'h':
-            (void)fputs(help, stdout);
-            flags_release(&flags);
-            return cmd_finish("wait", CMD_OK);
-        default:
-            status = flags_take(&flags, option, argv);
-        }
-    }
-    const char *when = optind < argc ? argv[optind] : NULL;
-    if (status == CMD_OK && argc - optind > 1)
-        status = cmd_usage("wait", "too many arguments");
-    if (status == CMD_OK && when)
-        status = revision_argument_check("wait", "REVISION", when, 1);
+    struct wait_command *command = state;
+    const char *when = line->count ? line->words[0] : NULL;
+    int status = when ? revision_argument_check("wait", "REVISION", when, 1) : CMD_OK;
     if (status == CMD_OK)
-        status = flags_complete(&flags);
+        status = flags_complete(&command->flags, line);
     if (status == CMD_OK)
-        status = connect_and_wait(&flags, when, &rollout, is_json);
-    flags_release(&flags);
+        status = connect_and_wait(&command->flags, when, &command->rollout, command->is_json);
     return status;
 }
+
+COMMAND(wait, CMD_GROUP_MEMBERS, "[OPTION..] [REVISION]",
+        "wait until the hosts have applied a change", help, options, wait_main,
+        CMD_DEFAULTS(struct wait_command, .rollout.shows_progress = true), CMD_OPERANDS("WHEN", 1));

@@ -1,11 +1,10 @@
 /* concordfs wal: the log as text. */
-#include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
 #include "cluster/client/client.h"
-#include "cluster/command/cmd.h"
+#include "cluster/command/options.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/mem.h"
 #include "wal/dump.h"
@@ -19,14 +18,17 @@ static const char help[] =
     "\n"
     "  DIR                 the data folder, a folder of its mount, or the log's own folder; without it\n"
     "                      the default data folder\n"
+    OPTIONS_HELP
     "\n"
     "Examples:\n"
     "  concordfs wal dump /var/lib/concordfs | tail\n"
     "\n"
     "Exit status: 0 the log is intact, 1 damaged or unreadable, 2 usage, 3 no log found.\n";
 
-static const struct option options[] = {
-    {"help", no_argument, NULL, 'h'},
+static const char *const actions[] = {"dump"};
+
+static const struct option_row options[] = {
+    {.group = option_data_rows, .help = "the same as DIR"},
     {0},
 };
 
@@ -61,19 +63,11 @@ static int dump(const char *place)
     return code == ERR_OK ? cmd_finish("wal", CMD_OK) : cmd_fail_reading("wal", code, &err);
 }
 
-int cmd_wal(int argc, char **argv)
+static int wal_main(void *state, struct command_line *line)
 {
-    int option;
-    optind = 0;
-    while ((option = getopt_long(argc, argv, ":h", options, NULL)) != -1) {
-        if (option != 'h')
-            return cmd_bad_option("wal", option, argv);
-        fputs(help, stdout);
-        return cmd_finish("wal", CMD_OK);
-    }
-    if (argc - optind < 1 || strcmp(argv[optind], "dump"))
-        return cmd_usage("wal", "\"dump\" is missing");
-    if (argc - optind > 2)
-        return cmd_usage("wal", "too many arguments");
-    return dump(argc - optind == 2 ? argv[optind + 1] : NULL);
+    return line->action < 0 ? cmd_usage("wal", "\"dump\" is missing") : dump(*(const char **)state);
 }
+
+COMMAND(wal, CMD_GROUP_MONITORING, "dump [DIR]", "print the records of a member's log", help,
+        options, wal_main, CMD_STATE(const char *), CMD_ACTIONS(actions), CMD_PLACE,
+        .unknown_action = "\"dump\" is missing; unknown action");

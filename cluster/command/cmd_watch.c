@@ -32,16 +32,7 @@ static const char help[] =
     "Prints each change of a key, or of the keys from KEY up to END (exclusive), until Ctrl-C: PUT "
     "or DELETE, the\n"
     "key, and the value. With COMMAND it also runs that for each change, one after the other.\n"
-    "\n"
-    "  --prefix            every key that starts with KEY\n"
-    "  --rev N             begin with revision N; without it with the next change\n"
-    "  --prev-kv           also print the key and value before the change\n"
-    "  --progress-notify   print the revision that was reached now and then when nothing changes\n"
-    "  --batch             run COMMAND once for all changes that have come, with one JSON object "
-    "for each on its\n"
-    "                      standard input\n"
-    "  -w, --write-out F   simple (default), json or fields\n" FLAGS_HELP
-    "\n" REVISION_ARGUMENT_HELP "\n"
+    "\n" OPTIONS_HELP "\n" REVISION_ARGUMENT_HELP "\n"
     "COMMAND has the variables ETCD_WATCH_REVISION, and as quoted strings ETCD_WATCH_EVENT_TYPE, "
     "ETCD_WATCH_KEY\n"
     "and ETCD_WATCH_VALUE. CONCORDFS_WATCH_KEY and CONCORDFS_WATCH_VALUE are the same without "
@@ -52,19 +43,6 @@ static const char help[] =
     "  concordfs watch /app/nginx.conf -- systemctl reload nginx\n"
     "\n"
     "Exit status: 0 ended by a signal, 1 failed, or COMMAND did, 2 usage.\n";
-
-enum { OPTION_PREFIX = 256, OPTION_REV, OPTION_PREVIOUS, OPTION_PROGRESS, OPTION_BATCH };
-
-static const struct option options[] = {
-    {"prefix", no_argument, NULL, OPTION_PREFIX},
-    {"rev", required_argument, NULL, OPTION_REV},
-    {"prev-kv", no_argument, NULL, OPTION_PREVIOUS},
-    {"progress-notify", no_argument, NULL, OPTION_PROGRESS},
-    {"batch", no_argument, NULL, OPTION_BATCH},
-    {"write-out", required_argument, NULL, 'w'},
-    FLAGS,
-    {0},
-};
 
 struct watch {
     struct flags flags;
@@ -83,33 +61,24 @@ struct watch {
     struct buf batch;
 };
 
-static int take_option(struct watch *watch, int option, char **argv)
-{
-    switch (option) {
-    case OPTION_PREFIX:
-        watch->keys.is_prefix = true;
-        break;
-    case OPTION_PREVIOUS:
-        watch->wants_previous = true;
-        break;
-    case OPTION_PROGRESS:
-        watch->wants_progress = true;
-        break;
-    case OPTION_BATCH:
-        watch->is_batch = true;
-        break;
-    case OPTION_REV:
-        watch->first_revision = optarg;
-        return revision_argument_check("watch", "--rev", optarg, 0);
-    case 'w':
-        if (cmd_parse_format(optarg, &watch->format) != ERR_OK)
-            return cmd_usage("watch", "unknown format: \"%s\"", optarg);
-        break;
-    default:
-        return flags_take(&watch->flags, option, argv);
-    }
-    return CMD_OK;
-}
+static const struct option_row options[] = {
+    {"prefix", 0, NULL, "every key that starts with KEY",
+     OPTION_FLAG(struct watch, keys.is_prefix)},
+    {"rev", 0, "WHEN", "begin with this revision; without it with the next change",
+     OPTION_REVISION(struct watch, first_revision, 0)},
+    {"prev-kv", 0, NULL, "also print the key and value before the change",
+     OPTION_FLAG(struct watch, wants_previous)},
+    {"progress-notify", 0, NULL,
+     "print the revision that was reached now and then when nothing changes",
+     OPTION_FLAG(struct watch, wants_progress)},
+    {"batch", 0, NULL,
+     "run COMMAND once for all changes that have come, with one JSON object for each on its "
+     "standard input",
+     OPTION_FLAG(struct watch, is_batch)},
+    {OPTION_FORMAT(struct watch, format)},
+    FLAGS(struct watch, flags),
+    {0},
+};
 
 /* ---- printing ---- */
 
@@ -420,42 +389,36 @@ static int run(struct watch *watch)
 }
 
 /* Words behind "--" are the command. */
-static int count_command(int argc, char **argv)
+static int parse(void *state, struct command_line *line, int argc, char **argv)
 {
-    for (int i = 1; i < argc; i++)
-        if (strcmp(argv[i], "--") == 0)
-            return argc - i - 1;
-    return 0;
-}
-
-int cmd_watch(int argc, char **argv)
-{
-    struct watch watch = {0};
-    int option, status = CMD_OK, command_count = count_command(argc, argv);
-    flags_init(&watch.flags, "watch");
-    optind = 0;
-    while (status == CMD_OK && (option = getopt_long(argc, argv, ":w:h", options, NULL)) != -1) {
-        if (option == 'h') {
-            fputs(help, stdout);
-            return cmd_finish("watch", CMD_OK);
-        }
-        status = take_option(&watch, option, argv);
-    }
-    if (command_count)
-        watch.command = argv + argc - command_count;
-    if (status == CMD_OK && watch.is_batch && !watch.command)
-        status = cmd_usage("watch", "--batch goes with \"-- COMMAND\"");
-    if (status == CMD_OK)
-        status = cmd_parse_keys("watch", watch.keys, argc - optind - command_count, argv + optind,
-                                &watch.key, &watch.end);
-    if (status == CMD_OK)
-        status = flags_complete(&watch.flags);
-    if (status == CMD_OK && watch.first_revision)
-        status = resolve_first_revision(&watch);
-    if (status == CMD_OK)
-        status = run(&watch);
-    buf_release(&watch.end);
-    buf_release(&watch.batch);
-    flags_release(&watch.flags);
+    struct watch *watch = state;
+    int start = 1;
+    while (start < argc && strcmp(argv[start++], "--") != 0)
+        continue;
+    watch->command = start < argc ? argv + start : NULL;
+    int status = options_parse(state, line, argc, argv);
+    line->count -= argc - start;
     return status;
 }
+
+static int watch_main(void *state, struct command_line *line)
+{
+    struct watch *watch = state;
+    if (watch->is_batch && !watch->command)
+        return cmd_usage("watch", "--batch goes with \"-- COMMAND\"");
+    int status =
+        cmd_parse_keys("watch", watch->keys, line->count, line->words, &watch->key, &watch->end);
+    if (status == CMD_OK)
+        status = flags_complete(&watch->flags, line);
+    if (status == CMD_OK && watch->first_revision)
+        status = resolve_first_revision(watch);
+    if (status == CMD_OK)
+        status = run(watch);
+    buf_release(&watch->end);
+    buf_release(&watch->batch);
+    return status;
+}
+
+COMMAND(watch, CMD_GROUP_KEYS, "KEY [END] [-- COMMAND..]",
+        "print changes, or run a command for each", help, options, watch_main,
+        CMD_STATE(struct watch), CMD_OPERANDS("KEY", INT_MAX), .parse = parse);

@@ -217,42 +217,64 @@ int daemon_run(struct daemon *daemon, int (*run)(void *context), void *context)
 
 /* ---- the command line ---- */
 
-static bool take_peers(const char *list, struct start_options *ret)
+static int take_peers(const struct option_use *use)
 {
-    if (ret->peer_count == ARRAY_COUNT(ret->peers))
-        return false;
-    ret->peers[ret->peer_count++] = list;
-    return true;
+    struct start_options *start = container_of(use->field, struct start_options, peers);
+    if (start->peer_count == ARRAY_COUNT(start->peers))
+        return cmd_usage(use->command, "--peer is given more than %zu times", start->peer_count);
+    start->peers[start->peer_count++] = use->value;
+    return CMD_OK;
 }
 
-bool daemon_take_option(int option, const char *value, struct start_options *ret)
-{
-    switch (option) {
-    case DAEMON_NAME: ret->name = value; return true;
-    case DAEMON_LISTEN: ret->listen = value; return true;
-    case DAEMON_ADVERTISE: ret->advertise = value; return true;
-    case DAEMON_CLUSTER: ret->cluster = value; return true;
-    case DAEMON_JOIN: ret->join = value; return true;
-    case DAEMON_LEARNER: ret->learner = true; return true;
-    case DAEMON_PEER: return take_peers(value, ret);
-    case DAEMON_LISTEN_CLIENT: ret->listen_client = value; return true;
-    case DAEMON_ADVERTISE_CLIENT: ret->advertise_client = value; return true;
-    case DAEMON_LISTEN_HOSTS: ret->listen_hosts = value; return true;
-    case DAEMON_ADVERTISE_HOSTS: ret->advertise_hosts = value; return true;
-    case DAEMON_LISTEN_METRICS: ret->listen_metrics = value; return true;
-    case DAEMON_PROGRESS: ret->progress = value; return true;
-    case DAEMON_CERTIFICATE: ret->certificate = value; return true;
-    case DAEMON_KEY: ret->key = value; return true;
-    case DAEMON_PEER_CERTIFICATE: ret->peer_certificate = value; return true;
-    case DAEMON_PEER_KEY: ret->peer_key = value; return true;
-    case DAEMON_PEER_AUTHORITY: ret->peer_authority = value; return true;
-    case DAEMON_CLIENT_AUTHORITY: ret->client_authority = value; return true;
-    case DAEMON_TOKEN: ret->token = value; return true;
-    case DAEMON_PASSWORD_COST: ret->password_cost = value; return true;
-    case DAEMON_TOKEN_TTL: ret->token_ttl_s = value; return true;
-    default: return false;
-    }
-}
+const struct option_row daemon_option_rows[] = {
+    {"name", 0, "NAME", "name of the member; default: the host name",
+     OPTION_TEXT(struct start_options, name)},
+    {"listen", 0, "H:P", "accept connections from other members on this address",
+     OPTION_TEXT(struct start_options, listen)},
+    {"advertise", 0, "H:P", "address that the other members connect to; default: --listen",
+     OPTION_TEXT(struct start_options, advertise)},
+    {"cluster", 0, "LIST", "create a cluster of these members: NAME=H:P,...",
+     OPTION_TEXT(struct start_options, cluster)},
+    {"join", 0, "FILE",
+     "join a cluster with an invitation (concordfs member invite); -: read it from standard input; "
+     "H:P: join the cluster of the member at this address without one",
+     OPTION_TEXT(struct start_options, join)},
+    {"learner", 0, NULL, "with --join: stay a learner, which does not vote",
+     OPTION_FLAG(struct start_options, learner)},
+    {"listen-hosts", 0, "H:P,...", "feed client mounts (concordfs host) there; none: no longer",
+     OPTION_TEXT(struct start_options, listen_hosts)},
+    {"advertise-hosts", 0, "H:P,...", "addresses that invitations give them",
+     OPTION_TEXT(struct start_options, advertise_hosts)},
+    {"listen-client", 0, "H:P,...", "serve clients of etcd on these addresses; none: no longer",
+     OPTION_TEXT(struct start_options, listen_client)},
+    {"advertise-client", 0, "URL", "address that the member list gives clients",
+     OPTION_TEXT(struct start_options, advertise_client)},
+    {"listen-metrics", 0, "H:P,...", "serve only health and metrics there, without TLS",
+     OPTION_TEXT(struct start_options, listen_metrics)},
+    {"watch-progress", 0, "TIME", "interval of progress notifications; default: 10m",
+     OPTION_TEXT(struct start_options, progress)},
+    {"cert", 0, "FILE", "encrypt the connections of clients with this certificate",
+     OPTION_TEXT(struct start_options, certificate)},
+    {"key", 0, "FILE", "the key of --cert", OPTION_TEXT(struct start_options, key)},
+    {"client-ca", 0, "FILE", "accept only clients with a certificate of this authority",
+     OPTION_TEXT(struct start_options, client_authority)},
+    {"peer-cert", 0, "FILE", "show other members this certificate",
+     OPTION_TEXT(struct start_options, peer_certificate)},
+    {"peer-key", 0, "FILE", "the key of --peer-cert", OPTION_TEXT(struct start_options, peer_key)},
+    {"peer-ca", 0, "FILE", "accept only members with a certificate of this authority",
+     OPTION_TEXT(struct start_options, peer_authority)},
+    {"auth-token", 0, "KIND", "what clients get for their password: simple, or jwt,...",
+     OPTION_TEXT(struct start_options, token)},
+    {"auth-token-ttl", 0, "S", "seconds that a simple token lives unused; default: 300",
+     OPTION_TEXT(struct start_options, token_ttl_s)},
+    {"bcrypt-cost", 0, "N", "what it costs to hash a password, 4 to 31; default: 10",
+     OPTION_TEXT(struct start_options, password_cost)},
+    {.help = "  These options are stored in the data folder at the first start; later starts do "
+             "not need them."},
+    {"peer", 0, "LIST", "also look for these members there, in this run: NAME=H:P,...",
+     OPTION_CALL(struct start_options, peers, take_peers)},
+    {0},
+};
 
 /* Whoever makes tokens reads the keys that it needs. */
 static enum err_code try_access(const struct start *start, struct err *err)

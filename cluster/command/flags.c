@@ -9,158 +9,75 @@
 #include <unistd.h>
 
 #include "cluster/command/terminal.h"
-#include "proto/base/mem.h"
 #include "proto/base/text.h"
-#include "proto/base/units.h"
 
-#define TIME_MAX_MS (24 * 3600 * 1000)
 #define PASSWORD_SIZE_MAX 1024
 #define INTERRUPT 3 /* what Ctrl-C types */
 
-void flags_init(struct flags *flags, const char *command)
+/* ---- options ---- */
+
+static void set_login(struct flags *flags, const char *login)
 {
-    *flags = (struct flags){.command = command};
+    const char *colon = login ? strchr(login, ':') : NULL;
+    flags->login = login;
+    if (colon && !flags->remote.password)
+        flags->remote.password = colon + 1;
 }
 
-void flags_release(struct flags *flags)
+static int take_login(const struct option_use *use)
 {
-    free(flags->user);
-    free(flags->password);
-}
-
-/* ---- values ---- */
-
-int flags_take_time(const struct flags *flags, const char *name, const char *text, int *ret_ms)
-{
-    uint64_t ms;
-    if (!units_ms(bytes_of_text(text), 1000, &ms) || ms > (uint64_t)TIME_MAX_MS)
-        return cmd_usage(flags->command, "%s is no time such as 5s, up to 1d: \"%s\"%s", name, text,
-                         units_time_hint(bytes_of_text(text)));
-    *ret_ms = (int)ms;
+    set_login(container_of(use->field, struct flags, login), use->value);
     return CMD_OK;
 }
 
-static int take_time(const struct flags *flags, const char *name, const char *value, int *ret_ms)
-{
-    int status = flags_take_time(flags, name, value, ret_ms);
-    if (status == CMD_OK && !*ret_ms)
-        *ret_ms = -1; /* as in etcdctl, 0 is without limit */
-    return status;
-}
-
-/* "NAME:PASSWORD", or a name alone. */
-static void take_user(struct flags *flags, const char *value)
-{
-    size_t size = strcspn(value, ":");
-    free(flags->user);
-    flags->user = mem_xformat("%.*s", (int)size, value);
-    if (value[size] && !flags->password)
-        flags->password = mem_xstrdup(value + size + 1);
-}
-
-static void take_password(struct flags *flags, const char *value)
-{
-    free(flags->password);
-    flags->password = mem_xstrdup(value);
-}
-
-static int take(struct flags *flags, int option, const char *value)
-{
-    struct remote_options *remote = &flags->remote;
-    switch (option) {
-    case FLAG_DATA:
-        remote->data = value;
-        break;
-    case FLAG_ENDPOINTS:
-        remote->endpoints = value;
-        break;
-    case FLAG_CACERT:
-        remote->authority = value;
-        break;
-    case FLAG_CERT:
-        remote->certificate = value;
-        break;
-    case FLAG_KEY:
-        remote->key = value;
-        break;
-    case FLAG_SKIP:
-        remote->skips_verification = !value || !strcmp(value, "true") || !strcmp(value, "1");
-        break;
-    case FLAG_USER:
-        take_user(flags, value);
-        break;
-    case FLAG_PASSWORD:
-        take_password(flags, value);
-        break;
-    case FLAG_DIAL:
-        return take_time(flags, "--dial-timeout", value, &remote->dial_timeout_ms);
-    case FLAG_COMMAND:
-        return take_time(flags, "--command-timeout", value, &remote->command_timeout_ms);
-    default:
-        return CMD_USAGE;
-    }
-    return CMD_OK;
-}
-
-int flags_take(struct flags *flags, int option, char **argv)
-{
-    if (option < FLAG_DATA || option > FLAG_COMMAND)
-        return cmd_bad_option(flags->command, option, argv);
-    return take(flags, option, option == FLAG_SKIP ? NULL : optarg);
-}
+const struct option_row flags_remote_rows[] = {
+    {"endpoints", 0, "LIST",
+     "servers to ask instead: HOST:PORT,...; members or etcd. concordfs(8) has the options for "
+     "certificates, users and timeouts",
+     OPTION_TEXT(struct flags, remote.endpoints)},
+    {"cacert", 0, "FILE", OPTION_TEXT(struct flags, remote.authority)},
+    {"cert", 0, "FILE", OPTION_TEXT(struct flags, remote.certificate)},
+    {"key", 0, "FILE", OPTION_TEXT(struct flags, remote.key)},
+    {"insecure-skip-tls-verify", OPTION_FLAG(struct flags, remote.skips_verification)},
+    {"user", 0, "NAME", OPTION_CALL(struct flags, login, take_login)},
+    {"password", 0, "PASSWORD", OPTION_TEXT(struct flags, remote.password), .is_hidden = true},
+    {"dial-timeout", 0, "TIME", OPTION_TIMEOUT(struct flags, remote.dial_timeout_ms)},
+    {"command-timeout", 0, "TIME", OPTION_TIMEOUT(struct flags, remote.command_timeout_ms)},
+    {0},
+};
 
 /* ---- the environment ---- */
 
-static const struct {
-    const char *name;
-    int option;
-} variables[] = {
-    {"CONCORDFS_ENDPOINTS", FLAG_ENDPOINTS},
-    {"CONCORDFS_CACERT", FLAG_CACERT},
-    {"CONCORDFS_CERT", FLAG_CERT},
-    {"CONCORDFS_KEY", FLAG_KEY},
-    {"CONCORDFS_INSECURE_SKIP_TLS_VERIFY", FLAG_SKIP},
-    {"CONCORDFS_PASSWORD", FLAG_PASSWORD},
-    {"CONCORDFS_USER", FLAG_USER},
-    {"CONCORDFS_DIAL_TIMEOUT", FLAG_DIAL},
-    {"CONCORDFS_COMMAND_TIMEOUT", FLAG_COMMAND},
-};
-
-static bool is_given(const struct flags *flags, int option)
+/* Returns given, or else the variable if it is not empty. */
+static const char *or_variable(const char *given, const char *name)
 {
-    const struct remote_options *remote = &flags->remote;
-    switch (option) {
-    case FLAG_ENDPOINTS:
-        return remote->endpoints || remote->data;
-    case FLAG_CACERT:
-        return remote->authority;
-    case FLAG_CERT:
-        return remote->certificate;
-    case FLAG_KEY:
-        return remote->key;
-    case FLAG_SKIP:
-        return remote->skips_verification;
-    case FLAG_PASSWORD:
-        return flags->password;
-    case FLAG_USER:
-        return flags->user;
-    case FLAG_DIAL:
-        return remote->dial_timeout_ms;
-    case FLAG_COMMAND:
-        return remote->command_timeout_ms;
-    default:
-        return true;
-    }
+    const char *value = getenv(name);
+    return given || !value || !*value ? given : value;
+}
+
+static int read_timeout(const char *command, const char *option, const char *variable, int *ms)
+{
+    struct option_use use = {command, NULL, option, or_variable(NULL, variable), ms};
+    return use.value && !*ms ? option_take_timeout(&use) : CMD_OK;
 }
 
 static int read_environment(struct flags *flags)
 {
-    int status = CMD_OK;
-    for (size_t i = 0; i < ARRAY_COUNT(variables) && status == CMD_OK; i++) {
-        const char *value = getenv(variables[i].name);
-        if (value && *value && !is_given(flags, variables[i].option))
-            status = take(flags, variables[i].option, value);
-    }
+    struct remote_options *remote = &flags->remote;
+    const char *skips = or_variable(NULL, "CONCORDFS_INSECURE_SKIP_TLS_VERIFY");
+    if (!remote->data)
+        remote->endpoints = or_variable(remote->endpoints, "CONCORDFS_ENDPOINTS");
+    remote->authority = or_variable(remote->authority, "CONCORDFS_CACERT");
+    remote->certificate = or_variable(remote->certificate, "CONCORDFS_CERT");
+    remote->key = or_variable(remote->key, "CONCORDFS_KEY");
+    remote->skips_verification |= skips && (strcmp(skips, "true") == 0 || strcmp(skips, "1") == 0);
+    remote->password = or_variable(remote->password, "CONCORDFS_PASSWORD");
+    set_login(flags, or_variable(flags->login, "CONCORDFS_USER"));
+    int status = read_timeout(flags->command, "--dial-timeout", "CONCORDFS_DIAL_TIMEOUT",
+                              &remote->dial_timeout_ms);
+    if (status == CMD_OK)
+        status = read_timeout(flags->command, "--command-timeout", "CONCORDFS_COMMAND_TIMEOUT",
+                              &remote->command_timeout_ms);
     return status;
 }
 
@@ -236,28 +153,31 @@ enum err_code flags_ask_password(const char *prompt, char **ret, struct err *err
     return code;
 }
 
-static int complete_user(struct flags *flags)
+static int complete_user(struct flags *flags, struct arena *arena)
 {
     struct err err = {0};
-    enum err_code code = ERR_OK;
-    if (flags->user && !flags->password) {
-        if (!flags_has_terminal())
-            return cmd_usage(flags->command,
-                             "the password of \"%s\" is missing: set CONCORDFS_PASSWORD",
-                             flags->user);
-        code = flags_ask_password("Password: ", &flags->password, &err);
-    }
-    flags->remote.user = flags->user;
-    flags->remote.password = flags->password;
+    char *typed = NULL;
+    flags->remote.user = arena_text(arena, bytes_of(flags->login, strcspn(flags->login, ":")));
+    if (flags->remote.password)
+        return CMD_OK;
+    if (!flags_has_terminal())
+        return cmd_usage(flags->command,
+                         "the password of \"%s\" is missing: set CONCORDFS_PASSWORD",
+                         flags->remote.user);
+    enum err_code code = flags_ask_password("Password: ", &typed, &err);
+    if (typed)
+        flags->remote.password = arena_text(arena, bytes_of_text(typed));
+    free(typed);
     return code == ERR_OK ? CMD_OK : cmd_fail_reading(flags->command, code, &err);
 }
 
-int flags_complete(struct flags *flags)
+int flags_complete(struct flags *flags, struct command_line *line)
 {
+    flags->command = line->command->name;
     if (flags->remote.endpoints && flags->remote.data)
         return cmd_usage(flags->command, "only one of --endpoints and --data");
     int status = read_environment(flags);
     if (status == CMD_OK && !flags->remote.certificate != !flags->remote.key)
         status = cmd_usage(flags->command, "--cert and --key go together");
-    return status == CMD_OK ? complete_user(flags) : status;
+    return status == CMD_OK && flags->login ? complete_user(flags, &line->arena) : status;
 }

@@ -1,61 +1,6 @@
 #include "cluster/command/host_admin.h"
 
-#include "cluster/command/cmd_host.h"
 #include "cluster/platform/clock.h"
-
-#define FIRST_OPTION 256
-
-/* Begins in the order of enum host_option. */
-static const struct option options[] = {
-    {"prefix", required_argument, NULL, FIRST_OPTION + HOST_OPTION_PREFIX},
-    {"uses", required_argument, NULL, FIRST_OPTION + HOST_OPTION_USES},
-    {"ttl", required_argument, NULL, FIRST_OPTION + HOST_OPTION_TTL},
-    {"group", required_argument, NULL, FIRST_OPTION + HOST_OPTION_GROUP},
-    {"invitation", required_argument, NULL, FIRST_OPTION + HOST_OPTION_INVITATION},
-    {"finish", no_argument, NULL, FIRST_OPTION + HOST_OPTION_FINISH},
-    {"json", no_argument, NULL, FIRST_OPTION + HOST_OPTION_JSON},
-    FLAGS,
-    {0},
-};
-
-static int take_option(const struct host_action *action, int option, char **argv,
-                       struct host_admin *admin)
-{
-    int own = option - FIRST_OPTION;
-    if (own < 0 || own >= HOST_OPTION_COUNT)
-        return flags_take(&admin->flags, option, argv);
-    if (!(action->options & 1U << own))
-        return cmd_usage("host", "--%s does not go with %s", options[own].name, argv[0]);
-    if (admin->values[own])
-        return cmd_usage("host", "--%s is given twice", options[own].name);
-    admin->values[own] = optarg ? optarg : "";
-    return CMD_OK;
-}
-
-int host_admin_run(const struct host_action *action, int argc, char **argv)
-{
-    struct host_admin admin = {0};
-    int option, status = CMD_OK;
-    flags_init(&admin.flags, "host");
-    optind = 0;
-    while (status == CMD_OK && (option = getopt_long(argc, argv, ":h", options, NULL)) != -1) {
-        if (option == 'h') {
-            flags_release(&admin.flags);
-            return cmd_host_help();
-        }
-        status = take_option(action, option, argv, &admin);
-    }
-    if (status == CMD_OK && argc - optind > action->takes_word)
-        status = cmd_usage("host", "too many arguments");
-    admin.word = optind < argc ? argv[optind] : NULL;
-    if (status == CMD_OK)
-        status = flags_complete(&admin.flags);
-    if (status == CMD_OK)
-        status = action->run(&admin);
-    client_close(&admin.client);
-    flags_release(&admin.flags);
-    return status;
-}
 
 int host_admin_finish(struct host_admin *admin, enum err_code code)
 {

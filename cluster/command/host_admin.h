@@ -7,34 +7,16 @@
 #include "cluster/fleet/fleet_txn.h"
 #include "cluster/fleet/records.h"
 
-enum host_option {
-    HOST_OPTION_PREFIX,
-    HOST_OPTION_USES,
-    HOST_OPTION_TTL,
-    HOST_OPTION_GROUP,
-    HOST_OPTION_INVITATION,
-    HOST_OPTION_FINISH,
-    HOST_OPTION_JSON,
-    HOST_OPTION_COUNT
-};
-
 struct host_admin {
-    const char *values[HOST_OPTION_COUNT]; /* NULL: not given */
-    const char *word;                      /* the argument; NULL: none */
+    const char *prefix, *uses, *ttl, *group, *invitation; /* NULL: not given */
+    bool finishes, is_json;
+    const char *word; /* the argument; NULL: none */
     struct flags flags;
     struct client client;
     struct socket_response response; /* of the last request */
     struct err err;
 };
 
-struct host_action {
-    unsigned options; /* 1 << each host_option that it takes */
-    bool takes_word;
-    int (*run)(struct host_admin *admin); /* returns the exit status */
-};
-
-/* Parses the command line, and runs action. */
-int host_admin_run(const struct host_action *action, int argc, char **argv);
 /* Prints admin->err unless code is OK, and returns the exit status. */
 int host_admin_finish(struct host_admin *admin, enum err_code code);
 

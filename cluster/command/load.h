@@ -29,13 +29,13 @@ struct load_options {
     struct channel_options server; /* certificates, and how long to wait for a connection */
     const char *endpoints;         /* "HOST:PORT,..."; connections take them in turn */
     /* total: requests of all clients; of WATCH: events of all watchers */
-    long clients, connections, total;
-    long keys, value_size; /* keys are drawn from so many */
-    long rate;             /* requests a second of all clients; 0: as fast as they are answered */
-    const char *prefix;    /* of the keys */
-    long namespaces;       /* keys are PREFIX NAMESPACE/NAME; 0: PREFIX NUMBER */
-    long limit;            /* of a range or page; 0: none */
-    bool is_random;        /* values are random bytes, and no two ranges are the same */
+    long long clients, connections, total;
+    long long keys, value_size; /* keys are drawn from so many */
+    long long rate;       /* requests a second of all clients; 0: as fast as they are answered */
+    const char *prefix;   /* of the keys */
+    long long namespaces; /* keys are PREFIX NAMESPACE/NAME; 0: PREFIX NUMBER */
+    long long limit;      /* of a range or page; 0: none */
+    bool is_random;       /* values are random bytes, and no two ranges are the same */
 };
 
 struct load_result {

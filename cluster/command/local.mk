@@ -30,6 +30,7 @@ libcluster_a_SOURCES += \
 	cluster/command/cmd_wait.c \
 	cluster/command/cmd_wal.c \
 	cluster/command/cmd_watch.c \
+	cluster/command/completion.c cluster/command/completion.h \
 	cluster/command/daemon.c cluster/command/daemon.h \
 	cluster/command/host_local.c cluster/command/host_local.h \
 	cluster/command/download_pb.c cluster/command/download.h \
@@ -37,6 +38,7 @@ libcluster_a_SOURCES += \
 	cluster/command/flags.c cluster/command/flags.h \
 	cluster/command/host_list.c cluster/command/host_list.h \
 	cluster/command/load.c cluster/command/load.h \
+	cluster/command/options.c cluster/command/options.h \
 	cluster/command/probe_uv.c \
 	cluster/command/repack.c cluster/command/repack.h \
 	cluster/command/repair.c cluster/command/repair.h \

@@ -77,6 +77,12 @@ int revision_argument_check(const char *command, const char *name, const char *t
     return cmd_usage(command, "%s is not valid: \"%s\"; " FORMS, name, text);
 }
 
+int revision_argument_take(const struct option_use *use)
+{
+    *(const char **)use->field = use->value;
+    return revision_argument_check(use->command, use->name, use->value, (int)use->row->minimum);
+}
+
 static void report(struct resolution *resolution, const char *meaning)
 {
     char made[LOCAL_TIME_SIZE];

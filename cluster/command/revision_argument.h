@@ -9,6 +9,7 @@
 #define CLUSTER_COMMAND_REVISION_ARGUMENT_H
 
 #include "cluster/client/client.h"
+#include "cluster/command/options.h"
 
 #define REVISION_ARGUMENT_HELP                                                                     \
     "A revision can be a number, a time (15m, \"2 days ago\", \"yesterday 09:00\",\n"              \
@@ -35,6 +36,10 @@ struct revision_argument {
 /* Returns CMD_USAGE unless text is a time, a possible name of a pin, or a number of at least
  * minimum, which is 0 or 1. name is what the help calls the argument. */
 int revision_argument_check(const char *command, const char *name, const char *text, int minimum);
+/* For a row of options.h: stores a text that passes that check. */
+#define OPTION_REVISION(type, field, least)                                                        \
+    .take = revision_argument_take, OPTION_AT(type, field, const char *), .minimum = (least)
+int revision_argument_take(const struct option_use *use);
 /* Returns true if text is a plain number, which needs no member to be resolved. */
 bool revision_argument_is_number(const char *text, kv_rev *ret);
 /* Resolves text. For a time or a pin it prints the result on standard error. A number is returned

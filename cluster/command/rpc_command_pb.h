@@ -3,10 +3,8 @@
  *
  *     static const struct rpc_command_action actions[] = {
  *         {"grant", "TTL", 1, 1, "/etcdserverpb.Lease/LeaseGrant", &schema_lease_grant_response,
- *          &kv__lease_grant_response__descriptor, grant_fill, grant_print},
- *         {0}};
- *     static const struct rpc_command_spec command = {"lease", help, options, actions};
- *     int cmd_lease(int argc, char **argv) { return rpc_command_run(&command, argc, argv); }
+ *          &kv__lease_grant_response__descriptor, grant_fill, grant_print}};
+ *     COMMAND(lease, .., help, options, RPC_COMMAND(actions));
  */
 #ifndef CLUSTER_COMMAND_RPC_COMMAND_PB_H
 #define CLUSTER_COMMAND_RPC_COMMAND_PB_H
@@ -15,18 +13,6 @@
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/flags.h"
 #include "cluster/api/gateway/json.h"
-
-/* Options that a command may have beside FLAGS; each lists its own. */
-enum {
-    RPC_OPTION_PREFIX = 256,
-    RPC_OPTION_FROM_KEY,
-    RPC_OPTION_KEYS,
-    RPC_OPTION_ONCE,
-    RPC_OPTION_DETAIL,
-    RPC_OPTION_NO_PASSWORD,
-    RPC_OPTION_NEW_PASSWORD,
-    RPC_OPTION_INTERACTIVE
-};
 
 struct rpc_command {
     struct flags flags;
@@ -53,13 +39,14 @@ struct rpc_command_action {
     int (*print)(struct rpc_command *command); /* in the simple form; returns a status of cmd.h */
 };
 
-struct rpc_command_spec {
-    const char *name, *help;
-    const struct option *options;
-    const struct rpc_command_action *actions;
-};
+/* The options that all of these commands have. */
+extern const struct option_row rpc_command_rows[];
 
-int rpc_command_run(const struct rpc_command_spec *spec, int argc, char **argv);
+/* The fields of a struct command from run on, for an array of struct rpc_command_action. */
+#define RPC_COMMAND(array)                                                                         \
+    rpc_command_run, CMD_DEFAULTS(struct rpc_command, .is_interactive = true), CMD_ACTIONS(array), \
+        .operands_max = INT_MAX
+int rpc_command_run(void *state, struct command_line *line);
 
 /* ---- for actions ---- */
 

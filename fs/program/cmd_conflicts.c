@@ -5,7 +5,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <getopt.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +12,6 @@
 
 #include "cluster/client/bounded.h"
 #include "cluster/client/client.h"
-#include "cluster/command/cmd.h"
 #include "cluster/command/cmd_print.h"
 #include "cluster/command/terminal.h"
 #include "fs/open/conflict_store.h"
@@ -39,10 +37,7 @@ static const char help[] =
     "  restore             save the content at its key, or as the file PATH, then drop the "
     "conflict\n"
     "  drop                delete conflicts\n"
-    "\n"
-    "  --force             restore even if the file was changed since, or if PATH exists\n"
-    "  --data DIR          the member: its data folder, or a folder of its mount\n"
-    "\n"
+    "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs conflicts\n"
     "  concordfs conflicts restore 2026-11-24T03:51:37Z-1-port\n"
@@ -50,12 +45,18 @@ static const char help[] =
     "\n"
     "Exit status: 0 done, 1 failed or refused, 2 usage, 3 no such conflict.\n";
 
-enum { OPTION_DATA = 256, OPTION_FORCE };
+struct choices {
+    const char *data;
+    bool force;
+};
 
-static const struct option options[] = {
-    {"data", required_argument, NULL, OPTION_DATA},
-    {"force", no_argument, NULL, OPTION_FORCE},
-    {"help", no_argument, NULL, 'h'},
+enum { LIST, RESTORE, DROP };
+static const char *const actions[] = {[LIST] = "list", [RESTORE] = "restore", [DROP] = "drop"};
+
+static const struct option_row options[] = {
+    {"force", 0, NULL, "restore even if the file was changed since, or if PATH exists",
+     OPTION_FLAG(struct choices, force)},
+    OPTION_DATA(struct choices, data, NULL),
     {0},
 };
 
@@ -292,27 +293,26 @@ static enum err_code restore(const struct place *place, bool force, const char *
 
 /* ---- the command line ---- */
 
-static int run(const char *data, bool force, int count, char **words)
+static int run(void *state, struct command_line *line)
 {
-    const char *action = count ? words[0] : "list";
-    bool lists = !strcmp(action, "list"), restores = !strcmp(action, "restore"),
-         drops = !strcmp(action, "drop");
-    if (!lists && !restores && !drops)
-        return cmd_usage("conflicts", "unknown action: \"%s\"", action);
-    if (force && !restores)
+    const struct choices *choices = state;
+    int action = line->action < 0 ? LIST : line->action, count = line->count;
+    char **words = line->words;
+    bool lists = action == LIST, restores = action == RESTORE, drops = action == DROP;
+    if (choices->force && !restores)
         return cmd_usage("conflicts", "--force goes with restore");
-    if (!lists && count < 2)
+    if (!lists && count < 1)
         return cmd_usage("conflicts", "NAME is missing");
-    if (count > (lists ? 1 : restores ? 3 : count))
+    if (count > (lists ? 0 : restores ? 2 : count))
         return cmd_usage("conflicts", "too many arguments");
     struct place place = {0};
     struct err err = {0};
-    enum err_code code = find_place(data, &place, &err);
+    enum err_code code = find_place(choices->data, &place, &err);
     if (code == ERR_OK && lists)
         code = list(&place, &err);
     else if (code == ERR_OK && restores)
-        code = restore(&place, force, words[1], count > 2 ? words[2] : NULL, &err);
-    for (int i = 1; drops && code == ERR_OK && i < count; i++)
+        code = restore(&place, choices->force, words[0], words[1], &err);
+    for (int i = 0; drops && code == ERR_OK && i < count; i++)
         code = drop(&place, words[i], &err);
     if (!lists && place.data)
         tell_mount(&place);
@@ -320,26 +320,7 @@ static int run(const char *data, bool force, int count, char **words)
     return code == ERR_OK ? cmd_finish("conflicts", CMD_OK) : cmd_fail("conflicts", code, &err);
 }
 
-int cmd_conflicts(int argc, char **argv)
-{
-    const char *data = NULL;
-    bool force = false;
-    int option;
-    optind = 0;
-    while ((option = getopt_long(argc, argv, ":h", options, NULL)) != -1) {
-        switch (option) {
-        case OPTION_DATA:
-            data = optarg;
-            break;
-        case OPTION_FORCE:
-            force = true;
-            break;
-        case 'h':
-            fputs(help, stdout);
-            return cmd_finish("conflicts", CMD_OK);
-        default:
-            return cmd_bad_option("conflicts", option, argv);
-        }
-    }
-    return run(data, force, argc - optind, argv + optind);
-}
+COMMAND(conflicts, CMD_GROUP_FILESYSTEM, "[list|restore|drop]",
+        "list, restore or drop content that could not be saved", help, options, run,
+        CMD_STATE(struct choices), CMD_ACTIONS(actions),
+        CMD_OPERANDS("CONFLICT CONFLICT,FILE", INT_MAX));

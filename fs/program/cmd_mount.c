@@ -200,21 +200,18 @@ static int start(struct mount_arguments *arguments)
                                                    .data_path = handover->data_name});
 }
 
-static int mount_with(int (*parse)(struct mount_arguments *ret, int argc, char **argv), int argc,
-                      char **argv)
+int cmd_mount_run(void *state, struct command_line *line)
 {
-    struct mount_arguments arguments;
+    struct mount_arguments *arguments = state;
     struct handover handover;
     struct err err;
+    int status = CMD_OK;
+    (void)line;
     enum err_code code = handover_take(&handover, &err);
-    int status = parse(&arguments, argc, argv);
-    arguments.handover = &handover;
-    if (arguments.directory)
-        status = code ? cmd_fail("mount", code, &err) : start(&arguments);
-    mount_options_release(&arguments.options);
+    arguments->handover = &handover;
+    if (arguments->directory)
+        status = code ? cmd_fail("mount", code, &err) : start(arguments);
+    mount_options_release(&arguments->options);
     handover_release(&handover);
     return status;
 }
-
-int cmd_mount(int argc, char **argv) { return mount_with(mount_arguments_parse, argc, argv); }
-int cmd_mount_helper(int argc, char **argv) { return mount_with(mount_arguments_parse_helper, argc, argv); }

@@ -4,10 +4,12 @@
 #ifndef FS_CMD_MOUNT_H
 #define FS_CMD_MOUNT_H
 
-int cmd_mount(int argc, char **argv);
-int cmd_mount_helper(int argc, char **argv);    /* as mount.concordfs */
-int cmd_umount(int argc, char **argv);
-int cmd_upgrade(int argc, char **argv);
-int cmd_conflicts(int argc, char **argv);
+#include "cluster/command/cmd.h"
+
+extern const struct command cmd_mount, cmd_umount, cmd_upgrade, cmd_conflicts;
+extern const struct command cmd_mount_helper;   /* as mount.concordfs */
+
+/* Runs both mount commands. state is a struct mount_arguments, which it releases. */
+int cmd_mount_run(void *state, struct command_line *line);
 
 #endif

@@ -1,7 +1,6 @@
 /* concordfs umount: unmounts, and waits for the daemon. */
 #include "fs/program/cmd_mount.h"
 
-#include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,7 +8,7 @@
 
 #include "cluster/client/bounded.h"
 #include "cluster/client/client.h"
-#include "cluster/command/cmd.h"
+#include "cluster/command/options.h"
 #include "cluster/platform/datadir.h"
 #include "fs/program/mountpoint.h"
 #include "fs/tree/fs.h"
@@ -47,38 +46,28 @@ static enum err_code detach_frozen(const char *directory, char **ret_text, struc
     return code;
 }
 
-static const struct option umount_options[] = {
-    {"lazy", no_argument, NULL, 'l'},
-    {"help", no_argument, NULL, 'h'},
-    {NULL, 0, NULL, 0},
+static const char help[] =
+    "usage: concordfs umount [-l] DIR\n\n"
+    "Unmounts DIR and waits until its member has stopped, for at most 10 seconds.\n\n" OPTIONS_HELP
+    "\n  concordfs umount ~/cfg\n";
+
+static const struct option_row options[] = {
+    {"lazy", 'l', NULL, "also unmount a filesystem that is in use", .take = option_take_flag},
+    {0},
 };
 
-int cmd_umount(int argc, char **argv)
+static int umount_main(void *state, struct command_line *line)
 {
-    bool lazy = false;
-    optind = 1;
-    for (int option; (option = getopt_long(argc, argv, "lh", umount_options, NULL)) != -1;) {
-        if (option == 'h') {
-            printf(
-                "usage: concordfs umount [-l] DIR\n\n"
-                "Unmounts DIR and waits until its member has stopped, for at most 10 seconds.\n\n"
-                "  -l, --lazy   also unmount a filesystem that is in use\n\n  concordfs umount "
-                "~/cfg\n");
-            return cmd_finish("umount", CMD_OK);
-        }
-        if (option != 'l')
-            return cmd_usage("umount", "unknown option");
-        lazy = true;
-    }
-    if (argc - optind != 1)
+    bool lazy = *(bool *)state;
+    if (line->count != 1)
         return cmd_usage("umount", "one DIR is needed");
     struct err err = {0};
-    enum err_code code = bounded_check_mount(argv[optind], &err);
-    char *data = code == ERR_OK ? data_of(argv[optind]) : NULL;
+    enum err_code code = bounded_check_mount(line->words[0], &err);
+    char *data = code == ERR_OK ? data_of(line->words[0]) : NULL;
     if (code == ERR_OK)
-        code = mountpoint_unmount(argv[optind], lazy, &err);
+        code = mountpoint_unmount(line->words[0], lazy, &err);
     else if (lazy)
-        code = bounded_call(detach_frozen, argv[optind], 0, NULL, &err);
+        code = bounded_call(detach_frozen, line->words[0], 0, NULL, &err);
     if (code == ERR_OK && data && !wait_until_free(data) && !lazy)
         fputs("concordfs umount: unmounted, but the member still runs. A bind mount or a container "
               "may hold the filesystem: "
@@ -87,3 +76,6 @@ int cmd_umount(int argc, char **argv)
     free(data);
     return code == ERR_OK ? CMD_OK : cmd_fail("umount", code, &err);
 }
+
+COMMAND(umount, CMD_GROUP_FILESYSTEM, "[-l] DIR", "unmount DIR and stop its member", help, options,
+        umount_main, CMD_STATE(bool), CMD_OPERANDS("DIR", INT_MAX));

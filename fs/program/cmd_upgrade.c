@@ -1,6 +1,5 @@
 /* concordfs upgrade: has a running mount go on with this program. */
 #include <fcntl.h>
-#include <getopt.h>
 #include <poll.h>
 #include <stdio.h>
 #include <linux/magic.h>
@@ -11,7 +10,7 @@
 #include <unistd.h>
 
 #include "cluster/client/client.h"
-#include "cluster/command/cmd.h"
+#include "cluster/command/options.h"
 #include "cluster/command/terminal.h"
 #include "cluster/platform/datadir.h"
 #include "config.h"
@@ -25,10 +24,14 @@ static const char help[] =
     "usage: concordfs upgrade [DIR]\n\n"
     "Replaces the daemon of a mount by this program. Open files, locks and watches stay; programs\n"
     "only see a pause. It waits up to 10 seconds for a moment without unsaved data. Otherwise it\n"
-    "names the processes that have some, and changes nothing.\n\n"
-    "  --data DIR   the same as DIR: a mount point or a data folder\n\n"
+    "names the processes that have some, and changes nothing.\n\n" OPTIONS_HELP "\n"
     "  concordfs upgrade /etc/app\n"
     "  /opt/concordfs-new/bin/concordfs upgrade ~/cfg\n";
+
+static const struct option_row options[] = {
+    {.help = "the same as DIR: a mount point or a data folder", .group = option_data_rows},
+    {0},
+};
 
 /* Refuses what would fail with a less helpful message. */
 static enum err_code check(struct client *client, const char *mountpoint, const char *program,
@@ -89,11 +92,13 @@ static enum err_code await_upgrade(struct client *client, const char *data, cons
     }
 }
 
-static int upgrade(const char *place)
+static int upgrade(void *state, struct command_line *line)
 {
+    const char *place = *(const char **)state;
     struct client client = {0};
     struct err err = {0};
     char *data = NULL, *mountpoint = NULL, *program = realpath("/proc/self/exe", NULL);
+    (void)line;
     if (!program)
         return cmd_fail_reading(
             "upgrade", err_set(&err, ERR_IO, "cannot find the file of this program"), &err);
@@ -121,22 +126,6 @@ static int upgrade(const char *place)
     return code ? cmd_fail_reading("upgrade", code, &err) : cmd_finish("upgrade", CMD_OK);
 }
 
-int cmd_upgrade(int argc, char **argv)
-{
-    static const struct option options[] = {
-        {"data", required_argument, NULL, 'd'}, {"help", no_argument, NULL, 'h'}, {0}};
-    const char *place = NULL;
-    optind = 0;
-    for (int option; (option = getopt_long(argc, argv, ":h", options, NULL)) != -1;) {
-        if (option == 'h') {
-            fputs(help, stdout);
-            return cmd_finish("upgrade", CMD_OK);
-        }
-        if (option != 'd')
-            return cmd_bad_option("upgrade", option, argv);
-        place = optarg;
-    }
-    if (argc - optind > (place ? 0 : 1))
-        return cmd_usage("upgrade", "too many arguments");
-    return upgrade(optind < argc ? argv[optind] : place);
-}
+COMMAND(upgrade, CMD_GROUP_FILESYSTEM, "[DIR]",
+        "replace the daemon of a mount while files are open", help, options, upgrade,
+        CMD_STATE(const char *), CMD_PLACE);

@@ -4,27 +4,16 @@
 #include <string.h>
 
 #include "cluster/command/cmd.h"
+#include "cluster/command/completion.h"
 #include "cluster/command/history/commands.h"
 #include "fs/program/cmd_mount.h"
 #include "fs/program/handover.h"
 #include "cluster/command/web/cmd_web.h"
 #include "proto/base/check.h"
 
-static const struct command commands[] = {
-    {CMD_GROUP_FILESYSTEM, "mount", "[-f] [-o OPTION,...] DIR",
-     "start a member and mount the cluster's files on DIR", cmd_mount},
-    {CMD_GROUP_FILESYSTEM, "umount", "[-l] DIR", "unmount DIR and stop its member", cmd_umount},
-    {CMD_GROUP_FILESYSTEM, "upgrade", "[DIR]", "replace the daemon of a mount while files are open",
-     cmd_upgrade},
-    {CMD_GROUP_FILESYSTEM, "conflicts", "[list|restore|drop]",
-     "list, restore or drop content that could not be saved", cmd_conflicts},
-    {CMD_GROUP_MONITORING, "web", "[DIR]",
-     "serve a page with the cluster, its hosts and its history", cmd_web},
-#define ROW(group, name, function, arguments, help) {group, name, arguments, help, function},
-    HISTORY_COMMANDS(ROW) CLUSTER_COMMANDS(ROW)
-#undef ROW
-        {0},
-};
+static const struct command *const commands[] = {&cmd_mount,       &cmd_umount, &cmd_upgrade,
+                                                 &cmd_conflicts,   &cmd_web,    HISTORY_COMMANDS,
+                                                 CLUSTER_COMMANDS, NULL};
 
 static int print_help(void)
 {
@@ -41,12 +30,14 @@ int main(int argc, char **argv)
     handover_note_arguments(argv);
     const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;
     if (argc > 0 && strcmp(slash ? slash + 1 : argv[0], "mount.concordfs") == 0)
-        return cmd_mount_helper(argc, argv);
+        return cmd_execute(&cmd_mount_helper, argc, argv);
     if (argc < 2 || !strcmp(argv[1], "--help") || !strcmp(argv[1], "-h") || !strcmp(argv[1], "help"))
         return argc < 2 ? (print_help(), CMD_USAGE) : print_help();
     if (!strcmp(argv[1], "--version") || !strcmp(argv[1], "version")) {
         printf("concordfs %s\n", PACKAGE_VERSION);
         return cmd_finish("version", CMD_OK);
     }
+    if (!strcmp(argv[1], COMPLETION_WORD))
+        return completion_print(commands, argc - 2, argv + 2);
     return cmd_run(commands, argc - 1, argv + 1);
 }

@@ -1,79 +1,92 @@
 #include "fs/program/mount_arguments.h"
 
-#include <getopt.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "cluster/command/daemon.h"
+#include "fs/program/cmd_mount.h"
 #include "proto/base/check.h"
 
-static void mount_help(void)
+static const char help[] =
+    "usage: concordfs mount [-f] [-o OPTION,...] [--data DATA] [OPTION..] DIR\n\n"
+    "Mounts the files of the cluster on DIR. With a new data folder it creates a cluster of one\n"
+    "member, unless --cluster or --join is given. With the invitation of a host, or with "
+    "--endpoints,\n"
+    "it makes a client mount instead: a read-only local copy of one prefix, which is no "
+    "member.\n\n" OPTIONS_HELP "\n"
+    "  concordfs mount ~/cfg\n"
+    "  concordfs mount -o prefix=/app/ --data /srv/concordfs /etc/app\n"
+    "  concordfs mount --join web.inv --on-change 'nginx -t && nginx -s reload' /etc/nginx/conf.d\n"
+    "  concordfs mount --endpoints 10.0.0.1:2379 -o prefix=/app/ /etc/app\n"
+    "  ssh a concordfs member invite | concordfs mount --join - ~/cfg\n";
+
+static int take_list(const struct option_use *use)
 {
-    printf("usage: concordfs mount [-f] [-o OPTION,...] [--data DATA] [OPTION..] DIR\n\n"
-           "Mounts the files of the cluster on DIR. With a new data folder it creates a cluster of "
-           "one\n"
-           "member, unless --cluster or --join is given. With the invitation of a host, or with "
-           "--endpoints,\n"
-           "it makes a client mount instead: a read-only local copy of one prefix, which is no "
-           "member.\n\n"
-           "  -f, --foreground   stay in the foreground, write messages to standard error\n"
-           "  -o OPTION,...      prefix=KEY/ timeo=5s reads=strict|lease|local\n"
-           "                     locks=cluster|local\n"
-           "                     ro uid=N gid=N fmask=022 dmask=022 max_file_size=1M allow_other\n"
-           "                     noallow_other noexec sync inotify=on|off fence=file|mount\n"
-           "                     restart=on|off restart_limit=3 data=DATA name=NAME\n"
-           "                     listen=H:P advertise=H:P join=H:P learner listen_client=H:P\n"
-           "                     advertise_client=URL listen_metrics=H:P watch_progress=TIME\n"
-           "                     listen_hosts=H:P advertise_hosts=H:P\n"
-           "                     cert=FILE key=FILE client_ca=FILE\n"
-           "                     peer_cert=FILE peer_key=FILE peer_ca=FILE\n"
-           "                     on_change=COMMAND on_change_timeout=TIME endpoints=LIST\n"
-           "                     cacert=FILE login=NAME password_file=FILE\n"
-           "  -d, --data DATA    data folder; each client mount has a default of its own\n"
-           "      --on-change COMMAND      run it with sh after files have changed\n"
-           "      --on-change-timeout TIME kill it after this time; default: 60s\n"
-           "Client mounts, which also take --name, and for etcd --cert and --key:\n"
-           "      --join FILE        mount with an invitation (concordfs host invite); -: standard "
-           "input.\n"
-           "                         Later starts do not need it\n"
-           "      --endpoints LIST   mount -o prefix= of a plain etcd at HOST:PORT,...\n"
-           "      --cacert F         verify etcd with this authority\n"
-           "      --user NAME --password-file F  log in to etcd; without the file, set "
-           "CONCORDFS_PASSWORD\n"
-           "Members:\n" DAEMON_OPTIONS_HELP "\n"
-           "  concordfs mount ~/cfg\n"
-           "  concordfs mount -o prefix=/app/ --data /srv/concordfs /etc/app\n"
-           "  concordfs mount --join web.inv --on-change 'nginx -t && nginx -s reload' "
-           "/etc/nginx/conf.d\n"
-           "  concordfs mount --endpoints 10.0.0.1:2379 -o prefix=/app/ /etc/app\n"
-           "  ssh a concordfs member invite | concordfs mount --join - ~/cfg\n");
+    struct err err;
+    enum err_code code = mount_options_parse(use->field, use->value, &err);
+    return code ? cmd_usage("mount", "%s", err.text) : CMD_OK;
 }
 
-/* These are other spellings of options of -o, which allow commas. */
-enum {
-    OPTION_ON_CHANGE = 256,
-    OPTION_ON_CHANGE_TIMEOUT,
-    OPTION_ENDPOINTS,
-    OPTION_CACERT,
-    OPTION_USER,
-    OPTION_PASSWORD_FILE,
-    OPTION_END
-};
-static const char *const option_names[OPTION_END - OPTION_ON_CHANGE] = {
-    "on_change", "on_change_timeout", "endpoints", "cacert", "login", "password_file"};
+static int take_change_timeout(const struct option_use *use)
+{
+    struct err err;
+    enum err_code code = mount_options_set(use->field, "on_change_timeout", use->value, &err);
+    return code ? cmd_usage("mount", "%s", err.text) : CMD_OK;
+}
 
-static const struct option long_options[] = {
-    {"foreground", no_argument, NULL, 'f'},
-    {"data", required_argument, NULL, 'd'},
-    {"help", no_argument, NULL, 'h'},
-    {"on-change", required_argument, NULL, OPTION_ON_CHANGE},
-    {"on-change-timeout", required_argument, NULL, OPTION_ON_CHANGE_TIMEOUT},
-    {"endpoints", required_argument, NULL, OPTION_ENDPOINTS},
-    {"cacert", required_argument, NULL, OPTION_CACERT},
-    {"user", required_argument, NULL, OPTION_USER},
-    {"password-file", required_argument, NULL, OPTION_PASSWORD_FILE},
-    DAEMON_LONG_OPTIONS,
-    {NULL, 0, NULL, 0},
+static const struct option_row mount_rows[] = {
+    {"foreground", 'f', NULL, "stay in the foreground, write messages to standard error",
+     OPTION_FLAG(struct mount_arguments, foreground)},
+    {NULL, 'o', "OPTION,...",
+     "prefix=KEY/ timeo=5s reads=strict|lease|local locks=cluster|local ro uid=N gid=N fmask=022 "
+     "dmask=022 max_file_size=1M allow_other noallow_other noexec sync inotify=on|off "
+     "fence=file|mount restart=on|off restart_limit=3 data=DATA name=NAME listen=H:P advertise=H:P "
+     "join=H:P learner listen_client=H:P advertise_client=URL listen_metrics=H:P "
+     "watch_progress=TIME listen_hosts=H:P advertise_hosts=H:P cert=FILE key=FILE client_ca=FILE "
+     "peer_cert=FILE peer_key=FILE peer_ca=FILE on_change=COMMAND on_change_timeout=TIME "
+     "endpoints=LIST cacert=FILE login=NAME password_file=FILE",
+     OPTION_CALL(struct mount_arguments, options, take_list), .list_choices = mount_options_list},
+    {"data", 'd', "DATA", "data folder; each client mount has a default of its own",
+     OPTION_TEXT(struct mount_arguments, options.data_path)},
+    {"on-change", 0, "COMMAND", "run it with sh after files have changed",
+     OPTION_TEXT(struct mount_arguments, options.on_change)},
+    {"on-change-timeout", 0, "TIME", "kill it after this time; default: 60s",
+     OPTION_CALL(struct mount_arguments, options, take_change_timeout)},
+    {.help = "Client mounts, which also take --name, and for etcd --cert and --key:\n"
+             "  --join FILE                mount with an invitation (concordfs host invite); -: "
+             "standard input.\n"
+             "                             Later starts do not need it"},
+    {"endpoints", 0, "LIST", "mount -o prefix= of a plain etcd at HOST:PORT,...",
+     OPTION_TEXT(struct mount_arguments, options.endpoints)},
+    {"cacert", 0, "FILE", "verify etcd with this authority",
+     OPTION_TEXT(struct mount_arguments, options.authority)},
+    {"user", 0, "NAME", "log in to etcd", OPTION_TEXT(struct mount_arguments, options.login)},
+    {"password-file", 0, "FILE", "has the password; without the file, set CONCORDFS_PASSWORD",
+     OPTION_TEXT(struct mount_arguments, options.password_file)},
+    {.help = "Members:"},
+    DAEMON_OPTIONS(struct mount_arguments, start),
+    {0},
+};
+
+struct helper {
+    struct mount_arguments arguments; /* first, for cmd_mount_run */
+    const char *text;
+    bool is_fake, is_verbose;
+};
+
+static const char helper_help[] =
+    "usage: mount.concordfs SOURCE DIR [-sfnv] [-o OPTION,...] [-t TYPE]\n\n"
+    "The helper of mount(8). SOURCE has no meaning.\n\n" OPTIONS_HELP;
+
+static const struct option_row helper_rows[] = {
+    {NULL, 'o', "OPTION,...", "see \"concordfs mount --help\"", OPTION_TEXT(struct helper, text)},
+    {NULL, 's', NULL, "ignore unknown mount options",
+     OPTION_FLAG(struct helper, arguments.options.is_sloppy)},
+    {NULL, 'f', NULL, "only check the options", OPTION_FLAG(struct helper, is_fake)},
+    {NULL, 'v', NULL, "print what is mounted", OPTION_FLAG(struct helper, is_verbose)},
+    {NULL, 'n', OPTION_IGNORED},
+    {NULL, 't', "TYPE", OPTION_IGNORED},
+    {0},
 };
 
 /* What -o said of the member; an option of its own goes before it. */
@@ -151,79 +164,47 @@ static int complete(struct mount_arguments *arguments, const char *directory)
     return CMD_OK;
 }
 
-static void init(struct mount_arguments *arguments)
+static int take_directory(void *state, const struct command_line *line)
 {
-    *arguments = (struct mount_arguments){0};
-    mount_options_init(&arguments->options, getuid(), getgid(), geteuid() == 0);
+    return line->count == 1 ? complete(state, line->words[0])
+                            : cmd_usage("mount", "one DIR is needed");
 }
 
-int mount_arguments_parse(struct mount_arguments *ret, int argc, char **argv)
+static int take_helper_operands(void *state, const struct command_line *line)
 {
+    struct helper *helper = state;
     struct err err;
-    enum err_code code = ERR_OK;
-    int option;
-    init(ret);
-    optind = 1;
-    while (!code && (option = getopt_long(argc, argv, "fo:d:h", long_options, NULL)) != -1) {
-        if (option == 'h') {
-            mount_help();
-            return cmd_finish("mount", CMD_OK);
-        }
-        if (option == 'f')
-            ret->foreground = true;
-        else if (option == 'd')
-            ret->options.data_path = optarg;
-        else if (option == 'o')
-            code = mount_options_parse(&ret->options, optarg, &err);
-        else if (option >= OPTION_ON_CHANGE && option < OPTION_END)
-            code = mount_options_set(&ret->options, option_names[option - OPTION_ON_CHANGE], optarg,
-                                     &err);
-        else if (!daemon_take_option(option, optarg, &ret->start))
-            return cmd_usage("mount", "unknown or incomplete option");
-    }
-    if (code)
-        return cmd_usage("mount", "%s", err.text);
-    if (argc - optind != 1)
-        return cmd_usage("mount", "one DIR is needed");
-    return complete(ret, argv[optind]);
-}
-
-/* SOURCE DIR [-sfnv] [-o OPTIONS] [-t TYPE]. SOURCE has no meaning. */
-int mount_arguments_parse_helper(struct mount_arguments *ret, int argc, char **argv)
-{
-    struct err err;
-    const char *text = "";
-    bool is_fake = false, is_verbose = false;
-    init(ret);
-    ret->is_helper = true;
-    for (int option; (option = getopt(argc, argv, ":sfnvo:t:")) != -1;) {
-        switch (option) {
-        case 's':
-            ret->options.is_sloppy = true;
-            break;
-        case 'f':
-            is_fake = true;
-            break;
-        case 'v':
-            is_verbose = true;
-            break;
-        case 'o':
-            text = optarg;
-            break;
-        case 'n':
-        case 't':
-            break;
-        default:
-            return cmd_bad_option("mount", option, argv);
-        }
-    }
-    if (argc - optind != 2)
+    if (line->count != 2)
         return cmd_usage("mount", "SOURCE and DIR are needed");
-    if (mount_options_parse(&ret->options, text, &err) != ERR_OK)
+    if (mount_options_parse(&helper->arguments.options, helper->text, &err) != ERR_OK)
         return cmd_usage("mount", "%s", err.text);
-    const char *directory = argv[optind + 1];
-    if (is_verbose)
-        fprintf(stderr, "concordfs: %s \"%s\" with %s\n", is_fake ? "would mount" : "mounting",
-                directory, text);
-    return is_fake ? CMD_OK : complete(ret, directory);
+    if (helper->is_verbose)
+        fprintf(stderr, "concordfs: %s \"%s\" with %s\n",
+                helper->is_fake ? "would mount" : "mounting", line->words[1], helper->text);
+    return helper->is_fake ? CMD_OK : complete(&helper->arguments, line->words[1]);
 }
+
+static int parse(void *state, struct command_line *line, int argc, char **argv)
+{
+    struct mount_arguments *arguments = state;
+    mount_options_init(&arguments->options, getuid(), getgid(), geteuid() == 0);
+    int status = options_parse(state, line, argc, argv);
+    if (status == CMD_OK)
+        status = (arguments->is_helper ? take_helper_operands : take_directory)(state, line);
+    if (status != CMD_OK)
+        mount_options_release(&arguments->options);
+    return status;
+}
+
+COMMAND(mount, CMD_GROUP_FILESYSTEM, "[-f] [-o OPTION,...] DIR",
+        "start a member and mount the cluster's files on DIR", help, mount_rows, cmd_mount_run,
+        CMD_STATE(struct mount_arguments), CMD_OPERANDS("DIR", INT_MAX), .parse = parse);
+
+const struct command cmd_mount_helper = {
+    "mount",
+    .help = helper_help,
+    helper_rows,
+    cmd_mount_run,
+    CMD_DEFAULTS(struct helper, .arguments.is_helper = true, .text = ""),
+    .operands_max = INT_MAX,
+    .parse = parse};

@@ -9,16 +9,11 @@
 struct mount_arguments {
     struct mount_options options;
     struct start_options start; /* with those that -o gives */
-    const char *directory;      /* NULL: there is nothing to mount; exit with the status */
+    const char *directory;      /* NULL: there is nothing to mount */
     bool foreground;
     bool is_helper;
     struct handover *handover; /* set by the caller */
 };
-
-/* Both return an exit status, and have printed an error or the help. The texts of ret are borrowed
- * from argv and ret->options, which the caller releases. */
-int mount_arguments_parse(struct mount_arguments *ret, int argc, char **argv);
-int mount_arguments_parse_helper(struct mount_arguments *ret, int argc, char **argv);
 
 /* Returns the name of a given option that only a member has, or NULL. */
 const char *mount_arguments_member_option(const struct mount_arguments *arguments);

@@ -6,6 +6,7 @@
 
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
+#include "proto/base/suggestion.h"
 #include "proto/base/units.h"
 
 enum kind { FLAG, SWITCH, TEXT, NUMBER, OCTAL, DURATION, SIZE, CHOICE, PASSED_OVER };
@@ -218,6 +219,26 @@ enum err_code mount_options_set(struct mount_options *options, const char *name,
     return take_option(options, option, value, err);
 }
 
+void mount_options_list(struct buf *to)
+{
+    for (const struct option *option = options_table; option < options_table + ARRAY_COUNT(options_table); option++) {
+        const char *word = option->kind == SWITCH ? "on|off" : option->words ? option->words : "";
+        while (option->kind != PASSED_OVER && word) {
+            size_t size = strcspn(word, "|");
+            buf_append_format(to, "%s%s%.*s ", option->name, option->kind == FLAG ? "" : "=", (int)size, word);
+            word = word[size] ? word + size + 1 : NULL;
+        }
+    }
+}
+
+static enum err_code refuse_word(const char *word, size_t name_size, struct err *err)
+{
+    struct suggestion suggestion = {.typed = bytes_of(word, name_size)};
+    for (size_t i = 0; i < ARRAY_COUNT(options_table); i++)
+        suggestion_consider(&suggestion, options_table[i].name);
+    return err_set(err, ERR_INVALID, "unknown mount option: \"%s\"%s", word, suggestion_text(&suggestion));
+}
+
 static enum err_code take_word(struct mount_options *options, char *word, struct err *err)
 {
     word += strspn(word, " \t");
@@ -229,7 +250,7 @@ static enum err_code take_word(struct mount_options *options, char *word, struct
     if (!option && options->is_sloppy)
         return ERR_OK;
     if (!option)
-        return err_set(err, ERR_INVALID, "unknown mount option: \"%s\"", word);
+        return refuse_word(word, size, err);
     return take_option(options, option, equals ? equals + 1 : NULL, err);
 }
 

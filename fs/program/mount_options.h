@@ -38,6 +38,8 @@ enum err_code mount_options_parse(struct mount_options *options, const char *tex
 /* Sets one option. value may have commas, and is borrowed. INVALID. */
 enum err_code mount_options_set(struct mount_options *options, const char *name, const char *value,
                                 struct err *err) MUST_USE;
+/* Appends each option and a space, for completion: "ro", "timeo=", "reads=local". */
+void mount_options_list(struct buf *to);
 void mount_options_release(struct mount_options *options);
 
 #endif

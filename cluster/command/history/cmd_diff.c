@@ -13,23 +13,13 @@ static const char help[] =
     "\"patch -p1\". B defaults to now, and PATH to the working directory. Lines that begin with "
     "\"#\"\n"
     "name what a patch cannot express: folders, owners, extended attributes and binary files.\n"
-    "\n"
-    "  --exit-code         exit with 1 if there are differences\n" INVOCATION_COLOR_HELP
-        INVOCATION_HELP "\n" REVISION_ARGUMENT_HELP "\n"
+    "\n" OPTIONS_HELP "\n" REVISION_ARGUMENT_HELP "\n"
     "Examples:\n"
     "  concordfs diff 15m\n"
     "  concordfs diff yesterday today app.conf\n"
     "  concordfs diff before-upgrade -- nginx\n"
     "\n"
     "Exit status: 0 compared, 1 failed, 2 usage, 3 PATH exists in neither revision.\n";
-
-enum { OPTION_EXIT_CODE = INVOCATION_OPTIONS_END };
-
-static const struct option options[] = {
-    {"exit-code", no_argument, NULL, OPTION_EXIT_CODE},
-    INVOCATION_OPTIONS,
-    {0},
-};
 
 struct diff_command {
     struct invocation invocation;
@@ -39,12 +29,12 @@ struct diff_command {
     size_t printed_count;
 };
 
-static int take_option(void *context, int option)
-{
-    struct diff_command *command = context;
-    command->wants_exit_code |= option == OPTION_EXIT_CODE;
-    return CMD_OK;
-}
+static const struct option_row options[] = {
+    {"exit-code", 0, NULL, "exit with 1 if there are differences",
+     OPTION_FLAG(struct diff_command, wants_exit_code)},
+    INVOCATION_OPTIONS(struct diff_command),
+    {0},
+};
 
 static enum err_code print_page(struct diff_command *command, const struct change_list *page,
                                 struct err *err)
@@ -133,12 +123,13 @@ static int run(struct diff_command *command)
     return command->wants_exit_code && command->printed_count ? CMD_FAILED : CMD_OK;
 }
 
-int cmd_diff(int argc, char **argv)
+static int diff_main(void *state, struct command_line *line)
 {
-    struct diff_command command = {0};
-    struct invocation_syntax syntax = {"diff", help, ":h", options, take_option, &command};
-    int status = invocation_parse(&command.invocation, &syntax, argc, argv);
-    if (status == CMD_OK && !command.invocation.has_helped)
-        status = run(&command);
-    return invocation_finish(&command.invocation, status);
+    struct diff_command *command = state;
+    (void)line;
+    return invocation_finish(&command->invocation, run(command));
 }
+
+COMMAND(diff, CMD_GROUP_HISTORY, "A [B] [PATH]", "compare two revisions, times or pins", help,
+        options, diff_main, CMD_STATE(struct diff_command),
+        CMD_OPERANDS("WHEN WHEN,PATH PATH", INT_MAX), .parse = invocation_parse);

@@ -14,31 +14,13 @@ static const char help[] =
     "Lists the changes of a file or folder, newest first: revision, time, user, host, program and\n"
     "paths. PATH may have been deleted; the default is the working directory. The log follows\n"
     "renames, and shows an editor's save by rename as a change of the file.\n"
-    "\n"
-    "  -p, --patch         also print the diff of each change\n"
-    "  -n, --max-count N   at most N revisions\n"
-    "  --since WHEN        only changes after this revision\n"
-    "  --until WHEN        only changes up to this revision\n"
-    "  --deleted           only deletions\n" INVOCATION_COLOR_HELP INVOCATION_HELP
-    "\n" REVISION_ARGUMENT_HELP "\n"
+    "\n" OPTIONS_HELP "\n" REVISION_ARGUMENT_HELP "\n"
     "Examples:\n"
     "  concordfs log -p app.conf\n"
     "  concordfs log --since yesterday ~/cfg\n"
     "  concordfs log --deleted -n 5\n"
     "\n"
     "Exit status: 0 listed, 1 failed, 2 usage, 3 PATH is not in the history.\n";
-
-enum { OPTION_SINCE = INVOCATION_OPTIONS_END, OPTION_UNTIL, OPTION_DELETED };
-
-static const struct option options[] = {
-    {"patch", no_argument, NULL, 'p'},
-    {"max-count", required_argument, NULL, 'n'},
-    {"since", required_argument, NULL, OPTION_SINCE},
-    {"until", required_argument, NULL, OPTION_UNTIL},
-    {"deleted", no_argument, NULL, OPTION_DELETED},
-    INVOCATION_OPTIONS,
-    {0},
-};
 
 struct log_command {
     struct invocation invocation;
@@ -48,23 +30,19 @@ struct log_command {
     long long found_count, printed_count;
 };
 
-static int take_option(void *context, int option)
-{
-    struct log_command *command = context;
-    command->wants_patch |= option == 'p';
-    command->wants_deleted |= option == OPTION_DELETED;
-    if (option == 'n' && cmd_parse_number(optarg, 0, INT64_MAX, &command->limit) != ERR_OK)
-        return cmd_usage("log", "-n is not a number: \"%s\"", optarg);
-    if (option == OPTION_SINCE) {
-        command->since = optarg;
-        return revision_argument_check("log", "--since", optarg, 0);
-    }
-    if (option == OPTION_UNTIL) {
-        command->until = optarg;
-        return revision_argument_check("log", "--until", optarg, 1);
-    }
-    return CMD_OK;
-}
+static const struct option_row options[] = {
+    {"patch", 'p', NULL, "also print the diff of each change",
+     OPTION_FLAG(struct log_command, wants_patch)},
+    {"max-count", 'n', "N", "at most N revisions",
+     OPTION_NUMBER(struct log_command, limit, 0, INT64_MAX)},
+    {"since", 0, "WHEN", "only changes after this revision",
+     OPTION_REVISION(struct log_command, since, 0)},
+    {"until", 0, "WHEN", "only changes up to this revision",
+     OPTION_REVISION(struct log_command, until, 1)},
+    {"deleted", 0, NULL, "only deletions", OPTION_FLAG(struct log_command, wants_deleted)},
+    INVOCATION_OPTIONS(struct log_command),
+    {0},
+};
 
 /* ---- one entry ---- */
 
@@ -257,12 +235,13 @@ static int run(struct log_command *command)
     return code == ERR_OK ? CMD_OK : invocation_fail(invocation, code, &err);
 }
 
-int cmd_log(int argc, char **argv)
+static int log_main(void *state, struct command_line *line)
 {
-    struct log_command command = {.limit = INT64_MAX};
-    struct invocation_syntax syntax = {"log", help, ":hpn:", options, take_option, &command};
-    int status = invocation_parse(&command.invocation, &syntax, argc, argv);
-    if (status == CMD_OK && !command.invocation.has_helped)
-        status = run(&command);
-    return invocation_finish(&command.invocation, status);
+    struct log_command *command = state;
+    (void)line;
+    return invocation_finish(&command->invocation, run(command));
 }
+
+COMMAND(log, CMD_GROUP_HISTORY, "[-p] [PATH]", "list who changed a file or folder, and when", help,
+        options, log_main, CMD_DEFAULTS(struct log_command, .limit = INT64_MAX),
+        CMD_OPERANDS("PATH", INT_MAX), .parse = invocation_parse);

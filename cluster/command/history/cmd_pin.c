@@ -15,10 +15,7 @@ static const char help[] =
     "Keeps the folder PATH as it was at the revision WHEN, even after that revision is compacted.\n"
     "The pin is the directory PATH/.snapshot/NAME, and commands accept NAME as a revision. WHEN\n"
     "defaults to now, and PATH to the working directory.\n"
-    "\n"
-    "  -l, --list          list the pins at and below PATH: name, folder, revision and its time,\n"
-    "                      separated by tabs\n"
-    "  -d, --delete        release a pin\n" INVOCATION_HELP "\n" REVISION_ARGUMENT_HELP "\n"
+    "\n" OPTIONS_HELP "\n" REVISION_ARGUMENT_HELP "\n"
     "Examples:\n"
     "  concordfs pin before-upgrade\n"
     "  concordfs pin last-good \"yesterday 09:00\" /etc/app\n"
@@ -26,25 +23,23 @@ static const char help[] =
     "\n"
     "Exit status: 0 done, 1 failed, 2 usage, 3 no such folder or pin.\n";
 
-static const struct option options[] = {
-    {"list", no_argument, NULL, 'l'},
-    {"delete", no_argument, NULL, 'd'},
-    INVOCATION_OPTIONS,
-    {0},
-};
-
 struct pin_command {
     struct invocation invocation;
     bool lists, deletes;
 };
 
-static int take_option(void *context, int option)
-{
-    struct pin_command *command = context;
-    command->lists |= option == 'l';
-    command->deletes |= option == 'd';
-    return CMD_OK;
-}
+static const struct option_row options[] = {
+    {"list", 'l', NULL,
+     "list the pins at and below PATH: name, folder, revision and its time, separated by tabs",
+     OPTION_FLAG(struct pin_command, lists), .operands = "PATH"},
+    {"delete", 'd', NULL, "release a pin", OPTION_FLAG(struct pin_command, deletes),
+     .operands = "PIN PATH"},
+    {OPTION_JSON(struct pin_command, invocation.is_json)},
+    {"data", 0, "DIR", INVOCATION_DATA_HELP, OPTION_TEXT(struct pin_command, invocation.data)},
+    {OPTION_GROUP(struct pin_command, invocation, struct invocation, invocation_color_rows),
+     .is_hidden = true},
+    {0},
+};
 
 /* ---- output ---- */
 
@@ -214,12 +209,13 @@ static int run(struct pin_command *command)
     return command->deletes ? delete_pin(invocation) : create_pin(invocation);
 }
 
-int cmd_pin(int argc, char **argv)
+static int pin_main(void *state, struct command_line *line)
 {
-    struct pin_command command = {0};
-    struct invocation_syntax syntax = {"pin", help, ":hld", options, take_option, &command};
-    int status = invocation_parse(&command.invocation, &syntax, argc, argv);
-    if (status == CMD_OK && !command.invocation.has_helped)
-        status = run(&command);
-    return invocation_finish(&command.invocation, status);
+    struct pin_command *command = state;
+    (void)line;
+    return invocation_finish(&command->invocation, run(command));
 }
+
+COMMAND(pin, CMD_GROUP_HISTORY, "NAME [WHEN] [PATH]", "keep a state of a folder beyond the history",
+        help, options, pin_main, CMD_STATE(struct pin_command),
+        CMD_OPERANDS("NAME WHEN,PATH PATH", INT_MAX), .parse = invocation_parse);

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "cluster/command/child.h"
-#include "cluster/command/flags.h"
 #include "cluster/platform/path.h"
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/output.h"
@@ -24,60 +23,17 @@ static const char help[] =
     "Makes the folder DIR of a mount equal to the local folder SOURCE, in one revision. It\n"
     "compares content, type and execute bit, and sends only what differs. Existing files keep\n"
     "their owner and other permissions; new ones get the owner of DIR and their mode in SOURCE.\n"
-    "\n"
-    "  -n, --dry-run       only print the diff\n"
-    "  -m, --message TEXT  store TEXT for \"concordfs log\"\n"
-    "  --check COMMAND     publish only if this shell command succeeds\n"
-    "  --exclude PATTERN   neither send nor delete such paths; .git is always excluded, unless a\n"
-    "                      PATTERN is empty\n"
-    "  --preserve          also copy modes, owners, times of files, ACLs and extended attributes\n"
-    "  --force             publish even if SOURCE has no files, a file is locked, or the quota\n"
-    "                      has no space to undo\n"
-    "  --wait              wait until the hosts have applied the change, as \"concordfs wait\"\n"
-    "  --rollback          wait, and restore the previous state if a host's command fails\n"
-    "  --timeout TIME      wait at most so long (default: 2m; 0: no limit)\n"
-    "  --group NAME        wait only for the hosts of this group\n"
-    "  --ignore-absent     do not wait for hosts that were offline before\n" INVOCATION_COLOR_HELP
-        INVOCATION_HELP "\n"
+    "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs publish --dry-run ./conf.d /cfg/nginx\n"
     "  concordfs publish ./conf.d /cfg/nginx --wait --rollback -m \"$(git log -1 --format=%s)\"\n"
     "\n"
     "Exit status: 0 done, 1 failed, superseded or rolled back, 2 usage.\n";
 
-enum {
-    OPTION_CHECK = INVOCATION_OPTIONS_END,
-    OPTION_EXCLUDE,
-    OPTION_PRESERVE,
-    OPTION_FORCE,
-    OPTION_WAIT,
-    OPTION_ROLLBACK,
-    OPTION_TIMEOUT,
-    OPTION_GROUP,
-    OPTION_IGNORE_ABSENT,
-};
-
-static const struct option options[] = {
-    {"dry-run", no_argument, NULL, 'n'},
-    {"message", required_argument, NULL, 'm'},
-    {"check", required_argument, NULL, OPTION_CHECK},
-    {"exclude", required_argument, NULL, OPTION_EXCLUDE},
-    {"preserve", no_argument, NULL, OPTION_PRESERVE},
-    {"force", no_argument, NULL, OPTION_FORCE},
-    {"wait", no_argument, NULL, OPTION_WAIT},
-    {"rollback", no_argument, NULL, OPTION_ROLLBACK},
-    {"timeout", required_argument, NULL, OPTION_TIMEOUT},
-    {"group", required_argument, NULL, OPTION_GROUP},
-    {"ignore-absent", no_argument, NULL, OPTION_IGNORE_ABSENT},
-    INVOCATION_OPTIONS,
-    {0},
-};
-
 struct publish_command {
     struct invocation invocation;
     bool is_dry_run, is_forced, waits;
-    const char *check;
-    struct bytes message;
+    const char *check, *message;
     struct exclusions exclusions;
     struct publish_wait wait;
 
@@ -89,38 +45,54 @@ struct publish_command {
 
 /* ---- options ---- */
 
-static int take_timeout(struct publish_command *command)
+static int take_check(const struct option_use *use)
 {
-    struct flags flags;
-    int timeout_ms = 0;
-    flags_init(&flags, "publish");
-    int status = flags_take_time(&flags, "--timeout", optarg, &timeout_ms);
-    flags_release(&flags);
-    command->wait.options.timeout_ms = timeout_ms ? timeout_ms : -1;
-    return status;
+    if (*(const char **)use->field)
+        return cmd_usage("publish", "--check is given twice; join the commands with &&");
+    return option_take_text(use);
 }
 
-static int take_option(void *context, int option)
+static int take_exclusion(const struct option_use *use)
 {
-    struct publish_command *command = context;
-    struct exclusions *exclusions = &command->exclusions;
-    command->is_dry_run |= option == 'n';
-    command->is_forced |= option == OPTION_FORCE;
-    command->plan.preserves |= option == OPTION_PRESERVE;
-    command->waits |= option == OPTION_WAIT || option == OPTION_ROLLBACK;
-    command->wait.rolls_back |= option == OPTION_ROLLBACK;
-    command->wait.options.ignores_absent |= option == OPTION_IGNORE_ABSENT;
-    if (option == OPTION_CHECK && command->check)
-        return cmd_usage("publish", "--check is given twice; join the commands with &&");
-    if (option == OPTION_CHECK)
-        command->check = optarg;
-    else if (option == 'm')
-        command->message = bytes_of_text(optarg);
-    else if (option == OPTION_GROUP)
-        command->wait.options.group = optarg;
-    else if (option == OPTION_EXCLUDE)
-        exclusions->patterns[optarg[0] ? exclusions->count++ : 0] = optarg;
-    return option == OPTION_TIMEOUT ? take_timeout(command) : CMD_OK;
+    struct exclusions *exclusions = use->field;
+    exclusions->patterns[use->value[0] ? exclusions->count++ : 0] = use->value;
+    return CMD_OK;
+}
+
+static const struct option_row options[] = {
+    {"dry-run", 'n', NULL, "only print the diff", OPTION_FLAG(struct publish_command, is_dry_run)},
+    {"message", 'm', "TEXT", "store TEXT for \"concordfs log\"",
+     OPTION_TEXT(struct publish_command, message)},
+    {"check", 0, "COMMAND", "publish only if this shell command succeeds",
+     OPTION_CALL(struct publish_command, check, take_check)},
+    {"exclude", 0, "PATTERN",
+     "neither send nor delete such paths; .git is always excluded, unless a PATTERN is empty",
+     OPTION_CALL(struct publish_command, exclusions, take_exclusion)},
+    {"preserve", 0, NULL, "also copy modes, owners, times of files, ACLs and extended attributes",
+     OPTION_FLAG(struct publish_command, plan.preserves)},
+    {"force", 0, NULL,
+     "publish even if SOURCE has no files, a file is locked, or the quota has no space to undo",
+     OPTION_FLAG(struct publish_command, is_forced)},
+    {"wait", 0, NULL, "wait until the hosts have applied the change, as \"concordfs wait\"",
+     OPTION_FLAG(struct publish_command, waits)},
+    {"rollback", 0, NULL, "wait, and restore the previous state if a host's command fails",
+     OPTION_FLAG(struct publish_command, wait.rolls_back)},
+    {"timeout", 0, "TIME", "wait at most so long (default: 2m; 0: no limit)",
+     OPTION_TIMEOUT(struct publish_command, wait.options.timeout_ms)},
+    {"group", 0, "NAME", "wait only for the hosts of this group",
+     OPTION_TEXT(struct publish_command, wait.options.group)},
+    {"ignore-absent", 0, NULL, "do not wait for hosts that were offline before",
+     OPTION_FLAG(struct publish_command, wait.options.ignores_absent)},
+    INVOCATION_OPTIONS(struct publish_command),
+    {0},
+};
+
+static int parse(void *state, struct command_line *line, int argc, char **argv)
+{
+    struct exclusions *exclusions = &((struct publish_command *)state)->exclusions;
+    exclusions->patterns = ARENA_NEW_ARRAY(&line->arena, const char *, (size_t)argc + 1);
+    exclusions->patterns[exclusions->count++] = ".git";
+    return invocation_parse(state, line, argc, argv);
 }
 
 static int check_usage(const struct publish_command *command)
@@ -131,7 +103,7 @@ static int check_usage(const struct publish_command *command)
         return cmd_usage("publish", "too many arguments");
     if (invocation->word_count < 2 || !invocation->words[0][0] || !invocation->words[1][0])
         return cmd_usage("publish", "SOURCE and DIR are needed");
-    if (command->message.size > HISTORY_MESSAGE_SIZE_MAX)
+    if (strlen(command->message) > HISTORY_MESSAGE_SIZE_MAX)
         return cmd_usage("publish", "the message has more than %d bytes", HISTORY_MESSAGE_SIZE_MAX);
     if (command->check && !command->check[strspn(command->check, " \t\n")])
         return cmd_usage("publish", "the command of --check is empty");
@@ -214,8 +186,8 @@ static enum err_code attempt(struct publish_command *command, bool *ret_may_repe
     else if (!code && risk_count)
         code = err_set(err, ERR_INVALID, "nothing was changed; --force publishes anyway");
     else if (!code)
-        code =
-            publish_upload(&command->invocation, plan, command->message, &command->revision, err);
+        code = publish_upload(&command->invocation, plan, bytes_of_text(command->message),
+                              &command->revision, err);
     *ret_may_repeat = code == ERR_CONFLICT || code == ERR_COMPACTED;
     return code;
 }
@@ -362,18 +334,19 @@ static int run(struct publish_command *command)
     return code ? invocation_fail(invocation, code, &err) : report(command);
 }
 
-int cmd_publish(int argc, char **argv)
+static int publish_main(void *state, struct command_line *line)
 {
-    struct publish_command command = {
-        .exclusions = {(const char **)mem_xalloc(((size_t)argc + 1) * sizeof(char *)), 1}};
-    struct invocation_syntax syntax = {"publish", help, ":hnm:", options, take_option, &command};
-    command.exclusions.patterns[0] = ".git";
-    int status = invocation_parse(&command.invocation, &syntax, argc, argv);
-    if (status == CMD_OK && !command.invocation.has_helped)
-        status = run(&command);
-    patch_writer_release(&command.writer);
-    publish_plan_release(&command.plan);
-    source_tree_release(&command.source);
-    free((void *)command.exclusions.patterns);
-    return invocation_finish(&command.invocation, status);
+    struct publish_command *command = state;
+    (void)line;
+    command->waits |= command->wait.rolls_back;
+    int status = run(command);
+    patch_writer_release(&command->writer);
+    publish_plan_release(&command->plan);
+    source_tree_release(&command->source);
+    return invocation_finish(&command->invocation, status);
 }
+
+COMMAND(publish, CMD_GROUP_HISTORY, "SOURCE DIR",
+        "make a folder equal to a local one, in one revision", help, options, publish_main,
+        CMD_DEFAULTS(struct publish_command, .message = ""), CMD_OPERANDS("DIR", INT_MAX),
+        .parse = parse);

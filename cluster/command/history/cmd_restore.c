@@ -15,26 +15,13 @@ static const char help[] =
     "revision. Files that were created since then are deleted. It lists what it changes, and "
     "prints\n"
     "the command that undoes it.\n"
-    "\n"
-    "  -n, --dry-run       only list what would change\n"
-    "  --force             delete PATH if it did not exist at WHEN; restore even if a file is\n"
-    "                      locked, a hard link would be split, or the quota has no space to "
-    "undo\n" INVOCATION_COLOR_HELP INVOCATION_HELP "\n" REVISION_ARGUMENT_HELP "\n"
+    "\n" OPTIONS_HELP "\n" REVISION_ARGUMENT_HELP "\n"
     "Examples:\n"
     "  concordfs restore 15m app.conf\n"
     "  concordfs restore --dry-run \"yesterday 09:00\" .\n"
     "  concordfs restore before-upgrade /etc/app\n"
     "\n"
     "Exit status: 0 done, 1 failed, 2 usage, 3 PATH did not exist at WHEN.\n";
-
-enum { OPTION_FORCE = INVOCATION_OPTIONS_END };
-
-static const struct option options[] = {
-    {"dry-run", no_argument, NULL, 'n'},
-    {"force", no_argument, NULL, OPTION_FORCE},
-    INVOCATION_OPTIONS,
-    {0},
-};
 
 struct restore_command {
     struct invocation invocation;
@@ -45,13 +32,16 @@ struct restore_command {
     struct buf undo;
 };
 
-static int take_option(void *context, int option)
-{
-    struct restore_command *command = context;
-    command->is_dry_run |= option == 'n';
-    command->is_forced |= option == OPTION_FORCE;
-    return CMD_OK;
-}
+static const struct option_row options[] = {
+    {"dry-run", 'n', NULL, "only list what would change",
+     OPTION_FLAG(struct restore_command, is_dry_run)},
+    {"force", 0, NULL,
+     "delete PATH if it did not exist at WHEN; restore even if a file is locked, a hard link would "
+     "be split, or the quota has no space to undo",
+     OPTION_FLAG(struct restore_command, is_forced)},
+    INVOCATION_OPTIONS(struct restore_command),
+    {0},
+};
 
 /* ---- the command that undoes it ---- */
 
@@ -247,14 +237,16 @@ static int run(struct restore_command *command)
     return CMD_OK;
 }
 
-int cmd_restore(int argc, char **argv)
+static int restore_main(void *state, struct command_line *line)
 {
-    struct restore_command command = {0};
-    struct invocation_syntax syntax = {"restore", help, ":hn", options, take_option, &command};
-    int status = invocation_parse(&command.invocation, &syntax, argc, argv);
-    if (status == CMD_OK && !command.invocation.has_helped)
-        status = run(&command);
-    change_list_release(&command.changes);
-    buf_release(&command.undo);
-    return invocation_finish(&command.invocation, status);
+    struct restore_command *command = state;
+    (void)line;
+    int status = run(command);
+    change_list_release(&command->changes);
+    buf_release(&command->undo);
+    return invocation_finish(&command->invocation, status);
 }
+
+COMMAND(restore, CMD_GROUP_HISTORY, "WHEN PATH", "make a file or folder what it was", help, options,
+        restore_main, CMD_STATE(struct restore_command), CMD_OPERANDS("WHEN PATH", INT_MAX),
+        .parse = invocation_parse);

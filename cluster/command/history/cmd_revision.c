@@ -12,14 +12,19 @@ static const char help[] =
     "Prints the last revision at or before TIME. For a pin, it prints the revision that was "
     "pinned.\n"
     "PATH selects the mount, and the folder of a pin.\n"
-    "\n" INVOCATION_HELP "\n" REVISION_ARGUMENT_HELP "\n"
+    "\n" OPTIONS_HELP "\n" REVISION_ARGUMENT_HELP "\n"
     "Examples:\n"
     "  concordfs revision \"2 days ago\"\n"
     "  cp -a .snapshot/$(concordfs revision yesterday) /backup/cfg\n"
     "\n"
     "Exit status: 0 found, 1 failed (the time is in the future, or before the history), 2 usage.\n";
 
-static const struct option options[] = {INVOCATION_OPTIONS, {0}};
+static const struct option_row options[] = {
+    {OPTION_JSON(struct invocation, is_json)},
+    OPTION_DATA(struct invocation, data, INVOCATION_DATA_HELP),
+    {.group = invocation_color_rows, .is_hidden = true},
+    {0},
+};
 
 /* Fails unless the history has revision. */
 static int check_number(struct invocation *invocation, kv_rev revision)
@@ -61,12 +66,12 @@ static int run(struct invocation *invocation)
     return CMD_OK;
 }
 
-int cmd_revision(int argc, char **argv)
+static int revision_main(void *state, struct command_line *line)
 {
-    struct invocation invocation;
-    struct invocation_syntax syntax = {"revision", help, ":h", options, NULL, NULL};
-    int status = invocation_parse(&invocation, &syntax, argc, argv);
-    if (status == CMD_OK && !invocation.has_helped)
-        status = run(&invocation);
-    return invocation_finish(&invocation, status);
+    (void)line;
+    return invocation_finish(state, run(state));
 }
+
+COMMAND(revision, CMD_GROUP_HISTORY, "TIME", "print the revision of a time or pin", help, options,
+        revision_main, CMD_STATE(struct invocation), CMD_OPERANDS("WHEN PATH", INT_MAX),
+        .parse = invocation_parse);

@@ -18,63 +18,59 @@ static enum when_kind kind_of(const char *word)
     return when_parse_argument(bytes_of_text(word), 0).kind;
 }
 
-static int take_color(struct invocation *invocation, const char *mode)
+static bool is_color_automatic(void)
 {
     const char *no_color = getenv("NO_COLOR"), *terminal = getenv("TERM");
+    return isatty(STDOUT_FILENO) && !(no_color && no_color[0]) &&
+           !(terminal && strcmp(terminal, "dumb") == 0);
+}
+
+static int take_color(const struct option_use *use)
+{
+    const char *mode = use->value ? use->value : "always";
+    bool *has_color = use->field;
     if (strcmp(mode, "auto") == 0)
-        invocation->has_color = isatty(STDOUT_FILENO) && !(no_color && no_color[0]) &&
-                                !(terminal && strcmp(terminal, "dumb") == 0);
+        *has_color = is_color_automatic();
     else if (strcmp(mode, "always") == 0 || strcmp(mode, "never") == 0)
-        invocation->has_color = mode[0] == 'a';
+        *has_color = mode[0] == 'a';
     else
-        return cmd_usage(invocation->command, "--color is always, never or auto, not \"%s\"", mode);
+        return cmd_usage(use->command, "--color is always, never or auto, not \"%s\"", mode);
     return CMD_OK;
 }
 
-static int take_option(struct invocation *invocation, const struct invocation_syntax *syntax,
-                       int option, char **argv)
-{
-    switch (option) {
-    case 'h':
-        fputs(syntax->help, stdout);
-        invocation->has_helped = true;
-        return CMD_OK;
-    case INVOCATION_DATA:
-        invocation->data = optarg;
-        return CMD_OK;
-    case INVOCATION_JSON:
-        invocation->is_json = true;
-        return CMD_OK;
-    case INVOCATION_COLOR:
-        return take_color(invocation, optarg ? optarg : "always");
-    case '?':
-    case ':':
-        return cmd_bad_option(invocation->command, option, argv);
-    default:
-        return syntax->take(syntax->context, option);
-    }
-}
+const struct option_row invocation_color_rows[] = {
+    {"color", 0, "MODE", "always, never or auto (on a terminal, unless NO_COLOR is set)",
+     OPTION_CALL(struct invocation, has_color, take_color), .is_value_optional = true,
+     .choices = "always never auto"},
+    {0},
+};
 
-int invocation_parse(struct invocation *invocation, const struct invocation_syntax *syntax,
-                     int argc, char **argv)
+const struct option_row invocation_rows[] = {
+    {.group = invocation_color_rows},
+    {OPTION_JSON(struct invocation, is_json)},
+    OPTION_DATA(struct invocation, data, INVOCATION_DATA_HELP),
+    {0},
+};
+
+int invocation_parse(void *state, struct command_line *line, int argc, char **argv)
 {
-    *invocation = (struct invocation){.command = syntax->command, .dash_index = -1};
+    struct invocation *invocation = state;
+    *invocation = (struct invocation){
+        .command = line->command->name, .has_color = is_color_automatic(), .dash_index = -1};
     signal(SIGPIPE, SIG_DFL); /* a closed pipe ends the command quietly */
     signal(SIGCHLD, SIG_DFL); /* the status of diff(1) is needed */
-    int end = 1, status = take_color(invocation, "auto"), option;
+    int end = 1;
     for (; end < argc && strcmp(argv[end], "--") != 0; end++)
         if (argv[end][0] == '-' && kind_of(argv[end]) == WHEN_TIME)
             argv[end]++; /* "-15m" is no option */
-    optind = 0;
-    while (status == CMD_OK && !invocation->has_helped &&
-           (option = getopt_long(end, argv, syntax->short_options, syntax->options, NULL)) != -1)
-        status = take_option(invocation, syntax, option, argv);
+    int status = options_parse(state, line, end, argv);
     if (end < argc) {
-        invocation->dash_index = end - optind;
+        invocation->dash_index = line->count;
+        line->count += argc - end - 1;
         memmove(argv + end, argv + end + 1, (size_t)(argc - end - 1) * sizeof(*argv));
     }
-    invocation->words = argv + optind;
-    invocation->word_count = argc - optind - (end < argc);
+    invocation->words = line->words;
+    invocation->word_count = line->count;
     return status;
 }
 

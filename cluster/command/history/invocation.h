@@ -1,51 +1,34 @@
 /* What the history commands share: options, the connection for a path, and output.
  *
- *     int status = invocation_parse(&invocation, &syntax, argc, argv);
- *     if (status == CMD_OK && !invocation.has_helped)
- *         status = invocation_open(&invocation, path);
+ *     COMMAND(log, .., run, CMD_STATE(struct log_command), .parse = invocation_parse);
+ *
+ *     int status = invocation_open(invocation, path);
  *     ...
- *     return invocation_finish(&invocation, status);
+ *     return invocation_finish(invocation, status);
  *
  * Functions that return int print their errors and return an exit status (cmd.h).
  */
 #ifndef CLUSTER_COMMAND_HISTORY_INVOCATION_H
 #define CLUSTER_COMMAND_HISTORY_INVOCATION_H
 
-#include <getopt.h>
-
-#include "cluster/command/cmd.h"
+#include "cluster/command/options.h"
 #include "cluster/command/revision_argument.h"
 #include "cluster/command/history/location.h"
 #include "cluster/command/history/reader.h"
 
-enum { INVOCATION_DATA = 256, INVOCATION_JSON, INVOCATION_COLOR, INVOCATION_OPTIONS_END };
+/* --color; and --color with the options of JSON and --data. They store into a struct invocation. */
+extern const struct option_row invocation_color_rows[], invocation_rows[];
 
-#define INVOCATION_OPTIONS                                                                         \
-    {"data", required_argument, NULL, INVOCATION_DATA},                                            \
-        {"json", no_argument, NULL, INVOCATION_JSON},                                              \
-        {"color", optional_argument, NULL, INVOCATION_COLOR},                                      \
+#define INVOCATION_OPTIONS(type)                                                                   \
     {                                                                                              \
-        "help", no_argument, NULL, 'h'                                                             \
+        OPTION_GROUP(type, invocation, struct invocation, invocation_rows)                         \
     }
-
-#define INVOCATION_HELP                                                                            \
-    "  --json              print JSON\n"                                                           \
-    "  --data DIR          use the member of this data folder; PATH is then a key\n"
-#define INVOCATION_COLOR_HELP                                                                      \
-    "  --color=MODE        always, never or auto (on a terminal, unless NO_COLOR is set)\n"
-
-struct invocation_syntax {
-    const char *command, *help;
-    const char *short_options; /* begins with ":h" */
-    const struct option *options;
-    int (*take)(void *context, int option); /* the command's own options; may be NULL */
-    void *context;
-};
+#define INVOCATION_DATA_HELP "use the member of this data folder; PATH is then a key"
 
 struct invocation {
     const char *command;
     const char *data;
-    bool is_json, has_color, has_helped;
+    bool is_json, has_color;
     char **words; /* the arguments that are not options, without "--" */
     int word_count;
     int dash_index; /* the number of words before "--"; -1 if there is none */
@@ -55,8 +38,8 @@ struct invocation {
     struct buf shown_path;
 };
 
-int invocation_parse(struct invocation *invocation, const struct invocation_syntax *syntax,
-                     int argc, char **argv);
+/* The parser of a command whose state begins with a struct invocation. */
+int invocation_parse(void *state, struct command_line *line, int argc, char **argv);
 /* Finds path, and connects to its member. NULL is the working directory, or with --data "/". */
 int invocation_open(struct invocation *invocation, const char *path);
 /* As invocation_open for NULL, but outside a mount it uses the default member and the key "/". */

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
@@ -10,7 +9,7 @@
 #include <unistd.h>
 
 #include "cluster/client/client.h"
-#include "cluster/command/cmd.h"
+#include "cluster/command/options.h"
 #include "cluster/command/web/request.h"
 #include "cluster/command/web/server.h"
 #include "proto/status.h"
@@ -25,11 +24,7 @@ static const char help[] =
     "the address. It listens on 127.0.0.1, until it gets SIGINT or SIGTERM. The address contains "
     "a\n"
     "token: whoever has it can read all files.\n"
-    "\n"
-    "  DIR, --data DIR     the member: its data folder, or a folder of its mount\n"
-    "  --port N            default: 2378, or a free one if that is in use; 0: a free one\n"
-    "  --token-file FILE   keep the token in FILE, so that bookmarks stay valid\n"
-    "\n"
+    "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs web\n"
     "  ssh -t -L 2378:127.0.0.1:2378 root@a concordfs web --port 2378\n"
@@ -39,6 +34,16 @@ static const char help[] =
 struct web_command {
     const char *place, *token_file;
     long long port; /* -1: not given */
+};
+
+static const struct option_row options[] = {
+    OPTION_DATA(struct web_command, place,
+                "the same as DIR, the member: its data folder, or a folder of its mount"),
+    {"port", 0, "N", "default: 2378, or a free one if that is in use; 0: a free one",
+     OPTION_NUMBER(struct web_command, port, 0, UINT16_MAX)},
+    {"token-file", 0, "FILE", "keep the token in FILE, so that bookmarks stay valid",
+     OPTION_TEXT(struct web_command, token_file)},
+    {0},
 };
 
 /* ---- the token ---- */
@@ -116,11 +121,13 @@ static enum err_code listen_for(const struct web_command *command, struct web_se
     return code;
 }
 
-static int run(const struct web_command *command)
+static int run(void *state, struct command_line *line)
 {
+    const struct web_command *command = state;
     char token[WEB_TOKEN_LENGTH + 1] = "", *data = NULL;
     struct web_server server = {.token = token};
     struct err err = {0};
+    (void)line;
     enum err_code code = client_find(command->place, &data, &err);
     char *absolute = code ? NULL : realpath(data, NULL); /* for the commands that the page offers */
     server.data = absolute ? absolute : data;
@@ -145,30 +152,6 @@ static int run(const struct web_command *command)
     return status;
 }
 
-int cmd_web(int argc, char **argv)
-{
-    static const struct option options[] = {{"data", required_argument, NULL, 'd'},
-                                            {"port", required_argument, NULL, 'p'},
-                                            {"token-file", required_argument, NULL, 't'},
-                                            {"help", no_argument, NULL, 'h'},
-                                            {0}};
-    struct web_command command = {.port = -1};
-    optind = 0;
-    for (int option; (option = getopt_long(argc, argv, ":h", options, NULL)) != -1;) {
-        if (option == 'h') {
-            fputs(help, stdout);
-            return cmd_finish("web", CMD_OK);
-        }
-        if (option == 'd')
-            command.place = optarg;
-        else if (option == 't')
-            command.token_file = optarg;
-        else if (option != 'p')
-            return cmd_bad_option("web", option, argv);
-        else if (cmd_parse_number(optarg, 0, UINT16_MAX, &command.port) != ERR_OK)
-            return cmd_usage("web", "--port is no number from 0 to 65535: \"%s\"", optarg);
-    }
-    if (optind < argc && !command.place)
-        command.place = argv[optind++];
-    return optind < argc ? cmd_usage("web", "too many arguments") : run(&command);
-}
+COMMAND(web, CMD_GROUP_MONITORING, "[DIR]",
+        "serve a page with the cluster, its hosts and its history", help, options, run,
+        CMD_DEFAULTS(struct web_command, .port = -1), CMD_PLACE);

@@ -2,6 +2,8 @@
 #ifndef CLUSTER_COMMAND_WEB_CMD_WEB_H
 #define CLUSTER_COMMAND_WEB_CMD_WEB_H
 
-int cmd_web(int argc, char **argv);
+#include "cluster/command/cmd.h"
+
+extern const struct command cmd_web;
 
 #endif

@@ -17,6 +17,10 @@ struct said {
     char *out, *err;
 };
 
+static const struct command *const table[] = {CLUSTER_COMMANDS, NULL};
+
+static int run_table(int argc, char **argv) { return cmd_run(table, argc, argv); }
+
 static int setup(void **state)
 {
     *state = fake_member_start();
@@ -108,7 +112,7 @@ static void assert_says(struct fake_member *member, int (*run)(int, char **), in
 }
 
 #define WORDS(...) ((char *const[]){__VA_ARGS__, NULL})
-#define SAYS(run, status, out, ...) assert_says(*state, run, status, out, WORDS(__VA_ARGS__))
+#define SAYS(status, out, ...) assert_says(*state, run_table, status, out, WORDS(__VA_ARGS__))
 
 static char *const no_words[] = {(char[]){"x"}, NULL};
 
@@ -117,31 +121,31 @@ static char *const no_words[] = {(char[]){"x"}, NULL};
 
 static void test_put_get_and_del(void **state)
 {
-    SAYS(cmd_put, CMD_OK, "OK\n", W("put"), W("/a"), W("1"));
-    SAYS(cmd_get, CMD_OK, "/a\n1\n", W("get"), W("/a"));
-    SAYS(cmd_get, CMD_OK, "1\n", W("get"), W("/a"), W("--print-value-only"));
-    SAYS(cmd_get, CMD_OK, "/a\n", W("get"), W("--keys-only"), W("/a"));
-    SAYS(cmd_put, CMD_OK, "OK\n/a\n1\n", W("put"), W("--prev-kv"), W("/a"), W("2"));
-    SAYS(cmd_del, CMD_OK, "1\n/a\n2\n", W("del"), W("--prev-kv"), W("/a"));
-    SAYS(cmd_get, CMD_NOT_FOUND, "", W("get"), W("/a"));
-    SAYS(cmd_del, CMD_NOT_FOUND, "0\n", W("del"), W("/a"));
+    SAYS(CMD_OK, "OK\n", W("put"), W("/a"), W("1"));
+    SAYS(CMD_OK, "/a\n1\n", W("get"), W("/a"));
+    SAYS(CMD_OK, "1\n", W("get"), W("/a"), W("--print-value-only"));
+    SAYS(CMD_OK, "/a\n", W("get"), W("--keys-only"), W("/a"));
+    SAYS(CMD_OK, "OK\n/a\n1\n", W("put"), W("--prev-kv"), W("/a"), W("2"));
+    SAYS(CMD_OK, "1\n/a\n2\n", W("del"), W("--prev-kv"), W("/a"));
+    SAYS(CMD_NOT_FOUND, "", W("get"), W("/a"));
+    SAYS(CMD_NOT_FOUND, "0\n", W("del"), W("/a"));
 }
 
 static void test_ranges(void **state)
 {
-    SAYS(cmd_put, CMD_OK, "OK\n", W("put"), W("/a/1"), W("x"));
-    SAYS(cmd_put, CMD_OK, "OK\n", W("put"), W("/a/2"), W("y"));
-    SAYS(cmd_put, CMD_OK, "OK\n", W("put"), W("/b"), W("z"));
-    SAYS(cmd_get, CMD_OK, "/a/1\nx\n/a/2\ny\n", W("get"), W("--prefix"), W("/a/"));
-    SAYS(cmd_get, CMD_OK, "/a/1\n/a/2\n/b\n", W("get"), W("--prefix"), W(""), W("--keys-only"));
-    SAYS(cmd_get, CMD_OK, "/a/2\n/b\n", W("get"), W("--from-key"), W("/a/2"), W("--keys-only"));
-    SAYS(cmd_get, CMD_OK, "/a/1\n", W("get"), W("/a/"), W("/a/2"), W("--keys-only"));
-    SAYS(cmd_get, CMD_OK, "/a/1\n", W("get"), W("--prefix"), W("/"), W("--limit"), W("1"),
+    SAYS(CMD_OK, "OK\n", W("put"), W("/a/1"), W("x"));
+    SAYS(CMD_OK, "OK\n", W("put"), W("/a/2"), W("y"));
+    SAYS(CMD_OK, "OK\n", W("put"), W("/b"), W("z"));
+    SAYS(CMD_OK, "/a/1\nx\n/a/2\ny\n", W("get"), W("--prefix"), W("/a/"));
+    SAYS(CMD_OK, "/a/1\n/a/2\n/b\n", W("get"), W("--prefix"), W(""), W("--keys-only"));
+    SAYS(CMD_OK, "/a/2\n/b\n", W("get"), W("--from-key"), W("/a/2"), W("--keys-only"));
+    SAYS(CMD_OK, "/a/1\n", W("get"), W("/a/"), W("/a/2"), W("--keys-only"));
+    SAYS(CMD_OK, "/a/1\n", W("get"), W("--prefix"), W("/"), W("--limit"), W("1"),
          W("--keys-only"));
-    SAYS(cmd_get, CMD_OK, "3\n", W("get"), W("--prefix"), W("/"), W("--count-only"));
-    SAYS(cmd_get, CMD_OK, "0\n", W("get"), W("/none"), W("--count-only"));
-    SAYS(cmd_del, CMD_OK, "2\n", W("del"), W("--prefix"), W("/a/"));
-    SAYS(cmd_del, CMD_OK, "1\n", W("del"), W("--prefix"), W(""));
+    SAYS(CMD_OK, "3\n", W("get"), W("--prefix"), W("/"), W("--count-only"));
+    SAYS(CMD_OK, "0\n", W("get"), W("/none"), W("--count-only"));
+    SAYS(CMD_OK, "2\n", W("del"), W("--prefix"), W("/a/"));
+    SAYS(CMD_OK, "1\n", W("del"), W("--prefix"), W(""));
 }
 
 /* ---- large deletes ---- */
@@ -166,7 +170,7 @@ static void test_a_delete_up_to_the_limit_is_one_revision(void **state)
     struct fake_member *member = *state;
     give_keys(member, DELETE_ONCE_KEYS);
     kv_rev before = member->revision;
-    SAYS(cmd_del, CMD_OK, "2500\n", W("del"), W("--prefix"), W("/k"));
+    SAYS(CMD_OK, "2500\n", W("del"), W("--prefix"), W("/k"));
     assert_int_equal(member->revision, before + 1);
 }
 
@@ -175,7 +179,7 @@ static void test_a_larger_delete_is_done_in_parts(void **state)
     struct fake_member *member = *state;
     give_keys(member, DELETE_ONCE_KEYS + 1);
     kv_rev before = member->revision;
-    struct said said = run_with(member, cmd_del, BYTES_EMPTY, WORDS(W("del"), W("--prefix"), W("/k")));
+    struct said said = run_with(member, run_table, BYTES_EMPTY, WORDS(W("del"), W("--prefix"), W("/k")));
     assert_int_equal(said.status, CMD_OK);
     assert_string_equal(said.out, "2501\n");
     assert_string_equal(
@@ -183,7 +187,7 @@ static void test_a_larger_delete_is_done_in_parts(void **state)
         "concordfs del: more than 2500 keys: they are deleted in parts, not in one revision\n");
     assert_int_equal(member->revision, before + DELETE_ONCE_KEYS / DELETE_PART_KEYS + 1);
     said_free(&said);
-    SAYS(cmd_del, CMD_NOT_FOUND, "0\n", W("del"), W("--prefix"), W("/k"));
+    SAYS(CMD_NOT_FOUND, "0\n", W("del"), W("--prefix"), W("/k"));
 }
 
 /* More than one look at the keys, and all of them are printed behind their number. */
@@ -197,7 +201,7 @@ static void test_parts_print_what_they_deleted(void **state)
     for (int i = 0; i < count; i++)
         buf_append_format(&wanted, "/k%06d\nv\n", i);
     struct said said =
-        run_with(member, cmd_del, BYTES_EMPTY, WORDS(W("del"), W("--prev-kv"), W("--from-key"), W("/k")));
+        run_with(member, run_table, BYTES_EMPTY, WORDS(W("del"), W("--prev-kv"), W("--from-key"), W("/k")));
     assert_int_equal(said.status, CMD_OK);
     assert_bytes_equal(bytes_of_text(said.out), buf_bytes(&wanted));
     assert_int_equal(member->count, 0);
@@ -210,22 +214,22 @@ static void test_parts_print_what_they_deleted(void **state)
 
 static void test_json_is_that_of_etcd(void **state)
 {
-    SAYS(cmd_put, CMD_OK, "{" HEADER("2") "}\n", W("put"), W("-w"), W("json"), W("/a"), W("x"));
-    SAYS(cmd_put, CMD_OK,
+    SAYS(CMD_OK, "{" HEADER("2") "}\n", W("put"), W("-w"), W("json"), W("/a"), W("x"));
+    SAYS(CMD_OK,
          "{" HEADER("3") ",\"prev_kv\":{\"key\":\"L2E=\",\"create_revision\":2,\"mod_revision\":2,"
          "\"version\":1,\"value\":\"eA==\"}}\n",
          W("put"), W("-w"), W("json"), W("--prev-kv"), W("/a"), W("xyz"));
-    SAYS(cmd_get, CMD_OK,
+    SAYS(CMD_OK,
          "{" HEADER("3") ",\"kvs\":[{\"key\":\"L2E=\",\"create_revision\":2,\"mod_revision\":3,"
          "\"version\":2,\"value\":\"eHl6\"}],\"count\":1}\n",
          W("get"), W("-w"), W("json"), W("/a"));
-    SAYS(cmd_put, CMD_OK, "OK\n", W("put"), W("/b"), W(""));
-    SAYS(cmd_get, CMD_OK,
+    SAYS(CMD_OK, "OK\n", W("put"), W("/b"), W(""));
+    SAYS(CMD_OK,
          "{" HEADER("4") ",\"kvs\":[{\"key\":\"L2E=\",\"create_revision\":2,\"mod_revision\":3,"
          "\"version\":2}],\"more\":true,\"count\":2}\n",
          W("get"), W("--write-out=json"), W("--prefix"), W("/"), W("--limit=1"), W("--keys-only"));
-    SAYS(cmd_get, CMD_NOT_FOUND, "{" HEADER("4") "}\n", W("get"), W("-wjson"), W("/none"));
-    SAYS(cmd_del, CMD_OK,
+    SAYS(CMD_NOT_FOUND, "{" HEADER("4") "}\n", W("get"), W("-wjson"), W("/none"));
+    SAYS(CMD_OK,
          "{" HEADER("5") ",\"deleted\":1,\"prev_kvs\":[{\"key\":\"L2E=\",\"create_revision\":2,"
          "\"mod_revision\":3,\"version\":2,\"value\":\"eHl6\"}]}\n",
          W("del"), W("-wjson"), W("--prev-kv"), W("/a"));
@@ -235,15 +239,15 @@ static void test_a_value_comes_from_standard_input(void **state)
 {
     struct fake_member *member = *state;
     struct bytes input = BYTES_LITERAL("one\0two\n");
-    struct said said = run_with(member, cmd_put, input, WORDS(W("put"), W("/in")));
+    struct said said = run_with(member, run_table, input, WORDS(W("put"), W("/in")));
     assert_int_equal(said.status, CMD_OK);
     said_free(&said);
     assert_bytes_equal(buf_bytes(&member->items[0].value), input);
-    said = run_with(member, cmd_put, BYTES_LITERAL("again"), WORDS(W("put"), W("/in"), W("-")));
+    said = run_with(member, run_table, BYTES_LITERAL("again"), WORDS(W("put"), W("/in"), W("-")));
     assert_int_equal(said.status, CMD_OK);
     said_free(&said);
     assert_bytes_equal(buf_bytes(&member->items[0].value), BYTES_LITERAL("again"));
-    SAYS(cmd_put, CMD_OK, "OK\n", W("put"), W("--"), W("/in"), W("-5"));
+    SAYS(CMD_OK, "OK\n", W("put"), W("--"), W("/in"), W("-5"));
     assert_bytes_equal(buf_bytes(&member->items[0].value), BYTES_LITERAL("-5"));
 }
 
@@ -251,7 +255,7 @@ static void test_input_that_is_too_long_is_refused_before_it_is_sent(void **stat
 {
     struct buf input = {0};
     memset(buf_extend(&input, REQUEST_SIZE_MAX + 1), 'x', REQUEST_SIZE_MAX + 1);
-    struct said said = run_with(*state, cmd_put, buf_bytes(&input), WORDS(W("put"), W("/in")));
+    struct said said = run_with(*state, run_table, buf_bytes(&input), WORDS(W("put"), W("/in")));
     assert_int_equal(said.status, CMD_FAILED);
     assert_non_null(strstr(said.err, "longer than"));
     said_free(&said);
@@ -264,11 +268,11 @@ static void test_a_range_of_many_pieces_is_printed_once_and_in_order(void **stat
     char key[16];
     for (int i = 0; i < 200; i++) {
         snprintf(key, sizeof(key), "/n/%03d", i);
-        SAYS(cmd_put, CMD_OK, "OK\n", W("put"), key, W("v"));
+        SAYS(CMD_OK, "OK\n", W("put"), key, W("v"));
         buf_append_format(&expected, "%s\nv\n", key);
     }
     buf_append_u8(&expected, 0);
-    SAYS(cmd_get, CMD_OK, (char *)expected.data, W("get"), W("--prefix"), W("/n/"));
+    SAYS(CMD_OK, (char *)expected.data, W("get"), W("--prefix"), W("/n/"));
     buf_release(&expected);
 }
 
@@ -281,16 +285,16 @@ static void test_ls_shows_names_like_a_directory(void **state)
         ".concordfs/meta//app/port", ".concordfs/meta//app/fifo", ".concordfs/dir//app/empty",
         ".concordfs/dir//app", ".concordfs/dir//hollow"};
     for (size_t i = 0; i < ARRAY_COUNT(keys); i++)
-        SAYS(cmd_put, CMD_OK, "OK\n", W("put"), (char *)(uintptr_t)keys[i], W("1"));
-    SAYS(cmd_ls, CMD_OK, "app/\napp.conf\nhollow/\nzoo\n", W("ls"));
-    SAYS(cmd_ls, CMD_OK, "db/\nempty/\nfifo\nport\n", W("ls"), W("/app"));
-    SAYS(cmd_ls, CMD_OK, "host\nuser\n", W("ls"), W("/app/db/"));
-    SAYS(cmd_ls, CMD_OK, "/app/port\n", W("ls"), W("/app/port"));
-    SAYS(cmd_ls, CMD_OK, "", W("ls"), W("/hollow"));
-    SAYS(cmd_ls, CMD_OK, "/\nplain\n", W("ls"), W(""));
-    SAYS(cmd_ls, CMD_NOT_FOUND, "", W("ls"), W("/none"));
-    SAYS(cmd_ls, CMD_NOT_FOUND, "", W("ls"), W("/ap"));
-    SAYS(cmd_ls, CMD_OK,
+        SAYS(CMD_OK, "OK\n", W("put"), (char *)(uintptr_t)keys[i], W("1"));
+    SAYS(CMD_OK, "app/\napp.conf\nhollow/\nzoo\n", W("ls"));
+    SAYS(CMD_OK, "db/\nempty/\nfifo\nport\n", W("ls"), W("/app"));
+    SAYS(CMD_OK, "host\nuser\n", W("ls"), W("/app/db/"));
+    SAYS(CMD_OK, "/app/port\n", W("ls"), W("/app/port"));
+    SAYS(CMD_OK, "", W("ls"), W("/hollow"));
+    SAYS(CMD_OK, "/\nplain\n", W("ls"), W(""));
+    SAYS(CMD_NOT_FOUND, "", W("ls"), W("/none"));
+    SAYS(CMD_NOT_FOUND, "", W("ls"), W("/ap"));
+    SAYS(CMD_OK,
          "         -          - -                        app/\n"
          "         5          1 - app.conf\n"
          "         -          - -                        hollow/\n"
@@ -306,13 +310,13 @@ static void test_ls_asks_for_what_it_lists_and_not_for_what_lies_below(void **st
     for (int folder = 0; folder < 10; folder++)
         for (int i = 0; i < 100; i++) {
             snprintf(key, sizeof(key), "/%d/%03d", folder, i);
-            SAYS(cmd_put, CMD_OK, "OK\n", W("put"), key, W("v"));
+            SAYS(CMD_OK, "OK\n", W("put"), key, W("v"));
         }
     for (int folder = 0; folder < 10; folder++)
         buf_append_format(&expected, "%d/\n", folder);
     buf_append_u8(&expected, 0);
     int before = atomic_load(&member->ranges);
-    SAYS(cmd_ls, CMD_OK, (char *)expected.data, W("ls"));
+    SAYS(CMD_OK, (char *)expected.data, W("ls"));
     assert_true(atomic_load(&member->ranges) - before <= 3 + 1);
     buf_release(&expected);
 }
@@ -322,7 +326,7 @@ static void test_ls_asks_for_what_it_lists_and_not_for_what_lies_below(void **st
 static void test_status_is_the_screen(void **state)
 {
     struct fake_member *member = *state;
-    struct said said = run_with(NULL, cmd_status, BYTES_EMPTY, WORDS(W("status"), member->folder));
+    struct said said = run_with(NULL, run_table, BYTES_EMPTY, WORDS(W("status"), member->folder));
     char *line = mem_xformat("\ndata: %s\n", member->folder);
     assert_int_equal(said.status, CMD_OK);
     assert_non_null(strstr(said.out, line));
@@ -333,11 +337,11 @@ static void test_status_is_the_screen(void **state)
 
 static void test_compact(void **state)
 {
-    SAYS(cmd_compact, CMD_OK, "compacted revision 1\n", W("compact"), W("1"));
-    SAYS(cmd_compact, CMD_FAILED, "", W("compact"), W("9"));
-    SAYS(cmd_compact, CMD_USAGE, "", W("compact"), W("0"));
-    SAYS(cmd_compact, CMD_USAGE, "", W("compact"), W("1x"));
-    SAYS(cmd_compact, CMD_USAGE, "", W("compact"));
+    SAYS(CMD_OK, "compacted revision 1\n", W("compact"), W("1"));
+    SAYS(CMD_FAILED, "", W("compact"), W("9"));
+    SAYS(CMD_USAGE, "", W("compact"), W("0"));
+    SAYS(CMD_USAGE, "", W("compact"), W("1x"));
+    SAYS(CMD_USAGE, "", W("compact"));
 }
 
 static void *answer_late(void *context)
@@ -357,7 +361,7 @@ static void test_long_work_outlasts_the_timeout_while_probes_are_answered(void *
     pthread_t thread;
     atomic_store(&member->is_holding, true);
     assert_int_equal(pthread_create(&thread, NULL, answer_late, member), 0);
-    SAYS(cmd_compact, CMD_OK, "compacted revision 1\n", W("compact"), W("--command-timeout=2s"), W("1"));
+    SAYS(CMD_OK, "compacted revision 1\n", W("compact"), W("--command-timeout=2s"), W("1"));
     pthread_join(thread, NULL);
 }
 
@@ -387,7 +391,7 @@ static void test_stop_waits_for_the_lock(void **state)
     }
     close(lock);                        /* the child's copy keeps it */
     close(ends[1]);
-    SAYS(cmd_stop, CMD_OK, "", W("stop"));
+    SAYS(CMD_OK, "", W("stop"));
     assert_int_equal(fcntl(ends[0], F_SETFL, O_NONBLOCK), 0);
     assert_int_equal(read(ends[0], &byte, 1), 1);       /* said before the lock was given up */
     assert_int_equal(waitpid(child, NULL, 0), child);
@@ -400,16 +404,16 @@ static void test_a_failure_is_a_sentence_and_a_status(void **state)
 {
     struct fake_member *member = *state;
     atomic_store(&member->fail_with, ERR_TIMEOUT);
-    struct said said = run_with(member, cmd_put, BYTES_EMPTY, WORDS(W("put"), W("/a"), W("1")));
+    struct said said = run_with(member, run_table, BYTES_EMPTY, WORDS(W("put"), W("/a"), W("1")));
     assert_int_equal(said.status, CMD_FAILED);
     assert_string_equal(said.err, "concordfs put: as the test wants it (it may have happened)\n");
     said_free(&said);
-    said = run_with(member, cmd_get, BYTES_EMPTY, WORDS(W("get"), W("/a")));
+    said = run_with(member, run_table, BYTES_EMPTY, WORDS(W("get"), W("/a")));
     assert_int_equal(said.status, CMD_FAILED);
     assert_string_equal(said.err, "concordfs get: as the test wants it\n");      /* a read does nothing */
     said_free(&said);
     atomic_store(&member->fail_with, ERR_NO_SPACE);
-    said = run_with(member, cmd_put, BYTES_EMPTY, WORDS(W("put"), W("/a"), W("1")));
+    said = run_with(member, run_table, BYTES_EMPTY, WORDS(W("put"), W("/a"), W("1")));
     assert_int_equal(said.status, CMD_FAILED);
     assert_string_equal(said.err, "concordfs put: as the test wants it\n");
     said_free(&said);
@@ -418,13 +422,13 @@ static void test_a_failure_is_a_sentence_and_a_status(void **state)
 static void test_settings_are_read_before_they_are_sent(void **state)
 {
     struct fake_member *member = *state;
-    SAYS(cmd_put, CMD_OK, "OK\n", W("put"), W(KV_CONFIG_PREFIX "history"), W("1y"));
-    SAYS(cmd_get, CMD_OK, "31536000\n", W("get"), W(KV_CONFIG_PREFIX "history"), W("--print-value-only"));
+    SAYS(CMD_OK, "OK\n", W("put"), W(KV_CONFIG_PREFIX "history"), W("1y"));
+    SAYS(CMD_OK, "31536000\n", W("get"), W(KV_CONFIG_PREFIX "history"), W("--print-value-only"));
     atomic_store(&member->fail_with, ERR_TIMEOUT);
-    struct said said = run_with(member, cmd_put, BYTES_EMPTY, WORDS(W("put"), W(KV_CONFIG_PREFIX "history"), W("6M")));
+    struct said said = run_with(member, run_table, BYTES_EMPTY, WORDS(W("put"), W(KV_CONFIG_PREFIX "history"), W("6M")));
     assert_non_null(strstr(said.err, "is ambiguous"));
     said_free(&said);
-    said = run_with(member, cmd_txn, BYTES_LITERAL("\n\nput " KV_CONFIG_PREFIX "history 6M\n\n"), WORDS(W("txn")));
+    said = run_with(member, run_table, BYTES_LITERAL("\n\nput " KV_CONFIG_PREFIX "history 6M\n\n"), WORDS(W("txn")));
     assert_non_null(strstr(said.err, "is ambiguous"));
     assert_int_equal(said.status, CMD_FAILED);
     said_free(&said);
@@ -433,28 +437,28 @@ static void test_settings_are_read_before_they_are_sent(void **state)
 static void test_wrong_words_are_usage_and_nothing_is_asked(void **state)
 {
     struct fake_member *member = *state;
-    SAYS(cmd_get, CMD_USAGE, "", W("get"));
-    SAYS(cmd_get, CMD_USAGE, "", W("get"), W("a"), W("b"), W("c"));
-    SAYS(cmd_get, CMD_USAGE, "", W("get"), W("--nope"), W("a"));
-    SAYS(cmd_get, CMD_USAGE, "", W("get"), W("a"), W("--rev"));
-    SAYS(cmd_get, CMD_USAGE, "", W("get"), W("a"), W("--rev=-1"));
-    SAYS(cmd_get, CMD_USAGE, "", W("get"), W("a"), W("--limit=-1"));
-    SAYS(cmd_get, CMD_USAGE, "", W("get"), W("a"), W("-w"), W("xml"));
-    SAYS(cmd_get, CMD_USAGE, "", W("get"), W("--prefix"), W("a"), W("b"));
-    SAYS(cmd_get, CMD_USAGE, "", W("get"), W("--prefix"), W("--from-key"), W("a"));
-    SAYS(cmd_get, CMD_USAGE, "", W("get"), W("--keys-only"), W("--print-value-only"), W("a"));
-    SAYS(cmd_put, CMD_USAGE, "", W("put"));
-    SAYS(cmd_put, CMD_USAGE, "", W("put"), W("a"), W("b"), W("c"));
-    SAYS(cmd_put, CMD_USAGE, "", W("put"), W("a"), W("-5"));
-    SAYS(cmd_del, CMD_USAGE, "", W("del"));
-    SAYS(cmd_del, CMD_USAGE, "", W("del"), W("--rev"), W("1"), W("a"));
-    SAYS(cmd_ls, CMD_USAGE, "", W("ls"), W("a"), W("b"));
-    SAYS(cmd_ls, CMD_USAGE, "", W("ls"), W("--rev=2026-02-30"));
-    SAYS(cmd_status, CMD_USAGE, "", W("status"), W("a"));
-    SAYS(cmd_stop, CMD_USAGE, "", W("stop"), W("a"), W("b"));
-    assert_says(NULL, cmd_wal, CMD_USAGE, "", WORDS(W("wal")));
-    assert_says(NULL, cmd_wal, CMD_USAGE, "", WORDS(W("wal"), W("eat")));
-    assert_says(NULL, cmd_wal, CMD_USAGE, "", WORDS(W("wal"), W("dump"), W("a"), W("b")));
+    SAYS(CMD_USAGE, "", W("get"));
+    SAYS(CMD_USAGE, "", W("get"), W("a"), W("b"), W("c"));
+    SAYS(CMD_USAGE, "", W("get"), W("--nope"), W("a"));
+    SAYS(CMD_USAGE, "", W("get"), W("a"), W("--rev"));
+    SAYS(CMD_USAGE, "", W("get"), W("a"), W("--rev=-1"));
+    SAYS(CMD_USAGE, "", W("get"), W("a"), W("--limit=-1"));
+    SAYS(CMD_USAGE, "", W("get"), W("a"), W("-w"), W("xml"));
+    SAYS(CMD_USAGE, "", W("get"), W("--prefix"), W("a"), W("b"));
+    SAYS(CMD_USAGE, "", W("get"), W("--prefix"), W("--from-key"), W("a"));
+    SAYS(CMD_USAGE, "", W("get"), W("--keys-only"), W("--print-value-only"), W("a"));
+    SAYS(CMD_USAGE, "", W("put"));
+    SAYS(CMD_USAGE, "", W("put"), W("a"), W("b"), W("c"));
+    SAYS(CMD_USAGE, "", W("put"), W("a"), W("-5"));
+    SAYS(CMD_USAGE, "", W("del"));
+    SAYS(CMD_USAGE, "", W("del"), W("--rev"), W("1"), W("a"));
+    SAYS(CMD_USAGE, "", W("ls"), W("a"), W("b"));
+    SAYS(CMD_USAGE, "", W("ls"), W("--rev=2026-02-30"));
+    SAYS(CMD_USAGE, "", W("status"), W("a"));
+    SAYS(CMD_USAGE, "", W("stop"), W("a"), W("b"));
+    assert_says(NULL, run_table, CMD_USAGE, "", WORDS(W("wal")));
+    assert_says(NULL, run_table, CMD_USAGE, "", WORDS(W("wal"), W("eat")));
+    assert_says(NULL, run_table, CMD_USAGE, "", WORDS(W("wal"), W("dump"), W("a"), W("b")));
     assert_int_equal(atomic_load(&member->ranges), 0);
     assert_int_equal(member->revision, 1);
 }
@@ -462,31 +466,23 @@ static void test_wrong_words_are_usage_and_nothing_is_asked(void **state)
 static void test_no_member_is_a_sentence(void **state)
 {
     char *folder = test_folder_new();
-    struct said said = run_with(NULL, cmd_get, BYTES_EMPTY,
+    struct said said = run_with(NULL, run_table, BYTES_EMPTY,
                                 WORDS(W("get"), W("--data"), folder, W("/a")));
     (void)state;
     assert_int_equal(said.status, CMD_FAILED);
     assert_non_null(strstr(said.err, "no member runs on"));
     said_free(&said);
-    assert_says(NULL, cmd_wal, CMD_NOT_FOUND, "", WORDS(W("wal"), W("dump"), folder));
+    assert_says(NULL, run_table, CMD_NOT_FOUND, "", WORDS(W("wal"), W("dump"), folder));
     test_folder_remove(folder);
 }
 
 /* ---- the table ---- */
 
-static const struct command table[] = {
-#define ROW(group, name, function, arguments, help) {group, name, arguments, help, function},
-    CLUSTER_COMMANDS(ROW)
-#undef ROW
-    {0},
-};
-
-static int run_table(int argc, char **argv) { return cmd_run(table, argc, argv); }
-
 static void test_every_command_has_help_with_an_example(void **state)
 {
     (void)state;
-    for (const struct command *row = table; row->name; row++) {
+    for (size_t i = 0; table[i]; i++) {
+        const struct command *row = table[i];
         struct said said = run_with(NULL, run_table, BYTES_EMPTY,
                                     WORDS((char *)(uintptr_t)row->name, W("--help")));
         char *start = mem_xformat("usage: concordfs %s", row->name);
@@ -530,7 +526,7 @@ static void test_an_answer_that_cannot_be_written_is_a_failure(void **state)
     fflush(NULL);
     int err = redirect(STDERR_FILENO, &err_saved);
     assert_int_equal(dup2(full, STDOUT_FILENO), STDOUT_FILENO);
-    int status = cmd_status(2, argv);
+    int status = run_table(2, argv);
     restore(STDOUT_FILENO, saved);
     restore(STDERR_FILENO, err_saved);
     clearerr(stdout);
