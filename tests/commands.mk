@@ -5,3 +5,14 @@ TESTS += tests/script/terminal tests/script/reconnect
 UNIT += tests/unit/cluster/test_report
 tests_unit_cluster_test_report_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_report_LDADD = $(CLUSTER_LDADD)
+
+dist_check_SCRIPTS += tests/script/options tests/script/completion tests/script/spellings
+TESTS += tests/script/options tests/script/completion tests/script/spellings
+
+UNIT += tests/unit/cluster/test_options
+tests_unit_cluster_test_options_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_cluster_test_options_LDADD = $(CLUSTER_LDADD)
+
+UNIT += tests/unit/proto/test_suggestion
+tests_unit_proto_test_suggestion_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_proto_test_suggestion_LDADD = libbase.a $(CMOCKA_LIBS)
