@@ -103,16 +103,18 @@ static void offer_operands(struct completion *completion)
 
 static void offer_arguments(struct completion *completion, int count, char **words)
 {
-    const char *word = words[count - 1], *value = word;
+    const char *word = words[count - 1], *equals = strchr(word, '='), *ignored;
     option_list_init(&completion->list, completion->command);
     completion->operands = completion->command->operands;
     for (int i = 1; i < count - 1; i++)
         read_word(completion, words[i]);
-    const struct option_row *row = completion->pending;
-    if (!row && is_option(completion, word) && word[1] == '-' && strchr(word, '='))
-        row = read_option(completion, word, &value);
-    if (row && value)
-        offer_values(completion, row, word, value);
+    const struct option_row *row = equals && is_option(completion, word) && word[1] == '-'
+                                       ? read_option(completion, word, &ignored)
+                                       : NULL;
+    if (completion->pending)
+        offer_values(completion, completion->pending, word, word);
+    else if (row)
+        offer_values(completion, row, word, equals + 1);
     else if (is_option(completion, word))
         offer_options(completion);
     else
