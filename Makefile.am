@@ -23,10 +23,14 @@ EXTRA_DIST = LICENSE NEWS README.md .clang-format .clang-tidy .shellcheckrc .ci/
 # hangs is ended. Each is a session, because Linux divides the CPU among sessions: a test in the
 # session of make would starve beside the daemons of other tests.
 AM_TESTS_ENVIRONMENT = \
-	SRCDIR='$(abs_top_srcdir)'; BUILDDIR='$(abs_top_builddir)'; export SRCDIR BUILDDIR;
+	SRCDIR='$(abs_top_srcdir)'; BUILDDIR='$(abs_top_builddir)'; export SRCDIR BUILDDIR; \
+	export CONCORDFS_TEST_SMALL_SEGMENTS=yes;
 TEST_EXTENSIONS = .sh
 LOG_COMPILER = setsid -w timeout -k 5 900 $(top_srcdir)/tests/isolate --network
 SH_LOG_COMPILER = $(LOG_COMPILER) $(SHELL)
+
+# Cancels the built-in rule that would make the test NAME from its library NAME.sh.
+%: %.sh
 
 include proto/local.mk
 include wal/local.mk

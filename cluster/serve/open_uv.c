@@ -38,6 +38,13 @@ static void opening_asked(void *context)
     event_loop_stop(member->events);
 }
 
+/* Each new member writes three segments of zeros, so tests that start hundreds ask for small ones. */
+static uint64_t segment_size(const struct member_options *options)
+{
+    const char *small = getenv("CONCORDFS_TEST_SMALL_SEGMENTS");
+    return !options->segment_size && small && *small ? SEGMENT_SIZE_SMALL : options->segment_size;
+}
+
 static enum err_code begin(struct member *member, const struct member_options *options,
                            struct err *err)
 {
@@ -47,7 +54,7 @@ static enum err_code begin(struct member *member, const struct member_options *o
                                                .clock = clock_system(),
                                                .seed = rand_system_seed(),
                                                .level = LEVEL_KNOWN,
-                                               .segment_size = options->segment_size,
+                                               .segment_size = segment_size(options),
                                                .log_now_ns = log_now_ns,
                                                .trace = options->trace,
                                                .say = loop_say,

@@ -101,6 +101,7 @@
 
 /* --- log --- */
 #define SEGMENT_SIZE_DEFAULT (64 * MIB) /* large enough that cuts are rare, small enough to recycle */
+#define SEGMENT_SIZE_SMALL (2 * RECORD_SIZE_MAX) /* tests of whole members; any record fits */
 #define SEGMENT_SIZE_MIN (256 * KIB)    /* tests */
 #define RECORD_SIZE_MAX (4 * MIB)       /* bounds what one length field can make a reader allocate */
 

@@ -2,6 +2,7 @@
 # A disk that is nearly full: who saves is told by the call that writes, not by close alone, which few look at;
 # reading and deleting go on; and when there is room again so does everything.
 . "$(dirname "$0")/lib.sh"
+unset CONCORDFS_TEST_SMALL_SEGMENTS
 trap 'status=$?; umount -l "$data" 2>/dev/null; clean_up "$status"' EXIT
 
 mkdir -p "$data"

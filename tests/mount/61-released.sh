@@ -4,6 +4,7 @@
 # shellcheck disable=SC2317  # until_true calls the conditions
 [ -n "${IS_APART-}" ] || IS_APART=yes exec "$(dirname "$0")/../isolate" --network sh "$0"
 . "$(dirname "$0")/lib.sh"
+unset CONCORDFS_TEST_SMALL_SEGMENTS
 need_command xz getfattr
 
 list() { # FOLDER

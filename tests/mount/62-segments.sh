@@ -2,6 +2,7 @@
 # The log's segments are written with zeros before their first use and come round again: no extent is
 # unwritten, and many segments of log (1 GiB with FULL=1) need few files.
 . "$(dirname "$0")/lib.sh"
+unset CONCORDFS_TEST_SMALL_SEGMENTS
 rounds=60
 [ -z "$FULL" ] || rounds=160
 need_command filefrag fallocate

@@ -1,6 +1,7 @@
 #!/bin/sh
 # A part of a table or value file cannot be read. The data folder's disk runs full, on each kind of filesystem that this host can make.
 . "$(dirname "$0")/lib.sh"
+unset CONCORDFS_TEST_SMALL_SEGMENTS
 need_command python3
 
 fill_store() {
