@@ -7,8 +7,9 @@
 #include "proto/base/check.h"
 
 #define EDITS_MAX 2
+#define LONG_WORD_SIZE 8
 
-/* Returns the optimal string alignment distance, or 0 if name begins with typed. */
+/* Returns the optimal string alignment distance. */
 static size_t count_edits(struct bytes typed, const char *name, size_t size)
 {
     size_t edits[SUGGESTION_NAME_SIZE_MAX + EDITS_MAX + 1][SUGGESTION_NAME_SIZE_MAX + 1] = {{0}};
@@ -26,36 +27,59 @@ static size_t count_edits(struct bytes typed, const char *name, size_t size)
             edits[i][j] = best;
         }
     }
-    return typed.size <= size && !edits[typed.size][typed.size] ? 0 : edits[typed.size][size];
+    return edits[typed.size][size];
+}
+
+static bool are_opposites(struct bytes left, struct bytes right)
+{
+    static const char *const prefixes[] = {"", "no", "un", "in", "ex"};
+    for (size_t i = 0; i < ARRAY_COUNT(prefixes); i++)
+        for (size_t j = 0; j < ARRAY_COUNT(prefixes); j++) {
+            struct bytes first = bytes_of_text(prefixes[i]), second = bytes_of_text(prefixes[j]);
+            if (i != j && bytes_starts_with(left, first) && bytes_starts_with(right, second) &&
+                bytes_equal(bytes_skip(left, first.size), bytes_skip(right, second.size)))
+                return true;
+        }
+    return false;
+}
+
+static void add_name(struct suggestion_names *list, const char *name)
+{
+    if (list->count < SUGGESTION_NAMES_MAX)
+        list->names[list->count++] = name;
 }
 
 void suggestion_consider(struct suggestion *suggestion, const char *name)
 {
     struct bytes typed = suggestion->typed;
-    size_t size = strlen(name), limit = typed.size > 5 ? EDITS_MAX : typed.size > 1;
+    size_t size = strlen(name), limit = typed.size >= LONG_WORD_SIZE ? EDITS_MAX : typed.size > 1;
     CHECK(size <= SUGGESTION_NAME_SIZE_MAX);
+    suggestion->has_opposite |= are_opposites(typed, bytes_of_text(name));
     if (!typed.size || typed.size > size + limit)
         return;
+    if (bytes_starts_with(bytes_of_text(name), typed))
+        add_name(&suggestion->expansions, name);
     size_t distance = count_edits(typed, name, size);
-    if (distance > (suggestion->count ? suggestion->distance : limit))
+    if (distance > (suggestion->closest.count ? suggestion->distance : limit))
         return;
     if (distance < suggestion->distance)
-        suggestion->count = 0;
+        suggestion->closest.count = 0;
     suggestion->distance = distance;
-    if (suggestion->count < SUGGESTION_NAMES_MAX)
-        suggestion->names[suggestion->count++] = name;
+    add_name(&suggestion->closest, name);
 }
 
 const char *suggestion_text(struct suggestion *suggestion)
 {
+    const struct suggestion_names *list =
+        suggestion->expansions.count > 1 ? &suggestion->expansions : &suggestion->closest;
     size_t used = 0;
     suggestion->text[0] = '\0';
-    for (size_t i = 0; i < suggestion->count; i++) {
-        bool is_last = i + 1 == suggestion->count;
+    for (size_t i = 0; i < list->count && !suggestion->has_opposite; i++) {
+        bool is_last = i + 1 == list->count;
         const char *separator = is_last ? " or " : ", ";
         used += (size_t)snprintf(suggestion->text + used, sizeof suggestion->text - used,
                                  "%s\"%s%s\"%s", i ? separator : " (did you mean ",
-                                 suggestion->prefix ? suggestion->prefix : "", suggestion->names[i],
+                                 suggestion->prefix ? suggestion->prefix : "", list->names[i],
                                  is_last ? "?)" : "");
         CHECK(used < sizeof suggestion->text);
     }

@@ -5,9 +5,14 @@
  *         suggestion_consider(&suggestion, name);
  *     printf("unknown option%s", suggestion_text(&suggestion));
  *
- * A name is close if it begins with the typed word, or differs from it by one edit; by two edits if
- * the word has more than five bytes. An edit inserts, deletes, replaces or swaps letters. Case is
- * ignored. The text contains only known names, never the typed word.
+ * Users follow suggestions, so a different word must not pass as a slip:
+ * - A word that begins several names gets these names.
+ * - Any other word gets the names that differ from it by one edit; by two edits if it has at least
+ *   eight bytes. An edit inserts, deletes or replaces a letter, or swaps neighbours. A difference
+ *   in case is no edit.
+ * - A word that differs from a name only by the prefix no, un, in or ex gets nothing.
+ *
+ * The text contains only known names, never the typed word.
  */
 #ifndef PROTO_BASE_SUGGESTION_H
 #define PROTO_BASE_SUGGESTION_H
@@ -17,12 +22,18 @@
 #define SUGGESTION_NAMES_MAX 4
 #define SUGGESTION_NAME_SIZE_MAX 32
 
+struct suggestion_names {
+    const char *names[SUGGESTION_NAMES_MAX]; /* the first ones */
+    size_t count;
+};
+
 struct suggestion {
     struct bytes typed;
     const char *prefix; /* printed before each name; may be NULL */
 
-    const char *names[SUGGESTION_NAMES_MAX]; /* the first of the closest names */
-    size_t count, distance;
+    struct suggestion_names expansions, closest;
+    size_t distance; /* of closest */
+    bool has_opposite;
     char text[64 + SUGGESTION_NAMES_MAX * (SUGGESTION_NAME_SIZE_MAX + 8)];
 };
 

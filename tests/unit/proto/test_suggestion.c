@@ -16,10 +16,38 @@ static void assert_suggests(const char *typed, const char *text)
 
 static void each_kind_of_edit_is_found(void **state)
 {
-    static const char *const words[] = {"stats", "statuss", "statos", "stauts", "STATUS", "sttaos"};
+    static const char *const words[] = {"stats", "statuss", "statos", "stauts", "STATUS"};
     (void)state;
     for (size_t i = 0; i < ARRAY_COUNT(words); i++)
         assert_suggests(words[i], " (did you mean \"status\"?)");
+}
+
+static void only_long_words_have_two_edits(void **state)
+{
+    (void)state;
+    assert_suggests("rveisoin", " (did you mean \"revision\"?)");
+    assert_suggests("sttaos", "");
+    assert_suggests("remove", "");
+    assert_suggests("restart", "");
+}
+
+static void the_start_of_one_name_is_no_slip(void **state)
+{
+    (void)state;
+    assert_suggests("reb", "");
+}
+
+static void a_word_with_an_opposite_gets_nothing(void **state)
+{
+    static const char *const words[] = {"include", "suid", "unpreserve", "nopreserve"};
+    static const char *const names[] = {"uid", "nosuid", "exclude", "preserve", "includes"};
+    (void)state;
+    for (size_t i = 0; i < ARRAY_COUNT(words); i++) {
+        struct suggestion suggestion = {.typed = bytes_of_text(words[i])};
+        for (size_t j = 0; j < ARRAY_COUNT(names); j++)
+            suggestion_consider(&suggestion, names[j]);
+        assert_string_equal(suggestion_text(&suggestion), "");
+    }
 }
 
 static void distant_words_get_nothing(void **state)
@@ -53,6 +81,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_kind_of_edit_is_found),
+        cmocka_unit_test(only_long_words_have_two_edits),
+        cmocka_unit_test(the_start_of_one_name_is_no_slip),
+        cmocka_unit_test(a_word_with_an_opposite_gets_nothing),
         cmocka_unit_test(distant_words_get_nothing),
         cmocka_unit_test(only_the_closest_names_are_listed),
         cmocka_unit_test(the_longest_words_fit),
