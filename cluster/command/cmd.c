@@ -119,16 +119,20 @@ int cmd_execute(const struct command *command, int argc, char **argv)
 
 int cmd_run(const struct command *const *table, int argc, char **argv)
 {
-    struct suggestion suggestion = {.typed = bytes_of_text(argv[0])};
+    bool is_option = argv[0][0] == '-';
+    struct suggestion suggestion = {.typed = bytes_of(argv[0], strcspn(argv[0], is_option ? "=" : ""))};
     for (; *table; table++) {
         if (!strcmp((*table)->name, argv[0]))
             return cmd_execute(*table, argc, argv);
-        suggestion_consider(&suggestion, (*table)->name);
+        if (!is_option)
+            suggestion_consider(&suggestion, (*table)->name);
     }
     suggestion_consider(&suggestion, "--help");
     suggestion_consider(&suggestion, "--version");
-    terminal_print_line(stderr, "concordfs: unknown command: \"%s\"%s; \"concordfs --help\" lists them all",
-                        argv[0], suggestion_text(&suggestion));
+    const char *hint = suggestion_text(&suggestion);
+    terminal_print_line(stderr, "concordfs: unknown command: \"%.*s\"%s; \"concordfs --help\" lists them all",
+                        (int)suggestion.typed.size, argv[0],
+                        is_option && !*hint ? " (options follow the command)" : hint);
     return CMD_USAGE;
 }
 

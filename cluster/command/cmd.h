@@ -70,6 +70,7 @@ struct command {
     const char *operands;
     int operands_max;       /* more are refused */
     bool takes_place;       /* an operand is the same as --data */
+    bool takes_command;     /* the operands after the first are a command line, also without "--" */
     struct cmd_actions actions;
     const char *unknown_action;     /* begins the error message; NULL: "unknown action" */
     /* Runs in place of options_parse, and calls it; may be NULL. After a failure, state owns nothing. */

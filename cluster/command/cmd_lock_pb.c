@@ -243,7 +243,7 @@ static int take_ttl(const struct option_use *use)
 }
 
 static const struct option_row lock_options[] = {
-    {"ttl", 0, "N", "seconds that others wait when this host is lost; default: 10",
+    {"ttl", 0, "TIME", "how long others wait when this host is lost; default: 10s",
      OPTION_CALL(struct contest, ttl_s, take_ttl)},
     FLAGS(struct contest, flags),
     {0},
@@ -387,7 +387,8 @@ static int elect_main(void *state, struct command_line *line)
 
 COMMAND(lock, CMD_GROUP_COORDINATION, "NAME [-- COMMAND..]",
         "run a command under a cluster-wide lock", lock_help, lock_options, lock_main,
-        CMD_DEFAULTS(struct contest, .ttl_s = LOCK_TTL_S), .operands_max = INT_MAX);
+        CMD_DEFAULTS(struct contest, .ttl_s = LOCK_TTL_S), CMD_OPERANDS("NAME FILE", INT_MAX),
+        .takes_command = true);
 
 COMMAND(elect, CMD_GROUP_COORDINATION, "NAME VALUE", "campaign in an election, or observe one",
         elect_help, elect_options, elect_main, CMD_DEFAULTS(struct contest, .ttl_s = ELECT_TTL_S),

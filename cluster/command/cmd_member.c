@@ -55,12 +55,13 @@ struct choices {
 
 static const struct option_row options[] = {
     {"replace", 0, NULL, "with invite: remove the stopped member NAME first, if there is one",
-     OPTION_FLAG(struct choices, replaces)},
+     OPTION_FLAG(struct choices, replaces), .actions = "invite", .has_own_refusal = true},
     {"force", 0, NULL,
      "remove even if the remaining voters have no quorum; the cluster then waits until enough of "
      "them are reachable",
-     OPTION_FLAG(struct choices, force)},
-    {.help = "with list: print JSON", OPTION_JSON(struct choices, is_json)},
+     OPTION_FLAG(struct choices, force), .actions = "remove update", .has_own_refusal = true},
+    {.help = "with list: print JSON", OPTION_JSON(struct choices, is_json), .actions = "list",
+     .has_own_refusal = true},
     FLAGS(struct choices, flags),
     {0},
 };

@@ -37,7 +37,7 @@ struct choices {
 
 static const struct option_row options[] = {
     {"yes", 'y', NULL, "do not ask", OPTION_FLAG(struct choices, is_sure)},
-    OPTION_DATA(struct choices, data, "the member's data folder"),
+    {"data", 'd', "DIR", "the member's data folder", OPTION_TEXT(struct choices, data)},
     {0},
 };
 

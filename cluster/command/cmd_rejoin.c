@@ -36,7 +36,7 @@ struct choices {
 };
 
 static const struct option_row options[] = {
-    OPTION_DATA(struct choices, data, "the member's data folder"),
+    {"data", 'd', "DIR", "the member's data folder", OPTION_TEXT(struct choices, data)},
     {"name", 0, "NAME", "another name", OPTION_TEXT(struct choices, given.name)},
     {"listen", 0, "H:P", "another address", OPTION_TEXT(struct choices, given.listen)},
     {"advertise", 0, "H:P", "where the others reach it",

@@ -119,7 +119,7 @@ static int run(void *context)
 static const struct option_row options[] = {
     {"foreground", 'f', NULL, "stay in the foreground, write messages to standard error",
      OPTION_FLAG(struct serve, daemon.foreground)},
-    OPTION_DATA(struct serve, data, "data folder of the member"),
+    {"data", 'd', "DIR", "data folder of the member", OPTION_TEXT(struct serve, data)},
     DAEMON_OPTIONS(struct serve, options.start),
     {0},
 };

@@ -41,9 +41,9 @@ static const char *const actions[] = {[SAVE] = "save", [STATUS] = "status", [RES
 
 static const struct option_row options[] = {
     {"no-history", 0, NULL, "save only the newest version of each key",
-     OPTION_FLAG(struct choices, omits_history)},
+     OPTION_FLAG(struct choices, omits_history), .actions = "save", .has_own_refusal = true},
     {"name", 0, "NAME", "the name of the restored member (default: the host name)",
-     OPTION_TEXT(struct choices, name)},
+     OPTION_TEXT(struct choices, name), .actions = "restore", .has_own_refusal = true},
     FLAGS(struct choices, flags),
     {0},
 };

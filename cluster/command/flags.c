@@ -40,7 +40,7 @@ const struct option_row flags_remote_rows[] = {
     {"key", 0, "FILE", OPTION_TEXT(struct flags, remote.key)},
     {"insecure-skip-tls-verify", OPTION_FLAG(struct flags, remote.skips_verification)},
     {"user", 0, "NAME", OPTION_CALL(struct flags, login, take_login)},
-    {"password", 0, "PASSWORD", OPTION_TEXT(struct flags, remote.password), .is_hidden = true},
+    {"password", 0, "PASSWORD", OPTION_TEXT(struct flags, remote.password)},
     {"dial-timeout", 0, "TIME", OPTION_TIMEOUT(struct flags, remote.dial_timeout_ms)},
     {"command-timeout", 0, "TIME", OPTION_TIMEOUT(struct flags, remote.command_timeout_ms)},
     {0},

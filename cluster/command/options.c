@@ -77,15 +77,16 @@ static int take_format(const struct option_use *use)
     else if (strcmp(use->value, "fields") == 0)
         *format = CMD_FIELDS;
     else
-        return cmd_usage(use->command, "unknown format: \"%s\"", use->value);
+        return cmd_usage(use->command, "unknown format: \"%s\" (valid formats: %s)", use->value,
+                         use->row->choices);
     return CMD_OK;
 }
 
 static int take_json(const struct option_use *use)
 {
     enum cmd_format format = CMD_PLAIN;
-    int status = take_format(
-        &(struct option_use){.command = use->command, .value = use->value, .field = &format});
+    int status =
+        take_format(&(struct option_use){use->command, use->row, use->name, use->value, &format});
     if (format == CMD_FIELDS)
         return cmd_usage(use->command, "this command prints plain or json, not fields");
     *(bool *)use->field = format == CMD_JSON;
@@ -94,14 +95,14 @@ static int take_json(const struct option_use *use)
 
 const struct option_row option_data_rows[] = {
     {"data", 'd', "DIR", "the member: its data folder, or a folder of its mount",
-     .take = option_take_text},
+     .take = option_take_text, .is_letter_new = true},
     {0},
 };
 
 const struct option_row option_json_rows[] = {
     {"json", 0, NULL, "print JSON", .take = take_json},
     {"write-out", 'w', "F", "plain (default), or json: the same as --json", .take = take_json,
-     .choices = "plain json", .since = 4},
+     .choices = "plain json", .since = 4, .is_letter_new = true},
     {0},
 };
 
@@ -150,6 +151,7 @@ static void add_rows(struct option_list *list, const struct option_row *includin
         row.offset += including->offset;
         row.help = at == including->group && including->help ? including->help : row.help;
         row.actions = including->actions ? including->actions : row.actions;
+        row.has_own_refusal |= including->has_own_refusal;
         row.is_once |= including->is_once;
         row.is_hidden |= including->is_hidden;
         if (row.group)
@@ -191,15 +193,21 @@ const struct option_row *option_list_find_letter(const struct option_list *list,
     return NULL;
 }
 
-bool option_goes_with(const struct option_row *row, const char *action)
+/* words are separated by spaces, and may be NULL. */
+static bool has_word(const char *words, const char *word)
 {
     size_t size = 0;
-    for (const char *at = row->actions; at && *at; at += size + (at[size] == ' ')) {
+    for (const char *at = words; at && *at; at += size + (at[size] == ' ')) {
         size = strcspn(at, " ");
-        if (bytes_equal(bytes_of(at, size), bytes_of_text(action)))
+        if (bytes_equal(bytes_of(at, size), bytes_of_text(word)))
             return true;
     }
-    return !row->actions;
+    return false;
+}
+
+bool option_goes_with(const struct option_row *row, const char *action)
+{
+    return !row->actions || has_word(row->actions, action);
 }
 
 /* ---- help ---- */
@@ -260,6 +268,9 @@ struct parser {
     char letters[3 * OPTION_ROWS_MAX + 2]; /* these two are for getopt_long */
     struct buf names;                      /* struct option */
     struct arena *arena;                   /* of the names */
+    const char *word;                      /* that getopt_long reads */
+    const char *first_operand;
+    bool is_in_command; /* the word follows the start of a COMMAND operand */
 };
 
 /* Lists every abbreviation as a name of its own, because getopt_long does not know which option is
@@ -282,29 +293,49 @@ static void describe_row(struct parser *parser, size_t index)
     }
 }
 
-/* Returns the word in which getopt_long has found an error. Within "-abc", it has not passed it. */
-static const char *find_bad_word(char **argv)
+/* Calls getopt_long, which tells neither the word that it reads nor the operands that it skips. */
+static int read_option(struct parser *parser, int argc, char **argv)
 {
-    const char *last = argv[optind - 1];
-    bool is_letter = optopt != 0 && optopt < FIRST_ROW;
-    return is_letter && (last[0] != '-' || last[strlen(last) - 1] != (char)optopt) ? argv[optind]
-                                                                                   : last;
+    int at = MAX(optind, 1);
+    for (; at < argc && (argv[at][0] != '-' || !argv[at][1]); at++) {
+        if (!parser->first_operand)
+            parser->first_operand = argv[at];
+        parser->is_in_command |=
+            parser->command->takes_command && argv[at] != parser->first_operand;
+    }
+    parser->word = at < argc ? argv[at] : "";
+    return getopt_long(argc, argv, parser->letters, (const void *)parser->names.data, NULL);
 }
 
-static int refuse_option(const struct parser *parser, const char *word)
+/* Refuses the current word, but does not print its value, which may be a password. hint is printed
+ * if there is no better one. After one dash, only the exact name of an option is suggested. */
+static int refuse_option(const struct parser *parser, const char *hint)
 {
     const struct option_list *list = &parser->list;
-    const char *name = word + strspn(word, "-");
-    struct suggestion suggestion = {.typed = bytes_of(name, strcspn(name, "=")), .prefix = "--"};
-    for (size_t i = 0; i < list->count; i++)
-        if (list->rows[i].name && !list->rows[i].is_hidden)
-            suggestion_consider(&suggestion, list->rows[i].name);
-    bool is_format = optopt == 'w' || bytes_equal(suggestion.typed, BYTES_LITERAL("json")) ||
-                     bytes_equal(suggestion.typed, BYTES_LITERAL("write-out"));
-    return cmd_usage(parser->command->name, "unknown option: \"%s\"%s", word,
-                     is_format && !option_list_find_letter(list, 'w')
-                         ? " (this command has only one output format)"
-                         : suggestion_text(&suggestion));
+    const char *word = parser->word, *start = word + strspn(word, "-");
+    struct bytes name = bytes_of(start, strcspn(start, "="));
+    bool is_long = word[1] == '-', has_value = start[name.size] == '=';
+    const struct option_row *named = option_list_find(list, name);
+    if (named && !is_long && strlen(named->name) != name.size)
+        named = NULL;
+    struct suggestion suggestion = {.typed = name, .prefix = "--"};
+    for (const struct option_row *row = list->rows; row < list->rows + list->count; row++)
+        if (row->name && !row->is_hidden && (is_long || row == named) && (row->value || !has_value))
+            suggestion_consider(&suggestion, row->name);
+    bool is_format = (!is_long && bytes_equal(name, BYTES_LITERAL("w"))) ||
+                     strcmp(word, "-wjson") == 0 || bytes_equal(name, BYTES_LITERAL("json")) ||
+                     bytes_equal(name, BYTES_LITERAL("write-out"));
+    bool is_flag = named && !named->value && has_value;
+    if (parser->is_in_command)
+        hint = " (put \"--\" before COMMAND)";
+    else if (is_flag)
+        hint = " (the option takes no value)";
+    else if (is_format && !option_list_find_letter(list, 'w'))
+        hint = " (this command has only one output format)";
+    else if (*suggestion_text(&suggestion))
+        hint = suggestion.text;
+    return cmd_usage(parser->command->name, "unknown option: \"%.*s%s\"%s", (int)strcspn(word, "="),
+                     word, is_flag ? "=..." : "", hint);
 }
 
 static int take_row(struct parser *parser, const struct option_row *row, const char *value)
@@ -320,16 +351,35 @@ static int take_row(struct parser *parser, const struct option_row *row, const c
         &(struct option_use){parser->command->name, row, name, value, parser->state + row->offset});
 }
 
+static int refuse_missing_value(const struct parser *parser)
+{
+    return cmd_usage(parser->command->name, "option needs a value: \"%s\"", parser->word);
+}
+
+static int take_new_letter(struct parser *parser, const struct option_row *row, const char *value)
+{
+    const char *word = parser->word;
+    char hint[LABEL_SIZE];
+    (void)snprintf(hint, sizeof hint, " (write -%c and its value as separate words)", row->letter);
+    if (parser->is_in_command || word[1] != row->letter ||
+        (word[2] && !has_word(row->choices, word + 2)))
+        return refuse_option(parser, hint);
+    return value && value[0] == '-' ? refuse_missing_value(parser) : take_row(parser, row, value);
+}
+
 /* option is a result of getopt_long. */
-static int take_option(struct parser *parser, int option, char **argv)
+static int take_option(struct parser *parser, int option)
 {
     if (option == ':')
-        return cmd_usage(parser->command->name, "option needs a value: \"%s\"", argv[optind - 1]);
+        return parser->is_in_command ? refuse_option(parser, "") : refuse_missing_value(parser);
     const struct option_row *row = option >= FIRST_ROW
                                        ? &parser->list.rows[option - FIRST_ROW]
                                        : option_list_find_letter(&parser->list, option);
-    return row ? take_row(parser, row, row->value ? optarg : NULL)
-               : refuse_option(parser, find_bad_word(argv));
+    if (!row)
+        return refuse_option(parser, "");
+    const char *value = row->value ? optarg : NULL;
+    return option < FIRST_ROW && row->is_letter_new ? take_new_letter(parser, row, value)
+                                                    : take_row(parser, row, value);
 }
 
 static int take_action(const struct parser *parser, struct command_line *line)
@@ -348,7 +398,8 @@ static int take_action(const struct parser *parser, struct command_line *line)
                          command->unknown_action ? command->unknown_action : "unknown action", word,
                          suggestion_text(&suggestion));
     for (size_t i = 0; i < parser->list.count; i++)
-        if (parser->is_given[i] && !option_goes_with(&parser->list.rows[i], word))
+        if (parser->is_given[i] && !parser->list.rows[i].has_own_refusal &&
+            !option_goes_with(&parser->list.rows[i], word))
             return cmd_usage(command->name, "--%s does not go with %s", parser->list.rows[i].name,
                              word);
     return CMD_OK;
@@ -377,12 +428,10 @@ int options_parse(void *state, struct command_line *line, int argc, char **argv)
     for (size_t i = 0; i < parser.list.count; i++)
         describe_row(&parser, i);
     buf_append(&parser.names, bytes_of(&(struct option){0}, sizeof(struct option)));
-    const struct option *names = (const void *)parser.names.data;
     int status = CMD_OK, option;
     optind = 0;
-    while (status == CMD_OK &&
-           (option = getopt_long(argc, argv, parser.letters, names, NULL)) != -1)
-        status = take_option(&parser, option, argv);
+    while (status == CMD_OK && (option = read_option(&parser, argc, argv)) != -1)
+        status = take_option(&parser, option);
     buf_release(&parser.names);
     if (status == CMD_HELPED)
         print_help(line->command->help, &parser.list);

@@ -15,6 +15,10 @@
  * A long option can be abbreviated. An abbreviation that fits several options means the one that
  * the command has had for the longest time (since), so a new option never breaks a command line.
  *
+ * A letter that version 0.3 did not have (is_letter_new) must not give a meaning to a mistake such
+ * as "-dry-run" or "ls -ld". It is a word of its own, and its value does not begin with "-". Only
+ * one of its choices can be attached: "-wjson". It is refused within a COMMAND operand.
+ *
  * Invariants of a table with its groups, which every use of it CHECKs:
  * - No two rows have the same name or letter.
  * - The name of an option is no abbreviation of an older one.
@@ -55,13 +59,15 @@ struct option_row {
     long long minimum, maximum;
     bool is_value_optional;
     int since; /* 4: the command has had it since version 0.4; 0: since 0.3 or earlier */
+    bool is_letter_new;
 
-    /* The help of an including row replaces that of the group's first row. The next three fields
+    /* The help of an including row replaces that of the group's first row. The next four fields
      * apply to all rows of the group. */
     const struct option_row *group;
-    const char *actions; /* it is refused except with these, separated by spaces; NULL: never */
-    bool is_once;        /* it is refused the second time */
-    bool is_hidden;      /* accepted, but neither listed, suggested nor completed */
+    const char *actions;  /* it is refused except with these, separated by spaces; NULL: never */
+    bool has_own_refusal; /* the command, not the parser, refuses it with other actions */
+    bool is_once;         /* it is refused the second time */
+    bool is_hidden;       /* not for users: neither listed, suggested nor completed */
 
     /* For completion. */
     const char *choices;                  /* its values, separated by spaces */
@@ -100,7 +106,7 @@ enum cmd_format { CMD_PLAIN, CMD_JSON, CMD_FIELDS };
 
 extern const struct option_row option_data_rows[], option_json_rows[], option_format_rows[];
 
-/* -d and --data. text is its help; NULL: the usual one. */
+/* --data, and -d as a new letter. text is its help; NULL: the usual one. */
 #define OPTION_DATA(type, field, text)                                                             \
     {                                                                                              \
         .help = (text), OPTION_GROUP(type, field, const char *, option_data_rows)                  \

@@ -55,7 +55,7 @@ static const char *const actions[] = {[LIST] = "list", [RESTORE] = "restore", [D
 
 static const struct option_row options[] = {
     {"force", 0, NULL, "restore even if the file was changed since, or if PATH exists",
-     OPTION_FLAG(struct choices, force)},
+     OPTION_FLAG(struct choices, force), .actions = "restore", .has_own_refusal = true},
     OPTION_DATA(struct choices, data, NULL),
     {0},
 };

@@ -25,7 +25,7 @@ static const char help[] =
 
 struct pin_command {
     struct invocation invocation;
-    bool lists, deletes;
+    bool lists, deletes, has_letter_d;
 };
 
 static const struct option_row options[] = {
@@ -209,13 +209,23 @@ static int run(struct pin_command *command)
     return command->deletes ? delete_pin(invocation) : create_pin(invocation);
 }
 
+static int parse(void *state, struct command_line *line, int argc, char **argv)
+{
+    for (int i = 1; i < argc; i++)
+        ((struct pin_command *)state)->has_letter_d |= strcmp(argv[i], "-d") == 0;
+    return invocation_parse(state, line, argc, argv);
+}
+
 static int pin_main(void *state, struct command_line *line)
 {
     struct pin_command *command = state;
     (void)line;
-    return invocation_finish(&command->invocation, run(command));
+    int status = run(command);
+    if (status != CMD_OK && command->deletes && command->has_letter_d)
+        terminal_print_line(stderr, "concordfs pin: -d means --delete here, not --data");
+    return invocation_finish(&command->invocation, status);
 }
 
 COMMAND(pin, CMD_GROUP_HISTORY, "NAME [WHEN] [PATH]", "keep a state of a folder beyond the history",
         help, options, pin_main, CMD_STATE(struct pin_command),
-        CMD_OPERANDS("NAME WHEN,PATH PATH", INT_MAX), .parse = invocation_parse);
+        CMD_OPERANDS("NAME WHEN,PATH PATH", INT_MAX), .parse = parse);

@@ -83,7 +83,11 @@ static const struct option_row options[] = {
      OPTION_TEXT(struct publish_command, wait.options.group)},
     {"ignore-absent", 0, NULL, "do not wait for hosts that were offline before",
      OPTION_FLAG(struct publish_command, wait.options.ignores_absent)},
-    INVOCATION_OPTIONS(struct publish_command),
+    {.group = invocation_color_rows,
+     OPTION_AT(struct publish_command, invocation, struct invocation)},
+    {OPTION_JSON(struct publish_command, invocation.is_json)},
+    OPTION_DATA(struct publish_command, invocation.data,
+                "use the member of this data folder; the argument DIR is then a key"),
     {0},
 };
 

@@ -138,7 +138,11 @@ static void errors_name_the_word(void **state)
     refuses("--time 25h", "--time is no time such as 5s, up to 1d: \"25h\"");
     refuses("--limit", "option needs a value: \"--limit\"");
     refuses("-Wt", "option needs a value: \"-Wt\"");
-    refuses("--wait=1", "unknown option: \"--wait=1\" (did you mean \"--wait\"?)");
+    refuses("--wait=1", "unknown option: \"--wait=...\" (the option takes no value);");
+    refuses("--wiat=false", "unknown option: \"--wiat\";");
+    refuses("--txet=secret", "unknown option: \"--txet\" (did you mean \"--text\"?);");
+    refuses("-l", "unknown option: \"-l\";");
+    refuses("-w jsno", "unknown format: \"jsno\" (valid formats: plain json)");
     refuses("-t secret -xy", "unknown option: \"-xy\";");
     refuses("list -Wx -W", "unknown option: \"-Wx\";");
     refuses("-\xff", "unknown option: \"-\xff\";");
@@ -147,6 +151,19 @@ static void errors_name_the_word(void **state)
     refuses("--limit 1 drop", "--limit does not go with drop");
     refuses("lst", "unknown action: \"lst\" (did you mean \"list\"?)");
     refuses("list a b c", "too many arguments");
+}
+
+static void a_new_letter_is_a_word_of_its_own(void **state)
+{
+    (void)state;
+    accepts("-wjson", "-1");
+    assert_true(sample.is_json);
+    refuses("-wait", "\"-wait\" (did you mean \"--wait\"?)");
+    refuses("-data=/x", "\"-data\" (did you mean \"--data\"?)");
+    refuses("-debug", "\"-debug\" (write -d and its value as separate words)");
+    refuses("-w=json", "\"-w\" (write -w and its value as separate words)");
+    refuses("-Wd a", "\"-Wd\" (write -d and its value as separate words)");
+    refuses("-d --wait", "option needs a value: \"-d\"");
 }
 
 static void an_operand_can_be_the_data_folder(void **state)
@@ -214,6 +231,7 @@ int main(void)
         cmocka_unit_test(options_and_operands_mix),
         cmocka_unit_test(an_abbreviation_means_the_older_option),
         cmocka_unit_test(errors_name_the_word),
+        cmocka_unit_test(a_new_letter_is_a_word_of_its_own),
         cmocka_unit_test(an_operand_can_be_the_data_folder),
         cmocka_unit_test(the_help_lists_the_table),
         cmocka_unit_test(a_table_that_breaks_an_invariant_aborts),
