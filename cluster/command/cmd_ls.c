@@ -46,7 +46,7 @@ struct name {
 
 struct ls {
     struct flags flags;
-    bool is_long;
+    bool is_long, is_for_completion;
     const char *revision_text;
     kv_rev revision;
     struct bytes key;
@@ -61,6 +61,8 @@ static const struct option_row options[] = {
     {NULL, 'l', NULL, "revision of the last change, size, time and name of each",
      OPTION_FLAG(struct ls, is_long)},
     {"rev", 0, "WHEN", "as of this revision", OPTION_REVISION(struct ls, revision_text, 0)},
+    /* Leaves out names with control characters: a line end would make two names of one. */
+    {"for-completion", OPTION_FLAG(struct ls, is_for_completion), .since = 4, .is_hidden = true},
     FLAGS(struct ls, flags),
     {0},
 };
@@ -268,9 +270,19 @@ static void ls_print_long(const struct name *name)
     buf_release(&line);
 }
 
+static bool has_control(struct bytes name)
+{
+    for (size_t i = 0; i < name.size; i++)
+        if (name.data[i] < ' ')
+            return true;
+    return false;
+}
+
 static void ls_print(const struct ls *ls)
 {
     for (size_t i = 0; i < ls->count; i++) {
+        if (ls->is_for_completion && has_control(ls->names[i].name))
+            continue;
         if (ls->is_long)
             ls_print_long(&ls->names[i]);
         print_name(ls->names[i].name);

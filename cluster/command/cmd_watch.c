@@ -421,4 +421,4 @@ static int watch_main(void *state, struct command_line *line)
 
 COMMAND(watch, CMD_GROUP_KEYS, "KEY [END] [-- COMMAND..]",
         "print changes, or run a command for each", help, options, watch_main,
-        CMD_STATE(struct watch), CMD_OPERANDS("KEY", INT_MAX), .parse = parse);
+        CMD_STATE(struct watch), CMD_OPERANDS("KEY KEY FILE", INT_MAX), .parse = parse);

@@ -66,13 +66,23 @@ static void read_word(struct completion *completion, const char *word)
 static void offer_values(struct completion *completion, const struct option_row *row,
                          const char *word, const char *value)
 {
-    const char *comma = strrchr(value, ',');
+    const char *comma = row->list_choices ? strrchr(value, ',') : NULL;
+    const char *item = comma ? comma + 1 : value, *equals = strchr(item, '=');
+    struct buf *candidates = &completion->candidates;
     completion->kinds = bytes_of_text(row->value);
-    completion->kept_size = (size_t)((comma ? comma + 1 : value) - word);
+    completion->kept_size = (size_t)(item - word);
     if (row->choices)
-        buf_append(&completion->candidates, bytes_of_text(row->choices));
-    if (row->list_choices)
-        row->list_choices(&completion->candidates);
+        buf_append(candidates, bytes_of_text(row->choices));
+    if (!row->list_choices)
+        return;
+    row->list_choices(candidates);
+    size_t size = equals ? (size_t)(equals + 1 - item) : 0;
+    const char *choice = equals ? memmem(candidates->data, candidates->size, item, size) : NULL;
+    if (choice && choice[size] == ' ') { /* "join=" takes any text */
+        completion->kinds = BYTES_LITERAL("FILE");
+        completion->kept_size += size;
+        candidates->size = 0;
+    }
 }
 
 static void offer_options(struct completion *completion)
@@ -127,6 +137,7 @@ static void print(struct completion *completion, const char *word)
     char *rest = NULL;
     printf("%.*s\n", (int)completion->kinds.size, (const char *)completion->kinds.data);
     terminal_print_line(stdout, "%s", completion->data ? completion->data : "");
+    terminal_print_line(stdout, "%.*s", (int)completion->kept_size, word);
     buf_append_u8(&completion->candidates, '\0');
     for (const char *candidate = strtok_r((char *)completion->candidates.data, " ", &rest);
          candidate; candidate = strtok_r(NULL, " ", &rest))

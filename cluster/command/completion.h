@@ -5,6 +5,7 @@
  *     line 1   the kinds of names that the shell adds itself, separated by commas. It knows DIR,
  *              FILE, KEY, PATH (a file, or with --data a key), WHEN, PIN and CONFLICT
  *     line 2   the value of --data, or nothing
+ *     line 3   the start of the last WORD that is no part of such a name, as in "--data="
  *     others   commands, actions, options or values that begin with the last WORD
  */
 #ifndef CLUSTER_COMMAND_COMPLETION_H
