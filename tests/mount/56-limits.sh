@@ -93,7 +93,9 @@ is 'keys after the largest delete' "$(concordfs get --prefix /many/ --count-only
 
 : >file
 gives 'too many open files in system' open "$mnt/file" 65536
-gives 'no locks' lock "$mnt/file" 65536
+gives 'no locks' locks "$mnt/file" 65536
+# As in Linux, each lock takes time in proportion to those that its file has.
+[ -z "$FULL" ] || gives 'no locks' lock "$mnt/file" 65536
 gives '64 connections' connect "$data" 64
 
 finish

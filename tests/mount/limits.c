@@ -2,6 +2,7 @@
  *
  *   limits open FILE COUNT       opens FILE so often (a multiple of 512), then once more
  *   limits lock FILE COUNT       locks so many single bytes of FILE, then one more
+ *   limits locks FILE COUNT      the same, with 512 of them in each of FILE.0, FILE.1 and so on
  *   limits xattr FILE COUNT      gives FILE so many empty attributes, then one more, and lists them
  *                                all
  *   limits rename FROM TO        one rename(2), where mv would copy
@@ -87,6 +88,20 @@ static void lock_bytes(const char *path, long count)
     int fd = open(path, O_RDWR | O_CLOEXEC);
     for (long i = 0; went_on(i, count, fd >= 0 && lock_byte(fd, 2 * i), NULL); i++)
         continue;
+}
+
+static void lock_files(const char *path, long count)
+{
+    const long each = 512;
+    char name[4200];
+    int fd = -1;
+    for (long i = 0;; i++) {
+        snprintf(name, sizeof(name), "%s.%ld", path, i / each);
+        if (i % each == 0)
+            fd = open(name, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
+        if (!went_on(i, count, fd >= 0 && lock_byte(fd, 2 * i), NULL))
+            return;
+    }
 }
 
 static void set_attributes(const char *path, long count)
@@ -176,6 +191,8 @@ int main(int argc, char **argv)
         open_often(path, count);
     else if (strcmp(what, "lock") == 0)
         lock_bytes(path, count);
+    else if (strcmp(what, "locks") == 0)
+        lock_files(path, count);
     else if (strcmp(what, "xattr") == 0)
         set_attributes(path, count);
     else if (strcmp(what, "rename") == 0)
