@@ -185,7 +185,7 @@ lib_poll() { # DEADLINE COMMAND..
         lib_read_clock
         [ "$lib_now_s" -le "$1" ] || return 1
         # Most conditions hold soon. Longer waits poll less often.
-        if [ $(($1 - lib_now_s)) -ge "$WAIT_S" ]; then sleep 0.05; else sleep 0.1; fi
+        case $((lib_now_s + WAIT_S - $1)) in 0) sleep 0.05 ;; 1) sleep 0.1 ;; *) sleep 0.25 ;; esac
     done
 }
 lib_wait() { # WHAT COMMAND..

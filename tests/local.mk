@@ -88,26 +88,29 @@ include tests/web.mk
 # Unit tests compile three times as fast without optimisation. The libraries that they test keep it.
 tests/unit/%.o: override CFLAGS += -O0 -U_FORTIFY_SOURCE
 
-# contrib/check builds first, and then starts the tests in the order of list-tests, so that no long
-# one is left for the end. These take more than a quarter of a minute; the longest is first.
+# contrib/check runs the tests in two queues, each with the longest first, so that no long one is
+# left for the end. Busy tests keep a core at work. Many have load that lasts until their last step,
+# so they would take more CPU time if they all ran at once. Long tests mostly wait, for 15 s or more.
+BUSY_TESTS = \
+	tests/mount/83-exactly-once.sh tests/sim/seeds.sh tests/mount/56-limits.sh tests/mount/90-fleet-check.sh \
+	tests/mount/66-locks.sh tests/unit/mvcc/test_home_load tests/mount/88-lock-faults.sh \
+	tests/mount/95-outlive.sh tests/unit/wal/test_wal_crash tests/mount/64-programs.sh \
+	tests/mount/20-snapshot.sh tests/script/scrub tests/unit/wal/test_wal_sweep tests/sim/mirror/seeds.sh \
+	tests/history/check.sh contrib/test_lint.sh tests/mount/82-fleet-kills.sh tests/differ/check.sh \
+	tests/mount/30-torn.sh tests/mount/81-power.sh tests/script/client-port
 LONG_TESTS = \
-	tests/mount/56-limits.sh tests/script/trust tests/script/members tests/script/scrub \
-	tests/sim/mirror/seeds.sh tests/script/rollback tests/mount/95-outlive.sh tests/script/hosts \
-	tests/mount/99-web.sh tests/mount/83-exactly-once.sh tests/sim/seeds.sh tests/script/recovery \
-	tests/mount/90-fleet-check.sh tests/mount/63-like-ext4.sh tests/mount/70-recover.sh \
-	tests/mount/72-founding.sh tests/mount/44-listing.sh tests/mount/64-programs.sh tests/script/commands \
-	tests/history/check.sh tests/script/publish tests/mount/92-client-faults.sh tests/mount/98-upgrade.sh \
-	tests/mount/81-power.sh tests/script/import tests/mount/20-snapshot.sh tests/mount/69-disks.sh \
-	tests/mount/94-requests.sh contrib/test_house.sh tests/script/full-disk tests/script/guide-recovery \
-	tests/script/rollout tests/script/recovered-copy tests/mount/88-lock-faults.sh tests/mount/97-keeper.sh \
-	tests/script/addresses tests/script/health tests/mount/60-backup.sh tests/script/restore tests/script/frozen \
-	tests/script/history-safety tests/mount/66-locks.sh tests/mount/62-segments.sh \
-	tests/mount/15-rename-folder.sh tests/script/voters tests/differ/check.sh tests/unit/mvcc/test_home_load \
-	tests/script/refusals tests/mount/96-outlive-client.sh tests/mount/53-full-disk.sh \
-	tests/mount/82-fleet-kills.sh tests/script/guide-distribute tests/script/publish-wait tests/script/package \
-	tests/mount/93-local-reads.sh tests/script/guide-deploy contrib/test_lint.sh tests/mount/61-released.sh \
-	tests/script/etcd-mount tests/mount/23-pins.sh tests/script/reconnect tests/script/client-port
-.PHONY: check-programs list-tests
+	tests/mount/99-web.sh tests/script/recovery tests/script/trust tests/mount/63-like-ext4.sh \
+	tests/script/members tests/mount/69-disks.sh tests/mount/70-recover.sh tests/script/rollback \
+	tests/script/commands tests/script/publish tests/script/guide-recovery tests/mount/15-rename-folder.sh \
+	tests/mount/44-listing.sh tests/script/hosts tests/mount/72-founding.sh tests/script/full-disk \
+	tests/mount/92-client-faults.sh tests/script/import tests/mount/53-full-disk.sh tests/script/guide-deploy \
+	tests/script/frozen tests/script/restore tests/mount/61-released.sh tests/script/health \
+	tests/mount/62-segments.sh tests/lossy/test_home.sh tests/script/publish-wait \
+	tests/unit/cluster/test_commands tests/script/reconnect tests/mount/98-upgrade.sh \
+	tests/script/recovered-copy
+.PHONY: check-programs list-busy-tests list-other-tests
 check-programs: $(check_PROGRAMS) $(check_DATA)
-list-tests:
-	@echo $(LONG_TESTS) $(filter-out $(LONG_TESTS),$(TESTS))
+list-busy-tests:
+	@echo $(BUSY_TESTS)
+list-other-tests:
+	@echo $(LONG_TESTS) $(filter-out $(BUSY_TESTS) $(LONG_TESTS),$(TESTS))

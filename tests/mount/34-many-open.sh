@@ -3,7 +3,6 @@
 # is told by write(2) when it has used up its share, and others go on. What it leaves behind when it is killed is saved,
 # also when the mount ends at once.
 . "$(dirname "$0")/lib.sh"
-unset CONCORDFS_TEST_SMALL_SEGMENTS
 holder=
 trap 'status=$?; [ -z "$holder" ] || kill "$holder"; umount -l "$data" 2>/dev/null; clean_up "$status"' EXIT
 need_command python3

@@ -73,7 +73,7 @@ static int work(const char *folder, const char *notes, unsigned worker)
     const char *call = NULL;
     snprintf(stop, sizeof stop, "%s.stop", notes);
     for (unsigned long number = 1; access(stop, F_OK) != 0; number++) {
-        usleep(10000);      /* the test waits for timers, not for many calls */
+        usleep(25000);      /* the test waits for timers, not for many calls */
         if (go_round(folder, notes, worker, number, &call) != 0) {
             printf("worker %u, round %lu, %s: %s\n", worker, number, call, strerror(errno));
             return 1;

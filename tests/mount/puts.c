@@ -87,7 +87,7 @@ static int work(const char *data, struct bytes key, const char *notes, long work
     snprintf(stop, sizeof stop, "%s.stop", notes);
     enum err_code code = client_open(&client, data, &err);
     while (code == ERR_OK && version == number && access(stop, F_OK) != 0) {
-        usleep(10000);      /* the test waits for timers, not for many calls */
+        usleep(25000);      /* the test waits for timers, not for many calls */
         code = put(&client, key, ++number, &err);
         if (code != ERR_OK)
             break;
