@@ -269,6 +269,8 @@ class Test:
         page = self.open("files?path=/app/many/")
         page.activate("td a", "090")
         page.wait_for(".card", "Versions")
+        # A click, like the end of scrolling, saves the position: here just before hashchange.
+        page.evaluate("addEventListener('popstate', () => document.body.click(), {once: true})")
         page.evaluate("history.back()")
         page.wait_for("td a", "099")
         assert page.evaluate("scrollY") > 1000

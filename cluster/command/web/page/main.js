@@ -27,7 +27,7 @@ const UNKNOWN = {
 
 const main = /** @type {HTMLElement} */ (document.querySelector("main"));
 let view = cluster, params = /** @type {Params} */ ({}), revealed = /** @type {Key[]} */ ([]);
-let round = new AbortController(), timer = 0, scrollTimer = 0, heardAt = 0;
+let round = new AbortController(), timer = 0, scrollTimer = 0, heardAt = 0, shownHash = "";
 /** What the content was made from; null: it is not there yet. */
 let loaded = /** @type {{revision: unknown, time: number} | null} */ (null);
 
@@ -61,7 +61,8 @@ function showOutage(error) {
 /** The browser cannot restore the position by itself, because the content arrives later. */
 function keepPosition() {
   const focused = document.activeElement;
-  if (loaded)
+  // The history moves to another entry before the event hashchange arrives.
+  if (loaded && location.hash === shownHash)
     window.history.replaceState({scrollY, href: focused instanceof HTMLAnchorElement && focused.href}, "");
 }
 
@@ -125,7 +126,7 @@ async function poll() {
 function navigate() {
   const route = currentRoute(), focused = document.activeElement, hadFocus = main.contains(focused);
   view = VIEWS.get(route.name) || UNKNOWN;
-  [params, revealed, loaded] = [route.params, [], null];
+  [params, revealed, loaded, shownHash] = [route.params, [], null, location.hash];
   document.title = `${view.title} · concordfs`;
   for (const tab of document.querySelectorAll("header nav a"))
     tab.setAttribute("aria-current", tab.textContent === view.title ? "page" : "false");
