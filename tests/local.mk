@@ -88,9 +88,10 @@ include tests/web.mk
 # Unit tests compile three times as fast without optimisation. The libraries that they test keep it.
 tests/unit/%.o: override CFLAGS += -O0 -U_FORTIFY_SOURCE
 
-# contrib/check runs the tests in two queues, each with the longest first, so that no long one is
+# contrib/check runs the tests in three queues, with the longest first, so that no long one is
 # left for the end. Busy tests keep a core at work. Many have load that lasts until their last step,
 # so they would take more CPU time if they all ran at once. Long tests mostly wait, for 15 s or more.
+# Unit tests use the time in which all others wait.
 BUSY_TESTS = \
 	tests/mount/83-exactly-once.sh tests/sim/seeds.sh tests/mount/56-limits.sh tests/mount/90-fleet-check.sh \
 	tests/mount/66-locks.sh tests/unit/mvcc/test_home_load tests/mount/88-lock-faults.sh \
@@ -108,9 +109,11 @@ LONG_TESTS = \
 	tests/mount/62-segments.sh tests/lossy/test_home.sh tests/script/publish-wait \
 	tests/unit/cluster/test_commands tests/script/reconnect tests/mount/98-upgrade.sh \
 	tests/script/recovered-copy
-.PHONY: check-programs list-busy-tests list-other-tests
+.PHONY: check-programs list-busy-tests list-unit-tests list-other-tests
 check-programs: $(check_PROGRAMS) $(check_DATA)
 list-busy-tests:
 	@echo $(BUSY_TESTS)
+list-unit-tests:
+	@echo $(filter-out $(BUSY_TESTS) $(LONG_TESTS),$(UNIT) $(FUZZ))
 list-other-tests:
-	@echo $(LONG_TESTS) $(filter-out $(BUSY_TESTS) $(LONG_TESTS),$(TESTS))
+	@echo $(LONG_TESTS) $(filter-out $(BUSY_TESTS) $(LONG_TESTS) $(UNIT) $(FUZZ),$(TESTS))
