@@ -1,4 +1,5 @@
-/* What a client mount keeps in order to reach its cluster: a text file (cluster/platform/textfile.h).
+/* What a client mount keeps in order to reach its cluster: a text file
+ * (cluster/platform/textfile.h).
  *
  *     concordfs enrolment 1
  *     key HEX              its private key
