@@ -54,8 +54,9 @@ void suggestion_consider(struct suggestion *suggestion, const char *name)
     struct bytes typed = suggestion->typed;
     size_t size = strlen(name), limit = typed.size >= LONG_WORD_SIZE ? EDITS_MAX : typed.size > 1;
     CHECK(size <= SUGGESTION_NAME_SIZE_MAX);
-    suggestion->has_opposite |= are_opposites(typed, bytes_of_text(name));
-    if (!typed.size || typed.size > size + limit)
+    bool is_opposite = are_opposites(typed, bytes_of_text(name));
+    suggestion->has_opposite |= is_opposite && typed.size <= size;
+    if (!typed.size || typed.size > size + limit || is_opposite)
         return;
     if (bytes_starts_with(bytes_of_text(name), typed))
         add_name(&suggestion->expansions, name);

@@ -10,7 +10,8 @@
  * - Any other word gets the names that differ from it by one edit; by two edits if it has at least
  *   eight bytes. An edit inserts, deletes or replaces a letter, or swaps neighbours. A difference
  *   in case is no edit.
- * - A word that differs from a name only by the prefix no, un, in or ex gets nothing.
+ * - A word that differs from a name only by the prefix no, un, in or ex gets nothing. If only the
+ *   word has the prefix, it can still get another name: "unmount" gets "umount".
  *
  * The text contains only known names, never the typed word.
  */
