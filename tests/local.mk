@@ -91,33 +91,32 @@ tests/unit/%.o: override CFLAGS += -O0 -U_FORTIFY_SOURCE
 # contrib/check runs the tests in three queues, with the longest first, so that no long one is
 # left for the end. Busy tests keep a core at work. Many have load that lasts until their last step,
 # so they would take more CPU time if they all ran at once. Long tests mostly wait.
-# Unit tests use the time in which all others wait.
+# Unit tests and others without daemons use the time in which the rest wait.
 BUSY_TESTS = \
 	tests/mount/56-limits.sh tests/sim/seeds.sh tests/mount/95-outlive.sh tests/mount/83-exactly-once.sh \
-	tests/mount/64-programs.sh tests/unit/mvcc/test_home_load tests/mount/90-fleet-check.sh \
-	tests/mount/66-locks.sh tests/mount/88-lock-faults.sh tests/sim/mirror/seeds.sh tests/mount/20-snapshot.sh \
-	tests/script/full-disk tests/history/check.sh tests/mount/82-fleet-kills.sh tests/unit/wal/test_wal_crash \
-	tests/mount/62-segments.sh contrib/test_lint.sh tests/script/package tests/mount/81-power.sh \
-	tests/unit/wal/test_wal_sweep tests/script/client-port tests/unit/cluster/test_commands tests/script/scrub \
-	tests/mount/30-torn.sh tests/differ/check.sh tests/mount/96-outlive-client.sh tests/script/spellings \
-	tests/script/manual tests/mount/93-local-reads.sh
+	tests/mount/64-programs.sh tests/mount/90-fleet-check.sh tests/mount/66-locks.sh \
+	tests/mount/88-lock-faults.sh tests/mount/20-snapshot.sh tests/script/full-disk tests/mount/61-released.sh \
+	tests/script/import tests/lossy/test_home.sh tests/history/check.sh tests/mount/82-fleet-kills.sh \
+	tests/mount/62-segments.sh tests/script/package tests/mount/81-power.sh tests/script/client-port \
+	tests/script/scrub tests/mount/30-torn.sh tests/differ/check.sh tests/mount/96-outlive-client.sh \
+	tests/script/spellings tests/script/manual tests/mount/93-local-reads.sh
 LONG_TESTS = \
 	tests/mount/99-web.sh tests/script/trust tests/mount/69-disks.sh tests/mount/63-like-ext4.sh \
 	tests/script/members tests/mount/70-recover.sh tests/script/rollback tests/script/commands \
 	tests/script/recovery tests/mount/44-listing.sh tests/script/publish tests/mount/92-client-faults.sh \
-	tests/script/hosts tests/mount/61-released.sh tests/script/import tests/mount/72-founding.sh \
-	tests/script/guide-recovery tests/mount/15-rename-folder.sh tests/lossy/test_home.sh \
+	tests/script/hosts tests/mount/72-founding.sh tests/script/guide-recovery tests/mount/15-rename-folder.sh \
 	tests/mount/53-full-disk.sh tests/script/guide-deploy tests/script/health tests/script/frozen \
 	tests/script/restore tests/script/publish-wait tests/lossy/test_values.sh tests/mount/98-upgrade.sh \
 	tests/mount/60-backup.sh tests/script/reconnect tests/mount/10-cp.sh tests/script/addresses \
 	tests/script/voters tests/lossy/test_rig.sh tests/script/recovered-copy tests/script/guide-security \
 	tests/mount/86-no-quorum.sh tests/script/guide-monitoring tests/script/guide-distribute \
-	tests/mount/85-remount.sh
+	tests/mount/85-remount.sh tests/mount/97-keeper.sh tests/mount/94-requests.sh
+UNIT_QUEUE = tests/sim/mirror/seeds.sh contrib/test_lint.sh $(UNIT) $(FUZZ)
 .PHONY: check-programs list-busy-tests list-unit-tests list-other-tests
 check-programs: $(check_PROGRAMS) $(check_DATA)
 list-busy-tests:
 	@echo $(BUSY_TESTS)
 list-unit-tests:
-	@echo $(filter-out $(BUSY_TESTS) $(LONG_TESTS),$(UNIT) $(FUZZ))
+	@echo $(UNIT_QUEUE)
 list-other-tests:
-	@echo $(LONG_TESTS) $(filter-out $(BUSY_TESTS) $(LONG_TESTS) $(UNIT) $(FUZZ),$(TESTS))
+	@echo $(LONG_TESTS) $(filter-out $(BUSY_TESTS) $(LONG_TESTS) $(UNIT_QUEUE),$(TESTS))
