@@ -434,6 +434,7 @@ static void file_of_value(const struct layout *layout, struct bytes directory,
     set_owner(layout, meta, meta->type, attr);
     bool times_count = has_meta && meta_times_count(meta, name->meta_mod_revision, name->mod_revision);
     ret->origin = times_count && meta->origin ? meta->origin : name->mod_revision;
+    ret->generation = times_count && meta->generation ? meta->generation : ret->origin;
     set_times(meta, times_count, name->mod_time,
               time_of_newer(name->mod_revision, name->mod_time, ret->meta_mod_revision, name->meta_mod_time),
               attr);

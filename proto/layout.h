@@ -99,12 +99,19 @@ struct fs_file {
     bool is_implicit;                           /* a directory without a record */
     kv_rev create_revision, mod_revision;       /* of the value, or of a node's record */
     kv_rev origin;                              /* that wrote the value: the same under any name of the file */
+    kv_rev generation;                          /* the last one that did more than extend the file */
     kv_rev meta_mod_revision;                   /* 0: no record counts */
     kv_rev directory_create_revision, directory_mod_revision, change_revision;
     uint64_t name_count;                        /* of a directory */
     struct meta meta;                           /* the record that counts: the value's or the directory's;
                                                    its xattrs live in the arena */
 };
+
+/* Returns true if newer is known to begin with the content of older, an earlier version of the same file. */
+static inline bool layout_extends(const struct fs_file *newer, const struct fs_file *older)
+{
+    return older->attr.st_size == 0 || newer->generation <= older->origin;
+}
 
 /* The file that name (the answer of KV_LOOKUP or KV_LIST at directory) shows. own_value: the value of a
  * key that is a directory too ("%@"), else the directory comes first. revision: 0 for the live tree,

@@ -42,8 +42,10 @@ enum level {
      * clear set-id bits; the settings client_keys and client_compaction; notes, restores, pins and
      * scrubs; read leases; edits of values; value files */
     LEVEL_MOUNTS = 4,
+    /* the record of a file has its generation, which renames and links keep (proto/meta.h) */
+    LEVEL_GENERATIONS = 5,
 
-    LEVEL_KNOWN = LEVEL_MOUNTS /* the highest one that this program knows */
+    LEVEL_KNOWN = LEVEL_GENERATIONS /* the highest one that this program knows */
 };
 
 /* The field of an encoded membership that has the level (schema/member.proto). The store reads it

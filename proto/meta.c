@@ -8,7 +8,8 @@
 
 enum field {
     FIELD_TYPE = 1, FIELD_MODE, FIELD_UID, FIELD_GID, FIELD_MTIME, FIELD_ATIME, FIELD_BIRTH,
-    FIELD_MTIME_FOR, FIELD_RDEV, FIELD_FILE_ID, FIELD_FOR_CREATE, FIELD_XATTRS, FIELD_LINKS, FIELD_ORIGIN
+    FIELD_MTIME_FOR, FIELD_RDEV, FIELD_FILE_ID, FIELD_FOR_CREATE, FIELD_XATTRS, FIELD_LINKS, FIELD_ORIGIN,
+    FIELD_GENERATION
 };
 
 #define XATTR_NAME_SIZE_MAX 255     /* of Linux */
@@ -59,6 +60,7 @@ static void scalar_decode(struct cursor *c, const struct wire_field *f, struct m
     case FIELD_FOR_CREATE: ret->for_create = wire_i64(c, f); break;
     case FIELD_LINKS: ret->links = (uint32_t)f->value; break;      /* earlier versions pass over these in any form */
     case FIELD_ORIGIN: ret->origin = (kv_rev)f->value; break;
+    case FIELD_GENERATION: ret->generation = (kv_rev)f->value; break;
     }
 }
 
@@ -126,6 +128,7 @@ void meta_encode(const struct meta *meta, struct buf *ret)
         put_xattr(ret, &meta->xattrs[i]);
     wire_put_some_u64(ret, FIELD_LINKS, meta->links);
     wire_put_some_u64(ret, FIELD_ORIGIN, (uint64_t)meta->origin);
+    wire_put_some_u64(ret, FIELD_GENERATION, (uint64_t)meta->generation);
 }
 
 /* ---- meaning ---- */

@@ -41,6 +41,8 @@ struct meta {
     uint32_t links;                 /* names of the file; 0: it never had more than one. The store keeps it */
     kv_rev origin;                  /* the revision that wrote the value, before a rename or link gave it this name; counts
                                        as long as mtime does. 0: its mod revision */
+    kv_rev generation;              /* the last revision that changed or removed bytes; later saves have only extended the
+                                       file. Counts as long as mtime does. 0: its origin */
     struct meta_xattr *xattrs;      /* sorted by name, unique */
     size_t xattr_count;
 };
@@ -61,7 +63,7 @@ bool meta_times_count(const struct meta *meta, kv_rev record_mod, kv_rev value_m
 static inline void meta_forget_value(struct meta *meta)
 {
     meta->has_mtime = meta->has_atime = false;
-    meta->origin = 0;
+    meta->origin = meta->generation = 0;
 }
 
 /* The identity: the record's file_id, or a hash of cluster, key and create revision. Never 0 or 1, top

@@ -219,6 +219,7 @@ static void save_update_file(struct image *image, const struct kv_item *item)
     if (save->puts_content) {
         file->create_revision = item->create_revision;
         file->mod_revision = file->origin = item->mod_revision;
+        file->generation = save->meta.generation ? save->meta.generation : file->origin;
         file->has_key = true;
         attr->st_size = (off_t)save->content.size;
         attr->st_blocks = (attr->st_size + 511) / 512;
@@ -475,7 +476,7 @@ static void save_set_attempted(struct image *image)
     const struct attempt *attempt = &image->attempt;
     struct fs_file file = save->newest;
     if (file.mod_revision != attempt->high) {
-        file.mod_revision = file.origin = attempt->high;
+        file.mod_revision = file.origin = file.generation = attempt->high;
         file.create_revision = attempt->creates ? attempt->high : attempt->create_revision;
         file.attr.st_size = (off_t)attempt->content.size;
     }

@@ -1,6 +1,17 @@
 /* The transaction of a save: its compares, its content and its metadata record. See save.h. */
 #include "fs/open/handles.h"
 
+/* Returns the generation that the new version shares with the newest one; 0: it begins its own. */
+static kv_rev inherited_generation(struct image *image)
+{
+    const struct save *save = &image->save;
+    uint64_t size = (uint64_t)save->newest.attr.st_size;
+    bool extends = save->puts_content && save->basis == SAVE_ON_VERSION && size > 0 &&
+                   staging_only_extends(&image->staging.frozen, size);
+    return extends && fs_has_level(image->handles->fs, LEVEL_GENERATIONS) ? save->newest.generation
+                                                                          : 0;
+}
+
 /* The record that goes with it, when there is something to say. */
 static void save_make_meta(struct image *image)
 {
@@ -10,7 +21,8 @@ static void save_make_meta(struct image *image)
         staged_attributes_for(&image->staging.frozen.attributes, newest->attr.st_uid);
     struct meta *meta = &save->meta;
     bool creates = save->basis == SAVE_ON_NOTHING;
-    save->puts_meta = creates || !staged_attributes_are_empty(&staged);
+    kv_rev generation = inherited_generation(image);
+    save->puts_meta = creates || generation || !staged_attributes_are_empty(&staged);
     if (creates || newest->meta_mod_revision)
         *meta = newest->meta;
     else
@@ -18,6 +30,8 @@ static void save_make_meta(struct image *image)
     if (save->puts_content ||
         !meta_times_count(meta, newest->meta_mod_revision, newest->mod_revision))
         meta_forget_value(meta);
+    if (generation)
+        meta->generation = generation;
     if (!meta->has_owner) {
         meta->uid = newest->attr.st_uid;
         meta->gid = newest->attr.st_gid;

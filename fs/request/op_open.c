@@ -339,7 +339,7 @@ static void pending_file(struct fs_op *op, struct bytes key)
     meta.file_id = draw_file_id(op->task.fs->handles);
     tree_made(&op->task, key, &item, &meta, &op->task.file);
     op->task.file.create_revision = op->task.file.mod_revision = op->task.file.meta_mod_revision =
-        op->task.file.origin = 0;
+        op->task.file.origin = op->task.file.generation = 0;
 }
 
 /* Lets the staging of a new image begin empty; truncates: that is to be saved. */

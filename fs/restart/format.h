@@ -48,7 +48,8 @@ struct image_head {
     X(st_blocks) X(st_atim.tv_sec) X(st_atim.tv_nsec) X(st_mtim.tv_sec) X(st_mtim.tv_nsec) \
     X(st_ctim.tv_sec) X(st_ctim.tv_nsec)
 #define FILE_FIELDS(X) \
-    X(has_key) X(is_implicit) X(create_revision) X(mod_revision) X(origin) X(meta_mod_revision)
+    X(has_key) X(is_implicit) X(create_revision) X(mod_revision) X(origin) X(meta_mod_revision) \
+    X(generation)
 #define PLACE_FIELDS(X) \
     X(id) X(parent) X(kind) X(step) X(revision) X(is_current) X(is_removed) X(is_identified) \
     X(source)

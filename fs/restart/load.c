@@ -94,6 +94,8 @@ static void get_file(struct loading *loading, struct cursor *from, struct fs_fil
     *ret = (struct fs_file){0};
     FIELDS_GET(from, FILE_FIELDS, ret);
     FIELDS_GET(from, STAT_FIELDS, &ret->attr);
+    if (!ret->generation) /* 0.3 has none */
+        ret->generation = ret->origin;
     if (meta_decode(cursor_take(from, cursor_le32(from)), &loading->arena, &ret->meta) != ERR_OK)
         ret->meta = (struct meta){0};
 }

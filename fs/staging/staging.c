@@ -304,6 +304,16 @@ bool staging_is_bare_truncate(const struct staging *staging)
            staged_attributes_are_empty(&staging->live.attributes);
 }
 
+bool staging_only_extends(const struct staging_list *list, uint64_t size)
+{
+    for (size_t i = 0; list->kind == STAGING_IN_PLACE && i < list->count; i++) {
+        const struct staging_op *op = &list->ops[i];
+        if (op->verb == STAGING_TRUNCATE || (op->verb == STAGING_WRITE && op->offset < size))
+            return false;
+    }
+    return !is_whole(list->kind);
+}
+
 const struct rope *staging_view(const struct staging *staging)
 {
     CHECK(staging->begun);

@@ -125,6 +125,8 @@ bool staging_is_dirty(const struct staging *staging);
 bool staging_is_live(const struct staging *staging);
 /* Live operations are there, and all of them truncates. */
 bool staging_is_bare_truncate(const struct staging *staging);
+/* Returns true if list leaves the first size bytes of a file alone, and truncates nothing. */
+bool staging_only_extends(const struct staging_list *list, uint64_t size);
 /* What the description reads; borrowed until the next change. Only once begun. */
 const struct rope *staging_view(const struct staging *staging);
 
