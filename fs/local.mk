@@ -12,12 +12,13 @@ libfs_a_SOURCES += \
 	fs/tree/nodes.c fs/tree/nodes.h fs/tree/op.c fs/tree/op.h \
 	fs/tree/process.c fs/tree/process.h fs/tree/tree.c fs/tree/tree.h \
 	fs/tree/ids.c fs/tree/ids.h fs/tree/record.c fs/tree/record.h \
-	fs/tree/mount_lease.c fs/tree/mount_lease.h
+	fs/tree/mount_lease.c fs/tree/mount_lease.h \
+	fs/tree/proc_mount.c fs/tree/proc_mount.h
 
 # kernel: the FUSE descriptor, invalidation, inotify
 libfs_a_SOURCES += \
 	fs/kernel/beneath.c fs/kernel/beneath.h fs/kernel/invalidate.c fs/kernel/invalidate.h \
-	fs/kernel/device.c fs/kernel/device.h \
+	fs/kernel/device.c fs/kernel/device.h fs/kernel/invisible.c fs/kernel/invisible.h \
 	fs/kernel/follow.c fs/kernel/follow.h fs/kernel/kernel_fuse.c \
 	fs/kernel/mount_error.c fs/kernel/mount_error.h \
 	fs/kernel/pager.c fs/kernel/pager.h fs/kernel/separate.c fs/kernel/separate.h \

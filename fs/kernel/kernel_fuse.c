@@ -20,6 +20,7 @@
 
 #include "fs/kernel/device.h"
 #include "fs/kernel/follow.h"
+#include "fs/kernel/invisible.h"
 #include "fs/kernel/mount_error.h"
 #include "fs/kernel/remount.h"
 #include "fs/kernel/separate.h"
@@ -68,6 +69,7 @@ static struct kernel_request request_of(fuse_req_t req, enum kernel_kind kind, f
 static void deliver(fuse_req_t req, const struct kernel_request *request)
 {
     follow_request(&door_of(req)->follow, request->pid);
+    invisible_check_request(door_of(req)->fs, request);
     fs_receive(door_of(req)->fs, request);
 }
 
@@ -444,7 +446,7 @@ static const struct fuse_lowlevel_ops lowlevel_ops = {
 static struct fuse_entry_param entry_param(const struct kernel_entry *entry)
 {
     return (struct fuse_entry_param){
-        .ino = entry->node, .generation = 1, .attr = entry->attr,
+        .ino = entry->node, .generation = KERNEL_GENERATION, .attr = entry->attr,
         .entry_timeout = (double)entry->entry_timeout_ns / NS_PER_S,
         .attr_timeout = (double)entry->attr_timeout_ns / NS_PER_S};
 }

@@ -74,6 +74,8 @@ static bool has_watcher(const struct replay *replay, uint64_t ino)
 
 bool replay_is_watched(const struct replay *replay, const struct replay_change *change)
 {
+    if (replay->fs->has_invisible_callers) /* their watches are not in /proc */
+        return true;
     return has_watcher(replay, change->directory_ino) || has_watcher(replay, change->ino) ||
            has_watcher(replay, change->to_directory_ino) || has_watcher(replay, change->to_ino);
 }
@@ -279,6 +281,22 @@ static void end_node(struct replay *replay, int node, const struct replay_change
     (void)!chmod(self_path(node).text, about.stx_mode & 07777);
 }
 
+/* Ends the file ino for its watchers. An invisible one can only be assumed to watch the node id. */
+static void end_file(struct replay *replay, int root, uint64_t ino, uint64_t id,
+                     const struct replay_change *change)
+{
+    for_other_nodes(replay, root, ino, -1, change, end_node);
+    if (!id || !replay->fs->has_invisible_callers)
+        return;
+    const struct watcher assumed = watcher_of_node(ino, id);
+    int mount = openat(root, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int node = mount >= 0 ? open_watched(&assumed, mount) : -1;
+    if (node >= 0)
+        end_node(replay, node, change);
+    end_open(node);
+    end_open(mount);
+}
+
 /* ---- one change ---- */
 
 static void replay_move(struct replay *replay, int root, const struct beneath *from,
@@ -343,9 +361,9 @@ void replay_run(struct replay *replay, const struct replay_change *change)
             replay_here(replay, root, &at, change);
     }
     if (change->has_ended)
-        for_other_nodes(replay, root, change->ino, -1, change, end_node);
+        end_file(replay, root, change->ino, change->node, change);
     if (change->is_move && !change->is_exchange)
-        for_other_nodes(replay, root, change->to_ino, -1, change, end_node);
+        end_file(replay, root, change->to_ino, change->to_node, change);
     expect(replay, REPLAY_NOTHING, change);
     beneath_close(&at);
     close(root);

@@ -15,9 +15,10 @@
  * nodes of the file (nodes.h) are reached by the node's handle: that needs CAP_DAC_READ_SEARCH, without it they hear
  * nothing.
  *
- * Never: for what nobody watches (watchers.h says who does, and what looking costs); for what this mount
- * changed itself, which the kernel has told already. Never an error: a replay that fails is an event that
- * nobody hears. Where the one who mounted is not root, he must be allowed to do what is replayed.
+ * Never: for what nobody watches (watchers.h says who does, and what looking costs), unless there are
+ * invisible callers (invisible.h); for what this mount changed itself, which the kernel has told already.
+ * Never an error: a replay that fails is an event that nobody hears. Where the one who mounted is not root,
+ * he must be allowed to do what is replayed.
  *
  * Nothing outside of the mount is ever touched, whatever others put in place of a directory meanwhile: the
  * system calls are made beneath a descriptor of the mount's root (beneath.h). That is opened for each
@@ -58,7 +59,7 @@ struct replay_change {
 
 /* Before anything else of this section, once. */
 void replay_begin(struct replay *replay);
-/* Whether somebody watches it, as far as is known. */
+/* Whether somebody watches it, as far as is known; always true with invisible callers. */
 bool replay_is_watched(const struct replay *replay, const struct replay_change *change);
 /* Looks anew who watches; when that is due by fs_now_ms. */
 void replay_look(struct replay *replay);

@@ -15,6 +15,7 @@
 #include "proto/base/mem.h"
 
 #define INOTIFY_LINK "anon_inode:inotify"
+#define FILEID_INO64_GEN 0x81           /* the type of FUSE's file handles */
 #define KERNEL_MINOR_BITS 20            /* of the kernel's own device numbers */
 
 struct watchers {
@@ -80,6 +81,15 @@ bool watcher_parse(const char *line, struct watcher *ret, uint32_t *ret_device)
         ret->handle_type = (int)type;
     }
     return true;
+}
+
+struct watcher watcher_of_node(uint64_t ino, uint64_t node)
+{
+    const uint32_t words[] = {(uint32_t)(node >> 32), (uint32_t)node, KERNEL_GENERATION};
+    struct watcher watcher = {
+        .ino = ino, .handle_type = FILEID_INO64_GEN, .handle_size = sizeof(words)};
+    memcpy(watcher.handle, words, sizeof(words));
+    return watcher;
 }
 
 /* ---- a look ---- */

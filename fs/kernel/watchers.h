@@ -44,6 +44,9 @@ int64_t watchers_due_ms(const struct watchers *watchers);
 /* The first watch of ino at or after *place, which is moved on; NULL: there is no other. Begin at 0. */
 const struct watcher *watchers_find(const struct watchers *watchers, uint64_t ino, size_t *place);
 
+/* Returns what a look would find for a watch on the node with this nodeid. */
+struct watcher watcher_of_node(uint64_t ino, uint64_t node);
+
 /* "inotify wd:1 ino:2f sdev:31 mask:2 ignored_mask:0 fhandle-bytes:c fhandle-type:81 f_handle:0100": a line
  * of fdinfo. False: it is none. ret_device: the kernel's own form of the device number. */
 bool watcher_parse(const char *line, struct watcher *ret, uint32_t *ret_device);

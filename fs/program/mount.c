@@ -8,6 +8,7 @@
 
 #include "cluster/command/supervisor.h"
 #include "config.h"
+#include "fs/kernel/invisible.h"
 #include "fs/kernel/notify.h"
 #include "fs/open/handle.h"
 #include "fs/program/keeper.h"
@@ -16,6 +17,7 @@
 #include "fs/program/mountpoint.h"
 #include "fs/request/filesystem.h"
 #include "fs/restart/restart.h"
+#include "fs/tree/proc_mount.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
 #include "proto/base/mount_table.h"
@@ -494,6 +496,8 @@ enum err_code mount_open(struct mount *mount, struct kv *kv, struct err *err)
     enum err_code code = fs_open(&mount->fs, options, kv, &mount->loop, NULL, err);
     if (code != ERR_OK)
         return code;
+    if (!process_table_is_ours())
+        invisible_note(mount->fs);
     restart_open(mount->fs, &(struct restart_calls){mount_progress, on_caught_up, mount});
     if ((code = open_kernel(mount, err)) != ERR_OK)
         return code;

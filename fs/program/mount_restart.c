@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "cluster/platform/datadir.h"
+#include "fs/kernel/invisible.h"
 #include "fs/program/mount_note.h"
 #include "fs/restart/restart.h"
 #include "proto/base/mem.h"
@@ -213,4 +214,7 @@ void mount_write_status(void *context, const struct status_writer *to)
         status_write_number(to, "keeper", (uint64_t)mount->handover->peer);
     status_write_number(to, "restarts", restart_facts(mount->fs)->crashes);
     status_write_number(to, "upgrades", restart_facts(mount->fs)->upgrades);
+    const char *warning = invisible_warning(mount->fs);
+    if (warning)
+        status_write_text(to, "callers", warning);
 }

@@ -41,7 +41,7 @@ struct image_head {
 /* clang-format off */
 #define MOUNT_FIELDS(X) \
     X(observed) X(told) X(moved) X(node_ids) X(handle_ids) X(directory_ids) X(text_ids) \
-    X(stream_ids) X(process) X(notifier)
+    X(stream_ids) X(process) X(notifier) X(has_invisible_callers)
 #define CONNECTION_FIELDS(X) X(crashes) X(upgrades) X(token) X(connection.device)
 #define STAT_FIELDS(X) \
     X(st_ino) X(st_mode) X(st_nlink) X(st_uid) X(st_gid) X(st_rdev) X(st_size) X(st_blksize) \

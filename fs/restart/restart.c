@@ -1,6 +1,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "fs/kernel/invisible.h"
 #include "fs/kernel/notify.h"
 #include "fs/restart/load.h"
 #include "fs/restart/lost.h"
@@ -21,9 +22,11 @@ static void update_state(struct restart *restart)
     state->directory_ids = ids_reserved(&fs->directories);
     state->text_ids = ids_reserved(&fs->texts);
     state->stream_ids = ids_reserved(&fs->stream_ids);
+    state->has_invisible_callers = fs->has_invisible_callers;
     if (state->moved != old.moved || state->node_ids != old.node_ids ||
         state->handle_ids != old.handle_ids || state->directory_ids != old.directory_ids ||
-        state->text_ids != old.text_ids || state->stream_ids != old.stream_ids)
+        state->text_ids != old.text_ids || state->stream_ids != old.stream_ids ||
+        state->has_invisible_callers != old.has_invisible_callers)
         record_touch(&restart->state_record);
 }
 
@@ -235,6 +238,8 @@ enum err_code restart_load(struct fs *fs, int fd, bool is_crash, struct err *err
     fs->moved_revision = fs->moved_before = restart->previous.moved;
     restart->heard = fs->changed_revision = restart->previous.told;
     fs->names_believed_ms = fs_now_ms();
+    if (restart->previous.has_invisible_callers)
+        invisible_note(fs);
     return ERR_OK;
 }
 

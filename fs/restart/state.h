@@ -13,6 +13,7 @@ struct mount_state {
     kv_rev moved;    /* fs->moved_revision */
     uint32_t node_ids, handle_ids, directory_ids, text_ids, stream_ids; /* ids_reserved */
     pid_t process, notifier;
+    bool has_invisible_callers;
 };
 
 enum pause_phase { PAUSE_NONE, PAUSE_NOTIFIER, PAUSE_WRITERS, PAUSE_RESTING };

@@ -102,6 +102,9 @@ int64_t cache_entry_timeout(struct fs *fs, const struct node *node, kv_rev read)
     case NODE_LIVE:
         break;
     }
+    /* Only the LOOKUP distinguishes an invisible caller's stat from its fstat. */
+    if (fs->has_invisible_callers && !fs->options.read_only && !S_ISDIR(node->told.attr.st_mode))
+        return 0;
     /* A pending name goes when its content is refused, and no note would be in time. Nor is the
      * kernel told when a hard link goes that has no node. */
     int64_t timeout =

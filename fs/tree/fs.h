@@ -162,6 +162,7 @@ struct fs {
     } refused;
     int64_t probe_ms;                   /* when the last wait for a quorum lost for long began; 0: never */
     bool stopping;
+    _Atomic bool has_invisible_callers; /* fs/kernel/invisible.h; the notifier reads it, too */
     uint64_t requests, errors;          /* since the mount; shown by .fs/status */
     struct mount_metrics metrics;
     uint32_t renames;             /* op_rename.c: txns in flight */

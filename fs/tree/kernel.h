@@ -75,6 +75,8 @@ struct kernel_request {
     uint64_t poll_id;               /* with poll: for KERNEL_NOTE_POLL */
 };
 
+#define KERNEL_GENERATION 1         /* of every inode: a nodeid is never used again */
+
 struct kernel_entry {
     uint64_t node;                  /* 0: a negative entry that may be cached */
     struct stat attr;               /* st_ino is what users see */

@@ -4,10 +4,11 @@
 . "$(dirname "$0")/lib.sh"
 start_mount
 
-concordfs() { # the mount names the member
+member=$mnt # the mount names the member
+concordfs() {
     command=$1
     shift
-    "$program" "$command" --data "$mnt" "$@" >"$work/out"
+    "$program" "$command" --data "$member" "$@" >"$work/out"
 }
 heard=$work/heard
 watcher=
@@ -296,6 +297,49 @@ END
 is "the content on a mount that is read-only" "$(cat "$mnt/dir/file")" other
 concordfs del /dir/later
 stop_mount
+
+# A daemon in a PID namespace of its own cannot find our watches, whichever /proc it has.
+! grep -q namespace "$log" || wrong "a warning about callers that are visible"
+inside=$mnt
+member=$data
+for proc in --mount-proc --mount; do
+    : >"$log"
+    unshare --pid --kill-child "$proc" "$program" mount -f --data "$data" "$inside" >>"$log" 2>&1 &
+    daemon=$!
+    mnt=/proc/$daemon/root$inside
+    until_true "the mount serves" grep -q serving "$log"
+    [ "$proc" = --mount ] || ! grep -q namespace "$log" || wrong "a warning before any request"
+    concordfs put /dir/box/in 1
+    watch dir ./dir/file ./dir/box/in
+    concordfs put /dir/file other
+    concordfs put /dir/outside ''
+    concordfs del /dir/outside
+    concordfs del /dir/box/in
+    hears "a watcher outside the namespace, with $proc" <<'END'
+dir/file open
+./dir/file open
+dir/file modify
+./dir/file modify
+dir/file close_write
+./dir/file close_write
+dir/outside create
+dir/outside open
+dir/outside close_write
+dir/outside delete
+dir/box delete dir
+./dir/box/in attrib
+./dir/box/in delete_self
+END
+    is "warnings in the log" "$(grep -c 'PID namespace.*--pid=host' "$log")" 1
+    grep -q '^callers: .*PID namespace' "$mnt/.fs/status" || wrong "no warning in .fs/status"
+    concordfs status
+    grep -q '^callers: .*PID namespace' "$work/out" || wrong "no warning in the status"
+    kill "$(pgrep -P "$daemon")"
+    wait "$daemon" || wrong "the daemon ended with status $?"
+    daemon=
+done
+mnt=$inside
+rm "$data/mount" # its process id is of the other namespace
 
 # Not wanted.
 start_mount -o inotify=off
