@@ -8,17 +8,10 @@ from typing import NamedTuple
 
 from .controller import Controller, is_failure
 from .model import Planned, plan
+from .mounts import Places
 from .program import HOSTS, Step
 
 DISK_TIMEOUT = 120
-
-
-class Places(NamedTuple):
-    """The folder on the local disk, and for each layout the mount of each host."""
-
-    disk: str
-    layouts: dict[str, list[str]]
-    timeout: float
 
 
 class Difference(NamedTuple):
@@ -30,6 +23,9 @@ class Difference(NamedTuple):
 
     def summary(self) -> str:
         return f'{self.layout}: "{self.step}": expected {self.expected}; got {self.got}'
+
+    def is_failure(self) -> bool:
+        return is_failure(self.got)
 
 
 def run_on_disk(planned: list[Planned], folder: str) -> list[str]:
@@ -60,9 +56,11 @@ def compare(steps: list[Step], places: Places) -> Difference | None:
     return None
 
 
-def format_report(steps: list[Step], difference: Difference) -> str:
+def format_report(steps: list[Step], difference: Difference | None) -> str:
     """Return the program in its text form, with the difference in comments."""
     lines = [str(step) for step in steps]
+    if not difference:
+        return "\n".join(lines) + "\n"
     notes = [f"#   disk: {difference.expected}", f"#   {difference.layout}: {difference.got}"]
     if difference.position < len(steps):
         lines[difference.position + 1:difference.position + 1] = notes

@@ -7,13 +7,22 @@ import socket
 import subprocess
 import tempfile
 import time
+from typing import NamedTuple
 
-from .compare import Places
 from .program import HOSTS
 
 LAYOUTS = {"one": ["one"] * len(HOSTS), "three": list(HOSTS)}
 START_SECONDS = 60
+EXIT_SECONDS = 0.1  # the mount of a dying daemon fails before its status is available
 LOG_LINE_COUNT = 20
+
+
+class Places(NamedTuple):
+    """The folder on the local disk, and for each layout the mount of each host."""
+
+    disk: str
+    layouts: dict[str, list[str]]
+    timeout: float
 
 
 def pick_ports(count: int) -> list[int]:
@@ -52,8 +61,7 @@ class Mounts:
                 self.start_member(host, ["--name", host, "--cluster", cluster])
         deadline = time.monotonic() + START_SECONDS
         while problem := self.find_problem(START_SECONDS):
-            has_ended = any(daemon.poll() is not None for daemon in self.daemons.values())
-            if has_ended or time.monotonic() > deadline:
+            if self.find_ended() or time.monotonic() > deadline:
                 raise RuntimeError(problem)
             time.sleep(0.05)
         mounts = {layout: [self.path(name) for name in LAYOUTS[layout]] for layout in layouts}
@@ -62,9 +70,11 @@ class Mounts:
     def start_member(self, name: str, arguments: list[str]) -> None:
         os.mkdir(self.path(name))
         command = [*self.command, "--data", self.path(name + ".data"), *arguments, self.path(name)]
+        environment = {**os.environ, "CONCORDFS_TEST_VALIDATE": "yes"}
         with open(self.log_path(name), "wb") as log:
             self.daemons[name] = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log,
-                                                  stderr=log, start_new_session=True)
+                                                  stderr=log, env=environment,
+                                                  start_new_session=True)
 
     def serves(self, name: str, timeout: float) -> bool:
         script = 'test -f "$1/.fs/revision" && echo >"$1/serves-$2"'
@@ -76,14 +86,21 @@ class Mounts:
             probe.kill()
             return False
 
-    def find_problem(self, timeout: float) -> str:
-        """Describe a member that has ended or does not serve, or return ""."""
+    def find_ended(self) -> str:
+        """Describe a member that has ended, or return ""."""
         for name, daemon in self.daemons.items():
             if daemon.poll() is not None:
                 return f'member "{name}" ended with status {daemon.returncode}{self.log_end(name)}'
+        return ""
+
+    def find_problem(self, timeout: float) -> str:
+        """Describe a member that has ended or does not serve, or return ""."""
+        if ended := self.find_ended():
+            return ended
         for name in self.daemons:
             if not self.serves(name, timeout):
-                return f'member "{name}" does not serve{self.log_end(name)}'
+                time.sleep(EXIT_SECONDS)
+                return self.find_ended() or f'member "{name}" does not serve{self.log_end(name)}'
         return ""
 
     def log_end(self, name: str) -> str:

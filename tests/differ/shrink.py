@@ -1,10 +1,12 @@
 """Reduces a program to a few steps that are still proper and still differ."""
 
 import time
-from typing import Iterator
+from typing import Callable, Iterable, Iterator
 
-from .compare import Difference, Places, compare
+from .command import D, P
+from .compare import Difference, compare
 from .model import PAGE_SIZE, is_proper
+from .mounts import Places
 from .processes import HANG
 from .program import LOCK_OPS, Step
 
@@ -72,23 +74,33 @@ def candidates(steps: list[Step], position: int) -> Iterator[list[Step]]:
     yield from simplified(steps)
 
 
-def shrink(steps: list[Step], difference: Difference,
-           places: Places) -> tuple[list[Step], Difference]:
+def narrow(places: Places, layout: str, is_hang: bool) -> Places:
+    """Return the places for the many runs of a program that differs in `layout`."""
+    return Places(places.disk, {layout: places.layouts[layout]},
+                  min(HANG_SECONDS, places.timeout) if is_hang else places.timeout)
+
+
+def minimize(program: P, difference: D, smaller: Callable[[P, D], Iterable[P]],
+             test: Callable[[P], D | None]) -> tuple[P, D]:
     """Return the smallest program found within SECONDS_MAX, and its difference."""
     deadline = time.monotonic() + SECONDS_MAX
-    is_hang = HANG in difference.got
-    places = Places(places.disk, {difference.layout: places.layouts[difference.layout]},
-                    min(HANG_SECONDS, places.timeout) if is_hang else places.timeout)
-    tried = {tuple(steps)}
+    tried = {repr(program)}
     while True:
-        for candidate in candidates(steps, difference.position):
+        for candidate in smaller(program, difference):
             if time.monotonic() > deadline:
-                return steps, difference
-            if tuple(candidate) in tried or not is_proper(candidate):
+                return program, difference
+            if repr(candidate) in tried:
                 continue
-            tried.add(tuple(candidate))
-            if found := compare(candidate, places):
-                steps, difference = candidate, found
+            tried.add(repr(candidate))
+            if found := test(candidate):
+                program, difference = candidate, found
                 break
         else:
-            return steps, difference
+            return program, difference
+
+
+def shrink(steps: list[Step], difference: Difference,
+           places: Places) -> tuple[list[Step], Difference]:
+    places = narrow(places, difference.layout, HANG in difference.got)
+    return minimize(steps, difference, lambda each, found: candidates(each, found.position),
+                    lambda each: compare(each, places) if is_proper(each) else None)
