@@ -65,6 +65,7 @@ include tests/bench.mk
 include tests/fuzz.mk
 include tests/etcd.mk
 include tests/differ.mk
+include tests/writers.mk
 include tests/manual.mk
 include tests/systemd.mk
 include tests/transport.mk

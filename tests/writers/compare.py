@@ -1,0 +1,141 @@
+"""Runs a program on each layout, in a controller process, and returns the first difference."""
+
+import gc
+import os
+import pickle
+import select
+import shutil
+import signal
+import tempfile
+import traceback
+import uuid
+
+from differ.mounts import Places
+from differ.processes import prepare_process
+from differ.worker import reap_children
+
+from .difference import Difference, Mismatch
+from .edits import Edit
+from .process import fork
+from .program import Program, Step, format_lines, walk
+from .races import Log, Race
+from .readers import Readers
+from .rewrites import DISK_TIMEOUT, Creation, Reference, Rewrite, run_on_disk
+from .rules import STRANGERS
+from .shell import make_script
+from .subject import Subject
+
+MESSAGE_SIZE_MAX = 1 << 16
+
+
+class Controller:
+    """Sends its position before each step, so that the parent can name a call that hangs."""
+
+    def __init__(self, program: Program, places: Places, folder: str, channel: int) -> None:
+        self.program = program
+        self.places = places
+        self.folder = folder
+        self.channel = channel
+        self.references: dict[int, Reference] = {}
+        self.layout = ""
+        self.line = 0
+
+    def note_step(self, step: Step) -> None:
+        self.line = step.line
+        self.send((self.layout, self.line))
+
+    def send(self, message: object) -> None:
+        os.write(self.channel, pickle.dumps(message))
+
+    def write(self, writer: Step, readers: Readers) -> None:
+        is_new = readers.subject.current is None
+        if writer.line not in self.references:
+            self.send(("disk", writer.line))
+            self.references[writer.line] = run_on_disk(writer, is_new, self.folder)
+            self.note_step(writer)
+        kind = Creation if is_new else Rewrite
+        kind(writer, self.references[writer.line], readers, self.note_step).run(self.folder)
+
+    def perform(self, step: Step, subject: Subject, readers: Readers) -> None:
+        if step.op in STRANGERS:
+            subject.change(step.op, step.get("HOST"), step.data())
+        elif step.op == "look":
+            subject.look("content", step.get("HOST"), step.get("STYLE"), subject.current)
+        elif step.op in ("shell", "process"):
+            self.write(step, readers)
+        elif step.op == "edit":
+            readers.finish_on(step.get("HOST"))
+            Edit(step, subject).run()
+        elif step.op in ("race", "log"):
+            (Race if step.op == "race" else Log)(step, subject, self.folder).run()
+        else:
+            readers.perform(step)
+
+    def find_difference(self) -> Difference | None:
+        try:
+            for self.layout, mounts in self.places.layouts.items():
+                subject = Subject(mounts, uuid.uuid4().hex[:12], self.places.timeout)
+                readers = Readers(subject)
+                for step in self.program:
+                    self.note_step(step)
+                    self.perform(step, subject, readers)
+                readers.finish_all()
+        except Mismatch as mismatch:
+            return Difference(self.layout, self.line, mismatch.kind, str(mismatch)[:1000])
+        except OSError as error:
+            place = traceback.extract_tb(error.__traceback__)[-1].name
+            return Difference(self.layout, self.line, "error", f"{error.strerror} in {place}")
+        return None
+
+    def run(self) -> None:
+        gc.disable()
+        prepare_process()
+        os.environ["PATH"] = os.defpath
+        try:
+            self.send(self.find_difference())
+        except RuntimeError as error:
+            self.send(str(error))
+        except Exception:
+            self.send(traceback.format_exc(limit=-4))
+
+
+def await_result(channel: int, places: Places) -> Difference | None:
+    """The controller's own time limits expire before this one."""
+    layout, line = next(iter(places.layouts)), 0
+    while select.select([channel], [], [],
+                        2 * (DISK_TIMEOUT if layout == "disk" else places.timeout))[0]:
+        if not (packet := os.read(channel, MESSAGE_SIZE_MAX)):
+            return Difference(layout, line, "error", "a signal ended the controller")
+        message = pickle.loads(packet)
+        if message is None or isinstance(message, Difference):
+            return message
+        if isinstance(message, str):
+            raise RuntimeError(message)
+        layout, line = message
+    if layout == "disk":
+        raise RuntimeError(f"step {line} hangs on the local disk")
+    return Difference(layout, line, "hang", "a call does not return")
+
+
+def compare(program: Program, places: Places) -> Difference | None:
+    folder = tempfile.mkdtemp(dir=places.disk)
+    ours, theirs = os.pipe2(os.O_DIRECT | os.O_CLOEXEC)  # O_DIRECT keeps messages apart
+    pid = fork(Controller(program, places, folder, theirs).run)
+    os.close(theirs)
+    try:
+        return await_result(ours, places)
+    finally:
+        os.kill(pid, signal.SIGKILL)
+        os.close(ours)
+        reap_children()
+        shutil.rmtree(folder, ignore_errors=True)
+
+
+def format_report(program: Program, difference: Difference | None) -> str:
+    """Return the program in its text form, with the difference and the scripts in comments."""
+    lines = list(format_lines(program))
+    if difference:
+        lines.insert(difference.line, f"#   {difference.summary()}")
+    lines += [f"# step {step.line}: {make_script(step)}" for step in walk(program)
+              if step.op == "shell"]
+    return "\n".join(lines) + "\n"

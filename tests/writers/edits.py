@@ -1,0 +1,90 @@
+"""Changes a file in place, while other hosts may change it too."""
+
+import contextlib
+import errno
+import os
+from typing import Iterator
+
+from .difference import Mismatch
+from .process import store
+from .program import Step
+from .subject import Subject
+
+
+def overwritten(content: bytes, offset: int, data: bytes) -> bytes:
+    return content[:offset].ljust(offset, b"\0") + data + content[offset + len(data):]
+
+
+class Edit:
+    def __init__(self, edit: Step, subject: Subject) -> None:
+        self.edit = edit
+        self.host = edit.get("HOST")
+        self.subject = subject
+        self.old = subject.current or b""
+        self.states = [self.old]  # on this host
+        self.writes: list[tuple[int, bytes]] = []
+        self.strangers: set[str] = set()
+        self.is_stale = False
+
+    @contextlib.contextmanager
+    def noting_estale(self) -> Iterator[None]:
+        try:
+            yield
+        except OSError as error:
+            if error.errno != errno.ESTALE:
+                raise
+            self.is_stale = True
+
+    def write(self, fd: int, step: Step) -> None:
+        live = self.states[-1]
+        if step.op == "truncate":
+            size = step.number("SIZE")
+            os.ftruncate(fd, size)
+            self.states.append(live[:size].ljust(size, b"\0"))
+            return
+        offset = len(live) if step.op == "extend" else step.number("OFFSET")
+        self.writes.append((offset, step.data()))
+        self.states.append(overwritten(live, offset, step.data()))
+        if step.op == "store":
+            store(fd, offset, step.data())
+        else:
+            os.pwrite(fd, step.data(), offset)
+
+    def perform(self, fd: int, step: Step) -> None:
+        if step.op == "look":
+            is_local = self.subject.is_same_host(step.get("HOST"), self.host)
+            allowed = self.states[-1:] if is_local else self.states
+            self.subject.look("content", step.get("HOST"), step.get("STYLE"), *allowed)
+        elif step.op not in ("put", "append"):
+            with self.noting_estale():
+                self.write(fd, step)
+        elif not self.subject.is_same_host(step.get("HOST"), self.host):
+            self.subject.change(step.op, step.get("HOST"), step.data())
+            self.strangers.add(step.op)
+
+    def check_outcome(self) -> None:
+        """A descriptor may have moved to an extended version, which is then not outdated."""
+        is_at_end = all(step.op != "pwrite" for step in self.edit.children)
+        must_succeed = not (self.strangers and self.writes) or (
+            self.strangers == {"append"} and is_at_end)
+        if self.is_stale and must_succeed:
+            raise Mismatch("refused", "ESTALE for changes that can be merged")
+        is_extended = (self.subject.current or b"").startswith(self.old)
+        if self.writes and not self.is_stale and not is_extended:
+            raise Mismatch("lost", "no ESTALE for changes to a version that was replaced")
+
+    def run(self) -> None:
+        subject = self.subject
+        fd = os.open(subject.path(self.host), os.O_RDWR)
+        for step in self.edit.children:
+            self.perform(fd, step)
+        with self.noting_estale():
+            os.close(fd)
+        self.check_outcome()
+        if not self.strangers:
+            subject.current = self.states[-1]
+        elif not self.is_stale:
+            for offset, data in self.writes:
+                subject.current = overwritten(subject.current or b"", offset, data)
+        subject.check_everywhere("lost", self.host)
+        subject.take_versions()

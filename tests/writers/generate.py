@@ -1,0 +1,105 @@
+"""Makes a proper program from a seed."""
+
+import random
+
+from .program import SYNTAX, WORDS, Program, Step, numbered, walk
+from .rules import CHILDREN, TOP, Ops, allowed_in, is_proper, ops
+
+FEATURES = sorted(SYNTAX.keys() - {"put"})
+DEPTH_MAX = 4
+SLOW = ops("sleep poll")
+SLOW_SHARE = 0.06  # of the programs may have steps that take a second
+
+# A program uses each of these with the given probability, so that the others occur without it.
+OPTIONAL = {"kill": 0.2, "crash": 0.2, "save": 0.25, "idle": 0.4, "again": 0.25, "late": 0.5,
+            "add": 0.4, "put": 0.35, "grow": 0.3, "append": 0.35, "pause": 0.75, "store": 0.5}
+WRITING = ops("out warn add write pwrite store truncate spawn pipe capture")
+SILENT_SHARE = 0.12
+
+WEIGHTS = {"shell": 12, "process": 6, "edit": 1.5, "race": 1, "log": 1, "out": 4, "write": 4,
+           "pause": 3, "block": 2, "look": 2, "kill": 3, "extend": 2, "appender": 2, "idle": 2}
+MAIN = ops("shell process edit race log")
+CHILD_COUNTS = {"shell": (0, 6), "process": (0, 6), "edit": (1, 4), "race": (2, 5), "log": (3, 6)}
+
+
+class Generator:
+    def __init__(self, seed: int, without: list[str]) -> None:
+        self.random = random.Random(seed)
+        self.without = set(without)
+        self.unused: set[str] = set()
+
+    def chance(self, probability: float) -> bool:
+        return self.random.random() < probability
+
+    def value(self, kind: str) -> str:
+        pick = self.random
+        if kind in WORDS:
+            return pick.choice(WORDS[kind])
+        if kind in ("OFFSET", "LENGTH") and self.chance(0.3):
+            return "0"
+        limits = {"TURNS": 3, "COUNT": 8, "WIDTH": 90}
+        if kind in limits:
+            return str(pick.randint(1, limits[kind]))
+        low, high = pick.choices(((4, 60), (4090, 4100), (60, 20000), (60000, 200000)),
+                                 (70, 8, 19, 3))[0]
+        return str(pick.randint(low, high))
+
+    def step(self, op: str, around: Ops = TOP, depth: int = 0) -> Step:
+        step = Step(op, tuple(self.value(kind) for kind in SYNTAX[op].split()))
+        count = self.random.randint(*CHILD_COUNTS.get(op, (1, 3)))
+        return step._replace(children=self.steps(allowed_in(step, around), count, depth + 1))
+
+    def pick(self, allowed: Ops) -> list[str]:
+        """Return one of the steps that this program may use, or none."""
+        choices = sorted(allowed - self.unused - self.without)
+        weights = [WEIGHTS.get(op, 1) for op in choices]
+        return self.random.choices(choices, weights) if choices else []
+
+    def steps(self, allowed: Ops, count: int, depth: int) -> Program:
+        steps: list[Step] = []
+        if depth > 1 and allowed != CHILDREN["pause"]:
+            count = min(count, DEPTH_MAX - depth + 1)
+        for _ in range(count):
+            steps += [self.step(op, allowed, depth) for op in self.pick(allowed)]
+            if steps and steps[-1].op in ("exec", "kill"):
+                break
+        return tuple(steps)
+
+    def reading(self) -> list[Step]:
+        return list(self.steps(ops("read fstat") | SLOW, self.random.randint(0, 3), 1))
+
+    def attempt(self, main: list[str], is_slow: bool) -> Program:
+        self.unused = {op for op, share in OPTIONAL.items() if not self.chance(share)}
+        if self.chance(SILENT_SHARE):
+            self.unused = (self.unused | WRITING) - {"pause", "put", "grow", "append"}
+        if not is_slow:
+            self.unused |= SLOW
+        program = []
+        if self.chance(0.8):
+            size = self.value("SIZE")
+            program.append(Step("put", (self.value("HOST"), size)))
+            if "open" not in self.without and (is_slow or self.chance(0.4)):
+                program += [Step("open", (name, self.value("HOST"))) for name in WORDS["READER"]]
+                program += self.reading()
+        for op in main:
+            program += [self.step(op), *self.reading()]
+        if not any(step.op == "open" for step in walk(tuple(program))):
+            return without_ops(tuple(program), ops("read fstat poll"))
+        return tuple(program)
+
+
+def without_ops(steps: Program, unwanted: Ops) -> Program:
+    return tuple(step._replace(children=without_ops(step.children, unwanted))
+                 for step in steps if step.op not in unwanted)
+
+
+def generate(seed: int, without: list[str]) -> Program:
+    if "appender" in without:
+        without = [*without, "log"]
+    generator = Generator(seed, without)
+    main = generator.pick(MAIN) + (generator.pick(MAIN) if generator.chance(0.15) else [])
+    is_slow = generator.chance(SLOW_SHARE)
+    while True:
+        program = numbered(generator.attempt(main, is_slow))
+        if is_proper(program):
+            return program

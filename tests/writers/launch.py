@@ -1,0 +1,138 @@
+"""Starts a writer, and follows it from one report to the next until all its processes are gone."""
+
+import contextlib
+import fcntl
+import os
+import select
+import shutil
+import signal
+import tempfile
+from pathlib import Path
+from typing import Iterator
+
+from .difference import Mismatch
+from .process import REPORT_FD, RESUME_FD, fork, perform
+from .program import Step, walk
+from .shell import command_line, make_script
+
+SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGPIPE, signal.SIGCHLD)
+ENVIRONMENT = {"PATH": os.defpath, "LC_ALL": "C"}
+HIGH_FD = 20  # above all descriptors that a writer gets
+
+
+def raised(fd: int) -> int:
+    high = fcntl.fcntl(fd, fcntl.F_DUPFD_CLOEXEC, HIGH_FD)
+    os.close(fd)
+    return high
+
+
+class Launch:
+    """One run of a writer. The caller is a subreaper, and has no other children meanwhile."""
+
+    def __init__(self, writer: Step, path: str, second_path: str, folder: str,
+                 timeout: float) -> None:
+        self.writer = writer
+        self.timeout = timeout
+        self.steps = {step.line: step for step in walk((writer,))}
+        self.scratch = Path(tempfile.mkdtemp(dir=folder))
+        self.gates: list[int] = []
+        self.status = 0
+        self.is_killed = False
+        self.prepare_scratch()
+        self.reports, their_reports = map(raised, os.pipe())
+        their_resume, self.resume = map(raised, os.pipe())
+        self.wakeup, self.waker = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+        signal.signal(signal.SIGCHLD, lambda *_: None)
+        signal.set_wakeup_fd(self.waker)
+        null = raised(os.open(os.devnull, os.O_RDWR))
+        errors = raised(os.open(self.scratch / "errors", os.O_WRONLY | os.O_CREAT | os.O_APPEND))
+        descriptors = {0: null, 1: null, 2: errors, REPORT_FD: their_reports,
+                       RESUME_FD: their_resume}
+        self.theirs = set(descriptors.values())
+        environment = {**ENVIRONMENT, "F": path, "G": second_path, "T": str(self.scratch)}
+        self.pid = self.start(descriptors, environment)
+
+    def prepare_scratch(self) -> None:
+        for step in self.steps.values():
+            if step.op in ("again", "spawn") or str(step).startswith(("out cat", "out dd")):
+                (self.scratch / f"data{step.line}").write_bytes(step.data())
+            if step.op in ("late", "idle"):
+                os.mkfifo(self.scratch / f"gate{step.line}")
+                self.gates.append(os.open(self.scratch / f"gate{step.line}", os.O_RDWR))
+
+    def start(self, descriptors: dict[int, int], environment: dict[str, str]) -> int:
+        if self.writer.op == "shell":
+            command = command_line(self.writer.get("SHELL"), make_script(self.writer))
+            actions = [(os.POSIX_SPAWN_DUP2, old, new) for new, old in descriptors.items()]
+            return os.posix_spawnp(command[0], command, environment, file_actions=actions,
+                                   setpgroup=0, setsigdef=SIGNALS)
+
+        def become_writer() -> None:
+            os.setpgid(0, 0)
+            signal.set_wakeup_fd(-1)
+            for number in SIGNALS:
+                signal.signal(number, signal.SIG_DFL)
+            for new, old in descriptors.items():
+                os.dup2(old, new)
+            os.closerange(3, REPORT_FD)
+            os.closerange(RESUME_FD + 1, os.sysconf("SC_OPEN_MAX"))
+            perform(self.writer, environment)
+
+        return fork(become_writer)
+
+    def kill(self, name: str) -> None:
+        self.is_killed = True
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(self.pid, signal.Signals["SIG" + name])
+
+    def await_exit(self) -> Iterator[tuple[str, Step]]:
+        """Yield reports until a child has ended. Raise ChildProcessError if there is none."""
+        while not (ended := os.waitpid(-1, os.WNOHANG))[0]:
+            ready = select.select([self.reports, self.wakeup], [], [], self.timeout)[0]
+            if not ready:
+                raise Mismatch("hang", "the writer does not continue")
+            if self.wakeup in ready:
+                os.read(self.wakeup, 4096)
+            if self.reports in ready:
+                event, line = os.read(self.reports, 4096).decode().split()
+                yield event, self.steps[int(line)]
+                if not self.is_killed:
+                    os.write(self.resume, b"\n")
+        if not self.is_killed:
+            self.status = self.status or os.waitstatus_to_exitcode(ended[1])
+
+    def events(self) -> Iterator[tuple[str, Step]]:
+        """Yield each report while the writer waits, and "waiting" before each late job starts."""
+        with contextlib.suppress(ChildProcessError):
+            yield from self.await_exit()
+            for gate in self.gates:
+                if self.is_killed or self.status:
+                    break
+                yield "waiting", self.writer
+                os.write(gate, b"\n")
+                yield from self.await_exit()
+            while not self.status:
+                yield from self.await_exit()
+
+    def take(self, name: str) -> bytes | None:
+        """Return and remove a file that the writer has left for the controller."""
+        with contextlib.suppress(FileNotFoundError):
+            data = (self.scratch / name).read_bytes()
+            (self.scratch / name).unlink()
+            return data
+        return None
+
+    def check_status(self) -> None:
+        if self.status:
+            errors = (self.take("errors") or b"").decode(errors="replace").splitlines()
+            raise Mismatch("error", f"exit status {self.status}: {''.join(errors[-1:])}")
+
+    def close(self) -> None:
+        """After a difference, processes may be left."""
+        with contextlib.suppress(ChildProcessError):
+            os.waitpid(-1, os.WNOHANG)
+            self.kill("KILL")
+        signal.set_wakeup_fd(-1)
+        for fd in (self.reports, self.resume, self.wakeup, self.waker, *self.gates, *self.theirs):
+            os.close(fd)
+        shutil.rmtree(self.scratch, ignore_errors=True)

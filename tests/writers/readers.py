@@ -1,0 +1,105 @@
+"""Descriptors that stay open for reading while the file changes."""
+
+import os
+import time
+
+from .difference import Mismatch, describe, expect
+from .program import Step
+from .subject import SECOND, Subject, read_to_end
+
+SLEEP_SECONDS = 1.15
+
+
+class Reader:
+    def __init__(self, subject: Subject, host: str) -> None:
+        self.subject = subject
+        self.host = host
+        self.fd = os.open(subject.path(host), os.O_RDONLY)
+        self.begin()
+
+    def begin(self) -> None:
+        self.opened = self.subject.current or b""
+        self.data = b""
+        self.sizes: set[int] = set()
+        self.first_at_end: float | None = None
+
+    def note_request(self) -> None:
+        if self.first_at_end is None and len(self.data) >= len(self.opened):
+            self.first_at_end = time.monotonic()
+
+    def read(self, size: int) -> None:
+        self.note_request()
+        self.data += os.read(self.fd, size)
+
+    def fstat(self) -> int:
+        """A size of 0 is excused after requests at the end that are a second apart."""
+        self.note_request()
+        size = os.fstat(self.fd).st_size
+        if size or self.first_at_end is None or time.monotonic() - self.first_at_end < SECOND:
+            self.sizes.add(size)
+        return size
+
+    def check(self) -> None:
+        """Read the rest. Everything must fit the opened version, or versions that extend it."""
+        self.note_request()
+        self.data += read_to_end(self.fd)
+        if self.data == self.opened and self.sizes <= {len(self.opened)}:
+            return
+        versions = [each for each in self.subject.history() if each.startswith(self.opened)]
+        expect("mixed", f"reader on {self.host}", self.data, self.opened, *versions)
+        if wrong := self.sizes - {len(each) for each in versions if self.data.startswith(each)}:
+            raise Mismatch("size", f"reader on {self.host}: fstat says {min(wrong)}; "
+                           f"got {describe(self.data)}")
+
+    def has_caught_up(self) -> bool:
+        self.check()
+        if self.data == self.subject.current:
+            return True
+        if self.fstat() > 0 or not self.data:
+            return False
+        self.check()
+        os.lseek(self.fd, 0, os.SEEK_SET)
+        self.begin()
+        self.check()
+        return True
+
+    def poll(self) -> None:
+        if not self.subject.wait_until(self.has_caught_up):
+            expect("follower", f"polling on {self.host}", self.data, self.subject.current)
+
+
+class Readers:
+    def __init__(self, subject: Subject) -> None:
+        self.subject = subject
+        self.open: dict[str, Reader] = {}
+
+    def perform(self, step: Step) -> None:
+        """Steps of a reader that is not open do nothing."""
+        if step.op == "sleep":
+            time.sleep(SLEEP_SECONDS)
+            return
+        name = step.get("READER")
+        if step.op == "open":
+            self.finish(name)
+            self.open[name] = Reader(self.subject, step.get("HOST"))
+        elif name in self.open and step.op == "read":
+            self.open[name].read(step.number("SIZE"))
+        elif name in self.open and step.op == "fstat":
+            self.open[name].fstat()
+        elif name in self.open:
+            self.open[name].poll()
+
+    def finish(self, name: str) -> None:
+        if reader := self.open.pop(name, None):
+            reader.check()
+            os.close(reader.fd)
+
+    def finish_on(self, host: str) -> None:
+        """End the readers that would see changes in place on `host`."""
+        for name, reader in list(self.open.items()):
+            if self.subject.is_same_host(reader.host, host):
+                self.finish(name)
+
+    def finish_all(self) -> None:
+        for name in list(self.open):
+            self.finish(name)

@@ -1,0 +1,213 @@
+"""Runs a writer on the local disk, then on a mount, and checks what the mounts show meanwhile."""
+
+import contextlib
+import os
+import time
+from pathlib import Path
+from typing import Callable, NamedTuple
+
+from .difference import Content, Mismatch, expect
+from .launch import Launch
+from .program import CRASH_SIGNALS, Step, walk
+from .readers import Readers
+from .rules import STRANGERS, saves_each_write
+from .subject import SECOND, Subject, read_file
+
+DISK_TIMEOUT = 60
+
+
+class Reference(NamedTuple):
+    """The content on the local disk at each event, and at the end."""
+
+    events: list[tuple[str, int, bytes]]
+    result: bytes
+
+
+def run_on_disk(writer: Step, is_new: bool, folder: str) -> Reference:
+    """Strangers count as earlier than a rewrite, so they take part only if the file is new."""
+    path = Path(folder, f"file{writer.line}")
+    if not is_new:
+        path.write_bytes(b"old\n")
+    events = []
+    try:
+        with contextlib.closing(Launch(writer, str(path), os.devnull, folder, DISK_TIMEOUT)) as run:
+            for event, step in run.events():
+                events.append((event, step.line, path.read_bytes()))
+                for child in step.children if event == "pause" else ():
+                    if child.op == "append" and is_new:
+                        with open(path, "ab") as file:
+                            file.write(child.data())
+                    if child.op == "kill":
+                        run.kill(child.get("SIGNAL"))
+            run.check_status()
+    except Mismatch as error:
+        raise RuntimeError(f'"{writer}" fails on the local disk: {error}') from None
+    return Reference(events, path.read_bytes())
+
+
+class Rewrite:
+    """The writer of an existing file, whose output is private until its last user leaves."""
+
+    def __init__(self, writer: Step, reference: Reference, readers: Readers,
+                 note_step: Callable[[Step], None]) -> None:
+        self.writer = writer
+        self.host = writer.get("HOST")
+        self.reference = reference
+        self.readers = readers
+        self.subject: Subject = readers.subject
+        self.note_step = note_step
+        self.used = {step.op for step in walk(writer.children)}
+        self.old = self.subject.current or b""
+        self.live = b""  # the content on the local disk
+        self.strangers: set[str] = set()
+        self.saves_early = saves_each_write(writer)
+        self.is_first_writer = False  # of the child that crashes
+        self.is_abandoned = False
+        self.is_finished = False
+        self.started = time.monotonic()
+
+    def visible(self, host: str) -> list[Content]:
+        """Return what a reader on `host` may get now. An empty list allows everything."""
+        if saves_each_write(self.writer):
+            return []
+        if self.saves_early and self.subject.is_same_host(host, self.host):
+            return [self.subject.current, self.live]
+        return [self.subject.current]
+
+    def look(self, host: str, style: str) -> None:
+        if allowed := self.visible(host):
+            self.subject.look("half", host, style, *allowed)
+
+    def change(self, step: Step) -> None:
+        self.subject.change(step.op, step.get("HOST"), step.data())
+        self.strangers.add(step.op)
+
+    def check_own_reading(self, launch: Launch) -> None:
+        seen, sizes = launch.take("seen"), launch.take("sizes")
+        allowed = self.visible(self.host)
+        if sizes:
+            named_size, own_size = map(int, sizes.split())
+            self.subject.check_size("fstat of the writer", own_size, self.live)
+            if allowed:
+                self.subject.check_size("stat by the writer", named_size, *allowed)
+        if seen is not None and allowed:
+            expect("half", "a reader in the writer", seen, *allowed)
+
+    def on_pause(self, pause: Step, launch: Launch) -> None:
+        self.check_own_reading(launch)
+        for step in pause.children:
+            self.note_step(step)
+            if step.op == "look":
+                self.look(step.get("HOST"), step.get("STYLE"))
+            elif step.op in STRANGERS:
+                self.change(step)
+            elif step.op == "kill":
+                self.is_abandoned = step.get("SIGNAL") in CRASH_SIGNALS
+                launch.kill(step.get("SIGNAL"))
+            else:
+                self.readers.perform(step)
+
+    def on_leaving(self) -> None:
+        """The writer has closed the file. Its late jobs are users; an idle fork is not."""
+        if "late" in self.used:
+            self.look(self.host, "blocks")
+        elif "idle" not in self.used or (self.live and self.writer.get("MODE") != "twice"):
+            self.finish()
+
+    def on_event(self, event: str, step: Step, launch: Launch) -> None:
+        if event == "pause":
+            self.on_pause(step, launch)
+        elif event == "again":
+            self.subject.note_save(step.data())
+            self.strangers.add("put")
+            self.subject.check_everywhere("content", self.host)
+        elif event == "saved":
+            self.saves_early = True
+            self.subject.note_save(self.live)
+            self.subject.check_everywhere("content", self.host)
+        elif event == "crashing":
+            self.is_first_writer = not self.live
+        elif event == "crashed":
+            self.is_abandoned = self.is_first_writer and self.live == self.reference.result
+        else:
+            self.on_leaving()
+
+    def finish(self) -> None:
+        """Check the result, once."""
+        if self.is_finished:
+            return
+        self.is_finished = True
+        subject = self.subject
+        if self.is_abandoned:
+            subject.check_everywhere("killed", self.host)
+            subject.check_conflict(self.host)
+            return
+        if self.reference.result or not self.strangers:
+            subject.note_save(self.reference.result)
+        elif self.strangers == {"append"}:
+            subject.note_save((subject.current or b"")[len(self.old):])
+        subject.check_everywhere("content", self.host)
+
+    def has_exact_history(self) -> bool:
+        return not self.saves_early
+
+    def run(self, folder: str) -> None:
+        subject = self.subject
+        path = subject.path(self.host)
+        if not self.old and (self.saves_early or "save" in self.used):
+            self.readers.finish_all()
+        expected = iter(self.reference.events)
+        with contextlib.closing(Launch(self.writer, path, path, folder, subject.timeout)) as launch:
+            for event, step in launch.events():
+                self.note_step(step)
+                disk_event, disk_line, self.live = next(expected, ("end", 0, b""))
+                if (event, step.line) != (disk_event, disk_line):
+                    raise Mismatch("error", f'"{event}" instead of "{disk_event}" as on the disk')
+                self.on_event(event, step, launch)
+            self.note_step(self.writer)
+            launch.check_status()
+        self.finish()
+        if self.has_exact_history():
+            subject.check_versions(bool(self.strangers and not self.reference.result))
+        else:
+            subject.take_versions()
+
+
+class Creation(Rewrite):
+    """The writer of a new file, which its host sees at once, and others after a pause."""
+
+    def has_paused(self) -> bool:
+        return time.monotonic() - self.started > SECOND
+
+    def visible(self, host: str) -> list[Content]:
+        if self.strangers:
+            return []
+        if self.subject.is_same_host(host, self.host):
+            return [self.live]
+        return [] if self.saves_early or self.has_paused() else [None]
+
+    def look(self, host: str, style: str) -> None:
+        try:
+            super().look(host, style)
+        except Mismatch:
+            if self.visible(host):  # otherwise the pause was reached during the look
+                raise
+
+    def change(self, step: Step) -> None:
+        path = self.subject.path(step.get("HOST"))
+        if not self.subject.wait_until(lambda: read_file(path) == self.live):
+            expect("delayed", "a new file after a pause", read_file(path), self.live)
+        super().change(step)
+
+    def check_own_reading(self, launch: Launch) -> None:
+        if not self.strangers:
+            super().check_own_reading(launch)
+
+    def finish(self) -> None:
+        if not self.is_finished:
+            self.is_finished = True
+            self.subject.note_save(self.reference.result)
+            self.subject.check_everywhere("content", self.host)
+
+    def has_exact_history(self) -> bool:
+        return not (self.saves_early or self.strangers or self.has_paused())

@@ -1,0 +1,139 @@
+"""Defines proper programs: those whose result does not depend on timing or on an exception."""
+
+from .program import PIPED_FORMS, Program, Step, parse, walk
+
+Ops = frozenset[str]
+
+
+def ops(names: str) -> Ops:
+    return frozenset(names.split())
+
+
+STRANGERS = ops("put grow append")
+READING = ops("look open read fstat poll sleep")
+CREATORS = STRANGERS | ops("shell process log")
+TOP = CREATORS | READING | ops("edit race")
+COMMON = ops("pause add again crash nothing late exec")
+PIPED = ops("out nothing block loop child quiet pipe capture")
+
+# The children of these steps do not depend on their surroundings.
+CHILDREN = {
+    "shell": COMMON | PIPED | ops("warn"),
+    "process": COMMON | ops("write pwrite store truncate spawn save move idle")
+    | ops("thread fork dup reopen"),
+    "pause": STRANGERS | READING | ops("kill"),
+    "pipe": PIPED,
+    "capture": PIPED,
+    "edit": ops("pwrite extend store truncate look put append"),
+    "race": ops("rewriter reader"),
+    "log": ops("appender follower"),
+}
+
+# These steps allow what their parent allows, except for "exec", "idle" and the following.
+EXCLUDED = {
+    "block": ops(""),
+    "child": ops(""),
+    "fork": ops(""),
+    "thread": ops("late"),
+    "dup": ops("late"),
+    "reopen": ops("late"),
+    "loop": ops("late crash"),
+    "quiet": ops("late crash"),
+    "late": ops("late"),
+}
+
+
+def allowed_in(step: Step, around: Ops) -> Ops:
+    """Return the steps that may be children of `step`, which is one of `around`."""
+    if step.op == "shell" and step.get("FORM") in PIPED_FORMS:
+        return PIPED
+    if step.op in EXCLUDED:
+        return around - EXCLUDED[step.op] - ops("exec idle")
+    return CHILDREN.get(step.op, ops(""))
+
+
+def variant(writer: Step) -> str:
+    return writer.get("FORM" if writer.op == "shell" else "MODE")
+
+
+def saves_each_write(writer: Step) -> bool:
+    return variant(writer) in ("sync", "append")
+
+
+def require(condition: object, step: Step, reason: str) -> None:
+    if not condition:
+        raise ValueError(f'step {step.line}, "{step}": {reason}')
+
+
+def check_nesting(steps: Program, allowed: Ops) -> None:
+    for step in steps:
+        require(step.op in allowed, step, "not allowed here")
+        require(step.op not in ("exec", "kill") or step is steps[-1], step, "must be last")
+        check_nesting(step.children, allowed_in(step, allowed))
+
+
+def check_writer(writer: Step, exists: bool) -> None:
+    inner = list(walk(writer.children))
+    used = [step.op for step in inner]
+    names = {str(step) for step in inner}
+
+    def forbid(others: Ops, reason: str) -> None:
+        require(others.isdisjoint(used), writer, f"no {', '.join(sorted(others))} {reason}")
+
+    if writer.get("END") == "stay":
+        forbid(ops("exec"), "in a writer that stays")
+    if variant(writer) in ("both", "twice"):
+        forbid(ops("crash"), "where the shell's message about it goes to the file")
+    if variant(writer) in ("wronly", "append"):
+        require("store" not in used and "save msync" not in names, writer, "cannot be mapped")
+    if "save" in used or saves_each_write(writer):
+        forbid(STRANGERS | ops("again kill crash open poll idle"), "after an early save")
+    if "crash" in used:
+        require(used.count("crash") == 1, writer, "more than one crash")
+        forbid(ops("store kill idle"), "beside a crash")
+    if "idle" in used:
+        forbid(ops("spawn late exec kill"), "beside an idle fork")
+        require(variant(writer) != "stdout", writer, "a fork with the file as output is a user")
+    if "kill INT" in names:
+        require("late" not in used and "block job" not in names, writer, "jobs ignore SIGINT")
+    if not exists:
+        forbid(ops("put grow again open poll"), "while the file is new")
+    if not exists and "append" in used:
+        forbid(ops("add pwrite store truncate reopen loop"), "in a new file that others extend")
+        require(used.count("append") == 1 and variant(writer) != "twice", writer,
+                "only writes at the end are merged with an append")
+
+
+def check_edit(edit: Step) -> None:
+    used = {step.op for step in edit.children}
+    require(used.isdisjoint(STRANGERS) or used.isdisjoint(ops("look store truncate")), edit,
+            "a step may save the changes before the stranger does")
+
+
+def validate(program: Program) -> None:
+    """Raise ValueError unless the program is proper."""
+    check_nesting(program, TOP)
+    exists = False
+    for step in program:
+        if step.op in ("shell", "process"):
+            check_writer(step, exists)
+        if step.op == "edit":
+            check_edit(step)
+        if step.op == "log":
+            require(any(each.op == "appender" for each in step.children), step, "has no appender")
+        require(exists or step.op not in ("edit", "race", "open"), step, "needs a file")
+        exists |= step.op in CREATORS
+
+
+def is_proper(program: Program) -> bool:
+    try:
+        validate(program)
+    except ValueError:
+        return False
+    return True
+
+
+def parse_proper(text: str) -> Program:
+    program = parse(text)
+    validate(program)
+    return program

@@ -1,0 +1,134 @@
+"""Translates a "shell" step into a script.
+
+$F is the file, and $T a folder outside of the mount. $G is the file on a mount, and /dev/null in
+the reference run. The script reports to the controller on descriptor 8, and waits on 9.
+"""
+
+import shlex
+
+from .program import Program, Step
+
+FORMS = {
+    "group": '{ %s; } >"$F"',
+    "subshell": '( %s ) >"$F"',
+    "function": 'main() { %s; }; main >"$F"',
+    "loop": 'for once in 1; do %s; done >"$F"',
+    "script": '%s >"$F"',
+    "exec": 'exec >"$F"; %s',
+    "saved": 'exec 5>&1 >"$F"; %s; exec >&5 5>&-',
+    "fd3": 'exec 3>"$F"; %s',
+    "moved": 'exec 3>"$F"; exec 4>&3 3>&-; %s; exec 4>&-',
+    "both": '{ %s; } >"$F" 2>&1',
+    "twice": '{ %s; } >"$F" 2>"$F"',
+    "cat": '{ %s; } | cat >"$F"',
+    "tee": '{ %s; } | tee "$F" >/dev/null',
+    "dd": '{ %s; } | dd of="$F" status=none',
+}
+CLOSES = {"exec": "; exec >&-", "fd3": "; exec 3>&-"}  # otherwise the exit closes these
+BLOCKS = {
+    "group": "{ %s; }",
+    "subshell": "( %s )",
+    "function": "f@() { %s; }; f@",
+    "if": "if true; then %s; fi",
+    "job": "{ %s; } & wait $!",
+    "copied": "{ %s; } 6>&1",
+    "swapped": "{ { %s; } >&6; } 6>&1 >/dev/null",
+}
+
+
+def command_line(shell: str, script: str) -> list[str]:
+    return [*{"busybox": ["busybox", "sh"], "zsh": ["zsh", "-f"]}.get(shell, [shell]), "-c", script]
+
+
+def in_shell(shell: str, script: str) -> str:
+    return shlex.join(command_line(shell, script))
+
+
+def report(event: str, step: Step) -> str:
+    return f"echo {event} {step.line} >&8; read go <&9"
+
+
+def printf(step: Step, kind: str = "SIZE") -> str:
+    return f"printf '{step.line}:%0{step.number(kind)}d\\n' 0"
+
+
+def printf_by(step: Step) -> str:
+    return ("env " if step.get("BY") == "external" else "") + printf(step)
+
+
+def output(step: Step) -> str:
+    size = step.number("SIZE")
+    return {"echo": f"echo {step.line}:{'e' * min(size, 60)}",
+            "printf": printf(step),
+            "cat": f'cat "$T/data{step.line}"',
+            "seq": f"seq -f {step.line}:%g {size // 8 + 1}",
+            "dd": f'dd if="$T/data{step.line}" bs=3000 status=none'}[step.get("TOOL")]
+
+
+def pause(step: Step) -> str:
+    if step.get("PAUSE") == "external":
+        return in_shell("dash", report("pause", step))
+    reading = 'cat "$F" >"$T/seen"; ' if step.get("PAUSE") == "reading" else ""
+    return reading + report("pause", step)
+
+
+def translate(step: Step) -> str:
+    body = "" if step.op == "pause" else sequence(step.children)
+    match step.op:
+        case "out":
+            return output(step)
+        case "warn":
+            return printf_by(step) + " >&2"
+        case "add":
+            return printf_by(step) + ' >>"$F"'
+        case "nothing":
+            return "env true" if step.get("BY") == "external" else "command -v ls >/dev/null"
+        case "exec":
+            return "exec " + (printf(step, "LENGTH") if step.number("LENGTH") else "env true")
+        case "pause":
+            return pause(step)
+        case "again":
+            rewrite = in_shell("dash", f'cat "$T/data{step.line}" >"$G"')
+            return f"{rewrite}; {report('again', step)}"
+        case "crash":
+            child = in_shell("dash", f"{printf(step)}; kill -{step.get('CRASH')} $$")
+            return f"{report('crashing', step)}; {child}; {report('crashed', step)}"
+        case "late":
+            hidden = " >/dev/null" if step.get("LATE") == "hidden" else ""
+            return f'{{ read go <"$T/gate{step.line}"{hidden}; {body}; }} & :'
+        case "block":
+            return BLOCKS[step.get("BLOCK")].replace("@", str(step.line)) % body
+        case "loop":
+            return f"for turn in {'x ' * step.number('TURNS')}; do {body}; done"
+        case "child":
+            return in_shell(step.get("SHELL"), body)
+        case "quiet":
+            return f"{{ {body}; }} >/dev/null"
+        case "pipe":
+            return f"{{ {body}; }} | cat"
+        case "capture":
+            return f'text=$( {body} ); echo "$text"'
+    raise AssertionError(step.op)
+
+
+def sequence(steps: Program) -> str:
+    return "; ".join(map(translate, steps)) or ":"
+
+
+def redirected(step: Step, descriptor: int) -> str:
+    command = translate(step)
+    return f"{command} >&{descriptor}" if step.op == "out" else f"{{ {command}; }} >&{descriptor}"
+
+
+def make_script(writer: Step) -> str:
+    form = writer.get("FORM")
+    body = sequence(writer.children)
+    if form == "script":
+        body = in_shell(writer.get("SHELL"), body)
+    if form in ("fd3", "moved"):
+        descriptor = 3 if form == "fd3" else 4
+        body = "; ".join(redirected(step, descriptor) for step in writer.children) or ":"
+    script = FORMS[form] % body
+    if writer.get("END") == "stay":
+        script += f"{CLOSES.get(form, '')}; {report('closed', writer)}"
+    return script
