@@ -171,8 +171,11 @@ static enum err_code prepare_record(struct file *file, struct kv_item *ret)
     if (meta_decode(ret->value, &file->arena, &meta) != ERR_OK ||
         !meta_counts(&meta, ret->mod_revision, item->create_revision))
         meta = (struct meta){0};
-    meta_keep_times(&meta, meta_times_count(&meta, ret->mod_revision, item->mod_revision),
-                    item->mod_time);
+    if (!meta_times_count(&meta, ret->mod_revision, item->mod_revision))
+        meta_forget_value(&meta);
+    meta_keep_times(&meta, true, item->mod_time);
+    if (!meta.generation) /* the content stays the same, so readers may continue in it */
+        meta.generation = meta.origin ? meta.origin : item->mod_revision;
     meta.for_create = item->create_revision;
     meta.mtime_for = meta.origin = 0;
     buf_clear(&buf);

@@ -2,8 +2,8 @@
  *
  * Bytes that were overwritten in place or truncated stay in their piece (proto/pieces.h) while the
  * file uses another part of it, so compaction does not delete them. Repacking saves the file again
- * with new pieces for the used parts. Content, attributes, times and hard links stay the same. No
- * piece is changed, because open files may refer to it.
+ * with new pieces for the used parts. Content, attributes, times, generation and hard links stay
+ * the same. No piece is changed, because open files may refer to it.
  */
 #ifndef CLUSTER_COMMAND_REPACK_H
 #define CLUSTER_COMMAND_REPACK_H

@@ -62,6 +62,8 @@ static struct tree_side file_describe(const struct history_source *source, struc
     meta_keep_times(meta, times_count, head->mod_time);
     if (!times_count || !meta->origin)
         meta->origin = head->mod.main;
+    if (!times_count)
+        meta->generation = 0;
     meta->for_create = meta->mtime_for = 0;
     side.state.size = side.has_value ? head->size : 0;
     return side;

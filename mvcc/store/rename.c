@@ -369,7 +369,10 @@ enum err_code rename_record_put(struct txn *txn, struct bytes record_key, const 
 {
     struct head old;
     struct buf value = {0};
-    meta_encode(meta, &value);
+    struct meta stored = *meta;
+    if (txn->store->level < LEVEL_GENERATIONS)  /* members of earlier versions lose this field */
+        stored.generation = 0;
+    meta_encode(&stored, &value);
     enum err_code code = txn_head(txn, record_key, &old, err);
     if (!code || code == ERR_NOT_FOUND)
         code = txn_put_key(txn, record_key, buf_bytes(&value), 0, code ? NULL : &old, err);
@@ -396,6 +399,8 @@ enum err_code rename_describe(struct txn *txn, struct bytes key, const struct he
     keep_times(txn, ret, counted, head->mod_time);
     if (txn->store->level >= LEVEL_FILES && !(counted && ret->origin))
         ret->origin = head->mod.main;
+    if (!counted)
+        ret->generation = 0;
     return ERR_OK;
 }
 

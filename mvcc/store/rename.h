@@ -28,7 +28,7 @@ struct bytes rename_record_key(struct arena *arena, struct bytes key);
  * live versions; one of them may be NULL. */
 enum err_code rename_describe(struct txn *txn, struct bytes key, const struct head *value, const struct head *record,
                               struct meta *ret, struct err *err) MUST_USE;
-/* Writes meta as a new version of record_key. */
+/* Writes meta as a new version of record_key; below LEVEL_GENERATIONS without its generation. */
 enum err_code rename_record_put(struct txn *txn, struct bytes record_key, const struct meta *meta, struct err *err) MUST_USE;
 
 #endif

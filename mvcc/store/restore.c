@@ -69,6 +69,7 @@ static enum err_code put_file(struct txn *txn, const struct plan_step *step, str
     struct meta meta = pair->after.state.meta;
     bool keeps_value = step->is_in_place && !(pair->aspects & HISTORY_CONTENT);
     meta.origin = keeps_value ? pair->before.state.meta.origin : 0;
+    meta.generation = keeps_value ? pair->before.state.meta.generation : 0;
     if (step->is_in_place) {
         keep_current_identity(pair, &meta);
         meta.for_create = pair->before.value.create_revision;
