@@ -72,6 +72,20 @@ static void add(struct buf *events, const struct history_event *event)
     buf_append(events, bytes_of(event, sizeof(*event)));
 }
 
+static bool merge_into_last(struct buf *events, const struct kv_changed *changed)
+{
+    if (!events->size)
+        return false;
+    struct history_event *all = (void *)events->data;
+    struct kv_changed *last = &all[events->size / sizeof(*all) - 1].changed;
+    if (last->revision != changed->revision ||
+        !event_completes_save(last->changes, changed->changes) ||
+        !bytes_equal(last->key, changed->key))
+        return false;
+    last->changes |= changed->changes;
+    return true;
+}
+
 static enum err_code add_renames(const struct history_source *source, kv_rev revision,
                                  struct buf *events)
 {
@@ -111,7 +125,8 @@ static enum err_code add_change(const struct history_source *source, const struc
         return code;
     code = event_describe(row->key, &before, &after, &event.changed, source->err);
     event.changed.revision = row->revision.main;
-    add(events, &event);
+    if (!merge_into_last(events, &event.changed))
+        add(events, &event);
     return code;
 }
 

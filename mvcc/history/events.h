@@ -18,6 +18,13 @@ enum err_code event_describe(struct bytes stored, const struct event_side *befor
                              const struct event_side *after, struct kv_changed *ret,
                              struct err *err) MUST_USE;
 
+/* Returns true if second is a change of the record that belongs to first, a save of the same key in
+ * the same revision. Observers get both as one, or inotify could report a change of attributes. */
+static inline bool event_completes_save(unsigned first, unsigned second)
+{
+    return first == KV_CHANGED_VALUE && (second & ~(unsigned)KV_CHANGED_TIME) == KV_CHANGED_META;
+}
+
 /* Answers HISTORY_EVENTS. COMPACTED: after is below the floor. */
 enum err_code events_read(const struct history_source *source, kv_rev after, kv_rev last,
                           struct history_result *ret) MUST_USE;

@@ -1,6 +1,7 @@
 /* What a batch changed, noted as it is applied, for observers. */
 #include "mvcc/store/store_internal.h"
 
+#include "mvcc/history/events.h"
 #include "proto/base/mem.h"
 
 static struct store_change *change_new(struct store *store, kv_rev revision)
@@ -18,6 +19,12 @@ static struct store_change *change_new(struct store *store, kv_rev revision)
 void store_note_change(struct store *store, struct bytes key, const struct names_change *noted,
                        kv_rev revision)
 {
+    struct store_change *last = store->change_count ? &store->changes[store->change_count - 1] : NULL;
+    if (last && last->revision == revision && event_completes_save(last->changes, noted->changes) &&
+        bytes_equal(last->key, key)) {
+        last->changes |= noted->changes;
+        return;
+    }
     struct store_change *change = change_new(store, revision);
     change->key = arena_copy(&store->arena, key);
     change->changes = noted->changes;
