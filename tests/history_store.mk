@@ -21,6 +21,10 @@ UNIT += tests/unit/history/test_random
 tests_unit_history_test_random_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_history_test_random_LDADD = $(TREE_TEST_LIBS)
 
+UNIT += tests/unit/history/test_generations
+tests_unit_history_test_generations_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_history_test_generations_LDADD = $(TREE_TEST_LIBS)
+
 FUZZ += tests/fuzz/fuzz_history
 tests_fuzz_fuzz_history_SOURCES = tests/fuzz/fuzz_history.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_history_LDADD = libproto.a libbase.a $(PROTOBUF_C_LIBS)
