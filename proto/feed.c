@@ -23,6 +23,7 @@ enum item_field {
     ITEM_GUARDED,
     ITEM_ADOPTED,
     ITEM_REMAINING,
+    ITEM_LEVEL,
     ITEM_FIELD_END
 };
 
@@ -84,6 +85,7 @@ void feed_item_encode(const struct feed_item *item, struct buf *ret)
                                               [ITEM_CLUSTER_ID] = item->source.cluster_id,
                                               [ITEM_ORIGIN_ID] = item->source.origin_id,
                                               [ITEM_GUARDED] = item->source.is_guarded,
+                                              [ITEM_LEVEL] = item->source.level,
                                               [ITEM_ADOPTED] = (uint64_t)item->source.adopted};
     const struct bytes texts[ITEM_FIELD_END] = {[ITEM_KEY] = item->key,
                                                 [ITEM_TO] = item->to,
@@ -168,6 +170,9 @@ static void read_item_field(struct cursor *cursor, const struct wire_field *fiel
         break;
     case ITEM_ADOPTED:
         ret->source.adopted = wire_i64(cursor, field);
+        break;
+    case ITEM_LEVEL:
+        ret->source.level = wire_below(cursor, field, UINT32_MAX);
         break;
     default:
         break;

@@ -47,6 +47,7 @@ struct feed_source {
     /* When an operator last told the hosts to accept this cluster's state; 0: never. A copy goes
      * back, or to another cluster, only if this is later than the time that it has stored. */
     kv_time adopted;
+    unsigned level; /* the cluster's (level.h); 0: it is etcd, or the member has version 0.3 */
 };
 
 /* What a host has, when it subscribes. */

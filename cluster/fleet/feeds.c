@@ -315,7 +315,8 @@ static void append_source(const struct group *group, struct buf *ret)
                                  .origin_id = status.origin_id,
                                  .prefix = buf_bytes(&group->prefix),
                                  .is_guarded = status.is_guarded,
-                                 .adopted = group->feeds->adopted};
+                                 .adopted = group->feeds->adopted,
+                                 .level = status.level};
     feed_item_encode(&(struct feed_item){.kind = FEED_SOURCE, .source = source}, ret);
 }
 

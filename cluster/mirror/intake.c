@@ -106,6 +106,7 @@ static struct copy_label updated_label(const struct intake *intake, const struct
 {
     struct copy_label label = *copy_label(copy);
     label.source.is_guarded = intake->source.is_guarded;
+    label.source.level = intake->source.level;
     if (label.source.adopted < intake->source.adopted)
         label.source.adopted = intake->source.adopted;
     return label;
@@ -124,7 +125,8 @@ static enum err_code continue_copy(struct mirror *mirror, struct err *err)
         return refuse_prefix(stored.prefix, intake->source.prefix, err);
     if (stored.cluster_id != intake->source.cluster_id)
         return refuse_older(err);
-    if (stored.is_guarded == label.source.is_guarded && stored.adopted == label.source.adopted)
+    if (stored.is_guarded == label.source.is_guarded && stored.adopted == label.source.adopted &&
+        stored.level == label.source.level)
         return ERR_OK;
     note_unsaved_change(mirror);
     enum err_code code = copy_relabel(mirror->current, &label, err);

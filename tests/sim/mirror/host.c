@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cluster/mirror/mirror_internal.h"
+#include "proto/level.h"
 #include "proto/pieces.h"
 
 static void require(bool holds, const struct host *host, const char *what)
@@ -278,6 +279,8 @@ void host_check_end(struct host *host)
                 tree_digest(source, run_direct, prefixes[host->prefix], with_times),
             host, "it differs from its source at the end");
     require(status.is_guarded == host->source->is_guarded, host, "private keys are not private");
+    require((status.level >= LEVEL_GENERATIONS) == host->source->has_generations, host,
+            "it is wrong about the generations of its source");
     require(status.key_count || count_pieces(host) == 0, host, "it keeps an unused piece");
 }
 

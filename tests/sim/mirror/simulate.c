@@ -103,6 +103,7 @@ static void inject(struct run *run, enum fault fault)
         source->is_guarded = !source->is_guarded;
         break;
     default:
+        source->has_generations = true; /* the members were upgraded during this pause */
         run->now_ns += (int64_t)below(run, 2 * MIRROR_HISTORY_S) * NS_PER_S;
         break;
     }

@@ -191,6 +191,7 @@ void source_run_member(struct source *source, struct source_member *member, size
     member->direct.has_no_leader = !member->has_quorum;
     member->direct.hold_reads = member->has_quorum && member->applied < source->count;
     member->direct.status.is_guarded = source->is_guarded;
+    member->direct.status.level = source->has_generations ? LEVEL_GENERATIONS : LEVEL_MOUNTS;
     feeds_set_adopted(member->feeds, source->adopted);
     kv_direct_turn(&member->direct);
     feeds_turn(member->feeds, now_ms);

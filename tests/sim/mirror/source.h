@@ -40,7 +40,7 @@ struct source {
     uint64_t cluster_id, next_piece;
     unsigned history; /* counts the restores, recoveries and rollbacks */
     kv_time clock, adopted;
-    bool is_guarded, was_rolled_back;
+    bool is_guarded, has_generations, was_rolled_back;
 };
 
 void source_init(struct source *source, struct rand *rand);

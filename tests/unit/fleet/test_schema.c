@@ -257,6 +257,7 @@ static void encode_put(const struct feed_item *item)
     put.is_guarded = item->source.is_guarded;
     put.adopted = item->source.adopted;
     put.remaining = item->remaining;
+    put.level = item->source.level;
     message.n_put = 1;
     message.put = items;
     message_append(&message.base, &encoded);
@@ -286,7 +287,8 @@ static void items_match_the_schema(void **state)
         assert_string_equal(field->name, kinds[field->id]);
     }
     check_put((struct feed_item){.is_exchange = true}, "32026801");
-    check_put((struct feed_item){.source = {UINT64_MAX, 15, BYTES_LITERAL("/x/"), true, 18},
+    check_put((struct feed_item){.source.level = 5}, "3203a00105");
+    check_put((struct feed_item){.source = {UINT64_MAX, 15, BYTES_LITERAL("/x/"), true, 18, 0},
                                  .point = {300, -2},
                                  .created = {3, 4},
                                  .key = BYTES_LITERAL("/x/a"),
