@@ -5,6 +5,12 @@
 #include "proto/base/wire.h"
 #include "proto/level.h"
 
+/* A program without generations ignores them, and drops them from the records that it changes. */
+static unsigned level_to_read(unsigned level)
+{
+    return level == LEVEL_GENERATIONS ? LEVEL_MOUNTS : level;
+}
+
 enum err_code restore_describe(const struct view *view, struct restore_summary *ret,
                                struct err *err)
 {
@@ -18,7 +24,8 @@ enum err_code restore_describe(const struct view *view, struct restore_summary *
     if (code == ERR_NOT_FOUND)
         code = err_set(err, ERR_BUSY, "this member has not received the cluster's data yet");
     else if (!code)
-        *ret = (struct restore_summary){state.revision, state.floor, state.clock, level_of(row)};
+        *ret = (struct restore_summary){state.revision, state.floor, state.clock,
+                                        level_to_read(level_of(row))};
     arena_release(&arena);
     return code;
 }
