@@ -503,7 +503,8 @@ struct kv_status {
 enum kv_change {
     KV_CHANGED_VALUE = 1 << 0, KV_CHANGED_META = 1 << 1, KV_CHANGED_NAME = 1 << 2, /* came or went */
     KV_CHANGED_TIME = 1 << 3,   /* with META: the record has another modification time */
-    KV_CHANGED_LOCK = 1 << 4    /* alone: the key is one below KV_LOCK_PREFIX */
+    KV_CHANGED_LOCK = 1 << 4,   /* alone: the key is one below KV_LOCK_PREFIX */
+    KV_CHANGED_DIRECTORY = 1 << 5   /* with META: the record is that of a directory */
 };
 struct kv_changed {
     struct bytes key;                           /* the user's key (a record's change is told for the key it
@@ -519,6 +520,7 @@ struct kv_changed {
 struct kv_move {
     struct bytes from, to;                      /* user's keys; borrowed */
     bool exchange;
+    bool from_is_directory, to_is_directory;    /* before the rename */
 };
 struct mount_metrics;
 struct kv_observer {

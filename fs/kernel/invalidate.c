@@ -126,7 +126,7 @@ static void walk_changed(struct fs *fs, const struct kv_changed *changed)
         struct notify_place place = {.parent = node, .key = bytes_of(changed->key.data, end)};
         node = child_of(fs, node, bytes_skip(place.key, at));
         place.node = node;
-        place.is_directory = !is_last || !(changed->changes & KV_CHANGED_VALUE);
+        place.is_directory = !is_last || changed->changes & KV_CHANGED_DIRECTORY;
         place.has_ended = changed->changes & KV_CHANGED_NAME && (is_last || place.key.size == top) &&
                           !is_moving(fs, changed) && is_older(node, changed->revision);
         if (place.has_ended)
@@ -236,6 +236,8 @@ static void on_moved(struct kv_observer *observer, const struct kv_move *move, k
     buf_assign(&fs->moving.from, move->from);
     buf_assign(&fs->moving.to, move->to);
     struct notify_place from = place_of(fs, move->from), to = place_of(fs, move->to);
+    from.is_directory = move->from_is_directory;
+    to.is_directory = move->to_is_directory;
     if (is_followed) {
         replay_followed(fs, from, to, move->exchange);
         return;

@@ -88,11 +88,14 @@ static bool merge(struct item *earlier, const struct item *item)
         memcmp(earlier->name, item->name, item->name_size) != 0 || change->is_move ||
         item->change.is_move || (change->node && item->change.node && change->node != item->change.node))
         return false;
+    /* A name that went is reported with the type that it had first. */
+    if (change->is_directory != item->change.is_directory &&
+        (item->change.node || !(change->changes & KV_CHANGED_NAME)))
+        return false;
     change->changes |= item->change.changes;
     if (!change->node) {
         change->node = item->change.node;
         change->ino = item->change.ino;
-        change->is_directory = item->change.is_directory;
     }
     change->has_ended |= item->change.has_ended;
     return true;
@@ -361,7 +364,8 @@ static void push_node_locked(struct notify *notify, struct node *node)
         return;
     struct buf key = {0};
     node_key(notify->fs, node, &key);
-    struct notify_place place = {.parent = node->parent, .node = node, .key = buf_bytes(&key)};
+    struct notify_place place = {.parent = node->parent, .node = node, .key = buf_bytes(&key),
+                                 .is_directory = S_ISDIR(node->told.attr.st_mode)};
     struct item *item = change_new(notify->fs, &place, NULL);
     buf_release(&key);
     if (!item)
@@ -434,10 +438,20 @@ static uint64_t ino_of(const struct node *node)
 
 static uint64_t id_of(const struct node *node) { return node && node->told.known ? node->id : 0; }
 
-static bool is_directory(const struct notify_place *place)
+/* Returns the node of the file that the change is about, or NULL. One of another type is that of an earlier or later
+ * file with this name. */
+static const struct node *node_at(const struct notify_place *place)
 {
     const struct node *node = place->node;
-    return node && node->told.known ? S_ISDIR(node->told.attr.st_mode) : place->is_directory;
+    if (!node || !node->told.known)
+        return NULL;
+    return place->has_ended || S_ISDIR(node->told.attr.st_mode) == place->is_directory ? node : NULL;
+}
+
+static bool is_directory(const struct notify_place *place)
+{
+    const struct node *node = node_at(place);
+    return node ? S_ISDIR(node->told.attr.st_mode) : place->is_directory;
 }
 
 /* Its bytes: path, to_path, key, to_key. NULL: it cannot be replayed. */
@@ -458,7 +472,7 @@ static struct item *change_new(struct fs *fs, const struct notify_place *from,
     if (!item)
         return NULL;
     item->change = (struct replay_change){
-        .node = id_of(from->node), .ino = ino_of(from->node), .has_ended = from->has_ended,
+        .node = id_of(node_at(from)), .ino = ino_of(node_at(from)), .has_ended = from->has_ended,
         .directory_ino = ino_of(from->parent), .to_directory_ino = to ? ino_of(to->parent) : 0,
         .is_directory = is_directory(from),
         .path = bytes_of(item->name, path_size),
@@ -502,8 +516,9 @@ void notify_move(struct fs *fs, const struct notify_place *from, const struct no
         item->change.is_move = true;
         item->change.is_exchange = is_exchange;
         if (is_exchange || (to->has_ended && is_directory(to) == item->change.is_directory)) {
-            item->change.to_node = id_of(to->node);
-            item->change.to_ino = ino_of(to->node);
+            item->change.to_node = id_of(node_at(to));
+            item->change.to_ino = ino_of(node_at(to));
+            item->change.to_is_directory = is_directory(to);
         }
     }
     push_change(fs, item);

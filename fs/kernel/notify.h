@@ -20,7 +20,7 @@ void notify_attr(struct fs *fs, uint64_t node);
 struct notify_place {
     struct node *parent, *node;
     struct bytes key;
-    bool is_directory;          /* what came or went, should there be no node */
+    bool is_directory;          /* what changed, came or went, according to the store */
     bool has_ended;             /* node's file */
 };
 /* Replays for local watchers what happened at a place (kv_change bits; replay.h), or a rename of another

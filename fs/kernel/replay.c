@@ -324,7 +324,9 @@ static void replay_name(struct replay *replay, const struct beneath *at,
     struct stat attr;
     int node = -1, error = find(at, &node, &attr);
     end_open(node);
-    if (error == ENOENT || (!error && change->has_ended && attr.st_ino != change->ino))
+    bool is_replaced = !error && (S_ISDIR(attr.st_mode) != change->is_directory ||
+                                  (change->has_ended && attr.st_ino != change->ino));
+    if (error == ENOENT || is_replaced)
         replay_remove(replay, at, change);
     if (!error) {
         expect(replay, REPLAY_MAKE, change);
@@ -427,7 +429,7 @@ static void take_gone_lookup(struct fs_op *op, uint64_t id, bool is_directory)
 static void take_target_lookup(struct fs_op *op, const struct replay_change *expected)
 {
     if (expected->is_exchange || expected->to_node)
-        take_gone_lookup(op, expected->to_node, expected->is_directory);
+        take_gone_lookup(op, expected->to_node, expected->to_is_directory);
     else
         op_answer_errno(op, ENOENT);
 }

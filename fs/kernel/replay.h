@@ -46,7 +46,8 @@ bool replay_take(struct replay *replay, struct fs_op *op);
 struct replay_change {
     unsigned changes;                           /* enum kv_change; a NAME is found to have come or gone */
     bool is_move, is_exchange;
-    bool is_directory;                          /* what came or went, if nothing is known there */
+    bool is_directory;                          /* what changed, came or went */
+    bool to_is_directory;                       /* a move: what was replaced, or exchanged */
     uint64_t ino, node;                         /* st_ino and nodeid of what stands or stood there; 0:
                                                    unknown, so nobody watches it */
     bool has_ended;                             /* its file: what stands there now is another one */

@@ -374,7 +374,8 @@ void handle_follow_since(struct image *image, kv_rev revision)
     struct handles *handles = image->handles;
     for (uint32_t i = 0; i < RECENT_MOVES; i++) {       /* oldest first */
         const struct recent_move *recent = &handles->recent_moves[(handles->recent_next + i) % RECENT_MOVES];
-        struct kv_move move = {buf_bytes(&recent->from), buf_bytes(&recent->to), recent->exchange};
+        struct kv_move move = {
+            .from = buf_bytes(&recent->from), .to = buf_bytes(&recent->to), .exchange = recent->exchange};
         if (recent->revision > revision)
             follow_move(image, &move, recent->revision);
     }

@@ -205,8 +205,9 @@ void gap_take(struct restart *restart, const struct kv_changed *changed, const s
     event.changed.key = arena_copy(&gap->arena, changed->key);
     if (move) {
         struct kv_move *copy = ARENA_NEW(&gap->arena, struct kv_move);
-        *copy = (struct kv_move){arena_copy(&gap->arena, move->from),
-                                 arena_copy(&gap->arena, move->to), move->exchange};
+        *copy = *move;
+        copy->from = arena_copy(&gap->arena, move->from);
+        copy->to = arena_copy(&gap->arena, move->to);
         event.move = copy;
     }
     buf_append(&gap->queue, bytes_of(&event, sizeof(event)));

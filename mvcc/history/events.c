@@ -55,6 +55,8 @@ enum err_code event_describe(struct bytes stored, const struct event_side *befor
         return ERR_OK;
     bool is_value = ret->key.size == stored.size;
     ret->changes = is_value ? KV_CHANGED_VALUE : KV_CHANGED_META;
+    if (bytes_starts_with(stored, BYTES_LITERAL(KV_DIR_PREFIX)))
+        ret->changes |= KV_CHANGED_DIRECTORY;
     if (!old || !now)
         code = find_top(old ? after : before, ret->key, &ret->top, err);
     bool is_replaced = old && now && old->create_revision != now->create_revision;
@@ -97,7 +99,9 @@ static enum err_code add_renames(const struct history_source *source, kv_rev rev
     for (size_t i = 0; i < note.rename_count; i++) {
         const struct note_rename *rename = &note.renames[i];
         struct kv_move *move = ARENA_NEW(source->arena, struct kv_move);
-        *move = (struct kv_move){rename->from, rename->to, rename->is_exchange};
+        const struct kv_rename request = {
+            .from = rename->from, .to = rename->to, .exchange = rename->is_exchange};
+        *move = names_describe_move(source->view, &request, revision - 1);
         if (!rename->is_link)
             add(events, &(struct history_event){.changed.revision = revision, .move = move});
     }

@@ -466,6 +466,8 @@ enum err_code names_record_changed(struct batch *batch, enum names_record which,
     kv_time mtime = now ? record_mtime(value) : 0;
     if (which == NAMES_META && mtime && !(row.has_meta && record_mtime(row.meta_bytes) == mtime))
         change->changes |= KV_CHANGED_TIME;
+    if (which == NAMES_DIRECTORY)
+        change->changes |= KV_CHANGED_DIRECTORY;
     if (which == NAMES_META)
         name_row_set_meta(&row, now, value);
     else
@@ -681,4 +683,25 @@ enum err_code names_list(const struct view *view, const struct kv_list *list, st
     if (!code)
         *ret = result;
     return code;
+}
+
+/* ---- renames ---- */
+
+static bool is_directory_at(const struct view *view, struct bytes key, kv_rev revision)
+{
+    struct arena arena = {0};
+    struct kv_name name;
+    struct kv_lookup lookup = kv_lookup_of(key);
+    enum err_code code = revision ? names_lookup_at(view, &lookup, revision, &arena, &name, NULL)
+                                  : names_lookup(view, &lookup, &arena, &name, NULL);
+    arena_release(&arena);
+    return code == ERR_OK && name.is_directory;
+}
+
+struct kv_move names_describe_move(const struct view *view, const struct kv_rename *rename, kv_rev revision)
+{
+    return (struct kv_move){
+        .from = rename->from, .to = rename->to, .exchange = rename->exchange,
+        .from_is_directory = !rename->value_only && is_directory_at(view, rename->from, revision),
+        .to_is_directory = !rename->value_only && is_directory_at(view, rename->to, revision)};
 }

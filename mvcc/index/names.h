@@ -35,12 +35,17 @@ enum err_code names_key_changed(struct batch *batch, struct bytes key, const str
 
 /* The same for the record of a key: which is NAMES_META (key is the user's key) or NAMES_DIRECTORY (key
  * is the directory's key without its last '/'). value is the encoded record when now is not NULL. Adds
- * KV_CHANGED_TIME when a file gets another modification time by its record. */
+ * KV_CHANGED_TIME when a file gets another modification time by its record, and KV_CHANGED_DIRECTORY
+ * for NAMES_DIRECTORY. */
 enum names_record { NAMES_META, NAMES_DIRECTORY };
 enum err_code names_record_changed(struct batch *batch, enum names_record which, struct bytes key,
                                    const struct head *old, const struct head *now, struct bytes value,
                                    kv_rev revision, kv_time time,
                                    struct names_change *change, struct err *err) MUST_USE;
+
+/* Describes a rename for observers, from the state before it: that at revision, or the newest if that is 0.
+ * A name that cannot be read counts as a file. The result borrows from rename. */
+struct kv_move names_describe_move(const struct view *view, const struct kv_rename *rename, kv_rev revision);
 
 /* The newest state. NOT_FOUND (no text): nothing stands there. Answers live in arena. The directory ""
  * itself is asked for as name "/" in directory "": no name has a '/'. */

@@ -280,7 +280,7 @@ static enum err_code write_item(struct txn *txn, const struct feed_item *item, s
     if (item->kind == FEED_RENAME) {
         struct kv_rename rename = {
             .from = item->key, .to = item->to, .exchange = item->is_exchange};
-        store_note_move(txn->store, &rename, txn->main);
+        store_note_move(txn->store, &txn->view, &rename, txn->main);
         return ERR_OK;
     }
     enum err_code code = read_head(txn, item->key, &room, &old, err);

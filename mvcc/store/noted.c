@@ -31,12 +31,13 @@ void store_note_change(struct store *store, struct bytes key, const struct names
     change->top = noted->top;
 }
 
-void store_note_move(struct store *store, const struct kv_rename *rename, kv_rev revision)
+void store_note_move(struct store *store, const struct view *view, const struct kv_rename *rename,
+                     kv_rev revision)
 {
     struct kv_move *move = ARENA_NEW(&store->arena, struct kv_move);
+    *move = names_describe_move(view, rename, 0);
     move->from = arena_copy(&store->arena, rename->from);
     move->to = arena_copy(&store->arena, rename->to);
-    move->exchange = rename->exchange;
     change_new(store, revision)->move = move;
 }
 

@@ -539,7 +539,7 @@ enum err_code rename_apply(struct txn *txn, const struct kv_rename *rename, int6
     if (!code)
         code = pasts_of(txn, &to, &to_pasts, err);
     if (!code && !side_is_empty(&from))
-        store_note_move(txn->store, rename, txn->main);
+        store_note_move(txn->store, &txn->view, rename, txn->main);
     if (!code)
         code = side_delete(txn, &from, err);
     if (!code)

@@ -174,7 +174,8 @@ enum err_code store_load(struct store *store, struct err *err) MUST_USE;
 void store_note_change(struct store *store, struct bytes key, const struct names_change *change,
                        kv_rev revision);
 /* Before the changes that it makes. */
-void store_note_move(struct store *store, const struct kv_rename *rename, kv_rev revision);
+void store_note_move(struct store *store, const struct view *view, const struct kv_rename *rename,
+                     kv_rev revision);
 /* The store cannot be written any more; returns code. */
 enum err_code store_die(struct store *store, enum err_code code);
 /* What a write call answers then. */

@@ -144,6 +144,47 @@ is "a file of the folder that moved" "$(cat "$mnt/dir/wood/x")" 3
 is "the names of away" "$(ls "$mnt/away")" "c"
 for name in a b c tree; do [ ! -e "$mnt/dir/$name" ] || wrong "$name is still there"; done
 
+# Events have the right type although this host has never seen the names, or has seen another type there.
+elsewhere mkdir /kinds/was-folder
+concordfs put /kinds/was-file 1
+stat "$mnt/kinds/was-folder" "$mnt/kinds/was-file" >"$work/out"
+elsewhere rmdir /kinds/was-folder
+concordfs del /kinds/was-file
+concordfs put /kinds/was-folder 1
+elsewhere mkdir /kinds/was-file
+concordfs put /kinds/file 1
+elsewhere chmod /kinds/file 600
+elsewhere fifo /kinds/pipe
+elsewhere symlink /kinds/link target
+for name in folder moved left; do elsewhere mkdir /kinds/$name; done
+concordfs put /kinds/right 1
+concordfs put /kinds/plain/file 1
+watch dir kinds
+for name in file link was-folder; do concordfs del /kinds/$name; done
+elsewhere rmfifo /kinds/pipe
+for name in folder was-file; do elsewhere rmdir /kinds/$name; done
+elsewhere rename /kinds/moved /kinds/arrived
+elsewhere rename /kinds/plain /kinds/simple
+elsewhere exchange /kinds/left /kinds/right
+hears "the types of unknown names" <<'END'
+kinds/file delete
+kinds/link delete
+kinds/was-folder delete
+kinds/pipe delete
+kinds/folder delete dir
+kinds/was-file delete dir
+kinds/moved moved_from dir
+kinds/arrived moved_to dir
+kinds/plain moved_from dir
+kinds/simple moved_to dir
+kinds/left moved_from dir
+kinds/right moved_to dir
+kinds/right moved_from
+kinds/left moved_to
+END
+[ -d "$mnt/kinds/right" ] || wrong "the folder did not arrive"
+is "the file that was exchanged for a folder" "$(cat "$mnt/kinds/left")" 1
+
 # touch opens the file, and programs wait for the end of that; not for the end of a chmod.
 watch dir
 elsewhere touch /dir/file 1000000000

@@ -1,7 +1,7 @@
 /* elsewhere DIR WORD..: does to the keys of DIR's member, as one txn through its socket, what another host's
  * mount would do to files:
  *
- *   rename FROM TO | exchange ONE OTHER | mkdir KEY | rmdir KEY | fifo KEY | symlink KEY TARGET
+ *   rename FROM TO | exchange ONE OTHER | mkdir KEY | rmdir KEY | fifo KEY | rmfifo KEY | symlink KEY TARGET
  *   chmod KEY OCTAL | touch KEY SECONDS     (a file's)
  */
 #include <stdio.h>
@@ -43,8 +43,8 @@ static size_t ops_of(char **words, struct kv_op ops[2])
     if (strcmp(what, "mkdir") == 0) {
         meta.type = META_DIRECTORY;
         ops[0] = put_record(KV_DIR_PREFIX, one, &meta);
-    } else if (strcmp(what, "rmdir") == 0) {
-        put_record(KV_DIR_PREFIX, one, &meta);
+    } else if (strcmp(what, "rmdir") == 0 || strcmp(what, "rmfifo") == 0) {
+        put_record(what[2] == 'd' ? KV_DIR_PREFIX : KV_META_PREFIX, one, &meta);
         ops[0] = (struct kv_op){.kind = KV_OP_DELETE, .del = {.key = buf_bytes(&key)}};
     } else if (strcmp(what, "fifo") == 0) {
         meta.type = META_FIFO;
