@@ -15,6 +15,7 @@
 #define NOT_SAVED "no quorum"
 #define NOT_KNOWN "no quorum; it is not known yet whether it was saved"
 #define NEVER_KNOWN "no quorum; the mount ended before it was known whether it was saved"
+#define LOST "the daemon crashed while the file had unsaved changes; they may be lost, and there is no copy"
 
 struct errand;
 
@@ -162,6 +163,15 @@ static void forget(struct conflicts *conflicts, uint64_t number)
         drop(conflicts, index);
 }
 
+/* Returns the place of the oldest conflict without content, unless that is the newest of all; otherwise 0. */
+static size_t find_least_useful(const struct conflicts *conflicts)
+{
+    for (size_t i = 0; i + 1 < conflicts->count; i++)
+        if (conflicts->all[i]->is_lost)
+            return i;
+    return 0;
+}
+
 /* Returns the place of the conflict that has to go; count: none. Large ones have a limit of their own, so that one of them
  * does not push out all small ones, and the newest stays however large it is. */
 static size_t find_surplus(const struct conflicts *conflicts)
@@ -170,11 +180,11 @@ static size_t find_surplus(const struct conflicts *conflicts)
     size_t surplus = conflicts->count;
     for (size_t i = conflicts->count; i-- > 0;) {
         uint64_t size = conflicts->all[i]->size, *sum = &bytes[size > REQUEST_SIZE_MAX];
-        if (*sum && *sum + size > CONFLICT_BYTES_MAX)
+        if (!conflicts->all[i]->is_lost && *sum && *sum + size > CONFLICT_BYTES_MAX)
             surplus = i;
         *sum += size;
     }
-    return conflicts->count > CONFLICTS_MAX ? 0 : surplus;
+    return conflicts->count > CONFLICTS_MAX ? find_least_useful(conflicts) : surplus;
 }
 
 /* The oldest go where there are too many. */
@@ -215,6 +225,7 @@ static void add_record(struct conflicts *conflicts, const struct conflict_file *
     conflict->uid = record->uid;
     conflict->gid = record->gid;
     conflict->time = record->time;
+    conflict->is_lost = record->is_lost;
     add(conflicts, conflict);
     if (conflicts->number < record->number)
         conflicts->number = record->number;
@@ -343,6 +354,7 @@ static void read_ended(struct errand *errand)
 
 void conflict_read(struct fs_op *op, const struct conflict *conflict, conflict_step step)
 {
+    CHECK(!conflict->is_lost);
     if (conflict->content) {
         step(op, ERR_OK, blob_bytes(conflict->content));
         return;
@@ -446,17 +458,15 @@ static const char *reason_of(const struct image *image, enum err_code code)
     return err_kind(code) == ERR_KIND_RETRY || err_kind(code) == ERR_KIND_UNKNOWN ? NOT_SAVED : err_text(code);
 }
 
-static struct conflict *conflict_new(struct conflicts *conflicts, const struct image *image)
+static struct conflict *conflict_new(struct conflicts *conflicts, struct bytes key, const struct stat *attr)
 {
     struct conflict *conflict = mem_xzalloc(sizeof(*conflict));
-    conflict->size = staging_view(&image->staging)->size;
-    conflict->key = copy_key(buf_bytes(&image->key));
+    conflict->key = copy_key(key);
     conflict->time = image_now();
     conflict->number = ++conflicts->number;
     conflicts->fs->metrics.conflicts_created++;
-    conflict->uid = image->file.attr.st_uid;
-    conflict->gid = image->file.attr.st_gid;
-    conflict->is_unsettled = image->attempt.is_open;
+    conflict->uid = attr->st_uid;
+    conflict->gid = attr->st_gid;
     make_name(conflict);
     return conflict;
 }
@@ -568,7 +578,9 @@ bool conflict_keep(struct image *image, enum err_code code, conflict_kept then)
     struct keeping *keeping = mem_xzalloc(sizeof(*keeping));
     keeping->image = image;
     keeping->then = then;
-    keeping->conflict = conflict_new(conflicts, image);
+    keeping->conflict = conflict_new(conflicts, buf_bytes(&image->key), &image->file.attr);
+    keeping->conflict->size = staging_view(&image->staging)->size;
+    keeping->conflict->is_unsettled = image->attempt.is_open;
     keeping->reason = reason_of(image, code);
     keeping->is_final = is_final;
     keeping->record = record_of(image, keeping);
@@ -590,6 +602,32 @@ void conflict_keep_refused(struct image *image, enum err_code code)
 {
     if (has_written(&image->staging) && !conflict_keep(image_ref(image), code, on_refused_kept))
         image_unref(image);
+}
+
+/* ---- lost content ---- */
+
+static void sync_work(struct errand *errand)
+{
+    errand->code = conflict_store_sync(errand->conflicts->folder, errand->name, &errand->err);
+}
+
+/* The sync runs in the background: a crash may have hit many files, and all programs wait for the restart. */
+void conflict_add_lost(struct fs *fs, struct bytes key, const struct stat *attr)
+{
+    struct conflicts *conflicts = conflicts_of(fs);
+    struct conflict *conflict = conflict_new(conflicts, key, attr);
+    const struct conflict_record record = {
+        .number = conflict->number, .key = key, .uid = conflict->uid, .gid = conflict->gid,
+        .mode = attr->st_mode & 07777, .time = conflict->time, .is_lost = true, .reason = BYTES_LITERAL(LOST)};
+    struct err err;
+    conflict->is_lost = true;
+    if (conflicts->folder && conflict_store_write(conflicts->folder, conflict->name, &record, BYTES_EMPTY, &err) != ERR_OK)
+        fs_say(fs, LOG_LEVEL_ERROR, "cannot record the loss in \"%.*s\": %s", (int)key.size, (const char *)key.data,
+               err.text);
+    else if (conflicts->folder)
+        errand_about(conflicts, conflict->name, sync_work, simple_ended);
+    add(conflicts, conflict);
+    keep_limits(conflicts);
 }
 
 /* ---- what becomes of it ---- */

@@ -11,9 +11,13 @@
  * mount resolves it when the quorum is restored. If the save did not take effect, the conflict
  * remains: close has returned an error, so the content is never published automatically.
  *
+ * A conflict for changes that a crash has lost (is_lost) only names the file.
+ *
  * Invariants
- *   C1  A conflict is listed once it is durable.
- *   C2  Operations on the folder run one at a time, in order, and never on the loop thread.
+ *   C1  A conflict with content is listed once it is durable.
+ *   C2  Once the mount serves, operations on the folder run one at a time, in order, and never on
+ *       the loop thread.
+ *   C3  A lost conflict cannot be read or restored: it would pass for an empty file.
  *
  * Loop thread only.
  */
@@ -36,6 +40,7 @@ struct conflict {
     gid_t gid;
     kv_time time; /* this host's clock */
     bool is_unsettled;
+    bool is_lost;
 };
 
 /* ---- life ---- */
@@ -46,6 +51,10 @@ void conflicts_open(struct fs *fs);
 void conflicts_close(struct fs *fs);
 bool conflicts_are_idle(const struct fs *fs);
 
+/* Records that a crash has lost unsaved changes of the file at key. Call it before the mount
+ * serves: it blocks until the record is written, so that another crash cannot lose that too. */
+void conflict_add_lost(struct fs *fs, struct bytes key, const struct stat *attr);
+
 /* ---- what .fs/conflicts/ shows ---- */
 
 size_t conflicts_count(const struct fs *fs);
@@ -55,8 +64,8 @@ const struct conflict *conflicts_find(const struct fs *fs, uint64_t number);
 /* How many have made room for newer ones since the mount. */
 uint64_t conflicts_evicted(const struct fs *fs);
 
-/* Reads the content; step may run before this returns. content is borrowed for the call. Errors:
- * NOT_FOUND, CORRUPT, IO. */
+/* Reads the content, which must not be lost; step may run before this returns. content is borrowed
+ * for the call. Errors: NOT_FOUND, CORRUPT, IO. */
 typedef void (*conflict_step)(struct fs_op *op, enum err_code code, struct bytes content);
 void conflict_read(struct fs_op *op, const struct conflict *conflict, conflict_step step);
 /* Forgets the conflicts whose file somebody has removed ("concordfs conflicts drop"); then step(op,

@@ -9,12 +9,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "proto/base/check.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/base/wire.h"
 
 #define MAGIC "cfslost1"
+#define MAGIC_LOST "cfsgone1"
 #define START_SIZE 16 /* magic, size and sum of the head */
 #define HEAD_SIZE_MAX (KEY_SIZE_MAX + 4096)
 #define CONTENT_SIZE_MAX (1LL << 30) /* bounds what a damaged head can make a reader allocate */
@@ -55,6 +57,7 @@ static enum err_code fail(struct err *err, const char *what, const char *folder,
 
 static void encode(const struct conflict_record *record, struct bytes content, struct buf *ret)
 {
+    CHECK(!record->is_lost || content.size == 0);
     struct buf head = {0};
     wire_put_u64(&head, FIELD_NUMBER, record->number);
     wire_put_bytes(&head, FIELD_KEY, record->key);
@@ -67,7 +70,7 @@ static void encode(const struct conflict_record *record, struct bytes content, s
     wire_put_bytes(&head, FIELD_REASON, record->reason);
     wire_put_u64(&head, FIELD_SIZE, content.size);
     wire_put_u64(&head, FIELD_SUM, crc32c(0, content));
-    buf_append(ret, BYTES_LITERAL(MAGIC));
+    buf_append(ret, bytes_of_text(record->is_lost ? MAGIC_LOST : MAGIC));
     buf_append_le32(ret, (uint32_t)head.size);
     buf_append_le32(ret, crc32c(0, buf_bytes(&head)));
     buf_append(ret, buf_bytes(&head));
@@ -160,12 +163,13 @@ static bool write_all(int fd, struct bytes from)
     return true;
 }
 
-static bool write_file(int folder, const char *name, struct bytes head, struct bytes content)
+static bool write_file(int folder, const char *name, struct bytes head, struct bytes content,
+                       bool syncs)
 {
     int fd = openat(folder, name, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (fd < 0)
         return false;
-    bool ok = write_all(fd, head) && write_all(fd, content) && fsync(fd) == 0;
+    bool ok = write_all(fd, head) && write_all(fd, content) && (!syncs || fsync(fd) == 0);
     int error = errno;
     if (close(fd) != 0 && ok)
         return false;
@@ -185,15 +189,32 @@ enum err_code conflict_store_write(const char *folder, const char *name,
     struct buf head = {0};
     snprintf(new, sizeof(new), NEW_PREFIX "%" PRIu64, record->number);
     encode(record, content, &head);
-    if (!write_file(fd, new, buf_bytes(&head), content) || renameat(fd, new, fd, name) != 0) {
+    bool syncs = !record->is_lost;
+    if (!write_file(fd, new, buf_bytes(&head), content, syncs) ||
+        renameat(fd, new, fd, name) != 0) {
         code = fail(err, "write", folder, name);
         unlinkat(fd, new, 0);
-    } else if (fsync(fd) != 0) {
+    } else if (syncs && fsync(fd) != 0) {
         code = fail(err, "sync", folder, name);
         unlinkat(fd, name, 0);
     }
     buf_release(&head);
     close(fd);
+    return code;
+}
+
+enum err_code conflict_store_sync(const char *folder, const char *name, struct err *err)
+{
+    int folder_fd = -1;
+    enum err_code code = open_folder(folder, &folder_fd, err);
+    if (code != ERR_OK)
+        return code;
+    int fd = openat(folder_fd, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0 || fsync(fd) != 0 || fsync(folder_fd) != 0)
+        code = fail(err, "sync", folder, name);
+    if (fd >= 0)
+        close(fd);
+    close(folder_fd);
     return code;
 }
 
@@ -222,7 +243,10 @@ static bool read_head(int fd, struct conflict_record *ret, uint32_t *ret_sum)
     errno = 0;
     if (!read_at(fd, START_SIZE, 0, &ret->bytes))
         return false;
-    if (ret->bytes.size < START_SIZE || memcmp(ret->bytes.data, MAGIC, 8) != 0)
+    if (ret->bytes.size < START_SIZE)
+        return false;
+    ret->is_lost = memcmp(ret->bytes.data, MAGIC_LOST, 8) == 0;
+    if (!ret->is_lost && memcmp(ret->bytes.data, MAGIC, 8) != 0)
         return false;
     uint32_t size = get_le32(ret->bytes.data + 8), sum = get_le32(ret->bytes.data + 12);
     if (size > HEAD_SIZE_MAX || !read_at(fd, size, START_SIZE, &ret->bytes))

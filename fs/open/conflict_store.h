@@ -3,7 +3,8 @@
  *
  * File format:
  *
- *     8 bytes    "cfslost1"
+ *     8 bytes    "cfslost1", or "cfsgone1" if the content is lost. Releases up to 0.3 refuse the
+ *                latter as damaged, so they cannot restore it as an empty file.
  *     4 bytes    size of the header, little endian
  *     4 bytes    CRC-32C of the header
  *     header     in protobuf wire format: the fields of struct conflict_record, and the size and
@@ -12,7 +13,8 @@
  *
  * Invariants
  *   S1  A record is written as ".new-NUMBER" and gets its final name only when it is complete and
- *       durable. The name is made durable as well.
+ *       durable. The name is made durable as well. A record of lost content only has to be
+ *       complete; conflict_store_sync makes it durable.
  *   S2  The folder has mode 0700, and each file has mode 0600.
  *
  * The functions block on disk I/O. Any thread, but concurrent calls must not modify the same
@@ -39,6 +41,7 @@ struct conflict_record {
     kv_time time;        /* this host's clock */
     kv_rev base;         /* the version that was written to; 0: a new file */
     bool is_unsettled;   /* it is not known yet whether it was saved */
+    bool is_lost;        /* the record only names the file; it must never be restored */
     struct bytes reason; /* for a person */
     uint64_t size;       /* of the content */
     struct buf bytes;    /* what the record borrows from */
@@ -52,6 +55,8 @@ void conflict_record_release(struct conflict_record *record);
 enum err_code conflict_store_write(const char *folder, const char *name,
                                    const struct conflict_record *record, struct bytes content,
                                    struct err *err) MUST_USE;
+/* Makes folder/name durable. Errors: NOT_FOUND, IO, DENIED. */
+enum err_code conflict_store_sync(const char *folder, const char *name, struct err *err) MUST_USE;
 /* Reads folder/name; ret_content borrows from the record, which the caller releases. NULL: the
  * content is neither read nor checked, only its size. Errors: NOT_FOUND; CORRUPT the file is
  * damaged; IO, DENIED. */

@@ -33,7 +33,7 @@ static const char help[] =
     "\n"
     "  list                one per line: name, size in bytes, key, reason, separated by tabs. A "
     "name begins\n"
-    "                      with the time in UTC\n"
+    "                      with the time in UTC. The size is - if there is no content to restore\n"
     "  restore             save the content at its key, or as the file PATH, then drop the "
     "conflict\n"
     "  drop                delete conflicts\n"
@@ -107,7 +107,10 @@ static void print_file(const struct conflict_file *file)
     struct buf line = {0};
     append_shown(&line, bytes_of_text(file->name));
     if (file->code == ERR_OK) {
-        buf_append_format(&line, "\t%" PRIu64 "\t", file->record.size);
+        if (file->record.is_lost)
+            buf_append_format(&line, "\t-\t");
+        else
+            buf_append_format(&line, "\t%" PRIu64 "\t", file->record.size);
         append_shown(&line, file->record.key);
         buf_append_u8(&line, '\t');
         append_shown(&line, file->record.reason);
@@ -281,8 +284,14 @@ static enum err_code restore(const struct place *place, bool force, const char *
     if (code == ERR_OK)
         code = conflict_store_read(place->folder, name, &record, &content, err);
     if (code == ERR_OK) {
-        code = path ? restore_file(path, force, &record, content, err)
-                    : restore_key(place, force, &record, content, err);
+        if (record.is_lost)
+            code = err_set(err, ERR_CONFLICT,
+                           "there is nothing to restore: the content was lost in a crash of the "
+                           "daemon; check the file, write it again, and drop the conflict");
+        else if (path)
+            code = restore_file(path, force, &record, content, err);
+        else
+            code = restore_key(place, force, &record, content, err);
         conflict_record_release(&record);
     }
     if (code == ERR_OK)

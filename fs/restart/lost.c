@@ -8,6 +8,7 @@
 #include "fs/lock/op_lock.h"
 #include "fs/lock/shared.h"
 #include "fs/lock/table.h"
+#include "fs/open/conflict.h"
 #include "fs/open/inode.h"
 #include "fs/special/control.h"
 
@@ -46,9 +47,32 @@ static struct node *node_at(const struct buf *nodes, size_t index)
     return ((struct node **)nodes->data)[index];
 }
 
+static bool contains(const struct buf *nodes, const struct node *node)
+{
+    for (size_t i = 0; i < count_of(nodes); i++)
+        if (node_at(nodes, i) == node)
+            return true;
+    return false;
+}
+
+/* A file that a program here has removed would not have been saved anyway. */
+static void add_conflict(struct fs *fs, const struct node *node)
+{
+    if (node->removed && !node->has_ended && !node_has_links(node))
+        return;
+    struct buf key = {0};
+    node_key(fs, node, &key);
+    conflict_add_lost(fs, buf_bytes(&key), &node->told.attr);
+    buf_release(&key);
+    fs->restart->calls.progress(fs->restart->calls.context);
+}
+
 void lost_add_data(struct losses *losses, struct node *node, bool was_saved)
 {
-    buf_append(&losses->data, bytes_of(&node, sizeof(void *)));
+    if (!contains(&losses->data, node)) {
+        buf_append(&losses->data, bytes_of(&node, sizeof(void *)));
+        add_conflict(losses->fs, node);
+    }
     if (node->removed)
         return;
     node->lost_revision = was_saved ? LOST_ALWAYS : LOST_VANISHED;
@@ -204,14 +228,11 @@ static bool is_new_wal_index(const struct fs_op *op)
 /* A slow script renames its file only after it has closed it. */
 static void renew_mark(struct restart *restart, struct node *node)
 {
-    bool is_kept = false;
     if (node->lost_revision >= 0)
         return;
     node->lost_ms = fs_now_ms();
     record_touch(&node->record);
-    for (size_t i = 0; !is_kept && i < count_of(&restart->lost); i++)
-        is_kept = node_at(&restart->lost, i) == node;
-    if (!is_kept)
+    if (!contains(&restart->lost, node))
         keep_mark(restart, node);
 }
 

@@ -9,7 +9,8 @@
  *                               LOST_NAME_MS after the crash or the last use of a lost handle, or
  *                               until it is rewritten here: a shell ignores the error of close,
  *                               and would publish an incomplete temporary file. If the file was
- *                               never saved, this applies to its name.
+ *                               never saved, this applies to its name. A conflict without content
+ *                               names the file (fs/open/conflict.h).
  *   a database with shared      If one of its files has lost data, all its handles and locks are
  *   memory                      lost: the memory would refer to that data.
  *
@@ -35,7 +36,8 @@ struct losses {
     struct buf data, pages; /* pointers to nodes, which the caller keeps referenced */
 };
 
-/* The file at node had unsaved data. */
+/* The file at node had unsaved data. Records its conflict at once, while the table still has the
+ * loss. */
 void lost_add_data(struct losses *losses, struct node *node, bool was_saved);
 void lost_add_pages(struct losses *losses, struct node *node);
 /* Closes the handles that depend on these, logs the files, and frees losses. is_damaged: there may

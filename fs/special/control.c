@@ -277,7 +277,9 @@ static void text_open(struct fs_op *op)
     struct fs *fs = op->task.fs;
     struct buf text = {0};
     const struct conflict *conflict = is_conflict(op->node) ? conflict_of(fs, op->node) : NULL;
-    if (conflict) {
+    if (conflict && conflict->is_lost) {
+        op_answer_errno(op, ENODATA);
+    } else if (conflict) {
         conflict_read(op, conflict, text_on_read);
     } else if (is_conflict(op->node)) {
         op_answer_errno(op, ENOENT);

@@ -36,14 +36,20 @@ ends 1 flock "$web/file" flock -n "$web/file" true
 ends 0 flock "$web/file" flock -n "$app/file" true
 
 # Changes.
+mkdir "$app/unseen"
+mkfifo "$app/unseen-pipe"
+caught_up "$web"
 before=$(revision)
 "$(compiled inotify)" "$work/events" "$work/ready" "$web" &
 watcher=$!
 until_true "the watcher" test -e "$work/ready"
 echo two >"$app/file"
+mv "$app/unseen" "$app/folder"
+rm "$app/unseen-pipe"
 mv "$app/link" "$app/moved"
 until_true "inotify" grep -q "moved.*moved_to" "$work/events"
 grep -q "file.*modify" "$work/events" || wrong "no event of the file: $(cat "$work/events")"
+is "the types in events" "$(grep -c 'folder moved_to dir$\|unseen-pipe delete$' "$work/events")" 2
 kill "$watcher"
 caught_up "$web"
 same "$app" "$web"

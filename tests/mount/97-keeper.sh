@@ -62,6 +62,13 @@ fails_with "Input/output error" mv "$mnt/stage/temporary" "$mnt/file"
 echo whole >"$mnt/stage/temporary"
 silent "a rename after a rewrite" mv "$mnt/stage" "$mnt/live"
 logged 'unsaved changes of "/unsaved" may be lost'
+lost_files() { concordfs conflicts | awk -F '\t' '$2 == "-" && $4 ~ /crashed/ { print $3 }' | sort | xargs; }
+is "the conflicts of a crash" "$(lost_files)" "/stage/temporary /unsaved"
+lost=$(cd "$mnt/.fs/conflicts" && echo *-unsaved)
+fails_with "No data available" cp "$mnt/.fs/conflicts/$lost" "$mnt/unsaved"
+fails_with "nothing to restore" concordfs conflicts restore --force "$lost"
+fails_with "nothing to restore" concordfs conflicts restore --force "$lost" "$mnt/unsaved"
+is "the file after attempts to restore it" "$(cat "$mnt/unsaved")" "unsaved"
 is "the restarts" "$(field restarts)" 1
 logged "after restart 1"
 if optional curl; then
@@ -82,6 +89,9 @@ wait "$mounter" || wrong "mount during a restart: $(cat "$work/mounted")"
 wait "$getter" || wrong "get during a restart"
 is "the restarts and the mounts" "$(field restarts) $(grep -c " $mnt " /proc/self/mountinfo)" "2 1"
 ends 1 "$program" mount --data "$data" "$mnt"
+is "the conflicts after a crash without a loss" "$(lost_files)" "/stage/temporary /unsaved"
+fails_with "No data available" cat "$mnt/.fs/conflicts/$lost"
+concordfs conflicts | cut -f 1 | xargs "$program" conflicts --data "$data" drop
 
 say "new files, appends and other links are not published in part"
 mkdir "$mnt/next"
@@ -92,10 +102,15 @@ python3 -c 'import os, signal, sys
 os.chdir(sys.argv[1])
 for name, flag in ("fresh", os.O_TRUNC), ("next/b", os.O_TRUNC), ("linked", os.O_TRUNC), ("log", os.O_APPEND):
     os.write(os.open(name, os.O_WRONLY | os.O_CREAT | flag), b"body")
+os.write(os.open("live/temporary", os.O_RDWR), b"in place")
+scratch = os.open("scratch", os.O_RDWR | os.O_CREAT)
+os.write(scratch, b"never meant to be saved")
+os.unlink("scratch")
 os.kill(int(sys.argv[2]), signal.SIGKILL)' "$mnt" "$(cat "$data/lock")"
 echo footer >>"$mnt/fresh"
 echo footer >>"$mnt/log"
 crash
+is "the conflicts of all kinds of writes" "$(lost_files | sed 's/linked/link/')" "/fresh /link /live/temporary /log /next/b"
 for name in fresh next link log; do
     fails_with "Input/output error" mv "$mnt/$name" "$mnt/$name.done"
     fails_with "Input/output error" python3 -c 'import ctypes, os, sys

@@ -347,6 +347,15 @@ static void test_limit(void **state)
     assert_true(conflict_store_lacks(lost->folder, "2"));
     assert_true(
         has_said(lost, "the conflict \"2\" of \"/a\nb\" is dropped: more than 1000 conflicts"));
+
+    /* Many lost files displace one conflict with content, not one each. */
+    for (int i = 0; i < 3; i++)
+        conflict_add_lost(lost->mount.fs, BYTES_LITERAL("/b"), &(struct stat){0});
+    sim_mount_settle(&lost->mount);
+    sim_mount_restart(&lost->mount, lost->data);
+    assert_int_equal(conflicts_count(lost->mount.fs), CONFLICTS_MAX);
+    assert_string_equal(conflicts_get(lost->mount.fs, 0)->name, "4");
+    assert_true(conflicts_get(lost->mount.fs, CONFLICTS_MAX - 1)->is_lost);
 }
 
 /* Makes another conflict of the file of the first one. */
