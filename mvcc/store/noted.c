@@ -19,7 +19,8 @@ static struct store_change *change_new(struct store *store, kv_rev revision)
 void store_note_change(struct store *store, struct bytes key, const struct names_change *noted,
                        kv_rev revision)
 {
-    struct store_change *last = store->change_count ? &store->changes[store->change_count - 1] : NULL;
+    struct store_change *last =
+        store->change_count ? &store->changes[store->change_count - 1] : NULL;
     if (last && last->revision == revision && event_completes_save(last->changes, noted->changes) &&
         bytes_equal(last->key, key)) {
         last->changes |= noted->changes;
