@@ -15,7 +15,7 @@ from differ.processes import prepare_process
 from differ.worker import reap_children
 
 from .difference import Difference, Mismatch
-from .edits import Edit
+from .edits import Edit, edit_mapped
 from .process import fork
 from .program import Program, Step, format_lines, walk
 from .races import Log, Race
@@ -66,6 +66,9 @@ class Controller:
         elif step.op == "edit":
             readers.finish_on(step.get("HOST"))
             Edit(step, subject).run()
+        elif step.op == "mapped":
+            readers.finish_on(step.get("HOST"))
+            edit_mapped(step, subject)
         elif step.op in ("race", "log"):
             (Race if step.op == "race" else Log)(step, subject, self.folder).run()
         else:

@@ -2,6 +2,7 @@
 
 import contextlib
 import errno
+import mmap
 import os
 from typing import Iterator
 
@@ -88,3 +89,27 @@ class Edit:
                 subject.current = overwritten(subject.current or b"", offset, data)
         subject.check_everywhere("lost", self.host)
         subject.take_versions()
+
+
+def edit_mapped(mapped: Step, subject: Subject) -> None:
+    """Mix stores to the map of a saved rewrite with writes through other open files."""
+    path = subject.path(mapped.get("HOST"))
+    content = mapped.data()
+    with open(path, "w+b", buffering=0) as file:
+        file.write(content)
+        os.fsync(file.fileno())
+        view = mmap.mmap(file.fileno(), len(content))
+    with view:
+        for step in mapped.children:
+            offset = step.number("OFFSET") % len(content)
+            data = step.data()[:len(content) - offset]
+            content = overwritten(content, offset, data)
+            if step.op == "store":
+                view[offset:offset + len(data)] = data
+            else:
+                with open(path, "r+b", buffering=0) as other:
+                    os.pwrite(other.fileno(), data, offset)
+        view.flush()
+    subject.current = content
+    subject.check_everywhere("lost", mapped.get("HOST"))
+    subject.take_versions()

@@ -3,7 +3,7 @@
 import random
 
 from .program import SYNTAX, WORDS, Program, Step, numbered, walk
-from .rules import CHILDREN, TOP, Ops, allowed_in, is_proper, ops
+from .rules import CHILDREN, LAST, TOP, Ops, allowed_in, is_proper, ops
 
 FEATURES = sorted(SYNTAX.keys() - {"put"})
 DEPTH_MAX = 4
@@ -11,14 +11,16 @@ SLOW = ops("sleep poll")
 SLOW_SHARE = 0.06  # of the programs may have steps that take a second
 
 # A program uses each of these with the given probability, so that the others occur without it.
-OPTIONAL = {"kill": 0.2, "crash": 0.2, "save": 0.25, "idle": 0.4, "again": 0.25, "late": 0.5,
-            "add": 0.4, "put": 0.35, "grow": 0.3, "append": 0.35, "pause": 0.75, "store": 0.5}
+OPTIONAL = {"kill": 0.25, "orphan": 0.3, "crash": 0.3, "save": 0.4, "idle": 0.5, "again": 0.25,
+            "late": 0.6, "add": 0.5, "put": 0.35, "grow": 0.3, "append": 0.4, "pause": 0.75,
+            "store": 0.5}
 WRITING = ops("out warn add write pwrite store truncate spawn pipe capture")
 SILENT_SHARE = 0.12
 
 WEIGHTS = {"shell": 12, "process": 6, "edit": 1.5, "race": 1, "log": 1, "out": 4, "write": 4,
-           "pause": 3, "block": 2, "look": 2, "kill": 3, "extend": 2, "appender": 2, "idle": 2}
-MAIN = ops("shell process edit race log")
+           "pause": 3, "block": 2, "look": 2, "kill": 3, "extend": 2, "appender": 2, "idle": 3,
+           "mapped": 0.5, "orphan": 3, "late": 2, "save": 2, "crash": 2, "add": 2}
+MAIN = ops("shell process edit mapped race log")
 CHILD_COUNTS = {"shell": (0, 6), "process": (0, 6), "edit": (1, 4), "race": (2, 5), "log": (3, 6)}
 
 
@@ -61,7 +63,7 @@ class Generator:
             count = min(count, DEPTH_MAX - depth + 1)
         for _ in range(count):
             steps += [self.step(op, allowed, depth) for op in self.pick(allowed)]
-            if steps and steps[-1].op in ("exec", "kill"):
+            if steps and steps[-1].op in LAST:
                 break
         return tuple(steps)
 

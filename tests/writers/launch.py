@@ -80,10 +80,15 @@ class Launch:
 
         return fork(become_writer)
 
-    def kill(self, name: str) -> None:
+    def kill(self, step: Step) -> None:
+        """Perform "kill" or "orphan"."""
         self.is_killed = True
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(self.pid, signal.Signals["SIG" + name])
+        number = signal.Signals["SIG" + step.words[0]]
+        if step.op == "kill":
+            os.killpg(self.pid, number)
+        else:
+            os.kill(self.pid, number)
+            os.write(self.resume, b"\n")
 
     def await_exit(self) -> Iterator[tuple[str, Step]]:
         """Yield reports until a child has ended. Raise ChildProcessError if there is none."""
@@ -129,9 +134,9 @@ class Launch:
 
     def close(self) -> None:
         """After a difference, processes may be left."""
-        with contextlib.suppress(ChildProcessError):
+        with contextlib.suppress(ChildProcessError, ProcessLookupError):
             os.waitpid(-1, os.WNOHANG)
-            self.kill("KILL")
+            os.killpg(self.pid, signal.SIGKILL)
         signal.set_wakeup_fd(-1)
         for fd in (self.reports, self.resume, self.wakeup, self.waker, *self.gates, *self.theirs):
             os.close(fd)

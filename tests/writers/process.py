@@ -4,8 +4,8 @@ import functools
 import mmap
 import os
 import signal
-import threading
 import traceback
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Callable, NoReturn
 
@@ -35,14 +35,8 @@ def await_success(pid: int) -> None:
 
 
 def in_thread(work: Callable[[], object]) -> None:
-    threading.excepthook = lambda failure: run_and_exit(lambda: reraise(failure.exc_value))
-    thread = threading.Thread(target=work)
-    thread.start()
-    thread.join()
-
-
-def reraise(error: BaseException | None) -> None:
-    raise error or RuntimeError("a thread failed")
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(work).result()
 
 
 def report(event: str, step: Step) -> None:
@@ -140,6 +134,9 @@ class Process:
     def do_save(self, step: Step) -> None:
         if step.get("SAVE") == "link":
             os.link(self.path, f"{self.path}.{step.line}")
+        elif step.get("SAVE") == "rename":
+            os.rename(self.path, self.path + ".away")
+            os.rename(self.path + ".away", self.path)
         elif step.get("SAVE") == "msync" and os.fstat(self.fd).st_size:
             with mmap.mmap(self.fd, 0) as view:
                 view.flush()

@@ -23,7 +23,7 @@ WORDS = {
     "PAUSE": ("builtin", "external", "reading"),
     "BLOCK": ("group", "subshell", "function", "if", "job", "copied", "swapped"),
     "LATE": ("plain", "hidden"),
-    "SAVE": ("fsync", "msync", "link"),
+    "SAVE": ("fsync", "msync", "link", "rename"),
     "STYLE": ("blocks", "sized", "stat", "map"),
     "ACTOR": ("thread", "held", "dash", "bash"),
     "FOLLOW": ("read", "fstat", "tail"),
@@ -44,6 +44,7 @@ SYNTAX = {
     "poll": "READER",  # read to the end, and ask there until the current version arrives
     "sleep": "",  # for more than a second
     "kill": "SIGNAL",  # all processes of the paused writer
+    "orphan": "CRASH",  # kill only its opener; the child that pauses then exits
     # Writers that open the file with O_TRUNC. With "stay", they live on after their close.
     "shell": "HOST SHELL FORM END",
     "process": "HOST MODE END",
@@ -80,6 +81,7 @@ SYNTAX = {
     # Changes in place.
     "edit": "HOST",
     "extend": "SIZE",
+    "mapped": "HOST SIZE",  # rewrite, fsync and map; each "pwrite" below opens the file again
     # The children of these run at the same time.
     "race": "",
     "rewriter": "HOST ACTOR COUNT SIZE",
@@ -114,7 +116,7 @@ Program = tuple[Step, ...]
 
 def make_data(tag: str, size: int) -> bytes:
     """Return `size` bytes that show their origin, and their offset to within a line."""
-    lines = (f"{tag}@{offset}".ljust(63, ".") + "\n" for offset in range(0, size, 64))
+    lines = ((f"{tag}@{offset}." * 16)[:63] + "\n" for offset in range(0, size, 64))
     return "".join(lines).encode()[:size]
 
 

@@ -41,8 +41,9 @@ class Reader:
 
     def check(self) -> None:
         """Read the rest. Everything must fit the opened version, or versions that extend it."""
-        self.note_request()
+        started = time.monotonic()
         self.data += read_to_end(self.fd)
+        self.first_at_end = self.first_at_end or started
         if self.data == self.opened and self.sizes <= {len(self.opened)}:
             return
         versions = [each for each in self.subject.history() if each.startswith(self.opened)]

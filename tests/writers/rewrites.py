@@ -10,7 +10,7 @@ from .difference import Content, Mismatch, expect
 from .launch import Launch
 from .program import CRASH_SIGNALS, Step, walk
 from .readers import Readers
-from .rules import STRANGERS, saves_each_write
+from .rules import KILLS, STRANGERS, saves_each_write
 from .subject import SECOND, Subject, read_file
 
 DISK_TIMEOUT = 60
@@ -37,8 +37,8 @@ def run_on_disk(writer: Step, is_new: bool, folder: str) -> Reference:
                     if child.op == "append" and is_new:
                         with open(path, "ab") as file:
                             file.write(child.data())
-                    if child.op == "kill":
-                        run.kill(child.get("SIGNAL"))
+                    if child.op in KILLS:
+                        run.kill(child)
             run.check_status()
     except Mismatch as error:
         raise RuntimeError(f'"{writer}" fails on the local disk: {error}') from None
@@ -101,9 +101,9 @@ class Rewrite:
                 self.look(step.get("HOST"), step.get("STYLE"))
             elif step.op in STRANGERS:
                 self.change(step)
-            elif step.op == "kill":
-                self.is_abandoned = step.get("SIGNAL") in CRASH_SIGNALS
-                launch.kill(step.get("SIGNAL"))
+            elif step.op in KILLS:
+                self.is_abandoned = step.words[0] in CRASH_SIGNALS
+                launch.kill(step)
             else:
                 self.readers.perform(step)
 

@@ -11,8 +11,10 @@ def ops(names: str) -> Ops:
 
 STRANGERS = ops("put grow append")
 READING = ops("look open read fstat poll sleep")
+KILLS = ops("kill orphan")
 CREATORS = STRANGERS | ops("shell process log")
-TOP = CREATORS | READING | ops("edit race")
+LAST = KILLS | ops("exec")
+TOP = CREATORS | READING | ops("edit mapped race")
 COMMON = ops("pause add again crash nothing late exec")
 PIPED = ops("out nothing block loop child quiet pipe capture")
 
@@ -21,10 +23,11 @@ CHILDREN = {
     "shell": COMMON | PIPED | ops("warn"),
     "process": COMMON | ops("write pwrite store truncate spawn save move idle")
     | ops("thread fork dup reopen"),
-    "pause": STRANGERS | READING | ops("kill"),
+    "pause": STRANGERS | READING | KILLS,
     "pipe": PIPED,
     "capture": PIPED,
     "edit": ops("pwrite extend store truncate look put append"),
+    "mapped": ops("pwrite store"),
     "race": ops("rewriter reader"),
     "log": ops("appender follower"),
 }
@@ -68,7 +71,7 @@ def require(condition: object, step: Step, reason: str) -> None:
 def check_nesting(steps: Program, allowed: Ops) -> None:
     for step in steps:
         require(step.op in allowed, step, "not allowed here")
-        require(step.op not in ("exec", "kill") or step is steps[-1], step, "must be last")
+        require(step.op not in LAST or step is steps[-1], step, "must be last")
         check_nesting(step.children, allowed_in(step, allowed))
 
 
@@ -87,13 +90,19 @@ def check_writer(writer: Step, exists: bool) -> None:
     if variant(writer) in ("wronly", "append"):
         require("store" not in used and "save msync" not in names, writer, "cannot be mapped")
     if "save" in used or saves_each_write(writer):
-        forbid(STRANGERS | ops("again kill crash open poll idle"), "after an early save")
+        forbid(STRANGERS | KILLS | ops("again crash open poll idle"), "after an early save")
     if "crash" in used:
         require(used.count("crash") == 1, writer, "more than one crash")
-        forbid(ops("store kill idle"), "beside a crash")
+        forbid(KILLS | ops("store idle"), "beside a crash")
     if "idle" in used:
         forbid(ops("spawn late exec kill"), "beside an idle fork")
         require(variant(writer) != "stdout", writer, "a fork with the file as output is a user")
+    if "orphan" in used:
+        pauses = [step for step in writer.children if str(step) == "pause external"]
+        require(sum(step.op == "orphan" for step in walk(tuple(pauses))) == used.count("orphan"),
+                writer, "orphan needs an external pause directly in the writer")
+        require(variant(writer) not in ("subshell", "script"), writer, "the opener is a child")
+        forbid(ops("late idle"), "beside an orphan")
     if "kill INT" in names:
         require("late" not in used and "block job" not in names, writer, "jobs ignore SIGINT")
     if not exists:
@@ -121,7 +130,7 @@ def validate(program: Program) -> None:
             check_edit(step)
         if step.op == "log":
             require(any(each.op == "appender" for each in step.children), step, "has no appender")
-        require(exists or step.op not in ("edit", "race", "open"), step, "needs a file")
+        require(exists or step.op not in ops("edit mapped race open"), step, "needs a file")
         exists |= step.op in CREATORS
 
 
