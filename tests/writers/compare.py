@@ -93,6 +93,8 @@ class Controller:
     def run(self) -> None:
         gc.disable()
         prepare_process()
+        for number in (signal.SIGINT, signal.SIGTERM):
+            signal.signal(number, signal.SIG_DFL)
         os.environ["PATH"] = os.defpath
         try:
             self.send(self.find_difference())

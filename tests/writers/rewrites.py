@@ -107,6 +107,15 @@ class Rewrite:
             else:
                 self.readers.perform(step)
 
+    def on_saved(self, step: Step) -> None:
+        """A rename or link need not save a rewrite that has no output yet."""
+        subject = self.subject
+        self.saves_early = True
+        may_wait = not self.live and step.get("SAVE") in ("rename", "link")
+        if not (may_wait and read_file(subject.path(self.host)) == subject.current):
+            subject.note_save(self.live)
+        subject.check_everywhere("content", self.host)
+
     def on_leaving(self) -> None:
         """The writer has closed the file. Its late jobs are users; an idle fork is not."""
         if "late" in self.used:
@@ -122,9 +131,7 @@ class Rewrite:
             self.strangers.add("put")
             self.subject.check_everywhere("content", self.host)
         elif event == "saved":
-            self.saves_early = True
-            self.subject.note_save(self.live)
-            self.subject.check_everywhere("content", self.host)
+            self.on_saved(step)
         elif event == "crashing":
             self.is_first_writer = not self.live
         elif event == "crashed":
