@@ -24,7 +24,7 @@ EXTRA_DIST = LICENSE NEWS README.md .clang-format .clang-tidy .shellcheckrc .ci/
 # session of make would starve beside the daemons of other tests.
 AM_TESTS_ENVIRONMENT = \
 	SRCDIR='$(abs_top_srcdir)'; BUILDDIR='$(abs_top_builddir)'; export SRCDIR BUILDDIR; \
-	export CONCORDFS_TEST_SMALL_SEGMENTS=yes;
+	export CONCORDFS_TEST_SMALL_SEGMENTS=yes CONCORDFS_TEST_VALIDATE=yes;
 TEST_EXTENSIONS = .sh
 LOG_COMPILER = setsid -w timeout -k 5 900 $(top_srcdir)/tests/isolate --network
 SH_LOG_COMPILER = $(LOG_COMPILER) $(SHELL)

@@ -13,6 +13,7 @@ libfs_a_SOURCES += \
 	fs/tree/process.c fs/tree/process.h fs/tree/tree.c fs/tree/tree.h \
 	fs/tree/ids.c fs/tree/ids.h fs/tree/record.c fs/tree/record.h \
 	fs/tree/mount_lease.c fs/tree/mount_lease.h \
+	fs/tree/descriptors.c fs/tree/descriptors.h fs/tree/proc_file.c fs/tree/proc_file.h \
 	fs/tree/proc_mount.c fs/tree/proc_mount.h
 
 # kernel: the FUSE descriptor, invalidation, inotify
@@ -39,10 +40,13 @@ libfs_a_SOURCES += \
 	fs/open/attempt.c fs/open/attempt.h fs/open/catch_up.c fs/open/conflict.c fs/open/conflict.h \
 	fs/open/conflict_settle.c fs/open/conflict_store.c fs/open/conflict_store.h fs/open/content.c \
 	fs/open/handle.c fs/open/handle.h fs/open/handle_attr.c fs/open/handles.h \
-	fs/open/estale.c fs/open/flush.c fs/open/flush.h fs/open/image.c fs/open/image.h fs/open/pending.c \
+	fs/open/estale.c fs/open/image.c fs/open/image.h fs/open/pending.c \
 	fs/open/coherence.c fs/open/coherence.h fs/open/inode.c fs/open/inode.h \
 	fs/open/order.c fs/open/order.h fs/open/refusal.c fs/open/refusal.h \
 	fs/open/moves.c fs/open/moves.h \
+	fs/open/callers.c fs/open/callers.h fs/open/holders.c fs/open/holders.h fs/open/users.c fs/open/users.h \
+	fs/open/catch_up.h fs/open/rewrite.c fs/open/rewrite.h fs/open/shown.c fs/open/shown.h \
+	fs/open/states.c fs/open/states.h fs/open/write_check.c fs/open/write_check.h \
 	fs/open/rescue.c fs/open/rescue.h \
 	fs/open/permits.c fs/open/permits.h fs/open/save.c fs/open/save.h fs/open/save_content.c fs/open/save_txn.c \
 	fs/open/turns.c fs/open/turns.h

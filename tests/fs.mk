@@ -1,9 +1,6 @@
 # Tests of fs that need no mount.
 
 # open files
-UNIT += tests/unit/fs/test_flush
-tests_unit_fs_test_flush_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_fs_test_flush_LDADD = libfs.a $(CMOCKA_LIBS)
 
 UNIT += tests/unit/fs/staging/test_staging
 tests_unit_fs_staging_test_staging_CFLAGS = $(UNIT_CFLAGS)
@@ -24,6 +21,10 @@ tests_unit_fs_test_watchers_LDADD = $(SIM_MOUNT_LDADD)
 UNIT += tests/unit/fs/test_intent
 tests_unit_fs_test_intent_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_test_intent_LDADD = libfs.a libbase.a $(CMOCKA_LIBS)
+
+UNIT += tests/unit/fs/test_descriptors
+tests_unit_fs_test_descriptors_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fs_test_descriptors_LDADD = libfs.a libbase.a $(CMOCKA_LIBS) -lpthread
 
 UNIT += tests/unit/fs/test_process
 tests_unit_fs_test_process_CFLAGS = $(UNIT_CFLAGS)
@@ -135,6 +136,10 @@ tests_unit_fs_files_test_large_LDADD = $(SIM_MOUNT_LDADD)
 UNIT += tests/unit/fs/files/test_links
 tests_unit_fs_files_test_links_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_fs_files_test_links_LDADD = $(SIM_MOUNT_LDADD)
+
+UNIT += tests/unit/fs/files/test_whole_files
+tests_unit_fs_files_test_whole_files_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fs_files_test_whole_files_LDADD = $(SIM_MOUNT_LDADD)
 
 UNIT += tests/unit/fs/files/test_coherence
 tests_unit_fs_files_test_coherence_CFLAGS = $(UNIT_CFLAGS)

@@ -100,7 +100,7 @@ BUSY_TESTS = \
 	tests/script/import tests/lossy/test_home.sh tests/history/check.sh tests/mount/82-fleet-kills.sh \
 	tests/mount/62-segments.sh tests/script/package tests/mount/81-power.sh tests/script/client-port \
 	tests/script/scrub tests/mount/30-torn.sh tests/differ/check.sh tests/mount/96-outlive-client.sh \
-	tests/script/spellings tests/script/manual tests/mount/93-local-reads.sh
+	tests/writers/check.sh tests/script/spellings tests/script/manual tests/mount/93-local-reads.sh
 LONG_TESTS = \
 	tests/mount/99-web.sh tests/script/trust tests/mount/69-disks.sh tests/mount/63-like-ext4.sh \
 	tests/script/members tests/mount/70-recover.sh tests/script/rollback tests/script/commands \

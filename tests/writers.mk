@@ -1,5 +1,6 @@
 # Generated programs that do not lock: see tests/writers/README.md. The rule for the target
 # fs-writers is in differ.mk.
+TESTS += tests/writers/check.sh
 EXTRA_DIST += tests/writers/README.md tests/writers/run tests/writers/check.sh \
 	tests/writers/__init__.py tests/writers/__main__.py tests/writers/compare.py \
 	tests/writers/difference.py tests/writers/edits.py tests/writers/generate.py \

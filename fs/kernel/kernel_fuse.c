@@ -68,7 +68,8 @@ static struct kernel_request request_of(fuse_req_t req, enum kernel_kind kind, f
 
 static void deliver(fuse_req_t req, const struct kernel_request *request)
 {
-    follow_request(&door_of(req)->follow, request->pid);
+    if (request->kind != KERNEL_FLUSH)          /* it reads /proc/PID/stat: descriptors.h, D1 */
+        follow_request(&door_of(req)->follow, request->pid);
     invisible_check_request(door_of(req)->fs, request);
     fs_receive(door_of(req)->fs, request);
 }

@@ -42,7 +42,7 @@ static bool is_held_by(const struct locked *file, pid_t thread)
     struct handles *handles = file->table->fs->handles;
     for (size_t i = 0; i < file->held.count; i++) {
         const struct handle *handle = handle_by_id(handles, file->held.items[i].handle);
-        if (handle && process_has(handles->processes, &handle->opener, thread))
+        if (handle && process_has(handles->processes, handle->opener, thread))
             return true;
     }
     return false;
@@ -58,7 +58,8 @@ void fence_unsaved(const struct locked *file)
         const struct node *node = image->node;
         bool is_protected = fs->options.fence == FS_FENCE_MOUNT || node->open == file->node->open ||
                             fence_is_companion(file, node->parent, node_name(node));
-        image->needs_base |= is_protected && image_is_dirty(image) && image != node->open->coherent;
+        if (is_protected && image_is_dirty(image) && image != node->open->coherent)
+            image->merge = MERGE_NEVER;
     }
 }
 

@@ -116,7 +116,7 @@ static bool has_common_node(const struct locked *file, const struct handle *hand
 static bool is_callers(struct fs_op *op, const struct handle *handle)
 {
     return handle == handle_of(op) ||
-           process_has(op->task.fs->handles->processes, &handle->opener, op->request.pid);
+           process_has(op->task.fs->handles->processes, handle->opener, op->request.pid);
 }
 
 /* Admits the handles of the calling process, if L5 of table.h allows all of them. */
@@ -172,7 +172,7 @@ static void lock_database(struct fs_op *op, enum err_code code)
         if (!handle->node->removed && handle_commit_pending(op, handle->node, lock_database))
             return;
         op->locking->after = handle->number;
-        if (!handle->image->is_apart) {
+        if (!image_is_rewrite(handle->image)) {
             coherence_lock(op, handle, lock_database);
             return;
         }

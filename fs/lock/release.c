@@ -8,6 +8,11 @@ static bool is_companion(const struct locked *file, const struct image *image)
     return fence_is_companion(file, image->node->parent, node_name(image->node));
 }
 
+static bool is_coherent(const struct image *image)
+{
+    return image == image->node->open->coherent;
+}
+
 /* Counts the write locks of the host that the request ends, and those that remain. */
 static void count_write_locks(const struct locked *file, const struct lock *range,
                               size_t *ret_ending, size_t *ret_staying)
@@ -35,7 +40,7 @@ static struct image *next_image(const struct fs_op *op, const struct locked *fil
                                              : container_of(link, struct image, of_file);
         /* A process may have come, written to the database and gone during a save, so only a save
          * that has failed is not repeated. */
-        bool repeats = file->shared && wants == coherence_must_save && !image->refused;
+        bool repeats = file->shared && wants != is_coherent && !image->refused;
         if ((image->number > after || repeats) && wants(image) &&
             (image->node->open == op->node->open || is_companion(file, image)))
             return image;
@@ -62,9 +67,10 @@ static void save_next(struct fs_op *op)
 {
     struct locking *locking = op->locking;
     const struct locked *file = held_file(op);
-    struct image *image = file && !op->task.fs->stopping
-                              ? next_image(op, file, locking->after, coherence_must_save)
-                              : NULL;
+    bool (*must_save)(const struct image *image) =
+        locking->ends_writing ? coherence_must_save_written : coherence_must_save;
+    struct image *image =
+        file && !op->task.fs->stopping ? next_image(op, file, locking->after, must_save) : NULL;
     if (image) {
         locking->after = locking->after > image->number ? locking->after : image->number;
         locking->saving = image_ref(image);
@@ -91,11 +97,6 @@ static void on_saved(struct fs_op *op, enum err_code code)
     save_next(op);
 }
 
-static bool is_coherent(const struct image *image)
-{
-    return image == image->node->open->coherent;
-}
-
 static void write_back(struct fs_op *op, enum err_code code)
 {
     struct locking *locking = op->locking;
@@ -109,10 +110,8 @@ static void write_back(struct fs_op *op, enum err_code code)
             return;
     }
     locking->after = 0;
-    if (file && locking->ends_writing) {
-        coherence_end_rewrites(op->node);
+    if (file && locking->ends_writing)
         fence_unsaved(file);
-    }
     save_next(op);
 }
 

@@ -60,6 +60,14 @@ static bool locks_through(const struct locked *file, uint64_t handle)
     return false;
 }
 
+static bool is_write_locked(const struct locked *file)
+{
+    for (size_t i = 0; i < file->held.count; i++)
+        if (file->held.items[i].is_write)
+            return true;
+    return false;
+}
+
 static void on_again(struct fs_timer *timer)
 {
     round_start(container_of(timer, struct locked, again));
@@ -285,6 +293,7 @@ enum err_code locks_open(struct fs *fs, struct err *err)
     fs_timer_init(&table->alone, on_alone);
     fs->lock_changed = on_changed;
     fs->locks_through = locks_through;
+    fs->is_write_locked = is_write_locked;
     fence_open(fs);
     return ERR_OK;
 }

@@ -1,61 +1,102 @@
-/* Moving a handle to a newer version of its file. It stays at the version it was opened at, so that
- * archive readers and programs that keep a file open for months read one version. It moves when
- * the file is locked (coherence.h) and in two other cases; size, times and content move together:
- *
- *   it asks at the end for more            along appends: the newest version begins with its own
- *   it has done so for FOLLOWS_MS          it follows the file (tail -F): to the newest version,
- *                                          also a rewritten or truncated one
- *
- * Asking is READ at the end, and GETATTR by its process. Only a handle without unsaved changes
- * moves. The maker of a new file will write from its beginning, and the kernel asks for the
- * attributes as soon as it is made: that does not move it onto what another host has written
- * there. */
+#include "fs/open/catch_up.h"
+
 #include "fs/open/coherence.h"
-#include "fs/open/handles.h"
+#include "fs/open/inode.h"
+#include "fs/open/states.h"
 #include "fs/staging/prefix.h"
 #include "proto/base/check.h"
-
-#define FOLLOWS_MS 1000
 
 struct catch_up {
     uint64_t handle;      /* its id: GETATTR does not keep it open */
     uint64_t image;       /* the number of the one that it shows */
     struct image *newest; /* referenced; NULL: not known yet */
+    bool restarts;        /* the request leaves the old offset behind, so any version will do */
     op_step step;
 };
 
 static bool is_movable(const struct handle *handle)
 {
     const struct image *image = handle->image;
-    return handle->node->kind == NODE_LIVE && !image->is_apart && !image->removed &&
+    return handle->node->kind == NODE_LIVE && !image_is_rewrite(image) && !image->removed &&
            !image_is_dirty(image) && !save_is_running(&image->save);
 }
 
-void handle_note_read(struct handle *handle, bool reached_end, bool has_data)
+/* ---- following ---- */
+
+void catch_up_note_read(struct handle *handle, uint64_t offset, uint64_t size, uint64_t end)
 {
-    handle->reached_end = reached_end;
-    if (has_data)
-        handle->asks_since_ms = 0;
+    handle_note_use(handle);
+    if (offset < end || handle->reading == READING_CONTENT)
+        handle_enter_reading(handle, offset + size >= end ? READING_AT_END : READING_CONTENT);
+    else if (handle->reading == READING_EMPTIED)
+        handle_enter_reading(handle, READING_STUCK);
 }
 
-/* An archive reader may have read the end last: it follows the file only once it asks there
- * again. */
+/* An archive reader may have read the end last, so one request is not enough. */
 static void note_asked(struct handle *handle)
 {
-    if (handle->reached_end && handle->asks_since_ms == 0)
+    if (handle->reading == READING_AT_END) {
         handle->asks_since_ms = fs_now_ms();
+        handle_enter_reading(handle, READING_ASKING);
+    } else if (handle->reading == READING_ASKING &&
+               fs_now_ms() - handle->asks_since_ms >= FOLLOWS_MS) {
+        handle_enter_reading(handle, READING_FOLLOWING);
+    }
 }
 
-static bool follows(const struct handle *handle)
+static void note_rewritten(struct handle *handle, const struct fs_file *file)
 {
-    return handle->asks_since_ms && fs_now_ms() - handle->asks_since_ms >= FOLLOWS_MS;
+    if (handle->reading == READING_FOLLOWING)
+        handle_enter_reading(handle, READING_OUTDATED);
+    handle->rewritten = (struct rewritten){file->mod_revision, file->attr.st_size,
+                                           file->attr.st_mtim, file->attr.st_ctim};
 }
 
-/* The handle that is to move; NULL: it was closed or changed meanwhile. */
+bool catch_up_alter_attr(struct handle *handle, struct stat *attr)
+{
+    const struct rewritten *newest = &handle->rewritten;
+    if (handle->reading < READING_OUTDATED)
+        return false;
+    if (!is_movable(handle) || newest->revision <= handle->image->file.mod_revision) {
+        handle_enter_reading(handle, READING_FOLLOWING);
+        return false;
+    }
+    if (handle->reading == READING_EMPTIED)
+        attr->st_size = newest->size;
+    else /* the tail of BusyBox ignores size 0, which files in /proc have */
+        attr->st_size = handle->reading == READING_STUCK && attr->st_size > 1 && newest->size > 0;
+    attr->st_blocks = (attr->st_size + 511) / 512;
+    attr->st_mtim = newest->modified;
+    attr->st_ctim = newest->changed;
+    handle_enter_reading(handle, READING_EMPTIED);
+    return true;
+}
+
+void catch_up_leave_readers(struct image *image)
+{
+    struct image *old = NULL;
+    if (image->node->pending || image->removed)
+        return;
+    LIST_FOR_EACH_SAFE(link, &image->shown_by) {
+        struct handle *handle = container_of(link, struct handle, of_image);
+        if (handle->writable || handle->is_joined)
+            continue;
+        if (!old)
+            old = image_copy_version(image, handle->node);
+        handle_show(handle, old);
+    }
+    if (old)
+        image_unref(old);
+}
+
+/* ---- moving ---- */
+
+/* Returns the handle that is to move; NULL: it was closed, changed or moved meanwhile. */
 static struct handle *movable_of(const struct fs_op *op)
 {
-    struct handle *handle = handle_by_id(op->task.fs->handles, op->keep.catch_up->handle);
-    return handle && is_movable(handle) ? handle : NULL;
+    const struct catch_up *catch_up = op->keep.catch_up;
+    struct handle *handle = handle_by_id(op->task.fs->handles, catch_up->handle);
+    return handle && is_movable(handle) && handle->image->number == catch_up->image ? handle : NULL;
 }
 
 static void answer(struct fs_op *op, enum err_code code)
@@ -75,87 +116,138 @@ static void finish(struct fs_op *op)
         answer(op, ERR_OK);
 }
 
+/* GETATTR does not tell the readers of a process apart, so they take an extension together. */
+static void move_fellow_readers(const struct handle *handle, struct image *newest)
+{
+    for (struct handle *own = NULL;
+         (own = handle_next_own(handle->node, handle->opener, own)) != NULL;)
+        if (own != handle && own->image == handle->image && !own->writable && !own->is_joined)
+            handle_show(own, newest);
+}
+
+static void move(struct fs_op *op, enum err_code code)
+{
+    const struct catch_up *catch_up = op->keep.catch_up;
+    struct handle *handle = movable_of(op);
+    if (code == ERR_OK && handle &&
+        handle->image->file.mod_revision < catch_up->newest->file.mod_revision) {
+        handle->has_moved |= catch_up->restarts;
+        if (!catch_up->restarts)
+            move_fellow_readers(handle, catch_up->newest);
+        if (!catch_up->restarts && handle->write_end == (uint64_t)handle->image->file.attr.st_size)
+            handle_displace(handle);
+        coherence_move(handle, catch_up->newest);
+    }
+    finish(op);
+}
+
+/* ---- comparing contents, below LEVEL_GENERATIONS ---- */
+
 /* Returns the content of image, unless it was dropped from memory. */
 static const struct rope *rope_of(const struct image *image)
 {
     return image->content && image->content->is_read ? &image->content->rope : NULL;
 }
 
-/* Returns the handle, if it can move and still shows the image that is being compared. */
-static struct handle *compared_of(const struct fs_op *op)
-{
-    struct handle *handle = movable_of(op);
-    return handle && handle->image->number == op->keep.catch_up->image ? handle : NULL;
-}
-
 static void on_compared(struct fs_task *task, enum err_code code)
 {
     struct fs_op *op = container_of(task, struct fs_op, task);
-    struct handle *handle = compared_of(op);
-    if (code == ERR_OK && handle)
-        coherence_move(handle, op->keep.catch_up->newest);
-    finish(op);
+    struct handle *handle = movable_of(op);
+    if (code != ERR_OK && handle)
+        note_rewritten(handle, &op->keep.catch_up->newest->file);
+    move(op, code);
 }
 
 static void compare(struct fs_op *op, enum err_code code)
 {
-    const struct handle *handle = compared_of(op);
+    const struct handle *handle = movable_of(op);
     const struct rope *own = handle ? rope_of(handle->image) : NULL;
     const struct rope *newest = rope_of(op->keep.catch_up->newest);
     if (code == ERR_OK && own && newest)
         prefix_check(&op->task, newest, own, on_compared);
     else
-        finish(op);
+        on_compared(&op->task, ERR_CONFLICT);
 }
 
-static void on_loaded(struct fs_op *op, enum err_code code)
+static void load_own(struct fs_op *op, enum err_code code)
+{
+    struct handle *handle = movable_of(op);
+    if (code != ERR_OK || !handle)
+        finish(op);
+    else if (!content_load(op, handle->image, compare))
+        compare(op, ERR_OK);
+}
+
+/* ---- looking ---- */
+
+static void on_newer(struct fs_op *op, struct handle *handle)
 {
     struct catch_up *catch_up = op->keep.catch_up;
-    struct handle *handle = movable_of(op);
-    if (code != ERR_OK || !handle || handle->image == catch_up->newest ||
-        handle->image->file.mod_revision > catch_up->newest->file.mod_revision) {
+    struct fs *fs = op->task.fs;
+    /* A client mount may have adopted another history, whose revisions mean something else. */
+    bool is_comparable = !handle->image->content || !handle->image->content->is_outdated;
+    bool moves = catch_up->restarts ||
+                 (is_comparable && layout_extends(&op->task.file, &handle->image->file));
+    if (!moves && fs_has_level(fs, LEVEL_GENERATIONS)) {
+        note_rewritten(handle, &op->task.file);
         finish(op);
-    } else if (follows(handle)) {
-        handle->has_moved = true;
-        coherence_move(handle, catch_up->newest);
-        finish(op);
-    } else {
-        catch_up->image = handle->image->number;
-        if (!content_load(op, handle->image, compare))
-            compare(op, ERR_OK);
+        return;
     }
+    op_step next = moves ? move : load_own;
+    catch_up->newest = image_share(fs->handles, handle->node, &op->task.file,
+                                   handle_key(op, handle->node), op->task.kv.revision);
+    if (!content_load(op, catch_up->newest, next))
+        next(op, ERR_OK);
 }
 
 static void on_looked_up(struct fs_op *op, enum err_code code)
 {
-    struct catch_up *catch_up = op->keep.catch_up;
-    struct handle *handle = movable_of(op);
-    if (code == ERR_OK && handle &&
+    struct handle *handle = code == ERR_OK ? movable_of(op) : NULL;
+    if (handle &&
         !handle_on_found(handle->node, task_looked_key(&op->task), &op->task.file,
                          op->task.kv.revision) &&
         handle->image == handle->node->open->shared)
         handle = NULL; /* it is on a newer version than the one that was found */
-    bool is_newest = handle && op->task.file.mod_revision == handle->image->file.mod_revision;
-    if (code == ERR_OK && is_newest) /* else other handles of this image have yet to move */
-        handle->image->checked_revision = op->task.kv.revision;
-    if (code != ERR_OK || !handle || is_newest) {
-        finish(op);
+    if (handle && op->task.file.mod_revision > handle->image->file.mod_revision) {
+        on_newer(op, handle);
         return;
     }
-    catch_up->newest = image_share(op->task.fs->handles, handle->node, &op->task.file,
-                                   handle_key(op, handle->node), op->task.kv.revision);
-    if (!content_load(op, catch_up->newest, on_loaded))
-        on_loaded(op, ERR_OK);
+    if (handle && op->task.file.mod_revision == handle->image->file.mod_revision)
+        handle->image->checked_revision = op->task.kv.revision;
+    finish(op);
 }
 
-bool handle_catch_up(struct fs_op *op, struct handle *handle, op_step step)
+/* The maker of a new file will write from its beginning, and the kernel asks for the attributes as
+ * soon as it is made. That does not move it onto what another host has written there. */
+static bool catch_up(struct fs_op *op, struct handle *handle, bool restarts, op_step step)
 {
-    note_asked(handle);
-    if (!is_movable(handle) || handle->image->made_here ||
+    if (!is_movable(handle) || image_is_just_made(handle->image) ||
         fs_status(op->task.fs)->revision <= handle->image->checked_revision)
         return false;
     op->keep.catch_up = ARENA_NEW(&op->task.arena, struct catch_up);
-    *op->keep.catch_up = (struct catch_up){.handle = handle->id, .step = step};
+    *op->keep.catch_up = (struct catch_up){
+        .handle = handle->id, .image = handle->image->number, .restarts = restarts, .step = step};
     handle_look(op, handle->node, false, on_looked_up);
     return true;
+}
+
+bool catch_up_for_read(struct fs_op *op, struct handle *handle, op_step step)
+{
+    struct stat attr;
+    image_attr(handle->image, &attr);
+    if (op->request.offset < attr.st_size)
+        return op->request.offset == 0 && handle->reading >= READING_FOLLOWING &&
+               !inode_is_page_read(op) && catch_up(op, handle, true, step);
+    note_asked(handle);
+    return catch_up(op, handle, false, step);
+}
+
+bool catch_up_for_attr(struct fs_op *op, struct handle *handle, op_step step)
+{
+    bool seeks_end = op->request.has_handle;
+    if (seeks_end && handle->readable && handle->reading == READING_CONTENT)
+        handle_enter_reading(handle, READING_AT_END);
+    else
+        note_asked(handle);
+    return catch_up(op, handle, seeks_end && handle->reading >= READING_EMPTIED, step);
 }

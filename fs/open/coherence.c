@@ -8,6 +8,7 @@
 #include "fs/open/inode.h"
 #include "fs/open/order.h"
 #include "fs/open/permits.h"
+#include "fs/open/states.h"
 #include "proto/base/check.h"
 
 #define PAGER_ROUNDS_MAX 4 /* other programs may fill pages again while a job drops them */
@@ -56,6 +57,14 @@ static bool has_joined(const struct image *image)
     return false;
 }
 
+/* Returns true if the holders are rewriting the file, which replaces whatever is saved meanwhile.
+ */
+static bool is_being_rewritten(const struct open_file *file)
+{
+    const struct image *image = file->coherent;
+    return image && image_is_rewrite(image) && image_is_dirty(image) && !image_yields(image);
+}
+
 /* ---- the kernel's inodes ---- */
 
 static bool has_size(const struct node *node, const struct image *image)
@@ -76,7 +85,7 @@ static unsigned choose_update(const struct fs_op *op, const struct node *node)
                       inode_is_page_read(op);
     if ((node == op->node && is_blocked) || !inode_shows(node, image))
         return 0;
-    if (owner && owner->is_apart && image_is_dirty(owner))
+    if (owner && image_is_apart(owner) && image_is_dirty(owner))
         return inode_shows(node, owner) || has_size(node, owner) ? 0 : PAGER_SIZE;
     bool has_other_pages = inode_has_pages(node) && node->inode.source != image;
     return (inode_is_outdated(node) || has_other_pages ? PAGER_DROP : 0) |
@@ -169,7 +178,8 @@ static void adopt(struct fs_op *op, struct image *image)
     if (image) {
         bool is_locked = state->is_locking || file->coherent;
         move_joined(file, image);
-        file->shared = image;
+        if (!image_is_rewrite(image))
+            file->shared = image;
         set_coherent(file, is_locked ? image : NULL);
         if (!state->is_gone && image->checked_revision < op->task.kv.revision)
             image->checked_revision = op->task.kv.revision;
@@ -193,6 +203,8 @@ static struct image *best_image(const struct fs_op *op)
     const struct coherence *state = op->coherence;
     const struct open_file *file = state->node->open;
     struct image *best = NULL;
+    if (is_being_rewritten(file))
+        return file->coherent;
     LIST_FOR_EACH(link, &file->images) {
         struct image *image = image_at(link);
         bool is_current = state->is_gone || (!image->removed && image->file.mod_revision >=
@@ -302,70 +314,73 @@ static void await_saves(struct fs_op *op, enum err_code code)
 
 /* ---- locking ---- */
 
-void coherence_on_request(struct handle *handle)
+static void let_yield(struct image *image)
 {
-    struct image *image = handle->image;
-    image->yields |=
-        (image->is_apart || image->is_new) && staging_is_bare_truncate(&image->staging);
-    record_touch(&image->record);
+    if (image->truncation == TRUNCATION_FIRM && staging_is_bare_truncate(&image->staging))
+        image_enter_truncation(image, TRUNCATION_YIELDS);
 }
 
-static void join(struct handle *handle, bool is_first_lock)
+void coherence_on_request(struct handle *handle)
 {
-    if (handle->image->is_apart)
-        order_end_rewrite(handle->image);
+    if (image_is_apart(handle->image) || image_is_new(handle->image))
+        let_yield(handle->image);
+}
+
+/* A running program keeps its version. A rewrite with unsaved data may be incomplete, and a bare
+ * truncation may be that of a program which waits for the lock. */
+static bool can_join(const struct handle *handle, bool takes_truncation)
+{
+    const struct image *image = handle->image;
+    if (!image_is_apart(image))
+        return permits_mask(handle->flags) != X_OK;
+    return !handle->refused &&
+           (!image_is_dirty(image) || (takes_truncation && image_is_bare(image)));
+}
+
+static void join(struct handle *handle)
+{
+    struct image *image = handle->image;
+    if (image_is_apart(image) && !image_is_dirty(image))
+        order_end_rewrite(image);
+    else if (image_is_apart(image))
+        let_yield(image);
     handle->is_joined = true;
+    handle->is_displaced = false;
     record_touch(&handle->record);
-    if (is_first_lock && !image_is_dirty(handle->image))
-        handle->refused = 0; /* the changes that it belonged to are gone */
 }
 
 /* The kernel does not say which descriptors a process has inherited. One that has no other
- * descriptor of the file than that of its lock has inherited none, except perhaps a map. */
-static bool may_have_inherited(const struct handle *own, pid_t locker)
+ * descriptor of the file than that of its lock has inherited none. Without pages or appends, it is
+ * early enough to join a handle when it is used. */
+static bool may_have_inherited(const struct fs_op *op, const struct handle *handle)
 {
-    struct process_door *door = own->image->handles->processes;
-    return door->has_descriptors(door, locker, own->node->told.attr.st_ino, 2);
+    struct process_door *door = op->task.fs->handles->processes;
+    if (!inode_has_pages(handle->node) && !(handle->flags & O_APPEND))
+        return false;
+    struct descriptors_query query = {
+        .ino = handle->node->told.attr.st_ino, .access = -1, .holder = HOLDER_WAITING, .enough = 2};
+    struct descriptors found = door->descriptors_of(door, op->request.pid, &query);
+    return found.count == query.enough || found.scan == SCAN_PARTIAL;
 }
 
-static bool is_known_stranger(const struct handle *handle, const struct handle *own, pid_t locker)
-{
-    return handle->stranger_to.process == locker && handle->stranger_to.handle == own->number;
-}
-
-/* A running program keeps its version. A rewrite with unsaved data may be incomplete, so only a
- * lock through its own descriptor ends it. */
-static bool can_join(const struct handle *handle, bool is_locking, bool is_own)
-{
-    const struct image *image = handle->image;
-    if (!image->is_apart)
-        return permits_mask(handle->flags) != X_OK;
-    return !handle->refused &&
-           (is_locking || !image_is_dirty(image) || (is_own && image_is_bare(image)));
-}
-
-static void join_all(struct handle *own, pid_t locker)
+static void join_holders(const struct fs_op *op, struct handle *own)
 {
     struct open_file *file = own->node->open;
-    bool is_first_lock = !file->coherent, is_checked = false, inherits = false;
+    if (image_is_rewrite(own->image) && !own->refused &&
+        (own->state == HANDLE_REWRITER || image_is_apart(own->image)))
+        order_end_rewrite(own->image);
     FOR_EACH_HANDLE(link, file) {
         struct handle *handle = handle_at(link);
-        pid_t opener = handle->opener.group;
-        bool is_own = handle == own || opener == locker || opener == own->opener.group;
-        if (!is_own && (handle->is_joined || is_known_stranger(handle, own, locker)))
+        bool is_own =
+            handle == own || handle->opener == own->opener || handle->opener == own->holders.locker;
+        if (!can_join(handle, is_own))
             continue;
-        if (!is_own && !is_checked) {
-            inherits = may_have_inherited(own, locker);
-            is_checked = true;
-        }
-        bool is_lockers = is_own || inherits || process_may_be_fork_of(locker, opener) ||
-                          process_may_be_fork_of(opener, own->opener.group);
-        handle->is_lockers |= is_lockers;
-        record_touch(&handle->record);
-        if (!is_lockers)
-            handle->stranger_to = (struct lock_request){locker, own->number};
-        else if (can_join(handle, handle == own, is_own))
-            join(handle, is_first_lock && is_own);
+        if (is_own && !file->coherent && !image_is_dirty(handle->image))
+            handle->refused = 0; /* the changes that it belonged to are gone */
+        if (is_own || (!handle->is_joined &&
+                       (holders_of_handle_include(own, handle->opener) ||
+                        callers_may_be_fork(op, handle->opener) || may_have_inherited(op, handle))))
+            join(handle);
     }
 }
 
@@ -377,8 +392,8 @@ void coherence_lock(struct fs_op *op, struct handle *handle, op_step step)
     }
     if (!handle->node->open->coherent)
         handle->unreported = 0;
-    handle->locker = process_of(op->task.fs->handles->processes, op->request.pid, false).group;
-    join_all(handle, handle->locker);
+    holders_on_lock(handle, op);
+    join_holders(op, handle);
     begin(op, handle->node, choose_update, step)->is_locking = true;
     await_saves(op, ERR_OK);
 }
@@ -390,32 +405,27 @@ bool coherence_write_back(struct fs_op *op, const struct node *node, op_step ste
     return pager_run(op, node->open, choose_write_back, step);
 }
 
-static bool is_holders_rewrite(const struct handle *handle)
-{
-    return handle->image->is_apart && handle->image->follows_lock && !handle->refused;
-}
-
-void coherence_end_rewrites(const struct node *node)
-{
-    FOR_EACH_HANDLE(link, node->open)
-        if (is_holders_rewrite(handle_at(link)))
-            join(handle_at(link), false);
-}
-
 /* Another program's rewrite is complete only when it is closed. An empty new file is saved then,
  * too. */
 bool coherence_must_save(const struct image *image)
 {
     if (image->removed || !image_is_dirty(image))
         return false;
-    if (image->is_apart)
-        return image->closed && save_is_running(&image->save);
+    if (image_is_rewrite(image))
+        return save_is_closing(image);
     return !image->node->pending || !image_is_bare(image);
+}
+
+bool coherence_must_save_written(const struct image *image)
+{
+    return coherence_must_save(image) ||
+           (image == image->node->open->coherent && image_is_rewrite(image) && !image->removed &&
+            image_is_dirty(image));
 }
 
 void coherence_on_unsaved(struct image *image, int error, bool is_final)
 {
-    image->needs_base = true;
+    image->merge = MERGE_NEVER;
     if (!is_final || save_is_running(&image->save))
         return;
     LIST_FOR_EACH(link, &image->shown_by) {
@@ -430,13 +440,17 @@ void coherence_on_unsaved(struct image *image, int error, bool is_final)
  * follow the file instead of being replaced by a second one. */
 void coherence_unlock(const struct node *node)
 {
-    if (!node->open->coherent)
+    struct image *image = node->open->coherent;
+    if (!image)
         return;
+    if (image_is_rewrite(image) && !image_is_dirty(image))
+        order_end_rewrite(image);
     set_coherent(node->open, NULL);
     FOR_EACH_HANDLE(link, node->open) {
-        handle_at(link)->is_joined &= handle_at(link)->writable;
-        handle_at(link)->is_lockers = false;
-        record_touch(&handle_at(link)->record);
+        struct handle *handle = handle_at(link);
+        handle->is_joined &= handle->writable && !image_is_rewrite(handle->image);
+        holders_on_unlock(handle);
+        record_touch(&handle->record);
     }
     image_update_all_pins(node);
 }
@@ -446,9 +460,11 @@ void coherence_unlock(const struct node *node)
 /* Returns true if another image of this host has saved the locked file, or was closed and does. */
 static bool is_behind(const struct open_file *file)
 {
+    if (is_being_rewritten(file))
+        return false;
     LIST_FOR_EACH(link, &file->images) {
         const struct image *image = image_at(link);
-        if (image != file->coherent && image->closed && save_is_running(&image->save))
+        if (image != file->coherent && save_is_closing(image))
             return true;
     }
     return !file->coherent->removed && file->own_last > file->coherent->file.mod_revision;
@@ -467,58 +483,73 @@ bool coherence_catch_up(struct fs_op *op, op_step step)
     return file->coherent && is_behind(file) && catch_up(op, choose_update, step);
 }
 
-static bool is_unsaved_rewrite(const struct handle *handle)
+bool coherence_is_writer(const struct fs_op *op)
 {
-    return handle && handle->image->is_apart && image_is_dirty(handle->image);
+    const struct open_file *file = op->node->open;
+    return file->coherent && !file->coherent->removed && file->locked &&
+           op->task.fs->is_write_locked(file->locked) && holders_include_caller(op);
 }
 
-/* Turns the rewrites of the holder that op comes from into updates in place, because their close
- * would replace what op changes. Returns true if there was one. */
-static bool end_own_rewrites(const struct fs_op *op)
+/* Lets handle join, if op uses it for a holder or writes in place. Returns true if it has. */
+static bool join_on_use(const struct fs_op *op, struct handle *handle, bool is_change)
 {
-    bool has_ended = false;
-    FOR_EACH_HANDLE(link, op->node->open) {
-        struct handle *handle = handle_at(link);
-        if (!is_holders_rewrite(handle) ||
-            !process_has(op->task.fs->handles->processes, &handle->opener, op->request.pid))
-            continue;
-        join(handle, false);
-        has_ended = true;
-    }
-    return has_ended;
+    const struct image *image = handle->image, *coherent = op->node->open->coherent;
+    holders_on_use(handle, op);
+    if (image == coherent ? handle->is_joined || !is_change
+                          : image->removed != coherent->removed || !can_join(handle, true))
+        return false;
+    bool is_wanted = !image_is_apart(image)  ? is_change || holders_include_caller(op)
+                     : image_is_dirty(image) ? coherence_is_writer(op)
+                                             : holders_include_caller(op);
+    if (is_wanted)
+        join(handle);
+    return is_wanted && image != coherent;
 }
 
 bool coherence_prepare(struct fs_op *op, op_step step)
 {
     const struct open_file *file = op->node->open;
     enum kernel_kind kind = op->request.kind;
-    if (!file->coherent || op->task.is_replay || op->request.is_page)
+    bool is_query = kind == KERNEL_GETATTR || kind == KERNEL_LSEEK;
+    bool is_change = kind == KERNEL_WRITE || kind == KERNEL_FALLOCATE ||
+                     (kind == KERNEL_SETATTR && op->request.set & KERNEL_SET_SIZE);
+    if (!file->coherent || op->task.is_replay || op->request.is_page ||
+        (!is_query && !is_change && kind != KERNEL_READ))
         return false;
+    struct handle *handle = handle_of(op);
+    if (handle && join_on_use(op, handle, is_change))
+        return catch_up(op, is_query ? choose_update : choose_exclusive, step);
     /* An update of the inode would make the kernel ignore the size that a rewrite reports. */
-    if (kind == KERNEL_GETATTR || kind == KERNEL_LSEEK)
-        return !is_unsaved_rewrite(handle_of(op)) && coherence_catch_up(op, step);
-    if (kind != KERNEL_READ && kind != KERNEL_WRITE && kind != KERNEL_FALLOCATE &&
-        !(kind == KERNEL_SETATTR && op->request.set & KERNEL_SET_SIZE))
-        return false;
-    const struct handle *handle = handle_of(op);
+    if (is_query)
+        return !(handle && image_is_apart(handle->image) && image_is_dirty(handle->image)) &&
+               coherence_catch_up(op, step);
     if (inode_is_page_read(op) ? !inode_shows(op->node, file->coherent)
                                : handle && handle->image != file->coherent)
         return false;
-    if ((handle && kind != KERNEL_READ && end_own_rewrites(op)) || is_behind(file))
+    if (is_behind(file))
         return catch_up(op, choose_exclusive, step);
     return update_if_needed(op, choose_exclusive, step);
 }
 
-/* A holder's rewrite that has been saved shares its pages with the holder's other maps. */
-static void join_saved_rewrite(const struct image *image)
+void coherence_on_change(const struct fs_op *op, struct image *image)
 {
-    if (!image->is_apart || image_is_dirty(image))
+    struct open_file *file = image->node->open;
+    if (!image_is_apart(image) || image->removed || op->request.is_page ||
+        !coherence_is_writer(op) || (is_being_rewritten(file) && !image_is_bare(file->coherent)))
         return;
-    LIST_FOR_EACH(link, &image->shown_by) {
+    struct image *old = image_ref(file->coherent);
+    if (image_is_bare(old) && !save_is_running(&old->save))
+        image_discard(old); /* it would be saved when its handles leave */
+    LIST_FOR_EACH(link, &image->shown_by)
+        container_of(link, struct handle, of_image)->is_joined = true;
+    LIST_FOR_EACH_SAFE(link, &old->shown_by) {
         struct handle *handle = container_of(link, struct handle, of_image);
-        if (handle->is_lockers && !handle->refused)
-            join(handle, false);
+        if (handle->is_joined)
+            handle_show(handle, image);
     }
+    set_coherent(file, image);
+    image_update_all_pins(image->node);
+    image_unref(old);
 }
 
 bool coherence_publish(struct fs_op *op, const struct image *image, op_step step)
@@ -528,17 +559,11 @@ bool coherence_publish(struct fs_op *op, const struct image *image, op_step step
         return false;
     if (image == file->coherent || image_is_bare(image))
         return update_if_needed(op, choose_others, step);
-    if (!is_behind(file))
-        return false;
-    join_saved_rewrite(image);
-    return catch_up(op, choose_update, step);
+    return is_behind(file) && catch_up(op, choose_update, step);
 }
 
 bool coherence_update(struct fs_op *op, op_step step)
 {
-    /* The kernel takes the position after an append from the size that it had before. */
-    if (op->request.kind == KERNEL_OPEN && op->request.flags & O_APPEND && end_own_rewrites(op))
-        return catch_up(op, choose_update, step);
     return update_if_needed(op, choose_update, step);
 }
 
@@ -559,37 +584,6 @@ bool coherence_before_open(struct fs_op *op, op_step step)
     return false;
 }
 
-static bool has_locked_through(const struct handle *handle, pid_t process, bool or_parent)
-{
-    return handle->locker == process || handle->opener.group == process ||
-           (or_parent && process_may_be_fork_of(process, handle->opener.group));
-}
-
-static bool has_locked(const struct open_file *file, pid_t process, bool or_parent)
-{
-    if (!file->coherent)
-        return false;
-    const struct fs *fs = file->coherent->handles->fs;
-    LIST_FOR_EACH(link, &file->coherent->shown_by) {
-        const struct handle *handle = container_of(link, struct handle, of_image);
-        /* The other files of a database with shared memory have no locks of their own. */
-        if (handle->locker && (!file->locked || fs->locks_through(file->locked, handle->id)) &&
-            has_locked_through(handle, process, or_parent))
-            return true;
-    }
-    return false;
-}
-
-bool coherence_is_holder(const struct open_file *file, pid_t process)
-{
-    return has_locked(file, process, true);
-}
-
-bool coherence_has_locked(const struct open_file *file, pid_t process)
-{
-    return has_locked(file, process, false);
-}
-
 bool coherence_has_overtaken(const struct image *image)
 {
     const struct image *coherent = image->node->open->coherent;
@@ -599,10 +593,7 @@ bool coherence_has_overtaken(const struct image *image)
 struct image *coherence_image_for(const struct fs_op *op)
 {
     struct image *image = op->node->open->coherent;
-    if (!image || image->removed || op->task.is_replay)
-        return NULL;
-    pid_t opener = process_of(op->task.fs->handles->processes, op->request.pid, false).group;
-    return coherence_is_holder(op->node->open, opener) ? image : NULL;
+    return image && !image->removed && holders_include_caller(op) ? image : NULL;
 }
 
 void coherence_move(struct handle *handle, struct image *newer)

@@ -1,13 +1,16 @@
 /* The rule for locks: a program that locks correctly sees a local disk, or gets an error.
  *
  * Without locks, each handle keeps the version that it opened. While this host has a lock on a
- * file, the handles that have *joined* show one image instead, the coherent image. They are:
+ * file, the handles that have *joined* show one image instead, the coherent image. So a holder of
+ * the lock (holders.h) has no second one:
  *
- *   - the handle of the lock; if it was opened with O_TRUNC, it stops being a rewrite;
- *   - the other handles of the locking process and of that handle's opener, except rewrites
- *     with unsaved data, until their process changes the file through a joined handle;
- *   - those of other processes, if the locking process may have inherited one of them, or they the
- *     handle of the lock.
+ *   - A handle joins when a holder opens or uses it, or when anyone writes in place through it.
+ *     The kernel does not report the use of a map or of the file's size, so the handles that a
+ *     holder may have already join when the lock is granted.
+ *   - Under a write lock, a rewrite becomes the coherent image when a holder changes it, which its
+ *     O_TRUNC does. Other programs keep the old version until it is saved. A rewrite that is
+ *     locked through its own handle ends instead, as the writers of PID files expect.
+ *   - The end of a write lock saves the coherent image, and the last unlock dissolves it.
  *
  * Invariants
  *   C1  When a lock call returns, the coherent image includes every earlier save, and the kernel
@@ -17,6 +20,7 @@
  *   C3  Before a lock ends, dirty pages and staged changes are saved. Otherwise the call fails,
  *       and the changes become a conflict: nothing is saved after its lock has ended.
  *   C4  Changes that were made under a lock are merged with those of other hosts.
+ *   C5  A rewrite with unsaved data has joined handles only if it is the coherent image.
  *
  * fs/lock decides who gets a lock, and calls this module. Steps may run before a call returns.
  * Loop thread only.
@@ -38,11 +42,9 @@ void coherence_lock(struct fs_op *op, struct handle *handle, op_step step);
 
 /* Writes back the dirty pages of the file of node. Returns true if step follows. */
 bool coherence_write_back(struct fs_op *op, const struct node *node, op_step step);
-/* Turns the rewrites that the holders have written to into updates in place, so that the end of a
- * write lock saves them. */
-void coherence_end_rewrites(const struct node *node);
-/* Returns true if image has to be saved before a lock on its file ends. */
+/* Return true if image has to be saved before a read lock, or a write lock, on its file ends. */
 bool coherence_must_save(const struct image *image);
+bool coherence_must_save_written(const struct image *image);
 /* Handles the failure of such a save with error. is_final: no write lock remains, so the changes
  * are discarded. */
 void coherence_on_unsaved(struct image *image, int error, bool is_final);
@@ -53,6 +55,8 @@ void coherence_unlock(const struct node *node);
 
 /* Establishes C2 before op is dispatched. Returns true if step follows. */
 bool coherence_prepare(struct fs_op *op, op_step step);
+/* Notes that op is about to change image, which may become the coherent one. */
+void coherence_on_change(const struct fs_op *op, struct image *image);
 /* Establishes C2 after op has changed image, or has saved it. Returns true if step follows. */
 bool coherence_publish(struct fs_op *op, const struct image *image, op_step step);
 /* Moves the coherent image past this host's other saves, so that a response to op does not give the
@@ -65,10 +69,8 @@ bool coherence_update(struct fs_op *op, op_step step);
  * file move there first, if they have no lock now, or if the holder itself opens it. Returns true
  * if step follows. */
 bool coherence_before_open(struct fs_op *op, op_step step);
-/* Returns true if process has locked file, or has opened the handle of a lock. */
-bool coherence_has_locked(const struct open_file *file, pid_t process);
-/* Returns true also if it may have inherited that handle by fork(2). */
-bool coherence_is_holder(const struct open_file *file, pid_t process);
+/* Returns true if the file of op has a write lock, and its caller is a holder. */
+bool coherence_is_writer(const struct fs_op *op);
 /* Returns true if image is a bare truncation of a locked file that has been written since. */
 bool coherence_has_overtaken(const struct image *image);
 /* Returns the coherent image, if the caller of the OPEN op is one of those that lock the file. */

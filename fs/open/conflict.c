@@ -451,6 +451,8 @@ static const char *reason_of(const struct image *image, enum err_code code)
         return NOT_KNOWN;
     if (code == ERR_NOT_FOUND)
         return "the file was removed meanwhile";
+    if (code == ERR_CANCELED)
+        return "its writer was killed before it had closed the file";
     if (code == ERR_CLOSING)
         return "the mount was stopped before the file was saved";
     if (code == ERR_CONFLICT)
@@ -571,9 +573,9 @@ static void keep_on_flat(struct flat *flat, enum err_code code)
 bool conflict_keep(struct image *image, enum err_code code, conflict_kept then)
 {
     struct conflicts *conflicts = image->handles->conflicts;
-    bool is_final = code == ERR_CONFLICT || code == ERR_NOT_FOUND;
+    bool is_final = code == ERR_CONFLICT || code == ERR_NOT_FOUND || code == ERR_CANCELED;
     /* A truncation may be saved after its close, and then nothing else shows that it has failed. */
-    if (image->conflict_kept || !(has_written(&image->staging) || (!is_final && image_empties_file(image))))
+    if (image->conflict_kept || !(has_written(&image->staging) || ((!is_final || code == ERR_CANCELED) && image_empties_file(image))))
         return false;
     struct keeping *keeping = mem_xzalloc(sizeof(*keeping));
     keeping->image = image;

@@ -8,6 +8,7 @@
 #include "fs/open/handles.h"
 #include "fs/open/inode.h"
 #include "fs/open/refusal.h"
+#include "fs/open/states.h"
 #include "proto/base/check.h"
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
@@ -114,7 +115,7 @@ static struct handle *own_from(struct hash_link *link, const struct node *node, 
     uint64_t hash = own_hash(node, group);
     for (link = hash_link_match(link, hash); link; link = hash_link_match(link->next, hash)) {
         struct handle *handle = container_of(link, struct handle, own);
-        if (handle->node == node && (handle->opener.group == group || (group <= 0 && handle->opener.group <= 0)))
+        if (handle->node == node && (handle->opener == group || (group <= 0 && handle->opener <= 0)))
             return handle;
     }
     return NULL;
@@ -135,7 +136,7 @@ static struct handle *own_first(const struct node *node, pid_t thread)
 
 struct handle *handle_next_own(const struct node *node, pid_t thread, const struct handle *handle)
 {
-    return handle ? own_from(handle->own.next, node, handle->opener.group) : own_first(node, thread);
+    return handle ? own_from(handle->own.next, node, handle->opener) : own_first(node, thread);
 }
 
 /* ---- life ---- */
@@ -157,18 +158,19 @@ static void image_leave(struct image *image)
 }
 
 /* Enters a handle that has its id, number, flags and opener. */
-static void handle_enter(struct handle *handle, struct node *node, struct image *image)
+static void handle_link(struct handle *handle, struct node *node, struct image *image)
 {
     struct handles *handles = image->handles;
     int access = handle->flags & O_ACCMODE;
     handle->image = image_ref(image);
     handle->node = node_ref(node);
+    handle->descriptor = -1;
     handle->readable = access != O_WRONLY;
     handle->writable = access != O_RDONLY;
     record_init(&handle->record, node->record.records, RECORD_HANDLE);
     list_push_back(&image->shown_by, &handle->of_image);
     list_push_back(&handle->node->handles, &handle->of_node);
-    hash_table_insert(&handles->own, &handle->own, own_hash(handle->node, handle->opener.group));
+    hash_table_insert(&handles->own, &handle->own, own_hash(handle->node, handle->opener));
     count_user(handle, 1);
     inode_on_opened(handle);
     if (handle->writable)
@@ -188,9 +190,8 @@ struct handle *handle_new(struct node *node, struct image *image, int flags,
     handle->checked_ms = fs_now_ms();
     handle->flags = flags;
     handle->number = ++handles->opened;
-    handle->opener =
-        process_of(handles->processes, caller->thread, (flags & O_ACCMODE) != O_RDONLY);
-    handle_enter(handle, node, image);
+    handle->opener = process_of(handles->processes, caller->thread);
+    handle_link(handle, node, image);
     return handle;
 }
 
@@ -199,7 +200,7 @@ struct handle *handle_restore(struct node *node, struct image *image, const stru
     struct handle *handle = mem_xalloc(sizeof(*handle));
     *handle = *stored;
     ids_restore(&image->handles->ids, handle->id, handle);
-    handle_enter(handle, node, image);
+    handle_link(handle, node, image);
     handle->fills = stored->fills;
     return handle;
 }
@@ -216,6 +217,7 @@ void handle_free(struct handle *handle)
     inode_on_closed(handle);
     image_update_pins(handle->node);
     node_unref(&handles->fs->nodes, handle->node);
+    users_clear(&handle->users);
     free(handle);
 }
 
@@ -225,6 +227,10 @@ void handle_show(struct handle *handle, struct image *image)
     count_user(handle, -1U);
     handle->image = image_ref(image);
     handle->saw_unsaved = 0;
+    if (handle->state == HANDLE_RELATIVE)
+        handle_enter(handle, HANDLE_PLAIN);
+    if (!handle_is_output(handle))              /* its changes stay behind */
+        users_clear(&handle->users);
     record_touch(&handle->record);
     count_user(handle, 1);
     list_remove(&handle->of_image);
@@ -243,18 +249,30 @@ void handle_close(struct handle *handle)
     image_leave(image);
 }
 
-void handle_rewrite(struct handle *handle)
+/* ---- writing ---- */
+
+bool handle_saves_appends(const struct handle *handle, int flags)
 {
-    const struct image *old = handle->image;
-    struct image *image = image_new(old->handles, handle->node, &old->file, buf_bytes(&old->key),
-                                    old->store_revision);
-    moves_copy(image, old);
-    image->is_apart = true;
-    image->changed_after = handle->found_revision;
-    handle->is_joined = false;
-    handle->is_rewriter = true;
-    handle_show(handle, image);
-    image_unref(image);
+    if (!(flags & O_APPEND) || !image_is_rewrite(handle->image))
+        return flags & O_APPEND && (handle->state != HANDLE_RELATIVE || !image_is_new(handle->image));
+    LIST_FOR_EACH(link, &handle->image->shown_by) {
+        const struct handle *other = container_of(link, struct handle, of_image);
+        if (other->state == HANDLE_REWRITER && other->flags & O_APPEND)
+            return true;
+    }
+    return false;
+}
+
+uint64_t handle_write_offset(const struct handle *handle, const struct kernel_request *request, uint64_t size)
+{
+    bool continues = handle->is_displaced && !request->is_page && (uint64_t)request->offset == handle->write_end;
+    return request->flags & O_APPEND || continues ? size : (uint64_t)request->offset;
+}
+
+void handle_displace(struct handle *handle)
+{
+    handle->is_displaced = handle_is_output(handle) && !handle->is_joined;
+    record_touch(&handle->record);
 }
 
 /* ---- races with what others do ---- */
@@ -293,10 +311,10 @@ static void share_rewrites(const struct node *node)
 {
     LIST_FOR_EACH(link, &node->handles) {
         const struct handle *writer = container_of(link, struct handle, of_node);
-        if (!writer->image->is_apart || !writer->image->removed)
+        if (!image_is_rewrite(writer->image) || !writer->image->removed)
             continue;
-        for (struct handle *own = NULL; (own = handle_next_own(node, writer->opener.group, own)) != NULL;)
-            if (!own->image->is_apart && !image_is_dirty(own->image) &&
+        for (struct handle *own = NULL; (own = handle_next_own(node, writer->opener, own)) != NULL;)
+            if (!image_is_rewrite(own->image) && !image_is_dirty(own->image) &&
                 (own->number > writer->number || own->image->file.attr.st_size == 0))
                 handle_show(own, writer->image);
     }

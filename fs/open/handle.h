@@ -19,14 +19,6 @@ void handle_created(struct fs_op *op, struct node *node, struct bytes key);
 
 /* ---- attributes ---- */
 
-/* GETATTR carries a handle only for SEEK_END. Otherwise, to a process that holds a dirty or a pinned handle
- * on the node it is answered for that handle: true, and ret is complete. A dirty one first, else the
- * last opened. For a pending node it is true for everyone. */
-bool handle_attr_for(const struct fs_op *op, struct stat *ret);
-/* Notes the GETATTR op, which shows that the OPENs of its thread have returned. */
-void handle_on_getattr(const struct fs_op *op);
-/* Before that: moves the handle on to a newer version where it follows the file (catch_up.c). True: step runs then. */
-bool handle_attr_catch_up(struct fs_op *op, op_step step);
 /* SETATTR that belongs to a handle: every SETATTR of a size (staged when it comes with a handle, or
  * from a process with a fresh writing handle; else committed at once, here); anything else from a process
  * with a dirty handle on the node. True: staged and answered (or will be). */
@@ -44,7 +36,7 @@ void handle_overlay(struct fs_op *op, struct node *node, struct meta *meta);
  * the kv knows nothing of it. */
 
 /* LOOKUP found nothing in the kv at (parent, how, name): the pending node there, or NULL; referenced for
- * the caller, and ret is what to answer. (Without a parent to look at: node->pending, handle_attr_for.) */
+ * the caller, and ret is what to answer. (Without a parent to look at: node->pending, shown_attr.) */
 struct node *handle_pending_entry(struct fs *fs, struct node *parent, enum node_step how,
                                   struct bytes name, struct fs_file *ret);
 /* Whoever needs the name to be there for everyone (unlink, rename onto it, a lock, mkdir, mknod,

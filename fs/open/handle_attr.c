@@ -1,5 +1,5 @@
-/* Attributes of open files: what a process with a handle is told, and changes that are staged with what
- * it writes, so that tar, cp and rsync cost one commit a file. */
+/* Changes of size and attributes of open files. They are staged with what a process
+ * writes, so that tar, cp and rsync cost one commit a file. */
 #include <errno.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -9,53 +9,15 @@
 #include "fs/open/inode.h"
 #include "fs/open/order.h"
 #include "fs/open/permits.h"
+#include "fs/open/refusal.h"
+#include "fs/open/rewrite.h"
+#include "fs/open/shown.h"
 #include "fs/tree/cache.h"
 #include "proto/acl.h"
 #include "fs/tree/intent.h"
 #include "proto/xattr.h"
 
 /* ---- what a process sees ---- */
-
-static int rank(const struct image *image)
-{
-    if (image_is_dirty(image))
-        return image->is_replaced || (!image->is_apart && image_is_bare(image)) ? 2 : 3;
-    return image == image->node->open->coherent;
-}
-
-/* The wanted one of this process's handles on the node: of those with unsaved changes if there is one (a truncation
- * that is replaced, or in place, comes last), else of those under a lock, else of all, the last opened. */
-static struct handle *find_handle(const struct node *node, pid_t pid, bool (*wants)(const struct handle *))
-{
-    struct handle *best = NULL;
-    for (struct handle *handle = NULL; (handle = handle_next_own(node, pid, handle)) != NULL;) {
-        if (!wants(handle))
-            continue;
-        int more = best ? rank(handle->image) - rank(best->image) : 1;
-        if (more > 0 || (more == 0 && handle->number > best->number))
-            best = handle;
-    }
-    return best;
-}
-
-/* A rewrite with nothing of its own to show gives way to later changes of this host, and under a lock to those of any. */
-static bool wants_any(const struct handle *handle)
-{
-    const struct image *image = handle->image;
-    const struct open_file *file = handle->node->open;
-    if (!image->is_apart || image->owes_truncation)
-        return !image->owes_truncation;
-    if (!image_is_dirty(image))
-        return !file->coherent && file->own_last <= image->file.mod_revision;
-    return !coherence_has_overtaken(image) && (!image->yields || file->own_last <= image->changed_after);
-}
-
-/* Takes attribute changes: its file was just made, or it has something to save. */
-static bool wants_staging(const struct handle *handle)
-{
-    const struct image *image = handle->image;
-    return image->made_here || (handle->writable && image_is_dirty(image));
-}
 
 /* The handle of an OPEN with O_TRUNC: the kernel asks for size 0 right after it, from the same thread, and says no
  * handle. truncate(2) looks the same, but first checks the permission with a GETATTR, because OPEN has invalidated the
@@ -64,73 +26,21 @@ static struct handle *find_fresh(const struct node *node, pid_t pid)
 {
     struct handle *best = NULL;
     for (struct handle *handle = NULL; (handle = handle_next_own(node, pid, handle)) != NULL;) {
-        bool is_fresh = handle->writable && !handle->wrote && !handle->is_rewriter;
-        if (is_fresh && handle->caller.thread == pid && (!best || handle->number > best->number))
+        if (!handle->writable || handle->state != HANDLE_OPENING || handle->caller.thread != pid)
+            continue;
+        /* Invisible callers open at the same time, and one that appends seldom truncates. */
+        int more = best && pid == 0 ? (best->flags & O_APPEND) - (handle->flags & O_APPEND) : 0;
+        if (!best || more > 0 || (more == 0 && handle->number > best->number))
             best = handle;
     }
     bool is_set_id = node->told.attr.st_mode & (S_ISUID | S_ISGID);
     return best && best->saw_getattr && !is_set_id && !intent_is_open(pid) ? NULL : best;
 }
 
-void handle_on_getattr(const struct fs_op *op)
-{
-    pid_t pid = op->request.pid;
-    for (struct handle *handle = NULL;
-         pid > 0 && (handle = handle_next_own(op->node, pid, handle)) != NULL;) {
-        if (handle->saw_getattr || handle->caller.thread != pid)
-            continue;
-        handle->saw_getattr = true;
-        record_touch(&handle->record);
-    }
-}
-
-/* The rewrite of a lock holder that has forked this process. */
-static const struct handle *find_inherited(const struct node *node, pid_t pid)
-{
-    LIST_FOR_EACH(link, &node->open->images) {
-        const struct image *image = container_of(link, struct image, of_file);
-        const struct handle *handle = container_of(image->shown_by.next, struct handle, of_image);
-        if (image->is_apart && !list_is_empty(&image->shown_by) && handle->node == node && handle->is_lockers &&
-            wants_any(handle) && process_may_be_fork_of(pid, handle->opener.group))
-            return handle;
-    }
-    return NULL;
-}
-
-/* The image that this process sees at node: its own, or that of a pending file, which all see. */
-static struct image *image_for(const struct node *node, pid_t pid, bool (*wants)(const struct handle *))
-{
-    if (!node_is_open(node))
-        return NULL;
-    const struct handle *handle = find_handle(node, pid, wants);
-    const struct handle *inherited = node->open->coherent && wants == wants_any ? find_inherited(node, pid) : NULL;
-    if (inherited && (!handle || rank(inherited->image) > rank(handle->image)))
-        handle = inherited;
-    if (handle)
-        return handle->image;
-    return node->pending ? container_of(node->open->images.next, struct image, of_file) : NULL;
-}
-
-bool handle_attr_for(const struct fs_op *op, struct stat *ret)
-{
-    const struct handle *handle = handle_of(op);
-    const struct image *image = handle ? handle->image : image_for(op->node, op->request.pid, wants_any);
-    if (image)
-        image_attr(image, ret);
-    return image != NULL;
-}
-
-bool handle_attr_catch_up(struct fs_op *op, op_step step)
-{
-    struct handle *handle = handle_of(op);
-    handle = handle ? handle : find_handle(op->node, op->request.pid, wants_any);
-    return handle && handle_catch_up(op, handle, step);
-}
-
 void handle_overlay(struct fs_op *op, struct node *node, struct meta *meta)
 {
-    const struct image *image = image_for(node, op->request.pid, wants_staging);
-    image = image ? image : node->open->shared;
+    const struct handle *handle = shown_staging_handle(node, op->request.pid);
+    const struct image *image = handle ? handle->image : node->open->shared;
     if (!image)
         return;
     if (node->pending || image->removed)
@@ -177,13 +87,10 @@ static void stage_attributes(struct image *image, const struct kernel_request *r
         stage_times(image, request);
 }
 
-/* made_here survives: tar sets owner, mode and times one after the other. */
 static void staged(const struct fs_op *op, struct image *image)
 {
-    bool made_here = image->made_here;
     image_note_author(image, caller_of(op), IMAGE_ACT_PREPARE);
     image_on_staged(image);
-    image->made_here = made_here;
 }
 
 /* ---- a size ---- */
@@ -200,8 +107,10 @@ static void resize_end(struct fs_op *op, int error)
         attr = image->file.attr;
     else
         image_attr(image, &attr);
+    if (op->keep.resize.answers_committed && node->handles.next != node->handles.previous)
+        attr.st_size = (off_t)inode_size_for_readers(node, (uint64_t)attr.st_size);
     if (error)
-        op_answer_errno(op, error);
+        refusal_answer_resize(op, handle_of(op), error);
     else
         op_answer_attr(op, node, &attr);
     image_unref(image);
@@ -233,7 +142,9 @@ static void resize_start(struct fs_op *op)
         code = ERR_NO_SPACE;
     if (code == ERR_OK) {
         image_note_author(image, caller_of(op), IMAGE_ACT_PREPARE);
-        order_on_change(image, handle_of(op));
+        coherence_on_change(op, image);
+        order_on_change(image, handle_of(op), false);
+        op->keep.resize.answers_committed &= image != op->node->open->coherent;
         code = only_extends(op, image, size) ? staging_extend(&image->staging, size)
                                              : staging_truncate(&image->staging, size);
     }
@@ -241,6 +152,8 @@ static void resize_start(struct fs_op *op)
         resize_end(op, err_errno(code));
         return;
     }
+    if (handle_of(op))
+        users_on_change(handle_of(op), op);
     image->appends = false;
     stage_attributes(image, &op->request);
     /* The kernel drops the pages of this node if its size changes. */
@@ -306,9 +219,14 @@ static void truncate_on_stat(struct fs_op *op, enum err_code code)
     }
     if (!permits_access(op, op->node, &op->task.file, W_OK))
         return;
-    struct image *image = image_share(op->task.fs->handles, op->node, &op->task.file,
-                                      task_key(&op->task, op->node), op->task.kv.revision);
-    resize_image(op, image, false, true);
+    struct image *image = rewrite_of_relative(op), *coherent = op->node->open->coherent;
+    if (!image && coherent && image_is_unfinished(coherent))
+        image = coherent;
+    bool saves = !image;                        /* otherwise its users do */
+    image = image ? image_ref(image)
+                  : image_share(op->task.fs->handles, op->node, &op->task.file, task_key(&op->task, op->node),
+                                op->task.kv.revision);
+    resize_image(op, image, false, saves);
     image_unref(image);
 }
 
@@ -326,13 +244,15 @@ static void setattr_size(struct fs_op *op)
         }
     } else if (request->attr.st_size == 0) {
         handle = find_fresh(op->node, request->pid);
-        if (handle && !op->node->pending && !handle->image->removed) {
-            inode_on_truncating(handle);
-            handle_rewrite(handle);
-        }
+        if (handle)
+            rewrite_begin(handle, coherence_is_writer(op));
     }
     if (!handle) {
         truncate_start(op, ERR_OK);
+        return;
+    }
+    if (handle->refused && handle_is_output(handle)) {
+        op_answer_errno(op, handle->refused);
         return;
     }
     const struct image *image = handle->image;
@@ -343,10 +263,11 @@ static void setattr_size(struct fs_op *op)
         op_answer_errno(op, ENOSPC);
         return;
     }
-    handle->flush.held_back = request->has_handle && !handle->is_rewriter;      /* only O_TRUNC waits for a WRITE */
     handle->changed = true;
-    /* The truncation of an OPEN reports the old size, for earlier readers. */
-    bool keeps_size = !request->has_handle && !handle->image->removed && !inode_may_append(op->node, request->pid);
+    /* The truncation of an OPEN reports the old size, for earlier readers. But the kernel takes the position after an
+     * append from it. */
+    bool appends = handle->flags & O_APPEND && !inode_has_pages(op->node);
+    bool keeps_size = !request->has_handle && !handle->image->removed && !appends;
     resize_image(op, handle->image, keeps_size,
                  request->has_handle && handle->flags & (O_SYNC | O_DSYNC));
 }
@@ -377,7 +298,7 @@ bool handle_setattr(struct fs_op *op)
         setattr_size(op);
         return true;
     }
-    const struct handle *handle = find_handle(op->node, op->request.pid, wants_staging);
+    const struct handle *handle = shown_staging_handle(op->node, op->request.pid);
     if (!handle)
         return false;
     struct image *image = handle->image;
@@ -426,7 +347,7 @@ static int stage_acl_mode(struct fs_op *op, struct image *image, bool *ret_is_ke
 bool handle_setxattr(struct fs_op *op)
 {
     bool removes = op->request.kind == KERNEL_REMOVEXATTR;
-    const struct handle *handle = find_handle(op->node, op->request.pid, wants_staging);
+    const struct handle *handle = shown_staging_handle(op->node, op->request.pid);
     if (!handle)
         return false;
     struct image *image = handle->image;

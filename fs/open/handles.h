@@ -4,8 +4,9 @@
  *
  * Invariants
  *   H1  A handle is in its image's list and holds a reference to the image until RELEASE.
- *   H2  All handles of a file at the same version share one image, node->open->shared, except for
- * handles that rewrite the file. H3  At most one save of a file runs at a time (node->open->saver).
+ *   H2  All handles of a file at the newest version share one image, node->open->shared, except for
+ *       those of rewrites.
+ *   H3  At most one save of a file runs at a time (node->open->saver).
  *
  * Loop thread only.
  */
@@ -14,11 +15,13 @@
 
 #include <fcntl.h>
 
+#include "fs/open/callers.h"
 #include "fs/open/conflict.h"
-#include "fs/open/flush.h"
 #include "fs/open/handle.h"
+#include "fs/open/holders.h"
 #include "fs/open/image.h"
 #include "fs/open/turns.h"
+#include "fs/open/users.h"
 #include "fs/staging/ahead.h"
 #include "fs/staging/share.h"
 #include "fs/tree/process.h"
@@ -82,6 +85,7 @@ struct handles {
     struct rescue *rescue;   /* that runs; NULL: none */
     kv_rev rescued_revision; /* compactions up to it take nothing from open files */
     struct process_door *processes;
+    struct lineage lineages[LINEAGES_KEPT];
     struct estale estale[ESTALE_THREADS_MAX];
     uint32_t estale_count;
     struct record estale_record;
@@ -93,9 +97,31 @@ struct handles {
     struct rand rand; /* file ids */
 };
 
-struct lock_request {
-    pid_t process;
-    uint64_t handle; /* its number */
+/* How a handle came to be. */
+enum handle_state {
+    HANDLE_OPENING,  /* the SETATTR of an O_TRUNC may follow its OPEN */
+    HANDLE_PLAIN,    /* none has */
+    HANDLE_CREATOR,  /* it has made the file */
+    HANDLE_REWRITER, /* it was opened with O_TRUNC */
+    HANDLE_RELATIVE, /* it has joined the output of another handle (rewrite.h) */
+};
+
+/* How far a handle is from following its file (catch_up.h). A READ of data begins again. */
+enum handle_reading {
+    READING_CONTENT,
+    READING_AT_END,
+    READING_ASKING,    /* for more, since asks_since_ms */
+    READING_FOLLOWING, /* it has kept asking */
+    READING_OUTDATED,  /* the file was rewritten: the next GETATTR shows it empty */
+    READING_EMPTIED,   /* GETATTR shows the new version */
+    READING_STUCK,     /* it reads at the old end still: the next GETATTR shows one byte */
+};
+
+/* The version that has replaced that of a follower. */
+struct rewritten {
+    kv_rev revision;
+    off_t size;
+    struct timespec modified, changed;
 };
 
 struct handle {
@@ -110,7 +136,7 @@ struct handle {
     uint64_t number;   /* handles->opened */
     int flags;         /* of open(2) */
     bool readable, writable;
-    bool wrote;   /* a WRITE came through it */
+    enum handle_state state;
     bool changed; /* a WRITE, or a change of size */
     /* errno of a refused WRITE: later ones get it too, and what was written is not published; 0:
      * none */
@@ -119,23 +145,23 @@ struct handle {
     kv_rev found_revision; /* of the newest version when it was opened; 0: not looked up */
     uint64_t fills;        /* of its node, when it was opened */
     bool saw_getattr;      /* from the thread that opened it */
-    bool is_rewriter;      /* it was opened with O_TRUNC */
-    bool is_lockers;       /* a process that has locked the file has it, or may have it */
-    bool is_creator;       /* it has made the file */
     bool is_joined;        /* it moves with the other handles of programs that lock (coherence.h) */
-    pid_t writer;          /* the thread of the last WRITE */
-    pid_t locker;          /* the process that locked through it last; 0: none has */
-    /* the last lock that was found not to concern it, which spares reading /proc again */
-    struct lock_request stranger_to;
-    int64_t checked_ms; /* when a save was last found possible (op_file.c) */
-    bool reached_end;   /* by its last READ */
-    struct ahead ahead;
     bool is_admitted;      /* its process may use the database that it is a file of (fs/lock) */
     bool has_moved;        /* to a version of another host; fs/lock clears it */
-    int64_t asks_since_ms; /* since when it asks there for more; 0: it does not */
     struct caller caller;  /* that opened it */
-    struct process opener;
-    struct flush flush;
+    pid_t opener;          /* its process; 0: invisible */
+    struct users users;
+    struct holders holders;
+
+    int64_t checked_ms; /* when a save was last found possible (write_check.h) */
+    uint64_t write_end; /* the file position after its last WRITE */
+    bool is_displaced;  /* others have appended there, so a WRITE at write_end goes to the end */
+
+    enum handle_reading reading;
+    int64_t asks_since_ms;
+    int descriptor; /* of a follower whose process has other readers (shown.h); -1: unknown */
+    struct rewritten rewritten;
+    struct ahead ahead;
 };
 
 /* ---- handle.c ---- */
@@ -150,8 +176,6 @@ struct handle *handle_restore(struct node *node, struct image *image, const stru
 /* Makes handle show another image, which it takes a reference on. */
 void handle_show(struct handle *handle, struct image *image);
 void handle_free(struct handle *handle);
-/* Gives a rewrite an image of its own, on the same version. */
-void handle_rewrite(struct handle *handle);
 /* RELEASE: closes the handle; the last one closes its image. */
 void handle_close(struct handle *handle);
 /* The handle with this id; NULL: it was closed. */
@@ -163,12 +187,20 @@ static inline bool handle_is_alone(const struct handle *handle)
 {
     return handle->of_image.next == handle->of_image.previous;
 }
-/* Returns true if a write with flags is saved as an append. A rewrite stays one if O_APPEND is set
- * later, as make does with its output. */
-static inline bool handle_saves_appends(const struct handle *handle, int flags)
+/* Returns true if handle has made or emptied its file. */
+static inline bool handle_is_output(const struct handle *handle)
 {
-    return flags & O_APPEND && (handle->flags & O_APPEND || !handle->image->is_apart);
+    return handle->state == HANDLE_CREATOR || handle->state == HANDLE_REWRITER;
 }
+/* Returns true if a write with flags is saved as an append. A rewrite stays one if a relative
+ * appends, or O_APPEND is set later, as make does with its output. */
+bool handle_saves_appends(const struct handle *handle, int flags);
+/* Returns where request, a WRITE, puts its data in content of that size. */
+uint64_t handle_write_offset(const struct handle *handle, const struct kernel_request *request,
+                             uint64_t size);
+/* Notes that others have appended where the output of handle ends, which then continues after
+ * theirs. Does nothing for other handles. */
+void handle_displace(struct handle *handle);
 /* The handles of node that the thread's process has opened, one after the other, in any order;
  * after NULL the first one. Callers that are not visible from here (thread 0) count as one
  * process. */
@@ -176,14 +208,6 @@ struct handle *handle_next_own(const struct node *node, pid_t thread, const stru
 /* Recomputes node->pinned_revision; of all nodes of its file. */
 void image_update_pins(struct node *node);
 void image_update_all_pins(const struct node *node);
-
-/* ---- catch_up.c: moving handles to newer versions ---- */
-
-/* Notes a READ: whether it reached the end of the file, and got something. */
-void handle_note_read(struct handle *handle, bool reached_end, bool has_data);
-/* Moves handle along appends, or to the newest version when it follows the file; step runs then,
- * always with OK. Uses op->keep. False: nothing is to be done, and step is not called. */
-bool handle_catch_up(struct fs_op *op, struct handle *handle, op_step step);
 
 /* ---- estale.c: ESTALE is answered to a thread once, because the kernel retries once ---- */
 

@@ -5,6 +5,8 @@
 
 #include "fs/open/handles.h"
 #include "fs/open/inode.h"
+#include "fs/open/rewrite.h"
+#include "fs/open/states.h"
 #include "fs/staging/fetch.h"
 #include "proto/base/check.h"
 #include "proto/base/mem.h"
@@ -23,6 +25,33 @@ void meta_copy(struct meta *to, const struct meta *from, struct arena *arena)
     for (size_t i = 0; i < from->xattr_count; i++)
         to->xattrs[i] = (struct meta_xattr){arena_copy(arena, from->xattrs[i].name),
                                             arena_copy(arena, from->xattrs[i].value)};
+}
+
+/* ---- states ---- */
+
+bool image_is_unfinished(const struct image *image)
+{
+    if (image->removed || image_is_new(image) || image->staging.live.kind != STAGING_REPLACE)
+        return false;
+    LIST_FOR_EACH(link, &image->shown_by)
+        if (container_of(link, struct handle, of_image)->state == HANDLE_REWRITER)
+            return true;
+    return image_is_rewrite(image);
+}
+
+void image_confirm(struct image *image)
+{
+    if (image->state == IMAGE_PROVISIONAL)
+        image_enter(image, IMAGE_NEW);
+}
+
+void image_on_settled(struct image *image)
+{
+    if (image->merge == MERGE_NEVER)
+        image->merge = MERGE_OWN;
+    if (image_yields(image))
+        image_enter_truncation(image, TRUNCATION_FIRM);
+    image->is_interrupted = false;
 }
 
 /* ---- life ---- */
@@ -67,6 +96,15 @@ struct image *image_share(struct handles *handles, struct node *node, const stru
     if (store_revision)
         handle_follow_since(node->open->shared, store_revision);
     return node->open->shared;
+}
+
+struct image *image_copy_version(const struct image *old, struct node *node)
+{
+    struct image *image =
+        image_new(old->handles, node, &old->file, buf_bytes(&old->key), old->store_revision);
+    image->checked_revision = old->checked_revision;
+    moves_copy(image, old);
+    return image;
 }
 
 static void image_free(struct image *image)
@@ -132,11 +170,8 @@ void image_set_file(struct image *image, const struct fs_file *file)
     arena_release(&old);
 }
 
-static void lay_over(struct stat *attr, const struct staging_list *list, kv_time touched)
+static void lay_over(struct stat *attr, const struct staged_attributes *staged)
 {
-    const struct staged_attributes *staged = &list->attributes;
-    if (list->kind != STAGING_NONE)
-        attr->st_mtim = attr->st_ctim = layout_timespec(touched);
     if (staged->has_mode)
         attr->st_mode = (attr->st_mode & S_IFMT) | staged->mode;
     if (staged->has_uid)
@@ -149,6 +184,13 @@ static void lay_over(struct stat *attr, const struct staging_list *list, kv_time
         attr->st_mtim = layout_timespec(staged->mtime);
 }
 
+void image_lay_attributes_over(const struct image *image, struct stat *attr)
+{
+    if (image->staging.is_frozen)
+        lay_over(attr, &image->staging.frozen.attributes);
+    lay_over(attr, &image->staging.live.attributes);
+}
+
 /* Lays what is not saved over ret. */
 static void lay_unsaved_over(const struct image *image, struct stat *ret)
 {
@@ -157,9 +199,11 @@ static void lay_unsaved_over(const struct image *image, struct stat *ret)
         ret->st_size = (off_t)staging_view(staging)->size;
         ret->st_blocks = (ret->st_size + 511) / 512;
     }
-    if (staging->is_frozen)
-        lay_over(ret, &staging->frozen, image->touched);
-    lay_over(ret, &staging->live, image->touched);
+    if (staging_has_content(staging))
+        ret->st_mtim = ret->st_ctim = layout_timespec(image->touched);
+    image_lay_attributes_over(image, ret);
+    if (staging->live.kind != STAGING_NONE && !staging->live.attributes.has_mtime)
+        ret->st_mtim = ret->st_ctim; /* a write has followed the time that is being saved */
 }
 
 void image_attr(const struct image *image, struct stat *ret)
@@ -187,7 +231,8 @@ bool image_empties_file(const struct image *image)
 {
     const struct staging *staging = &image->staging;
     return staging->begun && staging_has_content(staging) && staging_view(staging)->size == 0 &&
-           image->file.attr.st_size > 0 && !image->removed && !image->is_replaced;
+           image->file.attr.st_size > 0 && !image->removed &&
+           image->truncation != TRUNCATION_REPLACED;
 }
 
 void image_update_pins(struct node *node)
@@ -196,7 +241,7 @@ void image_update_pins(struct node *node)
     LIST_FOR_EACH(link, &node->handles) {
         const struct handle *handle = container_of(link, struct handle, of_node);
         const struct image *image = handle->image;
-        if (!handle->readable || image->is_apart || image->removed || node->pending ||
+        if (!handle->readable || image_is_apart(image) || image->removed || node->pending ||
             (handle->is_joined && !node->open->coherent))
             continue;
         node->pinned_revision = image->file.mod_revision;
@@ -243,7 +288,7 @@ static struct share *share_for(struct image *image)
     LIST_FOR_EACH(link, &image->shown_by) {
         const struct handle *handle = container_of(link, struct handle, of_image);
         if (handle->writable)
-            return share_of(&image->handles->shares, handle->opener.group);
+            return share_of(&image->handles->shares, handle->opener);
     }
     return share_of(&image->handles->shares, 0);
 }
@@ -280,7 +325,7 @@ bool image_begin(struct fs_op *op, struct image *image, bool empty, op_step step
 static uint64_t overhead_of(const struct image *image, uint64_t size)
 {
     uint64_t saved = (uint64_t)image->file.attr.st_size;
-    if (image->is_apart || saved == 0)
+    if (image_is_rewrite(image) || saved == 0)
         return LIST_BYTES + size / PIECE_SIZE * LIST_BYTES_PER_PIECE;
     return LIST_BYTES + PIECE_SIZE + (saved <= FILE_SIZE_WHOLE ? saved : 0);
 }
@@ -292,8 +337,13 @@ static bool fits(const struct image *image, uint64_t size, uint64_t written, uin
     if (needed > FILE_SIZE_WHOLE && fs_has_level(image->handles->fs, LEVEL_FILES))
         needed = (image->unsent + written < needed ? image->unsent + written : needed) + in_flight +
                  overhead_of(image, needed);
-    return image->removed ||
-           fs_has_room(image->handles->fs, buf_bytes(&image->place), needed, image->node->pending);
+    /* A save that extends the file writes its record again, for the generation. */
+    bool extends = size > (uint64_t)image->file.attr.st_size && !image_is_rewrite(image) &&
+                   fs_status(image->handles->fs)->level >= LEVEL_GENERATIONS;
+    for (size_t i = 0; extends && i < image->file.meta.xattr_count; i++)
+        needed += image->file.meta.xattrs[i].name.size + image->file.meta.xattrs[i].value.size;
+    return image->removed || fs_has_room(image->handles->fs, buf_bytes(&image->place), needed,
+                                         image->node->pending || extends);
 }
 
 static uint64_t bytes_in_flight(const struct image *image)
@@ -439,7 +489,7 @@ void image_on_staged(struct image *image)
     struct fs *fs = image->handles->fs;
     record_touch(&image->record);
     image->touched = image_now();
-    image->made_here = image->refused = image->conflict_kept = false;
+    image->refused = image->conflict_kept = false;
     image_update_pins(image->node);
     if (image->removed || list_is_empty(&image->shown_by))
         return;
@@ -447,8 +497,10 @@ void image_on_staged(struct image *image)
         image_save(image, NULL, NULL);
     else if (image->appends && list_is_empty(&image->timer.link))
         fs_timer_set(fs, &image->timer, append_delay_ms(image));
-    else if (!image->appends && image->is_new)
+    else if (!image->appends && image_is_new(image))
         fs_timer_set(fs, &image->timer, NEW_PAUSE_MS);
+    else if (!image->is_reported && rewrite_ms_until_long(image) >= 0)
+        fs_timer_set(fs, &image->timer, rewrite_ms_until_long(image));
     else if (!image->appends)
         fs_timer_cancel(&image->timer);
 }
@@ -458,7 +510,7 @@ void image_discard(struct image *image)
     record_touch(&image->record);
     staging_drop(&image->staging);
     inode_on_changed(image, NULL);
-    image->needs_base = image->yields = false;
+    image_on_settled(image);
     fs_timer_cancel(&image->timer);
 }
 
@@ -469,6 +521,10 @@ static void on_timer(struct fs_timer *timer)
         return;
     if (save_is_running(&image->save))
         fs_timer_set(image->handles->fs, timer, APPEND_MS);
-    else if (image->appends || image->is_new)
+    else if (image->appends || image_is_new(image))
         image_save(image, NULL, NULL);
+    else if (!image->is_reported && rewrite_ms_until_long(image) == 0)
+        rewrite_report(image);
+    else if (!image->is_reported && rewrite_ms_until_long(image) > 0)
+        fs_timer_set(image->handles->fs, timer, rewrite_ms_until_long(image));
 }

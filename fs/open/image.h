@@ -6,7 +6,8 @@
  * Handles (handle.h) are open file descriptions; each refers to one image. Handles at the same
  * version share an image, so an in-place update is immediately visible to all programs on this
  * host, as on a local disk. Other hosts see it once it is saved. A rewrite (OPEN with O_TRUNC) has
- * a private image and becomes visible atomically, on this host and on others.
+ * a private image and becomes visible atomically, on this host and on others (rewrite.h).
+ * states.c has the transitions between the states, and checks the invariants.
  *
  * Invariants
  *   G1  An image holds a reference to its node throughout its lifetime.
@@ -14,6 +15,7 @@
  *   G3  node->pinned_revision is the base version of the node's images that are open for reading.
  *       Rewrites, removed files and pending names pin no version. Nor do joined handles between
  *       their locks (coherence.h).
+ *   G4  A rewrite is of a saved file, and is not the shared image.
  *
  * Loop thread only.
  */
@@ -40,6 +42,37 @@ struct content;
  * replaces it: in `cat >file`, the shell truncates and cat writes. */
 enum image_act { IMAGE_ACT_NONE, IMAGE_ACT_PREPARE, IMAGE_ACT_WRITE };
 
+/* Who sees the changes, and when they are saved without a close. */
+enum image_state {
+    IMAGE_SHARED,      /* all programs of this host see each change */
+    IMAGE_PROVISIONAL, /* new, and nobody but its creator has changed it or asked for a save */
+    IMAGE_NEW,         /* not closed since its CREATE: each pause of its writer publishes */
+    IMAGE_REWRITE,     /* private, until it is saved and mapped, or locked */
+};
+
+/* What becomes of a truncation after which nothing was written (order.h). */
+enum image_truncation {
+    TRUNCATION_FIRM,     /* or there is none */
+    TRUNCATION_YIELDS,   /* to any later save: it precedes a lock, or the file was new */
+    TRUNCATION_REPLACED, /* it yields, and another rewrite has been written since */
+    TRUNCATION_TAKEN,    /* another image has carried it out; a write would truncate again */
+};
+
+/* Which newer versions the staged changes in place may be replayed on (save.h). */
+enum image_merge {
+    MERGE_LOCKED, /* any: they were all made under a lock */
+    MERGE_OUTPUT, /* also extensions: they come from the program that made or emptied the file */
+    MERGE_OWN,    /* those of this host */
+    MERGE_NEVER,  /* none, not even for a rewrite: their lock is gone */
+};
+
+/* What is known of a newer version than that of the image (write_check.h). */
+struct successor {
+    enum successor_kind kind;
+    kv_rev base;     /* the version of the image that kind is valid for */
+    kv_rev revision; /* of the store, when it was looked up */
+};
+
 struct image {
     struct handles *handles;
     struct node *node;
@@ -61,30 +94,26 @@ struct image {
     struct content *content;
     bool removed; /* its file is gone: what is written stays here */
 
-    bool is_apart; /* a rewrite: no other handle joins it */
-    /* made by CREATE, and never closed since: there is no saved version to protect, so each pause
-     * of its writer publishes */
-    bool is_new;
-
-    bool is_provisional; /* new, and nobody has asked for a save or changed it but its creator */
+    enum image_state state;
+    int64_t rewrite_ms;  /* when it became a rewrite */
+    bool is_reported;    /* the log has named it as a long rewrite */
+    bool is_interrupted; /* by the death of a user, and not changed since (users.h) */
     struct caller maker; /* of a pending name */
 
     /* what is written over it */
     struct staging staging;
-    bool was_changed;     /* the staging has begun, now or before a save */
-    uint64_t changes;     /* counts the changes of the view */
-    uint64_t changer;     /* number of the handle that made the staged ones, or CHANGER_MANY */
-    bool follows_lock;    /* a rewrite that a holder of a lock has written to (coherence.h) */
-    bool is_unlocked;     /* some of them were made without a lock */
-    bool yields;          /* a bare truncation that a later save replaces (coherence.h) */
-    bool is_replaced;     /* a bare truncation after which another rewrite was written (order.h) */
-    kv_rev changed_after; /* the newest version that was known at the last change */
-    bool owes_truncation; /* another image has taken it over (order.h) */
-    kv_time touched;      /* last write, this host's clock: shown until it is saved */
-    bool appends;         /* the last write was an append */
-    size_t appended;      /* bytes since the last save began */
-    uint64_t unsent;      /* of them, about how many are not on their way to the store */
-    uint64_t saving;      /* what was unsent when the running save began */
+    bool was_changed; /* the staging has begun, now or before a save */
+    uint64_t changes; /* counts the changes of the view */
+    uint64_t changer; /* number of the handle that made the staged ones, or CHANGER_MANY */
+    enum image_truncation truncation;
+    enum image_merge merge;
+    struct successor successor;
+    kv_rev changed_after;        /* the newest version that was known at the last change */
+    kv_time touched;             /* last write, this host's clock: shown until it is saved */
+    bool appends;                /* the last write was an append */
+    size_t appended;             /* bytes since the last save began */
+    uint64_t unsent;             /* of them, about how many are not on their way to the store */
+    uint64_t saving;             /* what was unsent when the running save began */
     uint64_t run_start, run_end; /* what was written last without a seek, and is not on its way */
     int64_t saved_ms;            /* when a save last ended; 0: never */
     struct fs_timer timer;
@@ -95,13 +124,47 @@ struct image {
     struct save save;
     struct moves moves;     /* renames since it was based */
     struct attempt attempt; /* open: what is frozen may have been saved */
-    bool made_here;         /* by CREATE with O_EXCL, not written yet */
     bool refused;           /* a caller was told that it is not saved */
     bool conflict_kept;     /* what is staged is in a conflict (conflict.h) */
     uint64_t conflict;      /* the one that goes when what is staged is saved; 0: none */
-    bool needs_base;        /* written under a lock that is gone: it replaces no other version */
     bool closed;            /* no handle can save it any more */
 };
+
+/* ---- states ---- */
+
+static inline bool image_is_rewrite(const struct image *image)
+{
+    return image->state == IMAGE_REWRITE;
+}
+
+/* Returns true for a rewrite that the holders of a lock do not share. */
+static inline bool image_is_apart(const struct image *image)
+{
+    return image_is_rewrite(image) && image != image->node->open->coherent;
+}
+
+static inline bool image_is_new(const struct image *image)
+{
+    return image->state == IMAGE_PROVISIONAL || image->state == IMAGE_NEW;
+}
+
+/* Returns true if CREATE with O_EXCL has made the file, and nothing was written yet. */
+static inline bool image_is_just_made(const struct image *image)
+{
+    return image->state == IMAGE_PROVISIONAL && !image->was_changed;
+}
+
+static inline bool image_yields(const struct image *image)
+{
+    return image->truncation == TRUNCATION_YIELDS || image->truncation == TRUNCATION_REPLACED;
+}
+
+/* Returns true if a handle that was opened with O_TRUNC is replacing a saved version. */
+bool image_is_unfinished(const struct image *image);
+/* Ends the state IMAGE_PROVISIONAL. */
+void image_confirm(struct image *image);
+/* Notes that the staged changes are saved or discarded. */
+void image_on_settled(struct image *image);
 
 /* ---- life ---- */
 
@@ -112,6 +175,8 @@ struct image *image_new(struct handles *handles, struct node *node, const struct
  * for the caller. */
 struct image *image_share(struct handles *handles, struct node *node, const struct fs_file *file,
                           struct bytes key, kv_rev store_revision);
+/* Makes an image of node on the version of old, without its changes, and with one reference. */
+struct image *image_copy_version(const struct image *old, struct node *node);
 struct image *image_ref(struct image *image);
 void image_unref(struct image *image);
 /* Frees all that are left, with their handles. No save runs. */
@@ -125,6 +190,8 @@ void image_overlay(struct fs *fs, struct node *node, struct fs_file *file);
 /* Makes it stand on file. */
 void image_set_file(struct image *image, const struct fs_file *file);
 void image_attr(const struct image *image, struct stat *ret);
+/* Lays the staged mode, owner and explicit times over attr. */
+void image_lay_attributes_over(const struct image *image, struct stat *attr);
 /* Whether it has something that is not saved. */
 bool image_is_dirty(const struct image *image);
 /* Whether nothing was written to it, and only an emptied or empty file is to be saved. */

@@ -11,6 +11,7 @@
 #include "proto/base/mem.h"
 #include "proto/pieces.h"
 
+#define OPENING_MS 50         /* the SETATTR of an O_TRUNC follows its OPEN within this time */
 #define ACCESS_CHANGE_MS 1000 /* a new mode or owner reaches the kernel within this time */
 
 /* ---- the owner ---- */
@@ -44,42 +45,20 @@ static struct handle *dirtier(const struct node *node)
     return inode_has_pages(node) ? find_handle(node, node->inode.source, true) : NULL;
 }
 
-bool inode_may_append(const struct node *node, pid_t thread)
-{
-    for (struct handle *own = NULL; (own = handle_next_own(node, thread, own)) != NULL;)
-        if (own->flags & O_APPEND && (own->image->is_apart || own->image == node->open->coherent))
-            return !inode_has_pages(node);
-    LIST_FOR_EACH(link, &node->handles) {
-        const struct handle *other = container_of(link, struct handle, of_node);
-        if (other->flags & O_APPEND && other->image == node->open->coherent &&
-            process_may_be_fork_of(thread, other->opener.group))
-            return !inode_has_pages(node);
-    }
-    return false;
-}
-
-/* A rewrite that has only truncated may be waiting for the lock that another program holds. */
+/* The kernel takes the position after an append from the inode's size. A rewrite that has only
+ * truncated may be waiting for the lock that another program holds. */
 static bool is_owning_rewrite(const struct node *node, const struct image *image)
 {
-    const struct handle *handle = image->is_apart ? find_handle(node, image, false) : NULL;
-    if (!handle || !image_is_dirty(image))
+    if (!image_is_apart(image) || !image_is_dirty(image) ||
+        (image_is_bare(image) && inode_shows(node, node->open->coherent)))
         return false;
-    bool may_be_waiting = image_is_bare(image) && inode_shows(node, node->open->coherent);
-    if (handle->flags & O_APPEND)
-        return !image->yields && !coherence_has_overtaken(image) &&
-               (!may_be_waiting || coherence_is_holder(node->open, handle->opener.group));
-    return is_mapper(handle) && !may_be_waiting;
-}
-
-/* Returns true if image is the bare truncation of a holder that may append at node. RELEASE saves
- * it, so that append may come first. */
-static bool precedes_append(const struct node *node, const struct image *image)
-{
-    if (!node->open->coherent || !image->is_apart || !image_is_bare(image) || image->is_replaced ||
-        list_is_empty(&image->shown_by) || coherence_has_overtaken(image))
-        return false;
-    pid_t opener = container_of(image->shown_by.next, struct handle, of_image)->opener.group;
-    return inode_may_append(node, opener) && coherence_is_holder(node->open, opener);
+    bool is_void = image_yields(image) || coherence_has_overtaken(image);
+    LIST_FOR_EACH(link, &image->shown_by) {
+        const struct handle *handle = container_of(link, struct handle, of_image);
+        if (handle->node == node && (handle->flags & O_APPEND ? !is_void : is_mapper(handle)))
+            return true;
+    }
+    return false;
 }
 
 struct image *inode_owner(const struct node *node)
@@ -89,25 +68,53 @@ struct image *inode_owner(const struct node *node)
     const struct list *images = &node->open->images;
     for (struct list *link = images->previous; link != images; link = link->previous) {
         struct image *image = container_of(link, struct image, of_file);
-        if (is_owning_rewrite(node, image) || precedes_append(node, image))
+        if (is_owning_rewrite(node, image))
             return image;
     }
     return inode_shows(node, node->open->coherent) ? node->open->coherent : NULL;
 }
 
-bool inode_is_taken(const struct node *node, pid_t thread)
+/* Returns true if a handle at node is rewriting the file, or may be about to. */
+static bool has_rewriter(const struct node *node)
 {
-    const struct image *owner = inode_owner(node);
-    return owner && owner->is_apart && !handle_next_own(node, thread, NULL);
+    LIST_FOR_EACH(of_file, &node->open->images) {
+        const struct image *image = container_of(of_file, struct image, of_file);
+        if (image_is_apart(image) && inode_shows(node, image))
+            return true;
+    }
+    const struct handle *last = container_of(node->handles.previous, struct handle, of_node);
+    return !list_is_empty(&node->handles) && last->writable && last->state == HANDLE_OPENING &&
+           !(last->flags & O_APPEND) && fs_now_ms() - last->checked_ms <= OPENING_MS;
 }
 
-struct image *inode_mapped_rewrite(const struct node *node, pid_t thread, bool must_have_pages)
+/* Each request of a rewrite makes the kernel discard the size in a concurrent response. */
+bool inode_is_taken(const struct node *node, uint64_t size)
+{
+    const struct image *owner = inode_owner(node);
+    if (owner)
+        return image_is_rewrite(owner);
+    return node->inode.size_floor < size && has_rewriter(node);
+}
+
+uint64_t inode_size_for_readers(const struct node *node, uint64_t size)
+{
+    size = size > node->inode.size ? size : node->inode.size;
+    LIST_FOR_EACH(link, &node->open->images) {
+        const struct image *image = container_of(link, struct image, of_file);
+        if (image->readers && (uint64_t)image->file.attr.st_size > size && inode_shows(node, image))
+            size = (uint64_t)image->file.attr.st_size;
+    }
+    return size;
+}
+
+struct image *inode_mapped_rewrite(const struct node *node, pid_t thread)
 {
     struct image *owner = inode_owner(node);
-    const struct handle *mapper = owner && owner->is_apart ? find_handle(node, owner, true) : NULL;
-    if (!mapper || thread <= 0 || (must_have_pages && !dirtier(node)))
+    const struct handle *mapper =
+        owner && image_is_apart(owner) ? find_handle(node, owner, true) : NULL;
+    if (!mapper || thread <= 0 || !dirtier(node))
         return NULL;
-    return process_has(owner->handles->processes, &mapper->opener, thread) ? owner : NULL;
+    return process_has(owner->handles->processes, mapper->opener, thread) ? owner : NULL;
 }
 
 /* ---- the size ---- */
@@ -126,7 +133,7 @@ static bool needs_own_size(struct fs_op *op, const struct node *node, const stru
     const struct handle *handle = op->node == node ? handle_of(op) : NULL;
     if (op->request.kind == KERNEL_SETATTR && op->request.set & KERNEL_SET_SIZE) {
         if (handle)
-            return !dirtier(node) || !owner->is_apart;
+            return !dirtier(node) || !image_is_apart(owner);
         /* The truncation of an OPEN chooses its size itself. */
         return op->keep.resize.image == owner || !dirtier(node);
     }
@@ -134,13 +141,12 @@ static bool needs_own_size(struct fs_op *op, const struct node *node, const stru
     return handle && !dirtier(node) && (handle->writable || owner != node->open->coherent);
 }
 
-/* Returns true for the fstat of a rewrite, whose size would cut off the maps of earlier readers. */
-static bool threatens_readers(const struct fs_op *op, const struct node *node)
+/* Returns true if the response would shrink an inode whose rewrite may need that size when saved.
+ */
+static bool cuts_rewrite(const struct fs_op *op, const struct node *node, const struct stat *attr)
 {
-    if (op->request.kind != KERNEL_GETATTR || op->request.has_handle || !node->pinned_revision)
-        return false;
-    const struct handle *own = handle_next_own(node, op->request.pid, NULL);
-    return own && own->image->is_apart;
+    return !op->request.has_handle && (uint64_t)attr->st_size < node->inode.size &&
+           has_rewriter(node);
 }
 
 /* Applies N1. The kernel passes a response to stat(2), but does not store it, if the attributes
@@ -152,12 +158,13 @@ static bool protect_size(struct fs_op *op, struct node *node, struct stat *attr)
     if (owner)
         image_attr(owner, &owned);
     if (owned.st_size == attr->st_size ||
-        (owner ? needs_own_size(op, node, owner) : !threatens_readers(op, node)))
+        (owner ? needs_own_size(op, node, owner)
+               : !op->hides_size && !cuts_rewrite(op, node, attr)))
         return false;
     bool can_discard = op->request.kind == KERNEL_GETATTR || op->request.kind == KERNEL_LOOKUP;
     int64_t changed_ms = node->told.changed_ms;
     if (!can_discard || (changed_ms && fs_now_ms() - changed_ms < ACCESS_CHANGE_MS)) {
-        attr->st_size = owned.st_size;
+        attr->st_size = owner ? owned.st_size : attr->st_size;
         return false;
     }
     cache_forget_attr(op->task.fs, node);
@@ -224,7 +231,7 @@ void inode_on_closed(const struct handle *handle)
 void inode_on_moved(const struct handle *handle, const struct image *old)
 {
     struct node *node = handle->node;
-    if (handle->image->is_apart)
+    if (image_is_apart(handle->image) && !handle->is_joined)
         return;
     outdate(node);
     /* Pages that were changed under a lock follow that lock, whoever else can map them. */
@@ -254,10 +261,11 @@ void inode_on_image_freed(const struct image *image)
     }
 }
 
-void inode_on_extended(struct node *node, uint64_t end)
+void inode_on_extended(const struct fs_op *op, uint64_t end)
 {
-    if (end > node->inode.size)
-        node->inode.size = end;
+    if (end > op->node->inode.size)
+        op->node->inode.size = end;
+    cache_raise_floor(op->node, op->request.pid, end);
 }
 
 /* ---- twins ---- */
@@ -321,9 +329,9 @@ struct image *inode_page_source(const struct handle *handle)
     const struct image *dirty = dirtier(node) ? node->inode.source : NULL;
     if (node->kind != NODE_LIVE)
         return image;
-    if (!image->is_apart && inode_shows(node, coherent)) {
+    if (!image_is_apart(image) && inode_shows(node, coherent)) {
         bool is_bystander = image != coherent && !handle->writable && !handle->is_joined;
-        return is_bystander || (dirty && dirty->is_apart) ? NULL : coherent;
+        return is_bystander || (dirty && image_is_apart(dirty)) ? NULL : coherent;
     }
     if (dirty && dirty != image)
         return NULL;
@@ -345,6 +353,8 @@ void inode_on_page_read(struct fs_op *op, struct image *image, const struct rope
     inode->fills++;
     if (offset + op->request.size > content->size && inode->size > content->size)
         inode->is_size_certain = false; /* a short read may shrink the inode */
+    if (offset + op->request.size > content->size)
+        cache_lower_floor(node, content->size);
     if (inode->mappers)
         twin_set(node, content, offset, op->request.size);
 }
@@ -365,7 +375,7 @@ struct handle *inode_page_writer(struct handle *handle)
             writer = other;
     }
     bool is_foreign = inode->is_mixed || (inode->source && inode->source != writer->image);
-    return writer->image->is_apart && is_foreign ? NULL : writer;
+    return image_is_apart(writer->image) && is_foreign ? NULL : writer;
 }
 
 struct page_write {

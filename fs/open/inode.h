@@ -4,10 +4,11 @@
  * The owner of an inode is, in this order:
  *
  *   1. the writable image that its pages were read from, because they may be dirty;
- *   2. an unsaved rewrite that can be mapped, or whose process appends (inode_may_append);
+ *   2. an unsaved rewrite that can be mapped or appended to;
  *   3. the coherent image of a locked file (coherence.h).
  *
- * Without an owner, the inode has the size that was last reported to anyone.
+ * Without an owner, the inode has the size that was last reported to anyone, unless that report was
+ * of another version than its readers have (op->hides_size): their maps would be cut off.
  *
  * Invariants
  *   N1  A response with another size than the owner's does not change the inode: a smaller size
@@ -52,14 +53,14 @@ static inline bool inode_is_page_read(const struct fs_op *op)
 struct image *inode_owner(const struct node *node);
 /* Returns true if a handle at node shows image. */
 bool inode_shows(const struct node *node, const struct image *image);
-/* Returns true if thread's process may append to a rewrite or under a lock, and no page is at
- * stake. The kernel takes the position after an append from the inode's size. */
-bool inode_may_append(const struct node *node, pid_t thread);
-/* Returns true if the inode belongs to a rewrite by another process than thread's. */
-bool inode_is_taken(const struct node *node, pid_t thread);
-/* Returns the rewrite that owns the inode, if thread's process can map it, or has mapped it. The
+/* Returns true if a rewrite keeps the inode from having size, so that a reader needs another node.
+ */
+bool inode_is_taken(const struct node *node, uint64_t size);
+/* Returns size, or a larger one if that would cut off a reader or another rewrite at node. */
+uint64_t inode_size_for_readers(const struct node *node, uint64_t size);
+/* Returns the rewrite that owns the inode, if thread's process has mapped it. The
  * descriptors that this process opens meanwhile share its pages, and so must show that image. */
-struct image *inode_mapped_rewrite(const struct node *node, pid_t thread, bool must_have_pages);
+struct image *inode_mapped_rewrite(const struct node *node, pid_t thread);
 
 /* ---- events ---- */
 
@@ -77,8 +78,8 @@ void inode_on_changed(struct image *image, const struct node *except);
 void inode_on_image_freed(const struct image *image);
 /* The kernel drops all pages of node by itself. */
 void inode_on_emptied(struct node *node);
-/* The kernel extends the inode to end after the current request. */
-void inode_on_extended(struct node *node, uint64_t end);
+/* The kernel extends the inode to end after op. */
+void inode_on_extended(const struct fs_op *op, uint64_t end);
 
 /* ---- pages ---- */
 

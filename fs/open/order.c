@@ -2,8 +2,12 @@
 
 #include <fcntl.h>
 
+#include "fs/open/catch_up.h"
 #include "fs/open/inode.h"
+#include "fs/open/states.h"
 #include "proto/base/check.h"
+
+#define READ_SAVES_MAX 2 /* one that was running, and one of what was staged meanwhile */
 
 struct order {
     uint64_t after;       /* the images up to this number have been saved */
@@ -20,9 +24,9 @@ static bool is_earlier(const struct image *other)
 {
     if (other->removed || other->refused || !staging_has_content(&other->staging))
         return false;
-    if (other->is_apart)
-        return other->closed && save_is_running(&other->save);
-    return !(other->yields && is_idle_truncation(other));
+    if (image_is_rewrite(other))
+        return save_is_closing(other);
+    return !(image_yields(other) && is_idle_truncation(other));
 }
 
 /* A change that cannot be saved does not stop the later one. A truncation removes it anyway. */
@@ -38,7 +42,8 @@ static void on_saved(struct fs_op *op, enum err_code code)
 
 bool order_await_earlier(struct fs_op *op, const struct image *image, op_step step)
 {
-    if (op->request.is_page || (image->is_apart && !image_is_bare(image) && image->was_changed))
+    if (op->request.is_page ||
+        (image_is_rewrite(image) && !image_is_bare(image) && image->was_changed))
         return false;
     LIST_FOR_EACH(link, &image->node->open->images) {
         struct image *other = container_of(link, struct image, of_file);
@@ -61,8 +66,47 @@ void order_join_appender(struct handle *handle)
     if (handle->readable || !(handle->flags & O_APPEND) || handle->is_joined || !shared ||
         shared->removed || shared->file.mod_revision <= image->file.mod_revision)
         return;
-    if (!image->is_apart && !image->removed && !image_is_dirty(image))
+    if (!image_is_rewrite(image) && !image->removed && !image_is_dirty(image))
         handle_show(handle, shared);
+}
+
+static bool only_appends(const struct staging_list *list)
+{
+    return list->kind == STAGING_NONE || list->kind == STAGING_APPEND;
+}
+
+static bool has_floating_appends(const struct image *image)
+{
+    const struct open_file *file = image->node->open;
+    const struct staging *staging = &image->staging;
+    if (!staging_has_content(staging) || !only_appends(&staging->live) ||
+        !only_appends(&staging->frozen) || image_is_rewrite(image) || image->removed ||
+        image == file->coherent)
+        return false;
+    return !fs_status(image->handles->fs)->alone || file->own_last > image->file.mod_revision;
+}
+
+/* What is appended during the wait is later than the READ. If nothing can be saved, the READ gets
+ * the unsaved bytes, so that a program still reads what it has written. */
+bool order_await_position(struct fs_op *op, struct image *image, op_step step, uint64_t *ret_end)
+{
+    uint64_t saved = (uint64_t)image->file.attr.st_size, offset = (uint64_t)op->request.offset;
+    *ret_end = UINT64_MAX;
+    if (inode_is_page_read(op) || offset + op->request.size <= saved ||
+        !has_floating_appends(image) || !fs_status(op->task.fs)->has_quorum ||
+        (op->keep.file.saves && op->keep.file.revision == image->file.mod_revision))
+        return false;
+    if (op->keep.file.saves >= READ_SAVES_MAX) {
+        *ret_end = saved;
+        return false;
+    }
+    op->keep.file.saves += save_is_running(&image->save) ? 1 : READ_SAVES_MAX;
+    op->keep.file.revision = image->file.mod_revision;
+    image_save(image, NULL, NULL);
+    if (!save_is_running(&image->save))
+        return false;
+    image_await_or_fail(image, op, step);
+    return true;
 }
 
 /* Leaves the rewrite with nothing to save, unless it writes. */
@@ -70,9 +114,7 @@ static void take_truncation(struct image *rewrite)
 {
     staging_drop(&rewrite->staging);
     image_begin_empty(rewrite);
-    record_touch(&rewrite->record);
-    rewrite->owes_truncation = true;
-    rewrite->yields = false;
+    image_enter_truncation(rewrite, TRUNCATION_TAKEN);
 }
 
 static kv_rev newest_known(const struct image *image)
@@ -85,14 +127,16 @@ static kv_rev newest_known(const struct image *image)
  * saved, because it may never be. */
 static bool follow_truncations(const struct image *image)
 {
-    bool was_saved = image->changer && !image_is_dirty(image) && !image->owes_truncation;
-    bool is_rewriting = image->is_apart && !was_saved, has_taken = false;
+    bool was_saved =
+        image->changer && !image_is_dirty(image) && image->truncation != TRUNCATION_TAKEN;
+    bool is_rewriting = image_is_rewrite(image) && !was_saved, has_taken = false;
     LIST_FOR_EACH(link, &image->node->open->images) {
         struct image *other = container_of(link, struct image, of_file);
-        if (other == image || !other->is_apart || other->removed || !is_idle_truncation(other))
+        if (other == image || !image_is_apart(other) || other->removed ||
+            !is_idle_truncation(other))
             continue;
         kv_rev known = newest_known(image);
-        other->yields = other->is_replaced = true;
+        image_enter_truncation(other, TRUNCATION_REPLACED);
         if (!is_rewriting) {
             has_taken |= known <= other->changed_after; /* else a later save has replaced it */
             take_truncation(other);
@@ -101,25 +145,35 @@ static bool follow_truncations(const struct image *image)
     return has_taken;
 }
 
-void order_on_change(struct image *image, const struct handle *handle)
+static enum image_merge merge_of(const struct image *image, const struct handle *handle)
 {
-    const struct open_file *file = image->node->open;
+    if (image == image->node->open->coherent)
+        return MERGE_LOCKED;
+    return handle && handle_is_output(handle) ? MERGE_OUTPUT : MERGE_OWN;
+}
+
+void order_on_change(struct image *image, const struct handle *handle, bool appends)
+{
     uint64_t changer = handle ? handle->number : CHANGER_MANY;
     bool was_clean = !staging_has_content(&image->staging);
+    enum image_merge merge = merge_of(image, handle);
     record_touch(&image->record);
-    bool truncates = follow_truncations(image) || image->owes_truncation;
-    if (truncates) {
+    bool only_extends = appends && !image_is_rewrite(image) && merge != MERGE_LOCKED;
+    if ((!only_extends && follow_truncations(image)) || image->truncation == TRUNCATION_TAKEN) {
+        catch_up_leave_readers(image);
         CHECK(staging_truncate(&image->staging, 0) == ERR_OK);
         inode_on_changed(image, NULL);
     }
-    image->is_provisional &= !image->changer || image->changer == changer;
+    if (image->changer && image->changer != changer)
+        image_confirm(image);
     image->changer = was_clean || image->changer == changer ? changer : CHANGER_MANY;
-    image->is_unlocked = (!was_clean && image->is_unlocked) || image != file->coherent;
-    image->follows_lock |= image->is_apart && file->coherent && handle && handle->is_lockers;
-    image->staging.copies_max = image->is_unlocked ? STAGING_COPIES_MAX : image->staging.size_max;
+    if (image->merge != MERGE_NEVER)
+        image->merge = was_clean || image->merge == merge ? merge : MERGE_OWN;
+    image->staging.copies_max =
+        image->merge == MERGE_LOCKED ? image->staging.size_max : STAGING_COPIES_MAX;
     if (image->changed_after < newest_known(image))
         image->changed_after = newest_known(image);
-    image->owes_truncation = image->yields = image->is_replaced = false;
+    image_enter_truncation(image, TRUNCATION_FIRM);
 }
 
 /* Otherwise the next change in place would take them over, and remove what the rewrite wrote. */
@@ -127,19 +181,18 @@ static void end_replaced_truncations(const struct image *rewrite)
 {
     LIST_FOR_EACH(link, &rewrite->node->open->images) {
         struct image *other = container_of(link, struct image, of_file);
-        if (other->is_apart && other->is_replaced && !other->removed && is_idle_truncation(other))
+        if (other->truncation == TRUNCATION_REPLACED && !other->removed &&
+            is_idle_truncation(other))
             take_truncation(other);
     }
 }
 
 void order_end_rewrite(struct image *image)
 {
-    record_touch(&image->record);
     if (image_is_dirty(image) && !image_is_bare(image))
         end_replaced_truncations(image);
-    image->is_apart = image->follows_lock = false;
-    image->yields |= is_idle_truncation(image);
-    if (image->owes_truncation)
+    if (image->truncation == TRUNCATION_TAKEN)
         image_discard(image);
-    image->owes_truncation = false;
+    image_enter_truncation(image, is_idle_truncation(image) ? TRUNCATION_YIELDS : TRUNCATION_FIRM);
+    image_enter(image, IMAGE_SHARED);
 }

@@ -3,10 +3,13 @@
  *
  *   - Before an image changes, earlier in-place changes and appends in other images are saved. So
  *     a truncation also removes what was appended before it.
- *   - A bare truncation is not saved until its descriptor is closed. A later change in place takes
- *     it over, and a later rewrite replaces it, so that it removes neither.
+ *   - A bare truncation is not saved until its descriptor is closed, and removes nothing that came
+ *     after it. Its save keeps what was appended since (save.h), and a later rewrite replaces it.
+ *     A change in place, and any change under a lock, depends on it, and so takes it over.
  *
  * A rewrite that has written something is the exception: it takes effect when it is saved.
+ *
+ * Appends of several hosts are ordered by their saves, so an unsaved one has no final position.
  * Loop thread only.
  */
 #ifndef FS_OPEN_ORDER_H
@@ -20,7 +23,10 @@ bool order_await_earlier(struct fs_op *op, const struct image *image, op_step st
 /* Lets a handle that only appends join the newest image, so that it has nothing to wait for. */
 void order_join_appender(struct handle *handle);
 /* Notes that handle, which may be NULL, is about to change the begun staging of image. */
-void order_on_change(struct image *image, const struct handle *handle);
+void order_on_change(struct image *image, const struct handle *handle, bool appends);
+/* Saves the appends that the READ op reaches, unless their position is final. Returns true if step
+ * follows, which must then call this again. Otherwise *ret_end is where the READ must stop. */
+bool order_await_position(struct fs_op *op, struct image *image, op_step step, uint64_t *ret_end);
 /* Turns the rewrite image into an update in place. */
 void order_end_rewrite(struct image *image);
 

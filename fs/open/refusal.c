@@ -36,31 +36,53 @@ static void remove_file(struct fs_op *op, const struct image *image)
     op_submit_tree(op, &tree, on_removed);
 }
 
+static void refuse(struct handle *handle, int error)
+{
+    handle->refused = error;
+    users_clear(&handle->users);
+    record_touch(&handle->record);
+}
+
+/* Otherwise their later writes would land in the old version. */
+static void refuse_rewriters(const struct image *image, int error)
+{
+    LIST_FOR_EACH(link, &image->shown_by) {
+        struct handle *handle = container_of(link, struct handle, of_image);
+        bool takes_part = handle->state == HANDLE_REWRITER || handle->users.count ||
+                          (handle->state != HANDLE_OPENING && !handle->is_joined);
+        if (handle->writable && !handle->refused && takes_part)
+            refuse(handle, error);
+    }
+}
+
 static void discard(struct fs_op *op, enum err_code code)
 {
     const struct handle *handle = op->keep.file.handle;
     struct image *image = handle->image;
     int error = op->keep.file.error;
+    if (image_is_rewrite(image))
+        refuse_rewriters(image, error);
     if (code == ERR_OK && save_is_running(&image->save)) {
         image_await(image, op, discard);
         return;
     }
     bool is_alone = image->changer == handle->number || !staging_has_content(&image->staging);
     bool is_shared = image->writers > 1;
-    bool is_whole = !is_shared && (image->is_apart || image->node->pending);
+    bool is_whole = image_is_rewrite(image) || (!is_shared && image->node->pending);
     if (save_is_running(&image->save) || image->removed || !(is_whole || is_alone)) {
         image->refused |= is_whole;
         op_answer_errno(op, error);
         return;
     }
-    if (error == EROFS)
-        conflict_keep_refused(image, ERR_NO_LEADER);
+    if (error == EROFS || error == ESTALE)
+        conflict_keep_refused(image, error == EROFS ? ERR_NO_LEADER : ERR_CONFLICT);
     if (is_shared && image->node->pending) /* the other writer needs the name */
         image_discard(image);
     else
         image_abandon(image);
     image->refused = !is_shared;
-    bool is_creator = !is_shared && image->is_provisional && handle->is_creator &&
+    bool is_creator = !is_shared && image->state == IMAGE_PROVISIONAL &&
+                      handle->state == HANDLE_CREATOR &&
                       (!image->changer || image->changer == handle->number);
     if (is_creator && !image->removed && error != EROFS && !node_has_links(op->node))
         remove_file(op, image);
@@ -68,20 +90,74 @@ static void discard(struct fs_op *op, enum err_code code)
         op_answer_errno(op, error);
 }
 
+static void refuse_and_discard(struct fs_op *op, struct handle *handle, int error)
+{
+    op->keep.file.handle = handle;
+    op->keep.file.error = error;
+    refuse(handle, error);
+    if (error == ESTALE)
+        handle->unreported = error;
+    discard(op, ERR_OK);
+}
+
 void refusal_answer(struct fs_op *op, int error)
 {
-    if (handle_saves_appends(op->keep.file.handle, op->request.flags)) {
+    if (handle_saves_appends(op->keep.file.handle, op->request.flags))
         op_answer_errno(op, error);
+    else
+        refuse_and_discard(op, op->keep.file.handle, error);
+}
+
+void refusal_answer_resize(struct fs_op *op, struct handle *handle, int error)
+{
+    bool is_too_large = error == EFBIG || error == ENOSPC || error == EDQUOT;
+    if (is_too_large && handle && !handle_saves_appends(handle, handle->flags) &&
+        (image_is_unfinished(handle->image) ||
+         (handle->state == HANDLE_CREATOR && handle->image->state == IMAGE_PROVISIONAL)))
+        refuse_and_discard(op, handle, error);
+    else
+        op_answer_errno(op, error);
+}
+
+static void on_killed_kept(struct image *image, enum err_code code)
+{
+    (void)code;
+    image_wake(image);
+    image_unref(image);
+}
+
+static void discard_killed(struct fs_op *op, enum err_code code)
+{
+    struct image *image = handle_of(op)->image;
+    if (code != ERR_OK || !image_is_unfinished(image)) {
+        op->keep.file.next(op, ERR_OK);
         return;
     }
-    op->keep.file.handle->refused = op->keep.file.error = error;
-    discard(op, ERR_OK);
+    refuse_rewriters(image, EIO);
+    if (save_is_running(&image->save)) {
+        image_await(image, op, discard_killed);
+        return;
+    }
+    bool is_keeping = conflict_keep(image, ERR_CANCELED, on_killed_kept);
+    image_abandon(image);
+    if (is_keeping)
+        image_await(image_ref(image), op, op->keep.file.next);
+    else
+        op->keep.file.next(op, ERR_OK);
+}
+
+void refusal_on_killed(struct fs_op *op, op_step step)
+{
+    op->keep.file.next = step;
+    op->ignores_signals = true;
+    op->task.interrupted = false;
+    discard_killed(op, ERR_OK);
 }
 
 bool refusal_on_stop(struct image *image)
 {
-    bool replaces = !image->is_new && image->staging.live.kind == STAGING_REPLACE;
-    if (!image->writers || !(image->is_apart || replaces))
+    bool replaces = !image_is_new(image) && image->staging.live.kind == STAGING_REPLACE;
+    if (!image->writers || !(image_is_rewrite(image) || replaces))
         return false;
     image->refused = true;
     if (staging_is_live(&image->staging))

@@ -1,5 +1,5 @@
-/* What remains of a file after a write was refused, or the mount stopped while it was written:
- * never a part of a rewrite or of a new file. Loop thread only. */
+/* What remains of a file after a write was refused, its writer was killed, or the mount
+ * stopped while it was written: never a part of a rewrite or of a new file. Loop thread only. */
 #ifndef FS_OPEN_REFUSAL_H
 #define FS_OPEN_REFUSAL_H
 
@@ -10,6 +10,13 @@
  * has created is removed, unless another handle has it open for writing. An appender loses only the
  * refused write. Changes that are staged together with those of another handle are kept. */
 void refusal_answer(struct fs_op *op, int error);
+
+/* Responds to a change of size through handle, which may be NULL, with error. If the size was the
+ * reason, a rewrite or a new file is refused as for a WRITE. */
+void refusal_answer_resize(struct fs_op *op, struct handle *handle, int error);
+/* Discards the interrupted rewrite (users.h) that the FLUSH or RELEASE op closes. step runs with OK
+ * once its content is a conflict. */
+void refusal_on_killed(struct fs_op *op, op_step step);
 
 /* Keeps image as a conflict, and returns true, if it is an unfinished rewrite. */
 bool refusal_on_stop(struct image *image);

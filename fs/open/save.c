@@ -2,9 +2,11 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "fs/open/catch_up.h"
 #include "fs/open/handles.h"
 #include "fs/open/inode.h"
 #include "fs/open/permits.h"
+#include "fs/open/states.h"
 #include "fs/open/turns.h"
 #include "fs/tree/cache.h"
 #include "proto/base/check.h"
@@ -142,7 +144,7 @@ static void save_start(struct image *image, enum save_scope scope)
     save->scope = scope;
     image->handles->saves++;
     image_ref(image);
-    if (image->readers > 0 && !image->is_apart)
+    if (image->readers > 0 && !image_is_apart(image))
         save_announce(image);           /* a LOOKUP may find the new version before its readers are on it */
     fs_timer_cancel(&image->timer);
     turns_take(image);
@@ -184,7 +186,7 @@ void save_submit(struct image *image)
     save_enter(save, SAVE_COMMITTING);
     tree_init(&tree, task);
     if (!task->fs->fence(task->fs, &tree, node, node->parent, node_name(node))) {
-        image->needs_base = true;
+        image->merge = MERGE_NEVER;
         save_end(image, ERR_CONFLICT);
         return;
     }
@@ -241,6 +243,18 @@ static void save_update_file(struct image *image, const struct kv_item *item)
         attr->st_atim = layout_timespec(save->meta.atime);
 }
 
+/* The output that was saved lies behind what other hosts have appended. So will the rest of it. */
+static void save_displace_output(struct image *image)
+{
+    struct staging *staging = &image->staging;
+    if (image->merge != MERGE_OUTPUT || staging->frozen.kind != STAGING_APPEND ||
+        image->save.content.size <= staging->frozen_view.size)
+        return;
+    (void)staging_turn_into_append(&staging->live, staging->frozen_view.size);
+    LIST_FOR_EACH(link, &image->shown_by)
+        handle_displace(container_of(link, struct handle, of_image));
+}
+
 /* The frozen list is saved, as save->content. What was kept apart from it, because that was not known, is
  * to be saved now. */
 static void save_on_saved(struct image *image)
@@ -249,7 +263,8 @@ static void save_on_saved(struct image *image)
     bool was_open = image->attempt.is_open;
     attempt_close(&image->attempt);
     conflict_on_saved(image);
-    image->needs_base = image->yields = false;
+    save_displace_output(image);
+    image_on_settled(image);
     staging_saved(&image->staging, &save->content);
     if (!was_open || !staging_is_live(&image->staging)) {
         save_end(image, ERR_OK);
@@ -267,13 +282,16 @@ static void save_succeed(struct image *image)
     struct fs *fs = image->handles->fs;
     const struct kv_item *item = tree_item(&save->task, save->read_index);
     CHECK(item);
+    if (save->puts_content && image->staging.frozen.kind == STAGING_APPEND && !layout_extends(&save->newest, &image->file) &&
+        fs_has_level(fs, LEVEL_GENERATIONS))
+        catch_up_leave_readers(image);
     if (save->puts_content)
         note_own(node, save->basis == SAVE_ON_VERSION ? save->newest.mod_revision : 0,
                  item->mod_revision);
     if (save->puts_content && image->staging.frozen.kind != STAGING_REPLACE &&
         (save->newest.mod_revision != image->file.mod_revision || image->staging.is_adrift)) {
         inode_on_changed(image, NULL);  /* merged */
-        image->is_provisional = false;
+        image_confirm(image);
     } else if (save->edit.encoded.size) {
         inode_on_saved(image, &save->content);
     }
@@ -287,12 +305,20 @@ static void save_succeed(struct image *image)
         handle_on_attr(node, &save->newest);
     }
     node->pending = false;
-    if (image->is_apart && node->inode.source == image && inode_has_pages(node))
-        image->is_apart = false;        /* it is visible now, and all maps of it share their pages */
+    bool is_mapped = node->inode.source == image && inode_has_pages(node);
+    if (image_is_rewrite(image) && (is_mapped || image == node->open->coherent)) {
+        image_on_settled(image);
+        image_enter(image, IMAGE_SHARED);       /* it is visible now, and its pages or its holders share it */
+    }
     const struct image *shared = node->open->shared;
-    if (!image->is_apart && (!shared || shared->file.mod_revision < image->file.mod_revision))
+    if (!image_is_rewrite(image) && (!shared || shared->file.mod_revision < image->file.mod_revision))
         node->open->shared = image;
     cache_own_change(fs, node, &save->newest);
+    LIST_FOR_EACH(link, &node->open->nodes) {           /* the kernel has seen the change at one node only */
+        const struct node *other = container_of(link, struct node, of_open);
+        if (other != node && other->current && list_is_empty(&other->handles))
+            cache_forget_attr(fs, other);
+    }
     if (save->scope == SAVE_ALL)
         save_on_saved(image);
     else
@@ -324,12 +350,13 @@ static void save_on_committed(struct fs_task *task, enum err_code code)
 /* Returns the result of a save that has nothing to publish. */
 static enum err_code idle_outcome(const struct image *image)
 {
-    return image->removed && image->needs_base ? ERR_CONFLICT : ERR_OK;
+    return image->removed && image->merge == MERGE_NEVER ? ERR_CONFLICT : ERR_OK;
 }
 
 static void save_end_removed(struct image *image, bool is_lock_lost)
 {
-    image->needs_base |= is_lock_lost;
+    if (is_lock_lost)
+        image->merge = MERGE_NEVER;
     handle_on_removed(image->node, save_key(image));
     attempt_close(&image->attempt);
     staging_thaw(&image->staging);
@@ -359,11 +386,13 @@ static void save_on_removed(struct image *image)
         save_end_removed(image, !is_held);
 }
 
-static bool is_own_history(const struct image *image)
+enum successor_kind save_successor(const struct image *image, const struct fs_file *newest)
 {
-    const struct node *node = image->node;
-    return node->open->own_last && node->open->own_last == image->save.newest.mod_revision &&
-           image->file.mod_revision >= node->open->own_first;
+    const struct open_file *file = image->node->open;
+    if (newest->mod_revision <= image->file.mod_revision || newest->origin <= image->file.origin ||
+        (file->own_last >= newest->origin && image->file.mod_revision >= file->own_first))
+        return SUCCESSOR_OWN;
+    return newest->generation <= image->file.origin ? SUCCESSOR_EXTENDS : SUCCESSOR_DIFFERS;
 }
 
 static void save_on_moved(struct fs_task *task, enum err_code code)
@@ -378,11 +407,14 @@ static void save_on_moved(struct fs_task *task, enum err_code code)
     save_rebase(image);
 }
 
-/* Whether in-place changes may be replayed on a newer version. */
-static bool may_merge(const struct image *image)
+/* Whether in-place changes may be replayed on a newer version. Output becomes an append for that. */
+static bool prepare_merge(struct image *image)
 {
-    bool is_locked = image == image->node->open->coherent && !image->is_unlocked && !image->needs_base;
-    return is_locked || is_own_history(image);
+    enum successor_kind successor = save_successor(image, &image->save.newest);
+    if (successor == SUCCESSOR_OWN || (image->merge == MERGE_LOCKED && image == image->node->open->coherent))
+        return true;
+    return successor == SUCCESSOR_EXTENDS && image->merge == MERGE_OUTPUT &&
+           staging_turn_into_append(&image->staging.frozen, (uint64_t)image->file.attr.st_size);
 }
 
 /* The file was saved after a bare truncation, which therefore has no effect any more. */
@@ -411,19 +443,20 @@ static void save_rebase(struct image *image)
     }
     bool is_overtaken = kind == STAGING_REPLACE && image->staging.frozen_view.size == 0 && !is_base &&
                         save->newest.origin > image->changed_after && !staging_is_live(&image->staging);
-    if (is_overtaken && image->yields) {
+    bool needs_base = image->merge == MERGE_NEVER;
+    if (is_overtaken && image_yields(image)) {
         save_yield(image);
-    } else if (is_overtaken && image->is_apart && !image->needs_base && !image->attempt.is_open &&
+    } else if (is_overtaken && image_is_rewrite(image) && !needs_base && !image->attempt.is_open &&
                staged_attributes_are_empty(&image->staging.frozen.attributes)) {
         save_build_truncation(image);
-    } else if (kind == STAGING_NONE || (kind == STAGING_REPLACE && !image->needs_base) || is_base) {
+    } else if (kind == STAGING_NONE || (kind == STAGING_REPLACE && !needs_base) || is_base) {
         /* A version's one successor is found again when the answer is lost: who loses no more than a
          * few races is to be that. */
         bool last_wins = !is_base && save->tries > EAGER_TRIES && !image->attempt.is_open;
         save->basis = last_wins ? SAVE_ON_LIFE : SAVE_ON_VERSION;
         save_build(image);
     } else if (kind == STAGING_APPEND ||
-               (kind == STAGING_IN_PLACE && may_merge(image))) {
+               (kind == STAGING_IN_PLACE && prepare_merge(image))) {
         save_build(image);
     } else {
         save_end(image, ERR_CONFLICT);
@@ -581,12 +614,13 @@ static void save_adopt(struct image *image)
         save_on_never(image);
     told->st_ino = save->newest.attr.st_ino;
     node_share(&image->handles->fs->nodes, node, told->st_ino, true);
-    image->is_provisional &= is_ours;
-    if (!is_ours)
+    if (!is_ours) {
+        image_confirm(image);
         inode_on_changed(image, NULL);
-    if (!is_ours && image->yields && save->scope == SAVE_NAME)
+    }
+    if (!is_ours && image_yields(image) && save->scope == SAVE_NAME)
         image_discard(image);
-    if (!is_ours && image->yields)
+    if (!is_ours && image_yields(image))
         save_yield(image);
     else if (save->scope == SAVE_NAME)
         save_end(image, ERR_OK);
@@ -711,7 +745,8 @@ static void run_steps(struct list *ops, enum err_code code)
 /* What was written or asked for while the save ran. False: nothing, it is over. */
 static bool save_goes_on(struct image *image, enum err_code code)
 {
-    bool wanted = !list_is_empty(&image->save.queued) || (image->closed && code == ERR_OK);
+    bool wanted = !list_is_empty(&image->save.queued) ||
+                  ((image->closed || (image_is_apart(image) && !users_of_image(image))) && code == ERR_OK);
     if (!wanted || image->removed || !image_is_dirty(image))
         return false;
     list_splice_back(&image->save.waiting, &image->save.queued);
@@ -815,7 +850,7 @@ void image_save(struct image *image, struct fs_op *op, op_step step)
     struct save *save = &image->save;
     if (op) {
         op->step = step;
-        image->is_provisional = false;
+        image_confirm(image);
     }
     if (save_is_running(save)) {
         bool started = save->state != SAVE_QUEUED;
@@ -839,18 +874,37 @@ void image_save_name(struct image *image, struct fs_op *op, op_step step)
         save_start(image, SAVE_NAME);
 }
 
-void image_close(struct image *image)
+void image_save_released(struct image *image)
 {
-    image->closed = true;
-    image->is_provisional = false;
-    fs_timer_cancel(&image->timer);
     bool wanted = !image->removed && image_is_dirty(image) && !image->refused;
     if (wanted || save_is_running(&image->save))
         save_announce(image);
     if (wanted && !save_is_running(&image->save))
         save_start(image, SAVE_ALL);
-    else if (!save_is_running(&image->save) && (image->node->pending || image_is_dirty(image)))
+}
+
+void image_close(struct image *image)
+{
+    bool is_lost = !save_is_running(&image->save) && image_is_dirty(image) && (image->removed || image->refused);
+    image->closed = true;
+    if (image_is_new(image))
+        image_enter(image, IMAGE_SHARED);
+    fs_timer_cancel(&image->timer);
+    if (is_lost)
         image_abandon(image);
+    else
+        image_save_released(image);
+}
+
+bool save_is_closing(const struct image *image)
+{
+    return save_is_running(&image->save) && (image->closed || (image_is_rewrite(image) && !users_of_image(image)));
+}
+
+void image_wake(struct image *image)
+{
+    if (!save_is_running(&image->save))
+        run_steps(&image->save.awaiting, ERR_OK);
 }
 
 static void await(struct image *image, struct fs_op *op, op_step step, void (*cancel)(struct fs_op *op))

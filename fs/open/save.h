@@ -25,8 +25,9 @@
  *   bare O_TRUNC            never removes what was saved after it
  *   appends                 are replayed on the latest version, so no line is lost
  *   in-place writes         are replayed if they were made under a lock, or if this mount created
- *                           all intervening versions; otherwise the save fails with ESTALE and the
- *                           content is kept in .fs/conflicts/
+ *                           all intervening versions. The output of the program that made or
+ *                           emptied the file continues after what others have appended. Otherwise
+ *                           the save fails with ESTALE and the content is kept in .fs/conflicts/
  *
  * A save follows renames of the file by this mount (moves.h). If the name comes from CREATE and is
  * not yet committed (node->pending), the same transaction creates it, under the rules in tree.h. If
@@ -65,6 +66,13 @@ enum save_basis {
     SAVE_ON_NOTHING, /* the name is absent: it is made */
     SAVE_ON_VERSION,
     SAVE_ON_LIFE, /* the file is the same one, in whatever version */
+};
+
+/* How the newest version is related to that of an image. */
+enum successor_kind {
+    SUCCESSOR_OWN,     /* it is the same, or this mount has made all versions since */
+    SUCCESSOR_EXTENDS, /* bytes were only added */
+    SUCCESSOR_DIFFERS,
 };
 
 struct save {
@@ -109,19 +117,26 @@ static inline bool save_is_running(const struct save *save)
     return save->state != SAVE_IDLE;
 }
 
+/* Returns true while the save runs that the last close of image has begun. */
+bool save_is_closing(const struct image *image);
+enum successor_kind save_successor(const struct image *image, const struct fs_file *newest);
+
 /* Publishes what is staged, including what is being saved. op (may be NULL) is parked; step runs
  * with the outcome, later, or at once when nothing is to be saved. */
 void image_save(struct image *image, struct fs_op *op, op_step step);
 /* Makes a pending name, empty, for everyone. */
 void image_save_name(struct image *image, struct fs_op *op, op_step step);
-/* The last handle that could write was closed: publishes what is left. Later LOOKUPs wait for
- * it. */
+/* Publishes what is left after a RELEASE. Later LOOKUPs wait for it. */
+void image_save_released(struct image *image);
+/* The same after the last handle that could write was closed. */
 void image_close(struct image *image);
 /* Gives up what is staged; a failed save has kept it as a conflict. No save runs. */
 void image_abandon(struct image *image);
 /* Parks op until the running saves have ended. step gets OK, or CANCELED after an interrupt. */
 void image_await(struct image *image, struct fs_op *op, op_step step);
-/* The same, but an interrupt ends op with EINTR. */
+/* Runs the steps of these ops, unless a save is running. */
+void image_wake(struct image *image);
+/* Like image_await, but an interrupt ends op with EINTR. */
 void image_await_or_fail(struct image *image, struct fs_op *op, op_step step);
 
 /* ---- for turns.c, save_content.c and save_txn.c ---- */

@@ -203,6 +203,9 @@ static void on_truncated_read(struct fs_task *task, enum err_code code)
         save_end(image_of(save), code);
     else if (truncated.size == 0 || save->content.size <= truncated.size) /* no append */
         save_yield(image_of(save));
+    else if (fs_has_level(task->fs, LEVEL_GENERATIONS))
+        on_compared(task, save->newest.generation <= image_of(save)->changed_after ? ERR_OK
+                                                                                   : ERR_CONFLICT);
     else
         prefix_check(task, &save->content, &truncated, on_compared);
     rope_release(&truncated);

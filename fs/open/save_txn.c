@@ -6,8 +6,10 @@ static kv_rev inherited_generation(struct image *image)
 {
     const struct save *save = &image->save;
     uint64_t size = (uint64_t)save->newest.attr.st_size;
-    bool extends = save->puts_content && save->basis == SAVE_ON_VERSION && size > 0 &&
-                   staging_only_extends(&image->staging.frozen, size);
+    const struct staging_list *list = &image->staging.frozen;
+    /* Whoever fills an empty file without appending has not built on it. */
+    bool extends = save->puts_content && save->basis == SAVE_ON_VERSION &&
+                   (size > 0 || list->kind == STAGING_APPEND) && staging_only_extends(list, size);
     return extends && fs_has_level(image->handles->fs, LEVEL_GENERATIONS) ? save->newest.generation
                                                                           : 0;
 }

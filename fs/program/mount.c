@@ -102,9 +102,9 @@ static void write_status(struct fs_loop *loop, struct buf *ret)
     mount_of(loop)->owner->status(mount_of(loop), ret);
 }
 
-static void write_more_status(struct fs_loop *loop, struct buf *ret)
+static void write_more_status(struct fs_loop *loop, uid_t uid, struct buf *ret)
 {
-    mount_write_status(mount_of(loop), &(struct status_writer){.text = ret});
+    mount_write_status_for(mount_of(loop), uid, &(struct status_writer){.text = ret});
 }
 
 /* ---- waiting for the notifier ---- */
@@ -493,6 +493,7 @@ enum err_code mount_open(struct mount *mount, struct kv *kv, struct err *err)
                                    .more_status = write_more_status};
     options->mountpoint = mount->mountpoint;
     options->data_path = mount->daemon->data->route;
+    options->validates = getenv("CONCORDFS_TEST_VALIDATE") != NULL;
     enum err_code code = fs_open(&mount->fs, options, kv, &mount->loop, NULL, err);
     if (code != ERR_OK)
         return code;

@@ -121,6 +121,8 @@ enum err_code mount_act(void *context, const struct socket_mount *request, struc
                         struct err *err) MUST_USE;
 /* Writes the lines about restarts. */
 void mount_write_status(void *context, const struct status_writer *to);
+/* The same, as far as that user may know it. */
+void mount_write_status_for(const struct mount *mount, uid_t uid, const struct status_writer *to);
 /* Notes that a successor has come nearer to serving. */
 void mount_progress(void *context);
 

@@ -11,6 +11,7 @@
 
 #include "cluster/platform/datadir.h"
 #include "fs/kernel/invisible.h"
+#include "fs/open/rewrite.h"
 #include "fs/program/mount_note.h"
 #include "fs/restart/restart.h"
 #include "proto/base/mem.h"
@@ -201,9 +202,8 @@ static void write_mask(const struct status_writer *to, const char *name, mode_t 
         status_write_text(to, name, text);
 }
 
-void mount_write_status(void *context, const struct status_writer *to)
+void mount_write_status_for(const struct mount *mount, uid_t uid, const struct status_writer *to)
 {
-    const struct mount *mount = context;
     if (!mount->kernel)
         return;
     const char *why = why_no_restart(mount);
@@ -217,4 +217,11 @@ void mount_write_status(void *context, const struct status_writer *to)
     const char *warning = invisible_warning(mount->fs);
     if (warning)
         status_write_text(to, "callers", warning);
+    rewrites_write_status(mount->fs, uid, to);
+}
+
+/* Only root and the daemon's user can use the socket. */
+void mount_write_status(void *context, const struct status_writer *to)
+{
+    mount_write_status_for(context, 0, to);
 }

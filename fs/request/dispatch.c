@@ -5,6 +5,7 @@
 #include "fs/kernel/pager.h"
 #include "fs/lock/op_lock.h"
 #include "fs/open/coherence.h"
+#include "fs/open/states.h"
 #include "fs/request/requests.h"
 #include "fs/special/control.h"
 #include "fs/special/past_access.h"
@@ -110,7 +111,7 @@ static bool only_reads(const struct kernel_request *request)
     }
 }
 
-void op_dispatch(struct fs_op *op)
+static void dispatch(struct fs_op *op)
 {
     if (pager_take(op) || notify_take(op))
         return;
@@ -123,4 +124,18 @@ void op_dispatch(struct fs_op *op)
         past_access(op, op_table[op->request.kind]);
     else if (!coherence_prepare(op, on_prepared))
         on_prepared(op, ERR_OK);
+}
+
+void op_dispatch(struct fs_op *op)
+{
+    struct fs *fs = op->task.fs;
+    if (!fs->options.validates) {
+        dispatch(op);
+        return;
+    }
+    struct node *node = node_ref(op->node);
+    open_file_validate(node->open); /* after the requests that had to wait */
+    dispatch(op);
+    open_file_validate(node->open);
+    node_unref(&fs->nodes, node);
 }

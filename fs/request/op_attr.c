@@ -12,6 +12,7 @@
 
 #include "fs/open/handles.h"
 #include "fs/open/permits.h"
+#include "fs/open/shown.h"
 #include "fs/special/control.h"
 #include "fs/special/past_access.h"
 #include "fs/special/snapshot.h"
@@ -43,7 +44,7 @@ static void answer_virtual(struct fs_op *op)
 
 static void getattr_live(struct fs_op *op)
 {
-    if (!handle_attr_catch_up(op, getattr_start))
+    if (!shown_prepare(op, getattr_start))
         getattr_start(op, ERR_OK);
 }
 
@@ -63,7 +64,6 @@ void op_getattr(struct fs_op *op)
     case NODE_SNAPSHOTS: op_look(op, op->node->parent, false, getattr_on_parent); break;
     case NODE_VERSIONS: op_answer_attr(op, op->node, &op->node->told.attr); break;
     case NODE_LIVE:
-        handle_on_getattr(op);
         if (node_has_links(op->node) && node_is_open(op->node))
             handle_look(op, op->node, false, getattr_on_links);
         else
@@ -101,7 +101,7 @@ static void getattr_start(struct fs_op *op, enum err_code code)
 {
     (void)code;
     struct stat attr;
-    if (op->node->kind == NODE_LIVE && handle_attr_for(op, &attr))
+    if (op->node->kind == NODE_LIVE && shown_attr(op, &attr))
         op_answer_attr(op, op->node, &attr);
     else if (handle_await_commits(op, op->node, getattr_start))
         return;
@@ -156,6 +156,8 @@ static void getattr_on_stat(struct fs_op *op, enum err_code code)
             (void)handle_on_found(node, task_looked_key(&op->task), &op->task.file, op->task.kv.revision);
         image_overlay(op->task.fs, node, &op->task.file);
         cache_told(node, &op->task.file);
+        shown_overlay(op, &op->task.file.attr);
+        op->hides_size = node->pinned_revision && node->pinned_revision != op->task.file.mod_revision;
         op_answer_attr(op, node, &op->task.file.attr);
     }
 }

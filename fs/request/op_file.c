@@ -1,8 +1,9 @@
-/* Requests on open files: READ, WRITE, FLUSH, RELEASE, FSYNC, FALLOCATE, LSEEK. flush.h says when a FLUSH
+/* Requests on open files: READ, WRITE, FLUSH, RELEASE, FSYNC, FALLOCATE, LSEEK. users.h says when a FLUSH
  * publishes. */
 #include <errno.h>
 #include <unistd.h>
 
+#include "fs/open/catch_up.h"
 #include "fs/open/coherence.h"
 #include "fs/open/handles.h"
 #include "fs/lock/op_lock.h"
@@ -10,6 +11,9 @@
 #include "fs/open/order.h"
 #include "fs/open/permits.h"
 #include "fs/open/refusal.h"
+#include "fs/open/rewrite.h"
+#include "fs/open/shown.h"
+#include "fs/open/write_check.h"
 #include "fs/request/requests.h"
 #include "fs/staging/fetch.h"
 #include "fs/tree/cache.h"
@@ -29,19 +33,22 @@ static void read_on_fetched(struct fs_task *task, enum err_code code, struct byt
         op_answer_errno(op, op_errno(op, code, false, false));
 }
 
-static void read_answer(struct fs_op *op, const struct rope *whole)
+/* Responds with bytes of whole that lie before end. */
+static void read_answer(struct fs_op *op, const struct rope *whole, uint64_t end)
 {
     if (inode_is_page_read(op) && op->node->kind == NODE_LIVE)
         inode_on_page_read(op, op->keep.file.image, whole);
     struct handle *handle = handle_of(op);
-    uint64_t offset = (uint64_t)op->request.offset;
+    uint64_t offset = (uint64_t)op->request.offset, size = op->request.size;
+    if (offset + size > end)
+        size = offset < end ? end - offset : 0;
     if (handle && image_is_dirty(handle->image))
         handle->saw_unsaved = handle->image->clean_saves + 1;
     if (handle) {
-        handle_note_read(handle, offset + op->request.size >= whole->size, offset < whole->size);
+        catch_up_note_read(handle, offset, size, end < whole->size ? end : whole->size);
         ahead_on_read(&handle->ahead, op->task.fs, whole, offset, op->request.size);
     }
-    fetch_range(&op->task, whole, offset, op->request.size, read_on_fetched);
+    fetch_range(&op->task, whole, offset, size, read_on_fetched);
 }
 
 static void read_start(struct fs_op *op, enum err_code code);
@@ -60,37 +67,36 @@ static void read_start(struct fs_op *op, enum err_code code)
     const struct handle *handle = handle_of(op);
     (void)code;
     struct image *image = op->keep.file.image = inode_is_page_read(op) ? inode_page_source(handle) : handle->image;
+    uint64_t end;
     if (!image)
         op_answer_errno(op, EIO);
+    else if (order_await_position(op, image, read_start, &end))
+        return;
     else if (image->staging.begun)
-        read_answer(op, staging_view(&image->staging));
+        read_answer(op, staging_view(&image->staging), end);
     else if (!content_load(op, image, read_on_loaded))
-        read_answer(op, &image->content->rope);
+        read_answer(op, &image->content->rope, end);
+}
+
+static void read_choose_version(struct fs_op *op, enum err_code code)
+{
+    struct handle *handle = handle_of(op);
+    if (inode_is_page_read(op))
+        rewrite_on_page_read(handle);
+    if (!shown_note_reader(op, handle, read_choose_version) && !catch_up_for_read(op, handle, read_start))
+        read_start(op, code);
 }
 
 void op_read(struct fs_op *op)
 {
-    struct handle *handle = handle_of(op);
-    struct stat attr;
-    if (!handle) {
+    if (handle_of(op))
+        read_choose_version(op, ERR_OK);
+    else
         op_answer_errno(op, EBADF);
-        return;
-    }
-    struct image *rewrite = inode_is_page_read(op) && handle->writable && !image_is_dirty(handle->image)
-                                ? inode_mapped_rewrite(op->node, handle->opener.group, false) : NULL;
-    if (rewrite && rewrite->number < handle->number && !handle->is_joined && !handle->is_rewriter)
-        handle_show(handle, rewrite);
-    image_attr(handle->image, &attr);
-    if (op->request.offset < attr.st_size || !handle_catch_up(op, handle, read_start))
-        read_start(op, ERR_OK);
 }
 
 /* ---- WRITE ---- */
 
-#define CHECK_AGAIN_MS 1000     /* a handle that was open for longer asks again whether it can be saved */
-
-static void write_check(struct fs_op *op);
-static void write_on_checked(struct fs_op *op, enum err_code code);
 static void write_start(struct fs_op *op, enum err_code code);
 static void write_on_saved(struct fs_op *op, enum err_code code);
 
@@ -111,50 +117,10 @@ void op_write(struct fs_op *op)
         refusal_answer(op, EIO);
         return;
     }
-    if (fs_now_ms() - handle->checked_ms > CHECK_AGAIN_MS && !handle->image->removed) {
-        op_keep_data(op);
-        write_check(op);
+    if (write_check(op, write_start))
         return;
-    }
     if (!handle->image->staging.begun)
         op_keep_data(op);                       /* the content may have to be read first */
-    write_start(op, ERR_OK);
-}
-
-static struct bytes key_to_check(const struct image *image)
-{
-    struct bytes place = buf_bytes(&image->place);
-    return image->node->pending ? task_folder_of(place) : place;
-}
-
-/* Whether a save is possible still: looks behind a read barrier for the file, or for the folder of a name that is not
- * committed yet. A file that is gone lives on for its handles. */
-static void write_check(struct fs_op *op)
-{
-    struct bytes key = arena_copy(&op->task.arena, key_to_check(op->keep.file.handle->image));
-    if (key.size + 1 > op->task.fs->layout.prefix.size) {
-        op_look_key(op, key, write_on_checked);
-    } else {                                    /* the mount's root always exists */
-        task_prepare(&op->task, KV_CURRENT);
-        op_submit(op, write_on_checked);
-    }
-}
-
-static void write_on_checked(struct fs_op *op, enum err_code code)
-{
-    struct handle *handle = op->keep.file.handle;
-    if (code != ERR_OK && code != ERR_NOT_FOUND) {
-        refusal_answer(op, code == ERR_CANCELED ? EINTR : EROFS);
-        return;
-    }
-    if (code == ERR_NOT_FOUND && handle->image->node->pending) {
-        if (bytes_equal(task_looked_key(&op->task), key_to_check(handle->image)))
-            refusal_answer(op, ENOENT);
-        else                                    /* the folder was renamed while it was looked for */
-            write_check(op);
-        return;
-    }
-    handle->checked_ms = fs_now_ms();
     write_start(op, ERR_OK);
 }
 
@@ -181,9 +147,9 @@ static void drop_capabilities(struct fs_op *op, struct image *image)
         staged_attributes_xattr(&image->staging.live.attributes, XATTR_CAPABILITY, BYTES_EMPTY, true);
 }
 
-static uint64_t write_offset(const struct kernel_request *request, const struct image *image)
+static uint64_t write_offset(const struct kernel_request *request, const struct handle *handle)
 {
-    return request->flags & O_APPEND ? staging_view(&image->staging)->size : (uint64_t)request->offset;
+    return handle_write_offset(handle, request, staging_view(&handle->image->staging)->size);
 }
 
 /* The kernel writes mapped pages in its own name, so their author is the process that opened the file. */
@@ -191,7 +157,7 @@ static void note_writer(const struct fs_op *op, const struct handle *handle)
 {
     struct caller writer = op->request.is_page ? handle->caller : caller_of(op);
     if (op->request.is_page)
-        writer.thread = handle->opener.group;
+        writer.thread = handle->opener;
     image_note_author(handle->image, writer, IMAGE_ACT_WRITE);
 }
 
@@ -203,13 +169,14 @@ static enum err_code write_stage(struct fs_op *op, struct handle *handle)
     bool appends = request->flags & O_APPEND;
     if (request->offset < 0)
         return ERR_INVALID;
-    uint64_t offset = write_offset(request, image);
+    uint64_t offset = write_offset(request, handle);
     if (offset + request->data.size > staging->size_max && !request->is_page)
         return ERR_TOO_BIG;
     if (!image_has_room(image, offset + request->data.size, request->data.size))
         return ERR_NO_SPACE;                    /* few programs look at what close says */
     note_writer(op, handle);
-    order_on_change(image, handle);
+    coherence_on_change(op, image);
+    order_on_change(image, handle, appends);
     enum err_code code = request->is_page ? inode_stage_pages(op, image)
                          : appends        ? staging_append(staging, request->data)
                                           : staging_write(staging, offset, request->data);
@@ -217,8 +184,9 @@ static enum err_code write_stage(struct fs_op *op, struct handle *handle)
         return code;
     drop_set_ids(image, request->uid);
     drop_capabilities(op, image);
-    handle->wrote = handle->changed = true;
-    handle->writer = request->pid;
+    users_on_change(handle, op);
+    handle->is_displaced &= (uint64_t)request->offset == handle->write_end;
+    handle->write_end = (uint64_t)request->offset + request->data.size;
     image->appends = handle_saves_appends(handle, request->flags);
     inode_on_changed(image, op->node);
     image_on_written(image, offset, request->data.size);
@@ -228,11 +196,15 @@ static enum err_code write_stage(struct fs_op *op, struct handle *handle)
 static void write_start(struct fs_op *op, enum err_code code)
 {
     struct handle *handle = op->keep.file.handle;
+    if (handle->refused) {                      /* while it waited */
+        op_answer_errno(op, handle->refused);
+        return;
+    }
     order_join_appender(handle);
     struct image *image = handle->image;
     if (code == ERR_OK && (order_await_earlier(op, image, write_start) || image_begin(op, image, false, write_start, &code)))
         return;
-    uint64_t offset = code == ERR_OK ? write_offset(&op->request, image) : 0, size = op->request.data.size;
+    uint64_t offset = code == ERR_OK ? write_offset(&op->request, handle) : 0, size = op->request.data.size;
     if (code == ERR_OK && (image_await_room(op, image, offset + size, size, write_start) ||
                            image_prepare(op, image, offset, write_start)))
         return;
@@ -247,7 +219,7 @@ static void write_start(struct fs_op *op, enum err_code code)
     op->keep.file.size = op->request.data.size;
     if (IS_SYNC(op->request.flags | handle->flags)) {
         image->touched = image_now();
-        image->refused = image->made_here = false;
+        image->refused = false;
         image_save(image, op, write_on_saved);
     } else {
         image_on_staged(image);
@@ -262,7 +234,7 @@ static void write_answer(struct fs_op *op, enum err_code code)
         return;
     }
     if (!op->request.is_page)
-        inode_on_extended(op->node, (uint64_t)op->request.offset + op->keep.file.size);
+        inode_on_extended(op, (uint64_t)op->request.offset + op->keep.file.size);
     op_answer_count(op, op->keep.file.size);
 }
 
@@ -279,53 +251,9 @@ static int save_error(struct fs_op *op, enum err_code code)
 {
     struct handle *handle = handle_of(op);
     int error = code == ERR_OK ? handle->unreported : op_errno(op, code, true, false);
-    if (error && process_has(op->task.fs->handles->processes, &handle->opener, op->request.pid))
+    if (error && process_has(op->task.fs->handles->processes, handle->opener, op->request.pid))
         handle->unreported = 0;
     return error;
-}
-
-/* Whether the save of a bare truncation, or of an empty new file, may wait for a WRITE. It may not if the close ends a
- * lock. A new file has no content to protect, so it waits only while the process has another descriptor of this handle. */
-static bool expects_write(const struct fs_op *op, const struct image *image)
-{
-    struct process_door *processes = image->handles->processes;
-    pid_t pid = op->request.pid;
-    if (!image_is_bare(image) || locks_end_with(op))
-        return false;
-    if (!op->node->pending)
-        return true;
-    unsigned count = 0;
-    for (const struct handle *own = NULL; (own = handle_next_own(op->node, pid, own)) != NULL;)
-        count++;
-    return processes->has_descriptors(processes, pid, image->file.attr.st_ino, count);
-}
-
-/* Returns true if the opener has left the file to the process of op, which has written it and is done. */
-static bool is_last_user(const struct fs_op *op, const struct handle *handle)
-{
-    struct process_door *processes = handle->image->handles->processes;
-    pid_t group = processes->group_of(processes, op->request.pid);
-    if (!group || !handle->writer || !processes->is_member(processes, group, handle->writer))
-        return false;
-    return process_is_left_alone(processes, group, &handle->opener, handle->image->file.attr.st_ino);
-}
-
-/* A close publishes changes of its own handle, not those that other programs are making in the same file. */
-static bool publishes(const struct fs_op *op, struct handle *handle)
-{
-    pid_t pid = op->request.pid;
-    const struct image *image = handle->image;
-    struct process_door *processes = image->handles->processes;
-    bool by_opener = process_has(processes, &handle->opener, pid);
-    bool is_only_created = handle->is_creator && op->node->pending && image_is_bare(image);
-    return flush_publishes(&handle->flush, &(struct flush_facts){
-        .by_opener = by_opener,
-        .opener_is_gone = !by_opener && process_is_gone(processes, &handle->opener),
-        .is_last_user = !by_opener && image_is_dirty(image) && is_last_user(op, handle),
-        .wrote = handle->wrote,
-        .is_dirty = image_is_dirty(image) && (handle->changed || is_only_created || handle_is_alone(handle)),
-        .is_bare = by_opener && expects_write(op, image),
-        .is_saving = save_is_running(&image->save)});
 }
 
 static void flush_answer(struct fs_op *op)
@@ -354,22 +282,57 @@ static enum err_code foreseen_failure(struct fs_op *op, const struct handle *han
 {
     struct fs *fs = op->task.fs;
     if (!handle->changed || handle->refused || !image_empties_file(handle->image) ||
-        !process_has(fs->handles->processes, &handle->opener, op->request.pid))
+        !process_has(fs->handles->processes, handle->opener, op->request.pid))
         return ERR_OK;
     return fs_quorum_is_lost(fs) ? ERR_NO_LEADER : fs_status(fs)->refuses_space ? ERR_NO_SPACE : ERR_OK;
+}
+
+/* A user that has stayed by mistake has another descriptor of the file (users.h, U3). Its close waits for the save that
+ * RELEASE has begun, so that other hosts have the file when the command has ended. */
+static void flush_without_saving(struct fs_op *op, enum err_code code)
+{
+    const struct handle *handle = handle_of(op);
+    LIST_FOR_EACH(link, &op->node->open->images) {
+        struct image *image = container_of(link, struct image, of_file);
+        if (code == ERR_OK && handle->writable && image->save.awaited && save_is_closing(image)) {
+            image_await(image, op, flush_without_saving);
+            return;
+        }
+    }
+    if (handle->state == HANDLE_REWRITER)       /* a link or a rename may have saved it */
+        flush_on_saved(op, foreseen_failure(op, handle));
+    else
+        flush_on_published(op, foreseen_failure(op, handle));
+}
+
+static void flush_on_discarded(struct fs_op *op, enum err_code code)
+{
+    (void)code;
+    flush_on_saved(op, ERR_OK);
 }
 
 void op_flush(struct fs_op *op)
 {
     struct handle *handle = handle_of(op);
+    enum users_verdict verdict = handle ? users_on_flush(handle, op, locks_end_with(op)) : USERS_WAIT;
+    cache_raise_floor(op->node, op->request.pid, 0);
     if (!handle)
         op_answer_errno(op, EBADF);
-    else if ((handle->writable || (handle->is_creator && op->node->pending)) && !handle->refused && publishes(op, handle))
+    else if (verdict == USERS_SAVE)
         image_save(handle->image, op, flush_on_saved);
-    else if (handle->is_rewriter)               /* a link or a rename may have saved it */
-        flush_on_saved(op, foreseen_failure(op, handle));
+    else if (verdict == USERS_DISCARD)
+        refusal_on_killed(op, flush_on_discarded);
     else
-        flush_on_published(op, foreseen_failure(op, handle));
+        flush_without_saving(op, ERR_OK);
+}
+
+static void fsync_on_saved(struct fs_op *op, enum err_code code)
+{
+    struct image *rewrite = code == ERR_OK ? rewrite_to_sync(op) : NULL;
+    if (rewrite && rewrite != handle_of(op)->image)
+        image_save(rewrite, op, flush_on_saved);
+    else
+        flush_on_saved(op, code);
 }
 
 void op_fsync(struct fs_op *op)
@@ -380,7 +343,7 @@ void op_fsync(struct fs_op *op)
     else if (handle->refused)
         op_answer_errno(op, handle->refused);
     else
-        image_save(handle->image, op, flush_on_saved);
+        image_save(handle->image, op, fsync_on_saved);
 }
 
 /* A page WRITE may use another handle than the one that the kernel keeps open for it. */
@@ -401,12 +364,27 @@ static void release_on_unlocked(struct fs_op *op)
     op_answer_errno(op, 0);
 }
 
+static void release_start(struct fs_op *op, enum err_code code)
+{
+    (void)code;
+    locks_on_close(op, release_on_unlocked);
+}
+
 void op_release(struct fs_op *op)
 {
-    if (handle_of(op))
-        locks_on_close(op, release_on_unlocked);
-    else
+    struct handle *handle = handle_of(op);
+    if (!handle) {
         op_answer_errno(op, EBADF);
+        return;
+    }
+    enum users_verdict verdict = users_on_release(handle);
+    if (verdict == USERS_DISCARD) {
+        refusal_on_killed(op, release_start);
+        return;
+    }
+    if (verdict == USERS_SAVE && handle->image->writers > 1)    /* else handle_close saves */
+        image_save_released(handle->image);
+    release_start(op, ERR_OK);
 }
 
 /* ---- FALLOCATE ---- */
@@ -423,6 +401,8 @@ void op_fallocate(struct fs_op *op)
         op_answer_errno(op, EINVAL);
     else if (mode & ~(FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE))
         op_answer_errno(op, EOPNOTSUPP);
+    else if (handle->refused && handle_is_output(handle))
+        op_answer_errno(op, handle->refused);
     else if (mode == FALLOC_FL_KEEP_SIZE)
         op_answer_errno(op, 0);                 /* room is not kept ahead here */
     else {
@@ -443,7 +423,8 @@ static enum err_code fallocate_stage(struct fs_op *op, struct image *image)
     if (!(mode & FALLOC_FL_KEEP_SIZE) && !image_has_room(image, end, length))
         return ERR_NO_SPACE;
     note_writer(op, op->keep.file.handle);
-    order_on_change(image, op->keep.file.handle);
+    coherence_on_change(op, image);
+    order_on_change(image, op->keep.file.handle, false);
     if (mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE))
         staging_zero(staging, offset, length);
     if (!(mode & FALLOC_FL_KEEP_SIZE) && end > staging_view(staging)->size)
@@ -454,8 +435,8 @@ static enum err_code fallocate_stage(struct fs_op *op, struct image *image)
 static void fallocate_answer(struct fs_op *op, enum err_code code)
 {
     if (code == ERR_OK && !(op->request.flags & FALLOC_FL_KEEP_SIZE))
-        inode_on_extended(op->node, (uint64_t)op->request.offset + (uint64_t)op->request.length);
-    op_answer_errno(op, op_errno(op, code, true, false));
+        inode_on_extended(op, (uint64_t)op->request.offset + (uint64_t)op->request.length);
+    refusal_answer_resize(op, op->keep.file.handle, op_errno(op, code, true, false));
 }
 
 static void fallocate_start(struct fs_op *op, enum err_code code)
@@ -472,7 +453,7 @@ static void fallocate_start(struct fs_op *op, enum err_code code)
     if (code == ERR_OK)
         code = fallocate_stage(op, image);
     if (code == ERR_OK) {
-        handle->wrote = handle->changed = true;
+        users_on_change(handle, op);
         image->appends = false;
         inode_on_changed(image, op->node);
         image_on_staged(image);

@@ -79,12 +79,14 @@ static void lookup_absent(struct fs_op *op)
 
 /* rename(2) looks up both names, and does nothing, successfully, if they lead to one node. When another host has just
  * renamed the file from the first name to the second one, they would: so the second one gets a node of its own.
- * So does an OPEN that was sent back from a node whose size and pages belong to a rewrite. */
+ * So does an OPEN that was sent back from a node whose size and pages belong to a rewrite, and an invisible caller,
+ * which cannot be sent back. */
 static struct node *keep_apart(struct fs_op *op, struct node *node)
 {
     struct fs *fs = op->task.fs;
     bool is_recent = node->moved_ms && fs_now_ms() - node->moved_ms < RENAME_MAX_MS;
-    bool is_taken = estale_is_walking(fs->handles, op->request.pid) && inode_is_taken(node, op->request.pid);
+    bool is_taken = (op->request.pid == 0 || estale_is_walking(fs->handles, op->request.pid)) &&
+                    inode_is_taken(node, (uint64_t)op->task.file.attr.st_size);
     if (!is_taken && (!is_recent || node_has_links(node) || !handle_is_renaming(fs, op->request.pid)))
         return node;
     struct node *twin = node_twin(&fs->nodes, node);

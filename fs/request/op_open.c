@@ -6,6 +6,8 @@
 #include "fs/open/handles.h"
 #include "fs/open/inode.h"
 #include "fs/open/permits.h"
+#include "fs/open/rewrite.h"
+#include "fs/open/states.h"
 #include "fs/request/make.h"
 #include "fs/request/requests.h"
 #include "fs/tree/cache.h"
@@ -90,7 +92,8 @@ static void open_on_told(struct fs_op *op, enum err_code code)
         return;
     }
     estale_forget(op->task.fs->handles, op->request.pid);
-    if (handle->writable) /* see find_fresh in handle_attr.c */
+    /* For writers, see find_fresh in handle_attr.c. */
+    if (handle->writable || cache_may_lag(op->node, op->request.pid))
         cache_forget_attr(op->task.fs, op->node);
     struct kernel_open open = open_of(handle);
     if (!op_answer_open(op, &open))
@@ -101,8 +104,10 @@ static void open_on_told(struct fs_op *op, enum err_code code)
 static void open_answer(struct fs_op *op, struct handle *handle)
 {
     op->keep.file.handle = handle;
-    if (handle)
+    if (handle) {
+        rewrite_on_opened(op, handle);
         record_touch(&handle->record);
+    }
     if (!handle)
         op_answer_errno(op, ENFILE);
     else if (!notify_await(op, open_on_told))
@@ -168,10 +173,11 @@ static void open_start(struct fs_op *op, enum err_code code)
         open_fail(op, code);
     else if (node_is_nameless(op->node))
         open_removed(op);
+    else if ((wants_writing(op) && rewrite_of_relative(op) && callers_await_call(op, open_start)) ||
+             (!op->node->pending && handle_await_commits(op, op->node, open_start)))
+        return;
     else if (op->node->pending)
         open_pending(op);
-    else if (handle_await_commits(op, op->node, open_start))
-        return;
     else if (wants_writing(op) && !fs_status(op->task.fs)->has_quorum) {
         task_prepare(&op->task, KV_CURRENT); /* waits for it, whatever reads= says */
         op_submit(op, open_on_current);
@@ -188,6 +194,15 @@ static void open_on_current(struct fs_op *op, enum err_code code)
         op_look(op, op->node, true, open_on_stat);
 }
 
+/* Returns the image that the OPEN op shares with other handles of its caller, or NULL. */
+static struct image *image_to_join(const struct fs_op *op)
+{
+    struct image *image = inode_mapped_rewrite(op->node, op->request.pid);
+    if (!image && wants_writing(op) && op->call.kind != CALL_OPEN_TRUNCATING)
+        image = rewrite_of_relative(op);
+    return image ? image : coherence_image_for(op);
+}
+
 /* What the kernel was told is no longer so: it is to walk again, once. */
 static bool open_sends_back(struct fs_op *op, enum err_code code)
 {
@@ -201,7 +216,10 @@ static bool open_sends_back(struct fs_op *op, enum err_code code)
     if (code == ERR_OK)
         differs = cache_differs(node, &op->task.file) ||
                   (node->pinned_revision && node->pinned_revision != op->task.file.mod_revision);
-    differs = differs || (!op->task.is_replay && inode_is_taken(node, op->request.pid));
+    differs = differs ||
+              (!op->task.is_replay && op->call.kind != CALL_OPEN_TRUNCATING && code == ERR_OK &&
+               inode_is_taken(node, wants_writing(op) ? 0 : (uint64_t)op->task.file.attr.st_size) &&
+               !image_to_join(op));
     /* After coherence_before_open: the kernel has kept the size of the pages that it had. */
     differs =
         differs || (op->coherence && node->inode.size != (uint64_t)op->task.file.attr.st_size);
@@ -222,19 +240,31 @@ static void open_on_updated(struct fs_op *op, enum err_code code)
     open_fail(op, code);
 }
 
-/* A program that has the file locked, or is rewriting it through a map, gets what its other
- * descriptors show. */
+/* A reader that was sent back, and finds the file rewritten again, opens what stood there during
+ * its second walk, if others have that open at the node. Two versions could not share its pages. */
+static struct image *image_walked_to(const struct fs_op *op)
+{
+    const struct node *node = op->node;
+    if (wants_writing(op) || node->pinned_revision == op->task.file.mod_revision ||
+        !estale_walked_since(op->task.fs->handles, op->request.pid, node))
+        return NULL;
+    LIST_FOR_EACH(link, &node->handles) {
+        struct image *image = container_of(link, struct handle, of_node)->image;
+        if (image->state == IMAGE_SHARED && image->file.mod_revision == node->pinned_revision)
+            return image;
+    }
+    return NULL;
+}
+
 static void open_permitted(struct fs_op *op)
 {
-    struct image *coherent = coherence_image_for(op);
-    struct image *mapped = inode_mapped_rewrite(op->node, op->request.pid, true);
-    struct image *own = mapped ? mapped : coherent;
+    struct image *own = image_to_join(op);
+    own = own ? own : image_walked_to(op);
     struct handle *handle = own ? open_image(op, op->node, image_ref(own))
                                 : open_found(op, op->node, task_key(&op->task, op->node));
     op->keep.file.handle = handle;
     if (handle) {
-        handle->is_joined = own && own == coherent;
-        handle->is_lockers = coherent && coherence_has_locked(op->node->open, handle->opener.group);
+        handle->is_joined = own && own == op->node->open->coherent;
         handle->found_revision = op->task.file.mod_revision;
     }
     bool is_coherent = handle && handle->image == op->node->open->coherent && !op->task.is_replay;
@@ -301,7 +331,7 @@ static void create_answer(struct fs_op *op, struct handle *handle)
         return;
     }
     handle->request = op->request.number;
-    handle->saw_getattr = true; /* truncate(2) may send none; see find_fresh in handle_attr.c */
+    handle_note_use(handle); /* no SETATTR follows a CREATE */
     struct node *node = handle->node;
     struct kernel_open open = open_of(handle);
     struct fs_file file = op->task.file;
@@ -312,9 +342,11 @@ static void create_answer(struct fs_op *op, struct handle *handle)
 void op_created(struct fs_op *op, struct node *node, struct bytes key)
 {
     struct handle *handle = open_found(op, node, key);
-    if (handle)
-        handle->is_creator = handle->image->made_here = handle->image->is_new =
-            handle->image->is_provisional = true;
+    if (handle) {
+        image_enter(handle->image, IMAGE_PROVISIONAL);
+        handle_enter(handle, HANDLE_CREATOR);
+        users_begin(handle);
+    }
     create_answer(op, handle);
 }
 
@@ -367,14 +399,16 @@ static void create_pending(struct fs_op *op)
     struct node *node = node_new(&fs->nodes, op->node, NODE_LIVE, op->how, op->raw, 0);
     node->pending = true;
     struct image *image = image_share(fs->handles, node, &op->task.file, key, 0);
-    image->is_new = image->is_provisional = true;
+    image_enter(image, IMAGE_PROVISIONAL);
     op->node->name_made = image_now();
     image->maker = caller_of(op);
     struct handle *handle = handle_new(node, image, op->request.flags, &image->maker);
     if (handle) {
-        handle->is_creator = true;
+        handle_enter(handle, HANDLE_CREATOR);
+        users_begin(handle);
         create_empty(op, image, op->request.flags & O_TRUNC);
-        image->yields = op->request.flags & O_TRUNC; /* there was nothing to truncate */
+        if (op->request.flags & O_TRUNC) /* there was nothing to truncate */
+            image_enter_truncation(image, TRUNCATION_YIELDS);
     } else {
         node->pending = false;
         node_remove(&fs->nodes, node);
@@ -445,8 +479,9 @@ static void create_found(struct fs_op *op, struct bytes key)
     struct node *node = op_entry_node(op, op->node, op->how, op->raw, &op->task.file);
     struct handle *handle = open_found(op, node, key);
     node_unref(&fs->nodes, node);
-    if (handle && op->request.flags & O_TRUNC) {
-        handle_rewrite(handle);
+    if (handle && handle->writable && op->request.flags & O_TRUNC) {
+        handle->found_revision = op->task.file.mod_revision;
+        rewrite_begin(handle, false);
         create_empty(op, handle->image, true);
     }
     create_answer(op, handle);

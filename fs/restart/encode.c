@@ -55,7 +55,13 @@ static void put_image(struct buf *ret, const struct image *image)
     FIELDS_PUT(ret, IMAGE_HEAD_FIELDS, &head);
     field_put_bytes(ret, buf_bytes(&image->key));
     put_file(ret, &image->file);
-    FIELDS_PUT(ret, IMAGE_FIELDS, image);
+    const struct stored_image stored = {.image = (struct image *)image,
+                                        .is_apart = image_is_rewrite(image),
+                                        .is_new = image_is_new(image),
+                                        .is_provisional = image->state == IMAGE_PROVISIONAL,
+                                        .made_here = image_is_just_made(image),
+                                        .needs_base = image->merge == MERGE_NEVER};
+    FIELDS_PUT(ret, IMAGE_FIELDS, &stored);
     field_put_bytes(ret, buf_bytes(&image->place));
     buf_append_varint(ret, image->moves.count);
     for (size_t i = 0; i < image->moves.count; i++) {
@@ -68,7 +74,17 @@ static void put_handle(struct buf *ret, const struct handle *handle)
 {
     buf_append_varint(ret, handle->node->id);
     buf_append_varint(ret, handle->image->number);
-    FIELDS_PUT(ret, HANDLE_FIELDS, handle);
+    const struct stored_handle stored = {
+        .handle = (struct handle *)handle,
+        .wrote = handle_is_output(handle) ? handle->users.writers != WRITERS_NONE
+                                          : handle->state != HANDLE_OPENING,
+        .is_rewriter = handle->state == HANDLE_REWRITER,
+        .is_creator = handle->state == HANDLE_CREATOR,
+        .reached_end = handle->reading >= READING_AT_END,
+        .asks_since_ms = handle->reading >= READING_ASKING ? handle->asks_since_ms : 0,
+        .opener = users_include(&handle->users, handle->opener) ? STORED_OPENER_IS_USER
+                                                                : STORED_OPENER_HAS_LEFT};
+    FIELDS_PUT(ret, HANDLE_FIELDS, &stored);
 }
 
 static void put_locks(struct buf *ret, const struct locked *file)

@@ -38,6 +38,21 @@ struct image_head {
     kv_rev own_first, own_last;
 };
 
+/* Release 0.3 stored flags where there are states now. */
+struct stored_image {
+    struct image *image;
+    bool is_apart, is_new, is_provisional, made_here, needs_base, unused;
+};
+
+enum stored_opener { STORED_OPENER_IS_USER, STORED_OPENER_HAS_LEFT = 2 };
+
+struct stored_handle {
+    struct handle *handle;
+    bool wrote, is_rewriter, is_creator, reached_end, unused;
+    int64_t asks_since_ms; /* 0: it does not ask */
+    enum stored_opener opener;
+};
+
 /* clang-format off */
 #define MOUNT_FIELDS(X) \
     X(observed) X(told) X(moved) X(node_ids) X(handle_ids) X(directory_ids) X(text_ids) \
@@ -63,14 +78,17 @@ struct image_head {
 #define IMAGE_HEAD_FIELDS(X) \
     X(number) X(node) X(is_unsaved) X(is_gone) X(is_coherent) X(own_first) X(own_last)
 #define IMAGE_FIELDS(X) \
-    X(clean_saves) X(store_revision) X(removed) X(is_apart) X(is_new) X(is_provisional) \
-    X(was_changed) X(changer) X(follows_lock) X(changed_after) X(made_here) X(needs_base)
+    X(image->clean_saves) X(image->store_revision) X(image->removed) X(is_apart) X(is_new) \
+    X(is_provisional) X(image->was_changed) X(image->changer) X(unused) X(image->changed_after) \
+    X(made_here) X(needs_base) X(image->rewrite_ms)
 #define HANDLE_FIELDS(X) \
-    X(id) X(number) X(request) X(flags) X(saw_unsaved) X(wrote) X(changed) X(refused) \
-    X(unreported) X(found_revision) X(fills) X(saw_getattr) X(is_rewriter) X(is_lockers) \
-    X(is_creator) X(is_joined) X(locker) X(reached_end) X(is_admitted) X(has_moved) \
-    X(asks_since_ms) X(caller.uid) X(caller.gid) X(caller.thread) X(opener.group) \
-    X(opener.start) X(flush.opener) X(flush.held_back)
+    X(handle->id) X(handle->number) X(handle->request) X(handle->flags) X(handle->saw_unsaved) \
+    X(wrote) X(handle->changed) X(handle->refused) X(handle->unreported) X(handle->found_revision) \
+    X(handle->fills) X(handle->saw_getattr) X(is_rewriter) X(unused) X(is_creator) \
+    X(handle->is_joined) X(handle->holders.locker) X(reached_end) X(handle->is_admitted) \
+    X(handle->has_moved) X(asks_since_ms) X(handle->caller.uid) X(handle->caller.gid) \
+    X(handle->caller.thread) X(handle->opener) X(unused) X(opener) X(unused) \
+    X(handle->users.opener) X(handle->write_end) X(handle->is_displaced)
 #define LOCKED_FIELDS(X) X(caught_up) X(is_lost) X(lease)
 #define LOCK_FIELDS(X) X(owner) X(handle) X(start) X(end) X(kind) X(pid) X(is_write)
 #define DIRECTORY_FIELDS(X) X(lists_past) X(has_own) X(last_offset)

@@ -180,6 +180,39 @@ static void finish_node(struct loading *loading, const struct stored *stored)
 
 /* ---- open files ---- */
 
+static void get_image(struct cursor *from, struct image *image)
+{
+    struct stored_image stored = {.image = image};
+    FIELDS_GET(from, IMAGE_FIELDS, &stored);
+    image->state = stored.is_apart         ? IMAGE_REWRITE
+                   : stored.is_provisional ? IMAGE_PROVISIONAL
+                   : stored.is_new         ? IMAGE_NEW
+                                           : IMAGE_SHARED;
+    if (stored.needs_base)
+        image->merge = MERGE_NEVER;
+    if (!image->rewrite_ms)
+        image->rewrite_ms = fs_now_ms();
+}
+
+/* Returns true if the opener was a user. Other users are found again when they write or close. */
+static bool get_handle(struct cursor *from, struct handle *handle)
+{
+    struct stored_handle stored = {.handle = handle};
+    FIELDS_GET(from, HANDLE_FIELDS, &stored);
+    handle->state = stored.is_rewriter  ? HANDLE_REWRITER
+                    : stored.is_creator ? HANDLE_CREATOR
+                    : stored.wrote      ? HANDLE_PLAIN
+                                        : HANDLE_OPENING;
+    handle->reading = !stored.reached_end    ? READING_CONTENT
+                      : stored.asks_since_ms ? READING_ASKING
+                                             : READING_AT_END;
+    handle->asks_since_ms = stored.asks_since_ms;
+    if (stored.wrote && handle_is_output(handle))
+        handle->users.writers = WRITERS_SEVERAL;
+    return stored.opener != STORED_OPENER_HAS_LEFT && handle_is_output(handle) &&
+           !handle->refused && (handle->flags & O_ACCMODE) != O_RDONLY;
+}
+
 static void load_image(struct loading *loading, struct stored *stored)
 {
     struct handles *handles = loading->fs->handles;
@@ -201,7 +234,7 @@ static void load_image(struct loading *loading, struct stored *stored)
     struct image *image = stored->object = image_new(handles, node, &file, key, 0);
     struct open_file *open = node->open;
     adopt(stored, &image->record);
-    FIELDS_GET(&from, IMAGE_FIELDS, image);
+    get_image(&from, image);
     struct bytes place = field_get_bytes(&from);
     for (uint64_t count = cursor_varint(&from); count > 0 && !from.failed; count--) {
         kv_rev revision = (kv_rev)cursor_varint(&from);
@@ -215,7 +248,7 @@ static void load_image(struct loading *loading, struct stored *stored)
     }
     if (head.is_coherent)
         open->coherent = image;
-    if (!image->is_apart && !image->removed &&
+    if (!image_is_rewrite(image) && !image->removed &&
         (!open->shared || open->shared->file.mod_revision <= file.mod_revision))
         open->shared = image;
 }
@@ -228,7 +261,7 @@ static void load_handle(struct loading *loading, struct stored *stored)
     const struct stored *of_image = find(loading, RECORD_IMAGE, cursor_varint(&from));
     struct image *image = of_image ? of_image->object : NULL;
     struct handle handle = {0};
-    FIELDS_GET(&from, HANDLE_FIELDS, &handle);
+    bool is_in_use = get_handle(&from, &handle);
     if (fs->handles->opened < handle.number)
         fs->handles->opened = handle.number;
     if (!node)
@@ -238,10 +271,13 @@ static void load_handle(struct loading *loading, struct stored *stored)
         ((handle.flags & O_ACCMODE) != O_RDONLY || handle.saw_unsaved == image->clean_saves + 1);
     if (image)
         node_share(&fs->nodes, node, image->node->open->ino, false);
-    if (image && !has_used_unsaved && !(loading->is_damaged && handle.locker))
+    if (image && !has_used_unsaved && !(loading->is_damaged && handle.holders.locker)) {
+        if (is_in_use)
+            users_restore(&handle.users, handle.opener);
         adopt(stored, &handle_restore(node, image, &handle)->record);
-    else if ((handle.flags & O_ACCMODE) == O_RDWR && inode_has_pages(node))
+    } else if ((handle.flags & O_ACCMODE) == O_RDWR && inode_has_pages(node)) {
         lost_add_pages(&loading->losses, node);
+    }
 }
 
 static void load_locks(struct loading *loading, struct stored *stored)

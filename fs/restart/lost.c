@@ -20,14 +20,14 @@
 
 bool lost_is_unsaved(const struct image *image)
 {
-    return image_is_dirty(image) || image->owes_truncation || image->attempt.is_open;
+    return image_is_dirty(image) || image->truncation == TRUNCATION_TAKEN || image->attempt.is_open;
 }
 
 bool lost_is_empty_lock_file(const struct image *image)
 {
-    return (image->yields || image == image->node->open->coherent) && !image->node->pending &&
+    return (image_yields(image) || image == image->node->open->coherent) && !image->node->pending &&
            image->file.attr.st_size == 0 && image_is_bare(image) && !image->staging.is_frozen &&
-           !image->owes_truncation && !image->attempt.is_open;
+           !image->attempt.is_open;
 }
 
 bool lost_has_plain_pages(const struct node *node)
@@ -93,6 +93,7 @@ void lost_add_pages(struct losses *losses, struct node *node)
 static void refuse(struct handle *handle)
 {
     handle->refused = handle->unreported = EIO;
+    users_clear(&handle->users);
     record_touch(&handle->record);
 }
 

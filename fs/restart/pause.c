@@ -37,7 +37,7 @@ static bool may_save_now(const struct image *image)
 {
     return !image->removed && !image->refused &&
            (image->appends || lost_is_empty_lock_file(image) ||
-            (!image->is_apart && is_of_database(image->handles->fs, image->node)));
+            (!image_is_rewrite(image) && is_of_database(image->handles->fs, image->node)));
 }
 
 /* Returns what the next daemon would lack of image, or NULL. */
@@ -77,9 +77,9 @@ void restart_describe(struct fs *fs, struct buf *ret)
             continue;
         buf_append_format(ret, "%s", count > 1 ? "; " : "");
         if (user)
-            process_command(user->opener.group, command);
+            process_command(user->opener, command);
         if (user)
-            buf_append_format(ret, "process %d (%s)", (int)user->opener.group, command);
+            buf_append_format(ret, "process %d (%s)", (int)user->opener, command);
         else
             buf_append_format(ret, "a save that has not ended");
         buf_append_format(ret, " %s \"%.*s\"", obstacle, (int)image->place.size,
@@ -103,7 +103,7 @@ static bool is_writing(struct fs *fs, pid_t thread)
         const struct image *image = image_at(link);
         const struct handle *user = lost_is_unsaved(image) ? user_of(image) : NULL;
         if (user && !may_save_now(image) &&
-            process_has(fs->handles->processes, &user->opener, thread))
+            process_has(fs->handles->processes, user->opener, thread))
             return true;
     }
     return false;

@@ -22,11 +22,11 @@ enum { DIRECTORY_CONTROL, DIRECTORY_CONFLICTS };       /* node->control of the t
 struct control_file {
     const char *name;
     mode_t mode;
-    void (*text)(struct fs *fs, struct buf *ret);       /* NULL: a stream (stream.h) */
+    void (*text)(struct fs *fs, uid_t uid, struct buf *ret);       /* NULL: a stream (stream.h) */
 };
 
-static void status_text(struct fs *fs, struct buf *ret);
-static void revision_text(struct fs *fs, struct buf *ret);
+static void status_text(struct fs *fs, uid_t uid, struct buf *ret);
+static void revision_text(struct fs *fs, uid_t uid, struct buf *ret);
 
 /* The texts first: FS_CONTROL_TEXTS of them. */
 static const struct control_file control_files[] = {
@@ -38,7 +38,7 @@ static const struct control_file control_files[] = {
 
 /* ---- the texts ---- */
 
-static void status_text(struct fs *fs, struct buf *ret)
+static void status_text(struct fs *fs, uid_t uid, struct buf *ret)
 {
     static const char *const reads[] = {
         [FS_READS_STRICT] = "strict", [FS_READS_LOCAL] = "local", [FS_READS_LEASE] = "lease"};
@@ -57,24 +57,26 @@ static void status_text(struct fs *fs, struct buf *ret)
     if (conflicts_evicted(fs))
         buf_append_format(ret, "dropped: %" PRIu64 " conflicts, for newer ones\n", conflicts_evicted(fs));
     if (fs->loop->more_status)
-        fs->loop->more_status(fs->loop, ret);
+        fs->loop->more_status(fs->loop, uid, ret);
 }
 
-static void revision_text(struct fs *fs, struct buf *ret)
+static void revision_text(struct fs *fs, uid_t uid, struct buf *ret)
 {
     struct kv_status status;
+    (void)uid;
     kv_status_get(fs->kv, &status);
     buf_append_format(ret, "%" PRId64 "\n", status.revision);
 }
 
 /* Takes the text anew for a LOOKUP. Its size is told then, and OPEN shows that very text, because sendfile(2) and
  * copy_file_range(2) read as far as the size that the kernel knows. */
-static void text_take(struct fs *fs, int file)
+static void text_take(struct fs *fs, int file, uid_t uid)
 {
     if (!control_files[file].text)
         return;
     buf_clear(&fs->control_texts[file]);
-    control_files[file].text(fs, &fs->control_texts[file]);
+    control_files[file].text(fs, uid, &fs->control_texts[file]);
+    fs->control_readers[file] = uid;
 }
 
 /* ---- names ---- */
@@ -208,7 +210,7 @@ void control_lookup(struct fs_op *op)
     }
     for (int i = 0; control_files[i].name; i++) {
         if (is_called(&control_files[i], op->request.name)) {
-            text_take(op->task.fs, i);
+            text_take(op->task.fs, i, op->request.uid);
             answer_node(op, NODE_CONTROL_FILE, i);
             return;
         }
@@ -284,6 +286,8 @@ static void text_open(struct fs_op *op)
     } else if (is_conflict(op->node)) {
         op_answer_errno(op, ENOENT);
     } else {
+        if (fs->control_readers[op->node->control] != op->request.uid)
+            text_take(fs, op->node->control, op->request.uid);
         buf_assign(&text, buf_bytes(&fs->control_texts[op->node->control]));
         text_answer(op, text);
     }
@@ -402,5 +406,5 @@ void control_touch_texts(struct fs *fs)
 void control_resume(struct fs *fs)
 {
     for (int i = 0; i < FS_CONTROL_TEXTS; i++)
-        text_take(fs, i);
+        text_take(fs, i, 0);
 }

@@ -32,7 +32,6 @@ bool past_access_allows_pins(const struct fs_op *op)
 
 static bool needs_check(const struct fs_op *op)
 {
-    struct stat attr;
     switch (op->request.kind) {
     case KERNEL_LOOKUP:
     case KERNEL_OPENDIR:
@@ -47,7 +46,7 @@ static bool needs_check(const struct fs_op *op)
         return (op->request.flags & O_ACCMODE) == O_RDONLY;
     /* else an fstat */
     case KERNEL_GETATTR:
-        return !handle_attr_for(op, &attr);
+        return !handle_of(op) && !handle_next_own(op->node, op->request.pid, NULL);
     default:
         return false;
     }

@@ -396,6 +396,22 @@ void staging_saved(struct staging *staging, const struct rope *committed)
         view_end(staging);
 }
 
+bool staging_turn_into_append(struct staging_list *list, uint64_t size)
+{
+    uint64_t end = size;
+    for (size_t i = 0; i < list->count; i++) {
+        if (list->ops[i].verb == STAGING_TRUNCATE || list->ops[i].offset != end)
+            return false;
+        end += list->ops[i].size;
+    }
+    if (end == size)
+        return false;
+    list_clear_ops(list);
+    list_add(list, &(struct staging_op){.verb = STAGING_ADD, .offset = size, .size = end - size});
+    list->kind = STAGING_APPEND;
+    return true;
+}
+
 void staging_thaw(struct staging *staging)
 {
     CHECK(staging->is_frozen);

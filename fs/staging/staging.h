@@ -140,6 +140,8 @@ enum err_code staging_replay(const struct staging *staging, const struct rope *n
 /* What is frozen is saved, and the file now holds committed: the new base, under what came since. When nothing did, the
  * view is given up: staging_begin again before the next change. */
 void staging_saved(struct staging *staging, const struct rope *committed);
+/* If list only writes on from offset size without a gap, makes that one append, and returns true. */
+bool staging_turn_into_append(struct staging_list *list, uint64_t size);
 /* It is not saved: frozen and live become one list again. */
 void staging_thaw(struct staging *staging);
 /* Forgets everything that is to be saved; the view is given up. */

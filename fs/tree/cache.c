@@ -9,6 +9,7 @@
 /* well above any live timeout, which begins when the kernel has the answer: the process may stand
  * still before */
 #define BELIEF_MAX_MS 60000
+#define GLANCE_MAX_MS 30                 /* two ticks of the kernel, and one of our clock */
 #define PAST_BELIEF_MS (2 * KV_ALONE_MS) /* above any timeout of past attributes */
 
 /* ---- how long ---- */
@@ -169,6 +170,24 @@ void cache_told(struct node *node, const struct fs_file *file)
     node->told.directory_mod_revision = file->directory_mod_revision;
 }
 
+void cache_lower_floor(struct node *node, uint64_t size)
+{
+    struct kernel_inode *inode = &node->inode;
+    inode->size_floor = size < inode->size_floor ? size : inode->size_floor;
+    inode->next_floor = size < inode->next_floor ? size : inode->next_floor;
+}
+
+void cache_raise_floor(struct node *node, pid_t thread, uint64_t size)
+{
+    struct kernel_inode *inode = &node->inode;
+    if (thread == inode->next_floor_by && inode->next_floor > inode->size_floor)
+        inode->size_floor = inode->next_floor;
+    if (size <= inode->size_floor)
+        return;
+    inode->next_floor = size;
+    inode->next_floor_by = thread;
+}
+
 void cache_report_size(struct fs_op *op, struct node *node, struct stat *attr)
 {
     if (node->kind != NODE_LIVE || op->task.fs->protect_size(op, node, attr))
@@ -179,7 +198,22 @@ void cache_report_size(struct fs_op *op, struct node *node, struct stat *attr)
         node->inode.is_size_certain = true;
     else if (node->inode.size != (uint64_t)attr->st_size)
         node->inode.is_size_certain = false;
+    cache_lower_floor(node, (uint64_t)attr->st_size);
+    if (is_first)
+        node->inode.size_floor = (uint64_t)attr->st_size;
+    else if (kind == KERNEL_SETATTR)
+        cache_raise_floor(node, op->request.pid, (uint64_t)attr->st_size);
+    if (!is_first && node->inode.size != (uint64_t)attr->st_size) {
+        node->inode.resized_ms = fs_now_ms();
+        node->inode.resized_by = op->request.pid;
+    }
     node->inode.size = (uint64_t)attr->st_size;
+}
+
+bool cache_may_lag(const struct node *node, pid_t thread)
+{
+    return node->inode.resized_ms && fs_now_ms() - node->inode.resized_ms <= GLANCE_MAX_MS &&
+           (thread != node->inode.resized_by || thread == 0);
 }
 
 bool cache_differs(const struct node *node, const struct fs_file *file)

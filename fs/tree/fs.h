@@ -37,6 +37,7 @@ struct fs_options {
     enum fs_locks locks;
     enum fs_fence fence;                /* what a lost lock protects (fs/lock/fence.h) */
     bool read_only;
+    bool validates;                     /* check the invariants of open files after each request; for tests */
     bool inotify;                       /* replay remote changes for local watchers */
     uid_t uid;                          /* of files without a record */
     gid_t gid;
@@ -64,8 +65,8 @@ struct fs_loop {
     void (*say)(struct fs_loop *loop, enum log_level level, const char *line);
     /* Appends the first part of .fs/status; NULL: the status of the kv. */
     void (*status)(struct fs_loop *loop, struct buf *ret);
-    /* Appends its last part; may be NULL. */
-    void (*more_status)(struct fs_loop *loop, struct buf *ret);
+    /* Appends its last part, as far as that user may know it; may be NULL. */
+    void (*more_status)(struct fs_loop *loop, uid_t uid, struct buf *ret);
 };
 
 /* A timer inside its owner's struct; loop thread alone. */
@@ -119,6 +120,8 @@ struct fs {
     bool (*owns_range)(struct fs *fs, const struct node *node, uint64_t start, uint64_t size);
     /* Returns true if a lock that was taken through the handle with this id is held. fs/lock/table.c */
     bool (*locks_through)(const struct locked *file, uint64_t handle);
+    /* Returns true if this host has a write lock on the file. fs/lock/table.c */
+    bool (*is_write_locked)(const struct locked *file);
     /* Gives the attributes of the image that owns the kernel's inode of node. False: none does. fs/open/inode.c, as is
      * the next. */
     bool (*inode_attr)(const struct node *node, struct stat *ret);
@@ -132,6 +135,7 @@ struct fs {
     struct ids directories; /* dir.c: open ones */
     struct buf
         control_texts[FS_CONTROL_TEXTS]; /* as they were when the kernel was told their size */
+    uid_t control_readers[FS_CONTROL_TEXTS]; /* for whom they were made */
     int64_t names_believed_ms; /* cache.c: when the kernel was last told a name that it may believe;
                                   0: never */
     struct kv_observer observer; /* cache.c, and the two that follow */
@@ -193,9 +197,9 @@ const struct kv_status *fs_status(struct fs *fs);
 /* Lets fs_has_room see a disk that has just filled. It costs one system call. */
 void fs_measure_disk(struct fs *fs);
 /* Returns true if the file at key can be saved with that size: the disks have space, and so has the quota beside the
- * live data. History does not count, because it is deleted for a save (cluster/member/history/retainer.h). is_new: the file has no
- * saved version. */
-bool fs_has_room(struct fs *fs, struct bytes key, uint64_t size, bool is_new);
+ * live data. History does not count, because it is deleted for a save (cluster/member/history/retainer.h). puts_record: the save
+ * writes the file's record, too. */
+bool fs_has_room(struct fs *fs, struct bytes key, uint64_t size, bool puts_record);
 /* For as long as a request would wait: whoever begins to change something is told at once. */
 bool fs_quorum_is_lost(struct fs *fs);
 /* For whoever waits no longer than an election: that, or timeo where it is shorter. */

@@ -2,20 +2,23 @@
 
 #include <fcntl.h>
 #include <stddef.h>
-#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/syscall.h>
-#include <unistd.h>
 
+#include "fs/tree/descriptors.h"
+#include "fs/tree/proc_file.h"
 #include "proto/base/check.h"
+
+#define TEXT_SIZE 256 /* of /proc/THREAD/syscall */
 
 /* Calls that change something whatever their arguments are. Newer architectures lack those without
  * "at". */
 static const long changes[] = {
 #ifdef SYS_mkdir
     SYS_mkdir,    SYS_rmdir,     SYS_unlink,      SYS_rename,       SYS_symlink,
-    SYS_link,     SYS_mknod,     SYS_creat,       SYS_chmod,        SYS_chown,
-    SYS_lchown,   SYS_utime,     SYS_utimes,      SYS_futimesat,
+    SYS_link,     SYS_mknod,     SYS_chmod,       SYS_chown,        SYS_lchown,
+    SYS_utime,    SYS_utimes,    SYS_futimesat,
 #endif
 #ifdef SYS_renameat
     SYS_renameat,
@@ -30,25 +33,45 @@ static bool opens_for_change(unsigned long flags)
     return !(flags & O_PATH) && ((flags & O_ACCMODE) != O_RDONLY || flags & (O_CREAT | O_TRUNC));
 }
 
+struct call {
+    long number; /* negative: none */
+    unsigned long arguments[4];
+};
+
 /* "257 0xffffff9c 0x7fff16c559a4 0x0 ..": the number, then the arguments. "running" while it is in
  * none. */
-bool intent_in_syscall(const char *text)
+static struct call parse_call(const char *text)
 {
     char *at;
-    long number = strtol(text, &at, 10);
-    if (at == text || number < 0)
-        return false;
-    unsigned long arguments[3] = {0};
-    for (size_t i = 0; i < ARRAY_COUNT(arguments); i++)
-        arguments[i] = strtoul(at, &at, 16);
+    struct call call = {.number = strtol(text, &at, 10)};
+    if (at == text)
+        call.number = -1;
+    for (size_t i = 0; i < ARRAY_COUNT(call.arguments); i++)
+        call.arguments[i] = strtoul(at, &at, 16);
+    return call;
+}
+
+/* Returns true, with its flags, if call is an open(2). */
+static bool is_open(const struct call *call, unsigned long *ret_flags)
+{
+    *ret_flags = call->arguments[2];
 #ifdef SYS_open
-    if (number == SYS_open)
-        return opens_for_change(arguments[1]);
+    if (call->number == SYS_open || call->number == SYS_creat) {
+        *ret_flags = call->number == SYS_open ? call->arguments[1] : O_WRONLY | O_CREAT | O_TRUNC;
+        return true;
+    }
 #endif
-    if (number == SYS_openat)
-        return opens_for_change(arguments[2]);
+    return call->number == SYS_openat;
+}
+
+bool intent_in_syscall(const char *text)
+{
+    struct call call = parse_call(text);
+    unsigned long flags;
+    if (is_open(&call, &flags))
+        return opens_for_change(flags);
     for (size_t i = 0; i < ARRAY_COUNT(changes); i++)
-        if (changes[i] == number)
+        if (changes[i] == call.number)
             return true;
     return false;
 }
@@ -68,40 +91,71 @@ bool intent_renames(const char *text)
     return end != text && number == SYS_renameat2;
 }
 
-/* The text of /proc/THREAD/syscall; empty: it cannot be read. */
-static void read_syscall(pid_t thread, char *ret, size_t size)
+static enum call_kind stat_of(pid_t thread, unsigned long descriptor, bool is_by_descriptor)
 {
-    char path[48];
-    snprintf(path, sizeof(path), "/proc/%d/syscall", (int)thread);
-    int fd = thread > 0 ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-    ssize_t got = fd < 0 ? 0 : read(fd, ret, size - 1);
-    if (fd >= 0)
-        close(fd);
-    ret[got > 0 ? got : 0] = 0;
+    if (!is_by_descriptor)
+        return CALL_STAT_NAME;
+    int access = descriptor_access(thread, (int)descriptor);
+    return access < 0 ? CALL_OTHER : access == O_RDONLY ? CALL_STAT_READER : CALL_STAT_WRITER;
+}
+
+/* AT_EMPTY_PATH is taken for a call by descriptor, although the path could be a name. */
+static enum call_kind classify(pid_t thread, const struct call *call)
+{
+    const unsigned long *arguments = call->arguments;
+    unsigned long flags;
+    if (is_open(call, &flags))
+        return flags & O_TRUNC ? CALL_OPEN_TRUNCATING : CALL_OPEN;
+    switch (call->number) {
+    case SYS_read:
+    case SYS_pread64:
+    case SYS_readv:
+    case SYS_preadv:
+        return CALL_READ;
+#ifdef SYS_stat
+    case SYS_stat:
+    case SYS_lstat:
+        return CALL_STAT_NAME;
+#endif
+#ifdef SYS_newfstatat
+    case SYS_newfstatat:
+        return stat_of(thread, arguments[0], arguments[3] & AT_EMPTY_PATH);
+#endif
+#ifdef SYS_fstat
+    case SYS_fstat:
+        return stat_of(thread, arguments[0], true);
+#endif
+    case SYS_statx:
+        return stat_of(thread, arguments[0], arguments[2] & AT_EMPTY_PATH);
+    default:
+        return CALL_OTHER;
+    }
+}
+
+struct intent_call intent_call_of(pid_t thread)
+{
+    char text[TEXT_SIZE];
+    (void)proc_read(thread, "syscall", text, sizeof(text));
+    struct call call = parse_call(text);
+    enum call_kind kind = strncmp(text, "running", 7) == 0 ? CALL_RUNNING : classify(thread, &call);
+    bool has_descriptor = kind == CALL_READ || kind == CALL_STAT_READER || kind == CALL_STAT_WRITER;
+    return (struct intent_call){kind, has_descriptor ? (int)call.arguments[0] : -1};
 }
 
 bool intent_is_change(pid_t thread)
 {
-    char text[256];
-    read_syscall(thread, text, sizeof(text));
-    return intent_in_syscall(text);
+    char text[TEXT_SIZE];
+    return proc_read(thread, "syscall", text, sizeof(text)) && intent_in_syscall(text);
 }
 
 bool intent_is_open(pid_t thread)
 {
-    char text[256], *end;
-    read_syscall(thread, text, sizeof(text));
-    long number = strtol(text, &end, 10);
-#ifdef SYS_open
-    if (end != text && (number == SYS_open || number == SYS_creat))
-        return true;
-#endif
-    return end != text && number == SYS_openat;
+    enum call_kind call = intent_call_of(thread).kind;
+    return call == CALL_OPEN || call == CALL_OPEN_TRUNCATING;
 }
 
 bool intent_is_rename(pid_t thread)
 {
-    char text[256];
-    read_syscall(thread, text, sizeof(text));
-    return intent_renames(text);
+    char text[TEXT_SIZE];
+    return proc_read(thread, "syscall", text, sizeof(text)) && intent_renames(text);
 }

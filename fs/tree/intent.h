@@ -2,7 +2,8 @@
  *
  * The kernel resolves the path of mkdir(2), unlink(2) or open(2) with lookups that do not identify
  * the call. Without a quorum, such a lookup fails: with EROFS for a modifying call, as the
- * modification itself would, and with ETIMEDOUT for a reading call.
+ * modification itself would, and with ETIMEDOUT for a reading call. Nor does OPEN show O_TRUNC, or
+ * GETATTR the descriptor of an fstat(2).
  */
 #ifndef FS_INTENT_H
 #define FS_INTENT_H
@@ -14,6 +15,26 @@
  * path, or opens one for writing. False for a thread that cannot be looked at: that needs the right
  * to trace it. */
 bool intent_is_change(pid_t thread);
+
+enum call_kind {
+    CALL_UNASKED, /* for callers that store the result */
+    CALL_RUNNING, /* the thread has not begun to wait for its request yet */
+    CALL_OTHER,   /* or the thread cannot be looked at */
+    CALL_OPEN,
+    CALL_OPEN_TRUNCATING,
+    CALL_READ,
+    CALL_STAT_NAME,
+    CALL_STAT_READER, /* fstat(2) of a descriptor that is open for reading only */
+    CALL_STAT_WRITER,
+};
+
+struct intent_call {
+    enum call_kind kind;
+    int descriptor; /* of a read or an fstat; otherwise -1 */
+};
+
+/* Returns the system call that thread is in. */
+struct intent_call intent_call_of(pid_t thread);
 
 /* Returns true if thread is in an open(2). */
 bool intent_is_open(pid_t thread);

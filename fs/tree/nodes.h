@@ -63,6 +63,7 @@ struct open_file {
     struct locked *locked;          /* fs/lock: its locks, even if its inode number changes */
     struct image *saver;            /* whose save runs; the others wait */
     uint32_t commits;               /* begun by RELEASE and not yet answered */
+    uint64_t closes;                /* FLUSHes of handles that can write (fs/open/users.h) */
     kv_rev own_first, own_last;     /* every version after own_first up to own_last was written here */
 };
 
@@ -70,6 +71,11 @@ struct open_file {
 struct kernel_inode {
     uint64_t size;                  /* as last reported or written */
     bool is_size_certain;           /* false: the kernel may have discarded that report */
+    uint64_t size_floor;            /* whichever reports it has discarded, its size is at least this */
+    uint64_t next_floor;            /* and at least this once the following thread has got its response */
+    pid_t next_floor_by;
+    int64_t resized_ms;             /* when a response last changed the size */
+    pid_t resized_by;               /* the thread that got that response */
     bool has_discarded;             /* it was made to discard attributes, so its mode may be old */
     uint32_t mappers;               /* handles that are open for reading and writing */
     uint32_t dropping;              /* jobs that are dropping its pages (pager.h) */

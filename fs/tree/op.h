@@ -16,6 +16,7 @@
 #ifndef FS_OP_H
 #define FS_OP_H
 
+#include "fs/tree/intent.h"
 #include "fs/tree/kernel.h"
 #include "proto/layout.h"
 #include "fs/tree/task.h"
@@ -51,6 +52,8 @@ struct fs_op {
     struct coherence *coherence;        /* these three: fs/open; NULL until they are needed */
     struct order *order;
     struct page_write *pages;
+    struct intent_call call;            /* of the caller; fs/open/callers.h */
+    bool hides_size;                    /* GETATTR: the size in the response is for this caller only (fs/open/inode.h) */
     struct {                            /* fs/special; not in keep, which a permission check uses */
         struct node *node;              /* that is being examined; referenced until the op ends */
         op_step step;                   /* snapshot.c */
@@ -65,6 +68,7 @@ struct fs_op {
         struct rename *rename;          /* op_rename.c */
         uint64_t saved;                 /* LINK: the handles up to this one have saved */
         struct node *linked;            /* LOOKUP, UNLINK, RENAME: of a file with hard links; referenced */
+        op_step shown;                  /* shown.c */
         struct catch_up *catch_up;      /* catch_up.c */
         struct {                        /* op_attr.c: a change of attributes */
             int (*change)(struct fs_op *op);
@@ -83,6 +87,9 @@ struct fs_op {
             struct handle *handle;      /* WRITE, FALLOCATE */
             struct image *image;        /* READ */
             size_t size;
+            op_step next;               /* write_check.c, refusal.c */
+            kv_rev revision;            /* READ: of the image, when it began to wait for a save */
+            uint32_t saves;             /* READ: that it has waited for */
             int error;                  /* FLUSH: of its save; WRITE: why it is refused */
         } file;
         struct {                        /* handle_attr.c: SETATTR of a size */

@@ -1,17 +1,13 @@
-/* See process.h. /proc is read in one read(2) each; a line that is not as expected counts as "gone",
- * which errs towards publishing what was written.
+/* See process.h. A line of /proc that is not as expected counts as "gone".
  *
  * A program that saves often is asked about at each save, and /proc costs more than all else of an OPEN.
- * So what it said is kept, with what proves that it is still so: for a thread's group, tgkill; for the
- * start of a group, a descriptor of the process (pidfd_open(2)), which can be read once the process has
- * ended, also as a zombie, and never stands for a later one with its number. */
+ * So what it said is kept, with what proves that it is still so: for a thread's group, tgkill. */
 #include "fs/tree/process.h"
 
 #include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,12 +16,11 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "fs/tree/intent.h"
+#include "fs/tree/proc_file.h"
 #include "proto/author.h"
 #include "proto/base/mount_table.h"
 
 #define KNOWN_THREADS 64        /* each has one place, by its number */
-#define KNOWN_STARTS 16         /* each costs a descriptor */
 
 #define KNOWN_AUTHORS 8         /* each costs two descriptors */
 #define AUTHOR_READS_MIN 3      /* then its files stay open: most programs save once */
@@ -42,38 +37,12 @@ struct known_author {
     struct author author;
 };
 
-struct known_start {
-    int fd;                     /* of the process */
-    pid_t group;                /* 0: the place is free */
-    uint64_t start;
-};
-
 static struct {
     struct {
         pid_t thread, group;
     } threads[KNOWN_THREADS];
-    struct known_start starts[KNOWN_STARTS];
     struct known_author authors[KNOWN_AUTHORS];
 } known;
-
-static int open_proc(pid_t id, const char *name)
-{
-    char path[64];
-    snprintf(path, sizeof(path), "/proc/%d/%s", (int)id, name);
-    return open(path, O_RDONLY | O_CLOEXEC);
-}
-
-/* A file of /proc, NUL-terminated. False: there is none, or it is empty. */
-static bool read_proc(pid_t id, const char *name, char *to, size_t room)
-{
-    int fd = open_proc(id, name);
-    if (fd < 0)
-        return false;
-    ssize_t size = read(fd, to, room - 1);
-    close(fd);
-    to[size > 0 ? size : 0] = '\0';
-    return size > 0;
-}
 
 static bool system_is_member(struct process_door *door, pid_t group, pid_t thread)
 {
@@ -90,7 +59,7 @@ static pid_t system_group_of(struct process_door *door, pid_t thread)
         system_is_member(door, known.threads[place].group, thread))
         return known.threads[place].group;
     char text[2048];
-    if (!read_proc(thread, "status", text, sizeof(text)))
+    if (!proc_read(thread, "status", text, sizeof(text)))
         return 0;
     const char *line = strstr(text, "\nTgid:");
     pid_t group = line ? (pid_t)strtol(line + 6, NULL, 10) : 0;
@@ -99,30 +68,16 @@ static pid_t system_group_of(struct process_door *door, pid_t thread)
     return group;
 }
 
-enum { STAT_STATE = 3, STAT_PARENT = 4, STAT_FLAGS = 9, STAT_THREADS = 20, STAT_START = 22, STAT_CORE = 39 };   /* proc_pid_stat(5) */
-
-/* A field of /proc/PID/stat; NULL: it ends before. They are counted after the command's name, the second,
- * which may hold anything: the last ')' ends it. */
-static const char *stat_field(const char *text, int field)
-{
-    const char *place = strrchr(text, ')');
-    for (int at = 2; place && at < field; at++) {
-        place = strchr(place, ' ');
-        place = place ? place + 1 : NULL;
-    }
-    return place;
-}
-
 enum life { LIFE_GONE, LIFE_RUNS, LIFE_STUCK };
 
 /* *ret_start is when it began, unless it is gone. */
 static enum life life_of(pid_t group, uint64_t *ret_start)
 {
     char text[1024];
-    if (!read_proc(group, "stat", text, sizeof(text)))
+    if (!proc_read(group, "stat", text, sizeof(text)))
         return LIFE_GONE;
-    const char *state = stat_field(text, STAT_STATE), *threads = stat_field(text, STAT_THREADS);
-    const char *start = stat_field(text, STAT_START);
+    const char *state = proc_stat_field(text, STAT_STATE), *threads = proc_stat_field(text, STAT_THREADS);
+    const char *start = proc_stat_field(text, STAT_START);
     bool is_dead = start && (*state == 'Z' || *state == 'X');
     if (!start || (is_dead && strtoull(threads, NULL, 10) <= 1))
         return LIFE_GONE;
@@ -144,7 +99,7 @@ bool process_is_stuck(pid_t group, uint64_t start)
 
 void process_command(pid_t group, char ret[PROCESS_COMMAND_SIZE])
 {
-    if (group <= 0 || !read_proc(group, "comm", ret, PROCESS_COMMAND_SIZE))
+    if (group <= 0 || !proc_read(group, "comm", ret, PROCESS_COMMAND_SIZE))
         snprintf(ret, PROCESS_COMMAND_SIZE, "?");
     size_t size = strlen(ret);
     if (size > 1 && ret[size - 1] == '\n')
@@ -176,7 +131,7 @@ static void forget_author(struct known_author *place)
 
 struct author process_author(pid_t thread, uid_t uid)
 {
-    pid_t group = process_of(process_system(), thread, false).group;
+    pid_t group = process_of(process_system(), thread);
     if (group <= 0)
         return author_of_process(0, uid);
     struct known_author *place = &known.authors[(size_t)group % KNOWN_AUTHORS];
@@ -185,7 +140,7 @@ struct author process_author(pid_t thread, uid_t uid)
     if (place->reads < AUTHOR_READS_MIN) {
         if (++place->reads == AUTHOR_READS_MIN) {
             for (size_t i = 0; i < ARRAY_COUNT(author_files); i++)
-                place->fds[i] = open_proc(group, author_files[i]);
+                place->fds[i] = proc_open(group, author_files[i]);
             (void)reread_author(place);
         }
         place->group = group;
@@ -196,36 +151,28 @@ struct author process_author(pid_t thread, uid_t uid)
 }
 
 #define FORKED_WITHOUT_EXEC 0x40        /* PF_FORKNOEXEC */
-#define ANCESTORS_MAX 16
 
-bool process_may_be_fork_of(pid_t group, pid_t ancestor)
+static bool system_is_fork(struct process_door *door, pid_t thread)
 {
     char text[1024];
-    for (int i = 0; i < ANCESTORS_MAX && read_proc(group, "stat", text, sizeof(text)); i++) {
-        const char *parent = stat_field(text, STAT_PARENT), *flags = stat_field(text, STAT_FLAGS);
-        if (!parent || !flags || !(strtoul(flags, NULL, 10) & FORKED_WITHOUT_EXEC))
-            return false;
-        group = (pid_t)strtol(parent, NULL, 10);
-        if (group == ancestor || (i == 0 && process_start(ancestor) == 0))
-            return true;
-    }
-    return false;
+    pid_t group = door->group_of(door, thread);     /* a new thread has the flag, too */
+    const char *flags = proc_read(group, "stat", text, sizeof(text)) ? proc_stat_field(text, STAT_FLAGS) : NULL;
+    return flags && strtoul(flags, NULL, 10) & FORKED_WITHOUT_EXEC;
 }
 
 int process_core_of(pid_t thread)
 {
     char text[1024];
-    if (!read_proc(thread, "stat", text, sizeof(text)))
+    if (!proc_read(thread, "stat", text, sizeof(text)))
         return -1;
-    const char *core = stat_field(text, STAT_CORE);
+    const char *core = proc_stat_field(text, STAT_CORE);
     return core ? (int)strtol(core, NULL, 10) : -1;
 }
 
 /* What follows name in a thread's status; NULL: it is not there. */
 static const char *read_status(pid_t thread, const char *name, char *to, size_t room)
 {
-    const char *line = thread > 0 && read_proc(thread, "status", to, room) ? strstr(to, name) : NULL;
-    return line ? line + strlen(name) : NULL;
+    return proc_read(thread, "status", to, room) ? proc_labeled(to, name) : NULL;
 }
 
 bool process_is_in_group(pid_t thread, gid_t gid)
@@ -261,40 +208,16 @@ bool process_has_capability(pid_t thread, int capability)
     return set && strtoull(set, NULL, 16) >> capability & 1 && is_in_our_namespace(thread);
 }
 
-static bool still_runs(int fd)
-{
-    struct pollfd poll_fd = {.fd = fd, .events = POLLIN};
-    return poll(&poll_fd, 1, 0) == 0;
-}
-
-static void forget_start(struct known_start *place)
-{
-    if (place->group)
-        close(place->fd);
-    place->group = 0;
-}
-
-/* The descriptor comes first: what /proc says afterwards is said of its process, if that still runs. */
-static uint64_t system_start_of(struct process_door *door, pid_t group)
-{
-    (void)door;
-    struct known_start *place = &known.starts[(size_t)group % KNOWN_STARTS];
-    if (place->group == group && still_runs(place->fd))
-        return place->start;
-    forget_start(place);
-    int fd = (int)syscall(SYS_pidfd_open, group, 0);
-    uint64_t start = process_start(group);
-    if (fd >= 0 && start && still_runs(fd))
-        *place = (struct known_start){fd, group, start};
-    else if (fd >= 0)
-        close(fd);
-    return start;
-}
-
 static bool system_is_renaming(struct process_door *door, pid_t thread)
 {
     (void)door;
     return intent_is_rename(thread);
+}
+
+static struct intent_call system_call_of(struct process_door *door, pid_t thread)
+{
+    (void)door;
+    return intent_call_of(thread);
 }
 
 /* Returns the number behind label in the fdinfo of a descriptor; 0: there is none. A stat of the descriptor would be a
@@ -303,8 +226,8 @@ static uint64_t descriptor_field(pid_t id, const char *fd, const char *label)
 {
     char name[NAME_MAX + 16], text[256];
     snprintf(name, sizeof(name), "fdinfo/%s", fd);
-    const char *line = read_proc(id, name, text, sizeof(text)) ? strstr(text, label) : NULL;
-    return line ? strtoull(line + strlen(label), NULL, 10) : 0;
+    const char *number = proc_read(id, name, text, sizeof(text)) ? proc_labeled(text, label) : NULL;
+    return number ? strtoull(number, NULL, 10) : 0;
 }
 
 static DIR *open_descriptors(pid_t id)
@@ -314,39 +237,15 @@ static DIR *open_descriptors(pid_t id)
     return opendir(path);
 }
 
-/* Before Linux 5.14 fdinfo has no inode number, and every descriptor counts. */
-static bool system_has_descriptors(struct process_door *door, pid_t thread, uint64_t ino, unsigned count)
-{
-    DIR *folder = open_descriptors(thread);
-    (void)door;
-    if (!folder)
-        return true;
-    for (const struct dirent *entry; count && (entry = readdir(folder)) != NULL;) {
-        uint64_t found = entry->d_name[0] == '.' ? ~ino : descriptor_field(thread, entry->d_name, "\nino:");
-        count -= found == 0 || found == ino;
-    }
-    closedir(folder);
-    return count == 0;
-}
-
+/* Reads "status", because the process may be in execve(2) (descriptors.h, D1). */
 static pid_t system_parent_of(struct process_door *door, pid_t group)
 {
-    char text[1024];
-    const char *parent = read_proc(group, "stat", text, sizeof(text)) ? stat_field(text, STAT_PARENT) : NULL;
+    char text[512];
+    const char *parent = read_status(group, "\nPPid:", text, sizeof(text));
     (void)door;
-    return parent ? (pid_t)strtol(parent, NULL, 10) : 0;
-}
-
-bool process_is_left_alone(struct process_door *door, pid_t group, const struct process *opener, uint64_t ino)
-{
-    if (door->has_descriptors(door, opener->group, ino, 1))     /* the usual case */
-        return false;
-    for (int i = 0; i < ANCESTORS_MAX && group && group != opener->group; i++) {
-        if (door->has_descriptors(door, group, ino, 1))
-            return false;
-        group = door->parent_of(door, group);
-    }
-    return group == opener->group;
+    if (!parent)
+        return kill(group, 0) != 0 && errno == ESRCH ? -1 : 0;
+    return proc_labeled(text, "\nState:\tZ") ? -1 : (pid_t)strtol(parent, NULL, 10);
 }
 
 static bool is_attached(pid_t id, uint64_t mount)
@@ -380,32 +279,17 @@ bool process_has_detached(pid_t thread, struct bytes name)
 
 struct process_door *process_system(void)
 {
-    static struct process_door door = {system_group_of, system_is_member, system_start_of, system_is_renaming,
-                                       system_has_descriptors, system_parent_of};
+    static struct process_door door = {
+        .group_of = system_group_of, .is_member = system_is_member, .is_renaming = system_is_renaming,
+        .call_of = system_call_of, .parent_of = system_parent_of, .is_fork = system_is_fork,
+        .descriptors_of = descriptors_find, .children_of = descriptors_children,
+        .last_process = descriptors_last_process, .is_killed = descriptors_are_killed};
     return &door;
 }
 
-struct process process_of(struct process_door *door, pid_t thread, bool with_start)
-{
-    struct process process = {0};
-    if (thread <= 0)
-        return process;
-    process.group = door->group_of(door, thread);
-    if (process.group > 0 && with_start)
-        process.start = door->start_of(door, process.group);
-    return process;
-}
+pid_t process_of(struct process_door *door, pid_t thread) { return thread > 0 ? door->group_of(door, thread) : 0; }
 
-bool process_has(struct process_door *door, const struct process *process, pid_t thread)
+bool process_has(struct process_door *door, pid_t group, pid_t thread)
 {
-    if (thread <= 0 || process->group <= 0 || thread == process->group)
-        return true;
-    return door->is_member(door, process->group, thread);
-}
-
-bool process_is_gone(struct process_door *door, const struct process *process)
-{
-    if (process->group <= 0 || process->start == 0)
-        return true;
-    return door->start_of(door, process->group) != process->start;
+    return thread <= 0 || group <= 0 || thread == group || door->is_member(door, group, thread);
 }

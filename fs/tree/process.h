@@ -1,12 +1,10 @@
-/* Thread groups: which process opened a file, whether a request comes from it, whether it is gone.
+/* Thread groups: which process opened a file, whether a request comes from it, how processes are related.
  *
  * Requests carry thread ids, and programs close from other threads than they open. So the group of the
  * opener is taken when it opens, and "the same process" is tgkill(group, thread, 0) != ESRCH, which
- * needs no privilege and costs half a microsecond. A process is told from a later one with its number
- * by its start time.
+ * needs no privilege and costs half a microsecond.
  *
- * A thread id of 0 (the caller is not visible from here) belongs to every process: what cannot be told
- * apart is treated as the opener's.
+ * A thread id of 0 is a caller that is not visible from here. Its process is 0, too.
  *
  * A door: process_system() is the real one; tests bring a table of their own. Loop thread alone.
  */
@@ -17,42 +15,39 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "fs/tree/descriptors.h"
+#include "fs/tree/intent.h"
 #include "proto/base/bytes.h"
 
 struct author;
-
-struct process {
-    pid_t group;                /* 0: unknown */
-    uint64_t start;             /* in clock ticks since boot; 0: not asked for, or unknown */
-};
 
 struct process_door {
     /* The group of a thread; 0 when there is no such thread. */
     pid_t (*group_of)(struct process_door *door, pid_t thread);
     bool (*is_member)(struct process_door *door, pid_t group, pid_t thread);
-    /* When the group began; 0 when it is gone (a zombie without threads is). */
-    uint64_t (*start_of)(struct process_door *door, pid_t group);
     /* Whether the thread is in a rename(2). */
     bool (*is_renaming)(struct process_door *door, pid_t thread);
-    /* Whether the thread has at least count descriptors of a file with this inode number; true if that is not known. */
-    bool (*has_descriptors)(struct process_door *door, pid_t thread, uint64_t ino, unsigned count);
-    /* 0: it has none, or that is not known. */
+    struct intent_call (*call_of)(struct process_door *door, pid_t thread);
+    /* 0: it has none, or that is not known. Negative: the process has ended. */
     pid_t (*parent_of)(struct process_door *door, pid_t group);
+    /* Whether the process has not called execve(2) since its fork(2), and so may have its parent's maps. The thread
+     * must be waiting for another request than FLUSH (descriptors.h, D1). */
+    bool (*is_fork)(struct process_door *door, pid_t thread);
+    /* The next four are described in descriptors.h. */
+    struct descriptors (*descriptors_of)(struct process_door *door, pid_t thread, const struct descriptors_query *query);
+    size_t (*children_of)(struct process_door *door, pid_t group, pid_t *ret, size_t max);
+    pid_t (*last_process)(struct process_door *door);
+    bool (*is_killed)(struct process_door *door, pid_t thread);
 };
 
 struct process_door *process_system(void);
 
-/* Who this thread belongs to. with_start: it will be asked whether it is gone (costs 10 us
- * the first time). */
-struct process process_of(struct process_door *door, pid_t thread, bool with_start);
-/* Whether the thread belongs to the process. True for thread 0 and for an unknown process. */
-bool process_has(struct process_door *door, const struct process *process, pid_t thread);
-/* Whether the process has ended. An unknown one, or one without a start time, counts as gone. */
-bool process_is_gone(struct process_door *door, const struct process *process);
-/* Returns true if group descends from opener, and neither they nor a process between them has a descriptor of the file. */
-bool process_is_left_alone(struct process_door *door, pid_t group, const struct process *opener, uint64_t ino);
+/* Who this thread belongs to; 0: not known. */
+pid_t process_of(struct process_door *door, pid_t thread);
+/* Whether the thread may belong to the process. True for thread 0 and for an unknown process. */
+bool process_has(struct process_door *door, pid_t group, pid_t thread);
 
-/* When the process with this number began, as start_of; asks /proc each time. */
+/* When the process with this number began, in clock ticks since boot; 0 when it is gone (a zombie without threads is). */
 uint64_t process_start(pid_t group);
 /* Whether the process that began then has died, and a thread of it has not come back from the kernel. */
 bool process_is_stuck(pid_t group, uint64_t start);
@@ -65,9 +60,6 @@ bool process_has_capability(pid_t thread, int capability);
 /* Whether the thread has a descriptor of a file with this name on a mount that was detached, as that of a dead daemon is.
  * Reads /proc. */
 bool process_has_detached(pid_t thread, struct bytes name);
-/* Whether the group may have the maps of ancestor: it descends from it by fork(2) alone, or it was forked and ancestor
- * has ended. Reads /proc. */
-bool process_may_be_fork_of(pid_t group, pid_t ancestor);
 #define PROCESS_COMMAND_SIZE 17
 /* The name of its command, with "?" for control characters; "?" when it is gone. */
 void process_command(pid_t group, char ret[PROCESS_COMMAND_SIZE]);

@@ -65,9 +65,7 @@ class Edit:
 
     def check_outcome(self) -> None:
         """A descriptor may have moved to an extended version, which is then not outdated."""
-        is_at_end = all(step.op != "pwrite" for step in self.edit.children)
-        must_succeed = not (self.strangers and self.writes) or (
-            self.strangers == {"append"} and is_at_end)
+        must_succeed = not (self.strangers and self.writes)
         if self.is_stale and must_succeed:
             raise Mismatch("refused", "ESTALE for changes that can be merged")
         is_extended = (self.subject.current or b"").startswith(self.old)

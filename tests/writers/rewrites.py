@@ -24,7 +24,7 @@ class Reference(NamedTuple):
 
 
 def run_on_disk(writer: Step, is_new: bool, folder: str) -> Reference:
-    """Strangers count as earlier than a rewrite, so they take part only if the file is new."""
+    """Strangers take no part: they count as earlier than a rewrite."""
     path = Path(folder, f"file{writer.line}")
     if not is_new:
         path.write_bytes(b"old\n")
@@ -34,9 +34,6 @@ def run_on_disk(writer: Step, is_new: bool, folder: str) -> Reference:
             for event, step in run.events():
                 events.append((event, step.line, path.read_bytes()))
                 for child in step.children if event == "pause" else ():
-                    if child.op == "append" and is_new:
-                        with open(path, "ab") as file:
-                            file.write(child.data())
                     if child.op in KILLS:
                         run.kill(child)
             run.check_status()
@@ -147,11 +144,12 @@ class Rewrite:
         subject = self.subject
         if self.is_abandoned:
             subject.check_everywhere("killed", self.host)
-            subject.check_conflict(self.host)
+            if self.reference.result or (self.old and not self.strangers):
+                subject.check_conflict(self.host)
             return
         if self.reference.result or not self.strangers:
             subject.note_save(self.reference.result)
-        elif self.strangers == {"append"}:
+        elif self.strangers == {"append"} and self.old:
             subject.note_save((subject.current or b"")[len(self.old):])
         subject.check_everywhere("content", self.host)
 
@@ -183,6 +181,10 @@ class Rewrite:
 class Creation(Rewrite):
     """The writer of a new file, which its host sees at once, and others after a pause."""
 
+    note = b""  # that a stranger has appended
+    note_offset = 0
+    is_note_local = False
+
     def has_paused(self) -> bool:
         return time.monotonic() - self.started > SECOND
 
@@ -205,6 +207,16 @@ class Creation(Rewrite):
         if not self.subject.wait_until(lambda: read_file(path) == self.live):
             expect("delayed", "a new file after a pause", read_file(path), self.live)
         super().change(step)
+        self.note, self.note_offset = step.data(), len(self.live)
+        self.is_note_local = self.subject.is_same_host(step.get("HOST"), self.host)
+
+    def expected(self) -> bytes:
+        """Later output overwrites a note of this host, as on a disk, and follows another host's."""
+        before, after = (self.reference.result[:self.note_offset],
+                         self.reference.result[self.note_offset:])
+        if self.is_note_local:
+            return before + after + self.note[len(after):]
+        return before + self.note + after
 
     def check_own_reading(self, launch: Launch) -> None:
         if not self.strangers:
@@ -213,7 +225,7 @@ class Creation(Rewrite):
     def finish(self) -> None:
         if not self.is_finished:
             self.is_finished = True
-            self.subject.note_save(self.reference.result)
+            self.subject.note_save(self.expected())
             self.subject.check_everywhere("content", self.host)
 
     def has_exact_history(self) -> bool:

@@ -26,29 +26,51 @@ static bool sim_is_member(struct process_door *door, pid_t group, pid_t thread)
     return thread / 100 * 100 == group;
 }
 
-static uint64_t sim_start_of(struct process_door *door, pid_t group)
-{
-    return of_processes(door)->gone[(group - 5000000) / 100] ? 0 : 7;
-}
-
 static bool sim_is_renaming(struct process_door *door, pid_t thread)
 {
     (void)thread;
     return of_processes(door)->is_renaming;
 }
 
-static bool sim_has_descriptors(struct process_door *door, pid_t group, uint64_t ino, unsigned count)
+static struct intent_call sim_call_of(struct process_door *door, pid_t thread)
 {
-    (void)group;
-    (void)ino;
-    return count == 1 || of_processes(door)->has_inherited;
+    struct intent_call call = sim_process(of_processes(door), thread)->call;
+    return call.kind == CALL_UNASKED ? (struct intent_call){CALL_OTHER, -1} : call;
 }
 
 static pid_t sim_parent_of(struct process_door *door, pid_t group)
 {
+    return sim_process(of_processes(door), group)->parent;
+}
+
+static bool sim_is_fork(struct process_door *door, pid_t thread) { return sim_parent_of(door, thread) > 0; }
+
+static struct descriptors sim_descriptors_of(struct process_door *door, pid_t thread, const struct descriptors_query *query)
+{
+    const struct sim_process *process = sim_process(of_processes(door), thread);
+    unsigned count = query->is_standard && !process->number ? 0 : process->descriptors;
+    return (struct descriptors){process->scan, count < query->enough ? count : query->enough,
+                                process->number ? process->number : 3};
+}
+
+static size_t sim_children_of(struct process_door *door, pid_t group, pid_t *ret, size_t max)
+{
+    size_t count = 0;
+    for (pid_t child = 5000000; child < 5001600 && count < max; child += 100)
+        if (sim_parent_of(door, child) == group)
+            ret[count++] = child;
+    return count;
+}
+
+static pid_t sim_last_process(struct process_door *door)
+{
     (void)door;
-    (void)group;
     return 0;
+}
+
+static bool sim_is_killed(struct process_door *door, pid_t thread)
+{
+    return sim_process(of_processes(door), thread)->is_killed;
 }
 
 /* ---- life ---- */
@@ -76,7 +98,7 @@ static void open_fs(struct sim_mount *mount)
 {
     struct fs_options options = {.prefix = "/", .snapshot_name = ".snapshot", .timeo_ms = 5000,
                                  .uid = 1000, .gid = 1000, .fmask = 022, .dmask = 022,
-                                 .data_path = mount->data_path};
+                                 .data_path = mount->data_path, .validates = true};
     struct err err = {0};
     CHECK(fs_open(&mount->fs, &options, &mount->direct.kv, &mount->loop, NULL, &err) == ERR_OK);
     handles_set_processes(mount->fs, &mount->processes);
@@ -99,8 +121,9 @@ void sim_mount_init(struct sim_mount *mount)
     memset(mount, 0, sizeof(*mount));
     kv_direct_init(&mount->direct);
     mount->loop = (struct fs_loop){.set_alarm = sim_set_alarm, .submit = sim_submit, .say = sim_say};
-    mount->processes = (struct process_door){sim_group_of, sim_is_member, sim_start_of, sim_is_renaming,
-                                             sim_has_descriptors, sim_parent_of};
+    mount->processes = (struct process_door){sim_group_of, sim_is_member, sim_is_renaming, sim_call_of,
+                                             sim_parent_of, sim_is_fork, sim_descriptors_of, sim_children_of,
+                                             sim_last_process, sim_is_killed};
     open_fs(mount);
 }
 
@@ -315,6 +338,16 @@ struct sim_call *sim_flush_begin(struct sim_mount *mount, const struct sim_file 
 int sim_flush(struct sim_mount *mount, const struct sim_file *file, pid_t pid)
 {
     return sim_mount_wait(mount, sim_flush_begin(mount, file, pid));
+}
+
+int sim_flush_duplicate(struct sim_mount *mount, const struct sim_file *file, pid_t pid)
+{
+    struct sim_process *process = sim_process(mount, pid), before = *process;
+    process->descriptors = DESCRIPTORS_SCAN_MAX;
+    process->number = 1;
+    int result = sim_flush(mount, file, pid);
+    *process = before;
+    return result;
 }
 
 int sim_fsync(struct sim_mount *mount, const struct sim_file *file)

@@ -13,6 +13,16 @@
 #define P2 5000200
 #define P3 5000300
 
+/* What /proc would say of a process. */
+struct sim_process {
+    pid_t parent;
+    unsigned descriptors;       /* of any file, after the close that is being reported */
+    int number;                 /* of these; 0: one above 2 */
+    enum descriptors_scan scan;
+    bool is_killed;
+    struct intent_call call;    /* CALL_UNASKED: unknown */
+};
+
 struct sim_mount {
     struct kv_direct direct;
     struct sim_kernel kernel;
@@ -23,9 +33,8 @@ struct sim_mount {
     char *data_path;            /* NULL: conflicts stay in memory */
     struct buf said;            /* lines for the operator */
     struct process_door processes;
-    bool gone[16];              /* by (thread - 5000000) / 100 */
+    struct sim_process table[16];       /* see sim_process */
     bool is_renaming;           /* every thread is in a rename(2) */
-    bool has_inherited;         /* every process has inherited descriptors */
     bool is_root;               /* requests come from root, whatever they say */
     struct stat attr;           /* of the last answer that had one */
     struct buf data;            /* of the last answer that had some */
@@ -38,6 +47,11 @@ struct sim_file {
     int flags;
     pid_t pid;
 };
+
+static inline struct sim_process *sim_process(struct sim_mount *mount, pid_t thread)
+{
+    return &mount->table[(unsigned)(thread - 5000000) / 100 % 16];
+}
 
 void sim_mount_init(struct sim_mount *mount);
 /* The filesystem ends and begins again, on the same kv, with conflicts in that folder. */
@@ -71,6 +85,8 @@ int sim_read(struct sim_mount *mount, const struct sim_file *file, off_t offset,
 /* Sends it without waiting. */
 struct sim_call *sim_flush_begin(struct sim_mount *mount, const struct sim_file *file, pid_t pid);
 int sim_flush(struct sim_mount *mount, const struct sim_file *file, pid_t pid);
+/* The close of a duplicate: the process keeps the file as its standard output, as a shell does after dup2. */
+int sim_flush_duplicate(struct sim_mount *mount, const struct sim_file *file, pid_t pid);
 int sim_fsync(struct sim_mount *mount, const struct sim_file *file);
 /* Sends it and turns nothing: what it begins is in flight. */
 void sim_release(struct sim_mount *mount, const struct sim_file *file);

@@ -1,4 +1,4 @@
-/* When an open handle moves on to a newer version of its file. */
+/* When an open handle moves on to a newer version of its file, in a cluster without generations. */
 #include "tests/unit/fs/op_file_fixture.h"
 
 #include "fs/open/handles.h"
@@ -64,8 +64,6 @@ static void test_a_rewrite_is_not_read_on(void **state)
     sim_release(mount, &file);
 }
 
-/* `tail -F` over logrotate's copytruncate. It reads exactly what is there, and may never read
- * beyond. */
 /* The kernel asks for the attributes of a new file at once. What another host has written there by
  * then is no reason to write over it. */
 static void test_maker_does_not_move(void **state)
@@ -76,11 +74,13 @@ static void test_maker_does_not_move(void **state)
     kv_direct_other_put(&mount->direct, "/new", "another host's");
     mount->fs->status_ms = 0;
     assert_int_equal(sim_getattr(mount, file.node, P1), 0);
-    assert_int_equal(sim_write(mount, &file, 0, "mine"), 0);
+    assert_int_equal(sim_write(mount, &file, 0, "mine"), -ESTALE);
     assert_int_equal(sim_close(mount, &file), -ESTALE);
     assert_value(mount, "/new", "another host's");
 }
 
+/* `tail -F` over logrotate's copytruncate. It reads exactly what is there, and may never read
+ * beyond. */
 static void test_who_waits_at_the_end_follows(void **state)
 {
     struct sim_mount *mount = *state;

@@ -14,7 +14,7 @@ static void test_shell_redirection(void **state)
     kv_direct_other_put(&mount->direct, "/port", "80\n");
     assert_int_equal(sim_open_path(mount, "port", O_WRONLY | O_TRUNC, P1, &file), 0);
     assert_int_equal(mount->attr.st_size, 3);           /* a reader's pages are not to go */
-    assert_int_equal(sim_flush(mount, &file, P1), 0);
+    assert_int_equal(sim_flush_duplicate(mount, &file, P1), 0);
     assert_int_equal(sim_write(mount, &file, 0, "8080\n"), 0);
     assert_value(mount, "/port", "80\n");
     assert_int_equal(sim_open_path(mount, "port", O_RDONLY, P2, &reader), 0);
@@ -36,7 +36,7 @@ static void test_new_file_is_one_commit(void **state)
     uint64_t node;
     assert_int_equal(sim_open_path(mount, "new", O_WRONLY | O_CREAT | O_TRUNC, P1, &file), 0);
     ino_t ino = mount->attr.st_ino;
-    assert_int_equal(sim_flush(mount, &file, P1), 0);
+    assert_int_equal(sim_flush_duplicate(mount, &file, P1), 0);
     assert_value(mount, "/new", NULL);
     assert_int_equal(sim_write(mount, &file, 0, "8080\n"), 0);
     assert_int_equal(sim_lookup(mount, NODE_ROOT, "new", &node), 0);
@@ -61,7 +61,7 @@ static void test_forked_child(void **state)
     assert_int_equal(sim_open_path(mount, "f", O_WRONLY | O_CREAT | O_TRUNC, P1, &file), 0);
     child = file;
     child.pid = P2;
-    assert_int_equal(sim_flush(mount, &file, P1), 0);
+    assert_int_equal(sim_flush_duplicate(mount, &file, P1), 0);
     assert_int_equal(sim_write(mount, &file, 0, "a\n"), 0);
     assert_int_equal(sim_write(mount, &child, 2, "b\n"), 0);
     assert_int_equal(sim_flush(mount, &file, P2), 0);
@@ -70,20 +70,6 @@ static void test_forked_child(void **state)
     assert_int_equal(sim_flush(mount, &file, P1 + 3), 0);       /* another thread of the opener */
     assert_value(mount, "/f", "a\nb\nc\n");
     assert_int_equal(writes(mount), 1);
-    sim_release(mount, &file);
-}
-
-static void test_opener_is_gone(void **state)
-{
-    struct sim_mount *mount = *state;
-    struct sim_file file;
-    assert_int_equal(sim_open_path(mount, "f", O_WRONLY | O_CREAT, P1, &file), 0);
-    assert_int_equal(sim_write(mount, &file, 0, "x"), 0);
-    assert_int_equal(sim_flush(mount, &file, P2), 0);
-    assert_value(mount, "/f", NULL);
-    mount->gone[1] = true;
-    assert_int_equal(sim_flush(mount, &file, P2), 0);
-    assert_value(mount, "/f", "x");
     sim_release(mount, &file);
 }
 
@@ -136,7 +122,7 @@ static void test_bare_truncate(void **state)
     struct sim_file file;
     kv_direct_other_put(&mount->direct, "/f", "old");
     assert_int_equal(sim_open_path(mount, "f", O_WRONLY | O_TRUNC, P1, &file), 0);
-    assert_int_equal(sim_flush(mount, &file, P1), 0);
+    assert_int_equal(sim_flush_duplicate(mount, &file, P1), 0);
     assert_value(mount, "/f", "old");
     assert_int_equal(sim_flush(mount, &file, P1), 0);           /* : > f */
     assert_value(mount, "/f", "");
@@ -816,7 +802,6 @@ int main(void)
         WITH_MOUNT(test_shell_redirection),
         WITH_MOUNT(test_new_file_is_one_commit),
         WITH_MOUNT(test_forked_child),
-        WITH_MOUNT(test_opener_is_gone),
         WITH_MOUNT(test_opener_hands_over),
         WITH_MOUNT(test_ftruncate_is_saved_by_the_first_close),
         WITH_MOUNT(test_a_rewrite_stays_one_if_o_append_is_set),

@@ -318,7 +318,7 @@ static void test_local_reads_go_on(void **state)
     end_places(mount, &places);
 }
 
-/* cp /dev/null f: its only close does not save. */
+/* A close that is not known to be the last one does not save. */
 static void test_a_truncation_is_not_dropped_silently(void **state)
 {
     struct sim_mount *mount = *state;
@@ -329,7 +329,7 @@ static void test_a_truncation_is_not_dropped_silently(void **state)
         if (is_known)
             lose(mount, LOST_NS);
         mount->fs->status_ms = 0;
-        assert_int_equal(sim_flush(mount, &file, P1), is_known ? -EROFS : 0);
+        assert_int_equal(sim_flush_duplicate(mount, &file, P1), is_known ? -EROFS : 0);
         lose(mount, LOST_NS);
         sim_release(mount, &file);
         sim_mount_settle(mount);

@@ -18,6 +18,52 @@ static inline int setup_files(void **state)
     return 0;
 }
 
+/* Opens a file of the root folder, on a member that is not alone. */
+static inline struct sim_file open_as(struct sim_mount *mount, const char *name, int flags,
+                                      pid_t pid)
+{
+    struct sim_file file;
+    mount->direct.status.alone = false;
+    mount->fs->status_ms = 0;
+    int result = sim_open_path(mount, name, flags, pid, &file);
+    if (result == -ESTALE) /* the kernel tries once more */
+        result = sim_open_path(mount, name, flags, pid, &file);
+    assert_int_equal(result, 0);
+    return file;
+}
+
+/* Appends to a file as another mount does. Its record, if it has one, holds no times. */
+static inline void other_append(struct sim_mount *mount, const char *key, const char *text)
+{
+    struct arena arena = {0};
+    struct buf value = {0}, record_key = {0}, record = {0};
+    struct kv_range_result file, old;
+    struct meta meta = {0};
+    kv_rev revision;
+    meta_key(&record_key, bytes_of_text(key));
+    assert_ok(store_range(mount->direct.store, &(struct kv_range){.key = bytes_of_text(key)},
+                          &arena, &file, &revision, NULL));
+    assert_ok(store_range(mount->direct.store, &(struct kv_range){.key = buf_bytes(&record_key)},
+                          &arena, &old, &revision, NULL));
+    if (old.count)
+        assert_ok(meta_decode(old.items->value, &arena, &meta));
+    if (!meta.generation || old.items->mod_revision != file.items->mod_revision)
+        meta.generation = file.items->mod_revision;
+    meta.for_create = file.items->create_revision;
+    meta_encode(&meta, &record);
+    buf_append(&value, file.items->value);
+    buf_append(&value, bytes_of_text(text));
+    struct kv_op ops[] = {
+        {.kind = KV_OP_PUT, .put = {.key = bytes_of_text(key), .value = buf_bytes(&value)}},
+        {.kind = KV_OP_PUT, .put = {.key = buf_bytes(&record_key), .value = buf_bytes(&record)}}};
+    kv_direct_other_txn(&mount->direct, &(struct kv_txn){.success = ops, .success_count = 2});
+    mount->fs->status_ms = 0;
+    buf_release(&value);
+    buf_release(&record_key);
+    buf_release(&record);
+    arena_release(&arena);
+}
+
 /* Runs what timers have put off. */
 static inline void pass_time(struct sim_mount *mount)
 {

@@ -5,15 +5,6 @@
 #include "fs/open/conflict.h"
 #include "tests/unit/fs/files/fixture.h"
 
-static struct sim_file open_as(struct sim_mount *mount, const char *name, int flags, pid_t pid)
-{
-    struct sim_file file;
-    mount->direct.status.alone = false;
-    mount->fs->status_ms = 0;
-    assert_int_equal(sim_open_path(mount, name, flags, pid, &file), 0);
-    return file;
-}
-
 static int lock_range(struct sim_mount *mount, const struct sim_file *file, short type, off_t start,
                       off_t size)
 {
@@ -56,8 +47,7 @@ static void a_lock_moves_the_descriptors_of_its_process_only(void **state)
     assert_int_equal(lock(mount, &second, F_UNLCK), 0);
     assert_value(mount, "/f", "New");
 
-    mount->has_inherited = true;
-    second.pid = P3;
+    second.pid = bystander.pid = P3; /* it has inherited both */
     assert_int_equal(lock(mount, &second, F_RDLCK), 0);
     assert_reads(mount, &bystander, "New");
 }
@@ -72,6 +62,55 @@ static void a_holder_opens_the_newest_version(void **state)
     struct sim_file second = open_as(mount, "f", O_RDONLY, FIRST);
     assert_reads(mount, &second, "newer");
     assert_reads(mount, &first, "newer");
+}
+
+/* flock f sh -c 'COMMAND >f' */
+static void a_holder_truncates_for_all_holders_at_once(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    struct sim_file locked = open_as(mount, "f", O_RDWR, FIRST);
+    assert_int_equal(lock(mount, &locked, F_WRLCK), 0);
+    sim_process(mount, P3)->parent = FIRST;
+    struct sim_file rewriter = open_as(mount, "f", O_WRONLY | O_TRUNC, P3);
+    assert_reads(mount, &locked, "");
+    assert_int_equal(sim_write(mount, &rewriter, 0, "head"), 0);
+    assert_int_equal(sim_write(mount, &locked, 4, "body"), 0);
+    assert_int_equal(sim_getattr(mount, locked.node, P3), 0);
+    assert_int_equal(mount->attr.st_size, 8);
+    assert_int_equal(sim_getattr(mount, locked.node, SECOND), 0);
+    assert_int_equal(mount->attr.st_size, 3);
+    assert_value(mount, "/f", "old");
+    assert_int_equal(sim_fsync(mount, &locked), 0);
+    assert_int_equal(sim_write(mount, &rewriter, 0, "H"), 0);
+    assert_reads(mount, &locked, "Headbody");
+    assert_int_equal(lock(mount, &locked, F_UNLCK), 0);
+    assert_value(mount, "/f", "Headbody");
+}
+
+static void the_exit_of_a_killed_holder_does_not_save_its_rewrite(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    struct sim_file locked = open_as(mount, "f", O_RDONLY, FIRST);
+    assert_int_equal(lock(mount, &locked, F_WRLCK), 0);
+    struct sim_file rewriter = open_as(mount, "f", O_WRONLY | O_TRUNC, FIRST);
+    assert_int_equal(sim_write(mount, &rewriter, 0, "ha"), 0);
+    *sim_process(mount, FIRST) = (struct sim_process){.scan = SCAN_EXITING, .is_killed = true};
+    struct kernel_request close = {.kind = KERNEL_FLUSH,
+                                   .node = locked.node,
+                                   .has_handle = true,
+                                   .handle = locked.handle,
+                                   .pid = FIRST,
+                                   .has_lock_owner = true,
+                                   .lock_owner = FIRST};
+    assert_int_equal(sim_mount_wait(mount, sim_mount_send(mount, &close)), 0);
+    assert_int_equal(count_keys(mount, KV_LOCK_PREFIX, NULL), 0);
+    assert_int_equal(sim_close(mount, &rewriter), 0);
+    sim_release(mount, &locked);
+    sim_mount_settle(mount);
+    assert_value(mount, "/f", "old");
+    assert_int_equal(conflicts_count(mount->fs), 1);
 }
 
 static void changes_under_disjoint_locks_are_merged(void **state)
@@ -210,15 +249,17 @@ static void a_bare_truncation_yields_to_a_later_save(void **state)
 static void a_bare_truncation_keeps_what_another_host_saves_after_it(void **state)
 {
     struct sim_mount *mount = *state;
-    const char *later[] = {"old appended", "rewritten", "o", "old "},
-               *left[] = {"appended", "rewritten", "o", "old "};
+    const char *later[] = {"appended", "old and longer", "rewritten", "o", "old "};
     for (size_t i = 0; i < ARRAY_COUNT(later); i++) {
         kv_direct_other_put(&mount->direct, "/f", "old ");
         struct sim_file file = open_as(mount, "f", O_WRONLY | O_TRUNC, FIRST);
-        kv_direct_other_put(&mount->direct, "/f", later[i]);
+        if (i == 0)
+            other_append(mount, "/f", later[i]);
+        else
+            kv_direct_other_put(&mount->direct, "/f", later[i]);
         assert_int_equal(sim_close(mount, &file), 0);
         sim_mount_settle(mount);
-        assert_value(mount, "/f", left[i]);
+        assert_value(mount, "/f", later[i]);
     }
 }
 
@@ -375,6 +416,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WITH_FILES(a_lock_moves_the_descriptors_of_its_process_only),
         WITH_FILES(a_holder_opens_the_newest_version),
+        WITH_FILES(a_holder_truncates_for_all_holders_at_once),
+        WITH_FILES(the_exit_of_a_killed_holder_does_not_save_its_rewrite),
         WITH_FILES(changes_under_disjoint_locks_are_merged),
         WITH_FILES(an_allocation_keeps_what_another_host_writes_behind_it),
         WITH_FILES(an_unlock_saves_the_rewrite_of_its_holder_only),

@@ -1,0 +1,30 @@
+/* Facts about the caller of a request that FUSE does not send: its ancestors, and the system call
+ * that it is in. Loop thread only. */
+#ifndef FS_OPEN_CALLERS_H
+#define FS_OPEN_CALLERS_H
+
+#include "fs/tree/op.h"
+
+#define LINEAGE_LENGTH_MAX 32 /* more distant ancestors count as strangers */
+#define LINEAGES_KEPT 8
+
+/* A process and as many of its ancestors as have been read. */
+struct lineage {
+    pid_t processes[LINEAGE_LENGTH_MAX];
+    uint32_t length;
+    int64_t until_ms; /* then it is read again, because ids are reused */
+};
+
+struct handles;
+
+/* Returns the process of the caller, or 0 if it is invisible. */
+pid_t callers_process(const struct fs_op *op);
+/* Returns true if process is ancestor or descends from it. False for an invisible process. */
+bool callers_descend(struct handles *handles, pid_t process, pid_t ancestor);
+/* Returns true if the caller of op, which is no FLUSH, may have the maps of process: it has not
+ * called execve(2), and descends from process, or that has ended. */
+bool callers_may_be_fork(const struct fs_op *op, pid_t process);
+/* Sets op->call. Returns true if step follows, which must then call this again. */
+bool callers_await_call(struct fs_op *op, op_step step);
+
+#endif

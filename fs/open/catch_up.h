@@ -1,0 +1,34 @@
+/* One reader, one version. A handle stays at the version that it has opened, so that archive
+ * readers and programs that keep a file open for months read one version. Apart from locks
+ * (coherence.h), it moves in two cases, and its size, times and content then move together:
+ *
+ *   - It asks for more, and the newest version extends its own. It asks by a READ at the end, or by
+ *     a GETATTR of its process.
+ *   - It follows the file, and reads from offset 0. It follows once it has read to the end and has
+ *     kept asking for FOLLOWS_MS.
+ *
+ * So it never continues at its old offset in unrelated content. To make a follower of a rewritten
+ * file begin again, GETATTR shows it an empty file (enum handle_reading).
+ *
+ * Only a handle without unsaved changes moves. Loop thread only.
+ */
+#ifndef FS_OPEN_CATCH_UP_H
+#define FS_OPEN_CATCH_UP_H
+
+#include "fs/open/handles.h"
+
+#define FOLLOWS_MS 1000
+
+/* Both move handle if the READ or GETATTR op calls for that. They return true if step follows,
+ * always with OK, and use op->keep. */
+bool catch_up_for_read(struct fs_op *op, struct handle *handle, op_step step);
+bool catch_up_for_attr(struct fs_op *op, struct handle *handle, op_step step);
+
+/* Notes a READ of size bytes at offset, from content that ends at end. */
+void catch_up_note_read(struct handle *handle, uint64_t offset, uint64_t size, uint64_t end);
+/* Changes the response to a GETATTR for a follower of a rewritten file. Returns true if it has. */
+bool catch_up_alter_attr(struct handle *handle, struct stat *attr);
+/* Lets the readers of image keep its version, because other content is about to replace that. */
+void catch_up_leave_readers(struct image *image);
+
+#endif

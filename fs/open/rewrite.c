@@ -1,0 +1,229 @@
+#include "fs/open/rewrite.h"
+
+#include <inttypes.h>
+#include <unistd.h>
+
+#include "fs/open/coherence.h"
+#include "fs/open/inode.h"
+#include "fs/open/permits.h"
+#include "fs/open/states.h"
+#include "proto/acl.h"
+#include "proto/base/check.h"
+#include "proto/xattr.h"
+
+#define DESCRIBED_MAX 10 /* in the status */
+#define ADVICE                                                                                     \
+    "readers get the old content until the file is closed: write a log with \">>\", or save it "   \
+    "now with \"sync FILE\""
+
+static struct image *image_at(struct list *link)
+{
+    return container_of(link, struct image, of_file);
+}
+
+static struct handle *handle_at(struct list *link)
+{
+    return container_of(link, struct handle, of_image);
+}
+
+/* ---- beginning and joining ---- */
+
+static bool is_made_with_truncation(const struct image *image)
+{
+    LIST_FOR_EACH(link, &image->shown_by)
+        if (handle_at(link)->state == HANDLE_CREATOR && handle_at(link)->users.count)
+            return (handle_at(link)->flags & (O_TRUNC | O_APPEND)) == O_TRUNC;
+    return false;
+}
+
+/* newest is the revision of the file. A truncation that belongs to a lock is left to coherence.c.
+ */
+static bool may_be_joined(const struct image *image, kv_rev newest)
+{
+    if (image_is_new(image))
+        return is_made_with_truncation(image) && !image->removed && !image->refused &&
+               newest <= image->file.mod_revision && image != image->node->open->coherent;
+    if (!image_is_apart(image) || image->removed || image->refused ||
+        image->truncation == TRUNCATION_YIELDS || image->truncation == TRUNCATION_TAKEN)
+        return false;
+    if (!image_is_dirty(image))
+        return newest <= image->file.mod_revision;
+    return !image_is_bare(image) || !image->node->open->coherent;
+}
+
+static struct image *find_unwritten(const struct handle *handle)
+{
+    pid_t thread = handle->caller.thread;
+    for (struct handle *own = NULL;
+         thread > 0 && (own = handle_next_own(handle->node, thread, own)) != NULL;)
+        if (handle_is_output(own) && own->caller.thread == thread && own->users.count &&
+            image_is_bare(own->image) && !own->image->staging.is_frozen &&
+            may_be_joined(own->image, handle->found_revision))
+            return own->image;
+    return NULL;
+}
+
+static struct image *make_rewrite(const struct handle *handle)
+{
+    struct image *image = image_copy_version(handle->image, handle->node);
+    image_enter(image, IMAGE_REWRITE);
+    image->changed_after = handle->found_revision;
+    image->rewrite_ms = fs_now_ms();
+    return image;
+}
+
+void rewrite_begin(struct handle *handle, bool is_holder)
+{
+    struct image *coherent = handle->node->open->coherent;
+    CHECK(handle->writable);
+    struct image *image =
+        is_holder && image_is_rewrite(coherent) ? coherent : find_unwritten(handle);
+    bool is_relative = image && image_is_new(image);
+    /* Without a saved version there is nothing to protect. */
+    if (!handle->node->pending && !handle->image->removed) {
+        image = image ? image_ref(image) : make_rewrite(handle);
+        inode_on_truncating(handle);
+        handle->is_joined = image == coherent;
+        if (image != handle->image)
+            handle_show(handle, image);
+        image_unref(image);
+    }
+    handle_enter(handle, is_relative ? HANDLE_RELATIVE : HANDLE_REWRITER);
+    users_begin(handle);
+}
+
+static bool has_relative(const struct image *image, pid_t process)
+{
+    LIST_FOR_EACH(link, &image->shown_by) {
+        const struct users *users = &handle_at(link)->users;
+        for (uint32_t i = 0; handle_at(link)->state != HANDLE_PLAIN && i < users->count; i++)
+            if (callers_descend(image->handles, process, users->items[i].process))
+                return true;
+    }
+    return false;
+}
+
+struct image *rewrite_of_relative(const struct fs_op *op)
+{
+    const struct open_file *file = op->node->open;
+    kv_rev newest = op->node->told.mod_revision;
+    newest = newest > file->own_last ? newest : file->own_last;
+    for (struct list *link = file->images.previous; link != &file->images; link = link->previous)
+        if (!op->task.is_replay && may_be_joined(image_at(link), newest) &&
+            has_relative(image_at(link), callers_process(op)))
+            return image_at(link);
+    return NULL;
+}
+
+/* An open with O_TRUNC must not delay the save of the rewrite that it passes through. So a handle
+ * whose flags are unknown gets its first user when it writes. */
+void rewrite_on_opened(const struct fs_op *op, struct handle *handle)
+{
+    if (op->call.kind != CALL_OPEN || !handle->writable || handle->image != rewrite_of_relative(op))
+        return;
+    handle_enter(handle, HANDLE_RELATIVE);
+    users_begin(handle);
+}
+
+void rewrite_on_page_read(struct handle *handle)
+{
+    struct image *image = handle->image;
+    struct open_file *file = handle->node->open;
+    if (!image_is_apart(image) || image_is_dirty(image) || image->removed ||
+        image->truncation != TRUNCATION_FIRM)
+        return;
+    image_enter(image, IMAGE_SHARED);
+    struct image *shared = file->shared;
+    if (!shared || shared->removed || shared->file.mod_revision < image->file.mod_revision) {
+        file->shared = image;
+    } else if (shared->file.mod_revision == image->file.mod_revision ||
+               (file->own_first <= image->file.mod_revision &&
+                file->own_last == shared->file.mod_revision)) {
+        image_ref(image);
+        while (!list_is_empty(&image->shown_by))
+            handle_show(handle_at(image->shown_by.next), shared);
+        image_unref(image);
+    }
+    image_update_all_pins(handle->node);
+}
+
+/* ---- long rewrites ---- */
+
+int64_t rewrite_ms_until_long(const struct image *image)
+{
+    bool hides = image_is_rewrite(image) && !image->removed && !image->appends && image->writers &&
+                 staging_has_content(&image->staging) &&
+                 (!image_is_bare(image) || image_empties_file(image));
+    int64_t left = image->rewrite_ms + REWRITE_LONG_MS - fs_now_ms();
+    return !hides ? -1 : left > 0 ? left : 0;
+}
+
+static const struct handle *first_writer(const struct image *image)
+{
+    LIST_FOR_EACH(link, &image->shown_by)
+        if (handle_at(link)->writable)
+            return handle_at(link);
+    CHECK(false);
+    return NULL;
+}
+
+static void describe(const struct image *image, struct buf *ret)
+{
+    const struct user *user = users_of_image(image);
+    pid_t process = user ? user->process : first_writer(image)->opener;
+    char command[PROCESS_COMMAND_SIZE], room[5];
+    process_command(process, command);
+    buf_append_u8(ret, '"');
+    for (struct bytes key = buf_bytes(&image->place); key.size;)
+        buf_append(ret, log_take_character(&key, room));
+    buf_append_format(ret, "\" by process %d (%s) for %" PRId64 " s; ", (int)process, command,
+                      (fs_now_ms() - image->rewrite_ms) / 1000);
+}
+
+void rewrite_report(struct image *image)
+{
+    struct buf line = {0};
+    CHECK(rewrite_ms_until_long(image) == 0 && !image->is_reported);
+    image->is_reported = true;
+    describe(image, &line);
+    fs_say(image->handles->fs, LOG_LEVEL_NOTICE, "a long rewrite of %.*s" ADVICE, (int)line.size,
+           (const char *)line.data);
+    buf_release(&line);
+}
+
+void rewrites_write_status(struct fs *fs, uid_t uid, const struct status_writer *to)
+{
+    struct buf line = {0};
+    size_t count = 0, named = 0;
+    LIST_FOR_EACH(link, &fs->handles->images) {
+        const struct image *image = container_of(link, struct image, all);
+        if (rewrite_ms_until_long(image) != 0)
+            continue;
+        count++;
+        /* The name may lie in a folder that other users cannot read. */
+        if (named < DESCRIBED_MAX &&
+            (uid == 0 || uid == fs->options.uid || uid == first_writer(image)->caller.uid)) {
+            named++;
+            describe(image, &line);
+        }
+    }
+    if (count > named)
+        buf_append_format(&line, "%zu not named here; ", count - named);
+    buf_append(&line, bytes_of(ADVICE, sizeof(ADVICE)));
+    if (count)
+        status_write_text(to, "rewrites", (const char *)line.data);
+    buf_release(&line);
+}
+
+struct image *rewrite_to_sync(const struct fs_op *op)
+{
+    struct caller caller = caller_of(op);
+    LIST_FOR_EACH(link, &op->node->open->images) {
+        struct image *image = image_at(link);
+        if (rewrite_ms_until_long(image) == 0 && !image->refused &&
+            access_permits(&caller, &image->file.attr, xattr_get(&image->file.meta, ACL_ACCESS),
+                           W_OK))
+            return image;
+    }
+    return NULL;
+}

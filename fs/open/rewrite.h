@@ -1,0 +1,41 @@
+/* Rewrites: the private images of files that were opened with O_TRUNC. Each is saved whole, when
+ * its last user leaves (users.h). Until then, readers keep the old version, even in the same
+ * process, and the save of a stranger counts as earlier.
+ *
+ * A relative of a rewrite is one of its users, or a descendant of one. As on a local disk, it joins
+ * the rewrite when it opens the file for writing without O_TRUNC. An open with O_TRUNC joins only
+ * an unwritten rewrite of its own thread, as in `COMMAND >out 2>out`. A new file that was
+ * made with O_TRUNC is not private, but its save waits for the same relatives.
+ *
+ * Loop thread only.
+ */
+#ifndef FS_OPEN_REWRITE_H
+#define FS_OPEN_REWRITE_H
+
+#include "fs/open/handles.h"
+#include "proto/status_report.h"
+
+#define REWRITE_LONG_MS 10000 /* then the log and the status name it, and others may save it */
+
+/* Makes handle, whose open(2) has O_TRUNC, show its rewrite. The caller stages the truncation. */
+void rewrite_begin(struct handle *handle, bool is_holder);
+/* Returns the rewrite of the file of op that its caller is a relative of, or NULL. */
+struct image *rewrite_of_relative(const struct fs_op *op);
+/* Makes handle, which the OPEN op has opened, a relative, if its caller is one. */
+void rewrite_on_opened(const struct fs_op *op, struct handle *handle);
+/* Makes the saved rewrite of handle an ordinary image, because its pages are about to be shared. */
+void rewrite_on_page_read(struct handle *handle);
+
+/* ---- long rewrites ---- */
+
+/* Returns the time until image is a long rewrite; negative: it is not about to become one. */
+int64_t rewrite_ms_until_long(const struct image *image);
+/* Logs a long rewrite, once. */
+void rewrite_report(struct image *image);
+/* Writes the line "rewrites", if there are long ones. It names those that the user may know of. */
+void rewrites_write_status(struct fs *fs, uid_t uid, const struct status_writer *to);
+/* Returns a long rewrite of the file of op, if its caller may write to that file. Otherwise NULL.
+ */
+struct image *rewrite_to_sync(const struct fs_op *op);
+
+#endif

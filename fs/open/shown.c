@@ -1,0 +1,243 @@
+#include "fs/open/shown.h"
+
+#include "fs/open/catch_up.h"
+#include "fs/open/coherence.h"
+#include "fs/open/inode.h"
+#include "fs/open/rewrite.h"
+#include "proto/base/check.h"
+
+/* ---- the handles of a process ---- */
+
+static int rank(const struct image *image)
+{
+    if (!image_is_dirty(image))
+        return image == image->node->open->coherent;
+    bool is_weak = image->truncation == TRUNCATION_REPLACED ||
+                   (!image_is_rewrite(image) && image_is_bare(image));
+    return is_weak ? 2 : 3;
+}
+
+/* descriptor is that of the call, or -1. Of two readers of one image, the one that is further from
+ * following is the safer guess: the other may be shown an empty file. */
+static bool is_likelier(const struct handle *handle, const struct handle *best, int descriptor)
+{
+    int match = handle->descriptor < 0 ? 0 : handle->descriptor == descriptor ? 1 : -1;
+    int best_match = best->descriptor < 0 ? 0 : best->descriptor == descriptor ? 1 : -1;
+    if (descriptor >= 0 && match != best_match)
+        return match > best_match;
+    if (rank(handle->image) != rank(best->image))
+        return rank(handle->image) > rank(best->image);
+    if (handle->image == best->image && handle->readable && best->readable &&
+        handle->reading != best->reading)
+        return handle->reading < best->reading;
+    return handle->number > best->number;
+}
+
+static struct handle *find_own(const struct node *node, pid_t thread, int descriptor,
+                               bool (*wants)(const struct handle *))
+{
+    struct handle *best = NULL;
+    for (struct handle *own = NULL; (own = handle_next_own(node, thread, own)) != NULL;)
+        if (wants(own) && (!best || is_likelier(own, best, descriptor)))
+            best = own;
+    return best;
+}
+
+/* A rewrite that has nothing to save gives way to later changes of this host. Under a lock, one
+ * that has only truncated does too. */
+static bool is_rewriting(const struct handle *handle)
+{
+    const struct image *image = handle->image;
+    const struct open_file *file = handle->node->open;
+    if (!image_is_apart(image) || image->truncation == TRUNCATION_TAKEN)
+        return false;
+    if (!image_is_dirty(image))
+        return !file->coherent && file->own_last <= image->file.mod_revision;
+    return !coherence_has_overtaken(image);
+}
+
+/* A reader shows a rewrite if it shares its pages, or the file was removed. */
+static bool is_not_rewriting(const struct handle *handle)
+{
+    return !image_is_apart(handle->image) || !handle->writable || handle->image->removed;
+}
+
+static bool is_pinned(const struct handle *handle)
+{
+    return handle->readable && !image_is_rewrite(handle->image) &&
+           (handle->image->removed ||
+            handle->image->file.mod_revision == handle->node->pinned_revision);
+}
+
+static bool takes_attributes(const struct handle *handle)
+{
+    return image_is_just_made(handle->image) || (handle->writable && image_is_dirty(handle->image));
+}
+
+struct handle *shown_staging_handle(const struct node *node, pid_t thread)
+{
+    return find_own(node, thread, -1, takes_attributes);
+}
+
+/* ---- the call ---- */
+
+/* The kernel may still reach the node by a cached name, if this host has made the newer version. */
+static bool is_superseded(const struct handle *handle)
+{
+    const struct image *image = handle->image;
+    return !image->removed && !image_is_dirty(image) &&
+           handle->node->open->own_last > image->file.mod_revision;
+}
+
+static bool depends_on_call(const struct fs_op *op)
+{
+    LIST_FOR_EACH(link, &op->node->open->images) {
+        const struct image *image = container_of(link, struct image, of_file);
+        if (image_is_apart(image) && image_is_dirty(image))
+            return true;
+    }
+    for (const struct handle *own = NULL;
+         (own = handle_next_own(op->node, op->request.pid, own)) != NULL;)
+        if (own->descriptor >= 0 || is_superseded(own))
+            return true;
+    return false;
+}
+
+static bool is_by_name(const struct fs_op *op)
+{
+    return op->call.kind == CALL_STAT_NAME || op->call.kind == CALL_OPEN ||
+           op->call.kind == CALL_OPEN_TRUNCATING;
+}
+
+bool shown_note_reader(struct fs_op *op, struct handle *handle, op_step step)
+{
+    if (handle->reading < READING_ASKING || handle->descriptor >= 0 || inode_is_page_read(op))
+        return false;
+    const struct handle *first = handle_next_own(op->node, handle->opener, NULL);
+    if (!handle_next_own(op->node, handle->opener, first))
+        return false;
+    if (callers_await_call(op, step))
+        return true;
+    handle->descriptor = op->call.descriptor;
+    return false;
+}
+
+/* Notes that the open(2) calls of the thread have returned; see find_fresh in handle_attr.c. Most
+ * libraries call fstat(2) right after an open with O_TRUNC, which spares reading /proc. */
+static void note_opened(struct fs_op *op)
+{
+    pid_t thread = op->request.pid;
+    for (struct handle *own = NULL;
+         thread > 0 && (own = handle_next_own(op->node, thread, own)) != NULL;) {
+        if (own->saw_getattr || own->caller.thread != thread)
+            continue;
+        own->saw_getattr = true;
+        record_touch(&own->record);
+        if (own->state == HANDLE_REWRITER && own->users.writers == WRITERS_NONE &&
+            own->users.opener == OPENER_HAS_NOT_CLOSED)
+            op->call = (struct intent_call){CALL_STAT_WRITER, -1};
+    }
+}
+
+/* If the call is unknown, a reader that was opened later than the rewrite is the likelier one. */
+static bool may_mean_rewrite(const struct fs_op *op, const struct handle *rewriter,
+                             const struct handle *other)
+{
+    if (op->call.kind == CALL_UNASKED && image_is_dirty(rewriter->image))
+        return false; /* it has begun while the request was waiting */
+    if (op->call.kind == CALL_UNASKED || op->call.kind == CALL_OTHER)
+        return !other || other->writable || other->number < rewriter->number;
+    return op->call.kind == CALL_STAT_WRITER;
+}
+
+/* ---- the choice ---- */
+
+struct choice {
+    struct handle *handle; /* NULL: the caller has none that shows image */
+    struct image *image;   /* NULL: the newest version */
+};
+
+static struct choice choice_of(struct handle *handle)
+{
+    return (struct choice){handle, handle ? handle->image : NULL};
+}
+
+static struct choice choose_for_invisible(const struct fs_op *op)
+{
+    struct image *owner = inode_owner(op->node);
+    if (owner && image_is_rewrite(owner))
+        return (struct choice){.image = owner};
+    return choice_of(find_own(op->node, 0, -1, is_pinned));
+}
+
+static struct choice choose_for_process(const struct fs_op *op)
+{
+    struct image *coherent = op->node->open->coherent;
+    int descriptor = op->call.kind == CALL_UNASKED ? -1 : op->call.descriptor;
+    struct handle *rewriter = find_own(op->node, op->request.pid, -1, is_rewriting);
+    struct handle *other = find_own(op->node, op->request.pid, descriptor, is_not_rewriting);
+    if (other && is_by_name(op) && is_superseded(other))
+        other = NULL;
+    if (rewriter && may_mean_rewrite(op, rewriter, other) &&
+        (!other || rank(rewriter->image) >= rank(other->image)))
+        return choice_of(rewriter);
+    struct image *inherited = op->call.kind == CALL_STAT_WRITER && !(other && other->writable)
+                                  ? rewrite_of_relative(op)
+                                  : NULL;
+    if (inherited)
+        return (struct choice){.image = inherited};
+    bool may_differ = coherent && (other ? other->image != coherent : image_is_rewrite(coherent));
+    return may_differ && holders_include_caller(op) ? (struct choice){.image = coherent}
+                                                    : choice_of(other);
+}
+
+static struct choice choose(const struct fs_op *op)
+{
+    const struct node *node = op->node;
+    if (handle_of(op) || !node_is_open(node))
+        return choice_of(handle_of(op));
+    struct choice choice = op->request.pid > 0 ? choose_for_process(op) : choose_for_invisible(op);
+    if (!choice.image && node->pending)
+        choice.image = container_of(node->open->images.next, struct image, of_file);
+    return choice;
+}
+
+static void on_call_known(struct fs_op *op, enum err_code code)
+{
+    op_step step = op->keep.shown;
+    if (!shown_prepare(op, step))
+        step(op, code);
+}
+
+bool shown_prepare(struct fs_op *op, op_step step)
+{
+    CHECK(op->request.kind == KERNEL_GETATTR);
+    note_opened(op);
+    op->keep.shown = step;
+    if (!op->request.has_handle && depends_on_call(op) && callers_await_call(op, on_call_known))
+        return true;
+    struct handle *handle = choose(op).handle;
+    return handle && catch_up_for_attr(op, handle, step);
+}
+
+bool shown_attr(struct fs_op *op, struct stat *ret)
+{
+    struct choice choice = choose(op);
+    if (!choice.image)
+        return false;
+    image_attr(choice.image, ret);
+    bool is_altered = choice.handle && catch_up_alter_attr(choice.handle, ret);
+    bool is_private =
+        is_altered || (image_is_rewrite(choice.image) && image_is_dirty(choice.image));
+    op->hides_size =
+        !op->request.has_handle && (is_private || (!choice.handle && op->node->pinned_revision));
+    return true;
+}
+
+void shown_overlay(const struct fs_op *op, struct stat *attr)
+{
+    const struct handle *handle =
+        op->request.pid > 0 ? shown_staging_handle(op->node, op->request.pid) : NULL;
+    if (handle && image_is_rewrite(handle->image))
+        image_lay_attributes_over(handle->image, attr);
+}

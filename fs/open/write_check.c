@@ -1,0 +1,119 @@
+#include "fs/open/write_check.h"
+
+#include <errno.h>
+
+#include "fs/open/refusal.h"
+#include "proto/base/check.h"
+
+/* ---- another host's version ---- */
+
+/* Returns true if only a newer version decides whether the WRITE op can be saved. */
+static bool depends_on_version(const struct fs_op *op)
+{
+    const struct handle *handle = op->keep.file.handle;
+    const struct image *image = handle->image;
+    if (image->moves.count && fs_status(op->task.fs)->level < LEVEL_FILES)
+        return false; /* a rename looks like a change, until the save follows it (moves.h) */
+    return !op->request.is_page && !(op->request.flags & O_APPEND) && !image->removed &&
+           !image->node->pending && !image->node->open->coherent &&
+           image->staging.live.kind != STAGING_REPLACE && image->truncation != TRUNCATION_TAKEN &&
+           !image->staging.is_frozen && !save_is_running(&image->save);
+}
+
+static bool is_doomed(const struct fs_op *op)
+{
+    const struct handle *handle = op->keep.file.handle;
+    const struct image *image = handle->image;
+    if (!depends_on_version(op) || image->successor.base != image->file.mod_revision)
+        return false;
+    if (image->successor.kind != SUCCESSOR_EXTENDS)
+        return image->successor.kind == SUCCESSOR_DIFFERS;
+    struct stat attr;
+    image_attr(image, &attr);
+    uint64_t size = (uint64_t)attr.st_size;
+    return !handle_is_output(handle) || handle_write_offset(handle, &op->request, size) != size;
+}
+
+static void on_version_found(struct fs_op *op, enum err_code code)
+{
+    struct image *image = op->keep.file.handle->image;
+    if (code == ERR_OK && depends_on_version(op))
+        image->successor = (struct successor){save_successor(image, &op->task.file),
+                                              image->file.mod_revision, op->task.kv.revision};
+    if (is_doomed(op))
+        refusal_answer(op, ESTALE);
+    else
+        op->keep.file.next(op, ERR_OK);
+}
+
+/* The store of this host is new enough: a save that is still on its way here could as well have
+ * come after the write. */
+static bool check_version(struct fs_op *op)
+{
+    const struct image *image = op->keep.file.handle->image;
+    kv_rev changed = op->task.fs->changed_revision;
+    if (depends_on_version(op) && changed > image->checked_revision &&
+        changed > image->successor.revision) {
+        op_keep_data(op);
+        handle_look(op, op->node, false, on_version_found);
+        return true;
+    }
+    if (!is_doomed(op))
+        return false;
+    refusal_answer(op, ESTALE);
+    return true;
+}
+
+/* ---- the quorum and the folder ---- */
+
+static struct bytes key_to_check(const struct image *image)
+{
+    struct bytes place = buf_bytes(&image->place);
+    return image->node->pending ? task_folder_of(place) : place;
+}
+
+static void check_quorum(struct fs_op *op);
+
+static void on_checked(struct fs_op *op, enum err_code code)
+{
+    struct handle *handle = op->keep.file.handle;
+    if (code != ERR_OK && code != ERR_NOT_FOUND) {
+        refusal_answer(op, code == ERR_CANCELED ? EINTR : EROFS);
+        return;
+    }
+    if (code == ERR_NOT_FOUND && handle->image->node->pending) {
+        if (bytes_equal(task_looked_key(&op->task), key_to_check(handle->image)))
+            refusal_answer(op, ENOENT);
+        else /* the folder was renamed during the lookup */
+            check_quorum(op);
+        return;
+    }
+    handle->checked_ms = fs_now_ms();
+    if (!check_version(op))
+        op->keep.file.next(op, ERR_OK);
+}
+
+/* Looks behind a read barrier for the file, or for the folder of a name that is not committed yet.
+ * A file that is gone lives on for its handles. */
+static void check_quorum(struct fs_op *op)
+{
+    struct bytes key = arena_copy(&op->task.arena, key_to_check(op->keep.file.handle->image));
+    if (key.size + 1 > op->task.fs->layout.prefix.size) {
+        op_look_key(op, key, on_checked);
+    } else { /* the mount's root always exists */
+        task_prepare(&op->task, KV_CURRENT);
+        op_submit(op, on_checked);
+    }
+}
+
+bool write_check(struct fs_op *op, op_step step)
+{
+    const struct handle *handle = op->keep.file.handle;
+    CHECK(op->request.kind == KERNEL_WRITE && handle->writable);
+    op->keep.file.next = step;
+    if (fs_now_ms() - handle->checked_ms <= CHECK_AGAIN_MS || handle->image->removed)
+        return check_version(op);
+    op_keep_data(op);
+    check_quorum(op);
+    return true;
+}

@@ -1,0 +1,19 @@
+/* Refuses a WRITE whose save is bound to fail. Shells notice the errors of write(2), and never
+ * those of close(2). Loop thread only. */
+#ifndef FS_OPEN_WRITE_CHECK_H
+#define FS_OPEN_WRITE_CHECK_H
+
+#include "fs/open/handles.h"
+
+#define CHECK_AGAIN_MS 1000 /* then a handle checks again for a quorum and for its folder */
+
+/* Checks the WRITE op through op->keep.file.handle. Returns true if it has taken op over: then op
+ * is refused (refusal.h), or step follows with OK.
+ *
+ *   EROFS    there is no quorum
+ *   ENOENT   the folder of a new file is gone
+ *   ESTALE   another host has changed the file, and this change cannot be merged (save.h)
+ */
+bool write_check(struct fs_op *op, op_step step);
+
+#endif

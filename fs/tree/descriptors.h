@@ -1,0 +1,65 @@
+/* Finds out from /proc which processes have a descriptor of a file. FUSE reports each close(2), but
+ * no dup(2) or fork(2), and not whether a close was the last one.
+ *
+ * The loop thread must never wait for a process that waits for a response. Therefore:
+ *   D1  /proc/PID/stat is read only for a process that is exiting, and /proc/PID/fd/N is resolved
+ *       only for one that cannot be in execve(2). On some kernels both need a lock that execve
+ *       holds while it closes descriptors.
+ *   D2  The fdinfo of an epoll descriptor is not read, because its lock is held during a POLL
+ *       request. Such descriptors are open for reading and writing.
+ *
+ * These are functions of process_system() (process.h). Loop thread only.
+ */
+#ifndef FS_TREE_DESCRIPTORS_H
+#define FS_TREE_DESCRIPTORS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#define DESCRIPTORS_SCAN_MAX 32 /* each costs 2 to 10 µs; of more, only a few are examined */
+
+struct process_door;
+
+/* What the examined thread is doing, which limits the search (D1, D2). */
+enum descriptors_holder {
+    HOLDER_ANY,     /* unknown */
+    HOLDER_CLOSING, /* it waits for a FLUSH, and shares no epoll descriptor with its parent */
+    HOLDER_WAITING, /* it waits for another request */
+};
+
+struct descriptors_query {
+    uint64_t ino;
+    int access; /* O_WRONLY or O_RDWR; negative: any, for HOLDER_WAITING only */
+    enum descriptors_holder holder;
+    bool is_standard; /* only descriptors 1 and 2 count */
+    unsigned enough;  /* the search ends when it has found so many */
+    int hint;         /* the descriptor that is examined first */
+};
+
+enum descriptors_scan {
+    SCAN_COMPLETE,
+    SCAN_PARTIAL, /* there may be more: too many descriptors, no permission, or Linux before 5.14 */
+    SCAN_EXITING, /* the process is closing all its descriptors */
+};
+
+struct descriptors {
+    enum descriptors_scan scan;
+    unsigned count;
+    int number; /* of one that was found */
+};
+
+struct descriptors descriptors_find(struct process_door *door, pid_t thread,
+                                    const struct descriptors_query *query);
+/* Stores up to max children of a process, the youngest ones if there are more, and returns their
+ * count. Finds none if the kernel lacks /proc/PID/task/TID/children. */
+size_t descriptors_children(struct process_door *door, pid_t group, pid_t *ret, size_t max);
+/* Returns the id that the kernel has assigned last, or 0 if that is unknown. */
+pid_t descriptors_last_process(struct process_door *door);
+/* Returns true if thread is exiting because of SIGKILL or a signal that dumps core. */
+bool descriptors_are_killed(struct process_door *door, pid_t thread);
+
+/* Returns the access mode of a descriptor of thread, or -1. */
+int descriptor_access(pid_t thread, int number);
+
+#endif

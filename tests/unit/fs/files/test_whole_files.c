@@ -1,0 +1,368 @@
+/* Which close saves a rewrite (fs/open/users.h), who takes part in it (rewrite.h), and what readers
+ * and writers see of other hosts' saves (catch_up.h, write_check.h). */
+#include "fs/open/catch_up.h"
+#include "fs/open/rewrite.h"
+#include "tests/unit/fs/files/fixture.h"
+
+static struct sim_file begin_rewrite(struct sim_mount *mount, pid_t pid, const char *text)
+{
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    struct sim_file file = open_as(mount, "f", O_WRONLY | O_TRUNC, pid);
+    if (*text)
+        assert_int_equal(sim_write(mount, &file, 0, text), 0);
+    return file;
+}
+
+static void assert_after_flush(struct sim_mount *mount, const struct sim_file *file, pid_t pid,
+                               const char *expected)
+{
+    assert_int_equal(sim_flush(mount, file, pid), 0);
+    assert_value(mount, "/f", expected);
+}
+
+static void release(struct sim_mount *mount, const struct sim_file *file)
+{
+    sim_release(mount, file);
+    sim_mount_settle(mount);
+}
+
+static void assert_size(struct sim_mount *mount, const struct sim_file *file, off_t size)
+{
+    mount->fs->status_ms = 0;
+    assert_int_equal(sim_getattr(mount, file->node, file->pid), 0);
+    assert_int_equal(mount->attr.st_size, size);
+}
+
+static void assert_read_at(struct sim_mount *mount, const struct sim_file *file, off_t offset,
+                           const char *expected)
+{
+    mount->fs->status_ms = 0;
+    assert_int_equal(sim_read(mount, file, offset, 1000), 0);
+    assert_bytes_equal(buf_bytes(&mount->data), bytes_of_text(expected));
+}
+
+static struct handle *handle_of_file(struct sim_mount *mount, const struct sim_file *file)
+{
+    return handle_by_id(mount->fs->handles, file->handle);
+}
+
+/* ---- users ---- */
+
+static void a_closed_duplicate_saves_nothing(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin_rewrite(mount, P1, "a");
+    assert_int_equal(sim_flush_duplicate(mount, &file, P1), 0);
+    assert_value(mount, "/f", "old");
+    assert_after_flush(mount, &file, P1, "a");
+}
+
+static void a_descriptor_of_another_handle_does_not_count(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    (void)open_as(mount, "f", O_WRONLY | O_APPEND, P2);
+    sim_process(mount, P1)->descriptors = 1; /* inherited */
+    struct sim_file file = open_as(mount, "f", O_WRONLY | O_TRUNC, P1);
+    assert_int_equal(sim_write(mount, &file, 0, "a"), 0);
+    assert_after_flush(mount, &file, P1, "a");
+}
+
+static void a_background_job_delays_the_save_and_an_idle_fork_does_not(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin_rewrite(mount, P1, "a");
+    *sim_process(mount, P2) = (struct sim_process){.parent = P1, .descriptors = 1};
+    assert_after_flush(mount, &file, P1, "a");
+    release(mount, &file);
+
+    file = begin_rewrite(mount, P1, "b");
+    *sim_process(mount, P2) = (struct sim_process){.parent = P1};
+    *sim_process(mount, P3) = (struct sim_process){.parent = P2, .descriptors = 1, .number = 1};
+    assert_after_flush(mount, &file, P1, "old");
+    sim_process(mount, P3)->descriptors = 0;
+    assert_after_flush(mount, &file, P3, "b");
+}
+
+static void any_descriptor_of_a_child_counts_while_nothing_is_written(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin_rewrite(mount, P1, "");
+    *sim_process(mount, P2) = (struct sim_process){.parent = P1, .descriptors = 1};
+    assert_after_flush(mount, &file, P1, "old");
+    sim_process(mount, P2)->descriptors = 0;
+    assert_after_flush(mount, &file, P2, "");
+}
+
+/* The descriptors of an invisible caller are unknown, and so are those of a large server. */
+static void without_descriptors_only_a_plain_program_saves_at_its_close(void **state)
+{
+    struct sim_mount *mount = *state;
+    const pid_t callers[] = {0, P1};
+    sim_process(mount, P1)->scan = SCAN_PARTIAL;
+    for (size_t i = 0; i < ARRAY_COUNT(callers); i++) {
+        struct sim_file file = begin_rewrite(mount, callers[i], "plain");
+        assert_after_flush(mount, &file, callers[i], "plain");
+        release(mount, &file);
+
+        file = begin_rewrite(mount, callers[i], "");
+        assert_after_flush(mount, &file, callers[i], "old");
+        assert_int_equal(sim_write(mount, &file, 0, "shell"), 0);
+        assert_after_flush(mount, &file, callers[i], "old");
+        release(mount, &file);
+        assert_value(mount, "/f", "shell");
+    }
+}
+
+static void a_killed_writer_leaves_the_old_version(void **state)
+{
+    struct sim_mount *mount = *state;
+    *sim_process(mount, P2) = (struct sim_process){.scan = SCAN_EXITING, .is_killed = true};
+    struct sim_file file = begin_rewrite(mount, P2, "half");
+    assert_after_flush(mount, &file, P2, "old");
+    assert_int_equal(conflicts_count(mount->fs), 1);
+    assert_int_equal(sim_write(mount, &file, 4, "late"), -EIO);
+    release(mount, &file);
+
+    file = begin_rewrite(mount, P1, ""); /* dash keeps the file open for its child */
+    struct sim_file child = file;
+    child.pid = P2;
+    assert_int_equal(sim_write(mount, &child, 0, "half"), 0);
+    assert_after_flush(mount, &file, P2, "old");
+    assert_after_flush(mount, &file, P1, "old");
+    release(mount, &file);
+    assert_value(mount, "/f", "old");
+    assert_int_equal(conflicts_count(mount->fs), 2);
+}
+
+static void a_script_may_go_on_after_a_killed_command(void **state)
+{
+    struct sim_mount *mount = *state;
+    *sim_process(mount, P2) = (struct sim_process){.scan = SCAN_EXITING, .is_killed = true};
+    struct sim_file file = begin_rewrite(mount, P1, "");
+    assert_after_flush(mount, &file, P2, "old");
+    assert_int_equal(sim_write(mount, &file, 0, "failed"), 0);
+    assert_after_flush(mount, &file, P1, "failed");
+    assert_int_equal(conflicts_count(mount->fs), 0);
+}
+
+static void a_refused_size_ends_the_rewrite(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin_rewrite(mount, P1, "start");
+    assert_int_equal(sim_truncate(mount, file.node, &file, INT64_MAX / 2, P1), -EFBIG);
+    assert_int_equal(sim_write(mount, &file, 5, "more"), -EFBIG);
+    assert_after_flush(mount, &file, P1, "old");
+    release(mount, &file);
+    assert_value(mount, "/f", "old");
+}
+
+/* ---- rewrites ---- */
+
+static void a_relative_joins_and_a_stranger_is_earlier(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin_rewrite(mount, P1, "a");
+    sim_process(mount, P2)->parent = P1;
+    struct sim_file relative = open_as(mount, "f", O_WRONLY | O_APPEND, P2);
+    struct sim_file stranger = open_as(mount, "f", O_WRONLY | O_APPEND, P3);
+    assert_int_equal(sim_write(mount, &relative, 3, "b"), 0);
+    assert_int_equal(sim_write(mount, &stranger, 3, "c"), 0);
+    assert_int_equal(sim_close(mount, &relative), 0);
+    assert_int_equal(sim_close(mount, &stranger), 0);
+    pass_time(mount);
+    assert_value(mount, "/f", "oldc");
+    assert_after_flush(mount, &file, P1, "ab");
+}
+
+static void a_second_truncation_joins_only_an_unwritten_rewrite_of_its_thread(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file out = begin_rewrite(mount, P1, "");
+    struct sim_file errors = open_as(mount, "f", O_WRONLY | O_TRUNC, P1);
+    struct sim_file other = open_as(mount, "f", O_WRONLY | O_TRUNC, P1 + 1);
+    assert_int_equal(sim_write(mount, &out, 0, "output"), 0);
+    assert_int_equal(sim_write(mount, &errors, 0, "E"), 0);
+    assert_int_equal(sim_write(mount, &other, 0, "thread"), 0);
+    assert_after_flush(mount, &other, P1 + 1, "thread");
+    assert_after_flush(mount, &out, P1, "thread");
+    assert_after_flush(mount, &errors, P1, "Eutput");
+}
+
+static void only_the_writing_descriptor_has_the_size_of_the_rewrite(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin_rewrite(mount, P1, "longer"), child = file;
+    sim_process(mount, P1)->call.kind = CALL_STAT_NAME;
+    assert_size(mount, &file, 3);
+    struct sim_file reader = open_as(mount, "f", O_RDONLY, P1);
+    sim_process(mount, P1)->call.kind = CALL_STAT_READER;
+    assert_size(mount, &reader, 3);
+    assert_size(mount, &reader, 3);
+    assert_reads(mount, &reader, "old");
+    sim_process(mount, P1)->call.kind = CALL_STAT_WRITER;
+    assert_size(mount, &file, 6);
+    child.pid = P2;
+    *sim_process(mount, P2) = (struct sim_process){.parent = P1, .call.kind = CALL_STAT_WRITER};
+    assert_size(mount, &child, 6);
+}
+
+static bool status_has(struct sim_mount *mount, uid_t uid, const char *wanted)
+{
+    struct buf text = {0};
+    rewrites_write_status(mount->fs, uid, &(struct status_writer){.text = &text});
+    bool has = text.size && memmem(text.data, text.size, wanted, strlen(wanted));
+    buf_release(&text);
+    return has;
+}
+
+static void a_long_rewrite_is_named_and_can_be_synced(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin_rewrite(mount, P1, "running");
+    struct sim_file sync = open_as(mount, "f", O_RDONLY, P2);
+    assert_int_equal(sim_fsync(mount, &sync), 0);
+    assert_false(status_has(mount, 0, "rewrites"));
+    handle_of_file(mount, &file)->image->rewrite_ms -= REWRITE_LONG_MS;
+    pass_time(mount);
+    assert_value(mount, "/f", "old");
+    assert_non_null(memmem(mount->said.data, mount->said.size, "\"/f\" by process 5000100", 23));
+    assert_true(status_has(mount, 0, "\"/f\" by process 5000100"));
+    assert_true(status_has(mount, 7, "rewrites: 1 not named here"));
+    struct kernel_request by_stranger = {.kind = KERNEL_FSYNC,
+                                         .node = sync.node,
+                                         .has_handle = true,
+                                         .handle = sync.handle,
+                                         .uid = 7};
+    assert_int_equal(sim_mount_wait(mount, sim_mount_send(mount, &by_stranger)), 0);
+    assert_value(mount, "/f", "old");
+    assert_int_equal(sim_fsync(mount, &sync), 0);
+    assert_value(mount, "/f", "running");
+    assert_false(status_has(mount, 0, "rewrites"));
+}
+
+/* ---- readers ---- */
+
+static struct sim_file begin_following(struct sim_mount *mount, const char *content)
+{
+    kv_direct_other_put(&mount->direct, "/f", content);
+    struct sim_file file = open_as(mount, "f", O_RDONLY, P1);
+    assert_reads(mount, &file, content);
+    assert_read_at(mount, &file, (off_t)strlen(content), "");
+    handle_of_file(mount, &file)->asks_since_ms -= FOLLOWS_MS;
+    return file;
+}
+
+static void a_reader_continues_only_in_an_extension(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin_following(mount, "one ");
+    other_append(mount, "/f", "two ");
+    other_append(mount, "/f", "three ");
+    assert_read_at(mount, &file, 4, "two three ");
+    kv_direct_other_put(&mount->direct, "/f", "a rewrite ");
+    other_append(mount, "/f", "that was extended");
+    assert_read_at(mount, &file, 14, "");
+    assert_size(mount, &file, 14);
+}
+
+static void a_follower_sees_an_empty_file_and_then_the_new_version(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin_following(mount, "old");
+    kv_direct_other_put(&mount->direct, "/f", "longer");
+    assert_read_at(mount, &file, 3, "");
+    assert_size(mount, &file, 0);
+    assert_size(mount, &file, 6);
+    assert_read_at(mount, &file, 3, "");
+    assert_size(mount, &file, 1);
+    assert_read_at(mount, &file, 0, "longer");
+    assert_size(mount, &file, 6);
+}
+
+static void a_read_in_the_middle_ends_following(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file file = begin_following(mount, "archive");
+    kv_direct_other_put(&mount->direct, "/f", "another one");
+    assert_size(mount, &file, 0);
+    assert_read_at(mount, &file, 3, "hive");
+    assert_read_at(mount, &file, 0, "archive");
+}
+
+static void a_read_saves_the_appends_that_it_reaches(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file reader = begin_following(mount, "1 ");
+    struct sim_file appender = open_as(mount, "f", O_WRONLY | O_APPEND, P2);
+    assert_int_equal(sim_write(mount, &appender, 2, "here "), 0);
+    other_append(mount, "/f", "elsewhere ");
+    assert_read_at(mount, &reader, 2, "elsewhere here ");
+
+    assert_int_equal(sim_write(mount, &appender, 17, "again"), 0);
+    kv_direct_other_put(&mount->direct, "/f", "a rewrite that is longer ");
+    assert_read_at(mount, &reader, 17, "");
+    assert_value(mount, "/f", "a rewrite that is longer again");
+}
+
+/* ---- writers ---- */
+
+static void output_continues_after_what_another_host_has_appended(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file job = open_as(mount, "f", O_WRONLY | O_CREAT | O_TRUNC, P1);
+    assert_int_equal(sim_write(mount, &job, 0, "1 "), 0);
+    pass_time(mount);
+    other_append(mount, "/f", "note ");
+    assert_int_equal(sim_write(mount, &job, 2, "2 "), 0);
+    sim_mount_expire_timers(mount);
+    assert_int_equal(sim_write(mount, &job, 4, "3 "), 0); /* during that save */
+    pass_time(mount);
+    assert_int_equal(sim_write(mount, &job, 6, "4 "), 0);
+    other_append(mount, "/f", "note ");
+    assert_after_flush(mount, &job, P1, "1 note 2 3 note 4 ");
+}
+
+static void a_write_fails_once_its_save_is_bound_to_fail(void **state)
+{
+    struct sim_mount *mount = *state;
+    for (size_t appends = 0; appends < 2; appends++) {
+        kv_direct_other_put(&mount->direct, "/f", "old");
+        struct sim_file file = open_as(mount, "f", O_RDWR, P1);
+        assert_int_equal(sim_write(mount, &file, 3, "er"), 0);
+        if (appends)
+            other_append(mount, "/f", "est");
+        else
+            kv_direct_other_put(&mount->direct, "/f", "oldest");
+        assert_int_equal(sim_write(mount, &file, 5, "!"), -ESTALE);
+        assert_int_equal(sim_close(mount, &file), -ESTALE);
+        sim_mount_settle(mount);
+        assert_value(mount, "/f", "oldest");
+        assert_int_equal(conflicts_get(mount->fs, appends)->size, 5);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        WITH_FILES(a_closed_duplicate_saves_nothing),
+        WITH_FILES(a_descriptor_of_another_handle_does_not_count),
+        WITH_FILES(a_background_job_delays_the_save_and_an_idle_fork_does_not),
+        WITH_FILES(any_descriptor_of_a_child_counts_while_nothing_is_written),
+        WITH_FILES(without_descriptors_only_a_plain_program_saves_at_its_close),
+        WITH_FILES(a_killed_writer_leaves_the_old_version),
+        WITH_FILES(a_script_may_go_on_after_a_killed_command),
+        WITH_FILES(a_refused_size_ends_the_rewrite),
+        WITH_FILES(a_relative_joins_and_a_stranger_is_earlier),
+        WITH_FILES(a_second_truncation_joins_only_an_unwritten_rewrite_of_its_thread),
+        WITH_FILES(only_the_writing_descriptor_has_the_size_of_the_rewrite),
+        WITH_FILES(a_long_rewrite_is_named_and_can_be_synced),
+        WITH_FILES(a_reader_continues_only_in_an_extension),
+        WITH_FILES(a_follower_sees_an_empty_file_and_then_the_new_version),
+        WITH_FILES(a_read_in_the_middle_ends_following),
+        WITH_FILES(a_read_saves_the_appends_that_it_reaches),
+        WITH_FILES(output_continues_after_what_another_host_has_appended),
+        WITH_FILES(a_write_fails_once_its_save_is_bound_to_fail),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

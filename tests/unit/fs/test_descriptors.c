@@ -1,0 +1,134 @@
+/* What /proc says of the descriptors, children and system calls of real processes. */
+#include "tests/test.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "fs/tree/descriptors.h"
+#include "fs/tree/intent.h"
+#include "proto/base/check.h"
+
+static struct descriptors_query query_for(int fd)
+{
+    struct stat attr;
+    assert_int_equal(fstat(fd, &attr), 0);
+    return (struct descriptors_query){
+        .ino = attr.st_ino, .access = O_RDWR, .holder = HOLDER_CLOSING, .enough = 9, .hint = 1};
+}
+
+/* Starts a child that has fd as its standard output, too, if that is wanted. */
+static pid_t start_child(int fd, bool redirects)
+{
+    int ready[2];
+    char byte;
+    assert_int_equal(pipe(ready), 0);
+    pid_t child = fork();
+    if (child == 0 && redirects)
+        dup2(fd, STDOUT_FILENO);
+    close(ready[1]);
+    while (child == 0)
+        pause();
+    assert_int_equal(read(ready[0], &byte, 1), 0);
+    close(ready[0]);
+    return child;
+}
+
+static void end_child(pid_t child, int signal, bool is_killed)
+{
+    siginfo_t info;
+    assert_int_equal(kill(child, signal), 0);
+    assert_int_equal(waitid(P_PID, (id_t)child, &info, WEXITED | WNOWAIT), 0);
+    assert_int_equal(descriptors_are_killed(NULL, child), is_killed);
+    struct descriptors_query query = {.access = O_WRONLY, .enough = 1};
+    assert_int_equal(descriptors_find(NULL, child, &query).scan, SCAN_EXITING);
+    assert_int_equal(waitpid(child, NULL, 0), child);
+}
+
+static void descriptors_are_counted_by_file_and_access(void **state)
+{
+    (void)state;
+    int fd = memfd_create("file", 0), other = memfd_create("other", 0), copy = dup(fd);
+    struct descriptors_query query = query_for(fd);
+    struct descriptors found = descriptors_find(NULL, getpid(), &query);
+    assert_int_equal(found.scan, SCAN_COMPLETE);
+    assert_int_equal(found.count, 2);
+    assert_int_equal(found.number, fd);
+    query.access = O_WRONLY;
+    assert_int_equal(descriptors_find(NULL, getpid(), &query).count, 0);
+    assert_int_equal(descriptor_access(getpid(), fd), O_RDWR);
+    close(fd);
+    close(other);
+    close(copy);
+    assert_int_equal(descriptor_access(getpid(), fd), -1);
+}
+
+static void the_search_in_many_descriptors_is_bounded(void **state)
+{
+    (void)state;
+    int others[2 * DESCRIPTORS_SCAN_MAX];
+    for (size_t i = 0; i < ARRAY_COUNT(others); i++)
+        others[i] = memfd_create("file", 0);
+    int fd = others[DESCRIPTORS_SCAN_MAX];
+    struct descriptors_query query = query_for(fd);
+    struct descriptors found = descriptors_find(NULL, getpid(), &query);
+    assert_int_equal(found.scan, SCAN_PARTIAL);
+    assert_int_equal(found.count, 0);
+    query.hint = fd;
+    assert_int_equal(descriptors_find(NULL, getpid(), &query).count, 1);
+    for (size_t i = 0; i < ARRAY_COUNT(others); i++)
+        close(others[i]);
+}
+
+static void children_are_found_and_their_deaths_told_apart(void **state)
+{
+    (void)state;
+    int fd = memfd_create("file", 0);
+    pid_t idle = start_child(fd, false), job = start_child(fd, true), found[4];
+    struct descriptors_query query = query_for(fd);
+    query.is_standard = true;
+    assert_int_equal(descriptors_find(NULL, idle, &query).count, 0);
+    assert_int_equal(descriptors_find(NULL, job, &query).number, STDOUT_FILENO);
+    assert_int_equal(descriptors_children(NULL, getpid(), found, ARRAY_COUNT(found)), 2);
+    assert_int_equal(descriptors_children(NULL, getpid(), found, 1), 1);
+    assert_int_equal(found[0], job);
+    assert_true(descriptors_last_process(NULL) > 0);
+    assert_false(descriptors_are_killed(NULL, idle));
+    end_child(idle, SIGTERM, false);
+    end_child(job, SIGKILL, true);
+    close(fd);
+}
+
+/* An open(2) of a FIFO waits, as one on a mount does. */
+static void the_truncation_of_a_waiting_open_is_seen(void **state)
+{
+    (void)state;
+    char folder[] = "/tmp/concordfs-test.XXXXXX", path[64];
+    assert_non_null(mkdtemp(folder));
+    snprintf(path, sizeof(path), "%s/fifo", folder);
+    assert_int_equal(mkfifo(path, 0600), 0);
+    for (int flags = 0; flags <= O_TRUNC; flags += O_TRUNC) {
+        pid_t child = fork();
+        if (child == 0)
+            _exit(open(path, O_WRONLY | flags) < 0);
+        for (int i = 0; i < 10000 && !intent_is_open(child); i++)
+            usleep(1000);
+        assert_int_equal(intent_call_of(child).kind, flags ? CALL_OPEN_TRUNCATING : CALL_OPEN);
+        end_child(child, SIGKILL, true);
+    }
+    assert_int_equal(unlink(path) | rmdir(folder), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(descriptors_are_counted_by_file_and_access),
+        cmocka_unit_test(the_search_in_many_descriptors_is_bounded),
+        cmocka_unit_test(children_are_found_and_their_deaths_told_apart),
+        cmocka_unit_test(the_truncation_of_a_waiting_open_is_seen),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
