@@ -271,7 +271,7 @@ class Generator:
         return self.emit(process.name, "load", name, *self.pick_span(file, start, end))
 
     def pick_usable_fd(self, process: Process, file: File, mode: Callable[[OpenFile], bool]) -> str:
-        usable = file.hidden_by() if file.hidden_by() and self.chance(0.7) else file.opens
+        usable = file.truncators if file.truncators and self.chance(0.7) else file.opens
         return self.pick_fd(process, lambda each: each in usable and mode(each))
 
     def observe(self, process: Process, file: File, lock: Lock) -> bool:
@@ -310,12 +310,12 @@ class Generator:
         return self.emit(process.name, op, fd, self.fill(), size)
 
     def rewrite(self, process: Process) -> None:
-        """Open with O_TRUNC: by name under a lock, or before a lock."""
+        """Open with O_TRUNC: as a holder's second descriptor, or before a lock."""
         old_fd = self.pick_fd(process)
         if old_fd not in process.fds:
             return
         file = process.fds[old_fd].file
-        if self.chance(0.5) and not process.holds(file, True):
+        if self.chance(0.6) and not process.holds(file, True):
             if not self.acquire(process, old_fd, "ex", 0, 0):
                 return
         fd = self.fresh("d")
@@ -345,13 +345,13 @@ class Generator:
             (self.lock, 10, ""), (self.access, 14, ""), (self.unlock, 4, ""), (self.open, 3, ""),
             (self.close, 1, ""), (self.dup, 0.6, ""), (self.fsync, 0.6, ""), (self.exit, 0.5, ""),
             (self.fork, 1, "fork"), (self.map, 4, "map"), (self.unmap, 0.5, "map"),
-            (self.msync, 0.8, "map"), (self.rewrite, 1.5, "rewrite"), (self.link, 1, "link"),
+            (self.msync, 0.8, "map"), (self.rewrite, 2.5, "rewrite"), (self.link, 1, "link"),
             (self.create, 0.5, "create"), (self.look, 4, "bystander")]
         return {action: weight * self.random.choice([0.5, 1, 2])
                 for action, weight, feature in actions if not feature or feature in self.features}
 
     def act(self, weights: dict[Callable[[Process], None], float]) -> None:
-        hidden = [opened for file in self.model.files for opened in file.hidden_by()]
+        hidden = [opened for file in self.model.files for opened in file.truncators]
         waiter = self.model.waiter
         if len(self.model.processes) < self.process_count and self.chance(0.5):
             self.start_process()

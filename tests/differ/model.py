@@ -69,10 +69,6 @@ class Model:
     def check_file(self, file: File) -> None:
         if file.is_changed:
             file.is_changed = any(lock.exclusive for lock in file.locks.held)
-        if file.rewriter:
-            users = [each for each in self.processes.values() if file.rewriter in each.opens()]
-            require(any(each.holds(file, True) for each in users),
-                    "the lock ends before the rewrite is visible", ImproperResult)
 
     # Names
 
@@ -110,7 +106,7 @@ class Model:
 
     def do_stat(self, process: Process, name: str) -> None:
         file = self.find(process, name)
-        is_compared = not file.hidden_by() and process.holds(file, False, file.size)
+        is_compared = not file.truncators and process.holds(file, False, file.size)
         self.planned = self.planned._replace(is_compared=is_compared)
 
     def do_list(self, _process: Process) -> None:
@@ -144,8 +140,6 @@ class Model:
             opened = OpenFile(file, flags, process)
             if "trunc" in flags:
                 self.begin_rewrite(process, opened)
-            elif "append" in flags:
-                self.end_rewrite(self.continued_rewrite(process, opened))
         file.opens.append(opened)
         process.fds[fd] = opened
 
@@ -180,7 +174,7 @@ class Model:
     def do_exit(self, process: Process) -> None:
         locked = [file for file in self.files if process.holds(file, True)]
         waited_for = self.waiter.opened.file if self.waiter else None
-        require(not waited_for or not set(waited_for.hidden_by()) & set(process.opens()),
+        require(not waited_for or not set(waited_for.truncators) & set(process.opens()),
                 "an exit may end the lock before it closes the rewrite")
         del self.processes[process.name]
         for file in self.files:
@@ -197,7 +191,7 @@ class Model:
         file = opened.file
         file.opens.remove(opened)
         file.locks.drop(opened)
-        if opened is file.rewriter or (not file.rewriter and file.truncators == [opened]):
+        if file.truncators == [opened]:
             require(was_locked, "a rewrite is closed without a lock", ImproperResult)
             self.publish(opened)
         elif opened in file.truncators:
@@ -209,37 +203,23 @@ class Model:
 
     def begin_rewrite(self, process: Process, opened: OpenFile) -> None:
         file = opened.file
-        require(not file.rewriter, "another rewrite is not visible yet")
-        may_be_unsaved = file.is_changed or any(lock.exclusive for lock in file.locks.ending)
-        if file.size > 0 and may_be_unsaved:
-            require(process.holds(file, True), "O_TRUNC without a lock meets unsaved changes")
-            file.rewriter = opened
-        if file.size > 0 or file.truncators:
+        if process.holds(file, True):
+            self.publish(opened)
+        elif file.size > 0 or file.truncators:
+            may_be_unsaved = file.is_changed or any(lock.exclusive for lock in file.locks.ending)
+            require(file.size == 0 or not may_be_unsaved,
+                    "O_TRUNC without a lock meets unsaved changes")
             file.truncators.append(opened)
         file.size = 0
-        opened.is_rewrite = True
 
     def publish(self, opened: OpenFile) -> None:
-        """Make the rewrite visible. It replaces the bare truncations of other open files."""
-        opened.file.rewriter = None
+        """Make the truncation of `opened` visible. It replaces those of other open files."""
         opened.file.truncators = []
-        self.note_change(opened.file, opened)
-
-    def end_rewrite(self, rewrite: OpenFile | None) -> None:
-        if rewrite:
-            rewrite.is_rewrite = False
-            self.publish(rewrite)
-
-    def note_change(self, file: File, opened: OpenFile | None) -> None:
-        file.is_changed = True
-        for other in file.opens:
-            other.is_superseded = other.is_rewrite and other is not opened
+        opened.file.is_changed = True
 
     def sync(self, process: Process, opened: OpenFile) -> None:
-        file = opened.file
-        if opened is file.rewriter or opened in file.truncators:
-            require(opened in file.hidden_by(), "another rewrite is not visible yet")
-            require(process.holds(file, True), "a rewrite is saved without a lock")
+        if opened in opened.file.truncators:
+            require(process.holds(opened.file, True), "a truncation is saved without a lock")
             self.publish(opened)
 
     def do_fsync(self, process: Process, fd: str) -> None:
@@ -276,7 +256,7 @@ class Model:
         is_permitted = opened.can_write() if wanted.exclusive else opened.can_read()
         require(is_permitted or wanted.kind == "flock", "the open mode forbids the lock")
         require(not self.waiter or self.waiter.opened.file is not file, "a process is waiting")
-        require(wanted.is_whole() or opened not in (file.rewriter, *file.truncators),
+        require(wanted.is_whole() or opened not in file.truncators,
                 "a truncation needs an exclusive lock on the whole file")
         conflicts = file.locks.conflicts(wanted)
         require(all(is_same_family(lock, wanted) for lock in conflicts),
@@ -300,16 +280,9 @@ class Model:
             self.planned = self.planned._replace(waits=True)
 
     def grant(self, request: Request) -> None:
-        process, opened, wanted = request
-        opened.file.locks.grant(wanted)
-        if opened in opened.file.hidden_by():
-            self.publish(opened)
-        elif opened in opened.file.truncators:
-            opened.file.truncators.remove(opened)
-        opened.is_rewrite = False
-        for each in process.opens():
-            if each.file is opened.file:
-                each.is_superseded = False
+        request.opened.file.locks.grant(request.lock)
+        if request.opened in request.opened.file.truncators:
+            self.publish(request.opened)
 
     def wake(self) -> None:
         waiter = self.waiter
@@ -321,8 +294,7 @@ class Model:
     # Content and size
 
     def require_visible(self, file: File, opened: OpenFile | None) -> None:
-        require(not file.hidden_by() or opened in file.hidden_by(), "a rewrite is not visible yet")
-        require(not opened or not opened.is_superseded, "the rewrite was superseded")
+        require(not file.truncators or opened in file.truncators, "a truncation is not visible yet")
 
     def observe(self, process: Process, opened: OpenFile, start: int, end: int) -> None:
         file = opened.file
@@ -331,31 +303,17 @@ class Model:
             start, end = min(start, file.size), INFINITY
         require(start < end and process.holds(file, False, start, end), "read without a lock")
 
-    def continued_rewrite(self, process: Process, opened: OpenFile) -> OpenFile | None:
-        """Return the holder's own rewrite, which a change through `opened` makes visible."""
-        file = opened.file
-        rewriter = file.rewriter
-        lockers = [getattr(lock.owner, "opener", lock.owner) for lock in file.locks.held]
-        is_own = rewriter and rewriter.opener is process and opened.opener is process
-        is_written = file.size > 0 and not opened.is_rewrite
-        return rewriter if is_own and is_written and process in lockers else None
-
     def change(self, process: Process, file: File, opened: OpenFile | None, start: int,
-               end: int, is_mapped: bool = False) -> None:
-        rewrite = None
-        # The kernel would take the position after an append from the size before the rewrite.
-        if opened and not is_mapped and "append" not in opened.flags:
-            rewrite = self.continued_rewrite(process, opened)
-        self.require_visible(file, rewrite or opened)
+               end: int) -> None:
+        self.require_visible(file, opened)
         require(not opened or opened.can_write(), "not open for writing")
         if end > file.size:
             start, end = min(start, file.size), INFINITY
         require(start < end and process.holds(file, True, start, end), "change without a lock")
-        if opened and opened.is_rewrite:
+        if opened and opened in file.truncators:
             require(process.holds(file, True), "a rewrite needs a lock on the whole file")
-            file.rewriter = opened
-        self.end_rewrite(rewrite)
-        self.note_change(file, opened)
+            self.publish(opened)
+        file.is_changed = True
 
     def read_at(self, process: Process, opened: OpenFile, offset: int, size: int) -> int:
         require(opened.can_read() and size > 0, "invalid read")
@@ -424,7 +382,7 @@ class Model:
 
     def do_store(self, process: Process, name: str, _fill: str, offset: int, size: int) -> None:
         opened = self.get_mapped(process, name, offset, size)
-        self.change(process, opened.file, opened, offset, offset + size, is_mapped=True)
+        self.change(process, opened.file, opened, offset, offset + size)
 
 
 def plan(steps: list[Step]) -> list[Planned]:

@@ -18,14 +18,9 @@ class File:
     is_changed: bool = False
     locks: LockTable = field(default_factory=LockTable)
     opens: list["OpenFile"] = field(default_factory=list)
-    # The open files whose O_TRUNC is not visible to others yet.
+    # The open files whose O_TRUNC came before a lock. While there are any, only they show the file
+    # as a local disk does.
     truncators: list["OpenFile"] = field(default_factory=list)
-    # The rewrite that has to become visible before the exclusive lock ends.
-    rewriter: "OpenFile | None" = None
-
-    def hidden_by(self) -> list["OpenFile"]:
-        """Return the only open files that show the file as a local disk does, or [] if all do."""
-        return [self.rewriter] if self.rewriter else self.truncators
 
 
 @dataclass(eq=False)
@@ -36,10 +31,6 @@ class OpenFile:
     flags: list[str]
     opener: "Process"
     position: int = 0
-    # Opened with O_TRUNC, and no lock was taken through it.
-    is_rewrite: bool = False
-    # A rewrite of a file that was changed in another way since its process last got a lock.
-    is_superseded: bool = False
 
     def can_read(self) -> bool:
         return "wronly" not in self.flags
