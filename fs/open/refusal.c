@@ -55,6 +55,31 @@ static void refuse_rewriters(const struct image *image, int error)
     }
 }
 
+static void on_kept(struct image *image, enum err_code code)
+{
+    (void)code;
+    image_wake(image);
+    image_unref(image);
+}
+
+/* Gives up the changes of image. step runs once they are a durable conflict. */
+static void abandon_as_conflict(struct fs_op *op, struct image *image, enum err_code reason,
+                                op_step step)
+{
+    bool is_keeping = conflict_keep(image, reason, on_kept);
+    image_abandon(image);
+    if (is_keeping)
+        image_await(image_ref(image), op, step);
+    else
+        step(op, ERR_OK);
+}
+
+static void answer_error(struct fs_op *op, enum err_code code)
+{
+    (void)code;
+    op_answer_errno(op, op->keep.file.error);
+}
+
 static void discard(struct fs_op *op, enum err_code code)
 {
     const struct handle *handle = op->keep.file.handle;
@@ -74,8 +99,12 @@ static void discard(struct fs_op *op, enum err_code code)
         op_answer_errno(op, error);
         return;
     }
-    if (error == EROFS || error == ESTALE)
-        conflict_keep_refused(image, error == EROFS ? ERR_NO_LEADER : ERR_CONFLICT);
+    if (error == ESTALE) {
+        abandon_as_conflict(op, image, ERR_CONFLICT, answer_error);
+        return;
+    }
+    if (error == EROFS)
+        conflict_keep_refused(image, ERR_NO_LEADER);
     if (is_shared && image->node->pending) /* the other writer needs the name */
         image_discard(image);
     else
@@ -119,13 +148,6 @@ void refusal_answer_resize(struct fs_op *op, struct handle *handle, int error)
         op_answer_errno(op, error);
 }
 
-static void on_killed_kept(struct image *image, enum err_code code)
-{
-    (void)code;
-    image_wake(image);
-    image_unref(image);
-}
-
 static void discard_killed(struct fs_op *op, enum err_code code)
 {
     struct image *image = handle_of(op)->image;
@@ -134,16 +156,10 @@ static void discard_killed(struct fs_op *op, enum err_code code)
         return;
     }
     refuse_rewriters(image, EIO);
-    if (save_is_running(&image->save)) {
+    if (save_is_running(&image->save))
         image_await(image, op, discard_killed);
-        return;
-    }
-    bool is_keeping = conflict_keep(image, ERR_CANCELED, on_killed_kept);
-    image_abandon(image);
-    if (is_keeping)
-        image_await(image_ref(image), op, op->keep.file.next);
     else
-        op->keep.file.next(op, ERR_OK);
+        abandon_as_conflict(op, image, ERR_CANCELED, op->keep.file.next);
 }
 
 void refusal_on_killed(struct fs_op *op, op_step step)

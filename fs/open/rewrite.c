@@ -36,7 +36,8 @@ static bool is_made_with_truncation(const struct image *image)
     return false;
 }
 
-/* newest is the revision of the file. A truncation that belongs to a lock is left to coherence.c.
+/* newest is the revision of the file. Beside a lock, a truncation that a later save has overtaken
+ * is void.
  */
 static bool may_be_joined(const struct image *image, kv_rev newest)
 {
@@ -48,7 +49,8 @@ static bool may_be_joined(const struct image *image, kv_rev newest)
         return false;
     if (!image_is_dirty(image))
         return newest <= image->file.mod_revision;
-    return !image_is_bare(image) || !image->node->open->coherent;
+    return !image_is_bare(image) || !image->node->open->coherent ||
+           (image->truncation == TRUNCATION_FIRM && newest <= image->changed_after);
 }
 
 static struct image *find_unwritten(const struct handle *handle)

@@ -20,7 +20,7 @@ static bool depends_on_version(const struct fs_op *op)
            !image->staging.is_frozen && !save_is_running(&image->save);
 }
 
-static bool is_doomed(const struct fs_op *op)
+bool write_check_is_doomed(const struct fs_op *op)
 {
     const struct handle *handle = op->keep.file.handle;
     const struct image *image = handle->image;
@@ -40,10 +40,7 @@ static void on_version_found(struct fs_op *op, enum err_code code)
     if (code == ERR_OK && depends_on_version(op))
         image->successor = (struct successor){save_successor(image, &op->task.file),
                                               image->file.mod_revision, op->task.kv.revision};
-    if (is_doomed(op))
-        refusal_answer(op, ESTALE);
-    else
-        op->keep.file.next(op, ERR_OK);
+    op->keep.file.next(op, ERR_OK);
 }
 
 /* The store of this host is new enough: a save that is still on its way here could as well have
@@ -58,10 +55,7 @@ static bool check_version(struct fs_op *op)
         handle_look(op, op->node, false, on_version_found);
         return true;
     }
-    if (!is_doomed(op))
-        return false;
-    refusal_answer(op, ESTALE);
-    return true;
+    return false;
 }
 
 /* ---- the quorum and the folder ---- */

@@ -12,8 +12,10 @@
  *
  *   EROFS    there is no quorum
  *   ENOENT   the folder of a new file is gone
- *   ESTALE   another host has changed the file, and this change cannot be merged (save.h)
  */
 bool write_check(struct fs_op *op, op_step step);
+/* Returns true if another host has changed the file, and the WRITE op cannot be merged with that
+ * (save.h). It is then staged, and refused with ESTALE, so that the conflict has its data too. */
+bool write_check_is_doomed(const struct fs_op *op);
 
 #endif

@@ -210,8 +210,13 @@ static void write_start(struct fs_op *op, enum err_code code)
         return;
     if (code == ERR_OK && op->request.is_page && inode_prepare_pages(op, image, write_start))
         return;
+    bool is_doomed = write_check_is_doomed(op);
     if (code == ERR_OK)
         code = write_stage(op, handle);
+    if (code == ERR_OK && is_doomed) {
+        image->conflict_kept = false;
+        code = ERR_CONFLICT;
+    }
     if (code != ERR_OK) {
         refusal_answer(op, op_errno(op, code, true, false));
         return;

@@ -1,6 +1,6 @@
 #!/bin/sh
 # A program that keeps hundreds of files open with unsaved content in each: the daemon's memory stays small, the program
-# is told by write(2) when it has used up its share, and others go on. What it leaves behind when it is killed is saved,
+# is told by write(2) when it has used up its share, and others go on. What it leaves behind when it is terminated is saved,
 # also when the mount ends at once.
 . "$(dirname "$0")/lib.sh"
 holder=
@@ -33,7 +33,7 @@ hold() { # COUNT: a program has so many open, each of 1 MiB
 
 let_go() { # what it is to do: the files are saved by close, or left behind
     [ "$1" != save ] || echo save >&3
-    [ "$1" = save ] || kill -9 "$holder"
+    [ "$1" = save ] || kill "$holder"
     exec 3>&-
     wait "$holder" 2>/dev/null || [ "$1" != save ] || wrong "the program with open files failed"
     holder=
@@ -69,7 +69,7 @@ others_go_on one
 let_go kill
 stop_mount
 start_mount
-is "files that are saved after their program was killed" "$(whole)" "$count"
+is "files that are saved after their program was terminated" "$(whole)" "$count"
 is "files left in the data folder" "$(find "$data" -maxdepth 1 -name 'unsaved*' | wc -l)" 0
 stop_mount
 

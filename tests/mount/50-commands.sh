@@ -28,7 +28,7 @@ until [ "$(readlink "/proc/$writer/fd/1")" = "$mnt/lost" ]; do sleep 0.1; done
 concordfs put /lost theirs >"$work/out"
 printf XX >&3
 exec 3>&-
-ends 1 wait "$writer"                   # its close says ESTALE
+ends 1 wait "$writer"                   # its write says ESTALE
 is "the file that was saved meanwhile" "$(cat "$mnt/lost")" theirs
 is "what is kept of the writes that were refused" "$(ls "$mnt/.fs/conflicts" | grep -c -- '-lost$')" 1
 is "the content that was refused" "$(cat "$mnt/.fs/conflicts/"*-lost)" XX23456789

@@ -29,8 +29,7 @@ at_c get /medium --prefix --print-value-only | head -c -1 | cmp - "$a/medium" ||
 
 # Two hosts change it in place: the later one's content is kept, whole.
 exec 7<>"$a/link"
-(printf lost >&7)
-patch "$b/link" won 0
+(printf lost && patch "$b/link" won 0) >&7
 exec 7>&-
 patch "$work/second" lost 0
 silent "the conflict" cmp "$work/second" "$a"/.fs/conflicts/*

@@ -338,7 +338,7 @@ static void a_write_fails_once_its_save_is_bound_to_fail(void **state)
         assert_int_equal(sim_close(mount, &file), -ESTALE);
         sim_mount_settle(mount);
         assert_value(mount, "/f", "oldest");
-        assert_int_equal(conflicts_get(mount->fs, appends)->size, 5);
+        assert_int_equal(conflicts_get(mount->fs, appends)->size, 6);
     }
 }
 
