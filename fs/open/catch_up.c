@@ -68,7 +68,8 @@ bool catch_up_alter_attr(struct handle *handle, struct stat *attr)
     attr->st_blocks = (attr->st_size + 511) / 512;
     attr->st_mtim = newest->modified;
     attr->st_ctim = newest->changed;
-    handle_enter_reading(handle, READING_EMPTIED);
+    if (handle->reading == READING_OUTDATED)
+        handle_enter_reading(handle, READING_EMPTIED);
     return true;
 }
 
@@ -81,8 +82,10 @@ void catch_up_leave_readers(struct image *image)
         struct handle *handle = container_of(link, struct handle, of_image);
         if (handle->writable || handle->is_joined)
             continue;
-        if (!old)
+        if (!old) {
             old = image_copy_version(image, handle->node);
+            (void)content_of(old); /* it may have been kept from a compaction */
+        }
         handle_show(handle, old);
     }
     if (old)
@@ -141,7 +144,7 @@ static void move(struct fs_op *op, enum err_code code)
     finish(op);
 }
 
-/* ---- comparing contents, below LEVEL_GENERATIONS ---- */
+/* ---- comparing contents: puts, and saves below LEVEL_GENERATIONS, store no generation ---- */
 
 /* Returns the content of image, unless it was dropped from memory. */
 static const struct rope *rope_of(const struct image *image)
@@ -153,7 +156,7 @@ static void on_compared(struct fs_task *task, enum err_code code)
 {
     struct fs_op *op = container_of(task, struct fs_op, task);
     struct handle *handle = movable_of(op);
-    if (code != ERR_OK && handle)
+    if (code == ERR_CONFLICT && handle)
         note_rewritten(handle, &op->keep.catch_up->newest->file);
     move(op, code);
 }
@@ -188,7 +191,8 @@ static void on_newer(struct fs_op *op, struct handle *handle)
     bool is_comparable = !handle->image->content || !handle->image->content->is_outdated;
     bool moves = catch_up->restarts ||
                  (is_comparable && layout_extends(&op->task.file, &handle->image->file));
-    if (!moves && fs_has_level(fs, LEVEL_GENERATIONS)) {
+    if (!moves && (handle->rewritten.revision == op->task.file.mod_revision ||
+                   op->task.file.attr.st_size < handle->image->file.attr.st_size)) {
         note_rewritten(handle, &op->task.file);
         finish(op);
         return;

@@ -245,7 +245,7 @@ static void setattr_size(struct fs_op *op)
     } else if (request->attr.st_size == 0) {
         handle = find_fresh(op->node, request->pid);
         if (handle)
-            rewrite_begin(handle, coherence_is_writer(op));
+            rewrite_begin(op, handle);
     }
     if (!handle) {
         truncate_start(op, ERR_OK);

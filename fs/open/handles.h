@@ -114,7 +114,7 @@ enum handle_reading {
     READING_FOLLOWING, /* it has kept asking */
     READING_OUTDATED,  /* the file was rewritten: the next GETATTR shows it empty */
     READING_EMPTIED,   /* GETATTR shows the new version */
-    READING_STUCK,     /* it reads at the old end still: the next GETATTR shows one byte */
+    READING_STUCK,     /* it reads at the old end still: GETATTR shows one byte */
 };
 
 /* The version that has replaced that of a follower. */

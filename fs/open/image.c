@@ -484,6 +484,18 @@ void image_note_author(struct image *image, struct caller caller, enum image_act
     image->author = image->handles->fs->author_of(caller.thread, caller.uid);
 }
 
+/* Reports a rewrite once it is a long one. */
+static void watch_rewrite(struct image *image)
+{
+    if (image->is_reported || !list_is_empty(&image->timer.link))
+        return;
+    int64_t left_ms = rewrite_ms_until_long(image);
+    if (left_ms == 0)
+        rewrite_report(image);
+    else if (left_ms > 0)
+        fs_timer_set(image->handles->fs, &image->timer, left_ms);
+}
+
 void image_on_staged(struct image *image)
 {
     struct fs *fs = image->handles->fs;
@@ -499,8 +511,8 @@ void image_on_staged(struct image *image)
         fs_timer_set(fs, &image->timer, append_delay_ms(image));
     else if (!image->appends && image_is_new(image))
         fs_timer_set(fs, &image->timer, NEW_PAUSE_MS);
-    else if (!image->is_reported && rewrite_ms_until_long(image) >= 0)
-        fs_timer_set(fs, &image->timer, rewrite_ms_until_long(image));
+    else if (!image->appends && image_is_rewrite(image))
+        watch_rewrite(image);
     else if (!image->appends)
         fs_timer_cancel(&image->timer);
 }
@@ -523,8 +535,6 @@ static void on_timer(struct fs_timer *timer)
         fs_timer_set(image->handles->fs, timer, APPEND_MS);
     else if (image->appends || image_is_new(image))
         image_save(image, NULL, NULL);
-    else if (!image->is_reported && rewrite_ms_until_long(image) == 0)
-        rewrite_report(image);
-    else if (!image->is_reported && rewrite_ms_until_long(image) > 0)
-        fs_timer_set(image->handles->fs, timer, rewrite_ms_until_long(image));
+    else
+        watch_rewrite(image);
 }

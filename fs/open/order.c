@@ -93,7 +93,7 @@ bool order_await_position(struct fs_op *op, struct image *image, op_step step, u
     uint64_t saved = (uint64_t)image->file.attr.st_size, offset = (uint64_t)op->request.offset;
     *ret_end = UINT64_MAX;
     if (inode_is_page_read(op) || offset + op->request.size <= saved ||
-        !has_floating_appends(image) || !fs_status(op->task.fs)->has_quorum ||
+        !has_floating_appends(image) || fs_quorum_is_lost(op->task.fs) ||
         (op->keep.file.saves && op->keep.file.revision == image->file.mod_revision))
         return false;
     if (op->keep.file.saves >= READ_SAVES_MAX) {

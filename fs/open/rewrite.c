@@ -37,8 +37,7 @@ static bool is_made_with_truncation(const struct image *image)
 }
 
 /* newest is the revision of the file. Beside a lock, a truncation that a later save has overtaken
- * is void.
- */
+ * is void. */
 static bool may_be_joined(const struct image *image, kv_rev newest)
 {
     if (image_is_new(image))
@@ -65,6 +64,30 @@ static struct image *find_unwritten(const struct handle *handle)
     return NULL;
 }
 
+static struct image *find_standard_output(const struct fs_op *op)
+{
+    struct process_door *door = op->task.fs->handles->processes;
+    struct image *image = rewrite_of_relative(op);
+    struct descriptors_query query = {.ino = op->node->told.attr.st_ino,
+                                      .access = -1,
+                                      .holder = HOLDER_WAITING,
+                                      .is_standard = true,
+                                      .enough = 1};
+    return image && door->descriptors_of(door, op->request.pid, &query).count ? image : NULL;
+}
+
+/* Returns the rewrite that the O_TRUNC of handle continues, or NULL. */
+static struct image *find_continued(const struct fs_op *op, const struct handle *handle)
+{
+    struct image *coherent = op->node->open->coherent;
+    if (op->node != handle->node) /* a CREATE */
+        return NULL;
+    if (coherence_is_writer(op) && image_is_rewrite(coherent))
+        return coherent;
+    struct image *image = find_unwritten(handle);
+    return image ? image : find_standard_output(op);
+}
+
 static struct image *make_rewrite(const struct handle *handle)
 {
     struct image *image = image_copy_version(handle->image, handle->node);
@@ -74,12 +97,11 @@ static struct image *make_rewrite(const struct handle *handle)
     return image;
 }
 
-void rewrite_begin(struct handle *handle, bool is_holder)
+void rewrite_begin(const struct fs_op *op, struct handle *handle)
 {
     struct image *coherent = handle->node->open->coherent;
     CHECK(handle->writable);
-    struct image *image =
-        is_holder && image_is_rewrite(coherent) ? coherent : find_unwritten(handle);
+    struct image *image = find_continued(op, handle);
     bool is_relative = image && image_is_new(image);
     /* Without a saved version there is nothing to protect. */
     if (!handle->node->pending && !handle->image->removed) {

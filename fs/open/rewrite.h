@@ -4,8 +4,9 @@
  *
  * A relative of a rewrite is one of its users, or a descendant of one. As on a local disk, it joins
  * the rewrite when it opens the file for writing without O_TRUNC. An open with O_TRUNC joins only
- * an unwritten rewrite of its own thread, as in `COMMAND >out 2>out`. A new file that was
- * made with O_TRUNC is not private, but its save waits for the same relatives.
+ * an unwritten rewrite of its own thread, as in `COMMAND >out 2>out`, and one that is its standard
+ * output or error, as in `echo >/dev/stderr`. A new file that was made with O_TRUNC is not private,
+ * but its save waits for the same relatives.
  *
  * Loop thread only.
  */
@@ -17,8 +18,8 @@
 
 #define REWRITE_LONG_MS 10000 /* then the log and the status name it, and others may save it */
 
-/* Makes handle, whose open(2) has O_TRUNC, show its rewrite. The caller stages the truncation. */
-void rewrite_begin(struct handle *handle, bool is_holder);
+/* Makes handle show its rewrite. op is the CREATE or SETATTR of its O_TRUNC, and stages that. */
+void rewrite_begin(const struct fs_op *op, struct handle *handle);
 /* Returns the rewrite of the file of op that its caller is a relative of, or NULL. */
 struct image *rewrite_of_relative(const struct fs_op *op);
 /* Makes handle, which the OPEN op has opened, a relative, if its caller is one. */

@@ -2,7 +2,6 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "fs/open/catch_up.h"
 #include "fs/open/handles.h"
 #include "fs/open/inode.h"
 #include "fs/open/permits.h"
@@ -243,18 +242,6 @@ static void save_update_file(struct image *image, const struct kv_item *item)
         attr->st_atim = layout_timespec(save->meta.atime);
 }
 
-/* The output that was saved lies behind what other hosts have appended. So will the rest of it. */
-static void save_displace_output(struct image *image)
-{
-    struct staging *staging = &image->staging;
-    if (image->merge != MERGE_OUTPUT || staging->frozen.kind != STAGING_APPEND ||
-        image->save.content.size <= staging->frozen_view.size)
-        return;
-    (void)staging_turn_into_append(&staging->live, staging->frozen_view.size);
-    LIST_FOR_EACH(link, &image->shown_by)
-        handle_displace(container_of(link, struct handle, of_image));
-}
-
 /* The frozen list is saved, as save->content. What was kept apart from it, because that was not known, is
  * to be saved now. */
 static void save_on_saved(struct image *image)
@@ -282,9 +269,7 @@ static void save_succeed(struct image *image)
     struct fs *fs = image->handles->fs;
     const struct kv_item *item = tree_item(&save->task, save->read_index);
     CHECK(item);
-    if (save->puts_content && image->staging.frozen.kind == STAGING_APPEND && !layout_extends(&save->newest, &image->file) &&
-        fs_has_level(fs, LEVEL_GENERATIONS))
-        catch_up_leave_readers(image);
+    save_leave_readers(image);
     if (save->puts_content)
         note_own(node, save->basis == SAVE_ON_VERSION ? save->newest.mod_revision : 0,
                  item->mod_revision);
@@ -386,15 +371,6 @@ static void save_on_removed(struct image *image)
         save_end_removed(image, !is_held);
 }
 
-enum successor_kind save_successor(const struct image *image, const struct fs_file *newest)
-{
-    const struct open_file *file = image->node->open;
-    if (newest->mod_revision <= image->file.mod_revision || newest->origin <= image->file.origin ||
-        (file->own_last >= newest->origin && image->file.mod_revision >= file->own_first))
-        return SUCCESSOR_OWN;
-    return newest->generation <= image->file.origin ? SUCCESSOR_EXTENDS : SUCCESSOR_DIFFERS;
-}
-
 static void save_on_moved(struct fs_task *task, enum err_code code)
 {
     struct image *image = image_of(task);
@@ -405,16 +381,6 @@ static void save_on_moved(struct fs_task *task, enum err_code code)
     if (image->file.mod_revision == image->save.newest.mod_revision)
         image_set_file(image, &image->save.newest);
     save_rebase(image);
-}
-
-/* Whether in-place changes may be replayed on a newer version. Output becomes an append for that. */
-static bool prepare_merge(struct image *image)
-{
-    enum successor_kind successor = save_successor(image, &image->save.newest);
-    if (successor == SUCCESSOR_OWN || (image->merge == MERGE_LOCKED && image == image->node->open->coherent))
-        return true;
-    return successor == SUCCESSOR_EXTENDS && image->merge == MERGE_OUTPUT &&
-           staging_turn_into_append(&image->staging.frozen, (uint64_t)image->file.attr.st_size);
 }
 
 /* The file was saved after a bare truncation, which therefore has no effect any more. */
@@ -456,7 +422,7 @@ static void save_rebase(struct image *image)
         save->basis = last_wins ? SAVE_ON_LIFE : SAVE_ON_VERSION;
         save_build(image);
     } else if (kind == STAGING_APPEND ||
-               (kind == STAGING_IN_PLACE && prepare_merge(image))) {
+               (kind == STAGING_IN_PLACE && save_prepare_merge(image))) {
         save_build(image);
     } else {
         save_end(image, ERR_CONFLICT);

@@ -139,8 +139,15 @@ void image_wake(struct image *image);
 /* Like image_await, but an interrupt ends op with EINTR. */
 void image_await_or_fail(struct image *image, struct fs_op *op, op_step step);
 
-/* ---- for turns.c, save_content.c and save_txn.c ---- */
+/* ---- for turns.c, save_content.c, save_merge.c and save_txn.c ---- */
 
+/* Returns true if the frozen changes in place may be replayed on the version in save->newest.
+ * Output becomes an append for that. */
+bool save_prepare_merge(struct image *image);
+/* After appends were saved on a rewritten file, lets the readers keep their version. */
+void save_leave_readers(struct image *image);
+/* After output was saved behind the appends of other hosts, lets the rest of it follow. */
+void save_displace_output(struct image *image);
 /* Makes content and value for the version in save->newest; save_submit follows, or save_look_again,
  * or save_end. */
 void save_build(struct image *image);

@@ -214,10 +214,12 @@ static bool has_inherited(struct handle *handle, pid_t child)
     query.enough += count_own(handle, child, false);
     for (int attempt = 0; attempt < 2; attempt++) {
         struct descriptors found = door->descriptors_of(door, child, &query);
-        if (found.count == query.enough) {
-            add(users, child)->descriptor = found.number;
-            return true;
-        }
+        if (found.count < query.enough)
+            continue;
+        if (door->is_killed(door, child)) /* a helper that the script has ended on its way out */
+            return false;
+        add(users, child)->descriptor = found.number;
+        return true;
     }
     return false;
 }
@@ -403,6 +405,9 @@ enum users_verdict users_on_release(struct handle *handle)
     const struct image *image = handle->image;
     bool was_in_use = handle->users.count > 0;
     users_clear(&handle->users);
+    /* The two opens of an invisible `COMMAND >out 2>out` are two rewrites, and one stays empty. */
+    if (handle->opener == 0 && was_in_use && image->truncation == TRUNCATION_REPLACED)
+        return USERS_DISCARD;
     bool is_last = (handle->writable && image->writers == 1) ||
                    (was_in_use && (handle->state != HANDLE_PLAIN || image_is_rewrite(image)) &&
                     !is_in_use(handle));

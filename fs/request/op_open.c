@@ -481,7 +481,7 @@ static void create_found(struct fs_op *op, struct bytes key)
     node_unref(&fs->nodes, node);
     if (handle && handle->writable && op->request.flags & O_TRUNC) {
         handle->found_revision = op->task.file.mod_revision;
-        rewrite_begin(handle, false);
+        rewrite_begin(op, handle);
         create_empty(op, handle->image, true);
     }
     create_answer(op, handle);

@@ -1,5 +1,5 @@
-/* Finds out whether one version of a file only appends to another, in clusters below
- * LEVEL_GENERATIONS and on plain etcd. Loop thread only. */
+/* Finds out whether one version of a file only appends to another, where its generation
+ * (proto/meta.h) does not show that. Loop thread only. */
 #ifndef FS_STAGING_PREFIX_H
 #define FS_STAGING_PREFIX_H
 

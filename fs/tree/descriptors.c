@@ -17,22 +17,32 @@
 
 /* ---- exiting ---- */
 
+#define STATUS_SIZE 4096
+
 /* A process gives up its memory before it closes its descriptors. The line follows "Groups", which
- * can be too long for text. */
+ * can be too long for status. */
+static bool shows_exit(const char *status)
+{
+    return !proc_labeled(status, "\nVmSize:") && proc_labeled(status, "\nThreads:");
+}
+
 static bool is_exiting(pid_t thread)
 {
-    char text[4096];
-    return proc_read(thread, "status", text, sizeof(text)) && !proc_labeled(text, "\nVmSize:") &&
-           proc_labeled(text, "\nThreads:");
+    char status[STATUS_SIZE];
+    return proc_read(thread, "status", status, sizeof(status)) && shows_exit(status);
 }
 
 bool descriptors_are_killed(struct process_door *door, pid_t thread)
 {
     static const int fatal[] = {SIGKILL, SIGQUIT, SIGILL,  SIGTRAP, SIGABRT, SIGBUS,
                                 SIGFPE,  SIGSEGV, SIGXCPU, SIGXFSZ, SIGSYS};
-    char text[1536];
+    char text[STATUS_SIZE];
     (void)door;
-    if (!is_exiting(thread) || !proc_read(thread, "stat", text, sizeof(text)))
+    (void)proc_read(thread, "status", text, sizeof(text));
+    const char *pending = proc_labeled(text, "\nShdPnd:");
+    if (pending && strtoull(pending, NULL, 16) >> (SIGKILL - 1) & 1)
+        return true;
+    if (!shows_exit(text) || !proc_read(thread, "stat", text, sizeof(text)))
         return false;
     const char *field = proc_stat_field(text, STAT_EXIT_CODE);
     int status = field ? (int)strtol(field, NULL, 10) : 0;

@@ -56,7 +56,8 @@ struct descriptors descriptors_find(struct process_door *door, pid_t thread,
 size_t descriptors_children(struct process_door *door, pid_t group, pid_t *ret, size_t max);
 /* Returns the id that the kernel has assigned last, or 0 if that is unknown. */
 pid_t descriptors_last_process(struct process_door *door);
-/* Returns true if thread is exiting because of SIGKILL or a signal that dumps core. */
+/* Returns true if thread has been sent SIGKILL, or is exiting because of a signal that dumps core.
+ */
 bool descriptors_are_killed(struct process_door *door, pid_t thread);
 
 /* Returns the access mode of a descriptor of thread, or -1. */

@@ -16,9 +16,9 @@ follow() { # NAME COMMAND..: on both hosts
     done
     names="${names-} $name.a $name.b"
 }
-wait_for() { # LINE: ends when each has printed it, or by the time limit of all mount tests
+wait_for() { # LINE
     for name in $names; do
-        until grep -qx "$1" "$work/$name"; do sleep 0.1; done
+        until_true "$name prints $1" grep -qx "$1" "$work/$name" || exit 1
     done
 }
 
@@ -43,9 +43,13 @@ for line in fourth fifth; do
     echo "$line" >>"$log_file"
     wait_for "$line"
 done
+# A rewrite that is longer than the old content is read from its beginning.
+sleep 2
+echo "a line that is longer than the log" >"$log_file"
+wait_for "a line that is longer than the log"
 # shellcheck disable=SC2086
 kill $readers
 for name in $names; do
-    is "$name" "$(tr '\n' ' ' <"$work/$name")" "first second third fourth fifth "
+    is "$name" "$(tr '\n' ' ' <"$work/$name")" "first second third fourth fifth a line that is longer than the log "
 done
 finish

@@ -8,8 +8,10 @@ import errno
 import fcntl
 import mmap
 import os
+import select
 import subprocess
 import sys
+import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -173,6 +175,24 @@ def refused(old: str, new: str, limit: str) -> None:
     assert error_of(lambda: os.pwrite(fd, b"x", int(limit))) == errno.EFBIG
     os.close(fd)
     assert Path(new).read_bytes() == b"confirmed"
+
+
+def polled(path: str, other: str) -> None:
+    """Saves while another thread holds the lock of an epoll for a POLL request, as in Go."""
+    poller, fd, is_done = select.epoll(), os.open(other, os.O_RDONLY), threading.Event()
+
+    def poll() -> None:
+        while not is_done.is_set():
+            poller.register(fd)
+            poller.unregister(fd)
+
+    thread = threading.Thread(target=poll)
+    thread.start()
+    for number in range(100):
+        with open(path, "w+", encoding="ascii") as file:
+            file.write(str(number))
+    is_done.set()
+    thread.join()
 
 
 def stopped(path: str, stop: str) -> None:

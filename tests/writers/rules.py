@@ -87,6 +87,8 @@ def check_writer(writer: Step, exists: bool) -> None:
         forbid(ops("exec"), "in a writer that stays")
     if variant(writer) in ("both", "twice"):
         forbid(ops("crash"), "where the shell's message about it goes to the file")
+    if variant(writer) == "stdout":
+        forbid(ops("again"), "where it would join the rewrite")
     if variant(writer) in ("wronly", "append"):
         require("store" not in used and "save msync" not in names, writer, "cannot be mapped")
     if "save" in used or saves_each_write(writer):

@@ -89,7 +89,7 @@ def translate(step: Step) -> str:
             return pause(step)
         case "again":
             rewrite = in_shell("dash", f'cat "$T/data{step.line}" >"$G"')
-            return f"{rewrite}; {report('again', step)}"
+            return f"{rewrite} >/dev/null 2>&1; {report('again', step)}"
         case "crash":
             child = in_shell("dash", f"{printf(step)}; kill -{step.get('CRASH')} $$")
             return f"{report('crashing', step)}; {child}; {report('crashed', step)}"

@@ -276,6 +276,7 @@ static void a_follower_sees_an_empty_file_and_then_the_new_version(void **state)
     assert_size(mount, &file, 6);
     assert_read_at(mount, &file, 3, "");
     assert_size(mount, &file, 1);
+    assert_size(mount, &file, 1);
     assert_read_at(mount, &file, 0, "longer");
     assert_size(mount, &file, 6);
 }
