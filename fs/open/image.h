@@ -95,10 +95,11 @@ struct image {
     bool removed; /* its file is gone: what is written stays here */
 
     enum image_state state;
-    int64_t rewrite_ms;  /* when it became a rewrite */
-    bool is_reported;    /* the log has named it as a long rewrite */
-    bool is_interrupted; /* by the death of a user, and not changed since (users.h) */
-    struct caller maker; /* of a pending name */
+    int64_t rewrite_ms;       /* when it became a rewrite */
+    uint32_t written_handles; /* so many have had their first WRITE here (users.h) */
+    bool is_reported;         /* the log has named it as a long rewrite */
+    bool is_interrupted;      /* by the death of a user, and not changed since (users.h) */
+    struct caller maker;      /* of a pending name */
 
     /* what is written over it */
     struct staging staging;

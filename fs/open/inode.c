@@ -107,16 +107,6 @@ uint64_t inode_size_for_readers(const struct node *node, uint64_t size)
     return size;
 }
 
-struct image *inode_mapped_rewrite(const struct node *node, pid_t thread)
-{
-    struct image *owner = inode_owner(node);
-    const struct handle *mapper =
-        owner && image_is_apart(owner) ? find_handle(node, owner, true) : NULL;
-    if (!mapper || thread <= 0 || !dirtier(node))
-        return NULL;
-    return process_has(owner->handles->processes, mapper->opener, thread) ? owner : NULL;
-}
-
 /* ---- the size ---- */
 
 static bool owner_attr(const struct node *node, struct stat *ret)

@@ -58,9 +58,6 @@ bool inode_shows(const struct node *node, const struct image *image);
 bool inode_is_taken(const struct node *node, uint64_t size);
 /* Returns size, or a larger one if that would cut off a reader or another rewrite at node. */
 uint64_t inode_size_for_readers(const struct node *node, uint64_t size);
-/* Returns the rewrite that owns the inode, if thread's process has mapped it. The
- * descriptors that this process opens meanwhile share its pages, and so must show that image. */
-struct image *inode_mapped_rewrite(const struct node *node, pid_t thread);
 
 /* ---- events ---- */
 

@@ -56,7 +56,7 @@ static bool is_rewriting(const struct handle *handle)
     return !coherence_has_overtaken(image);
 }
 
-/* A reader shows a rewrite if it shares its pages, or the file was removed. */
+/* A reader shows a rewrite if it was a holder's, or the file was removed. */
 static bool is_not_rewriting(const struct handle *handle)
 {
     return !image_is_apart(handle->image) || !handle->writable || handle->image->removed;

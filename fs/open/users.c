@@ -172,6 +172,8 @@ void users_on_change(struct handle *handle, const struct fs_op *op)
     handle_note_use(handle);
     handle->changed = true;
     handle->image->is_interrupted = false;
+    handle->image->written_handles +=
+        request->kind == KERNEL_WRITE && users->writers == WRITERS_NONE;
     if (request->is_page) {
         users->writers = WRITERS_SEVERAL;
         return;
@@ -209,7 +211,7 @@ static bool has_inherited(struct handle *handle, pid_t child)
     struct users *users = &handle->users;
     struct process_door *door = door_of(handle);
     struct descriptors_query query = query_for(handle);
-    bool is_written = users->writers != WRITERS_NONE || handle->image->staging.wrote;
+    bool is_written = users->writers != WRITERS_NONE || handle->image->written_handles;
     query.is_standard = is_written && users->opener != OPENER_HAS_REDIRECTED;
     query.enough += count_own(handle, child, false);
     for (int attempt = 0; attempt < 2; attempt++) {
@@ -325,6 +327,15 @@ static void correct_others(const struct handle *handle, const struct fs_op *op, 
     }
 }
 
+/* Returns true if no other process has written to the image, through whichever handle. */
+static bool is_sole_writer(const struct handle *handle, const struct fs_op *op, pid_t process)
+{
+    const struct users *users = &handle->users;
+    if (users->writers == WRITERS_NONE)
+        return handle->image->written_handles == 0;
+    return handle->image->written_handles == 1 && is_only_writer(users, op, process);
+}
+
 static bool is_killed_in_rewrite(const struct handle *handle, const struct fs_op *op)
 {
     return op->request.pid > 0 && image_is_unfinished(handle->image) &&
@@ -332,7 +343,7 @@ static bool is_killed_in_rewrite(const struct handle *handle, const struct fs_op
 }
 
 /* The close of a handle that waits for its last user. */
-static enum users_verdict flush_whole(struct handle *handle, const struct fs_op *op, pid_t process)
+static enum users_verdict flush_whole(struct handle *handle, struct fs_op *op, pid_t process)
 {
     struct users *users = &handle->users;
     enum closer closer = examine_closer(handle, op, process);
@@ -341,10 +352,12 @@ static enum users_verdict flush_whole(struct handle *handle, const struct fs_op 
     add_descendants(handle, process);
     (void)drop(users, process);
     bool is_last = !is_in_use(handle);
-    bool is_essential = is_last || process == handle->opener || users->writers == WRITERS_NONE ||
-                        is_only_writer(users, op, process);
-    if (closer == CLOSER_EXITS && is_essential && is_killed_in_rewrite(handle, op))
+    if (closer == CLOSER_EXITS && is_killed_in_rewrite(handle, op) &&
+        (is_last || process == handle->opener || is_sole_writer(handle, op, process)))
         handle->image->is_interrupted = true;
+    /* The signal that has ended the process may still be pending, and must not end the wait. */
+    if (closer == CLOSER_EXITS && fs_status(op->task.fs)->has_quorum)
+        op->ignores_signals = true;
     return is_last ? USERS_SAVE : USERS_WAIT;
 }
 
@@ -360,7 +373,7 @@ static enum users_verdict flush_plain(struct handle *handle, const struct fs_op 
     return has_changed || is_openers ? USERS_SAVE : USERS_WAIT;
 }
 
-static enum users_verdict flush_writer(struct handle *handle, const struct fs_op *op)
+static enum users_verdict flush_writer(struct handle *handle, struct fs_op *op)
 {
     struct users *users = &handle->users;
     pid_t process = callers_process(op);
@@ -386,7 +399,7 @@ static enum users_verdict conclude(const struct image *image, enum users_verdict
     return image_is_dirty(image) ? verdict : USERS_WAIT;
 }
 
-enum users_verdict users_on_flush(struct handle *handle, const struct fs_op *op, bool ends_lock)
+enum users_verdict users_on_flush(struct handle *handle, struct fs_op *op, bool ends_lock)
 {
     struct image *image = handle->image;
     enum users_verdict verdict = USERS_WAIT;

@@ -84,7 +84,7 @@ void users_begin(struct handle *handle);
 /* Notes that op, a WRITE, FALLOCATE or SETATTR, changes the content through handle. */
 void users_on_change(struct handle *handle, const struct fs_op *op);
 /* ends_lock: the FLUSH op ends a lock, which saves the file in any case. */
-enum users_verdict users_on_flush(struct handle *handle, const struct fs_op *op, bool ends_lock);
+enum users_verdict users_on_flush(struct handle *handle, struct fs_op *op, bool ends_lock);
 enum users_verdict users_on_release(struct handle *handle);
 void users_clear(struct users *users);
 /* Adds a user that an earlier daemon had. */

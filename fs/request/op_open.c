@@ -197,9 +197,8 @@ static void open_on_current(struct fs_op *op, enum err_code code)
 /* Returns the image that the OPEN op shares with other handles of its caller, or NULL. */
 static struct image *image_to_join(const struct fs_op *op)
 {
-    struct image *image = inode_mapped_rewrite(op->node, op->request.pid);
-    if (!image && wants_writing(op) && op->call.kind != CALL_OPEN_TRUNCATING)
-        image = rewrite_of_relative(op);
+    bool continues = wants_writing(op) && op->call.kind != CALL_OPEN_TRUNCATING;
+    struct image *image = continues ? rewrite_of_relative(op) : NULL;
     return image ? image : coherence_image_for(op);
 }
 

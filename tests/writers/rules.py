@@ -87,8 +87,11 @@ def check_writer(writer: Step, exists: bool) -> None:
         forbid(ops("exec"), "in a writer that stays")
     if variant(writer) in ("both", "twice"):
         forbid(ops("crash"), "where the shell's message about it goes to the file")
-    if variant(writer) == "stdout":
-        forbid(ops("again"), "where it would join the rewrite")
+    if writer.op == "process":
+        jobs = tuple(step for step in inner if step.op == "late")
+        redirected = inner if variant(writer) == "stdout" else walk(jobs)
+        require(all(step.op != "again" for step in redirected), writer,
+                "no again where the file is the standard output: it would join the rewrite")
     if variant(writer) in ("wronly", "append"):
         require("store" not in used and "save msync" not in names, writer, "cannot be mapped")
     if "save" in used or saves_each_write(writer):

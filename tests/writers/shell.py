@@ -6,7 +6,7 @@ the reference run. The script reports to the controller on descriptor 8, and wai
 
 import shlex
 
-from .program import Program, Step
+from .program import Program, Step, walk
 
 FORMS = {
     "group": '{ %s; } >"$F"',
@@ -102,8 +102,8 @@ def translate(step: Step) -> str:
             return f"for turn in {'x ' * step.number('TURNS')}; do {body}; done"
         case "child":
             return in_shell(step.get("SHELL"), body)
-        case "quiet":
-            return f"{{ {body}; }} >/dev/null"
+        case "quiet":  # zsh would exec a last command, and so close the file early
+            return f"{{ {body}; :; }} >/dev/null"
         case "pipe":
             return f"{{ {body}; }} | cat"
         case "capture":
@@ -112,7 +112,9 @@ def translate(step: Step) -> str:
 
 
 def sequence(steps: Program) -> str:
-    return "; ".join(map(translate, steps)) or ":"
+    """If zsh ends a subshell with a redirected block, it waits for the jobs of that block."""
+    has_jobs = any(each.op == "late" for step in steps[-1:] for each in walk(step.children))
+    return "; ".join([*map(translate, steps), *([":"] if has_jobs else [])]) or ":"
 
 
 def redirected(step: Step, descriptor: int) -> str:

@@ -30,8 +30,8 @@ static pid_t start_child(int fd, bool redirects)
     if (child == 0 && redirects)
         dup2(fd, STDOUT_FILENO);
     close(ready[1]);
-    while (child == 0)
-        pause();
+    if (child == 0)
+        _exit(pause());
     assert_int_equal(read(ready[0], &byte, 1), 0);
     close(ready[0]);
     return child;
