@@ -71,7 +71,7 @@ static struct image *find_standard_output(const struct fs_op *op)
     struct descriptors_query query = {.ino = op->node->told.attr.st_ino,
                                       .access = -1,
                                       .holder = HOLDER_WAITING,
-                                      .is_standard = true,
+                                      .scope = SCOPE_STANDARD,
                                       .enough = 1};
     return image && door->descriptors_of(door, op->request.pid, &query).count ? image : NULL;
 }

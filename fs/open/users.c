@@ -212,7 +212,8 @@ static bool has_inherited(struct handle *handle, pid_t child)
     struct process_door *door = door_of(handle);
     struct descriptors_query query = query_for(handle);
     bool is_written = users->writers != WRITERS_NONE || handle->image->written_handles;
-    query.is_standard = is_written && users->opener != OPENER_HAS_REDIRECTED;
+    if (is_written && users->opener != OPENER_HAS_REDIRECTED)
+        query.scope = users->opener == OPENER_MAY_BE_SHELL ? SCOPE_SHELL : SCOPE_STANDARD;
     query.enough += count_own(handle, child, false);
     for (int attempt = 0; attempt < 2; attempt++) {
         struct descriptors found = door->descriptors_of(door, child, &query);
@@ -256,9 +257,13 @@ static enum closer note_staying(struct handle *handle, pid_t process, int number
     if (number < 0)
         return CLOSER_STAYS;
     add(users, process)->descriptor = number;
-    if (process == handle->opener && users->opener == OPENER_HAS_NOT_CLOSED &&
-        users->writers == WRITERS_NONE && (number == STDOUT_FILENO || number == STDERR_FILENO))
-        users->opener = OPENER_HAS_REDIRECTED;
+    if (process != handle->opener || users->opener == OPENER_HAS_REDIRECTED ||
+        number > SHELL_DESCRIPTOR_MAX)
+        return CLOSER_STAYS;
+    bool is_first = users->opener == OPENER_HAS_NOT_CLOSED && users->writers == WRITERS_NONE;
+    users->opener = is_first && (number == STDOUT_FILENO || number == STDERR_FILENO)
+                        ? OPENER_HAS_REDIRECTED
+                        : OPENER_MAY_BE_SHELL;
     return CLOSER_STAYS;
 }
 

@@ -8,8 +8,9 @@
  *   WRITE     adds the writer, unless it writes pages.
  *   FLUSH     A closer that has another descriptor of the handle stays, or becomes, a user.
  *             Otherwise it leaves, and adds those of its descendants that have the file as
- *             standard output or error. Any descriptor counts while nothing is written, and if the
- *             opener has made the file its standard output or error, because shells move these.
+ *             standard output or error, or in the place where a shell keeps these during a
+ *             redirection. Any descriptor counts while nothing is written, and if the opener has
+ *             made the file its standard output or error.
  *   RELEASE   removes all users.
  *
  * So a background job delays the save, and an idle fork does not. If /proc does not show whether
@@ -49,11 +50,12 @@ enum users_writers {
     WRITERS_SEVERAL, /* or unknown ones, through a map */
 };
 
-/* What the first close of the opener has shown. */
+/* What the closes of the opener have shown. */
 enum users_opener {
     OPENER_HAS_NOT_CLOSED,
     OPENER_HAS_CLOSED,
-    OPENER_HAS_REDIRECTED, /* it has kept the file as standard output or error */
+    OPENER_HAS_REDIRECTED, /* after the first one, the file was its standard output or error */
+    OPENER_MAY_BE_SHELL,   /* it has kept another descriptor that a script can name */
 };
 
 struct users {

@@ -12,7 +12,6 @@
 #include "proto/base/check.h"
 
 #define NAME_SIZE 40
-#define SHELL_DESCRIPTOR_MAX 9
 #define THREADS_MAX 32 /* whose children are listed */
 
 /* ---- exiting ---- */
@@ -147,7 +146,10 @@ static void examine(struct search *search, int number)
 {
     char name[NAME_SIZE], text[256];
     snprintf(name, sizeof(name), "%d", number);
-    if (has_enough(search) || !may_be_file(search, name) || !read_info(number, text, sizeof(text)))
+    bool is_skipped = search->query->scope == SCOPE_SHELL && number > STDERR_FILENO &&
+                      number <= SHELL_DESCRIPTOR_MAX;
+    if (is_skipped || has_enough(search) || !may_be_file(search, name) ||
+        !read_info(number, text, sizeof(text)))
         return;
     const char *ino = proc_labeled(text, "\nino:");
     if (!ino)
@@ -200,7 +202,7 @@ static void examine_standard(struct search *search)
 {
     examine(search, STDOUT_FILENO);
     examine(search, STDERR_FILENO);
-    if (!search->found.count && !search->query->is_standard && is_exiting(search->thread))
+    if (!search->found.count && search->query->scope == SCOPE_ALL && is_exiting(search->thread))
         search->found.scan = SCAN_EXITING;
 }
 
@@ -219,7 +221,7 @@ struct descriptors descriptors_find(struct process_door *door, pid_t thread,
     search.may_resolve =
         may_meet_epoll && (query->holder == HOLDER_WAITING ||
                            (query->holder == HOLDER_CLOSING && count_threads(thread) > 1));
-    if (query->is_standard || (may_meet_epoll && query->holder == HOLDER_ANY)) {
+    if (query->scope == SCOPE_STANDARD || (may_meet_epoll && query->holder == HOLDER_ANY)) {
         examine_standard(&search);
     } else {
         examine(&search, query->hint);

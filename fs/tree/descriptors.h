@@ -18,6 +18,7 @@
 #include <sys/types.h>
 
 #define DESCRIPTORS_SCAN_MAX 32 /* each costs 2 to 10 µs; of more, only a few are examined */
+#define SHELL_DESCRIPTOR_MAX 9  /* that a script can name */
 
 struct process_door;
 
@@ -28,13 +29,20 @@ enum descriptors_holder {
     HOLDER_WAITING, /* it waits for another request */
 };
 
+/* Which descriptors count. */
+enum descriptors_scope {
+    SCOPE_ALL,
+    SCOPE_STANDARD, /* 1 and 2 */
+    SCOPE_SHELL,    /* also those above SHELL_DESCRIPTOR_MAX, where a shell keeps these meanwhile */
+};
+
 struct descriptors_query {
     uint64_t ino;
     int access; /* O_WRONLY or O_RDWR; negative: any, for HOLDER_WAITING only */
     enum descriptors_holder holder;
-    bool is_standard; /* only descriptors 1 and 2 count */
-    unsigned enough;  /* the search ends when it has found so many */
-    int hint;         /* the descriptor that is examined first */
+    enum descriptors_scope scope;
+    unsigned enough; /* the search ends when it has found so many */
+    int hint;        /* the descriptor that is examined first */
 };
 
 enum descriptors_scan {

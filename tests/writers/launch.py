@@ -137,6 +137,8 @@ class Launch:
         with contextlib.suppress(ChildProcessError, ProcessLookupError):
             os.waitpid(-1, os.WNOHANG)
             os.killpg(self.pid, signal.SIGKILL)
+            while True:  # or the next run would take them for its own
+                os.waitpid(-self.pid, 0)
         signal.set_wakeup_fd(-1)
         for fd in (self.reports, self.resume, self.wakeup, self.waker, *self.gates, *self.theirs):
             os.close(fd)

@@ -22,6 +22,7 @@ class Reader:
         self.data = b""
         self.sizes: set[int] = set()
         self.first_at_end: float | None = None
+        self.is_emptied = False
 
     def note_request(self) -> None:
         if self.first_at_end is None and len(self.data) >= len(self.opened):
@@ -32,10 +33,13 @@ class Reader:
         self.data += os.read(self.fd, size)
 
     def fstat(self) -> int:
-        """A size of 0 is excused after requests at the end that are a second apart."""
+        """After requests at the end that are a second apart, the size may be 0, and from then on
+        that of the new version."""
         self.note_request()
         size = os.fstat(self.fd).st_size
-        if size or self.first_at_end is None or time.monotonic() - self.first_at_end < SECOND:
+        follows = self.first_at_end is not None and time.monotonic() - self.first_at_end >= SECOND
+        self.is_emptied |= follows and size == 0
+        if not (self.is_emptied and size in (0, 1, len(self.subject.current or b""))):
             self.sizes.add(size)
         return size
 
@@ -56,7 +60,7 @@ class Reader:
         self.check()
         if self.data == self.subject.current:
             return True
-        if self.fstat() > 0 or not self.data:
+        if (self.fstat() > 0 and not self.is_emptied) or not self.data:
             return False
         self.check()
         os.lseek(self.fd, 0, os.SEEK_SET)

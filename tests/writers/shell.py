@@ -6,7 +6,7 @@ the reference run. The script reports to the controller on descriptor 8, and wai
 
 import shlex
 
-from .program import Program, Step, walk
+from .program import Program, Step
 
 FORMS = {
     "group": '{ %s; } >"$F"',
@@ -72,8 +72,9 @@ def pause(step: Step) -> str:
     return reading + report("pause", step)
 
 
-def translate(step: Step) -> str:
-    body = "" if step.op == "pause" else sequence(step.children)
+def translate(step: Step, shell: str) -> str:
+    inner_shell = step.get("SHELL") if step.op == "child" else shell
+    body = "" if step.op == "pause" else sequence(step.children, inner_shell)
     match step.op:
         case "out":
             return output(step)
@@ -95,13 +96,14 @@ def translate(step: Step) -> str:
             return f"{report('crashing', step)}; {child}; {report('crashed', step)}"
         case "late":
             hidden = " >/dev/null" if step.get("LATE") == "hidden" else ""
-            return f'{{ read go <"$T/gate{step.line}"{hidden}; {body}; }} & :'
+            detach = "&!" if shell == "zsh" else "&"  # a subshell of zsh may wait for its jobs
+            return f'{{ read go <"$T/gate{step.line}"{hidden}; {body}; }} {detach} :'
         case "block":
             return BLOCKS[step.get("BLOCK")].replace("@", str(step.line)) % body
         case "loop":
             return f"for turn in {'x ' * step.number('TURNS')}; do {body}; done"
         case "child":
-            return in_shell(step.get("SHELL"), body)
+            return in_shell(inner_shell, body)
         case "quiet":  # zsh would exec a last command, and so close the file early
             return f"{{ {body}; :; }} >/dev/null"
         case "pipe":
@@ -111,25 +113,23 @@ def translate(step: Step) -> str:
     raise AssertionError(step.op)
 
 
-def sequence(steps: Program) -> str:
-    """If zsh ends a subshell with a redirected block, it waits for the jobs of that block."""
-    has_jobs = any(each.op == "late" for step in steps[-1:] for each in walk(step.children))
-    return "; ".join([*map(translate, steps), *([":"] if has_jobs else [])]) or ":"
+def sequence(steps: Program, shell: str) -> str:
+    return "; ".join(translate(step, shell) for step in steps) or ":"
 
 
-def redirected(step: Step, descriptor: int) -> str:
-    command = translate(step)
+def redirected(step: Step, descriptor: int, shell: str) -> str:
+    command = translate(step, shell)
     return f"{command} >&{descriptor}" if step.op == "out" else f"{{ {command}; }} >&{descriptor}"
 
 
 def make_script(writer: Step) -> str:
-    form = writer.get("FORM")
-    body = sequence(writer.children)
+    form, shell = writer.get("FORM"), writer.get("SHELL")
+    body = sequence(writer.children, shell)
     if form == "script":
-        body = in_shell(writer.get("SHELL"), body)
+        body = in_shell(shell, body)
     if form in ("fd3", "moved"):
         descriptor = 3 if form == "fd3" else 4
-        body = "; ".join(redirected(step, descriptor) for step in writer.children) or ":"
+        body = "; ".join(redirected(step, descriptor, shell) for step in writer.children) or ":"
     script = FORMS[form] % body
     if writer.get("END") == "stay":
         script += f"{CLOSES.get(form, '')}; {report('closed', writer)}"

@@ -48,7 +48,7 @@ static bool sim_is_fork(struct process_door *door, pid_t thread) { return sim_pa
 static struct descriptors sim_descriptors_of(struct process_door *door, pid_t thread, const struct descriptors_query *query)
 {
     const struct sim_process *process = sim_process(of_processes(door), thread);
-    unsigned count = query->is_standard && !process->number ? 0 : process->descriptors;
+    unsigned count = query->scope != SCOPE_ALL && !process->number ? 0 : process->descriptors;
     return (struct descriptors){process->scan, count < query->enough ? count : query->enough,
                                 process->number ? process->number : 3};
 }

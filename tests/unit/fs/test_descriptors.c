@@ -57,6 +57,12 @@ static void descriptors_are_counted_by_file_and_access(void **state)
     assert_int_equal(found.scan, SCAN_COMPLETE);
     assert_int_equal(found.count, 2);
     assert_int_equal(found.number, fd);
+    int saved = fcntl(fd, F_DUPFD, SHELL_DESCRIPTOR_MAX + 1);
+    query.scope = SCOPE_SHELL;
+    query.enough = 1;
+    assert_true(descriptors_find(NULL, getpid(), &query).number > SHELL_DESCRIPTOR_MAX);
+    close(saved);
+    query.scope = SCOPE_ALL;
     query.access = O_WRONLY;
     assert_int_equal(descriptors_find(NULL, getpid(), &query).count, 0);
     assert_int_equal(descriptor_access(getpid(), fd), O_RDWR);
@@ -89,7 +95,7 @@ static void children_are_found_and_their_deaths_told_apart(void **state)
     int fd = memfd_create("file", 0);
     pid_t idle = start_child(fd, false), job = start_child(fd, true), found[4];
     struct descriptors_query query = query_for(fd);
-    query.is_standard = true;
+    query.scope = SCOPE_STANDARD;
     assert_int_equal(descriptors_find(NULL, idle, &query).count, 0);
     assert_int_equal(descriptors_find(NULL, job, &query).number, STDOUT_FILENO);
     assert_int_equal(descriptors_children(NULL, getpid(), found, ARRAY_COUNT(found)), 2);
