@@ -8,7 +8,8 @@
  * which name has which file apart from it (names.c).
  *
  * What a file is to the model (design 2 to 4; the name is what readers see, the file is what a handle has):
- *   - create makes an empty file where there is none; its fill gives that very file its line.
+ *   - create makes an empty file where there is none; its fill gives that very file its line,
+ *     behind what others have appended. It fails if the file was saved meanwhile.
  *   - save gives the file its line alone, or makes one; append adds its line, or makes one with it. Each
  *     is one change, made between open and the end of close.
  *   - rename puts the file at another name, over what stood there.

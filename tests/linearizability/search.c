@@ -32,6 +32,7 @@
 
 struct name {
     bool is_there;
+    bool is_rewritten;          /* by a save, since the file was made */
     uint32_t file;              /* the item that made it */
     uint32_t count;
     uint64_t hash;
@@ -140,7 +141,7 @@ static uint32_t file_that_matters(const struct search *search, const struct name
     uint32_t fill = search->items[name->file].partner;
     bool waits = search->items[name->file].operation->kind == OPERATION_CREATE && fill != NONE &&
                  !search->items[fill].is_placed;
-    return waits ? name->file + 1 : 0;
+    return waits ? 2 * (name->file + 1) + name->is_rewritten : 0;
 }
 
 /* Where the files are that pending operations may have opened. */
@@ -188,7 +189,7 @@ static bool only_looks(const struct item *item)
 
 static struct value value_after(const struct name *name, const struct item *item)
 {
-    bool is_append = item->operation->kind == OPERATION_APPEND && name->is_there;
+    bool is_append = item->operation->kind != OPERATION_SAVE && name->is_there;
     struct value value = {.is_there = true, .count = is_append ? name->count : 0,
                           .hash = is_append ? name->hash : 0};
     if (item->saves != NONE)
@@ -230,7 +231,7 @@ static bool fill_fits(const struct search *search, const struct item *item, uint
     if (place == NOWHERE)
         return !item->is_seen;
     const struct name *name = &search->names[place];
-    return name->count == 0 && gives_what_was_seen(name, item);
+    return (name->count == 0 || !name->is_rewritten) && gives_what_was_seen(name, item);
 }
 
 static bool write_fits(const struct search *search, const struct item *item, uint32_t place)
@@ -289,6 +290,7 @@ static void write_line(struct search *search, uint32_t number, uint32_t place)
     struct value value = value_after(name, item);
     if (!name->is_there)
         *name = (struct name){.is_there = true, .file = number};
+    name->is_rewritten |= item->operation->kind == OPERATION_SAVE;
     name->count = value.count;
     name->hash = value.hash;
     name->last = item->saves == NONE ? item->operation->id : NULL;

@@ -176,6 +176,13 @@ static void test_file_without_name(void **state)
                            "a ? 7 fill x 1\na ! 8 ok\nc ? 9 read x\nc ! 10 ok .\n"), 0);
     assert_int_equal(judge("a ? 1 create x\na ! 2 ok\nb ? 3 rename x y\nb ! 4 ok\nb ? 5 create x\nb ! 6 ok\n"
                            "a ? 7 fill x 1\na ! 8 ok\nc ? 9 read x\nc ! 10 ok 1\n"), 1);
+    /* It continues an append, but neither replaces it nor continues a save. */
+    for (int i = 0; i < 4; i++) {
+        char *text = mem_xformat("a ? 1 create x\na ! 2 ok\nb ? 3 %s x 1\nb ! 4 ok\na ? 5 fill x 2\na ! 6 ok\n"
+                                 "c ? 7 read x\nc ! 8 ok %s\n", i < 2 ? "append" : "save", i % 2 ? "2" : "1+2");
+        assert_int_equal(judge(text), i > 0);
+        free(text);
+    }
 }
 
 static void test_torn(void **state)
