@@ -697,7 +697,7 @@ enum err_code kernel_open(struct kernel **ret, const struct kernel_options *opti
         return code;
     }
     door->mounted = true;
-    door->connection.device = device_of(options->mountpoint);
+    fs->device = door->connection.device = device_of(options->mountpoint);
     int fd = fuse_session_fd(door->session);
     int flags = fcntl(fd, F_GETFL);
     if (flags < 0 || fcntl(fd, F_SETFL, flags | O_NONBLOCK) != 0) {
@@ -741,7 +741,7 @@ enum err_code kernel_resume(struct kernel **ret, const struct kernel_options *op
                        options->mountpoint);
     }
     door->mounted = door->is_resumed = true;
-    door->connection.device = connection->device;
+    fs->device = door->connection.device = connection->device;
     buf_assign(&door->connection.init, buf_bytes(&connection->init));
     door->request = buf_bytes(&door->connection.init);
     device_greet_again(copy, process, door);

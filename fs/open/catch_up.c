@@ -246,12 +246,12 @@ bool catch_up_for_read(struct fs_op *op, struct handle *handle, op_step step)
     return catch_up(op, handle, false, step);
 }
 
-bool catch_up_for_attr(struct fs_op *op, struct handle *handle, op_step step)
+bool catch_up_for_attr(struct fs_op *op, struct handle *handle, bool is_certain, op_step step)
 {
     bool seeks_end = op->request.has_handle;
     if (seeks_end && handle->readable && handle->reading == READING_CONTENT)
         handle_enter_reading(handle, READING_AT_END);
-    else
+    else if (is_certain)
         note_asked(handle);
     return catch_up(op, handle, seeks_end && handle->reading >= READING_EMPTIED, step);
 }

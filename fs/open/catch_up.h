@@ -22,7 +22,8 @@
 /* Both move handle if the READ or GETATTR op calls for that. They return true if step follows,
  * always with OK, and use op->keep. */
 bool catch_up_for_read(struct fs_op *op, struct handle *handle, op_step step);
-bool catch_up_for_attr(struct fs_op *op, struct handle *handle, op_step step);
+/* is_certain: op is known to be for handle, and so counts as asking. */
+bool catch_up_for_attr(struct fs_op *op, struct handle *handle, bool is_certain, op_step step);
 
 /* Notes a READ of size bytes at offset, from content that ends at end. */
 void catch_up_note_read(struct handle *handle, uint64_t offset, uint64_t size, uint64_t end);

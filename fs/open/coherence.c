@@ -357,8 +357,11 @@ static bool may_have_inherited(const struct fs_op *op, const struct handle *hand
     struct process_door *door = op->task.fs->handles->processes;
     if (!inode_has_pages(handle->node) && !(handle->flags & O_APPEND))
         return false;
-    struct descriptors_query query = {
-        .ino = handle->node->told.attr.st_ino, .access = -1, .holder = HOLDER_WAITING, .enough = 2};
+    struct descriptors_query query = {.device = op->task.fs->device,
+                                      .ino = handle->node->told.attr.st_ino,
+                                      .access = -1,
+                                      .holder = HOLDER_WAITING,
+                                      .enough = 2};
     struct descriptors found = door->descriptors_of(door, op->request.pid, &query);
     return found.count == query.enough || found.scan == SCAN_PARTIAL;
 }

@@ -139,6 +139,19 @@ static bool cuts_rewrite(const struct fs_op *op, const struct node *node, const 
            has_rewriter(node);
 }
 
+/* Returns false for a holders' rewrite that is neither mapped nor appended to. */
+static bool depends_on_size(const struct node *node, const struct image *owner)
+{
+    if (!image_is_rewrite(owner) || inode_has_pages(node))
+        return true;
+    LIST_FOR_EACH(link, &owner->shown_by) {
+        const struct handle *handle = container_of(link, struct handle, of_image);
+        if (handle->node == node && (is_mapper(handle) || handle->flags & O_APPEND))
+            return true;
+    }
+    return false;
+}
+
 /* Applies N1. The kernel passes a response to stat(2), but does not store it, if the attributes
  * were invalidated while the request was in flight. */
 static bool protect_size(struct fs_op *op, struct node *node, struct stat *attr)
@@ -154,7 +167,8 @@ static bool protect_size(struct fs_op *op, struct node *node, struct stat *attr)
     bool can_discard = op->request.kind == KERNEL_GETATTR || op->request.kind == KERNEL_LOOKUP;
     int64_t changed_ms = node->told.changed_ms;
     if (!can_discard || (changed_ms && fs_now_ms() - changed_ms < ACCESS_CHANGE_MS)) {
-        attr->st_size = owner ? owned.st_size : attr->st_size;
+        if (owner && (!can_discard || depends_on_size(node, owner)))
+            attr->st_size = owned.st_size;
         return false;
     }
     cache_forget_attr(op->task.fs, node);

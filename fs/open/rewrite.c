@@ -68,7 +68,8 @@ static struct image *find_standard_output(const struct fs_op *op)
 {
     struct process_door *door = op->task.fs->handles->processes;
     struct image *image = rewrite_of_relative(op);
-    struct descriptors_query query = {.ino = op->node->told.attr.st_ino,
+    struct descriptors_query query = {.device = op->task.fs->device,
+                                      .ino = op->node->told.attr.st_ino,
                                       .access = -1,
                                       .holder = HOLDER_WAITING,
                                       .scope = SCOPE_STANDARD,
@@ -88,6 +89,26 @@ static struct image *find_continued(const struct fs_op *op, const struct handle 
     return image ? image : find_standard_output(op);
 }
 
+static bool descends_from_user(const struct handle *handle, pid_t process)
+{
+    for (uint32_t i = 0; i < handle->users.count; i++)
+        if (callers_descend(handle->image->handles, process, handle->users.items[i].process))
+            return true;
+    return false;
+}
+
+/* A holder's O_TRUNC removes what the others have written, so its save does not wait for them
+ * unless they write again. The output that it is part of goes on. */
+static void dismiss_holders(const struct image *coherent, const struct handle *rewriter)
+{
+    LIST_FOR_EACH(link, &coherent->shown_by) {
+        struct handle *other = handle_at(link);
+        if (other != rewriter &&
+            (other->holders.locker || !descends_from_user(other, rewriter->opener)))
+            users_clear(&other->users);
+    }
+}
+
 static struct image *make_rewrite(const struct handle *handle)
 {
     struct image *image = image_copy_version(handle->image, handle->node);
@@ -103,6 +124,8 @@ void rewrite_begin(const struct fs_op *op, struct handle *handle)
     CHECK(handle->writable);
     struct image *image = find_continued(op, handle);
     bool is_relative = image && image_is_new(image);
+    if (coherent && coherence_is_writer(op))
+        dismiss_holders(coherent, handle);
     /* Without a saved version there is nothing to protect. */
     if (!handle->node->pending && !handle->image->removed) {
         image = image ? image_ref(image) : make_rewrite(handle);
@@ -118,12 +141,9 @@ void rewrite_begin(const struct fs_op *op, struct handle *handle)
 
 static bool has_relative(const struct image *image, pid_t process)
 {
-    LIST_FOR_EACH(link, &image->shown_by) {
-        const struct users *users = &handle_at(link)->users;
-        for (uint32_t i = 0; handle_at(link)->state != HANDLE_PLAIN && i < users->count; i++)
-            if (callers_descend(image->handles, process, users->items[i].process))
-                return true;
-    }
+    LIST_FOR_EACH(link, &image->shown_by)
+        if (handle_at(link)->state != HANDLE_PLAIN && descends_from_user(handle_at(link), process))
+            return true;
     return false;
 }
 

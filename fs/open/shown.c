@@ -109,12 +109,19 @@ static bool is_by_name(const struct fs_op *op)
            op->call.kind == CALL_OPEN_TRUNCATING;
 }
 
+static bool has_fellow_reader(const struct handle *handle)
+{
+    for (const struct handle *own = NULL;
+         handle->opener > 0 && (own = handle_next_own(handle->node, handle->opener, own)) != NULL;)
+        if (own != handle && own->readable)
+            return true;
+    return false;
+}
+
 bool shown_note_reader(struct fs_op *op, struct handle *handle, op_step step)
 {
-    if (handle->reading < READING_ASKING || handle->descriptor >= 0 || inode_is_page_read(op))
-        return false;
-    const struct handle *first = handle_next_own(op->node, handle->opener, NULL);
-    if (!handle_next_own(op->node, handle->opener, first))
+    if (handle->reading < READING_ASKING || handle->descriptor >= 0 || inode_is_page_read(op) ||
+        !has_fellow_reader(handle))
         return false;
     if (callers_await_call(op, step))
         return true;
@@ -217,7 +224,11 @@ bool shown_prepare(struct fs_op *op, op_step step)
     if (!op->request.has_handle && depends_on_call(op) && callers_await_call(op, on_call_known))
         return true;
     struct handle *handle = choose(op).handle;
-    return handle && catch_up_for_attr(op, handle, step);
+    if (!handle)
+        return false;
+    bool is_certain = op->request.has_handle || !has_fellow_reader(handle) ||
+                      (handle->descriptor >= 0 && handle->descriptor == op->call.descriptor);
+    return catch_up_for_attr(op, handle, is_certain, step);
 }
 
 bool shown_attr(struct fs_op *op, struct stat *ret)

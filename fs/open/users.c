@@ -82,7 +82,8 @@ static struct process_door *door_of(const struct handle *handle)
 
 static struct descriptors_query query_for(const struct handle *handle)
 {
-    return (struct descriptors_query){.ino = handle->node->told.attr.st_ino,
+    return (struct descriptors_query){.device = handle->image->handles->fs->device,
+                                      .ino = handle->node->told.attr.st_ino,
                                       .access = handle->flags & O_ACCMODE,
                                       .enough = 1,
                                       .hint = STDOUT_FILENO};
@@ -347,13 +348,22 @@ static bool is_killed_in_rewrite(const struct handle *handle, const struct fs_op
            door_of(handle)->is_killed(door_of(handle), op->request.pid);
 }
 
+/* `exec 9>FILE; flock 9; echo $$ >&9`: the lock has ended the rewrite, and the file stays open. */
+static bool is_pid_file(const struct handle *handle, pid_t process)
+{
+    const struct users *users = &handle->users;
+    return handle->holders.locker && !image_is_rewrite(handle->image) &&
+           process == handle->opener && users->writers != WRITERS_NONE &&
+           users->opener != OPENER_HAS_REDIRECTED;
+}
+
 /* The close of a handle that waits for its last user. */
 static enum users_verdict flush_whole(struct handle *handle, struct fs_op *op, pid_t process)
 {
     struct users *users = &handle->users;
     enum closer closer = examine_closer(handle, op, process);
     if (closer == CLOSER_STAYS)
-        return USERS_WAIT;
+        return is_pid_file(handle, process) ? USERS_SAVE : USERS_WAIT;
     add_descendants(handle, process);
     (void)drop(users, process);
     bool is_last = !is_in_use(handle);

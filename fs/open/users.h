@@ -21,6 +21,9 @@
  * An unfinished rewrite is interrupted if a process is killed that has opened it, is its last user
  * or its only writer, or loses a lock on it. Unless a change follows, it is not saved.
  *
+ * Once a lock through the handle has ended its rewrite, each close of the opener saves too, unless
+ * the file is its standard output or error.
+ *
  * The users of any other handle are the processes that have changed the file since their last
  * FLUSH. Their FLUSH saves, and so does the opener's.
  *

@@ -10,9 +10,11 @@
 
 #include "fs/tree/proc_file.h"
 #include "proto/base/check.h"
+#include "proto/base/mount_table.h"
 
 #define NAME_SIZE 40
 #define THREADS_MAX 32 /* whose children are listed */
+#define MOUNTS_KEPT 8  /* bind mounts and mount namespaces have ids of their own */
 
 /* ---- exiting ---- */
 
@@ -137,6 +139,35 @@ static bool may_be_file(const struct search *search, const char *name)
            (readlinkat(search->folder, name, &first, 1) == 1 && first == '/');
 }
 
+/* Returns true if the descriptor with this fdinfo is certainly on another filesystem. The kernel
+ * reuses the ids of mounts, so only the harmless result is remembered. */
+static bool is_elsewhere(const struct search *search, const char *info)
+{
+    static struct {
+        dev_t device;
+        unsigned long id;
+    } known[MOUNTS_KEPT];
+    static size_t added;
+    dev_t device = search->query->device;
+    const char *field = proc_labeled(info, "\nmnt_id:");
+    if (!device || !field)
+        return false;
+    unsigned long id = strtoul(field, NULL, 10);
+    for (size_t i = 0; i < MOUNTS_KEPT; i++)
+        if (known[i].device == device && known[i].id == id)
+            return false;
+    struct mount_table table;
+    (void)mount_table_take_file(mount_table_open(search->thread), &table);
+    const struct mount_entry *mount = mount_table_find_id(&table, id);
+    dev_t found = mount ? mount->device : 0;
+    mount_table_release(&table);
+    if (found == device) {
+        known[added % MOUNTS_KEPT].device = device;
+        known[added++ % MOUNTS_KEPT].id = id;
+    }
+    return found && found != device;
+}
+
 static bool has_enough(const struct search *search)
 {
     return search->found.count >= search->query->enough;
@@ -154,7 +185,8 @@ static void examine(struct search *search, int number)
     const char *ino = proc_labeled(text, "\nino:");
     if (!ino)
         search->found.scan = SCAN_PARTIAL;
-    else if (strtoull(ino, NULL, 10) == search->query->ino && search->found.count++ == 0)
+    else if (strtoull(ino, NULL, 10) == search->query->ino && !is_elsewhere(search, text) &&
+             search->found.count++ == 0)
         search->found.number = number;
 }
 

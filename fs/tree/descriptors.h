@@ -37,6 +37,7 @@ enum descriptors_scope {
 };
 
 struct descriptors_query {
+    dev_t device; /* 0: any. Other mounts of the cluster have the same inode numbers. */
     uint64_t ino;
     int access; /* O_WRONLY or O_RDWR; negative: any, for HOLDER_WAITING only */
     enum descriptors_holder holder;

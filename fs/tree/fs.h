@@ -91,6 +91,7 @@ struct fs {
     struct kv *kv;
     unsigned capabilities;              /* of kv */
     struct kernel *kernel;
+    dev_t device;                       /* of the mount; 0: unknown */
     struct fs_loop *loop;
     struct trace *trace;
     struct layout layout;

@@ -251,9 +251,7 @@ static pid_t system_parent_of(struct process_door *door, pid_t group)
 static bool is_attached(pid_t id, uint64_t mount)
 {
     struct mount_table table;
-    bool found = !mount_table_take_file(mount_table_open(id), &table);
-    for (size_t i = 0; !found && i < table.count; i++)
-        found = table.entries[i].id == mount;
+    bool found = !mount_table_take_file(mount_table_open(id), &table) || mount_table_find_id(&table, mount);
     mount_table_release(&table);
     return found;
 }

@@ -101,6 +101,14 @@ void mount_table_release(struct mount_table *table)
     *table = (struct mount_table){0};
 }
 
+const struct mount_entry *mount_table_find_id(const struct mount_table *table, uint64_t id)
+{
+    for (size_t i = 0; i < table->count; i++)
+        if (table->entries[i].id == id)
+            return &table->entries[i];
+    return NULL;
+}
+
 const char *path_below(const char *path, const char *folder)
 {
     size_t size = strcmp(folder, "/") == 0 ? 0 : strlen(folder);

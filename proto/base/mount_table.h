@@ -11,6 +11,7 @@
 #define PROTO_BASE_MOUNT_TABLE_H
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <sys/types.h>
 
@@ -40,6 +41,7 @@ void mount_table_release(struct mount_table *table);
 /* Returns the visible mount that contains path, or NULL. path is absolute and has no symbolic
  * links; it need not exist. */
 const struct mount_entry *mount_table_find(const struct mount_table *table, const char *path);
+const struct mount_entry *mount_table_find_id(const struct mount_table *table, uint64_t id);
 /* Returns true if entry is the root of a concordfs filesystem, and so has the folder .fs. */
 bool mount_entry_is_our_root(const struct mount_entry *entry);
 /* Returns a mount of device for which mount_entry_is_our_root holds, or NULL. */

@@ -26,6 +26,7 @@ echo whole >"$mnt/old"
 check_coherence refused "$mnt/old" "$mnt/new" 1048576
 printf start >"$work/sparse"
 truncate -s 2M "$work/sparse"
+rm "$mnt/new"
 for name in old new; do ends 1 cp "$work/sparse" "$mnt/$name"; done
 is "a file after a refused sparse copy" "$(cat "$mnt/old")" whole
 until_true "a refused sparse copy makes no file" test ! -e "$mnt/new"
@@ -39,6 +40,14 @@ for script in 'echo start; echo fatal >/dev/stderr; echo end' 'sleep 30 & echo a
     for file in "$work/output" "$mnt/output"; do sh -c "$script" >"$file" 2>&1; done
     until_true "the output of $script" cmp "$work/output" "$mnt/output"
     is "the versions of $script" $(($(cat "$mnt/.fs/revision") - before)) 1
+done
+
+# A PID file is saved while its service holds the lock.
+# shellcheck disable=SC2016
+for script in 'echo $$ >&9' 'echo $$ >"$0"'; do
+    echo 1 >"$mnt/pid"
+    is "the saved PID after $script" "$(sh -c 'exec 9>"$0"; flock 9; '"$script"'
+        [ "$(cat "$1/.snapshot/$(cat "$1/.fs/revision")/pid")" = $$ ] && echo own' "$mnt/pid" "$mnt")" own
 done
 
 until_true "the log names a long rewrite" grep -q 'a long rewrite of "/log" by process' "$log"

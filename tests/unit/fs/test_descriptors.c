@@ -72,6 +72,20 @@ static void descriptors_are_counted_by_file_and_access(void **state)
     assert_int_equal(descriptor_access(getpid(), fd), -1);
 }
 
+static void the_same_inode_number_on_another_filesystem_does_not_count(void **state)
+{
+    (void)state;
+    struct stat attr;
+    int fd = open("/proc/self/comm", O_RDWR);
+    struct descriptors_query query = query_for(fd);
+    assert_int_equal(fstat(fd, &attr), 0);
+    for (int round = 0; round < 4; round++) {
+        query.device = attr.st_dev + (dev_t)(round % 2);
+        assert_int_equal(descriptors_find(NULL, getpid(), &query).count, round % 2 == 0);
+    }
+    close(fd);
+}
+
 static void the_search_in_many_descriptors_is_bounded(void **state)
 {
     (void)state;
@@ -132,6 +146,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(descriptors_are_counted_by_file_and_access),
+        cmocka_unit_test(the_same_inode_number_on_another_filesystem_does_not_count),
         cmocka_unit_test(the_search_in_many_descriptors_is_bounded),
         cmocka_unit_test(children_are_found_and_their_deaths_told_apart),
         cmocka_unit_test(the_truncation_of_a_waiting_open_is_seen),

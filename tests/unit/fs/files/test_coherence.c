@@ -88,6 +88,26 @@ static void a_holder_truncates_for_all_holders_at_once(void **state)
     assert_value(mount, "/f", "Headbody");
 }
 
+static void a_holder_replaces_the_stuck_rewrite_of_its_child(void **state)
+{
+    struct sim_mount *mount = *state;
+    kv_direct_other_put(&mount->direct, "/f", "old");
+    struct sim_file locked = open_as(mount, "f", O_RDONLY, FIRST);
+    assert_int_equal(lock(mount, &locked, F_WRLCK), 0);
+    sim_process(mount, P3)->parent = FIRST;
+    struct sim_file stuck = open_as(mount, "f", O_WRONLY | O_TRUNC, P3);
+    assert_int_equal(sim_write(mount, &stuck, 0, "h"), 0);
+    assert_int_equal(sim_setattr(mount, stuck.node, NULL, KERNEL_SET_MODE,
+                                 &(struct stat){.st_mode = 0600}, SECOND),
+                     0);
+    assert_int_equal(sim_getattr(mount, stuck.node, SECOND), 0);
+    assert_int_equal(mount->attr.st_size, 3);
+    struct sim_file file = open_as(mount, "f", O_WRONLY | O_TRUNC, FIRST);
+    assert_int_equal(sim_write(mount, &file, 0, "good"), 0);
+    assert_int_equal(sim_flush(mount, &file, FIRST), 0);
+    assert_value(mount, "/f", "good");
+}
+
 static void the_exit_of_a_killed_holder_does_not_save_its_rewrite(void **state)
 {
     struct sim_mount *mount = *state;
@@ -417,6 +437,7 @@ int main(void)
         WITH_FILES(a_lock_moves_the_descriptors_of_its_process_only),
         WITH_FILES(a_holder_opens_the_newest_version),
         WITH_FILES(a_holder_truncates_for_all_holders_at_once),
+        WITH_FILES(a_holder_replaces_the_stuck_rewrite_of_its_child),
         WITH_FILES(the_exit_of_a_killed_holder_does_not_save_its_rewrite),
         WITH_FILES(changes_under_disjoint_locks_are_merged),
         WITH_FILES(an_allocation_keeps_what_another_host_writes_behind_it),
