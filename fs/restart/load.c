@@ -207,8 +207,11 @@ static bool get_handle(struct cursor *from, struct handle *handle)
                       : stored.asks_since_ms ? READING_ASKING
                                              : READING_AT_END;
     handle->asks_since_ms = stored.asks_since_ms;
-    if (stored.wrote && handle_is_output(handle))
-        handle->users.writers = WRITERS_SEVERAL;
+    /* Release 0.3 stored no writer, and saved when the opener closed. */
+    if (stored.wrote && handle_is_output(handle) && handle->users.writers == WRITERS_NONE) {
+        handle->users.writers = handle->opener > 0 ? WRITERS_ONE : WRITERS_SEVERAL;
+        handle->users.writer = (uint64_t)handle->opener;
+    }
     return stored.opener != STORED_OPENER_HAS_LEFT && handle_is_output(handle) &&
            !handle->refused && (handle->flags & O_ACCMODE) != O_RDONLY;
 }
@@ -274,6 +277,7 @@ static void load_handle(struct loading *loading, struct stored *stored)
     if (image && !has_used_unsaved && !(loading->is_damaged && handle.holders.locker)) {
         if (is_in_use)
             users_restore(&handle.users, handle.opener);
+        image->written_handles += handle.users.writers != WRITERS_NONE;
         adopt(stored, &handle_restore(node, image, &handle)->record);
     } else if ((handle.flags & O_ACCMODE) == O_RDWR && inode_has_pages(node)) {
         lost_add_pages(&loading->losses, node);

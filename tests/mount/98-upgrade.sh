@@ -73,6 +73,18 @@ grep -q "process $writer (python.*) has unsaved data in \"/file\"" "$work/err" |
 wait "$writer" || wrong "the writer has failed"
 is "the file and the upgrades" "$(cat "$mnt/file") $(field upgrades)" "first second 1"
 
+say "the close of a process with many descriptors still saves"
+python3 -c 'import os, subprocess, sys
+spare = [os.dup(0) for _ in range(100)]
+file = os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT)
+os.write(file, b"first "); os.fsync(file)
+subprocess.run([sys.argv[2], "upgrade", sys.argv[3]], check=True, stdout=subprocess.DEVNULL)
+idle = subprocess.Popen(["cat"], stdin=subprocess.PIPE, pass_fds=[file])  # delays the RELEASE
+revision = lambda: [line for line in open(sys.argv[3] + "/.fs/status") if line.startswith("revision")]
+os.write(file, b"second"); before = revision(); os.close(file)
+assert revision() != before
+idle.communicate()' "$mnt/many" "$program" "$mnt" || wrong "the close has not saved"
+
 say "a program that cannot serve the mount"
 cp "$program" "$mnt/program"
 fails_with "the program is on the mount" "$mnt/program" upgrade "$mnt"
@@ -80,14 +92,14 @@ fails_with "the program is on the mount" "$mnt/program" upgrade "$mnt"
 say "commands take turns"
 for _ in 1 2 3; do "$program" upgrade "$mnt" >/dev/null & echo $!; done >"$work/commands"
 while read -r command; do wait "$command" || wrong "one of three upgrades"; done <"$work/commands"
-is "the upgrades" "$(field upgrades)" 4
+is "the upgrades" "$(field upgrades)" 5
 
 say "the new program sees that it could not start"
 cp "$data/identity" "$work/identity"
 echo x >>"$data/identity"
 fails_with "cannot take over: .*identity.* is damaged" "$program" upgrade "$mnt"
 cp "$work/identity" "$data/identity"
-is "the upgrades" "$(field upgrades)" 4
+is "the upgrades" "$(field upgrades)" 5
 
 say "the new daemon cannot start"
 mv "$data/store/CURRENT" "$work/CURRENT"
