@@ -24,6 +24,7 @@ enum item_field {
     ITEM_ADOPTED,
     ITEM_REMAINING,
     ITEM_LEVEL,
+    ITEM_ROLLOUT,
     ITEM_FIELD_END
 };
 
@@ -86,6 +87,7 @@ void feed_item_encode(const struct feed_item *item, struct buf *ret)
                                               [ITEM_ORIGIN_ID] = item->source.origin_id,
                                               [ITEM_GUARDED] = item->source.is_guarded,
                                               [ITEM_LEVEL] = item->source.level,
+                                              [ITEM_ROLLOUT] = (uint64_t)item->source.rollout,
                                               [ITEM_ADOPTED] = (uint64_t)item->source.adopted};
     const struct bytes texts[ITEM_FIELD_END] = {[ITEM_KEY] = item->key,
                                                 [ITEM_TO] = item->to,
@@ -173,6 +175,9 @@ static void read_item_field(struct cursor *cursor, const struct wire_field *fiel
         break;
     case ITEM_LEVEL:
         ret->source.level = wire_below(cursor, field, UINT32_MAX);
+        break;
+    case ITEM_ROLLOUT:
+        ret->source.rollout = read_count(cursor, field);
         break;
     default:
         break;

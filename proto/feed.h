@@ -48,6 +48,9 @@ struct feed_source {
      * back, or to another cluster, only if this is later than the time that it has stored. */
     kv_time adopted;
     unsigned level; /* the cluster's (level.h); 0: it is etcd, or the member has version 0.3 */
+    /* The target revision of the running rollout to which this host is admitted, or 0. The member
+     * sends a SOURCE when it changes. It is not stored, and does not affect the copy. */
+    kv_rev rollout;
 };
 
 /* What a host has, when it subscribes. */

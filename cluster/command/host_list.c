@@ -33,14 +33,15 @@ static void format_seen(const struct survey *survey, const struct survey_host *h
 
 static void format_report(const struct host_report *report, struct buf *row)
 {
+    const struct hook_status *result = host_report_result(report);
     if (report->cluster_id)
         buf_append_format(&row[REVISION], "%" PRId64, report->revision);
     survey_format_name(report->version, &row[RELEASE]);
-    if (report->hook.is_running)
+    if (result->is_running)
         buf_append_format(&row[RESULT], "running");
-    else if (report->hook.outcome == HOOK_FAILED)
-        buf_append_format(&row[RESULT], "exit=%d", report->hook.exit_status);
-    else if (report->hook.outcome == HOOK_SUCCEEDED)
+    else if (result->outcome == HOOK_FAILED)
+        buf_append_format(&row[RESULT], "exit=%d", result->exit_status);
+    else if (result->outcome == HOOK_SUCCEEDED)
         buf_append_format(&row[RESULT], "ok");
 }
 

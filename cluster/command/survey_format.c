@@ -63,14 +63,15 @@ void survey_format_reason(const struct survey_host *host, struct buf *ret)
     const char *problem = presence_problem(&host->presence);
     const struct host_report *report = &host->presence.entry->report;
     if (host->standing == STANDING_FAILED) {
-        buf_append_format(ret, "exit status %d%s", report->hook.exit_status,
-                          report->hook.message[0] ? ": " : "");
-        survey_format_name(report->hook.message, ret);
+        struct buf text = {0};
+        hook_failure_format(host_report_result(report), &text);
+        terminal_escape(buf_bytes(&text), TERMINAL_NAME, ret);
+        buf_release(&text);
     } else if (problem[0]) {
         survey_format_name(problem, ret);
     } else if (host->standing != STANDING_LATE) {
         return;
-    } else if (report->hook.is_running) {
+    } else if (report->hook.is_running || report->rejection.is_running) {
         buf_append_format(ret, "the command is running");
     } else if (report->cluster_id != host->prefix->wanted.cluster_id) {
         buf_append_format(ret, "%s",
@@ -123,12 +124,15 @@ static void json_report(const struct host_report *report, struct buf *ret)
 {
     static const char *const results[] = {
         [HOOK_NONE] = "", [HOOK_SUCCEEDED] = "succeeded", [HOOK_FAILED] = "failed"};
-    const struct hook_status *hook = &report->hook;
+    const struct hook_status *hook = host_report_result(report);
     json_number("revision", report->cluster_id, report->revision, ret);
     json_text("version", report->version, ret);
     json_text("result", results[hook->outcome], ret);
     json_number("exit_status", hook->outcome != HOOK_NONE, hook->exit_status, ret);
     json_text("message", hook->message, ret);
+    json_text("failed_command",
+              hook->outcome == HOOK_FAILED ? hook_command_name(hook->command) + strlen("--") : "",
+              ret);
     buf_append_format(ret, ",\"running\":%s", hook->is_running ? "true" : "false");
 }
 

@@ -37,7 +37,8 @@ static void count_entry(struct group *group, const struct report_entry *entry, u
     if (!entry->is_connected)
         return;
     group->counts[COUNT_CONNECTED]++;
-    group->counts[COUNT_FAILED] += report->hook.outcome == HOOK_FAILED;
+    group->counts[COUNT_FAILED] +=
+        report->hook.outcome == HOOK_FAILED || report->rejection.outcome == HOOK_FAILED;
     group->counts[COUNT_LATE] += entry->id.size && (is_behind || report->problem[0]);
 }
 

@@ -81,6 +81,8 @@ static enum err_code take_source(struct intake *intake, const struct feed_source
     buf_assign(&intake->prefix, source->prefix);
     intake->source = *source;
     intake->source.prefix = buf_bytes(&intake->prefix);
+    intake->source.rollout = 0;
+    intake->rollout = source->rollout;
     intake->has_source = true;
     return ERR_OK;
 }

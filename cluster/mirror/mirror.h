@@ -69,6 +69,7 @@ struct mirror_state {
     kv_rev durable;            /* that survives a power loss */
     kv_rev durable_through;    /* the prefix is unchanged from durable up to this revision */
     kv_time confirmed;         /* when the source last confirmed the copy, by the local clock */
+    kv_rev rollout;            /* as in the last feed_source */
     bool is_connected;         /* the current stream has confirmed it */
     bool is_seeding;
     uint64_t seed_bytes; /* received so far */

@@ -25,7 +25,8 @@ struct intake {
     bool was_full;
     bool needs_seed; /* the stream does not continue the current copy */
     bool has_source;
-    struct feed_source source;
+    struct feed_source source; /* as it is stored: without its rollout */
+    kv_rev rollout;            /* outlasts the stream */
     struct buf prefix;
     bool is_confirmed;
     int64_t ended_ns;

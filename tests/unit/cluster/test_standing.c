@@ -81,6 +81,9 @@ static void malformed_pages_are_refused(void **state)
     buf_release(&crowd);
 }
 
+#define REJECTED(from, to, cluster)                                                                \
+    .rejection = {HOOK_FAILED, from, .last = (to)}, .rejected_cluster_id = (cluster)
+
 static void standings_follow_reports(void **state)
 {
     static const struct {
@@ -106,10 +109,20 @@ static void standings_follow_reports(void **state)
         {{CLUSTER, 10, 10, .hook = {HOOK_FAILED, 8, .last = 9}}, true, STANDING_LATE},
         {{CLUSTER, 10, 10, .hook = {HOOK_FAILED, 10, .last = 10}}, true, STANDING_FAILED},
         {{CLUSTER, 10, 10, .hook = {HOOK_FAILED, 10, 10, .is_running = true}}, true, STANDING_LATE},
+        {{CLUSTER, 8, 9, REJECTED(10, 11, CLUSTER)}, true, STANDING_FAILED},
+        {{CLUSTER, 8, 9, REJECTED(12, 12, CLUSTER)}, false, STANDING_FAILED},
+        {{CLUSTER, 8, 8, REJECTED(9, 9, CLUSTER)}, true, STANDING_LATE},
+        {{CLUSTER, 10, 10, REJECTED(11, 11, CLUSTER)}, true, STANDING_APPLIED},
+        {{CLUSTER, 8, 9, REJECTED(10, 10, CLUSTER + 1)}, true, STANDING_LATE},
+        {{CLUSTER + 1, 50, 50, REJECTED(10, 10, CLUSTER)}, true, STANDING_FAILED},
     };
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct report_entry entry = {.id.size = 1, .report = cases[i].report};
+        struct report_entry entry = {.id.size = 1};
+        struct buf encoded = {0};
+        host_report_encode(&cases[i].report, &encoded);
+        assert_true(host_report_decode(buf_bytes(&encoded), &entry.report));
+        buf_release(&encoded);
         struct presence presence = {.entry = &entry, .is_connected = cases[i].is_connected};
         assert_int_equal(standing_of(&presence, &(struct wanted_change){CLUSTER, 10, false}),
                          cases[i].wanted);

@@ -258,6 +258,7 @@ static void encode_put(const struct feed_item *item)
     put.adopted = item->source.adopted;
     put.remaining = item->remaining;
     put.level = item->source.level;
+    put.rollout = item->source.rollout;
     message.n_put = 1;
     message.put = items;
     message_append(&message.base, &encoded);
@@ -288,7 +289,8 @@ static void items_match_the_schema(void **state)
     }
     check_put((struct feed_item){.is_exchange = true}, "32026801");
     check_put((struct feed_item){.source.level = 5}, "3203a00105");
-    check_put((struct feed_item){.source = {UINT64_MAX, 15, BYTES_LITERAL("/x/"), true, 18, 0},
+    check_put((struct feed_item){.source.rollout = 7}, "3203a80107");
+    check_put((struct feed_item){.source = {UINT64_MAX, 15, BYTES_LITERAL("/x/"), true, 18, 0, 0},
                                  .point = {300, -2},
                                  .created = {3, 4},
                                  .key = BYTES_LITERAL("/x/a"),
