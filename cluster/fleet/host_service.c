@@ -21,6 +21,8 @@
 #define CONTEST_MS (HOST_REFUSED_PAUSE_MAX_MS + HELLO_MAX_MS)
 #define HTTP_NOT_FOUND 404
 
+static_assert(HOST_REQUEST_SIZE_MAX <= RPC_UNAUTHENTICATED_MESSAGE_MAX, "every hello is accepted");
+
 enum session_state {
     SESSION_NEW,
     SESSION_QUEUED,
@@ -284,6 +286,7 @@ static void admit(struct session *session, const struct admission *admission)
     const struct enrolment *enrolment = &admission->enrolment;
     struct host_response welcome = {.directory = buf_bytes(&service->directory)};
     memcpy(welcome.group, enrolment->host.group, sizeof welcome.group);
+    rpc_authenticate(session->call);
     respond(session, &welcome, NULL);
     session->state = SESSION_FEEDING;
     session->invitation = enrolment->host.invitation;
@@ -597,8 +600,10 @@ struct host_service *host_service_new(const struct host_service_options *options
 
 struct rpc_host host_service_rpc(struct host_service *service)
 {
-    return (struct rpc_host){
-        .find = find_method, .http = answer_http, .context = service, .requires_call = true};
+    return (struct rpc_host){.find = find_method,
+                             .http = answer_http,
+                             .context = service,
+                             .requires_authentication = true};
 }
 
 void host_service_stop(struct host_service *service)

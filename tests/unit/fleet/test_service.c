@@ -444,6 +444,27 @@ static void a_connection_without_a_stream_is_closed(void **state)
     assert_false(rpc_is_over(fed->server));
 }
 
+static void only_an_admitted_peer_may_send_much(void **state)
+{
+    static const uint8_t large[RPC_UNAUTHENTICATED_MEMORY_MAX];
+    (void)state;
+    (void)invite(1, "web", 9, 1);
+    struct peer *unknown = call(1, HOST_CALL_PATH), *admitted = join(2, hello(1));
+    assert_false(rpc_is_authenticated(join(3, hello(2))->server));
+    rpc_client_send(unknown->client, &unknown->ask, bytes_of(large, sizeof large), false);
+    rpc_client_send(admitted->client, &admitted->ask, bytes_of(large, sizeof large), false);
+    settle();
+    assert_int_equal(unknown->status, GRPC_RESOURCE_EXHAUSTED);
+    assert_int_equal(admitted->status, GRPC_INVALID_ARGUMENT); /* it was read */
+
+    struct rpc_host service = host_service_rpc(the.service);
+    struct rpc *http = rpc_new(&service, "test", 0);
+    assert_ok(rpc_receive(http, BYTES_LITERAL("POST / HTTP/1.1\r\nContent-Length: 999999\r\n\r\n"),
+                          0, NULL));
+    assert_err(rpc_receive(http, bytes_of(large, sizeof large), 0, NULL), TOO_BIG);
+    rpc_free(http);
+}
+
 /* tear_down looks for the bytes. */
 static void no_position_reaches_outside_the_prefix(void **state)
 {
@@ -591,6 +612,7 @@ int main(void)
         TEST(a_member_without_quorum_admits_nobody),
         TEST(bad_requests_end_the_call),
         TEST(a_connection_without_a_stream_is_closed),
+        TEST(only_an_admitted_peer_may_send_much),
         TEST(no_position_reaches_outside_the_prefix),
         TEST(a_flooding_or_stalled_host_delays_nobody),
         TEST(a_host_of_another_cluster_reports_and_waits),
