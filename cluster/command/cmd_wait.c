@@ -4,7 +4,7 @@
 
 #include "cluster/command/flags.h"
 #include "cluster/command/revision_argument.h"
-#include "cluster/command/rollout.h"
+#include "cluster/command/host_wait.h"
 
 static const char help[] =
     "usage: concordfs wait [OPTION..] [REVISION]\n"
@@ -22,7 +22,7 @@ static const char help[] =
 
 struct wait_command {
     struct flags flags;
-    struct rollout_options rollout;
+    struct host_wait_options rollout;
     bool is_json;
 };
 
@@ -43,26 +43,26 @@ static const struct option_row options[] = {
     {0},
 };
 
-static void print_result(const struct rollout_result *result, bool is_json)
+static void print_result(const struct host_wait_result *result, bool is_json)
 {
     struct buf text = {0};
     if (is_json) {
-        rollout_format_json(result, &text);
+        host_wait_format_json(result, &text);
     } else {
         buf_append_format(&text, "revision %" PRId64 ": ", result->revision);
-        rollout_format_summary(result, &text);
+        host_wait_format_summary(result, &text);
         buf_append_u8(&text, '\n');
-        rollout_format_details(result, &text);
+        host_wait_format_details(result, &text);
     }
     (void)fwrite(text.data, 1, text.size, stdout);
     buf_release(&text);
 }
 
-static int wait_for_hosts(struct client *client, const char *when, struct rollout_options *rollout,
-                          bool is_json)
+static int wait_for_hosts(struct client *client, const char *when,
+                          struct host_wait_options *rollout, bool is_json)
 {
     struct revision_argument found = {0};
-    struct rollout_result result;
+    struct host_wait_result result;
     struct err err = {0};
     int status =
         when ? revision_argument_resolve(client, "wait", when, NULL, REVISION_NUMBER, &found)
@@ -70,21 +70,21 @@ static int wait_for_hosts(struct client *client, const char *when, struct rollou
     if (status != CMD_OK)
         return status;
     bool is_number = when && revision_argument_is_number(when, &found.revision);
-    rollout->target = is_number ? ROLLOUT_CHANGE : ROLLOUT_STATE;
+    rollout->target = is_number ? HOST_WAIT_CHANGE : HOST_WAIT_STATE;
     rollout->revision = found.revision;
-    enum err_code code = rollout_wait(client, rollout, &result, &err);
+    enum err_code code = host_wait(client, rollout, &result, &err);
     if (code) {
         status = cmd_fail_history("wait", code, &err);
     } else {
         print_result(&result, is_json);
-        status = result.outcome == ROLLOUT_APPLIED ? CMD_OK : CMD_FAILED;
+        status = result.outcome == HOST_WAIT_APPLIED ? CMD_OK : CMD_FAILED;
     }
-    rollout_result_release(&result);
+    host_wait_result_release(&result);
     return status;
 }
 
 static int connect_and_wait(const struct flags *flags, const char *when,
-                            struct rollout_options *rollout, bool is_json)
+                            struct host_wait_options *rollout, bool is_json)
 {
     struct client client = {0};
     struct err err = {0};

@@ -46,7 +46,7 @@ libcluster_a_SOURCES += \
 	cluster/command/report_jansson.c \
 	cluster/command/report_text.c \
 	cluster/command/revision_argument.c cluster/command/revision_argument.h \
-	cluster/command/rollout.c cluster/command/rollout.h \
+	cluster/command/host_wait.c cluster/command/host_wait.h \
 	cluster/command/scrub.c cluster/command/scrub.h \
 	cluster/command/session_pb.c cluster/command/session.h \
 	cluster/command/signals.c cluster/command/signals.h \

@@ -63,7 +63,7 @@ struct survey {
     struct arena arena;
 };
 
-/* Free *ret in any case. Errors as rollout_wait (rollout.h). */
+/* Free *ret in any case. Errors as host_wait (host_wait.h). */
 enum err_code survey_open(struct survey **ret, struct client *client,
                           const struct survey_options *options, struct err *err) MUST_USE;
 void survey_free(struct survey *survey); /* accepts NULL */

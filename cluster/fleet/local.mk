@@ -13,4 +13,5 @@ libcluster_a_SOURCES += cluster/fleet/mount_record.c cluster/fleet/mount_record.
 	cluster/fleet/registry.c cluster/fleet/registry.h \
 	cluster/fleet/fleet_txn.c cluster/fleet/fleet_txn.h \
 	cluster/fleet/host_invitation.c cluster/fleet/host_invitation.h
+libcluster_a_SOURCES += cluster/fleet/rollout/roster.h
 EXTRA_DIST += cluster/fleet/README.md

@@ -14,7 +14,7 @@
 /* In the order of lists. */
 enum standing {
     STANDING_FAILED,
-    STANDING_SUPERSEDED, /* only in the wait of a publish (rollout.h) */
+    STANDING_SUPERSEDED, /* only in the wait of a publish (host_wait.h) */
     STANDING_LATE,
     STANDING_ABSENT,
     STANDING_APPLIED,

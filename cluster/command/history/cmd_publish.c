@@ -102,7 +102,7 @@ static int parse(void *state, struct command_line *line, int argc, char **argv)
 static int check_usage(const struct publish_command *command)
 {
     const struct invocation *invocation = &command->invocation;
-    const struct rollout_options *wait = &command->wait.options;
+    const struct host_wait_options *wait = &command->wait.options;
     if (invocation->word_count > 2)
         return cmd_usage("publish", "too many arguments");
     if (invocation->word_count < 2 || !invocation->words[0][0] || !invocation->words[1][0])

@@ -34,7 +34,7 @@ enum err_code publish_wait_check(const struct publish_wait *wait, struct err *er
         code = survey_complete(survey, err);
     for (size_t i = 0; !code && !has_host && i < survey->host_count; i++) {
         const struct survey_host *host = &survey->hosts[i];
-        has_host = !(wait->options.ignores_absent && rollout_would_ignore(survey, host)) &&
+        has_host = !(wait->options.ignores_absent && host_wait_would_ignore(survey, host)) &&
                    is_affected(host, &wait->plan->changes);
     }
     survey_free(survey);
@@ -51,38 +51,39 @@ enum err_code publish_wait_check(const struct publish_wait *wait, struct err *er
 /* ---- after the publish ---- */
 
 static void print_result(const struct invocation *invocation, const char *name,
-                         struct bytes heading, const struct rollout_result *result)
+                         struct bytes heading, const struct host_wait_result *result)
 {
     struct buf text = {0};
     if (invocation->is_json) {
         buf_append_format(&text, ",\"%s\":", name);
-        rollout_format_json(result, &text);
+        host_wait_format_json(result, &text);
         text.size--; /* the line end */
         output_json(&text);
         return;
     }
     buf_append(&text, heading);
     buf_append(&text, BYTES_LITERAL("; "));
-    rollout_format_summary(result, &text);
+    host_wait_format_summary(result, &text);
     buf_append_u8(&text, '\n');
-    rollout_format_details(result, &text);
+    host_wait_format_details(result, &text);
     terminal_write(stdout, buf_bytes(&text), TERMINAL_TEXT);
     fflush(stdout);
     buf_release(&text);
 }
 
 /* Waits, and prints the result or the error. An error counts as late. */
-static enum rollout_outcome wait_and_print(struct invocation *invocation, struct publish_plan *plan,
-                                           struct rollout_options options, const char *name,
-                                           struct bytes heading)
+static enum host_wait_outcome wait_and_print(struct invocation *invocation,
+                                             struct publish_plan *plan,
+                                             struct host_wait_options options, const char *name,
+                                             struct bytes heading)
 {
-    struct rollout_result result = {0};
+    struct host_wait_result result = {0};
     struct err err = {0};
     struct publish_successors successors;
     publish_successors_init(&successors, plan, options.revision);
     options.successors = &successors.interface;
     options.shows_progress = options.is_interruptible = true;
-    enum err_code code = rollout_wait(&invocation->client, &options, &result, &err);
+    enum err_code code = host_wait(&invocation->client, &options, &result, &err);
     if (!code)
         print_result(invocation, name, heading, &result);
     else if (!invocation->is_json)
@@ -100,13 +101,13 @@ static enum rollout_outcome wait_and_print(struct invocation *invocation, struct
                             " before all hosts had confirmed it",
                             options.revision, result.superseded_by);
     publish_successors_release(&successors);
-    enum rollout_outcome outcome = code ? ROLLOUT_LATE : result.outcome;
-    rollout_result_release(&result);
+    enum host_wait_outcome outcome = code ? HOST_WAIT_LATE : result.outcome;
+    host_wait_result_release(&result);
     return outcome;
 }
 
 static void roll_back(struct invocation *invocation, struct publish_plan *plan,
-                      struct rollout_options options)
+                      struct host_wait_options options)
 {
     struct buf text = {0};
     struct err err = {0};
@@ -127,20 +128,20 @@ static void roll_back(struct invocation *invocation, struct publish_plan *plan,
 int publish_wait(struct invocation *invocation, const struct publish_wait *wait, kv_rev revision,
                  bool is_new, struct bytes heading)
 {
-    struct rollout_options options = wait->options;
-    options.target = is_new ? ROLLOUT_CHANGE : ROLLOUT_STATE;
+    struct host_wait_options options = wait->options;
+    options.target = is_new ? HOST_WAIT_CHANGE : HOST_WAIT_STATE;
     options.revision = revision;
     options.folder = &invocation->location.scope;
     options.stops_at_failure = wait->rolls_back && is_new;
     signals_catch();
     signal(SIGPIPE, SIG_IGN); /* a closed pipe must not prevent the rollback */
-    enum rollout_outcome outcome =
+    enum host_wait_outcome outcome =
         wait_and_print(invocation, wait->plan, options, "hosts", heading);
-    if (outcome == ROLLOUT_FAILED && options.stops_at_failure)
+    if (outcome == HOST_WAIT_FAILED && options.stops_at_failure)
         roll_back(invocation, wait->plan, options);
-    else if (outcome == ROLLOUT_FAILED && wait->rolls_back)
+    else if (outcome == HOST_WAIT_FAILED && wait->rolls_back)
         invocation_warn(invocation, invocation->location.scope.key,
                         "was not changed, so there is nothing to roll back; find a good revision "
                         "with \"concordfs log\", and use \"concordfs restore REVISION DIR\"");
-    return outcome == ROLLOUT_APPLIED ? CMD_OK : CMD_FAILED;
+    return outcome == HOST_WAIT_APPLIED ? CMD_OK : CMD_FAILED;
 }

@@ -2,18 +2,18 @@
 #ifndef CLUSTER_COMMAND_HISTORY_PUBLISH_WAIT_H
 #define CLUSTER_COMMAND_HISTORY_PUBLISH_WAIT_H
 
-#include "cluster/command/rollout.h"
+#include "cluster/command/host_wait.h"
 #include "cluster/command/history/invocation.h"
 #include "cluster/command/history/publish_plan.h"
 
 struct publish_wait {
-    struct rollout_options options; /* only group, timeout_ms and ignores_absent */
+    struct host_wait_options options; /* only group, timeout_ms and ignores_absent */
     bool rolls_back;
     struct publish_plan *plan; /* borrowed */
 };
 
 /* Call it before the plan is applied. Errors: INVALID if a group or a rollback is wanted, but the
- * wait would have no host; those of rollout_wait. */
+ * wait would have no host; those of host_wait. */
 enum err_code publish_wait_check(const struct publish_wait *wait, struct err *err) MUST_USE;
 
 /* Waits until the hosts have the invocation's folder as of revision, and prints the result after

@@ -1,4 +1,4 @@
-#include "cluster/command/rollout.h"
+#include "cluster/command/host_wait.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -16,7 +16,7 @@
 
 /* ---- waiting ---- */
 
-bool rollout_would_ignore(const struct survey *survey, const struct survey_host *host)
+bool host_wait_would_ignore(const struct survey *survey, const struct survey_host *host)
 {
     return !host->presence.is_connected &&
            !presence_is_in_doubt(&host->presence, &survey->members, survey->polled_ms);
@@ -26,7 +26,7 @@ bool rollout_would_ignore(const struct survey *survey, const struct survey_host 
 static bool was_offline_before(const struct survey *survey, const struct survey_host *host)
 {
     const struct presence *presence = &host->presence;
-    if (!rollout_would_ignore(survey, host))
+    if (!host_wait_would_ignore(survey, host))
         return false;
     if (!survey->options.only_changed)
         return presence->seen_ms < survey->begun_ms;
@@ -34,7 +34,7 @@ static bool was_offline_before(const struct survey *survey, const struct survey_
 }
 
 /* The successors are read after the reports, so a confirmed host cannot have seen any of them. */
-static enum err_code confirm_hosts(struct rollout_successors *successors, struct survey *survey,
+static enum err_code confirm_hosts(struct host_wait_successors *successors, struct survey *survey,
                                    struct err *err)
 {
     bool has_result = false;
@@ -62,7 +62,7 @@ static void find_later_states(struct survey *survey)
             survey->hosts[i].later_revision = survey_find_later_change(survey, &survey->hosts[i]);
 }
 
-static void count_hosts(const struct rollout_options *options, struct rollout_result *result)
+static void count_hosts(const struct host_wait_options *options, struct host_wait_result *result)
 {
     struct survey *survey = result->survey;
     size_t counts[STANDING_COUNT] = {0};
@@ -85,32 +85,34 @@ static void count_hosts(const struct rollout_options *options, struct rollout_re
     result->late = counts[STANDING_LATE];
     result->absent = counts[STANDING_ABSENT];
     if (result->failed)
-        result->outcome = ROLLOUT_FAILED;
+        result->outcome = HOST_WAIT_FAILED;
     else if (result->superseded)
-        result->outcome = ROLLOUT_SUPERSEDED;
+        result->outcome = HOST_WAIT_SUPERSEDED;
     else if (result->late || result->absent)
-        result->outcome = ROLLOUT_LATE;
+        result->outcome = HOST_WAIT_LATE;
     else
-        result->outcome = result->concerned ? ROLLOUT_APPLIED : ROLLOUT_NO_HOSTS;
+        result->outcome = result->concerned ? HOST_WAIT_APPLIED : HOST_WAIT_NO_HOSTS;
 }
 
-static bool is_decided(const struct rollout_options *options, const struct rollout_result *result)
+static bool is_decided(const struct host_wait_options *options,
+                       const struct host_wait_result *result)
 {
     return (!result->late && !result->absent) || (options->stops_at_failure && result->failed);
 }
 
 /* shown is the line on the terminal. */
-static void show_progress(const struct rollout_result *result, struct buf *shown)
+static void show_progress(const struct host_wait_result *result, struct buf *shown)
 {
     struct buf line = {0};
-    rollout_format_summary(result, &line);
+    host_wait_format_summary(result, &line);
     if (!bytes_equal(buf_bytes(&line), buf_bytes(shown)))
         (void)fprintf(stderr, ERASE_LINE "%.*s", (int)line.size, (const char *)line.data);
     buf_release(shown);
     *shown = line;
 }
 
-static enum err_code pause_for(const struct rollout_options *options, int pause_ms, struct err *err)
+static enum err_code pause_for(const struct host_wait_options *options, int pause_ms,
+                               struct err *err)
 {
     if (!options->is_interruptible) {
         (void)poll(NULL, 0, pause_ms);
@@ -122,19 +124,19 @@ static enum err_code pause_for(const struct rollout_options *options, int pause_
                               : ERR_OK;
 }
 
-enum err_code rollout_wait(struct client *client, const struct rollout_options *options,
-                           struct rollout_result *ret, struct err *err)
+enum err_code host_wait(struct client *client, const struct host_wait_options *options,
+                        struct host_wait_result *ret, struct err *err)
 {
     int64_t until_ms =
-        deadline_after_ms(options->timeout_ms ? options->timeout_ms : ROLLOUT_TIMEOUT_MS);
+        deadline_after_ms(options->timeout_ms ? options->timeout_ms : HOST_WAIT_TIMEOUT_MS);
     bool shows_progress = options->shows_progress && isatty(STDERR_FILENO);
     struct survey_options wanted = {.group = options->group,
                                     .folder = options->folder,
                                     .revision = options->revision,
-                                    .only_changed = options->target == ROLLOUT_CHANGE,
+                                    .only_changed = options->target == HOST_WAIT_CHANGE,
                                     .change_limit = 1};
     struct buf shown = {0};
-    *ret = (struct rollout_result){.outcome = ROLLOUT_LATE};
+    *ret = (struct host_wait_result){.outcome = HOST_WAIT_LATE};
     enum err_code code = survey_open(&ret->survey, client, &wanted, err);
     ret->revision = ret->survey->options.revision;
     for (int pause_ms = FIRST_POLL_MS; !code && !(code = survey_poll(ret->survey, err));) {
@@ -158,7 +160,7 @@ enum err_code rollout_wait(struct client *client, const struct rollout_options *
     return code;
 }
 
-void rollout_result_release(struct rollout_result *result)
+void host_wait_result_release(struct host_wait_result *result)
 {
     survey_free(result->survey);
     result->survey = NULL;
@@ -166,7 +168,7 @@ void rollout_result_release(struct rollout_result *result)
 
 /* ---- results ---- */
 
-void rollout_format_summary(const struct rollout_result *result, struct buf *ret)
+void host_wait_format_summary(const struct host_wait_result *result, struct buf *ret)
 {
     const struct {
         size_t count;
@@ -242,20 +244,20 @@ static void format_standing(const struct survey *survey, enum standing standing,
     buf_release(&reason);
 }
 
-void rollout_format_details(const struct rollout_result *result, struct buf *ret)
+void host_wait_format_details(const struct host_wait_result *result, struct buf *ret)
 {
     for (enum standing standing = 0; standing < STANDING_COUNT; standing++)
         format_standing(result->survey, standing, ret);
     survey_format_silent_members(result->survey, ret);
 }
 
-void rollout_format_json(const struct rollout_result *result, struct buf *ret)
+void host_wait_format_json(const struct host_wait_result *result, struct buf *ret)
 {
-    static const char *const outcomes[] = {[ROLLOUT_APPLIED] = "applied",
-                                           [ROLLOUT_FAILED] = "failed",
-                                           [ROLLOUT_SUPERSEDED] = "superseded",
-                                           [ROLLOUT_LATE] = "late",
-                                           [ROLLOUT_NO_HOSTS] = "no_hosts"};
+    static const char *const outcomes[] = {[HOST_WAIT_APPLIED] = "applied",
+                                           [HOST_WAIT_FAILED] = "failed",
+                                           [HOST_WAIT_SUPERSEDED] = "superseded",
+                                           [HOST_WAIT_LATE] = "late",
+                                           [HOST_WAIT_NO_HOSTS] = "no_hosts"};
     buf_append_format(ret,
                       "{\"revision\":%" PRId64 ",\"outcome\":\"%s\",\"concerned\":%zu,"
                       "\"applied\":%zu,\"failed\":%zu,\"late\":%zu,\"absent\":%zu,\"ignored\":%zu,",
