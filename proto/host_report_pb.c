@@ -54,6 +54,7 @@ static void encode_state(const struct host_report *report, struct bytes shown, s
     message.hook_exit_status = (uint64_t)report->hook.exit_status;
     message.hook_message = flat_text(text);
     message.hook_is_probe = report->hook.command == HOOK_PROBE;
+    message.retried = report->retried;
     message.shown = (ProtobufCBinaryData){shown.size, (uint8_t *)shown.data};
     flat_encode(&message.base, ret);
 }
@@ -101,6 +102,7 @@ static bool decode_state(struct bytes from, struct host_report *ret, struct byte
     *ret = (struct host_report){.cluster_id = message.cluster_id,
                                 .revision = (kv_rev)message.revision,
                                 .through = (kv_rev)message.through,
+                                .retried = message.retried,
                                 .hook = {.outcome = (enum hook_outcome)message.hook_outcome,
                                          .first = (kv_rev)message.hook_first,
                                          .last = (kv_rev)message.hook_last,

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "cluster/command/cmd_host.h"
+#include "cluster/command/survey_format.h"
 #include "cluster/command/terminal.h"
 #include "cluster/fleet/host_invitation.h"
 #include "proto/base/units.h"
@@ -12,19 +13,9 @@
 
 #define USES_MAX 1000000
 #define TTL_MAX_S (UINT64_C(36500) * 86400)
-#define TIME_TEXT_SIZE 32
 /* A member that has just started stores its address after the election. */
 #define ADDRESS_POLLS 20
 #define ADDRESS_POLL_MS 100
-
-static const char *format_time(kv_time time, char space[TIME_TEXT_SIZE])
-{
-    time_t seconds = (time_t)(time / NS_PER_S);
-    struct tm parts;
-    if (!gmtime_r(&seconds, &parts) || !strftime(space, TIME_TEXT_SIZE, "%FT%TZ", &parts))
-        return "?";
-    return space;
-}
 
 static int parse_invitation(const struct host_admin *admin, struct fleet_invitation *ret)
 {
@@ -133,13 +124,13 @@ static void print_invitation(const struct host_invitation *invitation,
                              const struct fleet_invitation *record, bool has_open_clients)
 {
     struct buf line = {0};
-    char time[TIME_TEXT_SIZE];
+    char time[SURVEY_TIME_SIZE];
     host_invitation_format(invitation, &line);
     (void)printf("%.*s\n", (int)line.size, (const char *)line.data);
     buf_release(&line);
     terminal_print_line(stderr, "invitation %016" PRIx64 ": %" PRId64 " host%s can enrol until %s",
                         fleet_invitation_id(record->hash), record->uses,
-                        record->uses == 1 ? "" : "s", format_time(record->expires, time));
+                        record->uses == 1 ? "" : "s", survey_format_time(record->expires, time));
     if (has_open_clients)
         terminal_print_line(stderr,
                             "concordfs host: warning: the prefix does not limit a host that "
@@ -185,23 +176,19 @@ int cmd_host_invite(struct host_admin *admin)
     return host_admin_finish(admin, code);
 }
 
-static enum err_code print_record(void *context, const struct kv_item *item)
+static void print_record(void *context, const struct fleet_invitation *record)
 {
-    struct fleet_invitation record;
-    char time[TIME_TEXT_SIZE];
+    char time[SURVEY_TIME_SIZE];
     (void)context;
-    if (fleet_invitation_decode(item, &record))
-        terminal_print_line(stdout,
-                            "%016" PRIx64 "  %s  %.*s  used %" PRId64 " of %" PRId64 "  %s %s",
-                            fleet_invitation_id(record.hash), record.group, (int)record.prefix.size,
-                            (const char *)record.prefix.data, record.used, record.uses,
-                            record.expires > host_admin_now() ? "until" : "expired",
-                            format_time(record.expires, time));
-    return ERR_OK;
+    terminal_print_line(stdout, "%016" PRIx64 "  %s  %.*s  used %" PRId64 " of %" PRId64 "  %s %s",
+                        fleet_invitation_id(record->hash), record->group, (int)record->prefix.size,
+                        (const char *)record->prefix.data, record->used, record->uses,
+                        record->expires > host_admin_now() ? "until" : "expired",
+                        survey_format_time(record->expires, time));
 }
 
 int cmd_host_invitations(struct host_admin *admin)
 {
-    enum err_code code = host_admin_walk(admin, FLEET_INVITATION_PREFIX, print_record, NULL);
+    enum err_code code = host_admin_walk_invitations(admin, print_record, NULL);
     return code ? cmd_fail_reading("host", code, &admin->err) : cmd_finish("host", CMD_OK);
 }

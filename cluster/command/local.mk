@@ -11,6 +11,7 @@ libcluster_a_SOURCES += \
 	cluster/command/cmd_get.c \
 	cluster/command/cmd_health.c \
 	cluster/command/cmd_host.c cluster/command/cmd_host.h cluster/command/cmd_host_invite.c \
+	cluster/command/cmd_host_forget.c cluster/command/cmd_host_retry.c \
 	cluster/command/cmd_host_revoke.c cluster/command/cmd_host_trust.c \
 	cluster/command/host_admin.c cluster/command/host_admin.h \
 	cluster/command/cmd_lease_pb.c \

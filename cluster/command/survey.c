@@ -12,6 +12,7 @@
 #define DOWN_PATIENCE_MS 200 /* for a member from which nothing has come for long */
 
 static_assert(REPORT_NAME_SIZE == FLEET_NAME_SIZE, "reports have the names of records");
+static_assert(REPORT_ADDRESS_SIZE == FLEET_ADDRESS_SIZE, "and their addresses");
 
 /* ---- prefixes ---- */
 

@@ -1,6 +1,8 @@
 #include "cluster/command/survey_format.h"
 
 #include <inttypes.h>
+#include <stdio.h>
+#include <time.h>
 
 #include "cluster/command/terminal.h"
 #include "proto/base/limits.h"
@@ -35,6 +37,21 @@ void survey_format_age(int64_t seconds, struct buf *ret)
         i++;
     buf_append_format(ret, "%" PRId64 "%c", seconds > 0 ? seconds / units[i].seconds : 0,
                       units[i].letter);
+}
+
+const char *survey_format_time(kv_time time, char space[SURVEY_TIME_SIZE])
+{
+    time_t seconds = (time_t)(time / NS_PER_S);
+    struct tm parts;
+    if (!gmtime_r(&seconds, &parts) || !strftime(space, SURVEY_TIME_SIZE, "%FT%TZ", &parts))
+        return "?";
+    return space;
+}
+
+const char *survey_address_of(const struct survey_host *host)
+{
+    const struct report_entry *entry = host->presence.entry;
+    return entry && entry->address[0] ? entry->address : host->record.address;
 }
 
 void survey_format_name(const char *name, struct buf *ret)
@@ -142,7 +159,10 @@ static void json_host(const struct survey *survey, const struct survey_host *hos
     struct survey_lag lag = survey_lag_of(survey, host);
     kv_time seen = survey_last_seen(survey, host);
     char id[MEMBER_KEY_TEXT_SIZE];
+    char invitation[2 * sizeof(uint64_t) + 1] = "";
     survey_format_id(host, id);
+    if (!host->member_id)
+        (void)snprintf(invitation, sizeof invitation, "%016" PRIx64, host->record.invitation);
     buf_append_format(ret, "{\"name\":");
     json_string(bytes_of_text(host->record.name), ret);
     json_text("id", id, ret);
@@ -150,6 +170,9 @@ static void json_host(const struct survey *survey, const struct survey_host *hos
     buf_append_format(ret, ",\"prefix\":");
     json_string(host->prefix->key, ret);
     json_text("mountpoint", host->record.mountpoint, ret);
+    json_text("address", survey_address_of(host), ret);
+    json_text("invitation", invitation, ret);
+    json_number("enrolled", host->record.enrolled, host->record.enrolled / NS_PER_S, ret);
     json_text("state", host->is_ignored ? "ignored" : standing_name(host->standing), ret);
     buf_append_format(ret, ",\"connected\":%s", presence->is_connected ? "true" : "false");
     json_text("member", presence->member ? presence->member->name : "", ret);

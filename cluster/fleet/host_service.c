@@ -52,6 +52,7 @@ struct session {
     struct hash_link by_id;
     struct list link, holding;
     struct admission *admission;
+    char address[FLEET_ADDRESS_SIZE], group[FLEET_NAME_SIZE];
     uint64_t invitation;
     kv_rev admitted; /* the revision of its record then */
     struct feed_subscriber subscriber;
@@ -171,6 +172,7 @@ static void session_end(struct session *session, enum grpc_status status, const 
     rpc_hang_up(session->call, status, why);
 }
 
+/* Also logs why. */
 static void session_refuse(struct session *session, enum grpc_status status, const char *why)
 {
     const struct host_service_options *options = &session->service->options;
@@ -289,6 +291,8 @@ static void admit(struct session *session, const struct admission *admission)
     rpc_authenticate(session->call);
     respond(session, &welcome, NULL);
     session->state = SESSION_FEEDING;
+    memcpy(session->group, enrolment->host.group, sizeof session->group);
+    session->reporter.address = session->address;
     session->invitation = enrolment->host.invitation;
     session->admitted = enrolment->revision;
     session->subscriber =
@@ -307,6 +311,8 @@ static void conclude(struct session *session, const struct admission *admission,
         session_refuse(session, GRPC_PERMISSION_DENIED, enrolment->err.text);
     else if (code != ERR_OK)
         session_end(session, GRPC_UNAVAILABLE, enrolment->err.text);
+    else if (enrolment->hello.withdraws)
+        session_refuse(session, GRPC_OK, "its first mount has failed, so it is not enrolled");
     else if (admission->changed_revision > enrolment->revision &&
              admission->changed_invitation != enrolment->host.invitation)
         session_end(session, GRPC_UNAVAILABLE, "the record of this host has changed");
@@ -358,6 +364,7 @@ static void take_hello(struct session *session, const struct host_request *reque
     admission->pending = *request;
     admission->enrolment = (struct enrolment){
         .kv = service->options.kv, .id = session->id, .hello = request->hello, .done = on_enrolled};
+    memcpy(admission->enrolment.address, session->address, sizeof session->address);
     list_push_back(&service->queued, &admission->link);
     session->admission = admission;
     session->state = SESSION_QUEUED;
@@ -386,6 +393,14 @@ static bool count_request(struct session *session)
 
 /* ---- the call ---- */
 
+/* peer is "HOST:PORT" or "[HOST]:PORT". */
+static void copy_without_port(const char *peer, char ret[FLEET_ADDRESS_SIZE])
+{
+    peer += peer[0] == '[' ? 1 : 0;
+    int size = (int)strcspn(peer, strchr(peer, ']') ? "]" : ":");
+    (void)snprintf(ret, FLEET_ADDRESS_SIZE, "%.*s", size, peer);
+}
+
 static void on_begin(struct rpc_call *call)
 {
     struct host_service *service = rpc_context(call);
@@ -394,6 +409,7 @@ static void on_begin(struct rpc_call *call)
     CHECK(key.size == sizeof session->id.bytes);
     *session = (struct session){.service = service, .call = call, .begun_ms = now_ms(service)};
     memcpy(session->id.bytes, key.data, key.size);
+    copy_without_port(rpc_peer(call), session->address);
     list_init(&session->holding);
     *rpc_user(call) = session;
     struct session *older = session_find(service, &session->id);
@@ -508,6 +524,16 @@ static void on_host_changed(void *context, const struct member_key *id, uint64_t
     }
 }
 
+static void on_retry(void *context, const struct fleet_retry *retry, kv_rev revision)
+{
+    struct host_service *service = context;
+    LIST_FOR_EACH(link, &service->sessions) {
+        struct session *session = container_of(link, struct session, link);
+        if (is_admitted(session) && fleet_retry_selects(retry, &session->id, session->group))
+            respond(session, &(struct host_response){.retry = (uint64_t)revision}, NULL);
+    }
+}
+
 static void on_reset(void *context)
 {
     end_all(context, "the member has replaced its store");
@@ -591,6 +617,7 @@ struct host_service *host_service_new(const struct host_service_options *options
                                                 .has_open_clients = has_open_clients,
                                                 .loaded = on_loaded,
                                                 .host_changed = on_host_changed,
+                                                .retry = on_retry,
                                                 .reset = on_reset,
                                                 .wake = wake,
                                                 .context = service});

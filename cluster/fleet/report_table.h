@@ -16,7 +16,8 @@
 #include "proto/base/hash_table.h"
 #include "proto/host_report.h"
 
-#define REPORT_NAME_SIZE 65 /* as FLEET_NAME_SIZE */
+#define REPORT_NAME_SIZE 65    /* as FLEET_NAME_SIZE */
+#define REPORT_ADDRESS_SIZE 64 /* as FLEET_ADDRESS_SIZE */
 #define REPORT_MOUNT_GROUP "members"
 #define REPORT_CLONE_PROBLEM                                                                       \
     "two running mounts have the key of this host; give one a new data folder"
@@ -29,6 +30,7 @@ struct report_entry {
     struct buf id;     /* of the host; empty: the member's own mount */
     struct buf prefix; /* only of a member's mount */
     char group[REPORT_NAME_SIZE];
+    char address[REPORT_ADDRESS_SIZE]; /* of its last stream; may be empty */
     bool is_connected;
     int64_t connected_ms; /* when its last stream began */
     int64_t seen_ms;      /* its last report, or the end of the stream */

@@ -79,6 +79,8 @@ void reports_connect(struct reports *reports, struct reporter *reporter, struct 
     entry->connected_ms = entry->seen_ms;
     entry->report = (struct host_report){0};
     (void)snprintf(entry->group, sizeof entry->group, "%s", group);
+    (void)snprintf(entry->address, sizeof entry->address, "%s",
+                   reporter->address ? reporter->address : "");
     reporter->entry = entry;
 }
 

@@ -19,6 +19,7 @@ struct report_entry;
 
 /* One stream of a host. Embedded in its owner; zeroed memory is disconnected. */
 struct reporter {
+    const char *address;        /* of the host, for reports_connect; may be NULL */
     struct report_entry *entry; /* private */
 };
 

@@ -37,6 +37,7 @@ struct client_mount {
     struct socket *socket;
     unsigned closing_count; /* of these two */
     bool has_stopped;       /* the filesystem; the mirror follows */
+    bool is_first;          /* the folder had no copy, and nothing has been served yet */
     struct err failure;     /* with which the daemon ends */
     struct err refusal;     /* of the source, which an operator must resolve */
 
@@ -91,6 +92,16 @@ static enum err_code act(void *context, const struct socket_mount *request, stru
     mount_say(context, LOG_LEVEL_NOTICE, "the next copy is accepted, whatever its revision");
     buf_append_format(ret, "the copy will be replaced by the present state of its source\n");
     return ERR_OK;
+}
+
+static void on_retry(void *context)
+{
+    struct buf text = {0};
+    struct socket_mount request = {.action = SOCKET_MOUNT_RETRY};
+    if (act(context, &request, &text, &(struct err){0}) == ERR_OK)
+        mount_say(context, LOG_LEVEL_NOTICE,
+                  "\"host retry\" on a member repeats the failed command");
+    buf_release(&text);
 }
 
 /* A full disk must not prevent the mount, so it can do without a socket. */
@@ -242,10 +253,14 @@ static void mount_copy(struct client_mount *self, const struct mirror_state *sta
     struct err err = {0};
     event_alarm_stop(&self->fetch_alarm);
     if (choose_prefix(self, state->source.prefix, &err) != ERR_OK ||
-        mount_open(&self->mount, mirror_kv(self->mirror), &err) != ERR_OK)
+        mount_open(&self->mount, mirror_kv(self->mirror), &err) != ERR_OK) {
         fail(self, &err);
-    else
-        mount_serve(&self->mount, NULL, self->refusal.code ? self->refusal.text : NULL);
+        return;
+    }
+    self->is_first = false;
+    if (self->feeder && self->feeder->mounted)
+        self->feeder->mounted(self->feeder);
+    mount_serve(&self->mount, NULL, self->refusal.code ? self->refusal.text : NULL);
 }
 
 static void on_adopted(void *context)
@@ -327,6 +342,7 @@ static enum err_code open_feeder(struct client_mount *self, struct bytes invitat
                                            .data_path = self->folder.anchor->route,
                                            .say = mount_say,
                                            .unreachable = on_unreachable,
+                                           .retry = on_retry,
                                            .context = &self->mount};
     const struct member_feeder_options member = {.invitation = invitation,
                                                  .name = self->arguments->start.name,
@@ -347,6 +363,7 @@ static enum err_code open_source(struct client_mount *self, struct err *err)
 {
     struct mirror_state state;
     mirror_state_get(self->mirror, &state);
+    self->is_first = !state.has_copy;
     enum err_code code = open_feeder(self, self->invitation, err);
     if (!code || !state.has_copy)
         return code;
@@ -401,6 +418,16 @@ static void serve(struct client_mount *self)
     mount_end(&self->mount);
 }
 
+/* The next start is then a first one too: it enrols, and fetches the newest state, before it
+ * mounts. */
+static void discard_copy(struct client_mount *self)
+{
+    struct err err;
+    for (unsigned slot = 0; slot < MIRROR_SLOT_COUNT; slot++)
+        if (self->slots->erase(self->slots, slot, &err) != ERR_OK)
+            mount_say(&self->mount, LOG_LEVEL_WARNING, err.text);
+}
+
 static int run(void *context)
 {
     struct client_mount *self = context;
@@ -421,10 +448,15 @@ static int run(void *context)
     if (failure->code)
         mount_say(&self->mount, LOG_LEVEL_ERROR, failure->text);
     int status = failure->code ? supervisor_status(failure->code, CMD_FAILED) : CMD_OK;
-    daemon_tell(&self->daemon, status, failure->code ? failure->text : NULL);
+    if (!self->is_first)
+        daemon_tell(&self->daemon, status, failure->code ? failure->text : NULL);
     mount_close(&self->mount);
     event_loop_end_workers(self->mount.events);
     mirror_close(self->mirror);
+    if (self->is_first) {
+        discard_copy(self);
+        daemon_tell(&self->daemon, status, failure->code ? failure->text : NULL);
+    }
     event_loop_free(self->mount.events);
     mirror_slots_leveldb_free(self->slots);
     datadir_close(&self->folder);

@@ -125,8 +125,8 @@ export function problemsOfHosts(status, hosts) {
   return [
     {isUrgent: false, text: `The command has failed on ${counted(failed, "host")}.`, count: failed,
       link: address("hosts", {state: "failed"}),
-      advice: "Publish a correction, or run this on each host, with --data if it has several mounts:",
-      command: "concordfs host retry"},
+      advice: "Publish a correction, or correct the hosts and run their commands again:",
+      command: commandFor(status, "host retry --all")},
     {isUrgent: false, text: `The copy on ${counted(diverged, "host")} is from before a restore or recovery.`,
       count: diverged, link: address("hosts", {state: "late"}),
       advice: "If the files of the cluster are right, this replaces it:", command: commandFor(status, "host adopt")},
@@ -134,6 +134,6 @@ export function problemsOfHosts(status, hosts) {
       link: address("hosts", {state: "late"}), command: commandFor(status, "wait")},
     {isUrgent: false, text: `${counted(absent, "absent host")} may lack the last change.`, count: absent,
       link: address("hosts", {state: "absent"}), advice: "If one is gone for good, give its name or id:",
-      command: commandFor(status, "host revoke NAME")},
+      command: commandFor(status, "host forget NAME")},
   ].filter(problem => problem.count);
 }
