@@ -56,6 +56,7 @@ struct entry_request {
         struct history_change change;
     };
     struct bytes author;        /* the start of the revision's note (author.h); empty: it gets none. From LEVEL_MOUNTS on */
+    struct kv_publisher publisher;  /* from LEVEL_GENERATIONS on */
     uint64_t compacted_bytes;
     bool alarm_raised;
     uint64_t default_quota;

@@ -50,6 +50,7 @@ libproto_a_SOURCES = \
 	proto/meta.c proto/meta.h proto/pieces.c proto/pieces.h \
 	proto/piece_edit.c proto/piece_edit.h \
 	proto/mount_metrics.h \
+	proto/publisher.h proto/publisher_pb.c \
 	proto/request.h proto/request_pb.h \
 	proto/rollout.c proto/rollout.h proto/rollout_pb.c \
 	proto/socket_pb.c \

@@ -2,6 +2,7 @@
 
 #include "mvcc/store/lease_rows.h"
 #include "mvcc/store/pieces.h"
+#include "mvcc/store/publishers.h"
 #include "mvcc/store/rename.h"
 #include "mvcc/store/store_internal.h"
 
@@ -108,6 +109,8 @@ static enum err_code replace_scope(struct txn *txn, const struct history_source 
     struct plan plan;
     enum err_code code = change->action == HISTORY_PUBLISH ? plan_publish(source, change, &plan)
                                                            : plan_restore(source, change, &plan);
+    if (!code && txn->publisher)
+        code = publishers_confine(txn, source, change, &plan);
     if (!code)
         code = plan_admit(txn, &plan, err);
     if (code)
@@ -125,7 +128,7 @@ static enum err_code replace_scope(struct txn *txn, const struct history_source 
         if (step->pair.after.state.exists)
             code = step->pair.is_directory ? put_folder(txn, step, err) : put_file(txn, step, err);
     }
-    return code;
+    return code || !txn->publisher ? code : publishers_add_receipt(txn, err);
 }
 
 enum err_code history_change_apply(struct txn *txn, const struct history_change *change,
@@ -137,6 +140,7 @@ enum err_code history_change_apply(struct txn *txn, const struct history_change 
                                     .newest = txn->main - 1,
                                     .floor_time = store->state.floor_time,
                                     .origin = store->origin,
+                                    .publisher = txn->publisher ? txn->publisher->claim.id : 0,
                                     .settings = *config_current(txn->config),
                                     .arena = &txn->arena,
                                     .err = err};
@@ -144,7 +148,7 @@ enum err_code history_change_apply(struct txn *txn, const struct history_change 
         return err_set(err, ERR_DENIED,
                        "only root and the member's user may restore, publish and pin");
     enum err_code code = history_change_validate(change, err);
-    if (code)
+    if (code || (txn->publisher && publishers_is_repeated(txn)))
         return code;
     if (change->action == HISTORY_RESTORE || change->action == HISTORY_PUBLISH)
         return replace_scope(txn, &source, change);

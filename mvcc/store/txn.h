@@ -30,6 +30,7 @@ struct txn {
     kv_rev at;                          /* compares look at this revision; 0: at the newest */
     kv_time time;                       /* of the changes: see entry_request.time */
     bool privileged;
+    const struct txn_publisher *publisher;  /* publishers.h; NULL: the entry has none */
     bool is_of_client;                  /* over the network, from LEVEL_MOUNTS on: see clients.c */
     bool deletes_protected;
     bool is_response_lost;              /* store_result.is_response_lost */

@@ -176,7 +176,9 @@ void describe_change(const struct location *location, const struct file_change *
 void describe_author(const struct note *note, struct buf *ret)
 {
     const struct author *author = &note->author;
-    if (note->api_user.size)
+    if (note->publisher.size)
+        buf_append(ret, note->publisher);
+    else if (note->api_user.size)
         buf_append(ret, note->api_user);
     else
         buf_append(ret,
@@ -185,6 +187,8 @@ void describe_author(const struct note *note, struct buf *ret)
     buf_append(ret, note->host);
     if (author->has_login_uid && !(author->has_uid && author->uid == author->login_uid))
         buf_append_format(ret, " (login %s)", account_name(author->login_uid, false));
+    if (note->publisher.size)
+        buf_append_format(ret, "  credential %016" PRIx64, note->publisher_id);
     if (note->api_user.size || author->program[0]) {
         buf_append(ret, BYTES_LITERAL("  "));
         buf_append(ret, note->api_user.size ? BYTES_LITERAL("etcd API") : program_of(author));
@@ -300,4 +304,8 @@ void describe_author_json(const struct note *note, struct buf *ret)
         describe_json_text("program", program_of(author), ret);
     if (note->api_user.size)
         describe_json_text("api_user", note->api_user, ret);
+    if (note->publisher.size) {
+        describe_json_text("credential", note->publisher, ret);
+        buf_append_format(ret, ",\"credential_id\":\"%016" PRIx64 "\"", note->publisher_id);
+    }
 }

@@ -190,6 +190,8 @@ static enum err_code refuse(struct requests *requests, struct kv_request *reques
     else if (request->kind == KV_AUTH ||
              (request->kind == KV_COMPACT && request->compact.for_clients))
         code = check_level(requests, LEVEL_ACCESS, &request->err);
+    if (!code && request->publisher.id)
+        code = check_level(requests, LEVEL_GENERATIONS, &request->err);
     if (!code)
         code = check_corrupt(requests, request);
     if (!code)
