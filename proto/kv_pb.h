@@ -147,6 +147,7 @@ struct socket_request {
         struct history_query query;
         struct history_change change;
     };
+    struct bytes subject;               /* of a range of pieces or locks: their file's key. Only publishers send it */
 };
 
 struct socket_response {

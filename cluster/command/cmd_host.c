@@ -6,6 +6,7 @@
 
 static const char help[] =
     "usage: concordfs host invite GROUP --prefix PREFIX [--uses N] [--ttl TIME]\n"
+    "       concordfs host invite NAME --prefix PREFIX --publish [--ttl TIME]\n"
     "       concordfs host invitations\n"
     "       concordfs host list [--group GROUP] [--invitation ID] [--long] [--json]\n"
     "       concordfs host revoke HOST | --group GROUP | --invitation ID [--with-hosts]\n"
@@ -41,6 +42,10 @@ static const struct option_row options[] = {
      OPTION_TEXT(struct host_admin, uses), .actions = "invite", .is_once = true},
     {"ttl", 0, "TIME", "for how long; default: 1d", OPTION_TEXT(struct host_admin, ttl),
      .actions = "invite", .is_once = true},
+    {"publish", 0, NULL,
+     "print a credential for \"concordfs publish --join\" instead; without --ttl it lasts until it "
+     "is revoked",
+     OPTION_FLAG(struct host_admin, publishes), .actions = "invite", .since = 4},
     {"group", 0, "GROUP", "all hosts of the group; revoke also removes its invitations",
      OPTION_TEXT(struct host_admin, group), .actions = "list revoke forget retry", .is_once = true},
     {"invitation", 0, "ID", "list its hosts, or revoke it; its hosts stay",

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "cluster/command/cmd_host.h"
+#include "cluster/command/host_publishers.h"
 #include "cluster/command/terminal.h"
 
 struct target {
@@ -210,6 +211,17 @@ static enum err_code revoke_selection(struct host_admin *admin, struct selection
     return code;
 }
 
+/* code is the result for hosts and invitations. A name means a credential if no host has it. */
+static enum err_code revoke_publishers(struct host_admin *admin, const struct selection *selection,
+                                       enum err_code code)
+{
+    if (code != ERR_NOT_FOUND && (code || !selection->group))
+        return code;
+    enum err_code own = host_publishers_revoke(
+        admin, selection->host ? selection->host : selection->group, selection->invitation);
+    return own == ERR_NOT_FOUND ? code : own;
+}
+
 int cmd_host_revoke(struct host_admin *admin)
 {
     const char *invitation = admin->invitation;
@@ -222,6 +234,7 @@ int cmd_host_revoke(struct host_admin *admin)
     if (status != CMD_OK)
         return status;
     enum err_code code = revoke_selection(admin, &selection);
+    code = revoke_publishers(admin, &selection, code);
     buf_release(&selection.targets);
     buf_release(&selection.invitations);
     return host_admin_finish(admin, code);

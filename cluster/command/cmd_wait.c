@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "cluster/command/flags.h"
+#include "cluster/command/publisher_join.h"
 #include "cluster/command/revision_argument.h"
 #include "cluster/command/host_wait.h"
 
@@ -11,7 +12,8 @@ static const char help[] =
     "\n"
     "Waits until the hosts whose prefix REVISION has changed have it on their disks, and their\n"
     "--on-change commands have succeeded. Without REVISION, every host must have the last change\n"
-    "of its prefix; with a time or a pin, the last change up to then. Run it on a member's host.\n"
+    "of its prefix; with a time or a pin, the last change up to then. Run it on a member's host,\n"
+    "or with --join.\n"
     "\n" REVISION_ARGUMENT_HELP "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  cp app.conf /cfg/app/ && concordfs wait --group web\n"
@@ -22,6 +24,7 @@ static const char help[] =
 
 struct wait_command {
     struct flags flags;
+    const char *join;
     struct host_wait_options rollout;
     bool is_json;
 };
@@ -38,6 +41,7 @@ static const struct option_row options[] = {
      OPTION_FLAG(struct wait_command, rollout.ignores_absent)},
     {.help = "print the result and every host as one JSON object",
      OPTION_JSON(struct wait_command, is_json)},
+    {OPTION_JOIN(struct wait_command, join)},
     OPTION_DATA(struct wait_command, flags.remote.data, NULL),
     {FLAGS_REMOTE(struct wait_command, flags), .is_hidden = true},
     {0},
@@ -83,16 +87,13 @@ static int wait_for_hosts(struct client *client, const char *when,
     return status;
 }
 
-static int connect_and_wait(const struct flags *flags, const char *when,
+static int connect_and_wait(const struct flags *flags, const char *join, const char *when,
                             struct host_wait_options *rollout, bool is_json)
 {
     struct client client = {0};
-    struct err err = {0};
-    if (flags->remote.endpoints)
-        return cmd_usage("wait", "it needs a local member, not --endpoints");
-    enum err_code code = client_open_at(&client, &flags->remote, &err);
-    int status = code ? cmd_fail_reading("wait", code, &err)
-                      : wait_for_hosts(&client, when, rollout, is_json);
+    int status = publisher_join_or_open(&client, "wait", join, &flags->remote);
+    if (status == CMD_OK)
+        status = wait_for_hosts(&client, when, rollout, is_json);
     client_close(&client);
     return cmd_finish("wait", status);
 }
@@ -105,7 +106,8 @@ static int wait_main(void *state, struct command_line *line)
     if (status == CMD_OK)
         status = flags_complete(&command->flags, line);
     if (status == CMD_OK)
-        status = connect_and_wait(&command->flags, when, &command->rollout, command->is_json);
+        status = connect_and_wait(&command->flags, command->join, when, &command->rollout,
+                                  command->is_json);
     return status;
 }
 

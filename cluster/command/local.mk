@@ -14,6 +14,8 @@ libcluster_a_SOURCES += \
 	cluster/command/cmd_host_forget.c cluster/command/cmd_host_retry.c \
 	cluster/command/cmd_host_revoke.c cluster/command/cmd_host_trust.c \
 	cluster/command/host_admin.c cluster/command/host_admin.h \
+	cluster/command/host_publishers.c cluster/command/host_publishers.h \
+	cluster/command/publisher_join.c cluster/command/publisher_join.h \
 	cluster/command/cmd_lease_pb.c \
 	cluster/command/cmd_lock_pb.c \
 	cluster/command/cmd_ls.c \

@@ -6,6 +6,8 @@
 #include "cluster/fleet/enrolment.h"
 #include "cluster/fleet/expiry.h"
 #include "cluster/fleet/feeds.h"
+#include "cluster/fleet/publishing/protocol.h"
+#include "cluster/fleet/publishing/service.h"
 #include "cluster/fleet/registry.h"
 #include "cluster/fleet/report_table.h"
 #include "cluster/fleet/reports.h"
@@ -69,6 +71,8 @@ struct host_service {
     struct host_service_options options;
     struct feeds *feeds;
     struct registry *registry;
+    struct publish_service *publishers;
+    struct rpc_method publish_method;
     struct expiry expiry;
     struct hash_table by_id;
     uint64_t seed;
@@ -463,6 +467,11 @@ static void on_call_ended(struct rpc_call *call)
     free(session);
 }
 
+static void on_publisher_begin(struct rpc_call *call)
+{
+    publish_service_begin(((struct host_service *)rpc_context(call))->publishers, call);
+}
+
 static const struct rpc_method *find_method(void *context, struct bytes path)
 {
     static const struct rpc_method follow = {.path = HOST_CALL_PATH,
@@ -471,7 +480,8 @@ static const struct rpc_method *find_method(void *context, struct bytes path)
                                              .half_closed = on_half_closed,
                                              .drained = on_drained,
                                              .ended = on_call_ended};
-    (void)context;
+    if (bytes_equal(path, BYTES_LITERAL(PUBLISH_CALL_PATH)))
+        return &((struct host_service *)context)->publish_method;
     return bytes_equal(path, BYTES_LITERAL(HOST_CALL_PATH)) ? &follow : NULL;
 }
 
@@ -587,6 +597,7 @@ int64_t host_service_turn(struct host_service *service)
         if (now >= service->keepalive_ms) {
             service->keepalive_ms = now + HOST_KEEPALIVE_MS;
             keep_alive(service, now);
+            publish_service_tick(service->publishers);
         }
     }
     start_admissions(service);
@@ -609,6 +620,8 @@ struct host_service *host_service_new(const struct host_service_options *options
     list_init(&service->queued);
     list_init(&service->admitting);
     service->feeds = feeds_new(options->kv, wake, service);
+    service->publishers = publish_service_new(&service->options);
+    service->publish_method = publish_service_method(on_publisher_begin);
     service->expiry =
         (struct expiry){.kv = options->kv, .is_connected = is_connected, .finished = on_swept};
     service->registry =
@@ -639,6 +652,7 @@ void host_service_stop(struct host_service *service)
     end_all(service, err_text(ERR_CLOSING));
     LIST_FOR_EACH(link, &service->admitting)
         enrolment_cancel(&container_of(link, struct admission, link)->enrolment);
+    publish_service_stop(service->publishers);
     registry_stop(service->registry);
     expiry_stop(&service->expiry);
     feeds_stop(service->feeds);
@@ -647,11 +661,13 @@ void host_service_stop(struct host_service *service)
 bool host_service_is_idle(const struct host_service *service)
 {
     return service->admitting_count == 0 && registry_is_idle(service->registry) &&
-           expiry_is_idle(&service->expiry) && feeds_is_idle(service->feeds);
+           expiry_is_idle(&service->expiry) && feeds_is_idle(service->feeds) &&
+           publish_service_is_idle(service->publishers);
 }
 
 void host_service_free(struct host_service *service)
 {
+    publish_service_free(service->publishers);
     registry_free(service->registry);
     feeds_free(service->feeds);
     hash_table_release(&service->by_id);

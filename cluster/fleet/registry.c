@@ -6,6 +6,7 @@
 #include "cluster/fleet/host_invitation.h"
 #include "proto/base/mem.h"
 #include "proto/level.h"
+#include "proto/publisher.h"
 
 #define MEMBERS_END KV_FLEET_PREFIX "member0"
 
@@ -219,6 +220,7 @@ static void on_event(struct registry *registry, const struct kv_event *event)
         if (event->kind == KV_EVENT_PUT && fleet_retry_decode(item->value, &retry))
             registry->options.retry(registry->options.context, &retry, item->mod_revision);
     } else if (!bytes_starts_with(item->key, BYTES_LITERAL(FLEET_INVITATION_PREFIX)) &&
+               !bytes_starts_with(item->key, BYTES_LITERAL(PUBLISHER_RECEIPTS_PREFIX)) &&
                !bytes_starts_with(item->key, BYTES_LITERAL(FLEET_REVOKED_PREFIX))) {
         registry->wants_load = true;
     }

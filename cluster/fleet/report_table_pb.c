@@ -229,6 +229,19 @@ bool report_page_decode(struct bytes from, int64_t now_ms, struct report_page *r
     return is_valid && !cursor.failed;
 }
 
+void report_page_filter(struct bytes page,
+                        bool (*is_shown)(void *context, struct bytes id, struct bytes prefix),
+                        void *context, struct buf *ret)
+{
+    struct cursor cursor = cursor_of(page);
+    struct wire_field field;
+    struct decoded_entry entry;
+    for (struct bytes rest = page; wire_next(&cursor, &field); rest = cursor.rest)
+        if (field.number != PAGE_ENTRY ||
+            (entry_decode(field.bytes, 0, &entry) && is_shown(context, entry.id, entry.prefix)))
+            buf_append(ret, bytes_of(rest.data, rest.size - cursor.rest.size));
+}
+
 void report_table_merge(struct report_table *table, struct bytes page, uint64_t member_id,
                         int64_t now_ms)
 {

@@ -12,6 +12,7 @@
 #include "cluster/command/history/publish_upload.h"
 #include "cluster/command/history/publish_wait.h"
 #include "cluster/command/history/restore_risks.h"
+#include "cluster/command/publisher_join.h"
 #include "proto/base/mem.h"
 #include "proto/base/mount_table.h"
 
@@ -27,6 +28,7 @@ static const char help[] =
     "Examples:\n"
     "  concordfs publish --dry-run ./conf.d /cfg/nginx\n"
     "  concordfs publish ./conf.d /cfg/nginx --wait --rollback -m \"$(git log -1 --format=%s)\"\n"
+    "  concordfs publish --join ci.inv ./conf.d /nginx --wait\n"
     "\n"
     "Exit status: 0 done, 1 failed, superseded or rolled back, 2 usage.\n";
 
@@ -83,6 +85,7 @@ static const struct option_row options[] = {
      OPTION_TEXT(struct publish_command, wait.options.group)},
     {"ignore-absent", 0, NULL, "do not wait for hosts that were offline before",
      OPTION_FLAG(struct publish_command, wait.options.ignores_absent)},
+    {OPTION_JOIN(struct publish_command, invocation.join)},
     {.group = invocation_color_rows,
      OPTION_AT(struct publish_command, invocation, struct invocation)},
     {OPTION_JSON(struct publish_command, invocation.is_json)},
@@ -111,6 +114,8 @@ static int check_usage(const struct publish_command *command)
         return cmd_usage("publish", "the message has more than %d bytes", HISTORY_MESSAGE_SIZE_MAX);
     if (command->check && !command->check[strspn(command->check, " \t\n")])
         return cmd_usage("publish", "the command of --check is empty");
+    if (invocation->join && command->plan.preserves)
+        return cmd_usage("publish", "a credential sets no owners, so --join excludes --preserve");
     if (!command->waits && (wait->timeout_ms || wait->group || wait->ignores_absent))
         return cmd_usage("publish", "--timeout, --group and --ignore-absent need --wait");
     return CMD_OK;

@@ -186,7 +186,7 @@ static enum err_code inspect_folder(struct planner *planner)
         if (found->is_directory)
             planner->owner = found->after.meta;
     }
-    if (!is_folder)
+    if (!is_folder && !planner->plan->client->publisher)
         planner->owner = (struct meta){.has_owner = true, .uid = geteuid(), .gid = getegid()};
     if (is_folder || !is_file)
         return ERR_OK;
@@ -198,15 +198,17 @@ static enum err_code inspect_folder(struct planner *planner)
 
 /* ---- content ---- */
 
-/* Replaces planner->remote by the stored value of key. */
-static enum err_code read_stored(struct planner *planner, struct bytes key, bool *ret_is_list)
+/* Replaces planner->remote by the stored value of key, which is file or one of its pieces. */
+static enum err_code read_stored(struct planner *planner, struct bytes file, struct bytes key,
+                                 bool *ret_is_list)
 {
     struct socket_response response;
     struct socket_request request = {.kind = SOCKET_RANGE,
                                      .range = {.key = key,
                                                .revision = planner->plan->revision,
                                                .serializable = true,
-                                               .want_lists = true}};
+                                               .want_lists = true},
+                                     .subject = file};
     enum err_code code = client_call(planner->plan->client, &request, &response, planner->err);
     bool is_found = !code && response.result.range.count;
     buf_assign(&planner->remote, is_found ? response.result.range.items[0].value : BYTES_EMPTY);
@@ -236,7 +238,7 @@ static enum err_code compare_extent(struct planner *planner, const struct source
 }
 
 static enum err_code compare_pieces(struct planner *planner, const struct source_entry *entry,
-                                    bool *ret_is_equal)
+                                    struct bytes key, bool *ret_is_equal)
 {
     struct arena arena = {0};
     struct piece_cursor cursor = {.list =
@@ -247,7 +249,7 @@ static enum err_code compare_pieces(struct planner *planner, const struct source
     while (!code && *ret_is_equal && piece_cursor_next(&cursor, &extent)) {
         if (extent.id && extent.id != loaded_id) {
             loaded_id = extent.id;
-            code = read_stored(planner, piece_key(extent.id, &arena), &(bool){false});
+            code = read_stored(planner, key, piece_key(extent.id, &arena), &(bool){false});
         }
         if (!code)
             code = compare_extent(planner, entry, cursor.end - extent.size, extent, ret_is_equal);
@@ -263,9 +265,9 @@ static enum err_code compare_content(struct planner *planner, const struct sourc
     bool is_equal = difference->before.size == size, is_list = false;
     enum err_code code = ERR_OK;
     if (is_equal && size)
-        code = read_stored(planner, difference->key, &is_list);
+        code = read_stored(planner, difference->key, difference->key, &is_list);
     if (!code && is_list) {
-        code = compare_pieces(planner, entry, &is_equal);
+        code = compare_pieces(planner, entry, difference->key, &is_equal);
     } else if (!code && is_equal && size) {
         code =
             source_tree_read(planner->plan->source, entry, 0, size, &planner->local, planner->err);
@@ -304,6 +306,8 @@ static struct meta new_attributes(const struct planner *planner, const struct so
 {
     enum meta_type type = type_of(entry);
     mode_t mask = type == META_DIRECTORY ? 07777 : type == META_FILE ? 0777 : 0;
+    if (planner->plan->client->publisher)
+        mask &= ~(mode_t)(S_ISUID | S_ISGID);
     return (struct meta){.type = type,
                          .has_mode = type != META_SYMLINK,
                          .mode = entry->status.st_mode & mask,
