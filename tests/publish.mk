@@ -8,3 +8,13 @@ EXTRA_DIST += tests/script/nginx.sh
 UNIT += tests/unit/history/test_publish
 tests_unit_history_test_publish_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_history_test_publish_LDADD = $(TREE_TEST_LIBS)
+
+dist_check_SCRIPTS += tests/script/publish-join
+TESTS += tests/script/publish-join
+check_PROGRAMS += tests/script/publisher_guard
+tests_script_publisher_guard_LDADD = $(CLUSTER_LDADD)
+
+FUZZ += tests/fuzz/fuzz_publisher
+tests_fuzz_fuzz_publisher_SOURCES = tests/fuzz/fuzz_publisher.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_publisher_LDADD = $(CLUSTER_LDADD)
+tests_fuzz_fuzz_publisher_LDFLAGS = $(FUZZ_LINK_FLAGS)

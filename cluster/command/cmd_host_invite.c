@@ -135,15 +135,15 @@ static void print_invitation(const struct host_invitation *invitation,
     (void)printf("%.*s\n", (int)line.size, (const char *)line.data);
     buf_release(&line);
     if (invitation->is_for_publisher)
-        terminal_print_line(stderr, "credential %016" PRIx64 ": can publish below %.*s until %s",
-                            publisher_id(record->hash), (int)record->prefix.size,
-                            (const char *)record->prefix.data,
-                            record->expires ? survey_format_time(record->expires, time) : "it is revoked");
+        terminal_print_line(
+            stderr, "credential %016" PRIx64 ": can publish below %.*s until %s",
+            publisher_id(record->hash), (int)record->prefix.size, (const char *)record->prefix.data,
+            record->expires ? survey_format_time(record->expires, time) : "it is revoked");
     else
-        terminal_print_line(stderr,
-                            "invitation %016" PRIx64 ": %" PRId64 " host%s can enrol until %s",
-                            fleet_invitation_id(record->hash), record->uses,
-                            record->uses == 1 ? "" : "s", survey_format_time(record->expires, time));
+        terminal_print_line(
+            stderr, "invitation %016" PRIx64 ": %" PRId64 " host%s can enrol until %s",
+            fleet_invitation_id(record->hash), record->uses, record->uses == 1 ? "" : "s",
+            survey_format_time(record->expires, time));
     if (has_open_clients)
         terminal_print_line(stderr,
                             "concordfs host: warning: the prefix does not limit a host that "

@@ -25,14 +25,14 @@ static bool strip(struct bytes key, const char *prefix, struct bytes *ret)
 }
 
 /* Moves the content of buf into the guard's arena. */
-static struct bytes keep(const struct guard *guard, struct buf *buf)
+static struct bytes keep(const struct publish_guard *guard, struct buf *buf)
 {
     struct bytes kept = arena_copy(guard->arena, buf_bytes(buf));
     buf_release(buf);
     return kept;
 }
 
-static struct kv_range range_of_prefix(const struct guard *guard, struct bytes prefix)
+static struct kv_range range_of_prefix(const struct publish_guard *guard, struct bytes prefix)
 {
     struct buf end = {0};
     kv_prefix_end(&end, prefix);
@@ -41,7 +41,8 @@ static struct kv_range range_of_prefix(const struct guard *guard, struct bytes p
 
 /* ---- requests ---- */
 
-static enum err_code admit_file(struct guard *guard, const struct kv_range *range, struct err *err)
+static enum err_code admit_file(struct publish_guard *guard, const struct kv_range *range,
+                                struct err *err)
 {
     struct bytes key = range->key;
     (void)strip(key, KV_META_PREFIX, &key);
@@ -53,7 +54,7 @@ static enum err_code admit_file(struct guard *guard, const struct kv_range *rang
     return range->range_end.size ? refuse(err) : ERR_OK;
 }
 
-static enum err_code admit_piece(struct guard *guard, const struct socket_request *request,
+static enum err_code admit_piece(struct publish_guard *guard, const struct socket_request *request,
                                  struct err *err)
 {
     const struct kv_range *range = &request->range;
@@ -67,7 +68,7 @@ static enum err_code admit_piece(struct guard *guard, const struct socket_reques
     return ERR_OK;
 }
 
-static enum err_code admit_locks(struct guard *guard, const struct socket_request *request,
+static enum err_code admit_locks(struct publish_guard *guard, const struct socket_request *request,
                                  struct err *err)
 {
     if (!request->range.count_only)
@@ -83,7 +84,8 @@ static enum err_code admit_locks(struct guard *guard, const struct socket_reques
     return publisher_covers(guard->publisher, request->subject, false) ? ERR_OK : refuse(err);
 }
 
-static bool is_within(const struct guard *guard, const struct kv_range *range, const char *prefix)
+static bool is_within(const struct publish_guard *guard, const struct kv_range *range,
+                      const char *prefix)
 {
     struct kv_range all = range_of_prefix(guard, bytes_of_text(prefix));
     return bytes_starts_with(range->key, all.key) &&
@@ -92,7 +94,7 @@ static bool is_within(const struct guard *guard, const struct kv_range *range, c
 }
 
 /* Only the named fields are copied, so that no other option of a range has an effect. */
-static enum err_code admit_range(struct guard *guard, const struct socket_request *request,
+static enum err_code admit_range(struct publish_guard *guard, const struct socket_request *request,
                                  struct err *err)
 {
     const struct kv_range *range = &request->range;
@@ -112,7 +114,7 @@ static enum err_code admit_range(struct guard *guard, const struct socket_reques
 }
 
 /* A host may have more than the prefix. A wait for it then concerns only the prefix's changes. */
-static enum err_code admit_query(struct guard *guard, const struct history_query *query,
+static enum err_code admit_query(struct publish_guard *guard, const struct history_query *query,
                                  struct err *err)
 {
     struct history_scope own = history_scope_of_directory(guard->publisher->prefix);
@@ -131,8 +133,8 @@ static enum err_code admit_query(struct guard *guard, const struct history_query
     return ERR_OK;
 }
 
-static enum err_code admit_write(struct guard *guard, const struct publish_request *published,
-                                 struct err *err)
+static enum err_code admit_write(struct publish_guard *guard,
+                                 const struct publish_request *published, struct err *err)
 {
     const struct socket_request *request = &published->request;
     struct kv_request *main = &guard->main;
@@ -163,8 +165,8 @@ static enum err_code admit_write(struct guard *guard, const struct publish_reque
     return is_staging ? ERR_OK : refuse(err);
 }
 
-enum err_code guard_admit(struct guard *guard, const struct publish_request *published,
-                          struct err *err)
+enum err_code publish_guard_admit(struct publish_guard *guard,
+                                  const struct publish_request *published, struct err *err)
 {
     const struct socket_request *request = &published->request;
     switch (request->kind) {
@@ -191,7 +193,7 @@ enum err_code guard_admit(struct guard *guard, const struct publish_request *pub
 
 /* ---- chunks and locks ---- */
 
-static struct piece_cursor subject_extents(const struct guard *guard)
+static struct piece_cursor subject_extents(const struct publish_guard *guard)
 {
     const struct kv_range_result *file = &guard->subject.result.range;
     bool has_list = file->count && file->items[0].is_in_pieces;
@@ -199,7 +201,7 @@ static struct piece_cursor subject_extents(const struct guard *guard)
 }
 
 /* Finds the next extent of the subject that lies in the requested piece. */
-static bool next_use(const struct guard *guard, struct piece_cursor *cursor,
+static bool next_use(const struct publish_guard *guard, struct piece_cursor *cursor,
                      struct piece_extent *ret)
 {
     char digits[PIECE_KEY_SIZE] = "";
@@ -214,7 +216,8 @@ static bool next_use(const struct guard *guard, struct piece_cursor *cursor,
     return false;
 }
 
-enum err_code guard_take_subject(struct guard *guard, uint64_t origin, struct err *err)
+enum err_code publish_guard_take_subject(struct publish_guard *guard, uint64_t origin,
+                                         struct err *err)
 {
     if (guard->access == GUARD_PIECE) {
         struct piece_cursor cursor = subject_extents(guard);
@@ -234,7 +237,7 @@ enum err_code guard_take_subject(struct guard *guard, uint64_t origin, struct er
 }
 
 /* Files share pieces, and the rest of one may be part of a file outside the prefix. */
-static void blank_unused(const struct guard *guard, struct kv_item *piece)
+static void blank_unused(const struct publish_guard *guard, struct kv_item *piece)
 {
     struct piece_cursor cursor = subject_extents(guard);
     struct piece_extent extent;
@@ -248,13 +251,13 @@ static void blank_unused(const struct guard *guard, struct kv_item *piece)
 
 /* ---- records ---- */
 
-static bool decode_own_host(const struct guard *guard, const struct kv_item *item,
+static bool decode_own_host(const struct publish_guard *guard, const struct kv_item *item,
                             struct fleet_host *ret)
 {
     return fleet_host_decode(item, ret) && publisher_overlaps(guard->publisher, ret->prefix);
 }
 
-static struct bytes reduce_host(const struct guard *guard, const struct fleet_host *host)
+static struct bytes reduce_host(const struct publish_guard *guard, const struct fleet_host *host)
 {
     struct fleet_host shown = {
         .prefix = host->prefix, .enrolled = host->enrolled, .seen = host->seen};
@@ -265,7 +268,7 @@ static struct bytes reduce_host(const struct guard *guard, const struct fleet_ho
     return keep(guard, &value);
 }
 
-static struct bytes reduce_folders(const struct guard *guard, struct bytes list)
+static struct bytes reduce_folders(const struct publish_guard *guard, struct bytes list)
 {
     struct cursor cursor = cursor_of(list);
     struct buf value = {0};
@@ -277,7 +280,7 @@ static struct bytes reduce_folders(const struct guard *guard, struct bytes list)
 }
 
 /* Returns false if the publisher may see nothing of item. */
-static bool reduce_record(const struct guard *guard, struct kv_item *item)
+static bool reduce_record(const struct publish_guard *guard, struct kv_item *item)
 {
     struct fleet_host host;
     struct fleet_mount mount;
@@ -302,7 +305,7 @@ static bool reduce_record(const struct guard *guard, struct kv_item *item)
 
 /* ---- responses ---- */
 
-static void filter_range(const struct guard *guard, struct kv_range_result *range)
+static void filter_range(const struct publish_guard *guard, struct kv_range_result *range)
 {
     struct kv_item *items = ARENA_NEW_ARRAY(guard->arena, struct kv_item, range->count);
     size_t count = 0;
@@ -318,7 +321,7 @@ static void filter_range(const struct guard *guard, struct kv_range_result *rang
 }
 
 /* The scope of the prefix's folder also has the file of that name. */
-static void filter_differences(const struct guard *guard, struct history_result *result)
+static void filter_differences(const struct publish_guard *guard, struct history_result *result)
 {
     const struct history_difference *all = result->differences;
     size_t count = result->count;
@@ -329,7 +332,7 @@ static void filter_differences(const struct guard *guard, struct history_result 
             result->differences[result->count++] = all[i];
 }
 
-void guard_filter(struct guard *guard, struct socket_response *ret)
+void publish_guard_filter(struct publish_guard *guard, struct socket_response *ret)
 {
     const struct kv_request *main = &guard->main;
     CHECK(guard->access != GUARD_STATUS && guard->access != GUARD_REPORTS);
@@ -346,8 +349,8 @@ void guard_filter(struct guard *guard, struct socket_response *ret)
     }
 }
 
-void guard_status(const struct guard *guard, const struct kv_status *status,
-                  struct socket_response *ret)
+void publish_guard_status(const struct publish_guard *guard, const struct kv_status *status,
+                          struct socket_response *ret)
 {
     ret->report = status_report_new(guard->arena);
     status_report_add_number(ret->report, "quota_used", status->quota_used);
@@ -362,7 +365,7 @@ static int compare_ids(const void *left, const void *right)
     return memcmp(left, right, sizeof(struct member_key));
 }
 
-void guard_list_hosts(const struct guard *guard, struct buf *ret)
+void publish_guard_list_hosts(const struct publish_guard *guard, struct buf *ret)
 {
     const struct kv_range_result *records = &guard->main.result.range;
     struct fleet_host host;
@@ -389,8 +392,8 @@ static bool is_shown(void *context, struct bytes id, struct bytes prefix)
            bsearch(id.data, audience->hosts.data, audience->hosts.size / size, size, compare_ids);
 }
 
-void guard_filter_reports(const struct guard *guard, struct bytes hosts, struct bytes page,
-                          struct buf *ret)
+void publish_guard_filter_reports(const struct publish_guard *guard, struct bytes hosts,
+                                  struct bytes page, struct buf *ret)
 {
     report_page_filter(page, is_shown, &(struct audience){guard->publisher, hosts}, ret);
 }

@@ -18,7 +18,7 @@
 #include "cluster/fleet/publishing/protocol.h"
 #include "proto/publisher.h"
 
-enum guard_access {
+enum publish_guard_access {
     GUARD_FILE,
     GUARD_PIECE, /* these two need the subject */
     GUARD_LOCKS,
@@ -32,30 +32,31 @@ enum guard_access {
 };
 
 /* One request. The caller zeroes it, sets the first two fields, and submits the requests. */
-struct guard {
+struct publish_guard {
     const struct publisher *publisher;
     struct arena *arena;
 
-    enum guard_access access;
+    enum publish_guard_access access;
     struct kv_request subject; /* is read first */
     struct kv_request main;
     struct history_query query;
 };
 
 /* Fills in the rest of guard, which borrows from request. DENIED. */
-enum err_code guard_admit(struct guard *guard, const struct publish_request *request,
-                          struct err *err) MUST_USE;
+enum err_code publish_guard_admit(struct publish_guard *guard,
+                                  const struct publish_request *request, struct err *err) MUST_USE;
 /* Completes guard->main after the subject was read. origin: kv_status.origin_id. DENIED. */
-enum err_code guard_take_subject(struct guard *guard, uint64_t origin, struct err *err) MUST_USE;
+enum err_code publish_guard_take_subject(struct publish_guard *guard, uint64_t origin,
+                                         struct err *err) MUST_USE;
 /* Copies what the publisher may see of the result of guard->main. Not for status and reports. */
-void guard_filter(struct guard *guard, struct socket_response *ret);
+void publish_guard_filter(struct publish_guard *guard, struct socket_response *ret);
 
-void guard_status(const struct guard *guard, const struct kv_status *status,
-                  struct socket_response *ret);
+void publish_guard_status(const struct publish_guard *guard, const struct kv_status *status,
+                          struct socket_response *ret);
 /* Replaces ret by the sorted ids of the hosts that the publisher may see, after GUARD_REPORTS. */
-void guard_list_hosts(const struct guard *guard, struct buf *ret);
+void publish_guard_list_hosts(const struct publish_guard *guard, struct buf *ret);
 /* Appends a page of reports (report_table.h) without those of other hosts and mounts. */
-void guard_filter_reports(const struct guard *guard, struct bytes hosts, struct bytes page,
-                          struct buf *ret);
+void publish_guard_filter_reports(const struct publish_guard *guard, struct bytes hosts,
+                                  struct bytes page, struct buf *ret);
 
 #endif

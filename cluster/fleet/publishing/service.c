@@ -29,7 +29,7 @@ enum session_state {
 struct exchange {
     struct arena arena;
     struct publish_request request;
-    struct guard guard;
+    struct publish_guard guard;
     struct kv_request record; /* reads the credential or its receipts */
     char key[PUBLISHER_KEY_SIZE];
     struct buf page; /* of reports */
@@ -45,7 +45,7 @@ struct session {
     uint8_t hash[PUBLISHER_HASH_SIZE];
     struct publisher publisher; /* zeros until it is authenticated */
     struct buf prefix;
-    struct buf hosts; /* guard_list_hosts, as of hosts_revision */
+    struct buf hosts; /* publish_guard_list_hosts, as of hosts_revision */
     kv_rev hosts_revision;
     struct exchange exchange;
     struct kv_request *in_flight;
@@ -268,10 +268,10 @@ static void filter_reports(struct session *session)
     struct exchange *exchange = &session->exchange;
     struct buf shown = {0};
     if (!exchange->guard.main.result.range.is_unchanged)
-        guard_list_hosts(&exchange->guard, &session->hosts);
+        publish_guard_list_hosts(&exchange->guard, &session->hosts);
     session->hosts_revision = exchange->guard.main.revision;
-    guard_filter_reports(&exchange->guard, buf_bytes(&session->hosts), buf_bytes(&exchange->page),
-                         &shown);
+    publish_guard_filter_reports(&exchange->guard, buf_bytes(&session->hosts),
+                                 buf_bytes(&exchange->page), &shown);
     buf_release(&exchange->page);
     exchange->page = shown;
     exchange->response.status = buf_bytes(&shown);
@@ -285,7 +285,7 @@ static void take_result(struct session *session, enum err_code code)
     else if (exchange->guard.access == GUARD_REPORTS)
         filter_reports(session);
     else
-        guard_filter(&exchange->guard, &exchange->response);
+        publish_guard_filter(&exchange->guard, &exchange->response);
 }
 
 static void on_read(struct session *session, enum err_code code)
@@ -297,13 +297,13 @@ static void on_read(struct session *session, enum err_code code)
 /* A file that is gone has no locks. */
 static void on_subject_read(struct session *session, enum err_code code)
 {
-    struct guard *guard = &session->exchange.guard;
+    struct publish_guard *guard = &session->exchange.guard;
     struct err *err = &session->exchange.response.err;
     struct kv_status status;
     kv_status_get(session->service->options->kv, &status);
     if (code && code != ERR_NOT_FOUND)
         *err = guard->subject.err;
-    if (!code && guard_take_subject(guard, status.origin_id, err) == ERR_OK)
+    if (!code && publish_guard_take_subject(guard, status.origin_id, err) == ERR_OK)
         submit(session, &guard->main, on_read);
     else
         confirm(session);
@@ -325,7 +325,7 @@ static void read_status(struct session *session)
 {
     struct kv_status status;
     kv_status_get(session->service->options->kv, &status);
-    guard_status(&session->exchange.guard, &status, &session->exchange.response);
+    publish_guard_status(&session->exchange.guard, &status, &session->exchange.response);
     confirm(session);
 }
 
@@ -389,9 +389,9 @@ static void on_receipts_read_before(struct session *session, enum err_code code)
 static void serve(struct session *session)
 {
     struct exchange *exchange = &session->exchange;
-    struct guard *guard = &exchange->guard;
-    *guard = (struct guard){.publisher = &session->publisher, .arena = &exchange->arena};
-    enum err_code code = guard_admit(guard, &exchange->request, &exchange->response.err);
+    struct publish_guard *guard = &exchange->guard;
+    *guard = (struct publish_guard){.publisher = &session->publisher, .arena = &exchange->arena};
+    enum err_code code = publish_guard_admit(guard, &exchange->request, &exchange->response.err);
     guard->subject.done = on_subject_done;
     guard->main.done = on_main_done;
     if (code)
