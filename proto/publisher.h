@@ -1,5 +1,5 @@
 /* Publishing credentials, from LEVEL_GENERATIONS on. A publisher is a machine that is no member,
- * and publishes below one prefix over the hosts' port (cluster/fleet/publishing/README.md).
+ * and publishes below one prefix over the hosts' port (cluster/fleet/README.md).
  *
  *     .concordfs/fleet/publisher/ID    the credential (schema/fleet.proto); deleting it revokes it
  *     .concordfs/fleet/receipts/ID     its last changes; only apply writes them

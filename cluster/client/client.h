@@ -11,7 +11,7 @@
 
 struct client;
 
-/* Carries the requests of a publishing credential (cluster/fleet/publishing/link.h). */
+/* Carries the requests of a publishing credential (cluster/fleet/publish_link.h). */
 struct client_transport {
     /* ret lives in client->in and client->arena. An error in the response is none of this call. */
     enum err_code (*call)(struct client *client, const struct socket_request *request,

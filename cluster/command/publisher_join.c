@@ -5,7 +5,7 @@
 
 #include "cluster/client/remote.h"
 #include "cluster/command/signals.h"
-#include "cluster/fleet/publishing/link.h"
+#include "cluster/fleet/publish_link.h"
 #include "cluster/serve/join_source.h"
 
 static enum err_code load(const char *file, struct host_invitation *ret, struct err *err)

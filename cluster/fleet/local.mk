@@ -15,9 +15,8 @@ libcluster_a_SOURCES += cluster/fleet/mount_record.c cluster/fleet/mount_record.
 	cluster/fleet/host_invitation.c cluster/fleet/host_invitation.h
 libcluster_a_SOURCES += cluster/fleet/rollout/roster.h
 libcluster_a_SOURCES += \
-	cluster/fleet/publishing/guard.c cluster/fleet/publishing/guard.h \
-	cluster/fleet/publishing/link.c cluster/fleet/publishing/link.h \
-	cluster/fleet/publishing/protocol_pb.c cluster/fleet/publishing/protocol.h \
-	cluster/fleet/publishing/service.c cluster/fleet/publishing/service.h
-EXTRA_DIST += cluster/fleet/publishing/README.md
+	cluster/fleet/publish_guard.c cluster/fleet/publish_guard.h \
+	cluster/fleet/publish_link.c cluster/fleet/publish_link.h \
+	cluster/fleet/publish_protocol_pb.c cluster/fleet/publish_protocol.h \
+	cluster/fleet/publish_service.c cluster/fleet/publish_service.h
 EXTRA_DIST += cluster/fleet/README.md

@@ -1,6 +1,6 @@
 /* Credentials, receipts and the messages of publishers. What is accepted survives encoding, and the
  * guard admits no read of a file outside the prefix, and no write without the credential. */
-#include "cluster/fleet/publishing/guard.h"
+#include "cluster/fleet/publish_guard.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -11,7 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cluster/fleet/publishing/link.h"
+#include "cluster/fleet/publish_link.h"
 #include "cluster/fleet/report_table.h"
 #include "cluster/serve/join_source.h"
 #include "proto/history_edit.h"

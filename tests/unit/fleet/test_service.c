@@ -58,6 +58,12 @@ void reports_update(struct reports *reports, struct reporter *reporter,
     the.has_problem = report->problem[0] != 0;
 }
 
+void reports_poll(struct reports *reports, uint64_t epoch, uint64_t sequence, struct buf *ret)
+{
+    (void)reports, (void)epoch, (void)sequence, (void)ret;
+    CHECK(false); /* only publishers poll */
+}
+
 void reports_disconnect(struct reports *reports, struct reporter *reporter)
 {
     (void)reports;

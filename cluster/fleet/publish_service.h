@@ -1,5 +1,5 @@
-/* A member's end of the publishers' calls (protocol.h). It authenticates each, and serves its
- * requests through guard.h.
+/* A member's end of the publishers' calls (publish_protocol.h). It authenticates each, and serves
+ * its requests through publish_guard.h.
  *
  * Invariants
  *   - The result of a read leaves only after a later linearizable read has found the credential. So
@@ -9,8 +9,8 @@
  *
  * Loop thread only.
  */
-#ifndef CLUSTER_FLEET_PUBLISHING_SERVICE_H
-#define CLUSTER_FLEET_PUBLISHING_SERVICE_H
+#ifndef CLUSTER_FLEET_PUBLISH_SERVICE_H
+#define CLUSTER_FLEET_PUBLISH_SERVICE_H
 
 #include "cluster/fleet/host_service.h"
 

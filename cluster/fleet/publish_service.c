@@ -5,11 +5,11 @@
  *     change    [receipts, of a retry] -> main -> [receipts, if it has made no revision] ->
  * response
  */
-#include "cluster/fleet/publishing/service.h"
+#include "cluster/fleet/publish_service.h"
 
 #include <stdlib.h>
 
-#include "cluster/fleet/publishing/guard.h"
+#include "cluster/fleet/publish_guard.h"
 #include "cluster/fleet/reports.h"
 
 #define RECORD_TIMEOUT_MS 3000

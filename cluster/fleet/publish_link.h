@@ -1,4 +1,4 @@
-/* A publisher's end of its call (protocol.h): a client (client.h) that uses any member of a
+/* A publisher's end of its call (publish_protocol.h): a client (client.h) that uses any member of a
  * credential. It stores nothing.
  *
  * When a member fails, the request is repeated with the next one, for up to PUBLISH_FAILOVER_MS.
@@ -11,8 +11,8 @@
  *
  * Blocks; one thread.
  */
-#ifndef CLUSTER_FLEET_PUBLISHING_LINK_H
-#define CLUSTER_FLEET_PUBLISHING_LINK_H
+#ifndef CLUSTER_FLEET_PUBLISH_LINK_H
+#define CLUSTER_FLEET_PUBLISH_LINK_H
 
 #include "cluster/client/client.h"
 #include "cluster/fleet/host_invitation.h"

@@ -1,4 +1,4 @@
-#include "cluster/fleet/publishing/guard.h"
+#include "cluster/fleet/publish_guard.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "cluster/fleet/publishing/protocol.h"
+#include "cluster/fleet/publish_protocol.h"
 
 #include "proto/base/limits.h"
 #include "proto/flat_pb.h"

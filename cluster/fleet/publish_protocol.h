@@ -13,8 +13,8 @@
  * Encoding: proto/schema/hosts.proto. Decoders return false for malformed input, and borrow from
  * it. Pure.
  */
-#ifndef CLUSTER_FLEET_PUBLISHING_PROTOCOL_H
-#define CLUSTER_FLEET_PUBLISHING_PROTOCOL_H
+#ifndef CLUSTER_FLEET_PUBLISH_PROTOCOL_H
+#define CLUSTER_FLEET_PUBLISH_PROTOCOL_H
 
 #include "cluster/fleet/host_invitation.h"
 #include "proto/kv_pb.h"

@@ -12,10 +12,10 @@
  *
  * Pure.
  */
-#ifndef CLUSTER_FLEET_PUBLISHING_GUARD_H
-#define CLUSTER_FLEET_PUBLISHING_GUARD_H
+#ifndef CLUSTER_FLEET_PUBLISH_GUARD_H
+#define CLUSTER_FLEET_PUBLISH_GUARD_H
 
-#include "cluster/fleet/publishing/protocol.h"
+#include "cluster/fleet/publish_protocol.h"
 #include "proto/publisher.h"
 
 enum publish_guard_access {

@@ -1,11 +1,11 @@
-#include "cluster/fleet/publishing/link.h"
+#include "cluster/fleet/publish_link.h"
 
 #include <poll.h>
 #include <stdlib.h>
 
 #include "cluster/client/channel.h"
 #include "cluster/client/patience.h"
-#include "cluster/fleet/publishing/protocol.h"
+#include "cluster/fleet/publish_protocol.h"
 #include "cluster/rpc/rpc_client.h"
 #include "proto/base/rand.h"
 #include "proto/publisher.h"
