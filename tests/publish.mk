@@ -1,6 +1,6 @@
 # Tests of publish.
 PUBLISH_TESTS = tests/script/publish tests/script/publish-wait tests/script/publish-nginx \
-	tests/script/guide-distribute
+	tests/script/publish-access tests/script/guide-distribute
 dist_check_SCRIPTS += $(PUBLISH_TESTS)
 TESTS += $(PUBLISH_TESTS)
 EXTRA_DIST += tests/script/nginx.sh

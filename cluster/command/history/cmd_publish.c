@@ -11,6 +11,7 @@
 #include "cluster/command/history/patch.h"
 #include "cluster/command/history/publish_upload.h"
 #include "cluster/command/history/publish_wait.h"
+#include "cluster/command/history/publish_warnings.h"
 #include "cluster/command/history/restore_risks.h"
 #include "cluster/command/publisher_join.h"
 #include "proto/base/mem.h"
@@ -23,7 +24,8 @@ static const char help[] =
     "\n"
     "Makes the folder DIR of a mount equal to the local folder SOURCE, in one revision. It\n"
     "compares content, type and execute bit, and sends only what differs. Existing files keep\n"
-    "their owner and other permissions; new ones get the owner of DIR and their mode in SOURCE.\n"
+    "their owner and other permissions; new ones get the owner of DIR and their mode in SOURCE,\n"
+    "and inherit a group and a default ACL as with cp.\n"
     "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs publish --dry-run ./conf.d /cfg/nginx\n"
@@ -70,6 +72,8 @@ static const struct option_row options[] = {
     {"exclude", 0, "PATTERN",
      "neither send nor delete such paths; .git is always excluded, unless a PATTERN is empty",
      OPTION_CALL(struct publish_command, exclusions, take_exclusion)},
+    {"dereference", 'L', NULL, "follow symbolic links in SOURCE, and publish what they lead to",
+     OPTION_FLAG(struct publish_command, source.follows_links)},
     {"preserve", 0, NULL, "also copy modes, owners, times of files, ACLs and extended attributes",
      OPTION_FLAG(struct publish_command, plan.preserves)},
     {"force", 0, NULL,
@@ -167,7 +171,8 @@ static enum err_code run_check(const struct publish_command *command, struct err
 static enum err_code open_source(struct publish_command *command, struct err *err)
 {
     const char *root = command->invocation.words[0];
-    command->source = (struct source_tree){.root = root, .exclusions = &command->exclusions};
+    command->source.root = root;
+    command->source.exclusions = &command->exclusions;
     if (overlaps(&command->invocation.location, root))
         return err_set(err, ERR_INVALID, "\"%s\" and \"%s\" overlap; neither may contain the other",
                        root, command->invocation.words[1]);
@@ -234,18 +239,6 @@ static void warn_of_key(const struct invocation *invocation)
     location_release(&as_path);
 }
 
-static void warn_of_links(const struct publish_command *command)
-{
-    const struct change_list *changes = &command->plan.changes;
-    for (size_t i = 0; i < changes->count; i++) {
-        const struct history_difference *difference = &changes->items[i].difference;
-        if (!difference->is_directory && difference->before.meta.links > 1)
-            invocation_warn(&command->invocation, difference->key,
-                            "leaves its other hard links; a rollback or restore joins only those "
-                            "within the folder again");
-    }
-}
-
 static enum err_code read_source(struct patch_writer *writer, struct bytes key, struct buf *ret,
                                  struct err *err)
 {
@@ -295,7 +288,7 @@ static int report(struct publish_command *command)
     kv_rev revision = command->revision ? command->revision : command->plan.revision;
     struct buf line = {0};
     struct err err = {0};
-    warn_of_links(command);
+    publish_warnings_print(invocation, &command->plan);
     if (invocation->is_json)
         printf("{\"revision\":%" PRId64 ",\"changed\":%s,\"dry_run\":%s,\"changes\":[", revision,
                command->revision ? "true" : "false", command->is_dry_run ? "true" : "false");
