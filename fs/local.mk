@@ -82,7 +82,7 @@ libfs_a_SOURCES += \
 libfs_a_SOURCES += \
 	fs/program/mount_note.c fs/program/mount_note.h \
 	fs/program/mount_options.c fs/program/mount_options.h \
-	fs/program/mountpoint.c fs/program/mountpoint.h
+	fs/program/shown_owner.c fs/program/shown_owner.h fs/program/mountpoint.c fs/program/mountpoint.h
 
 EXTRA_DIST += fs/README.md fs/tree/README.md fs/kernel/README.md fs/staging/README.md fs/open/README.md fs/lock/README.md fs/special/README.md \
 	fs/request/README.md fs/restart/README.md fs/program/README.md

@@ -15,6 +15,7 @@
 #include "config.h"
 #include "fs/program/client_status.h"
 #include "fs/program/mount.h"
+#include "fs/program/shown_owner.h"
 #include "fs/request/filesystem.h"
 #include "proto/base/mem.h"
 
@@ -251,7 +252,11 @@ static enum err_code choose_prefix(struct client_mount *self, struct bytes copie
 static void mount_copy(struct client_mount *self, const struct mirror_state *state)
 {
     struct err err = {0};
+    const char *warning =
+        state->source.is_guarded ? shown_owner_warning(self->mount.options) : NULL;
     event_alarm_stop(&self->fetch_alarm);
+    if (warning)
+        daemon_announce(&self->daemon, warning);
     if (choose_prefix(self, state->source.prefix, &err) != ERR_OK ||
         mount_open(&self->mount, mirror_kv(self->mirror), &err) != ERR_OK) {
         fail(self, &err);
@@ -501,6 +506,7 @@ int client_mount_start(struct mount_arguments *arguments, const char *mountpoint
         .password_file = handover_absolute(handover, options->password_file)};
     struct err err = {0};
     options->fs.read_only = true;
+    shown_owner_set_default(options);
     options->fs.locks = FS_LOCKS_LOCAL;
     if (!options->has_reads)
         options->fs.reads = FS_READS_LOCAL;

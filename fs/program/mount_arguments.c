@@ -38,7 +38,8 @@ static const struct option_row mount_rows[] = {
     {"foreground", 'f', NULL, "stay in the foreground, write messages to standard error",
      OPTION_FLAG(struct mount_arguments, foreground)},
     {NULL, 'o', "OPTION,...",
-     "prefix=KEY/ timeo=5s reads=strict|lease|local locks=cluster|local ro uid=N gid=N fmask=022 "
+     "prefix=KEY/ timeo=5s reads=strict|lease|local locks=cluster|local ro uid=N gid=N "
+     "owner=USER:GROUP fmask=022 "
      "dmask=022 max_file_size=1M allow_other noallow_other noexec sync inotify=on|off "
      "fence=file|mount restart=on|off restart_limit=3 data=DATA name=NAME listen=H:P advertise=H:P "
      "join=H:P learner listen_client=H:P advertise_client=URL listen_metrics=H:P "

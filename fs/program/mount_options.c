@@ -34,6 +34,7 @@ static const struct option options_table[] = {
     {"restart_limit", NUMBER, AT(restart_limit), 1, NULL},
     {"uid", NUMBER, AT(fs.uid), 0, NULL},
     {"gid", NUMBER, AT(fs.gid), 0, NULL},
+    {"owner", TEXT, AT(owner), 0, NULL},
     {"fmask", OCTAL, AT(fs.fmask), 0, NULL},
     {"dmask", OCTAL, AT(fs.dmask), 0, NULL},
     {"max_file_size", SIZE, AT(fs.file_size_max), 0, NULL},
@@ -89,7 +90,6 @@ static const struct option options_table[] = {
     {"lazytime", PASSED_OVER, 0, 0, NULL},
     {"dirsync", PASSED_OVER, 0, 0, NULL},
     {"nouser", PASSED_OVER, 0, 0, NULL},
-    {"owner", PASSED_OVER, 0, 0, NULL},
     {"group", PASSED_OVER, 0, 0, NULL},
     {"comment", PASSED_OVER, 0, 0, NULL},
     {"default_permissions", PASSED_OVER, 0, 0, NULL},
@@ -206,6 +206,10 @@ static enum err_code take_option(struct mount_options *options, const struct opt
 {
     options->has_prefix |= strcmp(option->name, "prefix") == 0;
     options->has_reads |= strcmp(option->name, "reads") == 0;
+    options->has_fmask |= strcmp(option->name, "fmask") == 0;
+    options->has_ids |= strcmp(option->name, "uid") == 0 || strcmp(option->name, "gid") == 0;
+    if (!value && strcmp(option->name, "owner") == 0)
+        return ERR_OK;                          /* without a value, it is fstab's own word */
     if (take_value(option, value, (char *)options + option->offset))
         return ERR_OK;
     return err_set(err, ERR_INVALID, "bad value of a mount option: \"%s%s%s\"%s", option->name, value ? "=" : "",
