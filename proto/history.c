@@ -1,6 +1,7 @@
 #include "proto/history.h"
 
 #include "proto/base/limits.h"
+#include "proto/level.h"
 
 struct history_scope history_scope_of_directory(struct bytes directory)
 {
@@ -109,10 +110,17 @@ enum err_code history_change_validate(const struct history_change *change, struc
     if (change->message.size > HISTORY_MESSAGE_SIZE_MAX ||
         change->edits.size > HISTORY_EDITS_SIZE_MAX)
         return err_set(err, ERR_TOO_BIG, "the request is too large");
+    if (!is_restore && change->has_new_times)
+        return err_set(err, ERR_INVALID, "only a restore can set new times");
     if (!is_restore && change->scope.kind == HISTORY_FILE)
         return err_set(err, ERR_INVALID, "only folders can be %s",
                        is_publish ? "published" : "pinned");
     if (!is_restore && !is_publish && !is_file_name(change->name))
         return err_set(err, ERR_INVALID, "the name of a pin must be a valid file name");
     return scope_validate(&change->scope, err);
+}
+
+unsigned history_change_level(const struct history_change *change)
+{
+    return change->has_new_times ? LEVEL_ROLLOUTS : LEVEL_MOUNTS;
 }

@@ -83,6 +83,9 @@ struct history_change {
     kv_rev unchanged_since; /* not 0: applies only if the scope is as it was at this revision */
     struct bytes message;   /* for the note */
     struct bytes edits;     /* RESTORE: only key and is_directory count */
+    /* RESTORE, from LEVEL_ROLLOUTS on: each file that is written gets the time of the new revision
+     * as its modification time, and a file that differs only in that time is not written. */
+    bool has_new_times;
     /* PUBLISH */
     bool are_edits_staged; /* edits is a list of whole pieces, which contain them */
 };
@@ -222,6 +225,8 @@ unsigned history_attribute_aspects(const struct history_state *before,
 enum err_code history_query_validate(const struct history_query *query, struct err *err) MUST_USE;
 enum err_code history_change_validate(const struct history_change *change,
                                       struct err *err) MUST_USE;
+/* Returns the lowest feature level (level.h) at which change may be in the log. */
+unsigned history_change_level(const struct history_change *change);
 
 /* ---- encoding (schema/history.proto). Decoders return false for malformed input. ---- */
 

@@ -19,6 +19,7 @@ void history_change_encode(const struct history_change *change, struct buf *ret)
     message.note_message = message_field(change->message);
     message.edits = message_field(change->edits);
     message.are_edits_staged = change->are_edits_staged;
+    message.has_new_times = change->has_new_times;
     message_append(&message.base, ret);
 }
 
@@ -26,7 +27,7 @@ void history_change_encode(const struct history_change *change, struct buf *ret)
 bool history_change_decode(struct bytes from, struct history_change *ret)
 {
     enum { ACTION = 1, SCOPE_KIND, KEY, REVISION, NAME, MAY_BE_EMPTY };
-    enum { UNCHANGED_SINCE = MAY_BE_EMPTY + 1, MESSAGE, EDITS, ARE_EDITS_STAGED };
+    enum { UNCHANGED_SINCE = MAY_BE_EMPTY + 1, MESSAGE, EDITS, ARE_EDITS_STAGED, HAS_NEW_TIMES };
     struct cursor cursor = cursor_of(from);
     struct wire_field field;
     *ret = (struct history_change){0};
@@ -51,6 +52,8 @@ bool history_change_decode(struct bytes from, struct history_change *ret)
             ret->edits = wire_bytes(&cursor, &field);
         else if (field.number == ARE_EDITS_STAGED)
             ret->are_edits_staged = wire_bool(&cursor, &field);
+        else if (field.number == HAS_NEW_TIMES)
+            ret->has_new_times = wire_bool(&cursor, &field);
         else
             cursor.failed = true;
     }

@@ -64,13 +64,16 @@ static void keep_current_identity(const struct tree_pair *pair, struct meta *met
 }
 
 /* A file that is created gets a new id: its old one may belong to a file that was moved. */
-static enum err_code put_file(struct txn *txn, const struct plan_step *step, struct err *err)
+static enum err_code put_file(struct txn *txn, const struct plan_step *step, bool has_new_time,
+                              struct err *err)
 {
     const struct tree_pair *pair = &step->pair;
     struct meta meta = pair->after.state.meta;
     bool keeps_value = step->is_in_place && !(pair->aspects & HISTORY_CONTENT);
     meta.origin = keeps_value ? pair->before.state.meta.origin : 0;
     meta.generation = keeps_value ? pair->before.state.meta.generation : 0;
+    if (has_new_time)
+        meta.mtime = txn->time;
     if (step->is_in_place) {
         keep_current_identity(pair, &meta);
         meta.for_create = pair->before.value.create_revision;
@@ -126,7 +129,8 @@ static enum err_code replace_scope(struct txn *txn, const struct history_source 
     for (size_t i = 0; i < plan.count && !code; i++) {
         const struct plan_step *step = plan.steps[i];
         if (step->pair.after.state.exists)
-            code = step->pair.is_directory ? put_folder(txn, step, err) : put_file(txn, step, err);
+            code = step->pair.is_directory ? put_folder(txn, step, err)
+                                           : put_file(txn, step, change->has_new_times, err);
     }
     return code || !txn->publisher ? code : publishers_add_receipt(txn, err);
 }

@@ -714,7 +714,7 @@ static enum err_code apply_kind(struct store *store, const struct entry *entry,
 static bool needs_level_mounts(const struct entry_request *request)
 {
     return request->lease_owner || request->author.size || request->kind == ENTRY_CLIENT_ALARM ||
-           request->kind == ENTRY_HISTORY || (request->kind == ENTRY_COMPACT && request->compact.scrub);
+           (request->kind == ENTRY_COMPACT && request->compact.scrub);
 }
 
 static bool may_have_publisher(const struct store *store, enum entry_request_kind kind)
@@ -739,6 +739,7 @@ static enum err_code apply_payload(struct store *store, const struct entry *entr
                               (request.kind == ENTRY_QUOTA && store->level < LEVEL_FILES) ||
                               (store->level < LEVEL_MOUNTS && needs_level_mounts(&request)) ||
                               (request.publisher.id && !may_have_publisher(store, request.kind)) ||
+                              (request.kind == ENTRY_HISTORY && store->level < history_change_level(&request.change)) ||
                               ((request.has_client || request.kind == ENTRY_AUTH) && store->level < LEVEL_ACCESS));
     if (code || is_early) {
         /* Every member refuses it alike. */

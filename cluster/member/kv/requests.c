@@ -171,7 +171,7 @@ static enum err_code check_history_change(const struct requests *requests,
         code = err_set(&request->err, ERR_INVALID,
                        "the name of a pin must not read as a revision or a time, or begin with "
                        "'-', '@' or '.'");
-    return code ? code : check_level(requests, LEVEL_MOUNTS, &request->err);
+    return code ? code : check_level(requests, history_change_level(change), &request->err);
 }
 
 static enum err_code refuse(struct requests *requests, struct kv_request *request)
