@@ -64,6 +64,30 @@ const struct rollout_result *rollout_result_of(const struct rollout_record *reco
     return NULL;
 }
 
+enum rollout_phase rollout_phase_of(const struct rollout_record *record, bool has_changes)
+{
+    static const enum rollout_phase of_wait[] = {[ROLLOUT_WAIT_RESULTS] = ROLLOUT_PHASE_RUNNING,
+                                                 [ROLLOUT_WAIT_BAKE] = ROLLOUT_PHASE_BAKING,
+                                                 [ROLLOUT_WAIT_HOSTS] = ROLLOUT_PHASE_NO_HOSTS};
+    if (record->state == ROLLOUT_RUNNING)
+        return of_wait[record->progress.wait];
+    if (record->state != ROLLOUT_IDLE)
+        return record->state == ROLLOUT_UNDOING ? ROLLOUT_PHASE_UNDOING : ROLLOUT_PHASE_ENDED;
+    if (has_changes)
+        return ROLLOUT_PHASE_PENDING;
+    return record->base ? ROLLOUT_PHASE_FAILED : ROLLOUT_PHASE_CONFIRMED;
+}
+
+const char *rollout_phase_name(enum rollout_phase phase)
+{
+    static const char *const names[] = {
+        [ROLLOUT_PHASE_CONFIRMED] = "confirmed", [ROLLOUT_PHASE_PENDING] = "pending",
+        [ROLLOUT_PHASE_RUNNING] = "running",     [ROLLOUT_PHASE_BAKING] = "baking",
+        [ROLLOUT_PHASE_NO_HOSTS] = "no_hosts",   [ROLLOUT_PHASE_UNDOING] = "undoing",
+        [ROLLOUT_PHASE_FAILED] = "failed",       [ROLLOUT_PHASE_ENDED] = "ended"};
+    return names[phase];
+}
+
 void rollout_pin_name(kv_rev revision, struct buf *ret)
 {
     buf_append_format(ret, PIN_NAME "%" PRId64, revision);

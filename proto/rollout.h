@@ -161,6 +161,22 @@ static inline bool rollout_has_target(const struct rollout_record *record)
     return record->state == ROLLOUT_RUNNING || record->state == ROLLOUT_UNDOING;
 }
 
+/* The state as users see it. */
+enum rollout_phase {
+    ROLLOUT_PHASE_CONFIRMED,
+    ROLLOUT_PHASE_PENDING, /* changes wait for a rollout to begin */
+    ROLLOUT_PHASE_RUNNING,
+    ROLLOUT_PHASE_BAKING,
+    ROLLOUT_PHASE_NO_HOSTS,
+    ROLLOUT_PHASE_UNDOING,
+    ROLLOUT_PHASE_FAILED, /* the folder keeps changes that have failed */
+    ROLLOUT_PHASE_ENDED,
+};
+
+/* has_changes: changed/FOLDER exists. */
+enum rollout_phase rollout_phase_of(const struct rollout_record *record, bool has_changes);
+const char *rollout_phase_name(enum rollout_phase phase);
+
 void rollout_record_encode(const struct rollout_record *record, struct buf *ret);
 bool rollout_record_decode(struct bytes from, struct rollout_record *ret) MUST_USE;
 /* Returns the result of the change at revision, or NULL if it has none yet, or no longer. */
