@@ -49,6 +49,7 @@ libmvcc_a_SOURCES += \
 	mvcc/store/alarm.c mvcc/store/checkpoint.c mvcc/store/clients.c mvcc/store/compact.c mvcc/store/hash.c \
 	mvcc/store/scrub.c mvcc/store/scrub.h mvcc/store/saves.c \
 	mvcc/store/history.c mvcc/store/reclaim.c \
+	mvcc/store/rollback_guards.c mvcc/store/rollback_guards.h \
 	mvcc/store/lease.c mvcc/store/lease.h mvcc/store/lease_rows.c mvcc/store/lease_rows.h \
 	mvcc/store/level.c mvcc/store/links.c mvcc/store/links.h mvcc/store/pieces.c mvcc/store/pieces.h \
 	mvcc/store/edit.c mvcc/store/edit.h \

@@ -107,6 +107,29 @@ kv_rev rollout_pin_revision(struct bytes name)
     return revision;
 }
 
+/* ---- guards ---- */
+
+void rollout_guard_key(const struct history_scope *scope, struct buf *ret)
+{
+    rollout_key(ROLLOUT_GUARD_PREFIX, scope->key, ret);
+    if (scope->kind != HISTORY_EVERYTHING)
+        buf_append_u8(ret, '/');
+}
+
+void rollout_guard_value(kv_rev base, struct bytes guard, struct buf *ret)
+{
+    uint8_t encoded[ROLLOUT_GUARD_BASE_SIZE];
+    put_be64(encoded, (uint64_t)base);
+    buf_append(ret, bytes_of(encoded, sizeof encoded));
+    buf_append(ret, guard);
+}
+
+kv_rev rollout_guard_base(struct bytes value, kv_rev mod_revision)
+{
+    uint64_t base = value.size >= ROLLOUT_GUARD_BASE_SIZE ? get_be64(value.data) : 0;
+    return base < (uint64_t)mod_revision ? (kv_rev)base : 0;
+}
+
 /* ---- admitted hosts ---- */
 
 uint64_t rollout_host_number(struct bytes id)

@@ -27,6 +27,7 @@
 #define PROTO_ROLLOUT_H
 
 #include "proto/fleet_range.h"
+#include "proto/history.h"
 
 #define ROLLOUT_PREFIX KV_FLEET_PREFIX "rollout/"
 #define ROLLOUT_END KV_FLEET_PREFIX "rollout0"
@@ -187,6 +188,17 @@ const struct rollout_result *rollout_result_of(const struct rollout_record *reco
 void rollout_pin_name(kv_rev revision, struct buf *ret);
 /* Returns the revision of such a name, or 0. */
 kv_rev rollout_pin_revision(struct bytes name);
+
+/* ---- guards ---- */
+
+/* The value of a guard is its base, the revision that a rollback restores, followed by
+ * history_change.guard. Its mod revision is the publish. */
+#define ROLLOUT_GUARD_BASE_SIZE 8
+
+void rollout_guard_key(const struct history_scope *scope, struct buf *ret);
+void rollout_guard_value(kv_rev base, struct bytes guard, struct buf *ret);
+/* Returns 0 if value has no base before mod_revision. */
+kv_rev rollout_guard_base(struct bytes value, kv_rev mod_revision);
 
 /* ---- admitted hosts ---- */
 

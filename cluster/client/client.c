@@ -17,6 +17,7 @@
 #include "cluster/client/remote.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
+#include "proto/status_report.h"
 
 #define RECONNECT_MS 5
 
@@ -340,6 +341,20 @@ enum err_code client_call(struct client *client, const struct socket_request *re
     known.range.any_total = client->can_scan && request->range.any_total;
     known.range.one_of_name = client->can_scan && request->range.one_of_name;
     return call(client, &known, ret, err);
+}
+
+enum err_code client_read_level(struct client *client, unsigned *ret, struct err *err)
+{
+    struct socket_response response;
+    enum err_code code =
+        client_call(client, &(struct socket_request){.kind = SOCKET_STATUS}, &response, err);
+    *ret = 0;
+    for (const struct status_field *field = !code && response.report ? response.report->fields
+                                                                     : NULL;
+         field; field = field->next)
+        if (bytes_equal(field->name, BYTES_LITERAL("level")))
+            *ret = (unsigned)field->number;
+    return code;
 }
 
 enum err_code client_query_history(struct client *client, const struct history_query *query,

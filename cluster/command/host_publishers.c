@@ -5,21 +5,15 @@
 
 #include "proto/level.h"
 #include "proto/publisher.h"
-#include "proto/status_report.h"
 
 static_assert(PUBLISHER_NAME_SIZE == FLEET_NAME_SIZE, "a credential is named like a group");
 
 static enum err_code check_level(struct host_admin *admin)
 {
-    struct socket_request request = {.kind = SOCKET_STATUS};
-    enum err_code code = client_call(&admin->client, &request, &admin->response, &admin->err);
-    if (code)
+    unsigned level;
+    enum err_code code = client_read_level(&admin->client, &level, &admin->err);
+    if (code || level >= LEVEL_GENERATIONS)
         return code;
-    const struct status_report *report = admin->response.report;
-    for (const struct status_field *field = report ? report->fields : NULL; field;
-         field = field->next)
-        if (bytes_equal(field->name, BYTES_LITERAL("level")) && field->number >= LEVEL_GENERATIONS)
-            return ERR_OK;
     return err_set(&admin->err, ERR_NOT_CAPABLE,
                    "--publish needs a newer version of concordfs on every member");
 }

@@ -66,7 +66,7 @@ static void count_hosts(const struct host_wait_options *options, struct host_wai
 {
     struct survey *survey = result->survey;
     size_t counts[STANDING_COUNT] = {0};
-    result->ignored = 0;
+    result->ignored = result->excused = 0;
     result->superseded_by = 0;
     for (size_t i = 0; i < survey->host_count; i++) {
         struct survey_host *host = &survey->hosts[i];
@@ -74,6 +74,8 @@ static void count_hosts(const struct host_wait_options *options, struct host_wai
                            was_offline_before(survey, host);
         result->ignored += host->is_ignored;
         counts[host->standing] += !host->is_ignored;
+        if (options->excuses && options->excuses->is_excused(options->excuses, survey, host))
+            result->excused += host->standing == STANDING_FAILED && !host->is_ignored;
         if (host->later_revision && !host->is_ignored &&
             (!result->superseded_by || host->later_revision < result->superseded_by))
             result->superseded_by = host->later_revision;
@@ -97,7 +99,8 @@ static void count_hosts(const struct host_wait_options *options, struct host_wai
 static bool is_decided(const struct host_wait_options *options,
                        const struct host_wait_result *result)
 {
-    return (!result->late && !result->absent) || (options->stops_at_failure && result->failed);
+    return (!result->late && !result->absent) ||
+           (options->stops_at_failure && result->failed > result->excused);
 }
 
 /* shown is the line on the terminal. */

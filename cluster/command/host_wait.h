@@ -27,12 +27,20 @@ struct host_wait_successors {
     kv_rev (*find)(struct host_wait_successors *successors, struct bytes prefix);
 };
 
+/* Knows the hosts whose failure is not the change's fault. */
+struct host_wait_excuses {
+    /* Is called for each host after each poll. */
+    bool (*is_excused)(struct host_wait_excuses *excuses, const struct survey *survey,
+                       const struct survey_host *host);
+};
+
 struct host_wait_options {
     enum host_wait_target target;
     kv_rev revision;
     const char *group;                       /* NULL: all */
     const struct history_scope *folder;      /* only hosts that have a part of it; NULL: all */
     struct host_wait_successors *successors; /* NULL: success with a later state counts */
+    struct host_wait_excuses *excuses;       /* their failures do not stop the wait; may be NULL */
     int timeout_ms;                          /* 0: HOST_WAIT_TIMEOUT_MS; negative: no limit */
     bool ignores_absent;
     bool stops_at_failure; /* otherwise it ends when every host has a result */
@@ -54,6 +62,7 @@ struct host_wait_result {
     size_t concerned; /* the sum of the next five */
     size_t applied, failed, superseded, late, absent;
     size_t ignored;
+    size_t excused;        /* of the failed ones */
     kv_rev superseded_by;  /* the first change that has superseded it for a host, or 0 */
     struct survey *survey; /* private */
 };

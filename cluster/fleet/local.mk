@@ -19,4 +19,8 @@ libcluster_a_SOURCES += \
 	cluster/fleet/publish_link.c cluster/fleet/publish_link.h \
 	cluster/fleet/publish_protocol_pb.c cluster/fleet/publish_protocol.h \
 	cluster/fleet/publish_service.c cluster/fleet/publish_service.h
+libcluster_a_SOURCES += \
+	cluster/fleet/rollout/exclusions.c cluster/fleet/rollout/exclusions.h \
+	cluster/fleet/rollout/guard_record_pb.c cluster/fleet/rollout/guard_record.h \
+	cluster/fleet/rollout/rollback.c cluster/fleet/rollout/rollback.h
 EXTRA_DIST += cluster/fleet/README.md

@@ -377,6 +377,13 @@ static enum err_code check_unchanged(const struct history_source *source,
                    comparison.before);
 }
 
+enum err_code plan_check_unchanged(const struct history_source *source, struct history_scope scope,
+                                   kv_rev since)
+{
+    struct history_change change = {.scope = scope, .unchanged_since = since};
+    return check_unchanged(source, &change, (struct kept){0});
+}
+
 /* Checks the source, and finds what it has at the key. The root of all keys always exists. */
 static enum err_code begin(const struct history_source *source, const struct history_change *change,
                            struct kv_name *ret_name, struct plan *ret)
@@ -457,7 +464,7 @@ enum err_code plan_publish(const struct history_source *source, const struct his
 {
     struct bytes edits;
     *ret = (struct plan){0};
-    enum err_code code = check_unchanged(source, change, (struct kept){0});
+    enum err_code code = plan_check_unchanged(source, change->scope, change->unchanged_since);
     if (!code)
         code = check_parents(source, change->scope);
     if (!code)

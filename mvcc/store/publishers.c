@@ -107,12 +107,14 @@ static enum err_code check_staging(struct txn *txn, const struct kv_txn *request
 static enum err_code check_change(const struct txn_publisher *publisher,
                                   const struct history_change *change, struct err *err)
 {
-    bool is_rollback = change->action == HISTORY_RESTORE &&
-                       receipts_have_revision(publisher->receipts, change->unchanged_since) &&
-                       change->revision > 0 && change->revision + 1 == change->unchanged_since;
+    bool is_own = receipts_have_revision(publisher->receipts, change->unchanged_since);
+    /* A restore that ends a guard goes to the base that apply has stored there. */
+    bool is_rollback = change->action == HISTORY_RESTORE && change->revision > 0 &&
+                       (change->ends_guard || change->revision == change->unchanged_since - 1);
     if (!publisher_covers_scope(&publisher->record, &change->scope))
         return publisher_refuse_key(&publisher->record, change->scope.key, err);
-    if (change->action != HISTORY_PUBLISH && !is_rollback)
+    if (change->action != HISTORY_PUBLISH &&
+        !(is_own && (is_rollback || change->action == HISTORY_UNGUARD)))
         return refuse(err, "do more than publish, and roll back its own recent changes");
     return publisher->claim.token ? ERR_OK : err_set(err, ERR_INVALID, "the change has no token");
 }

@@ -4,7 +4,9 @@
  *     lease     grant, renew and revoke its own, of at most PUBLISHER_LEASE_MAX_S
  *     txn       put pieces that never existed, with such a lease
  *     publish   a folder within its prefix, from pieces that it has staged
- *     restore   the state before one of its own changes, if nothing has changed since
+ *     restore   the state before one of its own changes, if nothing has changed since; or the
+ *               base of that change's guard
+ *     unguard   one of its own changes
  *
  * A publish keeps the owner and the extended attributes of what exists. What is new has the user
  * and group of a folder above it within the prefix, and no extended attributes but ACLs. A file

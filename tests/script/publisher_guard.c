@@ -206,6 +206,7 @@ static void test_kinds(void)
     REFUSED(change(HISTORY_PIN, "/app", 0, 0));
     REFUSED(change(HISTORY_UNPIN, "/app", 0, 0));
     REFUSED(change(HISTORY_RESTORE, "/app", newest() - 1, newest()));
+    REFUSED(change(HISTORY_UNGUARD, "/app", 0, newest()));
     REFUSED(put(T("/app/a"), T("x"), 0));
     REFUSED(put(T(ROLLOUT_FOLDERS_KEY), T(""), 0));
     REFUSED(put(T(ROLLOUT_RECORD_PREFIX "/app/"), T(""), 0));

@@ -201,7 +201,7 @@ static enum err_code attempt(struct publish_command *command, bool *ret_may_repe
         code = err_set(err, ERR_INVALID, "nothing was changed; --force publishes anyway");
     else if (!code)
         code = publish_upload(&command->invocation, plan, bytes_of_text(command->message),
-                              &command->revision, err);
+                              &command->wait.rollback, &command->revision, err);
     *ret_may_repeat = code == ERR_CONFLICT || code == ERR_COMPACTED;
     return code;
 }
@@ -343,6 +343,7 @@ static int publish_main(void *state, struct command_line *line)
     command->waits |= command->wait.rolls_back;
     int status = run(command);
     patch_writer_release(&command->writer);
+    publish_rollback_release(&command->wait.rollback);
     publish_plan_release(&command->plan);
     source_tree_release(&command->source);
     return invocation_finish(&command->invocation, status);

@@ -23,7 +23,7 @@ struct key_list {
 struct planner {
     struct publish_plan *plan;
     struct err *err;
-    struct bytes prefix;        /* of the mount, which decides how names are spelled */
+    struct exclusions_top top;
     struct buf base;            /* the folder's path in the mount: empty, or with a final '/' */
     struct change_list current; /* the cluster's files and folders, as created from nothing */
     struct key_list all, excluded;
@@ -36,26 +36,13 @@ struct planner {
 
 /* ---- names ---- */
 
-static void find_base(struct planner *planner)
+struct exclusions_top publish_plan_top(const struct publish_plan *plan)
 {
-    const struct location *location = planner->plan->location;
+    const struct location *location = plan->location;
     struct history_scope scope = location->scope;
     bool is_absolute = scope.kind == HISTORY_TREE && (!scope.key.size || scope.key.data[0] == '/');
-    planner->prefix = bytes_of_text(location->prefix ? location->prefix : is_absolute ? "/" : "");
-    struct history_scope root = history_scope_of_directory(planner->prefix);
-    if (!history_scope_equal(&scope, &root) &&
-        layout_path_of_key(planner->prefix, scope.key, &planner->base))
-        buf_append_u8(&planner->base, '/');
-}
-
-/* Returns the path of key below the folder, which lives until the next call. */
-static struct bytes path_of_key(struct planner *planner, struct bytes key)
-{
-    buf_clear(&planner->path);
-    if (bytes_equal(key, planner->plan->location->scope.key) ||
-        !layout_path_of_key(planner->prefix, key, &planner->path))
-        return BYTES_EMPTY;
-    return bytes_skip(buf_bytes(&planner->path), planner->base.size);
+    const char *prefix = location->prefix ? location->prefix : is_absolute ? "/" : "";
+    return (struct exclusions_top){scope, bytes_of_text(prefix)};
 }
 
 static bool is_own_value(const struct source_entry *entry)
@@ -78,10 +65,11 @@ static enum err_code find_key(struct planner *planner, const struct source_entry
     buf_append(&planner->local, path);
     buf_clear(&planner->remote);
     bool has_key =
-        layout_key_of_path(planner->prefix, buf_bytes(&planner->local), &planner->remote);
+        layout_key_of_path(planner->top.prefix, buf_bytes(&planner->local), &planner->remote);
     ret->key = arena_copy(&plan->arena, buf_bytes(&planner->remote));
     if (has_key && ret->key.size && history_scope_contains(&plan->location->scope, ret->key) &&
-        (is_own_value(entry) || bytes_equal(path_of_key(planner, ret->key), path)))
+        (is_own_value(entry) ||
+         bytes_equal(exclusions_path_of_key(&planner->top, ret->key, &planner->path), path)))
         return ERR_OK;
     return err_set(planner->err, ERR_INVALID,
                    "\"%s\" is a reserved name in a mount; rename it, or --exclude it", entry->path);
@@ -141,20 +129,19 @@ static bool has_key_below(const struct key_list *list, struct bytes folder)
     return is_found;
 }
 
-static bool is_excluded(struct planner *planner, const struct history_difference *found)
+bool publish_plan_excludes(const struct publish_plan *plan, const struct history_difference *found)
 {
-    return exclusions_match(planner->plan->source->exclusions, path_of_key(planner, found->key),
-                            found->is_directory);
+    struct exclusions_top top = publish_plan_top(plan);
+    return exclusions_match(plan->source->exclusions, &top, found);
 }
 
-bool publish_plan_excludes(struct publish_plan *plan, const struct history_difference *found)
+bool publish_plan_affects(const struct publish_plan *plan, struct bytes prefix)
 {
-    struct planner planner = {.plan = plan};
-    find_base(&planner);
-    bool excludes = is_excluded(&planner, found);
-    buf_release(&planner.base);
-    buf_release(&planner.path);
-    return excludes;
+    struct history_scope mounted = history_scope_of_directory(prefix);
+    for (size_t i = 0; i < plan->changes.count; i++)
+        if (history_scope_contains(&mounted, plan->changes.items[i].difference.key))
+            return true;
+    return plan->changes.count == 0;
 }
 
 static enum err_code list_current(struct planner *planner)
@@ -172,7 +159,7 @@ static enum err_code list_current(struct planner *planner)
     for (size_t i = 0; i < planner->current.count; i++) {
         const struct history_difference *found = &planner->current.items[i].difference;
         planner->all.keys[planner->all.count++] = found->key;
-        if (is_excluded(planner, found))
+        if (publish_plan_excludes(planner->plan, found))
             planner->excluded.keys[planner->excluded.count++] = found->key;
     }
     return code;
@@ -526,7 +513,7 @@ static enum err_code plan_surplus(struct planner *planner, const struct history_
     /* No mount shows a value at the key of its root. */
     if (planner->base.size == 0 && bytes_equal(found->key, planner->plan->location->scope.key))
         return ERR_OK;
-    if (!is_excluded(planner, found) &&
+    if (!publish_plan_excludes(planner->plan, found) &&
         !(found->is_directory && has_key_below(&planner->excluded, found->key))) {
         add_change(planner, &(struct history_difference){.key = found->key,
                                                          .is_directory = found->is_directory,
@@ -560,12 +547,12 @@ static enum err_code merge(struct planner *planner)
 
 enum err_code publish_plan_make(struct publish_plan *plan, struct err *err)
 {
-    struct planner planner = {.plan = plan, .err = err};
+    struct planner planner = {.plan = plan, .err = err, .top = publish_plan_top(plan)};
     change_list_clear(&plan->changes);
     arena_clear(&plan->arena);
     plan->warnings = ARENA_NEW_ARRAY(&plan->arena, struct publish_warning, plan->source->count);
     plan->warning_count = 0;
-    find_base(&planner);
+    exclusions_top_path(&planner.top, &planner.base);
     enum err_code code = list_current(&planner);
     if (!code)
         code = inspect_folder(&planner);

@@ -49,7 +49,10 @@ enum err_code publish_plan_make(struct publish_plan *plan, struct err *err) MUST
 /* Returns the source of the file at key, which a change creates or modifies. */
 const struct source_entry *publish_plan_source(const struct publish_plan *plan, struct bytes key);
 /* Returns true if the exclusions match a file or folder of the cluster's folder. */
-bool publish_plan_excludes(struct publish_plan *plan, const struct history_difference *found);
+bool publish_plan_excludes(const struct publish_plan *plan, const struct history_difference *found);
+struct exclusions_top publish_plan_top(const struct publish_plan *plan);
+/* Returns true if a host with this prefix has a changed path, or if the plan has no changes. */
+bool publish_plan_affects(const struct publish_plan *plan, struct bytes prefix);
 void publish_plan_release(struct publish_plan *plan);
 
 #endif

@@ -194,14 +194,17 @@ static enum err_code prepare(struct upload *upload, struct history_change *chang
 }
 
 enum err_code publish_upload(struct invocation *invocation, const struct publish_plan *plan,
-                             struct bytes message, kv_rev *ret_revision, struct err *err)
+                             struct bytes message, const struct publish_rollback *rollback,
+                             kv_rev *ret_revision, struct err *err)
 {
     struct socket_response response;
     struct upload upload = {.plan = plan, .err = err, .last_piece = draw_id(plan->client)};
     struct history_change change = {.action = HISTORY_PUBLISH,
                                     .scope = plan->location->scope,
                                     .unchanged_since = plan->revision,
-                                    .message = message};
+                                    .message = message,
+                                    .guard = buf_bytes(&rollback->guard),
+                                    .continues_guard = rollback->continues_guard};
     enum err_code code = prepare(&upload, &change);
     if (!code)
         code = invocation_change(invocation, &change, &response, err);

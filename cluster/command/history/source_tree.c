@@ -3,7 +3,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <fnmatch.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/xattr.h>
@@ -17,43 +16,6 @@
 /* The kernel's file times advance in steps of at most 10 ms. */
 #define TIME_STEP_NS (20 * NS_PER_MS)
 #define LINKS_FOLLOWED_MAX 40 /* in one path, as in Linux */
-
-/* ---- exclusions ---- */
-
-static bool pattern_matches(const char *pattern, const char *path, bool is_directory)
-{
-    size_t size = strlen(pattern);
-    bool needs_directory = size && pattern[size - 1] == '/';
-    if (needs_directory && !is_directory)
-        return false;
-    char *glob = bytes_to_text(bytes_of(pattern, size - needs_directory));
-    const char *slash = strrchr(path, '/');
-    size_t skipped = strncmp(glob, "./", 2) == 0 ? 2 : glob[0] == '/';
-    bool matches =
-        fnmatch(glob + skipped, slash && !strchr(glob, '/') ? slash + 1 : path, FNM_PATHNAME) == 0;
-    free(glob);
-    return matches;
-}
-
-static bool any_matches(const struct exclusions *exclusions, const char *path, bool is_directory)
-{
-    for (size_t i = 0; i < exclusions->count; i++)
-        if (pattern_matches(exclusions->patterns[i], path, is_directory))
-            return true;
-    return false;
-}
-
-bool exclusions_match(const struct exclusions *exclusions, struct bytes path, bool is_directory)
-{
-    char *text = bytes_to_text(path), *slash;
-    bool matches = path.size && any_matches(exclusions, text, is_directory);
-    while (!matches && (slash = strrchr(text, '/'))) {
-        *slash = '\0';
-        matches = any_matches(exclusions, text, true);
-    }
-    free(text);
-    return matches;
-}
 
 /* ---- errors ---- */
 
@@ -127,7 +89,7 @@ static enum err_code check_no_loop(const struct source_tree *tree, size_t index,
 static enum err_code add_entry(struct source_tree *tree, const char *path, size_t parent,
                                struct err *err)
 {
-    if (path[0] && any_matches(tree->exclusions, path, false))
+    if (path[0] && exclusions_match_path(tree->exclusions, path, false))
         return ERR_OK;
     struct stat status;
     char *full = full_path(tree, path);
@@ -136,7 +98,8 @@ static enum err_code add_entry(struct source_tree *tree, const char *path, size_
         code = err_set(err, ERR_INVALID, "\"%s\" is no file, folder or symbolic link; --exclude it",
                        full);
     free(full);
-    if (code || (path[0] && S_ISDIR(status.st_mode) && any_matches(tree->exclusions, path, true)))
+    if (code ||
+        (path[0] && S_ISDIR(status.st_mode) && exclusions_match_path(tree->exclusions, path, true)))
         return code;
     if (tree->count == tree->capacity) {
         tree->capacity = tree->capacity * 2 + 16;

@@ -11,17 +11,7 @@
 
 #include <sys/stat.h>
 
-#include "proto/meta.h"
-
-/* Shell patterns. One without a '/' matches a name at any depth, any other a path from the top of
- * the tree. A final '/' restricts it to folders. */
-struct exclusions {
-    const char **patterns;
-    size_t count;
-};
-
-/* Returns true if a pattern matches the relative path or a folder above it. */
-bool exclusions_match(const struct exclusions *exclusions, struct bytes path, bool is_directory);
+#include "cluster/fleet/rollout/exclusions.h"
 
 struct source_entry {
     const char *path;   /* relative; empty for the folder itself */

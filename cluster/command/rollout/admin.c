@@ -10,7 +10,6 @@
 #include "cluster/fleet/fleet_txn.h"
 #include "proto/base/units.h"
 #include "proto/level.h"
-#include "proto/status_report.h"
 
 #define PATIENCE_MS 30000 /* for the leader; it covers an election */
 #define POLL_MS 20
@@ -95,15 +94,10 @@ const char *rollout_path(struct invocation *invocation, struct bytes folder)
 
 static enum err_code check_level(struct client *client, struct err *err)
 {
-    struct socket_response response;
-    enum err_code code =
-        client_call(client, &(struct socket_request){.kind = SOCKET_STATUS}, &response, err);
-    if (code)
+    unsigned level;
+    enum err_code code = client_read_level(client, &level, err);
+    if (code || level >= LEVEL_ROLLOUTS)
         return code;
-    for (const struct status_field *field = response.report ? response.report->fields : NULL; field;
-         field = field->next)
-        if (bytes_equal(field->name, BYTES_LITERAL("level")) && field->number >= LEVEL_ROLLOUTS)
-            return ERR_OK;
     return err_set(err, ERR_NOT_CAPABLE,
                    "rollouts need feature level %d: upgrade every member to version 0.4 or later. "
                    "\"concordfs status\" shows the level",

@@ -20,7 +20,8 @@ void requests_init(struct requests *requests)
 static bool needs_room(const struct kv_request *request)
 {
     if (request->kind == KV_HISTORY_CHANGE)
-        return request->change->action != HISTORY_UNPIN;
+        return request->change->action != HISTORY_UNPIN &&
+               request->change->action != HISTORY_UNGUARD;
     return request->kind == KV_TXN ? kv_txn_needs_room(&request->txn)
                                    : request->kind == KV_LEASE_GRANT;
 }
