@@ -47,6 +47,8 @@ EXTRA_DIST += mvcc/mirror/README.md
 # store: applying entries, reading, compaction
 libmvcc_a_SOURCES += \
 	mvcc/store/alarm.c mvcc/store/checkpoint.c mvcc/store/clients.c mvcc/store/compact.c mvcc/store/hash.c \
+	mvcc/store/rollout_marks.c mvcc/store/rollout_marks.h \
+	mvcc/history/feed_window.c mvcc/history/feed_window.h \
 	mvcc/store/scrub.c mvcc/store/scrub.h mvcc/store/saves.c \
 	mvcc/store/history.c mvcc/store/reclaim.c \
 	mvcc/store/rollback_guards.c mvcc/store/rollback_guards.h \

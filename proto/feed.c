@@ -65,6 +65,7 @@ bool feed_covers(struct bytes prefix, struct bytes key)
 bool feed_cursor_equal(const struct feed_cursor *left, const struct feed_cursor *right)
 {
     return left->phase == right->phase && left->point.revision == right->point.revision &&
+           left->since == right->since && left->at == right->at && left->pin == right->pin &&
            left->index == right->index && left->offset == right->offset &&
            bytes_equal(left->key, right->key);
 }

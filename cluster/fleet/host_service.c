@@ -14,6 +14,7 @@
 #include "proto/base/hash.h"
 #include "proto/base/hash_table.h"
 #include "proto/base/rand.h"
+#include "proto/rollout.h"
 
 #define ADMISSIONS_MAX 64 /* at a time */
 #define HELLO_MAX_MS 10000
@@ -299,8 +300,11 @@ static void admit(struct session *session, const struct admission *admission)
     session->reporter.address = session->address;
     session->invitation = enrolment->host.invitation;
     session->admitted = enrolment->revision;
-    session->subscriber =
-        (struct feed_subscriber){.is_ready = is_ready, .send = hold, .ended = on_feed_ended};
+    session->subscriber = (struct feed_subscriber){
+        .host = rollout_host_number(bytes_of(session->id.bytes, sizeof session->id.bytes)),
+        .is_ready = is_ready,
+        .send = hold,
+        .ended = on_feed_ended};
     reports_connect(service->options.reports, &session->reporter,
                     bytes_of(session->id.bytes, sizeof session->id.bytes), enrolment->host.group);
     feeds_subscribe(service->feeds, &session->subscriber, enrolment->host.prefix,

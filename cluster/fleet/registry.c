@@ -7,6 +7,7 @@
 #include "proto/base/mem.h"
 #include "proto/level.h"
 #include "proto/publisher.h"
+#include "proto/rollout.h"
 
 #define MEMBERS_END KV_FLEET_PREFIX "member0"
 
@@ -221,7 +222,8 @@ static void on_event(struct registry *registry, const struct kv_event *event)
             registry->options.retry(registry->options.context, &retry, item->mod_revision);
     } else if (!bytes_starts_with(item->key, BYTES_LITERAL(FLEET_INVITATION_PREFIX)) &&
                !bytes_starts_with(item->key, BYTES_LITERAL(PUBLISHER_RECEIPTS_PREFIX)) &&
-               !bytes_starts_with(item->key, BYTES_LITERAL(FLEET_REVOKED_PREFIX))) {
+               !bytes_starts_with(item->key, BYTES_LITERAL(FLEET_REVOKED_PREFIX)) &&
+               !bytes_starts_with(item->key, BYTES_LITERAL(ROLLOUT_PREFIX))) {
         registry->wants_load = true;
     }
 }

@@ -230,24 +230,31 @@ static struct report_source poll_peer(struct reports *reports, raft_id id)
     return peer->source;
 }
 
-void reports_poll(struct reports *reports, uint64_t epoch, uint64_t sequence, struct buf *ret)
+const struct report_table *reports_survey(struct reports *reports, struct report_page *ret_members)
 {
     const struct membership *membership = node_membership(reports->node);
-    struct report_page page = {.cursor = {epoch, sequence}};
+    ret_members->source_count = 0;
     sweep(reports);
     for (size_t i = reports->peer_count; i-- > 0;)
         if (!is_member(reports, reports->peers[i].source.id))
             reports->peers[i] = reports->peers[--reports->peer_count];
-    for (size_t i = 0; i < membership->count && i < ARRAY_COUNT(page.sources); i++) {
+    for (size_t i = 0; i < membership->count && i < ARRAY_COUNT(ret_members->sources); i++) {
         const struct membership_member *member = &membership->members[i];
         if (member->generation == MEMBER_RESERVED)
             continue;
-        struct report_source *source = &page.sources[page.source_count++];
+        struct report_source *source = &ret_members->sources[ret_members->source_count++];
         *source = member->id == node_id(reports->node) ? own_source(reports)
                                                        : poll_peer(reports, member->id);
         (void)snprintf(source->name, sizeof source->name, "%s", member->name);
     }
-    report_table_read(&reports->table, 0, SOCKET_PAGE_BYTES, now_ms(reports), &page, ret);
+    return &reports->table;
+}
+
+void reports_poll(struct reports *reports, uint64_t epoch, uint64_t sequence, struct buf *ret)
+{
+    struct report_page page = {.cursor = {epoch, sequence}};
+    report_table_read(reports_survey(reports, &page), 0, SOCKET_PAGE_BYTES, now_ms(reports), &page,
+                      ret);
     report_page_encode(&page, now_ms(reports), ret);
 }
 

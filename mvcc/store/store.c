@@ -212,6 +212,8 @@ enum err_code store_load(struct store *store, struct err *err)
         code = auth_load(store->auth, &view, err);
     if (!code)
         code = links_exist(&view, &store->has_links, err);
+    if (!code)
+        code = rollout_marks_load(&view, store->state.revision, &store->rollout_folders, err);
     view_release(&view);
     return code;
 }
@@ -325,6 +327,7 @@ void store_close(struct store *store)
     checkpoint_release(store);
     buf_release(&store->gaps);
     buf_release(&store->note);
+    buf_release(&store->rollout_folders);
     buf_release(&store->configuration);
     buf_release(&store->new_configuration);
     arena_release(&store->arena);

@@ -147,12 +147,22 @@
     X(MIRROR_REPORTS_EARLY, "a mirror reports a revision before its checkpoint")                   \
     X(MIRROR_TAKES_ANY_CLUSTER, "a mirror accepts another cluster without adoption")
 
+/* These are for the simulation of rollouts. */
+#define ROLLOUT_MUTANTS(X) \
+    X(ROLLOUT_MISSES_DELETES, "a deletion in a folder with a policy starts no rollout") \
+    X(ROLLOUT_IGNORES_MARK, "a feed has the changes that wait for a rollout") \
+    X(ROLLOUT_ADMITS_ALL, "every feed has the target") \
+    X(ROLLOUT_SHOWS_STEPS_BETWEEN, "a feed that was held has each revision that it has missed") \
+    X(ROLLOUT_UNDOES_EDITS, "a failed rollout restores its folder although that has changed") \
+    X(ROLLOUT_AWAITS_ABSENT, "a rollout waits for an absent host without a limit") \
+    X(ROLLOUT_NEEDS_NO_SUCCESS, "a step passes without a host that has succeeded")
+
 enum mutant {
     MUTANT_NONE,
 #define X(name, text) MUTANT_##name,
     MUTANTS(X)
         MUTANT_END,
-    MIRROR_MUTANTS(X)
+    MIRROR_MUTANTS(X) ROLLOUT_MUTANTS(X)
 #undef X
 };
 
