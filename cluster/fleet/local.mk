@@ -20,11 +20,9 @@ libcluster_a_SOURCES += \
 	cluster/fleet/publish_protocol_pb.c cluster/fleet/publish_protocol.h \
 	cluster/fleet/publish_service.c cluster/fleet/publish_service.h
 libcluster_a_SOURCES += \
-<<<<<<< HEAD
 	cluster/fleet/rollout/exclusions.c cluster/fleet/rollout/exclusions.h \
 	cluster/fleet/rollout/guard_record_pb.c cluster/fleet/rollout/guard_record.h \
 	cluster/fleet/rollout/rollback.c cluster/fleet/rollout/rollback.h
-=======
 	cluster/fleet/rollout/extent.c cluster/fleet/rollout/extent.h \
 	cluster/fleet/rollout/folder.c cluster/fleet/rollout/folder.h \
 	cluster/fleet/rollout/kept_states.c cluster/fleet/rollout/kept_states.h \
@@ -32,5 +30,4 @@ libcluster_a_SOURCES += \
 	cluster/fleet/rollout/roster.c cluster/fleet/rollout/roster.h \
 	cluster/fleet/rollout/steps.c cluster/fleet/rollout/steps.h \
 	cluster/fleet/rollout/task.c cluster/fleet/rollout/task.h
->>>>>>> ef14066e (fleet: roll changes of a folder with a policy out in steps)
 EXTRA_DIST += cluster/fleet/README.md
