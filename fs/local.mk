@@ -96,6 +96,8 @@ concordfs_SOURCES = fs/program/main.c fs/program/cmd_mount.c fs/program/cmd_moun
 	fs/program/cmd_umount.c fs/program/member_mount.c fs/program/member_mount.h \
 	fs/program/mount.c fs/program/mount.h fs/program/mount_arguments.c fs/program/mount_arguments.h \
 	fs/program/cmd_conflicts.c fs/program/cmd_upgrade.c fs/program/handover.c fs/program/handover.h \
+	fs/program/candidate.c fs/program/candidate.h fs/program/checker.c fs/program/checker.h \
+	fs/program/inner_mounts.c fs/program/inner_mounts.h fs/program/remembered.c fs/program/remembered.h \
 	fs/program/keeper.c fs/program/keeper.h fs/program/mount_restart.c fs/program/mount_restart.h \
 	fs/program/mount_upgrade.c fs/program/mount_upgrade.h
 concordfs_LDADD = \

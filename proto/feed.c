@@ -2,6 +2,7 @@
 
 #include "proto/base/mutant.h"
 #include "proto/base/wire.h"
+#include "proto/meta.h"
 
 enum item_field {
     ITEM_REVISION = 1,
@@ -60,6 +61,31 @@ bool feed_covers(struct bytes prefix, struct bytes key)
         return is_users_key_below(MUTANT(FEED_HAS_SIBLINGS) ? root : prefix, key);
     key = bytes_skip(key, folders.size);
     return is_users_key_below(prefix, key) || bytes_equal(key, root);
+}
+
+bool feed_reduce_value(struct bytes key, struct bytes value, struct buf *room, struct bytes *ret)
+{
+    bool is_record = bytes_starts_with(key, BYTES_LITERAL(KV_META_PREFIX));
+    struct arena arena = {0};
+    struct meta meta;
+    *ret = value;
+    if ((is_record || bytes_starts_with(key, BYTES_LITERAL(KV_DIR_PREFIX))) &&
+        meta_decode(value, &arena, &meta) == ERR_OK) {
+        buf_clear(room);
+        meta_encode(&(struct meta){.type = meta.type,
+                                   .has_mode = meta.has_mode,
+                                   .has_owner = meta.has_owner,
+                                   .mode = meta.mode,
+                                   .uid = meta.uid,
+                                   .gid = meta.gid,
+                                   .rdev = meta.rdev,
+                                   .xattrs = meta.xattrs,
+                                   .xattr_count = meta.xattr_count},
+                    room);
+        *ret = buf_bytes(room);
+    }
+    arena_release(&arena);
+    return !is_record || ret->size;
 }
 
 bool feed_cursor_equal(const struct feed_cursor *left, const struct feed_cursor *right)

@@ -37,6 +37,11 @@ bool feed_prefix_is_valid(struct bytes prefix);
  * at or below prefix. */
 bool feed_covers(struct bytes prefix, struct bytes key);
 
+/* Reduces the value of a stored key to what a command of a host must notice: all of a content, and
+ * the type, mode, owner and extended attributes of a record, but not its times. *ret borrows from
+ * value or room. Returns false if the key might as well not exist. */
+bool feed_reduce_value(struct bytes key, struct bytes value, struct buf *room, struct bytes *ret);
+
 /* A revision of a cluster. Its time tells it from the same number in another history. */
 struct feed_point {
     kv_rev revision;

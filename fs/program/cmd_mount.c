@@ -83,6 +83,10 @@ static enum err_code choose_folder(const struct mount_arguments *arguments, stru
     free(own);
     if (!code && plan->is_client)
         code = check_client_options(arguments, plan, err);
+    if (!code && !plan->is_client && (arguments->options.check || arguments->options.probe))
+        code = err_set(err, ERR_INVALID,
+                       "--check and --probe are for client mounts: give the invitation of a host "
+                       "with --join, or --endpoints");
     if (!code && plan->is_client && !named && !arguments->is_helper)
         code = founding_check_client_mountpoint(plan->mountpoint, plan->data_path, err);
     return code;

@@ -58,6 +58,10 @@ static const struct option options_table[] = {
     {"peer_ca", TEXT, AT(peer_authority), 0, NULL},
     {"on_change", TEXT, AT(on_change), 0, NULL},
     {"on_change_timeout", DURATION, AT(on_change_timeout_ms), 0, NULL},
+    {"check", TEXT, AT(check), 0, NULL},
+    {"check_uses_candidate", FLAG, AT(check_uses_candidate), 1, NULL},
+    {"probe", TEXT, AT(probe), 0, NULL},
+    {"forget_commands", FLAG, AT(forgets_commands), 1, NULL},
     {"endpoints", TEXT, AT(endpoints), 0, NULL},
     {"cacert", TEXT, AT(authority), 0, NULL},
     {"login", TEXT, AT(login), 0, NULL},
@@ -268,12 +272,16 @@ static char *find_end(char *word)
     return comma;
 }
 
-enum err_code mount_options_parse(struct mount_options *options, const char *text, struct err *err)
+char *mount_options_keep(struct mount_options *options, char *text)
 {
-    char *word = mem_xstrdup(text);
     size_t count = options->text_count + 1;
     options->texts = mem_xrealloc(options->texts, count * sizeof(*options->texts));
-    options->texts[options->text_count++] = word;
+    return options->texts[options->text_count++] = text;
+}
+
+enum err_code mount_options_parse(struct mount_options *options, const char *text, struct err *err)
+{
+    char *word = mount_options_keep(options, mem_xstrdup(text));
     while (word) {
         char *comma = find_end(word);
         if (comma)

@@ -19,7 +19,8 @@ struct mount_options {
     const char *owner;       /* owner=; NULL: not said. shown_owner_resolve makes fs.owner of it */
     bool has_fmask, has_ids; /* fmask= was given; uid= or gid= was */
     bool has_prefix, has_reads;   /* they were given */
-    const char *on_change;        /* NULL: none */
+    const char *on_change, *check, *probe; /* NULL: none */
+    bool check_uses_candidate, forgets_commands;
     int64_t on_change_timeout_ms; /* 0: the default */
     /* of a plain etcd; NULL: not said. certificate and key are its client's, too */
     const char *endpoints, *authority, *login, *password_file;
@@ -40,6 +41,8 @@ enum err_code mount_options_parse(struct mount_options *options, const char *tex
 /* Sets one option. value may have commas, and is borrowed. INVALID. */
 enum err_code mount_options_set(struct mount_options *options, const char *name, const char *value,
                                 struct err *err) MUST_USE;
+/* Takes text, which then lives as long as options, and returns it. */
+char *mount_options_keep(struct mount_options *options, char *text);
 /* Appends each option and a space, for completion: "ro", "timeo=", "reads=local". */
 void mount_options_list(struct buf *to);
 void mount_options_release(struct mount_options *options);

@@ -70,6 +70,9 @@ struct fs_loop {
     void (*status)(struct fs_loop *loop, struct buf *ret);
     /* Appends its last part, as far as that user may know it; may be NULL. */
     void (*more_status)(struct fs_loop *loop, uid_t uid, struct buf *ret);
+    /* Another host has created, removed or replaced the name at key; the kernel does not know yet.
+     * May be NULL. */
+    void (*name_changed)(struct fs_loop *loop, struct bytes key);
 };
 
 /* A timer inside its owner's struct; loop thread alone. */

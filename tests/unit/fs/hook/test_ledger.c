@@ -162,6 +162,41 @@ static void test_transcript(void **state)
     assert_message(output, 1, "last");
 }
 
+static void test_the_cause_is_reported(void **state)
+{
+    static const char *const cases[][2] = {
+        {"nginx: [warn] duplicate MIME type in /n/a.conf:2\n"
+         "nginx: [alert] could not open error log file\n"
+         "nginx: [emerg] unknown directive \"x\" in /n/b.conf:3\nnginx: test failed\nusage\n",
+         "nginx: [emerg] unknown directive \"x\" in /n/b.conf:3; usage"},
+        {"/s/config line 1: Deprecated option A\n/s/config: line 3: Bad configuration option: B\n"
+         "/s/config: line 4: Bad configuration option: C\n/s/config: terminating, 2 bad options\n",
+         "/s/config: line 3: Bad configuration option: B; /s/config: terminating, 2 bad options"},
+        {"[NOTICE]   (7) : haproxy version is 2.6\n"
+         "[ALERT]    (7) : config : parsing [/h.cfg:12] : unknown keyword 'x'\n"
+         "[ALERT]    (7) : config : Error(s) found in configuration file : /h.cfg\n"
+         "[ALERT]    (7) : config : Fatal errors found in configuration.\n",
+         "[ALERT]    (7) : config : parsing [/h.cfg:12] : unknown keyword 'x'; "
+         "[ALERT]    (7) : config : Fatal errors found in configuration."},
+        {"Traceback (most recent call last):\n  File \"a.py\", line 3, in f\n    fail()\n"
+         "KeyError: 1\n\nDuring handling of the above exception, another exception occurred:\n"
+         "Traceback (most recent call last):\n  File \"a.py\", line 5, in f\n"
+         "ScannerError: no mapping here\n  in \"a.yml\", line 2\nmake: Error 1\n",
+         "ScannerError: no mapping here in \"a.yml\", line 2; make: Error 1"},
+        {"AH00526: Syntax error on line 3 of /a.conf:\nInvalid command 'X'\n"
+         "Action 'configtest' failed.\nSee the log.\n",
+         "AH00526: Syntax error on line 3 of /a.conf: Invalid command 'X'; See the log."},
+        {"reading /var/log/error.log at 10:20:30\none\ntwo\n", "one; two"},
+    };
+    char output[3 * HOST_REPORT_TEXT_SIZE], cause[HOST_REPORT_TEXT_SIZE] = "error ";
+    (void)state;
+    for (size_t i = 0; i < ARRAY_COUNT(cases); i++)
+        assert_message(cases[i][0], 1, cases[i][1]);
+    memset(cause + strlen(cause), 'x', sizeof cause - strlen(cause) - 1);
+    snprintf(output, sizeof output, "%s and more\nlast\n", cause);
+    assert_message(output, 1, cause);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -169,6 +204,7 @@ int main(void)
         cmocka_unit_test(test_every_torn_file_repeats_the_run),
         cmocka_unit_test(test_a_change_costs_the_same_in_a_large_tree),
         cmocka_unit_test(test_transcript),
+        cmocka_unit_test(test_the_cause_is_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
