@@ -22,7 +22,7 @@ libcluster_a_SOURCES += \
 libcluster_a_SOURCES += \
 	cluster/fleet/rollout/exclusions.c cluster/fleet/rollout/exclusions.h \
 	cluster/fleet/rollout/guard_record_pb.c cluster/fleet/rollout/guard_record.h \
-	cluster/fleet/rollout/rollback.c cluster/fleet/rollout/rollback.h
+	cluster/fleet/rollout/rollback.c cluster/fleet/rollout/rollback.h \
 	cluster/fleet/rollout/extent.c cluster/fleet/rollout/extent.h \
 	cluster/fleet/rollout/folder.c cluster/fleet/rollout/folder.h \
 	cluster/fleet/rollout/kept_states.c cluster/fleet/rollout/kept_states.h \
