@@ -117,7 +117,7 @@ int64_t rollouts_turn(struct rollouts *rollouts)
     struct kv_status status;
     struct folder_turn turn = {.status = &status,
                                .roster = rollouts->roster,
-                               .now_ms = clock_now_ns(rollouts->options.clock) / NS_PER_MS};
+                               .now_ms = clock_monotonic_ns(rollouts->options.clock) / NS_PER_MS};
     (void)range_follower_update(&rollouts->keys);
     const struct kv_request *copy = range_follower_copy(&rollouts->keys);
     kv_status_get(rollouts->options.kv, &status);
