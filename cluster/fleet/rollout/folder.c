@@ -615,7 +615,7 @@ struct rollout_folder *folder_new(const struct rollouts_options *options, struct
     return folder;
 }
 
-struct bytes folder_name(const struct rollout_folder *folder)
+struct bytes folder_prefix(const struct rollout_folder *folder)
 {
     return buf_bytes(&folder->name);
 }

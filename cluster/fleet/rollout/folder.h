@@ -45,7 +45,7 @@ struct folder_turn {
 /* Borrows options, and copies name. */
 struct rollout_folder *folder_new(const struct rollouts_options *options, struct bytes name,
                                   int64_t now_ms);
-struct bytes folder_name(const struct rollout_folder *folder);
+struct bytes folder_prefix(const struct rollout_folder *folder);
 void folder_turn(struct rollout_folder *folder, const struct folder_stored *stored,
                  struct folder_turn *turn);
 /* Cancels its requests. Returns true if none is running; only then it may be freed. */

@@ -52,7 +52,7 @@ static struct slot *take_slot(struct rollouts *rollouts, struct list *earlier, s
 {
     struct slot *slot = NULL;
     while (!slot && !list_is_empty(earlier)) {
-        int order = bytes_compare(folder_name(slot_of(earlier->next)->folder), name);
+        int order = bytes_compare(folder_prefix(slot_of(earlier->next)->folder), name);
         if (order > 0)
             break;
         if (order == 0)

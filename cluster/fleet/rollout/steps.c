@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster/platform/clock.h"
+#include "proto/base/limits.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 
