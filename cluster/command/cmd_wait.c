@@ -5,7 +5,7 @@
 #include "cluster/command/flags.h"
 #include "cluster/command/publisher_join.h"
 #include "cluster/command/revision_argument.h"
-#include "cluster/command/host_wait.h"
+#include "cluster/command/rollout/follow.h"
 
 static const char help[] =
     "usage: concordfs wait [OPTION..] [REVISION]\n"
@@ -13,14 +13,16 @@ static const char help[] =
     "Waits until the hosts whose prefix REVISION has changed have it on their disks, and their\n"
     "--on-change commands have succeeded. Without REVISION, every host must have the last change\n"
     "of its prefix; with a time or a pin, the last change up to then. Run it on a member's host,\n"
-    "or with --join.\n"
+    "or with --join. In a folder with a policy, it waits until the rollout of the change has been\n"
+    "confirmed or has failed (see \"concordfs rollout\").\n"
     "\n" REVISION_ARGUMENT_HELP "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  cp app.conf /cfg/app/ && concordfs wait --group web\n"
     "  concordfs wait --timeout 30s --ignore-absent 812\n"
     "\n"
-    "Exit status: 0 applied on all hosts; 1 a host has failed, is late or absent, or no host is\n"
-    "concerned; 2 usage.\n";
+    "Exit status: 0 applied on all hosts, or confirmed; 1 a host or the rollout has failed, a "
+    "host\n"
+    "is late or absent, or no host is concerned; 2 usage.\n";
 
 struct wait_command {
     struct flags flags;
@@ -33,7 +35,8 @@ static const struct option_row options[] = {
     {"group", 0, "GROUP",
      "only the hosts of this group; \"members\" are the members' own mounts that have --on-change",
      OPTION_TEXT(struct wait_command, rollout.group)},
-    {"timeout", 0, "TIME", "give up after this time (default: 2m; 0: never)",
+    {"timeout", 0, "TIME",
+     "give up after this time (default: 2m without progress of a rollout; 0: never)",
      OPTION_TIMEOUT(struct wait_command, rollout.timeout_ms)},
     {"ignore-absent", 0, NULL,
      "leave out hosts that were offline before REVISION was made; without a number, before the "
@@ -76,6 +79,9 @@ static int wait_for_hosts(struct client *client, const char *when,
     bool is_number = when && revision_argument_is_number(when, &found.revision);
     rollout->target = is_number ? HOST_WAIT_CHANGE : HOST_WAIT_STATE;
     rollout->revision = found.revision;
+    struct rollout_follow follow = {.command = "wait", .options = *rollout, .is_json = is_json};
+    if (rollout_follow(client, &follow, &status))
+        return status;
     enum err_code code = host_wait(client, rollout, &result, &err);
     if (code) {
         status = cmd_fail_history("wait", code, &err);

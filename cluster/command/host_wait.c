@@ -12,7 +12,6 @@
 #define FIRST_POLL_MS 2 /* the pause doubles up to SURVEY_POLL_MS */
 #define REASONS_MAX 5   /* lines for each standing */
 #define NAMES_MAX 10    /* on each line */
-#define ERASE_LINE "\r\033[K"
 
 /* ---- waiting ---- */
 
@@ -67,12 +66,14 @@ static void count_hosts(const struct host_wait_options *options, struct host_wai
     struct survey *survey = result->survey;
     size_t counts[STANDING_COUNT] = {0};
     result->ignored = result->excused = 0;
+    result->awaits_bake = false;
     result->superseded_by = 0;
     for (size_t i = 0; i < survey->host_count; i++) {
         struct survey_host *host = &survey->hosts[i];
-        host->is_ignored = options->ignores_absent && host->standing != STANDING_APPLIED &&
-                           was_offline_before(survey, host);
+        host->is_ignored = (options->ignores_absent || host->has_policy) &&
+                           host->standing != STANDING_APPLIED && was_offline_before(survey, host);
         result->ignored += host->is_ignored;
+        result->awaits_bake |= host->awaits_bake;
         counts[host->standing] += !host->is_ignored;
         if (options->excuses && options->excuses->is_excused(options->excuses, survey, host))
             result->excused += host->standing == STANDING_FAILED && !host->is_ignored;
@@ -84,7 +85,8 @@ static void count_hosts(const struct host_wait_options *options, struct host_wai
     result->applied = counts[STANDING_APPLIED];
     result->failed = counts[STANDING_FAILED];
     result->superseded = counts[STANDING_SUPERSEDED];
-    result->late = counts[STANDING_LATE];
+    result->held = counts[STANDING_HELD];
+    result->late = counts[STANDING_LATE] + result->held;
     result->absent = counts[STANDING_ABSENT];
     if (result->failed)
         result->outcome = HOST_WAIT_FAILED;
@@ -109,13 +111,13 @@ static void show_progress(const struct host_wait_result *result, struct buf *sho
     struct buf line = {0};
     host_wait_format_summary(result, &line);
     if (!bytes_equal(buf_bytes(&line), buf_bytes(shown)))
-        (void)fprintf(stderr, ERASE_LINE "%.*s", (int)line.size, (const char *)line.data);
+        (void)fprintf(stderr, HOST_WAIT_ERASE_LINE "%.*s", (int)line.size, (const char *)line.data);
     buf_release(shown);
     *shown = line;
 }
 
-static enum err_code pause_for(const struct host_wait_options *options, int pause_ms,
-                               struct err *err)
+enum err_code host_wait_pause(const struct host_wait_options *options, int pause_ms,
+                              struct err *err)
 {
     if (!options->is_interruptible) {
         (void)poll(NULL, 0, pause_ms);
@@ -127,17 +129,24 @@ static enum err_code pause_for(const struct host_wait_options *options, int paus
                               : ERR_OK;
 }
 
+struct survey_options host_wait_survey_options(const struct host_wait_options *options)
+{
+    return (struct survey_options){.group = options->group,
+                                   .folder = options->folder,
+                                   .revision = options->revision,
+                                   .only_changed = options->target == HOST_WAIT_CHANGE,
+                                   .change_limit = 1,
+                                   .settled = options->settled,
+                                   .settled_count = options->settled_count};
+}
+
 enum err_code host_wait(struct client *client, const struct host_wait_options *options,
                         struct host_wait_result *ret, struct err *err)
 {
     int64_t until_ms =
         deadline_after_ms(options->timeout_ms ? options->timeout_ms : HOST_WAIT_TIMEOUT_MS);
     bool shows_progress = options->shows_progress && isatty(STDERR_FILENO);
-    struct survey_options wanted = {.group = options->group,
-                                    .folder = options->folder,
-                                    .revision = options->revision,
-                                    .only_changed = options->target == HOST_WAIT_CHANGE,
-                                    .change_limit = 1};
+    struct survey_options wanted = host_wait_survey_options(options);
     struct buf shown = {0};
     *ret = (struct host_wait_result){.outcome = HOST_WAIT_LATE};
     enum err_code code = survey_open(&ret->survey, client, &wanted, err);
@@ -146,16 +155,18 @@ enum err_code host_wait(struct client *client, const struct host_wait_options *o
         if (options->successors && (code = confirm_hosts(options->successors, ret->survey, err)))
             break;
         count_hosts(options, ret);
+        if (ret->awaits_bake && !options->timeout_ms)
+            until_ms = deadline_after_ms(HOST_WAIT_TIMEOUT_MS);
         bool is_complete = survey_is_complete(ret->survey);
         if (is_complete && (is_decided(options, ret) || !deadline_left_ms(until_ms)))
             break;
         if (is_complete && shows_progress)
             show_progress(ret, &shown);
-        code = pause_for(options, pause_ms, err);
+        code = host_wait_pause(options, pause_ms, err);
         pause_ms = 2 * pause_ms < SURVEY_POLL_MS ? 2 * pause_ms : SURVEY_POLL_MS;
     }
     if (shown.size)
-        (void)fputs(ERASE_LINE, stderr);
+        (void)fputs(HOST_WAIT_ERASE_LINE, stderr);
     buf_release(&shown);
     if (!code && !options->successors)
         find_later_states(ret->survey);
@@ -178,7 +189,8 @@ void host_wait_format_summary(const struct host_wait_result *result, struct buf 
         const char *name;
     } rest[] = {{result->failed, "failed"},
                 {result->superseded, "superseded"},
-                {result->late, "late"},
+                {result->late - result->held, "late"},
+                {result->held, "held by a rollout"},
                 {result->absent, "absent"},
                 {result->ignored, "offline and ignored"}};
     const char *separator = ";";
@@ -254,7 +266,7 @@ void host_wait_format_details(const struct host_wait_result *result, struct buf 
     survey_format_silent_members(result->survey, ret);
 }
 
-void host_wait_format_json(const struct host_wait_result *result, struct buf *ret)
+void host_wait_format_json_counts(const struct host_wait_result *result, struct buf *ret)
 {
     static const char *const outcomes[] = {[HOST_WAIT_APPLIED] = "applied",
                                            [HOST_WAIT_FAILED] = "failed",
@@ -268,6 +280,11 @@ void host_wait_format_json(const struct host_wait_result *result, struct buf *re
                       result->applied, result->failed, result->late, result->absent,
                       result->ignored);
     buf_append_format(ret, "\"superseded\":%zu,", result->superseded);
+}
+
+void host_wait_format_json(const struct host_wait_result *result, struct buf *ret)
+{
+    host_wait_format_json_counts(result, ret);
     survey_format_json_fields(result->survey, ret);
     buf_append_format(ret, "}\n");
 }

@@ -5,12 +5,10 @@
 #ifndef CLUSTER_COMMAND_HOST_WAIT_H
 #define CLUSTER_COMMAND_HOST_WAIT_H
 
-#include "cluster/client/client.h"
+#include "cluster/command/survey.h"
 
-#define HOST_WAIT_TIMEOUT_MS 120000 /* the default */
-
-struct survey;
-struct survey_host;
+#define HOST_WAIT_TIMEOUT_MS 120000 /* the default; it starts again while hosts wait for a bake */
+#define HOST_WAIT_ERASE_LINE "\r\033[K"
 
 enum host_wait_target {
     HOST_WAIT_CHANGE, /* the hosts whose prefix revision has changed must have it */
@@ -42,7 +40,9 @@ struct host_wait_options {
     struct host_wait_successors *successors; /* NULL: success with a later state counts */
     struct host_wait_excuses *excuses;       /* their failures do not stop the wait; may be NULL */
     int timeout_ms;                          /* 0: HOST_WAIT_TIMEOUT_MS; negative: no limit */
-    bool ignores_absent;
+    const struct survey_settled *settled;    /* as in struct survey_options */
+    size_t settled_count;
+    bool ignores_absent;   /* hosts under a policy are ignored like this in any case */
     bool stops_at_failure; /* otherwise it ends when every host has a result */
     bool shows_progress;   /* on standard error, if that is a terminal; erased at the end */
     bool is_interruptible; /* the caller has called signals_catch (signals.h) */
@@ -61,6 +61,8 @@ struct host_wait_result {
     kv_rev revision;
     size_t concerned; /* the sum of the next five */
     size_t applied, failed, superseded, late, absent;
+    size_t held; /* of the late ones */
+    bool awaits_bake;
     size_t ignored;
     size_t excused;        /* of the failed ones */
     kv_rev superseded_by;  /* the first change that has superseded it for a host, or 0 */
@@ -76,6 +78,11 @@ enum err_code host_wait(struct client *client, const struct host_wait_options *o
                         struct host_wait_result *ret, struct err *err) MUST_USE;
 /* Returns true if ignores_absent would leave out the host in a wait for a change made now. */
 bool host_wait_would_ignore(const struct survey *survey, const struct survey_host *host);
+/* Returns the survey of the hosts that a wait is for. */
+struct survey_options host_wait_survey_options(const struct host_wait_options *options);
+/* Sleeps. CANCELED: as host_wait. */
+enum err_code host_wait_pause(const struct host_wait_options *options, int pause_ms,
+                              struct err *err) MUST_USE;
 void host_wait_result_release(struct host_wait_result *result);
 
 /* Appends "applied on 1000 of 1000 hosts", or "applied on 997 of 1000 hosts; 2 failed, 1 late", or
@@ -86,5 +93,7 @@ void host_wait_format_summary(const struct host_wait_result *result, struct buf 
 void host_wait_format_details(const struct host_wait_result *result, struct buf *ret);
 /* Appends one JSON object with all hosts that are concerned, and a line end. */
 void host_wait_format_json(const struct host_wait_result *result, struct buf *ret);
+/* Appends the beginning of that object, up to the comma after the counts. */
+void host_wait_format_json_counts(const struct host_wait_result *result, struct buf *ret);
 
 #endif

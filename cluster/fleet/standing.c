@@ -124,7 +124,7 @@ const struct hook_status *standing_failure(const struct presence *presence,
 
 const char *standing_name(enum standing standing)
 {
-    static const char *const names[STANDING_COUNT] = {"failed", "superseded", "late", "absent",
-                                                      "applied"};
+    static const char *const names[STANDING_COUNT] = {"failed", "superseded", "late",
+                                                      "absent", "held",       "applied"};
     return names[standing];
 }

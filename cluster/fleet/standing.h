@@ -17,6 +17,7 @@ enum standing {
     STANDING_SUPERSEDED, /* only in the wait of a publish (host_wait.h) */
     STANDING_LATE,
     STANDING_ABSENT,
+    STANDING_HELD, /* by a rollout; only in a survey (survey.h) */
     STANDING_APPLIED,
     STANDING_COUNT
 };

@@ -25,7 +25,9 @@ static const char help[] =
     "Makes the folder DIR of a mount equal to the local folder SOURCE, in one revision. It\n"
     "compares content, type and execute bit, and sends only what differs. Existing files keep\n"
     "their owner and other permissions; new ones get the owner of DIR and their mode in SOURCE,\n"
-    "and inherit a group and a default ACL as with cp.\n"
+    "and inherit a group and a default ACL as with cp. If DIR has a policy, the change reaches "
+    "the\n"
+    "hosts in steps, and --wait and --rollback follow its rollout.\n"
     "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs publish --dry-run ./conf.d /cfg/nginx\n"
@@ -40,6 +42,7 @@ struct publish_command {
     const char *check, *message;
     struct exclusions exclusions;
     struct publish_wait wait;
+    struct publish_policy policy;
 
     struct source_tree source;
     struct publish_plan plan;
@@ -89,6 +92,9 @@ static const struct option_row options[] = {
      OPTION_TEXT(struct publish_command, wait.options.group)},
     {"ignore-absent", 0, NULL, "do not wait for hosts that were offline before",
      OPTION_FLAG(struct publish_command, wait.options.ignores_absent)},
+    {.help = "send this change to the hosts in steps, as \"concordfs rollout set\"",
+     OPTION_GROUP(struct publish_command, policy.options, struct policy_options,
+                  policy_option_rows)},
     {OPTION_JOIN(struct publish_command, invocation.join)},
     {.group = invocation_color_rows,
      OPTION_AT(struct publish_command, invocation, struct invocation)},
@@ -120,6 +126,10 @@ static int check_usage(const struct publish_command *command)
         return cmd_usage("publish", "the command of --check is empty");
     if (invocation->join && command->plan.preserves)
         return cmd_usage("publish", "a credential sets no owners, so --join excludes --preserve");
+    if (invocation->join && policy_options_are_given(&command->policy.options))
+        return cmd_usage(
+            "publish",
+            "a credential sets no policy, so --join excludes --steps, --bake and --max-failures");
     if (!command->waits && (wait->timeout_ms || wait->group || wait->ignores_absent))
         return cmd_usage("publish", "--timeout, --group and --ignore-absent need --wait");
     return CMD_OK;
@@ -190,6 +200,10 @@ static enum err_code attempt(struct publish_command *command, bool *ret_may_repe
     struct publish_plan *plan = &command->plan;
     size_t risk_count = 0;
     enum err_code code = publish_plan_make(plan, err);
+    if (!code)
+        code = publish_policy_check(&command->invocation, &command->policy, plan,
+                                    command->wait.rolls_back, err);
+    command->wait.is_staged = command->policy.is_staged;
     if (!code && !command->is_dry_run)
         code = publish_wait_check(&command->wait, err);
     if (!code && plan->changes.count && (!command->is_forced || command->is_dry_run))
@@ -200,8 +214,9 @@ static enum err_code attempt(struct publish_command *command, bool *ret_may_repe
     else if (!code && risk_count)
         code = err_set(err, ERR_INVALID, "nothing was changed; --force publishes anyway");
     else if (!code)
-        code = publish_upload(&command->invocation, plan, bytes_of_text(command->message),
-                              &command->wait.rollback, &command->revision, err);
+        code = publish_upload(&command->invocation, plan, &command->policy,
+                              bytes_of_text(command->message), &command->wait.rollback,
+                              &command->revision, err);
     *ret_may_repeat = code == ERR_CONFLICT || code == ERR_COMPACTED;
     return code;
 }
@@ -286,6 +301,7 @@ static int report(struct publish_command *command)
 {
     struct invocation *invocation = &command->invocation;
     kv_rev revision = command->revision ? command->revision : command->plan.revision;
+    bool is_staged = command->revision && command->policy.is_staged;
     struct buf line = {0};
     struct err err = {0};
     publish_warnings_print(invocation, &command->plan);
@@ -312,7 +328,10 @@ static int report(struct publish_command *command)
         printf("%.*s changed\n", (int)line.size, (const char *)line.data);
     }
     if (invocation->is_json)
-        puts("}");
+        puts(is_staged ? ",\"staged\":true}" : "}");
+    else if (is_staged && !command->waits)
+        printf("it is being staged; \"concordfs wait %" PRId64 "\" follows its rollout\n",
+               revision);
     buf_release(&line);
     return status;
 }

@@ -10,6 +10,7 @@ libcluster_a_SOURCES += \
 	cluster/command/history/reader.c cluster/command/history/reader.h \
 	cluster/command/history/invocation.c cluster/command/history/invocation.h \
 	cluster/command/history/source_tree.c cluster/command/history/source_tree.h \
+	cluster/command/history/publish_policy.c cluster/command/history/publish_policy.h \
 	cluster/command/history/publish_plan.c cluster/command/history/publish_plan.h \
 	cluster/command/history/publish_rollback.c cluster/command/history/publish_rollback.h \
 	cluster/command/history/publish_successors.c cluster/command/history/publish_successors.h \

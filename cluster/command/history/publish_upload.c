@@ -194,10 +194,10 @@ static enum err_code prepare(struct upload *upload, struct history_change *chang
 }
 
 enum err_code publish_upload(struct invocation *invocation, const struct publish_plan *plan,
-                             struct bytes message, const struct publish_rollback *rollback,
-                             kv_rev *ret_revision, struct err *err)
+                             const struct publish_policy *policy, struct bytes message,
+                             const struct publish_rollback *rollback, kv_rev *ret_revision,
+                             struct err *err)
 {
-    struct socket_response response;
     struct upload upload = {.plan = plan, .err = err, .last_piece = draw_id(plan->client)};
     struct history_change change = {.action = HISTORY_PUBLISH,
                                     .scope = plan->location->scope,
@@ -207,9 +207,7 @@ enum err_code publish_upload(struct invocation *invocation, const struct publish
                                     .continues_guard = rollback->continues_guard};
     enum err_code code = prepare(&upload, &change);
     if (!code)
-        code = invocation_change(invocation, &change, &response, err);
-    if (!code)
-        *ret_revision = response.result.txn.succeeded ? response.revision : 0;
+        code = publish_policy_change(invocation, policy, &change, ret_revision, err);
     if (upload.lease && code != ERR_TIMEOUT)
         (void)call_lease(&upload, SOCKET_LEASE_STAGE, 0, &(struct err){0}); /* or it expires */
     buf_release(&upload.edits);

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "cluster/command/rollout/follow.h"
 #include "cluster/command/signals.h"
 #include "cluster/command/survey.h"
 #include "cluster/command/terminal.h"
@@ -27,7 +28,9 @@ enum err_code publish_wait_check(struct publish_wait *wait, struct err *err)
                    !(wait->options.ignores_absent && host_wait_would_ignore(survey, host)) &&
                    publish_plan_affects(wait->plan, host->prefix->key);
     }
-    if (has_host && wait->rolls_back && wait->plan->changes.count)
+    buf_clear(&wait->rollback.guard); /* of an earlier attempt */
+    wait->rollback.continues_guard = false;
+    if (has_host && wait->rolls_back && wait->plan->changes.count && !wait->is_staged)
         code = publish_rollback_prepare(&wait->rollback, wait->plan, survey, &wait->options, err);
     survey_free(survey);
     if (code || has_host)
@@ -142,6 +145,18 @@ static kv_rev conclude(struct invocation *invocation, const struct publish_wait 
     return 0;
 }
 
+static bool follow_policy(struct invocation *invocation, const struct host_wait_options *options,
+                          struct bytes heading, int *ret_status)
+{
+    struct rollout_follow follow = {.command = "publish",
+                                    .options = *options,
+                                    .is_json = invocation->is_json,
+                                    .heading = invocation->is_json ? BYTES_LITERAL(",\"hosts\":")
+                                                                   : heading};
+    follow.options.shows_progress = follow.options.is_interruptible = true;
+    return rollout_follow(&invocation->client, &follow, ret_status);
+}
+
 static int wait_or_roll_back(struct invocation *invocation, struct publish_wait *wait,
                              struct host_wait_options options, struct bytes heading)
 {
@@ -171,10 +186,13 @@ int publish_wait(struct invocation *invocation, struct publish_wait *wait, kv_re
     options.folder = &invocation->location.scope;
     signals_catch();
     signal(SIGPIPE, SIG_IGN); /* a closed pipe must not prevent the rollback */
-    if (wait->rolls_back && is_new)
+    if (wait->rolls_back && is_new && !wait->is_staged)
         return wait_or_roll_back(invocation, wait, options, heading);
+    int status;
+    if (follow_policy(invocation, &options, heading, &status))
+        return status;
     enum ending ending = wait_and_print(invocation, wait->plan, options, "hosts", heading);
-    if (ending == ENDING_FAILED && wait->rolls_back)
+    if (ending == ENDING_FAILED && wait->rolls_back && !is_new)
         invocation_warn(invocation, invocation->location.scope.key,
                         "was not changed, so there is nothing to roll back; find a good revision "
                         "with \"concordfs log\", and use \"concordfs restore REVISION DIR\"");

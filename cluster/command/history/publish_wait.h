@@ -7,6 +7,7 @@
 struct publish_wait {
     struct host_wait_options options; /* only group, timeout_ms and ignores_absent */
     bool rolls_back;
+    bool is_staged;                   /* a policy covers the change, and undoes it if it fails */
     struct publish_plan *plan;        /* borrowed */
     struct publish_rollback rollback; /* the owner releases it */
 };

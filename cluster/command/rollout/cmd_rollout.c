@@ -1,6 +1,7 @@
 /* concordfs rollout: sets the policies of folders, and shows and steers their rollouts. */
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/output.h"
+#include "cluster/command/publisher_join.h"
 #include "cluster/command/rollout/admin.h"
 #include "cluster/command/rollout/format.h"
 #include "cluster/command/rollout/policy_text.h"
@@ -11,7 +12,7 @@
 
 static const char help[] =
     "usage: concordfs rollout set DIR [--steps STEPS] [--bake TIME] [--max-failures N]\n"
-    "       concordfs rollout status [DIR]\n"
+    "       concordfs rollout status [--join FILE] [DIR]\n"
     "       concordfs rollout promote|abort|unset DIR\n"
     "\n"
     "With a policy, every change of the folder DIR reaches the client mounts in steps. If hosts\n"
@@ -40,6 +41,7 @@ struct rollout_command {
 static const struct option_row options[] = {
     {OPTION_GROUP(struct rollout_command, policy, struct policy_options, policy_option_rows),
      .actions = "set"},
+    {OPTION_JOIN(struct rollout_command, invocation.join), .actions = "status"},
     {OPTION_JSON(struct rollout_command, invocation.is_json)},
     OPTION_DATA(struct rollout_command, invocation.data,
                 "use the member of this data folder; the argument DIR is then a key"),

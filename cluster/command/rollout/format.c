@@ -112,7 +112,9 @@ void rollout_format_result(const struct rollout_result *result, struct buf *ret)
                           result->concerned == 1 ? "" : "s");
     else
         buf_append_format(ret, ": failed");
-    if (result->outcome == ROLLOUT_UNDONE)
+    if (result->outcome == ROLLOUT_UNDONE && result->undo <= result->target)
+        buf_append_format(ret, ", with nothing to undo");
+    else if (result->outcome == ROLLOUT_UNDONE)
         buf_append_format(ret, ", undone by revision %" PRId64, result->undo);
     else
         buf_append_format(ret, ", not undone");
@@ -243,8 +245,7 @@ void rollout_format_json(const struct rollout_view *view, struct bytes path, kv_
                          struct buf *ret)
 {
     const struct rollout_record *record = &view->record;
-    buf_append_format(ret, "{\"state\":\"%s\"",
-                      rollout_phase_name(rollout_phase_of(record, view->waiting_last != 0)));
+    buf_append_format(ret, "{\"state\":\"%s\"", rollout_phase_name(rollout_view_phase(view)));
     describe_json_text("path", path, ret);
     describe_json_text("prefix", view->folder, ret);
     buf_append_format(ret, ",\"policy\":%s", record->state == ROLLOUT_ENDED ? "null" : "");

@@ -2,12 +2,14 @@
 
 /* *ret lives until the next call of client. It is zeros if the key does not exist. */
 static enum err_code read_key(struct client *client, const char *prefix, struct bytes folder,
-                              struct kv_item *ret, kv_rev *ret_revision, struct err *err)
+                              bool serializable, struct kv_item *ret, kv_rev *ret_revision,
+                              struct err *err)
 {
     struct socket_response response;
     struct buf key = {0};
     rollout_key(prefix, folder, &key);
-    struct socket_request request = {.kind = SOCKET_RANGE, .range.key = buf_bytes(&key)};
+    struct socket_request request = {
+        .kind = SOCKET_RANGE, .range = {.key = buf_bytes(&key), .serializable = serializable}};
     enum err_code code = client_call(client, &request, &response, err);
     buf_release(&key);
     if (code)
@@ -21,7 +23,7 @@ enum err_code rollout_list_read(struct client *client, struct rollout_list *list
 {
     struct kv_item item;
     enum err_code code =
-        read_key(client, ROLLOUT_FOLDERS_KEY, BYTES_EMPTY, &item, &(kv_rev){0}, err);
+        read_key(client, ROLLOUT_FOLDERS_KEY, BYTES_EMPTY, false, &item, &(kv_rev){0}, err);
     if (code)
         return code;
     buf_assign(&list->stored, item.value);
@@ -48,44 +50,66 @@ const struct bytes *rollout_list_find(const struct rollout_list *list, struct by
     return NULL;
 }
 
-static bool is_taken(const struct rollout_record *record, kv_rev revision)
-{
-    return record->state == ROLLOUT_ENDED || revision <= record->confirmed ||
-           (rollout_has_target(record) && revision <= record->target) ||
-           rollout_result_of(record, revision);
-}
-
 /* The record is read last, so a change that the leader takes meanwhile is never missed. */
-enum err_code rollout_view_read(struct client *client, struct bytes folder,
-                                struct rollout_view *ret, struct err *err)
+static enum err_code read_view(struct client *client, struct bytes folder, bool serializable,
+                               struct rollout_view *ret, struct err *err)
 {
     struct kv_item changed, record;
     *ret = (struct rollout_view){.folder = folder, .record.state = ROLLOUT_ENDED};
-    enum err_code code =
-        read_key(client, ROLLOUT_CHANGED_PREFIX, folder, &changed, &ret->revision, err);
+    enum err_code code = read_key(client, ROLLOUT_CHANGED_PREFIX, folder, serializable, &changed,
+                                  &ret->revision, err);
     if (!code)
-        code = read_key(client, ROLLOUT_RECORD_PREFIX, folder, &record, &(kv_rev){0}, err);
-    if (code || !record.mod_revision)
+        code = read_key(client, ROLLOUT_RECORD_PREFIX, folder, serializable, &record, &(kv_rev){0},
+                        err);
+    if (code || !record.mod_revision || rollout_view_decode(&record, &changed, ret))
         return code;
-    if (!rollout_record_decode(record.value, &ret->record))
-        return err_set(err, ERR_CORRUPT, "the record \"%.*s\" is damaged", (int)record.key.size,
-                       (const char *)record.key.data);
-    ret->create_revision = record.create_revision;
-    ret->mod_revision = record.mod_revision;
-    if (!is_taken(&ret->record, changed.mod_revision)) {
-        ret->waiting_first = changed.create_revision;
-        ret->waiting_last = changed.mod_revision;
-    }
+    return err_set(err, ERR_CORRUPT, "the record \"%.*s\" is damaged", (int)record.key.size,
+                   (const char *)record.key.data);
+}
+
+enum err_code rollout_view_read(struct client *client, struct bytes folder,
+                                struct rollout_view *ret, struct err *err)
+{
+    return read_view(client, folder, false, ret, err);
+}
+
+enum err_code rollout_view_poll(struct client *client, struct bytes folder,
+                                struct rollout_view *ret, struct err *err)
+{
+    return read_view(client, folder, true, ret, err);
+}
+
+struct item_copies {
+    struct buf items; /* struct kv_item */
+    struct arena arena;
+};
+
+static enum err_code copy_item(void *context, const struct kv_item *item)
+{
+    struct item_copies *copies = context;
+    struct kv_item copy = *item;
+    copy.key = arena_copy(&copies->arena, item->key);
+    copy.value = arena_copy(&copies->arena, item->value);
+    buf_append(&copies->items, bytes_of(&copy, sizeof copy));
     return ERR_OK;
 }
 
-kv_rev rollout_view_base(const struct rollout_view *view)
+enum err_code rollout_overview_read(struct client *client, bool serializable,
+                                    struct rollout_overview *overview, struct err *err)
 {
-    if (view->record.state == ROLLOUT_ENDED)
-        return 0;
-    if (view->record.base)
-        return view->record.base;
-    return view->waiting_first ? view->waiting_first - 1 : 0;
+    struct item_copies copies = {0};
+    struct client_range walk = {.range = {.key = BYTES_LITERAL(ROLLOUT_PREFIX),
+                                          .range_end = BYTES_LITERAL(ROLLOUT_END),
+                                          .serializable = serializable},
+                                .context = &copies,
+                                .each = copy_item};
+    enum err_code code = client_range(client, &walk, &(struct client_header){0}, err);
+    if (!code)
+        rollout_overview_set(overview, (const void *)copies.items.data,
+                             copies.items.size / sizeof(struct kv_item));
+    buf_release(&copies.items);
+    arena_release(&copies.arena);
+    return code;
 }
 
 void rollout_folder_of_scope(const struct history_scope *scope, struct buf *ret)

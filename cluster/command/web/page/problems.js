@@ -2,9 +2,10 @@
 import {field} from "./api.js";
 import {counted, sentence} from "./format.js";
 import {metric} from "./metrics.js";
-import {address} from "./route.js";
+import {address, decode} from "./route.js";
 
 const NEARLY_FULL = 0.8, LOW_DISK = 2 ** 30, HOUR_S = 3600;
+const RECENT_FAILURE_MS = 3600000;
 const QUOTA_COMMAND = "put .concordfs/config/quota SIZE";
 
 /**
@@ -137,3 +138,16 @@ export function problemsOfHosts(status, hosts) {
       command: commandFor(status, "host forget NAME")},
   ].filter(problem => problem.count);
 }
+
+/**
+ * @param {Rollout[]} rollouts
+ * @returns {Problem[]}
+ */
+export const problemsOfRollouts = rollouts => rollouts.flatMap(({folder, state, progress, results: [last]}) => {
+  const isRecent = last && last.hasFailed && Date.now() - Number(last.time) < RECENT_FAILURE_MS;
+  const advice = state === "no_hosts" || state === "undoing" ? progress.split("\n")[0]
+    : state === "failed" || isRecent ? last && last.text : "";
+  const what = state === "no_hosts" ? "waits for a host" : "has failed";
+  return advice ? [{isUrgent: false, text: `A rollout of ${decode(folder) || "all keys"} ${what}.`, advice,
+    link: address("hosts", {})}] : [];
+});
