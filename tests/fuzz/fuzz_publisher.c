@@ -1,6 +1,7 @@
 /* Credentials, receipts and the messages of publishers. What is accepted survives encoding, and the
  * guard admits no read of a file outside the prefix, and no write without the credential. */
 #include "cluster/fleet/publish_guard.h"
+#include "cluster/fleet/rollout/guard_record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -41,6 +42,24 @@ static void try_messages(struct bytes from, struct buf *again)
     arena_release(&arena);
 }
 
+/* The leader reads the guard of a rollback as a publisher has sent it. */
+static void try_rollback_guard(struct bytes from, struct buf *again)
+{
+    struct arena arena = {0};
+    struct guard_record record;
+    struct kv_item item = {.value = from, .mod_revision = INT64_MAX};
+    if (guard_record_decode(&item, &arena, &record)) {
+        struct exclusions_top top = {{HISTORY_TREE, BYTES_LITERAL("/app")}, record.prefix};
+        (void)exclusions_match(&record.exclusions, &top,
+                               &(struct history_difference){.key = BYTES_LITERAL("/app/a/b")});
+        for (size_t i = 0; i < record.host_count; i++)
+            CHECK(guard_record_find(&record, record.hosts[i].number));
+        buf_clear(again);
+        CHECK(guard_record_encode(&record, again) || again->size > HISTORY_GUARD_SIZE_MAX);
+    }
+    arena_release(&arena);
+}
+
 static void try_records(struct bytes from, struct buf *again)
 {
     struct publisher publisher = {.prefix = BYTES_LITERAL("/")};
@@ -67,6 +86,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct buf again = {0};
     try_messages(bytes_of(data, size), &again);
     try_records(bytes_of(data, size), &again);
+    try_rollback_guard(bytes_of(data, size), &again);
     buf_release(&again);
     return 0;
 }

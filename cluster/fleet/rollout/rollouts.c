@@ -4,6 +4,7 @@
 
 #include "cluster/fleet/range_follower.h"
 #include "cluster/fleet/rollout/folder.h"
+#include "cluster/fleet/rollout/guard.h"
 #include "proto/base/mem.h"
 #include "proto/level.h"
 #include "proto/rollout.h"
@@ -22,6 +23,7 @@ struct rollouts {
     uint64_t term;       /* in which this member leads; 0: it does not */
     struct list slots;   /* of that term, in the order of their records */
     struct list retired; /* until their requests have ended */
+    struct rollout_guards guards;
 };
 
 static struct slot *slot_of(struct list *link)
@@ -109,6 +111,8 @@ static void follow_term(struct rollouts *rollouts, const struct kv_status *statu
     uint64_t term = leads ? status->raft_term : 0;
     if (term != rollouts->term)
         list_splice_back(&rollouts->retired, &rollouts->slots);
+    if (term != rollouts->term || !term)
+        rollout_guards_clear(&rollouts->guards);
     rollouts->term = term;
 }
 
@@ -122,8 +126,10 @@ int64_t rollouts_turn(struct rollouts *rollouts)
     const struct kv_request *copy = range_follower_copy(&rollouts->keys);
     kv_status_get(rollouts->options.kv, &status);
     follow_term(rollouts, &status);
-    if (rollouts->term && copy)
+    if (rollouts->term && copy) {
         turn_folders(rollouts, copy, &turn);
+        rollout_guards_turn(&rollouts->guards, &copy->result.range, &turn);
+    }
     free_retired(rollouts);
     roster_end_turn(rollouts->roster);
     if (!turn.is_busy)
@@ -148,6 +154,7 @@ struct rollouts *rollouts_new(const struct rollouts_options *options)
     rollouts->roster = roster_new(options->kv, options->survey, options->wake, options->context);
     list_init(&rollouts->slots);
     list_init(&rollouts->retired);
+    rollout_guards_init(&rollouts->guards, &rollouts->options);
     return rollouts;
 }
 
@@ -155,6 +162,7 @@ void rollouts_stop(struct rollouts *rollouts)
 {
     list_splice_back(&rollouts->retired, &rollouts->slots);
     free_retired(rollouts);
+    rollout_guards_clear(&rollouts->guards);
     roster_clear(rollouts->roster);
     range_follower_stop(&rollouts->keys);
 }
@@ -164,7 +172,7 @@ void rollouts_free(struct rollouts *rollouts)
     if (!rollouts)
         return;
     rollouts_stop(rollouts);
-    CHECK(list_is_empty(&rollouts->retired));
+    CHECK(list_is_empty(&rollouts->retired) && list_is_empty(&rollouts->guards.retired));
     roster_free(rollouts->roster);
     free(rollouts);
 }
