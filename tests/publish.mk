@@ -22,3 +22,11 @@ FUZZ += tests/fuzz/fuzz_publisher
 tests_fuzz_fuzz_publisher_SOURCES = tests/fuzz/fuzz_publisher.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_publisher_LDADD = $(CLUSTER_LDADD)
 tests_fuzz_fuzz_publisher_LDFLAGS = $(FUZZ_LINK_FLAGS)
+
+dist_check_SCRIPTS += tests/script/rollout
+TESTS += tests/script/rollout
+
+FUZZ += tests/fuzz/fuzz_steps
+tests_fuzz_fuzz_steps_SOURCES = tests/fuzz/fuzz_steps.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_steps_LDADD = $(CLUSTER_LDADD)
+tests_fuzz_fuzz_steps_LDFLAGS = $(FUZZ_LINK_FLAGS)

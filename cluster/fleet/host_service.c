@@ -307,6 +307,7 @@ static void admit(struct session *session, const struct admission *admission)
         .ended = on_feed_ended};
     reports_connect(service->options.reports, &session->reporter,
                     bytes_of(session->id.bytes, sizeof session->id.bytes), enrolment->host.group);
+    buf_assign(&session->reporter.prefix, enrolment->host.prefix);
     feeds_subscribe(service->feeds, &session->subscriber, enrolment->host.prefix,
                     &enrolment->hello.position);
     serve(session, &admission->pending);

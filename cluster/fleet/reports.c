@@ -2,7 +2,9 @@
 
 #include <stdio.h>
 
+#include "cluster/fleet/range_follower.h"
 #include "cluster/fleet/report_metrics.h"
+#include "cluster/fleet/rollout/metrics.h"
 #include "cluster/member/fleet_link.h"
 #include "cluster/member/node.h"
 
@@ -26,6 +28,7 @@ struct reports {
     struct fleet_link *link;
     struct report_table table;
     struct report_metrics metrics;
+    const struct range_follower *rollout_keys;
     int64_t started_ms, swept_ms;
     size_t peer_count;
     struct peer peers[KV_MEMBERS_MAX];
@@ -93,6 +96,7 @@ void reports_update(struct reports *reports, struct reporter *reporter,
 
 void reports_disconnect(struct reports *reports, struct reporter *reporter)
 {
+    buf_release(&reporter->prefix);
     if (!reporter->entry)
         return;
     struct report_entry *entry = change_own(reports, buf_bytes(&reporter->entry->id));
@@ -265,7 +269,20 @@ static void write_metrics(struct fleet_handler *handler, struct buf *ret)
     struct reports *reports = container_of(handler, struct reports, handler);
     struct kv_status status;
     kv_status_get(node_kv(reports->node), &status);
-    report_metrics_write(&reports->metrics, &reports->table, &status, now_ms(reports), ret);
+    struct rollout_overview rollouts = {0};
+    const struct kv_request *copy =
+        reports->rollout_keys ? range_follower_copy(reports->rollout_keys) : NULL;
+    if (copy)
+        rollout_overview_set(&rollouts, copy->result.range.items, copy->result.range.count);
+    report_metrics_write(&reports->metrics, &reports->table, &rollouts, &status, now_ms(reports),
+                         ret);
+    rollout_metrics_write(&rollouts, ret);
+    rollout_overview_release(&rollouts);
+}
+
+void reports_set_rollout_keys(struct reports *reports, const struct range_follower *keys)
+{
+    reports->rollout_keys = keys;
 }
 
 struct reports *reports_new(struct node *node)

@@ -15,6 +15,7 @@
 #include "proto/host_report.h"
 
 struct node;
+struct range_follower;
 struct reports;
 struct report_entry;
 struct report_page;
@@ -22,7 +23,8 @@ struct report_table;
 
 /* One stream of a host. Embedded in its owner; zeroed memory is disconnected. */
 struct reporter {
-    const char *address;        /* of the host, for reports_connect; may be NULL */
+    const char *address; /* of the host, for reports_connect; may be NULL */
+    struct buf prefix; /* of the host: set it after reports_connect; reports_disconnect frees it */
     struct report_entry *entry; /* private */
 };
 
@@ -46,6 +48,9 @@ void reports_disconnect(struct reports *reports, struct reporter *reporter);
  * at least the cluster's revision at the start of the mount. */
 void reports_update_mount(struct reports *reports, struct bytes prefix,
                           const struct host_report *report);
+
+/* Lets the metrics include the rollouts in keys, which is borrowed. */
+void reports_set_rollout_keys(struct reports *reports, const struct range_follower *keys);
 
 /* Returns all reports that this member has, sets the sources of ret_members, and requests newer
  * reports from the other members. It does not wait for them. */

@@ -157,6 +157,7 @@ static void start_rollouts(struct member *member)
                                                                .wake = wake_rollouts,
                                                                .log = loop_say,
                                                                .context = member});
+    reports_set_rollout_keys(member->reports, rollouts_keys(member->rollouts));
     member->rollouts_alarm.fire = on_rollouts_alarm;
     wake_rollouts(member);
 }

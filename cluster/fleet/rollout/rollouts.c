@@ -158,6 +158,11 @@ struct rollouts *rollouts_new(const struct rollouts_options *options)
     return rollouts;
 }
 
+const struct range_follower *rollouts_keys(const struct rollouts *rollouts)
+{
+    return &rollouts->keys;
+}
+
 void rollouts_stop(struct rollouts *rollouts)
 {
     list_splice_back(&rollouts->retired, &rollouts->slots);

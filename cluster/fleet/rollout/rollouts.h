@@ -12,6 +12,7 @@
 #include "cluster/platform/clock.h"
 #include "proto/base/log.h"
 
+struct range_follower;
 struct rollouts;
 
 /* All is borrowed. */
@@ -27,6 +28,8 @@ struct rollouts_options {
 struct rollouts *rollouts_new(const struct rollouts_options *options);
 /* Returns the ms until the next turn that is due without a wake; negative: none. */
 int64_t rollouts_turn(struct rollouts *rollouts);
+/* Returns this member's copy of the keys from ROLLOUT_PREFIX on, which its turns keep recent. */
+const struct range_follower *rollouts_keys(const struct rollouts *rollouts);
 /* Cancels its requests and watches. No turn may follow. */
 void rollouts_stop(struct rollouts *rollouts);
 /* Call it after rollouts_stop, once the kv has ended all requests. Accepts NULL. */

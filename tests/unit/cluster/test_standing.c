@@ -183,8 +183,9 @@ static void metrics_have_a_bounded_number_of_groups(void **state)
         (void)snprintf(name, sizeof name, "g\"%d", i);
         memcpy(add(&table, 1, name, 0)->group, name, sizeof name);
     }
-    report_metrics_write(&metrics, &table, &status, NOW_MS, &text);
-    report_metrics_write(&metrics, &table, &status, NOW_MS + REPORT_METRICS_LATE_MS, &text);
+    report_metrics_write(&metrics, &table, &(struct rollout_overview){0}, &status, NOW_MS, &text);
+    report_metrics_write(&metrics, &table, &(struct rollout_overview){0}, &status,
+                         NOW_MS + REPORT_METRICS_LATE_MS, &text);
     buf_append_u8(&text, 0);
     const char *all = (const char *)text.data;
     const char *in_time = strstr(all, "concordfs_hosts_late{group=\"g_0\"} 0\n");
