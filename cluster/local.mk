@@ -185,8 +185,6 @@ include cluster/command/local.mk
 
 include cluster/command/history/local.mk
 
-include cluster/command/rollout/local.mk
-
 include cluster/command/web/local.mk
 
 # What a membership looks like on the wire; written and read by membership.c.

@@ -37,6 +37,8 @@
 #define ROLLOUT_ADMITTED_PREFIX ROLLOUT_PREFIX "admitted/"
 #define ROLLOUT_GUARD_PREFIX ROLLOUT_PREFIX "guard/"
 
+#define ROLLOUT_AUTHOR "rollout" /* the program in the notes of the leader's changes */
+
 #define ROLLOUT_FOLDERS_MAX 256
 #define ROLLOUT_STEPS_MAX 16
 #define ROLLOUT_RESULTS_MAX 8

@@ -5,7 +5,7 @@
 #include "cluster/command/flags.h"
 #include "cluster/command/publisher_join.h"
 #include "cluster/command/revision_argument.h"
-#include "cluster/command/rollout/follow.h"
+#include "cluster/command/rollout_follow.h"
 
 static const char help[] =
     "usage: concordfs wait [OPTION..] [REVISION]\n"

@@ -50,6 +50,11 @@ libcluster_a_SOURCES += \
 	cluster/command/report_text.c \
 	cluster/command/revision_argument.c cluster/command/revision_argument.h \
 	cluster/command/host_wait.c cluster/command/host_wait.h \
+	cluster/command/describe_json.c cluster/command/describe_json.h \
+	cluster/command/policy_text.c cluster/command/policy_text.h \
+	cluster/command/rollout_follow.c cluster/command/rollout_follow.h \
+	cluster/command/rollout_format.c cluster/command/rollout_format.h \
+	cluster/command/rollout_view.c cluster/command/rollout_view.h \
 	cluster/command/scrub.c cluster/command/scrub.h \
 	cluster/command/session_pb.c cluster/command/session.h \
 	cluster/command/signals.c cluster/command/signals.h \

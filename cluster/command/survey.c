@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "cluster/client/patience.h"
-#include "cluster/command/rollout/view.h"
+#include "cluster/command/rollout_view.h"
 #include "proto/base/hash.h"
 
 #define HOSTS_FIRST 64

@@ -10,7 +10,7 @@
 
 #include "cluster/client/client.h"
 #include "cluster/fleet/records.h"
-#include "cluster/fleet/rollout/overview.h"
+#include "cluster/fleet/rollout_overview.h"
 #include "cluster/fleet/standing.h"
 
 #define SURVEY_POLL_MS 20

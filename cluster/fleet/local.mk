@@ -5,8 +5,8 @@ libcluster_a_SOURCES += \
 	cluster/fleet/report_metrics.c cluster/fleet/report_metrics.h \
 	cluster/fleet/report_table_pb.c cluster/fleet/report_table.h \
 	cluster/fleet/reports.c cluster/fleet/reports.h \
-	cluster/fleet/rollout/metrics.c cluster/fleet/rollout/metrics.h \
-	cluster/fleet/rollout/overview.c cluster/fleet/rollout/overview.h \
+	cluster/fleet/rollout_metrics.c cluster/fleet/rollout_metrics.h \
+	cluster/fleet/rollout_overview.c cluster/fleet/rollout_overview.h \
 	cluster/fleet/standing.c cluster/fleet/standing.h
 libcluster_a_SOURCES += cluster/fleet/mount_record.c cluster/fleet/mount_record.h \
 	cluster/fleet/records_pb.c cluster/fleet/records.h \

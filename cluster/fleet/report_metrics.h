@@ -3,7 +3,7 @@
 #define CLUSTER_FLEET_REPORT_METRICS_H
 
 #include "cluster/fleet/report_table.h"
-#include "cluster/fleet/rollout/overview.h"
+#include "cluster/fleet/rollout_overview.h"
 
 #define REPORT_METRICS_GROUPS_MAX 64 /* the others are added up as "(other)" */
 #define REPORT_METRICS_LATE_MS 30000

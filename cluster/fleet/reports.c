@@ -4,7 +4,7 @@
 
 #include "cluster/fleet/range_follower.h"
 #include "cluster/fleet/report_metrics.h"
-#include "cluster/fleet/rollout/metrics.h"
+#include "cluster/fleet/rollout_metrics.h"
 #include "cluster/member/fleet_link.h"
 #include "cluster/member/node.h"
 

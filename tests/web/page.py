@@ -380,7 +380,7 @@ class Test:
         self.has_quorum = False
         page.wait_for("#banner", "No quorum")
         self.open("hosts").wait_for(".state", "without a quorum")
-        self.open("files?path=/app/conf").wait_for(".patch", "broken")
+        self.open("files?path=/app/conf").wait_for(".patch", "port = 81")
         self.open("history?since=1h").wait_for(".timeline > li", "/app/conf")
 
     def has_a_clean_console(self) -> None:

@@ -5,7 +5,7 @@
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/describe.h"
 #include "cluster/command/history/output.h"
-#include "cluster/command/rollout/view.h"
+#include "cluster/command/rollout_view.h"
 #include "proto/when.h"
 
 static const char help[] =

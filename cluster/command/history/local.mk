@@ -7,6 +7,7 @@ libcluster_a_SOURCES += \
 	cluster/command/history/output.c cluster/command/history/output.h \
 	cluster/command/history/patch.c cluster/command/history/patch.h \
 	cluster/command/history/restore_risks.c cluster/command/history/restore_risks.h \
+	cluster/command/history/rollout_admin.c cluster/command/history/rollout_admin.h cluster/command/history/cmd_rollout.c \
 	cluster/command/history/reader.c cluster/command/history/reader.h \
 	cluster/command/history/invocation.c cluster/command/history/invocation.h \
 	cluster/command/history/source_tree.c cluster/command/history/source_tree.h \

@@ -5,7 +5,7 @@
 #define CLUSTER_COMMAND_HISTORY_PUBLISH_POLICY_H
 
 #include "cluster/command/history/publish_plan.h"
-#include "cluster/command/rollout/admin.h"
+#include "cluster/command/history/rollout_admin.h"
 
 struct publish_policy {
     struct policy_options options; /* of the command line */

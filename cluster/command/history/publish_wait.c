@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "cluster/command/rollout/follow.h"
+#include "cluster/command/rollout_follow.h"
 #include "cluster/command/signals.h"
 #include "cluster/command/survey.h"
 #include "cluster/command/terminal.h"

@@ -2,7 +2,9 @@
 
 #include "proto/base/check.h"
 
-static const struct author author = {.program = "rollout"};
+#include "proto/rollout.h"
+
+static const struct author author = {.program = ROLLOUT_AUTHOR};
 
 static void on_done(struct kv_request *request, enum err_code code)
 {

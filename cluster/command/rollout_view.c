@@ -1,4 +1,4 @@
-#include "cluster/command/rollout/view.h"
+#include "cluster/command/rollout_view.h"
 
 /* *ret lives until the next call of client. It is zeros if the key does not exist. */
 static enum err_code read_key(struct client *client, const char *prefix, struct bytes folder,

@@ -2,7 +2,7 @@
 #ifndef CLUSTER_FLEET_ROLLOUT_METRICS_H
 #define CLUSTER_FLEET_ROLLOUT_METRICS_H
 
-#include "cluster/fleet/rollout/overview.h"
+#include "cluster/fleet/rollout_overview.h"
 
 void rollout_metrics_write(const struct rollout_overview *overview, struct buf *ret);
 

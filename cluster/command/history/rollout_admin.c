@@ -1,10 +1,10 @@
-#include "cluster/command/rollout/admin.h"
+#include "cluster/command/history/rollout_admin.h"
 
 #include <inttypes.h>
 #include <poll.h>
 
 #include "cluster/client/patience.h"
-#include "cluster/command/rollout/policy_text.h"
+#include "cluster/command/policy_text.h"
 #include "cluster/command/survey.h"
 #include "cluster/command/terminal.h"
 #include "cluster/fleet/fleet_txn.h"

@@ -1,11 +1,11 @@
 /* Sets policies, and sends requests to the leader, for the folder of an invocation. Warnings go to
  * standard error. Blocks.
  */
-#ifndef CLUSTER_COMMAND_ROLLOUT_ADMIN_H
-#define CLUSTER_COMMAND_ROLLOUT_ADMIN_H
+#ifndef CLUSTER_COMMAND_HISTORY_ROLLOUT_ADMIN_H
+#define CLUSTER_COMMAND_HISTORY_ROLLOUT_ADMIN_H
 
 #include "cluster/command/history/invocation.h"
-#include "cluster/command/rollout/view.h"
+#include "cluster/command/rollout_view.h"
 
 /* The parts of a policy that the command line has given. Zeroed memory has none. */
 struct policy_options {

@@ -1,4 +1,4 @@
-#include "cluster/command/rollout/policy_text.h"
+#include "cluster/command/policy_text.h"
 
 #include <inttypes.h>
 

@@ -5,7 +5,7 @@
 #define CLUSTER_COMMAND_ROLLOUT_VIEW_H
 
 #include "cluster/client/client.h"
-#include "cluster/fleet/rollout/overview.h"
+#include "cluster/fleet/rollout_overview.h"
 
 /* The folders that have a policy. Zeroed memory is an empty list. */
 struct rollout_list {

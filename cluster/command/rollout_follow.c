@@ -1,12 +1,12 @@
-#include "cluster/command/rollout/follow.h"
+#include "cluster/command/rollout_follow.h"
 
 #include <inttypes.h>
 #include <unistd.h>
 
 #include "cluster/client/patience.h"
 #include "cluster/command/cmd.h"
-#include "cluster/command/history/describe.h"
-#include "cluster/command/rollout/format.h"
+#include "cluster/command/describe_json.h"
+#include "cluster/command/rollout_format.h"
 #include "cluster/command/survey.h"
 #include "cluster/command/terminal.h"
 

@@ -1,4 +1,4 @@
-#include "cluster/fleet/rollout/metrics.h"
+#include "cluster/fleet/rollout_metrics.h"
 
 #include "cluster/rpc/metrics_text.h"
 #include "proto/base/limits.h"

@@ -2,9 +2,9 @@
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/output.h"
 #include "cluster/command/publisher_join.h"
-#include "cluster/command/rollout/admin.h"
-#include "cluster/command/rollout/format.h"
-#include "cluster/command/rollout/policy_text.h"
+#include "cluster/command/history/rollout_admin.h"
+#include "cluster/command/rollout_format.h"
+#include "cluster/command/policy_text.h"
 #include "cluster/command/terminal.h"
 #include "cluster/platform/clock.h"
 

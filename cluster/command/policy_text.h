@@ -1,6 +1,6 @@
 /* Policies as people type and read them. Pure. */
-#ifndef CLUSTER_COMMAND_ROLLOUT_POLICY_TEXT_H
-#define CLUSTER_COMMAND_ROLLOUT_POLICY_TEXT_H
+#ifndef CLUSTER_COMMAND_POLICY_TEXT_H
+#define CLUSTER_COMMAND_POLICY_TEXT_H
 
 #include "proto/rollout.h"
 

@@ -1,4 +1,4 @@
-#include "cluster/fleet/rollout/overview.h"
+#include "cluster/fleet/rollout_overview.h"
 
 static bool is_taken(const struct rollout_record *record, kv_rev revision)
 {

@@ -1,9 +1,9 @@
-#include "cluster/command/rollout/format.h"
+#include "cluster/command/rollout_format.h"
 
 #include <inttypes.h>
 
-#include "cluster/command/history/describe.h"
-#include "cluster/command/rollout/policy_text.h"
+#include "cluster/command/describe_json.h"
+#include "cluster/command/policy_text.h"
 #include "cluster/command/survey_format.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/limits.h"
