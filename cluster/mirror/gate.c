@@ -155,8 +155,8 @@ static void send_item(struct gate *gate, const struct feed_item *item)
 static void begin_sending(struct gate *gate)
 {
     const struct copy_label *label = label_of(gate->received);
-    bool is_one_revision = gate->shown_generation == label->generation &&
-                           gate->state == gate->shown_state + 1;
+    bool is_one_revision =
+        gate->shown_generation == label->generation && gate->state == gate->shown_state + 1;
     if (gate->adopts) {
         mirror_adopt(gate->shown);
         close_stream(gate);
