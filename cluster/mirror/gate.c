@@ -7,6 +7,7 @@
 #include "cluster/mirror/mirror_internal.h"
 #include "mvcc/mirror/differences.h"
 #include "proto/base/mem.h"
+#include "proto/base/mutant.h"
 #include "proto/history.h"
 
 #define QUIET_NS (50 * NS_PER_MS) /* without a change, which ends a burst */
@@ -56,7 +57,7 @@ static const struct copy_label *label_of(const struct mirror *mirror)
 static void enter(struct gate *gate, enum stage stage)
 {
     gate->stage = stage;
-    mirror_hold(gate->received, stage != IDLE);
+    mirror_hold(gate->received, stage != IDLE && !MUTANT(GATE_LETS_CANDIDATE_MOVE));
     mirror_wake(gate->shown);
 }
 
@@ -155,8 +156,8 @@ static void send_item(struct gate *gate, const struct feed_item *item)
 static void begin_sending(struct gate *gate)
 {
     const struct copy_label *label = label_of(gate->received);
-    bool is_one_revision =
-        gate->shown_generation == label->generation && gate->state == gate->shown_state + 1;
+    bool is_one_revision = gate->shown_generation == label->generation &&
+                           (gate->state == gate->shown_state + 1 || MUTANT(GATE_REPLAYS_HISTORY));
     if (gate->adopts) {
         mirror_adopt(gate->shown);
         close_stream(gate);
@@ -289,7 +290,7 @@ static bool follow_barrier(struct gate *gate, int64_t now_ns)
         gate->verdict != UNDECIDED)
         return true;
     gate->is_overdue |= now_ns >= gate->barrier.overdue_ns && gate->verdict == UNDECIDED;
-    return gate->is_overdue;
+    return gate->is_overdue || MUTANT(GATE_HURRIES_BARRIER);
 }
 
 /* While shown is behind, it keeps its own point and adoption. */

@@ -360,7 +360,7 @@ void mirror_hold(struct mirror *mirror, bool is_held)
 {
     if (mirror->is_held && !is_held)
         mirror_wake(mirror);
-    mirror->is_held = is_held && !mirror->is_stopping;
+    mirror->is_held = is_held && !mirror->is_stopping && !MUTANT(MIRROR_IGNORES_HOLD);
 }
 
 void mirror_stop(struct mirror *mirror)

@@ -145,7 +145,11 @@
     X(MIRROR_SPLITS_REVISION, "a mirror publishes a long revision in parts")                       \
     X(MIRROR_SWITCHES_EARLY, "a mirror erases its copy before the new one is durable")             \
     X(MIRROR_REPORTS_EARLY, "a mirror reports a revision before its checkpoint")                   \
-    X(MIRROR_TAKES_ANY_CLUSTER, "a mirror accepts another cluster without adoption")
+    X(MIRROR_TAKES_ANY_CLUSTER, "a mirror accepts another cluster without adoption")              \
+    X(MIRROR_IGNORES_HOLD, "a mirror changes while it is held")                                    \
+    X(GATE_LETS_CANDIDATE_MOVE, "a candidate changes during its check")                            \
+    X(GATE_REPLAYS_HISTORY, "a host shows the revisions between two accepted ones")                \
+    X(GATE_HURRIES_BARRIER, "a strict read does not wait for a check")
 
 /* These are for the simulation of rollouts. */
 #define ROLLOUT_MUTANTS(X) \
