@@ -1,5 +1,6 @@
-/* The ledger and the transcript of --on-change. */
+/* The ledger, the transcript and the probe's schedule. */
 #include "fs/hook/ledger.h"
+#include "fs/hook/probe_schedule.h"
 #include "fs/hook/transcript.h"
 #include "tests/test.h"
 
@@ -197,6 +198,36 @@ static void test_the_cause_is_reported(void **state)
     assert_message(output, 1, cause);
 }
 
+static void test_when_the_probe_runs(void **state)
+{
+    struct probe_schedule schedule;
+    (void)state;
+    probe_schedule_init(&schedule, 0);
+    probe_schedule_record(&schedule, &failure, 1); /* the service has not started yet */
+    assert_int_equal(schedule.result.outcome, HOOK_NONE);
+    assert_false(probe_schedule_is_due(&schedule, 2));
+    assert_true(probe_schedule_is_due(&schedule, 1 + PROBE_PERIOD_MS));
+    probe_schedule_record(&schedule, &success, 0);
+    assert_false(probe_schedule_is_due(&schedule, INT32_MAX));
+
+    schedule.rollout = failure.first + 1; /* its revision has not arrived */
+    assert_true(probe_schedule_is_due(&schedule, PROBE_PERIOD_MS));
+    probe_schedule_record(&schedule, &failure, 0);
+    assert_true(probe_schedule_is_due(&schedule, PROBE_PERIOD_MS));
+
+    schedule.rollout = failure.first;
+    probe_schedule_restart(&schedule);
+    assert_true(probe_schedule_is_due(&schedule, 0));
+    probe_schedule_record(&schedule, &failure, 0);
+    assert_int_equal(schedule.result.outcome, HOOK_FAILED);
+    assert_false(probe_schedule_is_due(&schedule, INT32_MAX));
+    schedule.rollout = 0;
+    for (int i = 0; i < 100; i++)
+        probe_schedule_record(&schedule, &failure, 0);
+    assert_false(probe_schedule_is_due(&schedule, PROBE_PERIOD_MS));
+    assert_true(probe_schedule_is_due(&schedule, PROBE_PERIOD_MAX_MS));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -205,6 +236,7 @@ int main(void)
         cmocka_unit_test(test_a_change_costs_the_same_in_a_large_tree),
         cmocka_unit_test(test_transcript),
         cmocka_unit_test(test_the_cause_is_reported),
+        cmocka_unit_test(test_when_the_probe_runs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
