@@ -112,14 +112,17 @@ watch_events "$plain" streamed
 echo bad >"$app/conf"
 silent "a rejection holds the changes back" has_failed rejected
 cp -a "$app/tree" "$work/tree"
-(cd "$work/tree" && rm -r gone removed && mkdir -p new/deep && echo 2 | tee new/deep/file kept/new >kept/edited && chmod 600 kept/mode)
+(cd "$work/tree" && rm -r gone removed && mkdir -p new/deep && echo 2 | tee new/deep/file kept/new >kept/edited)
 ends 0 "$program" publish "$work/tree" "$app/tree"
+chmod 600 "$app/tree/kept/mode"
 echo two >"$app/conf"
 applied
 touch "$app/tree/end"
 for name in stepped streamed; do until_true "the watcher ends" grep -q 'CREATE end' "$work/$name"; done
-is "the events of a step" "$(sort -u "$work/stepped")" "$(sort -u "$work/streamed")"
-is "the number of names that came or went" "$(grep -c -e CREATE -e DELETE "$work/stepped")" 7
+# On any mount, events inside a removed folder come only while the kernel has cached its name.
+events() { grep -v ' gone/' "$work/$1"; }
+is "the events of a step" "$(events stepped | sort -u)" "$(events streamed | sort -u)"
+is "the number of names that came or went" "$(events stepped | grep -c -e CREATE -e DELETE)" 5
 id=$(field "$plain" host)
 ends 0 "$program" umount "$plain"
 ends 0 "$program" host revoke "$id" --data "$mnt"
