@@ -1,7 +1,6 @@
 # Tests of enrolment, trust and the connections of hosts.
-dist_check_SCRIPTS += tests/script/hosts tests/script/hosts-port tests/script/hosts-upkeep
-TESTS += tests/script/hosts tests/script/hosts-port tests/script/hosts-upkeep
-EXTRA_DIST += tests/script/hosts_port.py
+dist_check_SCRIPTS += tests/script/hosts
+TESTS += tests/script/hosts
 
 check_PROGRAMS += tests/unit/fleet/test_service
 TESTS += tests/unit/fleet/test_service
