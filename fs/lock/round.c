@@ -280,18 +280,19 @@ static void publish(struct locked *file, kv_rev read)
 
 /* ---- deciding ---- */
 
-static void answer_test(struct fs_op *op, const struct lock *blocker)
+static void answer_test(struct fs_op *op, const struct lock_set *set, const struct lock *blocker)
 {
     struct flock answer = op->request.lock;
     answer.l_type = F_UNLCK;
-    if (blocker)
-        answer = (struct flock){.l_type = blocker->is_write ? F_WRLCK : F_RDLCK,
-                                .l_whence = SEEK_SET,
-                                .l_start = (off_t)blocker->start,
-                                .l_len = blocker->end == LOCK_OFFSET_LAST
-                                             ? 0
-                                             : (off_t)(blocker->end - blocker->start + 1),
-                                .l_pid = blocker->pid};
+    if (blocker) {
+        struct lock whole = lock_set_extent(set, blocker);
+        answer = (struct flock){
+            .l_type = whole.is_write ? F_WRLCK : F_RDLCK,
+            .l_whence = SEEK_SET,
+            .l_start = (off_t)whole.start,
+            .l_len = whole.end == LOCK_OFFSET_LAST ? 0 : (off_t)(whole.end - whole.start + 1),
+            .l_pid = whole.pid};
+    }
     op_unpark(op);
     op_answer_lock(op, &answer);
 }
@@ -312,11 +313,11 @@ static void block(struct locked *file, struct fs_op *op)
 static void decide(struct locked *file, struct fs_op *op, bool is_possible)
 {
     const struct lock *wanted = &op->locking->lock, host = host_lock(file);
-    const struct lock *blocker = lock_set_blocker(&file->held, wanted);
-    blocker = blocker ? blocker : lock_set_blocker(&file->others, wanted);
+    const struct lock *local = lock_set_blocker(&file->held, wanted);
+    const struct lock *blocker = local ? local : lock_set_blocker(&file->others, wanted);
     bool is_elsewhere = wanted->kind == LOCK_KIND_POSIX && lock_set_blocker(&file->others, &host);
     if (op->request.kind == KERNEL_GETLK && !is_elsewhere) {
-        answer_test(op, blocker);
+        answer_test(op, local ? &file->held : &file->others, blocker);
     } else if (is_elsewhere || !is_possible || file->table->count >= LOCKS_MAX ||
                (file->is_lost && !blocker)) {
         refuse(op, ENOLCK);

@@ -62,17 +62,24 @@ void lock_set_cut(struct lock_set *set, const struct lock *range)
     }
 }
 
+/* Extends range by lock, if that is an equal neighbour. Returns true if range has grown. */
+static bool join(struct lock *range, const struct lock *lock)
+{
+    bool touches = lock->start <= range->end + 1 && range->start <= lock->end + 1;
+    bool adds = lock->start < range->start || lock->end > range->end;
+    if (!touches || !adds || !same_owner(lock, range) || lock->is_write != range->is_write)
+        return false;
+    range->start = lock->start < range->start ? lock->start : range->start;
+    range->end = lock->end > range->end ? lock->end : range->end;
+    return true;
+}
+
 void lock_set_grant(struct lock_set *set, const struct lock *wanted)
 {
     struct lock joined = *wanted;
-    for (size_t i = 0; i < set->count; i++) {
-        const struct lock *lock = &set->items[i];
-        bool touches = lock->start <= wanted->end + 1 && wanted->start <= lock->end + 1;
-        if (!touches || !same_owner(lock, wanted) || lock->is_write != wanted->is_write)
-            continue;
-        joined.start = lock->start < joined.start ? lock->start : joined.start;
-        joined.end = lock->end > joined.end ? lock->end : joined.end;
-    }
+    for (size_t i = 0; i < set->count; i++)
+        if (set->items[i].handle == wanted->handle)
+            join(&joined, &set->items[i]);
     lock_set_cut(set, &joined);
     lock_set_add(set, &joined);
 }
@@ -105,6 +112,17 @@ const struct lock *lock_set_blocker(const struct lock_set *set, const struct loc
             return lock;
     }
     return NULL;
+}
+
+struct lock lock_set_extent(const struct lock_set *set, const struct lock *lock)
+{
+    struct lock extent = *lock;
+    for (bool has_grown = true; has_grown;) {
+        has_grown = false;
+        for (size_t i = 0; i < set->count; i++)
+            has_grown |= !set->items[i].is_awaited && join(&extent, &set->items[i]);
+    }
+    return extent;
 }
 
 /* Returns the lock that keeps the owner of held waiting; NULL: it does not wait. */
@@ -161,5 +179,6 @@ bool lock_is_replaced(const struct lock *held, const struct lock *wanted, struct
     ret->start = held->start > wanted->start ? held->start : wanted->start;
     ret->end = held->end < wanted->end ? held->end : wanted->end;
     ret->is_write &= wanted->is_write;
+    ret->handle = wanted->handle;
     return held->kind == wanted->kind && held->owner == wanted->owner && ret->start <= ret->end;
 }

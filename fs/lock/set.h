@@ -37,7 +37,9 @@ void lock_set_release(struct lock_set *set);
 void lock_set_add(struct lock_set *set, const struct lock *lock);
 void lock_set_add_all(struct lock_set *set, const struct lock_set *from);
 /* Gives wanted to its owner, in the place of what that holds there, and joins it with equal
- * neighbours. */
+ * neighbours of the same handle. Those of another handle stay apart: the owner of an open file
+ * description is an address in the kernel, which the next one may get before the RELEASE of the
+ * first has ended its locks. */
 void lock_set_grant(struct lock_set *set, const struct lock *wanted);
 /* Takes range out of what its owner holds. Owner 0 means everything that was taken through range's
  * handle. */
@@ -51,6 +53,8 @@ bool lock_set_is_within(const struct lock_set *set, const struct lock *range);
 bool lock_is_replaced(const struct lock *held, const struct lock *wanted, struct lock *ret);
 /* Returns a lock of another owner that stands in the way of wanted; NULL: none does. */
 const struct lock *lock_set_blocker(const struct lock_set *set, const struct lock *wanted);
+/* Returns lock joined with its equal neighbours of all handles, as F_GETLK reports it. */
+struct lock lock_set_extent(const struct lock_set *set, const struct lock *lock);
 /* Returns true if who blocks wanted waits for its owner, through any others. set has held and
  * awaited locks of all files. */
 bool lock_set_would_deadlock(const struct lock_set *set, const struct lock *wanted);

@@ -102,6 +102,29 @@ static void test_ranges(void **state)
     assert_int_equal(locks_count(mount->fs), 0);
 }
 
+static void test_neighbours_of_two_handles(void **state)
+{
+    struct sim_mount *mount = *state;
+    struct sim_file a = opened(mount, "f", P1), b = opened(mount, "f", P1), c = opened(mount, "f", P2);
+    const uint64_t description = 77; /* of a, and of b before the RELEASE of a arrives */
+    assert_int_equal(set_lock(mount, &a, F_WRLCK, 0, 0, description), 0);
+    assert_int_equal(set_lock(mount, &b, F_WRLCK, 5, 1, description), 0);
+
+    struct kernel_request ask = posix_request(KERNEL_GETLK, &c, F_RDLCK, 2, 1, P2);
+    assert_int_equal(sim_mount_wait(mount, sim_mount_send(mount, &ask)), 0);
+    assert_int_equal(mount->lock.l_type, F_WRLCK);
+    assert_int_equal(mount->lock.l_start, 0);
+    assert_int_equal(mount->lock.l_len, 0);
+
+    assert_int_equal(sim_close(mount, &a), 0);
+    assert_int_equal(set_lock(mount, &c, F_WRLCK, 0, 5, P2), 0);
+    assert_int_equal(set_lock(mount, &c, F_WRLCK, 5, 1, P2), -EAGAIN);
+    assert_int_equal(set_lock(mount, &c, F_WRLCK, 6, 0, P2), 0);
+    assert_int_equal(sim_close(mount, &b), 0);
+    assert_int_equal(sim_close(mount, &c), 0);
+    assert_int_equal(locks_count(mount->fs), 0);
+}
+
 static void test_close_ends_posix_locks(void **state)
 {
     struct sim_mount *mount = *state;
@@ -216,6 +239,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_MOUNT(test_ranges),
+        WITH_MOUNT(test_neighbours_of_two_handles),
         WITH_MOUNT(test_close_ends_posix_locks),
         WITH_MOUNT(test_waiting_is_interrupted),
         WITH_MOUNT(test_a_chain_is_no_deadlock),
