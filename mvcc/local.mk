@@ -47,11 +47,15 @@ EXTRA_DIST += mvcc/mirror/README.md
 # store: applying entries, reading, compaction
 libmvcc_a_SOURCES += \
 	mvcc/store/alarm.c mvcc/store/checkpoint.c mvcc/store/clients.c mvcc/store/compact.c mvcc/store/hash.c \
+	mvcc/store/rollout_marks.c mvcc/store/rollout_marks.h \
+	mvcc/history/feed_window.c mvcc/history/feed_window.h \
 	mvcc/store/scrub.c mvcc/store/scrub.h mvcc/store/saves.c \
 	mvcc/store/history.c mvcc/store/reclaim.c \
+	mvcc/store/rollback_guards.c mvcc/store/rollback_guards.h \
 	mvcc/store/lease.c mvcc/store/lease.h mvcc/store/lease_rows.c mvcc/store/lease_rows.h \
 	mvcc/store/level.c mvcc/store/links.c mvcc/store/links.h mvcc/store/pieces.c mvcc/store/pieces.h \
 	mvcc/store/edit.c mvcc/store/edit.h \
+	mvcc/store/publishers.c mvcc/store/publishers.h \
 	mvcc/store/noted.c mvcc/store/permit.c mvcc/store/position.c mvcc/store/reading.c \
 	mvcc/store/rename.c mvcc/store/rename.h mvcc/store/replace.c \
 	mvcc/store/pin.c mvcc/store/restore.c mvcc/store/restore.h \

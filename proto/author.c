@@ -43,6 +43,7 @@ struct author author_of_process(pid_t pid, uid_t uid)
 /* ---- notes ---- */
 
 enum { HOST = 1, UID, LOGIN_UID, PROGRAM, API_USER, RENAME, ACTION, SOURCE, PIN, MESSAGE };
+enum { PUBLISHER = 14, PUBLISHER_ID };
 enum { RENAME_FROM = 1, RENAME_TO, RENAME_IS_EXCHANGE, RENAME_IS_LINK };
 
 static void rename_encode(const struct note_rename *rename, struct buf *ret)
@@ -74,6 +75,8 @@ void note_encode(const struct note *note, struct buf *ret)
     wire_put_some_u64(ret, SOURCE, (uint64_t)note->source);
     wire_put_some_bytes(ret, PIN, note->pin);
     wire_put_some_bytes(ret, MESSAGE, note->message);
+    wire_put_some_bytes(ret, PUBLISHER, note->publisher);
+    wire_put_some_u64(ret, PUBLISHER_ID, note->publisher_id);
 }
 
 static struct note_rename rename_decode(struct bytes from)
@@ -110,6 +113,12 @@ static void field_decode(struct cursor *cursor, const struct wire_field *field, 
     }
     case API_USER:
         ret->api_user = wire_bytes(cursor, field);
+        break;
+    case PUBLISHER:
+        ret->publisher = wire_bytes(cursor, field);
+        break;
+    case PUBLISHER_ID:
+        ret->publisher_id = wire_u64(cursor, field);
         break;
     case RENAME:
         if (wire_is(cursor, field, WIRE_BYTES))

@@ -2,8 +2,8 @@
  *
  *     a mount or the socket     sets struct author in its kv request: user and program
  *     the member                adds its own name, and puts both into the log entry
- *     apply                     adds the API user and the renames, and stores all of it as the
- *                               version of KV_NOTE_KEY in the same revision: the note
+ *     apply                     adds the API user or credential and the renames, and stores all as
+ *                               the version of KV_NOTE_KEY in the same revision: the note
  *
  * A request cannot set or omit the member's name. Only revisions that change users' keys, their
  * attributes, settings or pins get a note, from LEVEL_MOUNTS on. Requests of anonymous etcd clients
@@ -39,6 +39,8 @@ struct note {
     struct bytes host;
     struct author author;
     struct bytes api_user;
+    struct bytes publisher; /* the name of a publishing credential (publisher.h) */
+    uint64_t publisher_id;
     struct note_rename *renames;
     size_t rename_count;
     unsigned action;      /* enum history_action; 0: an ordinary change */

@@ -12,7 +12,7 @@ bool entry_put_is(const struct entry_request *request)
     const struct kv_txn *txn = &request->txn;
     return request->kind == ENTRY_TXN && txn->compare_count == 0 && txn->success_count == 1 &&
            txn->failure_count == 0 && txn->success[0].kind == KV_OP_PUT && !txn->success[0].put.is_list &&
-           !txn->success[0].put.to_all_links;
+           !txn->success[0].put.to_all_links && !request->publisher.id && !request->publisher.token;
 }
 
 static size_t put_size(const struct kv_put *put)

@@ -2,6 +2,7 @@
 
 #include "proto/base/mutant.h"
 #include "proto/base/wire.h"
+#include "proto/meta.h"
 
 enum item_field {
     ITEM_REVISION = 1,
@@ -24,6 +25,7 @@ enum item_field {
     ITEM_ADOPTED,
     ITEM_REMAINING,
     ITEM_LEVEL,
+    ITEM_ROLLOUT,
     ITEM_FIELD_END
 };
 
@@ -61,9 +63,35 @@ bool feed_covers(struct bytes prefix, struct bytes key)
     return is_users_key_below(prefix, key) || bytes_equal(key, root);
 }
 
+bool feed_reduce_value(struct bytes key, struct bytes value, struct buf *room, struct bytes *ret)
+{
+    bool is_record = bytes_starts_with(key, BYTES_LITERAL(KV_META_PREFIX));
+    struct arena arena = {0};
+    struct meta meta;
+    *ret = value;
+    if ((is_record || bytes_starts_with(key, BYTES_LITERAL(KV_DIR_PREFIX))) &&
+        meta_decode(value, &arena, &meta) == ERR_OK) {
+        buf_clear(room);
+        meta_encode(&(struct meta){.type = meta.type,
+                                   .has_mode = meta.has_mode,
+                                   .has_owner = meta.has_owner,
+                                   .mode = meta.mode,
+                                   .uid = meta.uid,
+                                   .gid = meta.gid,
+                                   .rdev = meta.rdev,
+                                   .xattrs = meta.xattrs,
+                                   .xattr_count = meta.xattr_count},
+                    room);
+        *ret = buf_bytes(room);
+    }
+    arena_release(&arena);
+    return !is_record || ret->size;
+}
+
 bool feed_cursor_equal(const struct feed_cursor *left, const struct feed_cursor *right)
 {
     return left->phase == right->phase && left->point.revision == right->point.revision &&
+           left->since == right->since && left->at == right->at && left->pin == right->pin &&
            left->index == right->index && left->offset == right->offset &&
            bytes_equal(left->key, right->key);
 }
@@ -86,6 +114,7 @@ void feed_item_encode(const struct feed_item *item, struct buf *ret)
                                               [ITEM_ORIGIN_ID] = item->source.origin_id,
                                               [ITEM_GUARDED] = item->source.is_guarded,
                                               [ITEM_LEVEL] = item->source.level,
+                                              [ITEM_ROLLOUT] = (uint64_t)item->source.rollout,
                                               [ITEM_ADOPTED] = (uint64_t)item->source.adopted};
     const struct bytes texts[ITEM_FIELD_END] = {[ITEM_KEY] = item->key,
                                                 [ITEM_TO] = item->to,
@@ -173,6 +202,9 @@ static void read_item_field(struct cursor *cursor, const struct wire_field *fiel
         break;
     case ITEM_LEVEL:
         ret->source.level = wire_below(cursor, field, UINT32_MAX);
+        break;
+    case ITEM_ROLLOUT:
+        ret->source.rollout = read_count(cursor, field);
         break;
     default:
         break;

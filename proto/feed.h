@@ -8,6 +8,9 @@
  * A seed or revision may span messages, and SOURCE may come between any two items. A SEED abandons
  * an unfinished seed or revision. A revision has at most one PUT for each key.
  *
+ * Under a rollout policy (rollout.h) the feed may end before the newest revision, and one revision
+ * may have the net changes of several, without their renames.
+ *
  * The feed has only keys that feed_covers accepts, and only those bytes of pieces that their values
  * use. It has no leases, authors or pins, and no rename with an end outside the prefix.
  *
@@ -34,6 +37,11 @@ bool feed_prefix_is_valid(struct bytes prefix);
  * at or below prefix. */
 bool feed_covers(struct bytes prefix, struct bytes key);
 
+/* Reduces the value of a stored key to what a command of a host must notice: all of a content, and
+ * the type, mode, owner and extended attributes of a record, but not its times. *ret borrows from
+ * value or room. Returns false if the key might as well not exist. */
+bool feed_reduce_value(struct bytes key, struct bytes value, struct buf *room, struct bytes *ret);
+
 /* A revision of a cluster. Its time tells it from the same number in another history. */
 struct feed_point {
     kv_rev revision;
@@ -48,6 +56,9 @@ struct feed_source {
      * back, or to another cluster, only if this is later than the time that it has stored. */
     kv_time adopted;
     unsigned level; /* the cluster's (level.h); 0: it is etcd, or the member has version 0.3 */
+    /* The target revision of the running rollout to which this host is admitted, or 0. The member
+     * sends a SOURCE when it changes. It is not stored, and does not affect the copy. */
+    kv_rev rollout;
 };
 
 /* What a host has, when it subscribes. */
@@ -74,8 +85,9 @@ enum feed_kind {
     FEED_DELETE, /* key, which may not exist */
     FEED_FOLDER, /* key without its '/'; point: the last change of its names */
     FEED_END,
-    /* Nothing else has changed up to point, which was the cluster's newest revision after the host
-     * requested barrier (0: it has requested none), and less than a second or two ago. */
+    /* Nothing else has changed up to point, which was the cluster's newest revision, or the limit
+     * of a rollout, after the host requested barrier (0: it has requested none), and less than a
+     * second or two ago. */
     FEED_PROGRESS,
 };
 
@@ -103,7 +115,7 @@ bool feed_position_decode(struct bytes from, struct feed_position *ret) MUST_USE
 
 enum feed_phase {
     FEED_CURRENT,  /* everything up to point was sent */
-    FEED_CHANGING, /* in the revision at point: the change with the sub-revision index is next */
+    FEED_CHANGING, /* in the revision at point: the change at and index is next */
     FEED_UNSEEDED,
     FEED_SEEDING, /* in the seed of point: key of the part index is next */
 };
@@ -112,6 +124,8 @@ enum feed_phase {
 struct feed_cursor {
     enum feed_phase phase;
     struct feed_point point;
+    kv_rev since, at; /* CHANGING: it has the changes after since */
+    kv_rev pin;       /* SEEDING: it is read from this pin; 0: from history */
     int64_t index;
     struct bytes key;
     uint64_t offset; /* in the next value, up to which its pieces were sent */
@@ -124,6 +138,7 @@ bool feed_cursor_equal(const struct feed_cursor *left, const struct feed_cursor 
 struct feed_query {
     struct bytes prefix;
     struct feed_cursor cursor;
+    kv_rev admitted;  /* as feed_source.rollout; an outdated one counts as 0 */
     bool only_checks; /* the cursor; the page has no items */
 };
 
@@ -131,6 +146,7 @@ struct feed_page {
     struct bytes items; /* may be empty although more follow */
     struct feed_cursor next;
     struct feed_point newest;
+    bool is_held; /* a rollout allows nothing after next, which is CURRENT or UNSEEDED */
 };
 
 #endif

@@ -1,6 +1,7 @@
 #include "proto/history.h"
 
 #include "proto/base/limits.h"
+#include "proto/level.h"
 
 struct history_scope history_scope_of_directory(struct bytes directory)
 {
@@ -102,17 +103,29 @@ enum err_code history_change_validate(const struct history_change *change, struc
 {
     bool is_restore = change->action == HISTORY_RESTORE;
     bool is_publish = change->action == HISTORY_PUBLISH;
-    if (change->action < HISTORY_RESTORE || change->action > HISTORY_PUBLISH)
+    bool is_pin_change = change->action == HISTORY_PIN || change->action == HISTORY_UNPIN;
+    bool needs_since = is_publish || change->action == HISTORY_UNGUARD || change->ends_guard;
+    if (change->action < HISTORY_RESTORE || change->action > HISTORY_UNGUARD)
         return err_set(err, ERR_INVALID, "unknown action %u", (unsigned)change->action);
-    if (change->revision < (is_restore ? 1 : 0) || change->unchanged_since < (is_publish ? 1 : 0))
+    if (change->revision < (is_restore ? 1 : 0) || change->unchanged_since < (needs_since ? 1 : 0))
         return err_set(err, ERR_INVALID, "the request has no valid revision");
     if (change->message.size > HISTORY_MESSAGE_SIZE_MAX ||
-        change->edits.size > HISTORY_EDITS_SIZE_MAX)
+        change->edits.size > HISTORY_EDITS_SIZE_MAX || change->guard.size > HISTORY_GUARD_SIZE_MAX)
         return err_set(err, ERR_TOO_BIG, "the request is too large");
-    if (!is_restore && change->scope.kind == HISTORY_FILE)
+    if ((!is_restore && (change->has_new_times || change->ends_guard)) ||
+        (!is_publish && (change->guard.size || change->continues_guard)))
+        return err_set(err, ERR_INVALID, "the request has an option of another action");
+    if ((!is_restore || change->ends_guard) && change->scope.kind == HISTORY_FILE)
         return err_set(err, ERR_INVALID, "only folders can be %s",
-                       is_publish ? "published" : "pinned");
-    if (!is_restore && !is_publish && !is_file_name(change->name))
+                       is_pin_change ? "pinned" : "published");
+    if (is_pin_change && !is_file_name(change->name))
         return err_set(err, ERR_INVALID, "the name of a pin must be a valid file name");
     return scope_validate(&change->scope, err);
+}
+
+unsigned history_change_level(const struct history_change *change)
+{
+    bool is_of_guard = change->action == HISTORY_UNGUARD || change->ends_guard ||
+                       change->guard.size || change->continues_guard;
+    return is_of_guard || change->has_new_times ? LEVEL_ROLLOUTS : LEVEL_MOUNTS;
 }

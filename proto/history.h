@@ -23,6 +23,7 @@
 #define HISTORY_PINS_MAX 4096 /* in a cluster */
 #define HISTORY_MESSAGE_SIZE_MAX 1024
 #define HISTORY_EDITS_SIZE_MAX ((size_t)1024 * 1024) /* in the change itself */
+#define HISTORY_GUARD_SIZE_MAX ((size_t)256 * 1024)
 
 struct feed_page;
 struct feed_query;
@@ -71,6 +72,9 @@ enum history_action {
      * its other names never change. What does not fit into the change is staged before, as pieces
      * with a lease (pieces.h), which no mount shows. */
     HISTORY_PUBLISH,
+    /* From LEVEL_ROLLOUTS on: deletes the folder's guard if the publish of the revision
+     * unchanged_since has stored it. Otherwise it changes nothing. */
+    HISTORY_UNGUARD,
 };
 
 struct history_change {
@@ -83,8 +87,20 @@ struct history_change {
     kv_rev unchanged_since; /* not 0: applies only if the scope is as it was at this revision */
     struct bytes message;   /* for the note */
     struct bytes edits;     /* RESTORE: only key and is_directory count */
+    /* RESTORE, from LEVEL_ROLLOUTS on: each file that is written gets the time of the new revision
+     * as its modification time, and a file that differs only in that time is not written. */
+    bool has_new_times;
+    /* RESTORE, from LEVEL_ROLLOUTS on: also does HISTORY_UNGUARD. CONFLICT unless that guard
+     * exists, and revision is its base. */
+    bool ends_guard;
     /* PUBLISH */
     bool are_edits_staged; /* edits is a list of whole pieces, which contain them */
+    /* From LEVEL_ROLLOUTS on. Not empty: if the publish changes anything, this becomes the folder's
+     * guard (rollout.h) in the same revision. Its base is the revision before. */
+    struct bytes guard;
+    /* It keeps the base of the guard that it replaces, unless that is compacted. For a publishing
+     * credential, the folder must also be unchanged since that guard. */
+    bool continues_guard;
 };
 
 /* ---- queries ---- */
@@ -222,6 +238,8 @@ unsigned history_attribute_aspects(const struct history_state *before,
 enum err_code history_query_validate(const struct history_query *query, struct err *err) MUST_USE;
 enum err_code history_change_validate(const struct history_change *change,
                                       struct err *err) MUST_USE;
+/* Returns the lowest feature level (level.h) at which change may be in the log. */
+unsigned history_change_level(const struct history_change *change);
 
 /* ---- encoding (schema/history.proto). Decoders return false for malformed input. ---- */
 

@@ -19,6 +19,10 @@ void history_change_encode(const struct history_change *change, struct buf *ret)
     message.note_message = message_field(change->message);
     message.edits = message_field(change->edits);
     message.are_edits_staged = change->are_edits_staged;
+    message.has_new_times = change->has_new_times;
+    message.guard = message_field(change->guard);
+    message.continues_guard = change->continues_guard;
+    message.ends_guard = change->ends_guard;
     message_append(&message.base, ret);
 }
 
@@ -26,13 +30,14 @@ void history_change_encode(const struct history_change *change, struct buf *ret)
 bool history_change_decode(struct bytes from, struct history_change *ret)
 {
     enum { ACTION = 1, SCOPE_KIND, KEY, REVISION, NAME, MAY_BE_EMPTY };
-    enum { UNCHANGED_SINCE = MAY_BE_EMPTY + 1, MESSAGE, EDITS, ARE_EDITS_STAGED };
+    enum { UNCHANGED_SINCE = MAY_BE_EMPTY + 1, MESSAGE, EDITS, ARE_EDITS_STAGED, HAS_NEW_TIMES };
+    enum { GUARD = HAS_NEW_TIMES + 1, CONTINUES_GUARD, ENDS_GUARD };
     struct cursor cursor = cursor_of(from);
     struct wire_field field;
     *ret = (struct history_change){0};
     while (wire_next(&cursor, &field)) {
         if (field.number == ACTION)
-            ret->action = wire_below(&cursor, &field, HISTORY_PUBLISH);
+            ret->action = wire_below(&cursor, &field, HISTORY_UNGUARD);
         else if (field.number == SCOPE_KIND)
             ret->scope.kind = wire_below(&cursor, &field, HISTORY_EVERYTHING);
         else if (field.number == KEY)
@@ -51,6 +56,14 @@ bool history_change_decode(struct bytes from, struct history_change *ret)
             ret->edits = wire_bytes(&cursor, &field);
         else if (field.number == ARE_EDITS_STAGED)
             ret->are_edits_staged = wire_bool(&cursor, &field);
+        else if (field.number == HAS_NEW_TIMES)
+            ret->has_new_times = wire_bool(&cursor, &field);
+        else if (field.number == GUARD)
+            ret->guard = wire_bytes(&cursor, &field);
+        else if (field.number == CONTINUES_GUARD)
+            ret->continues_guard = wire_bool(&cursor, &field);
+        else if (field.number == ENDS_GUARD)
+            ret->ends_guard = wire_bool(&cursor, &field);
         else
             cursor.failed = true;
     }

@@ -15,12 +15,14 @@
 
 /* The numbers are sent. */
 enum hook_outcome {
-    HOOK_NONE,      /* the mount has no --on-change */
+    HOOK_NONE,      /* the mount has no such command */
     HOOK_SUCCEEDED, /* or nothing has needed a run yet */
     HOOK_FAILED,
 };
 
-/* The state of the --on-change command. */
+enum hook_command { HOOK_ON_CHANGE, HOOK_PROBE, HOOK_CHECK };
+
+/* The state of a host's commands. */
 struct hook_status {
     enum hook_outcome outcome; /* of the last run that has ended */
     /* outcome holds for the files from first up to last: that run saw the revision first, and
@@ -28,17 +30,32 @@ struct hook_status {
     kv_rev first, last;
     bool is_running;
     int exit_status; /* 128 + the signal if it was killed; 124 after the time limit */
-    char message[HOST_REPORT_TEXT_SIZE]; /* the last line of its output */
+    char message[HOST_REPORT_TEXT_SIZE]; /* the lines of its output that name the cause */
+    enum hook_command command;           /* that has failed */
 };
 
 struct host_report {
     uint64_t cluster_id; /* of the revisions; 0: it has no copy yet */
     kv_rev revision;     /* is visible, and survives a power loss */
     kv_rev through;      /* its prefix is unchanged from revision up to this one */
+    /* --on-change and then --probe. It has succeeded when both have. */
     struct hook_status hook;
     char version[HOST_REPORT_VERSION_SIZE];
     char problem[HOST_REPORT_TEXT_SIZE]; /* why the copy is not updated; "": it is */
+    /* HOOK_FAILED: --check has rejected the files from first up to last, which are revisions of
+     * rejected_cluster_id. The fields above describe the older state that the host still shows. */
+    struct hook_status rejection;
+    uint64_t rejected_cluster_id;
+    uint64_t retried; /* the revision of the last "host retry" that has reached the host */
 };
+
+/* Returns the newest result: the rejection if there is one, otherwise hook. */
+const struct hook_status *host_report_result(const struct host_report *report);
+/* Returns "--on-change", "--probe" or "--check". */
+const char *hook_command_name(enum hook_command command);
+/* Appends the text of a failure: "exit status 1: CAUSE" for --on-change, otherwise "rejected by
+ * --check: exit status 1: CAUSE" or "--probe failed: exit status 1: CAUSE". It is untrusted. */
+void hook_failure_format(const struct hook_status *failure, struct buf *ret);
 
 void host_report_encode(const struct host_report *report, struct buf *ret);
 /* Returns false if from is malformed. Long texts are cut. */

@@ -6,10 +6,42 @@
 #include "proto/schema/report.pb-c.h"
 
 #define EXIT_STATUS_MAX 255
+#define LABEL_SIZE 16
 
-void host_report_encode(const struct host_report *report, struct buf *ret)
+const struct hook_status *host_report_result(const struct host_report *report)
+{
+    return report->rejection.outcome == HOOK_FAILED ? &report->rejection : &report->hook;
+}
+
+const char *hook_command_name(enum hook_command command)
+{
+    static const char *const names[] = {
+        [HOOK_ON_CHANGE] = "--on-change", [HOOK_PROBE] = "--probe", [HOOK_CHECK] = "--check"};
+    return names[command];
+}
+
+void hook_failure_format(const struct hook_status *failure, struct buf *ret)
+{
+    static const char *const beginnings[] = {[HOOK_ON_CHANGE] = "",
+                                             [HOOK_PROBE] = "--probe failed: ",
+                                             [HOOK_CHECK] = "rejected by --check: "};
+    buf_append_format(ret, "%sexit status %d%s%s", beginnings[failure->command],
+                      failure->exit_status, failure->message[0] ? ": " : "", failure->message);
+}
+
+/* The label begins the message on the wire, so that release 0.3 names the command too. */
+static const char *label_of(enum hook_command command)
+{
+    static const char *const labels[] = {
+        [HOOK_ON_CHANGE] = "", [HOOK_PROBE] = "--probe: ", [HOOK_CHECK] = "--check: "};
+    return labels[command];
+}
+
+static void encode_state(const struct host_report *report, struct bytes shown, struct buf *ret)
 {
     Report__Report message = REPORT__REPORT__INIT;
+    char text[LABEL_SIZE + HOST_REPORT_TEXT_SIZE];
+    snprintf(text, sizeof text, "%s%s", label_of(report->hook.command), report->hook.message);
     message.cluster_id = report->cluster_id;
     message.revision = (uint64_t)report->revision;
     message.through = (uint64_t)report->through;
@@ -20,17 +52,43 @@ void host_report_encode(const struct host_report *report, struct buf *ret)
     message.hook_last = (uint64_t)report->hook.last;
     message.hook_is_running = report->hook.is_running;
     message.hook_exit_status = (uint64_t)report->hook.exit_status;
-    message.hook_message = flat_text(report->hook.message);
+    message.hook_message = flat_text(text);
+    message.hook_is_probe = report->hook.command == HOOK_PROBE;
+    message.retried = report->retried;
+    message.shown = (ProtobufCBinaryData){shown.size, (uint8_t *)shown.data};
     flat_encode(&message.base, ret);
 }
 
-static void copy_truncated(ProtobufCBinaryData text, char *to, size_t size)
+void host_report_encode(const struct host_report *report, struct buf *ret)
 {
-    snprintf(to, size, "%.*s", (int)(text.len < size ? text.len : size),
-             text.len ? (const char *)text.data : "");
+    struct host_report outer = *report;
+    struct buf shown = {0};
+    if (report->rejection.outcome == HOOK_FAILED) {
+        struct host_report inner = *report;
+        inner.problem[0] = '\0';
+        encode_state(&inner, BYTES_EMPTY, &shown);
+        outer.cluster_id = report->rejected_cluster_id;
+        outer.revision = report->rejection.first;
+        outer.through = report->rejection.last;
+        outer.hook = report->rejection;
+        outer.hook.command = HOOK_CHECK;
+    }
+    encode_state(&outer, buf_bytes(&shown), ret);
+    buf_release(&shown);
 }
 
-bool host_report_decode(struct bytes from, struct host_report *ret)
+static void copy_truncated(struct bytes text, char *to, size_t size)
+{
+    snprintf(to, size, "%.*s", (int)(text.size < size ? text.size : size),
+             text.size ? (const char *)text.data : "");
+}
+
+static struct bytes bytes_of_field(ProtobufCBinaryData field)
+{
+    return bytes_of(field.data, field.len);
+}
+
+static bool decode_state(struct bytes from, struct host_report *ret, struct bytes *ret_shown)
 {
     Report__Report message = REPORT__REPORT__INIT;
     if (!flat_decode(from, &message.base) || message.revision >= KV_PIN_BASE ||
@@ -38,16 +96,43 @@ bool host_report_decode(struct bytes from, struct host_report *ret)
         message.hook_last >= KV_PIN_BASE || message.hook_outcome > HOOK_FAILED ||
         message.hook_exit_status > EXIT_STATUS_MAX)
         return false;
+    enum hook_command command = message.shown.len       ? HOOK_CHECK
+                                : message.hook_is_probe ? HOOK_PROBE
+                                                        : HOOK_ON_CHANGE;
     *ret = (struct host_report){.cluster_id = message.cluster_id,
                                 .revision = (kv_rev)message.revision,
                                 .through = (kv_rev)message.through,
+                                .retried = message.retried,
                                 .hook = {.outcome = (enum hook_outcome)message.hook_outcome,
                                          .first = (kv_rev)message.hook_first,
                                          .last = (kv_rev)message.hook_last,
                                          .is_running = message.hook_is_running,
-                                         .exit_status = (int)message.hook_exit_status}};
-    copy_truncated(message.version, ret->version, sizeof ret->version);
-    copy_truncated(message.problem, ret->problem, sizeof ret->problem);
-    copy_truncated(message.hook_message, ret->hook.message, sizeof ret->hook.message);
+                                         .exit_status = (int)message.hook_exit_status,
+                                         .command = command}};
+    struct bytes text = bytes_of_field(message.hook_message);
+    struct bytes label = bytes_of_text(label_of(command));
+    copy_truncated(bytes_skip(text, bytes_starts_with(text, label) ? label.size : 0),
+                   ret->hook.message, sizeof ret->hook.message);
+    copy_truncated(bytes_of_field(message.version), ret->version, sizeof ret->version);
+    copy_truncated(bytes_of_field(message.problem), ret->problem, sizeof ret->problem);
+    *ret_shown = bytes_of_field(message.shown);
+    return true;
+}
+
+bool host_report_decode(struct bytes from, struct host_report *ret)
+{
+    struct host_report outer;
+    struct bytes shown, nested;
+    if (!decode_state(from, &outer, &shown))
+        return false;
+    if (!shown.size) {
+        *ret = outer;
+        return true;
+    }
+    if (outer.hook.outcome != HOOK_FAILED || !decode_state(shown, ret, &nested) || nested.size)
+        return false;
+    ret->rejection = outer.hook;
+    ret->rejected_cluster_id = outer.cluster_id;
+    memcpy(ret->problem, outer.problem, sizeof ret->problem);
     return true;
 }

@@ -342,6 +342,12 @@ struct kv_lease {
     uint64_t owner;                             /* 0: a client asks. LIST: the leases of this owner */
 };
 
+/* The publishing credential (publisher.h) for which a member writes. Apply decides what it may do. */
+struct kv_publisher {
+    uint64_t id;                                /* 0: none */
+    uint64_t token;                             /* of a KV_HISTORY_CHANGE; the same in each retry */
+};
+
 struct author;
 struct history_change;
 struct history_query;
@@ -371,6 +377,7 @@ struct kv_request {
     const struct auth_client *client;           /* who asks over the network: what is written, and LEASE_LIST, is done
                                                    if it may (mvcc/store/permit.c); what is read, who answers it
                                                    checks. NULL: the member's own host */
+    struct kv_publisher publisher;              /* of a write. From LEVEL_GENERATIONS on */
     void (*done)(struct kv_request *request, enum err_code code);
 
     /* the answer */

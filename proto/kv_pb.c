@@ -348,6 +348,8 @@ struct blob *entry_request_encode(const struct entry_request *request)
     message.time = request->time;
     message.lease_owner = request->lease_owner;
     message.author = binary(request->author);
+    message.publisher = request->publisher.id;
+    message.publisher_token = request->publisher.token;
     if (request->has_client)
         client_build(arena, &request->client, &message);
     entry_build(arena, request, &message);
@@ -839,6 +841,8 @@ static enum err_code entry_decode(struct decoder *decoder, struct bytes from,
         case 3: ret->lowest_open = wire_u64(c, f); break;
         case 4: ret->privileged = wire_bool(c, f); break;
         case 7: ret->lease_owner = wire_u64(c, f); break;
+        case 9: ret->publisher.id = wire_u64(c, f); break;
+        case 40: ret->publisher.token = wire_u64(c, f); break;
         case ENTRY_AUTHOR:
             ret->author = wire_bytes(c, f);
             c->failed |= ret->author.size > AUTHOR_ENCODED_MAX;

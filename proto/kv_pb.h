@@ -56,6 +56,7 @@ struct entry_request {
         struct history_change change;
     };
     struct bytes author;        /* the start of the revision's note (author.h); empty: it gets none. From LEVEL_MOUNTS on */
+    struct kv_publisher publisher;  /* from LEVEL_GENERATIONS on */
     uint64_t compacted_bytes;
     bool alarm_raised;
     uint64_t default_quota;
@@ -146,6 +147,7 @@ struct socket_request {
         struct history_query query;
         struct history_change change;
     };
+    struct bytes subject;               /* of a range of pieces or locks: their file's key. Only publishers send it */
 };
 
 struct socket_response {

@@ -385,7 +385,7 @@ static kv_time time_of_newer(kv_rev a, kv_time a_time, kv_rev b, kv_time b_time)
 /* The daemon's user is root, or has the one mount that it can see; either can read the store itself. */
 struct layout_defaults layout_defaults(const struct layout *layout, enum meta_type type)
 {
-    mode_t file_mode = layout->is_guarded ? 0600 : layout->file_mode;
+    mode_t file_mode = layout->is_guarded && !layout->owner.opens_guarded ? 0600 : layout->file_mode;
     struct layout_defaults ret = {layout->uid, layout->gid, file_mode};
     if (type == META_DIRECTORY)
         ret.mode = layout->directory_mode;
@@ -396,12 +396,29 @@ struct layout_defaults layout_defaults(const struct layout *layout, enum meta_ty
     return ret;
 }
 
+/* As with chown, a program does not keep a set-ID bit that would now stand for somebody else. */
+static void replace_owner(const struct layout_owner *owner, struct stat *attr)
+{
+    mode_t cleared = 0;
+    if (owner->has_uid && owner->uid != attr->st_uid) {
+        attr->st_uid = owner->uid;
+        cleared |= S_ISUID;
+    }
+    if (owner->has_gid && owner->gid != attr->st_gid) {
+        attr->st_gid = owner->gid;
+        cleared |= S_ISGID;
+    }
+    if (!S_ISDIR(attr->st_mode))
+        attr->st_mode &= ~cleared;
+}
+
 static void set_owner(const struct layout *layout, const struct meta *meta, enum meta_type type, struct stat *attr)
 {
     struct layout_defaults defaults = layout_defaults(layout, type);
     attr->st_mode |= meta->has_mode ? (meta->mode & 07777) : defaults.mode;
     attr->st_uid = meta->has_owner ? meta->uid : defaults.uid;
     attr->st_gid = meta->has_owner ? meta->gid : defaults.gid;
+    replace_owner(&layout->owner, attr);
     attr->st_blksize = 4096;
     attr->st_blocks = (attr->st_size + 511) / 512;
 }

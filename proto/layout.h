@@ -72,12 +72,21 @@ bool layout_prefix_is_valid(struct bytes prefix);
 
 /* ---- attributes ---- */
 
+/* -o owner=: replaces the owner, the group or both of every file and folder. Read-only mounts only. */
+struct layout_owner {
+    bool has_uid, has_gid;
+    uid_t uid;
+    gid_t gid;
+    bool opens_guarded;                         /* file_mode applies even if is_guarded */
+};
+
 struct layout {                                 /* what attributes are made of beside the store */
     struct bytes prefix;
     uint64_t cluster_id;
     uid_t uid;
     gid_t gid;
     mode_t file_mode, directory_mode;           /* defaults of files and directories without a record */
+    struct layout_owner owner;
     kv_time start;                              /* of a root that nothing ever changed */
     bool has_names;                             /* the kv counts names: nlink and mtime are exact */
     bool is_guarded;                            /* clients of the cluster are users with roles: what one of

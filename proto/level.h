@@ -44,6 +44,9 @@ enum level {
     LEVEL_MOUNTS = 4,
     /* the record of a file has its generation, which renames and links keep (proto/meta.h) */
     LEVEL_GENERATIONS = 5,
+    /* apply notes the changes of folders with a policy, and members limit feeds (proto/rollout.h)
+     */
+    LEVEL_ROLLOUTS = LEVEL_GENERATIONS,
 
     LEVEL_KNOWN = LEVEL_GENERATIONS /* the highest one that this program knows */
 };

@@ -50,7 +50,9 @@ libproto_a_SOURCES = \
 	proto/meta.c proto/meta.h proto/pieces.c proto/pieces.h \
 	proto/piece_edit.c proto/piece_edit.h \
 	proto/mount_metrics.h \
+	proto/publisher.h proto/publisher_pb.c \
 	proto/request.h proto/request_pb.h \
+	proto/rollout.c proto/rollout.h proto/rollout_pb.c \
 	proto/socket_pb.c \
 	proto/status.c proto/status.h \
 	proto/status_report.c proto/status_report.h \
@@ -62,7 +64,8 @@ libproto_a_CPPFLAGS = $(AM_CPPFLAGS) $(JANSSON_CFLAGS) $(PROTOBUF_C_CFLAGS)
 # What protoc-c makes of the schema: built, never committed. One run writes the .c and the .h.
 SCHEMA = proto/schema/api.proto proto/schema/feed.proto proto/schema/fleet.proto \
 	proto/schema/history.proto proto/schema/hosts.proto proto/schema/kv.proto \
-	proto/schema/raft.proto proto/schema/record.proto proto/schema/report.proto
+	proto/schema/raft.proto proto/schema/record.proto proto/schema/report.proto \
+	proto/schema/rollout.proto
 SCHEMA_C = $(SCHEMA:.proto=.pb-c.c)
 SCHEMA_H = $(SCHEMA:.proto=.pb-c.h)
 EXTRA_DIST += $(SCHEMA)

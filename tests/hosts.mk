@@ -1,6 +1,7 @@
 # Tests of enrolment, trust and the connections of hosts.
-dist_check_SCRIPTS += tests/script/hosts
-TESTS += tests/script/hosts
+dist_check_SCRIPTS += tests/script/hosts tests/script/hosts-port tests/script/hosts-upkeep
+TESTS += tests/script/hosts tests/script/hosts-port tests/script/hosts-upkeep
+EXTRA_DIST += tests/script/hosts_port.py
 
 check_PROGRAMS += tests/unit/fleet/test_service
 TESTS += tests/unit/fleet/test_service

@@ -79,7 +79,7 @@ include tests/history_commands.mk
 include tests/scrub.mk
 include tests/mirror.mk
 include tests/hosts.mk
-include tests/rollout.mk
+include tests/wait.mk
 include tests/client_mount.mk
 include tests/hook.mk
 include tests/publish.mk

@@ -66,7 +66,8 @@ struct bytes channel_authority(const char *endpoint)
 static bool wants_tls(enum scheme scheme, const struct channel_options *options)
 {
     if (scheme == SCHEME_NONE)
-        return options->authority || options->certificate || options->skips_verification;
+        return options->authority || options->certificate || options->skips_verification ||
+               options->own_key;
     return scheme == SCHEME_HTTPS;
 }
 
@@ -204,6 +205,11 @@ static enum err_code send_some(struct channel *channel, struct err *err)
     return ERR_OK;
 }
 
+bool channel_peer_key(const struct channel *channel, struct member_key *ret)
+{
+    return channel->ssl && tls_peer_key(channel->ssl, ret);
+}
+
 int channel_fd(const struct channel *channel)
 {
     return channel->fd;
@@ -292,7 +298,8 @@ static void tls_begin(struct channel *channel, const char *host,
     SSL_set_bio(channel->ssl, channel->from_net, channel->to_net);
     BIO_set_mem_eof_return(channel->from_net, -1);
     SSL_set_connect_state(channel->ssl);
-    tls_expect_host(channel->ssl, host);
+    if (!options->own_key)
+        tls_expect_host(channel->ssl, host);
     if (options->skips_verification)
         SSL_set_verify(channel->ssl, SSL_VERIFY_NONE, NULL);
 }
@@ -332,7 +339,10 @@ static enum err_code open_tls(struct channel *channel, const char *host,
                               struct err *err)
 {
     const struct tls_files files = {options->certificate, options->key, options->authority};
-    enum err_code code = tls_context_new(&channel->context, &files, false, NULL, NULL, err);
+    const struct tls_member keyed = {.secret = options->own_key};
+    enum err_code code =
+        options->own_key ? tls_context_new_member(&channel->context, &keyed, false, NULL, NULL, err)
+                         : tls_context_new(&channel->context, &files, false, NULL, NULL, err);
     if (code != ERR_OK)
         return code;
     tls_begin(channel, host, options);

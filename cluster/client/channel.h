@@ -12,11 +12,15 @@
 #include "proto/base/err.h"
 
 struct channel;
+struct key_secret;
+struct member_key;
 
 struct channel_options {
     const char *authority; /* file: whose certificates of servers are trusted. NULL: the system's */
     const char *certificate, *key; /* files: who this side is. NULL: nobody */
     bool skips_verification;       /* whoever answers is believed */
+    /* Not NULL: both sides prove a key (key_tls.h), and the caller checks channel_peer_key. */
+    const struct key_secret *own_key;
     int dial_timeout_ms;
 };
 
@@ -31,6 +35,9 @@ void channel_close(struct channel *channel); /* NULL is fine */
 /* The place in an endpoint that a server wants to hear as its name: "HOST:PORT", or "localhost".
  * Borrows from it. */
 struct bytes channel_authority(const char *endpoint);
+
+/* Returns false if the server has proved no key. */
+bool channel_peer_key(const struct channel *channel, struct member_key *ret) MUST_USE;
 
 /* The socket, for who polls many of them. */
 int channel_fd(const struct channel *channel);

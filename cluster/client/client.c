@@ -17,6 +17,7 @@
 #include "cluster/client/remote.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
+#include "proto/status_report.h"
 
 #define RECONNECT_MS 5
 
@@ -34,6 +35,8 @@ void client_close(struct client *client)
     if (!client->is_open)
         return;
     remote_close(client->remote);
+    if (client->transport)
+        client->transport->close(client->transport);
     if (client->fd >= 0)
         close(client->fd);
     free(client->path);
@@ -59,7 +62,8 @@ static int connect_in(int folder_fd, const char *name, int timeout_ms)
     if (fd < 0)
         return -1;
     limit_connect(fd, timeout_ms);
-    int size = snprintf(address.sun_path, sizeof(address.sun_path), "/proc/self/fd/%d/%s", folder_fd, name);
+    int size = snprintf(address.sun_path, sizeof(address.sun_path), "/proc/self/fd/%d/%s",
+                        folder_fd, name);
     if (size >= (int)sizeof(address.sun_path))
         errno = ENAMETOOLONG;
     else if (connect(fd, (struct sockaddr *)&address, sizeof(address)) == 0)
@@ -92,7 +96,8 @@ static enum err_code refuse(const char *folder, int errnum, struct err *err)
     case ECONNREFUSED:
         return err_set(err, ERR_NO_LEADER, "no member runs on \"%s\"", folder);
     case EAGAIN:
-        return err_set(err, ERR_NO_LEADER, "the member on \"%s\" accepts no connection; " FROZEN_ADVICE, folder);
+        return err_set(err, ERR_NO_LEADER,
+                       "the member on \"%s\" accepts no connection; " FROZEN_ADVICE, folder);
     case EACCES:
     case EPERM:
         return err_set(err, ERR_DENIED, "the member on \"%s\" belongs to another user", folder);
@@ -102,7 +107,8 @@ static enum err_code refuse(const char *folder, int errnum, struct err *err)
     }
 }
 
-enum err_code client_find_within(const char *place, int timeout_ms, char **ret_folder, struct err *err)
+enum err_code client_find_within(const char *place, int timeout_ms, char **ret_folder,
+                                 struct err *err)
 {
     return bounded_call(client_find_unbounded, place, timeout_ms, ret_folder, err);
 }
@@ -126,7 +132,8 @@ static int connect_patiently(const char *folder, const char *path, int timeout_m
     }
 }
 
-static enum err_code open_socket(struct client *client, const char *place, int timeout_ms, struct err *err)
+static enum err_code open_socket(struct client *client, const char *place, int timeout_ms,
+                                 struct err *err)
 {
     char *folder = NULL;
     enum err_code code = client_find_within(place, timeout_ms, &folder, err);
@@ -151,7 +158,8 @@ enum err_code client_open(struct client *client, const char *place, struct err *
     return open_socket(client, place, 0, err);
 }
 
-enum err_code client_open_at(struct client *client, const struct remote_options *options, struct err *err)
+enum err_code client_open_at(struct client *client, const struct remote_options *options,
+                             struct err *err)
 {
     if (!options->endpoints)
         return open_socket(client, options->data, options->command_timeout_ms, err);
@@ -168,14 +176,14 @@ static enum err_code broken(ssize_t result, struct err *err)
     return err_set(err, ERR_IO, "the connection to the member broke: %s", strerror(errno));
 }
 
-/* Requests the status on a second connection, which members of all versions answer during long work. Returns false if
- * neither connection shows activity in time. own: the first connection. */
+/* Requests the status on a second connection, which members of all versions answer during long
+ * work. Returns false if neither connection shows activity in time. own: the first connection. */
 static bool is_alive(const struct client *client, struct pollfd own)
 {
     int patience = patience_ms(client->timeout_ms);
     int fd = client_connect(client->path, 0);
     if (fd < 0 && errno != EAGAIN)
-        return true;    /* it cannot be probed, which is no sign that it is frozen */
+        return true; /* it cannot be probed, which is no sign that it is frozen */
     if (fd >= 0) {
         struct buf request = {0};
         socket_request_encode(&(struct socket_request){.kind = SOCKET_STATUS}, &request);
@@ -189,8 +197,10 @@ static bool is_alive(const struct client *client, struct pollfd own)
     return has_activity;
 }
 
-/* Waits until the connection is ready for events. until_ms: the deadline for a member that is not frozen. */
-static enum err_code wait_for(const struct client *client, short events, int64_t until_ms, struct err *err)
+/* Waits until the connection is ready for events. until_ms: the deadline for a member that is not
+ * frozen. */
+static enum err_code wait_for(const struct client *client, short events, int64_t until_ms,
+                              struct err *err)
 {
     struct pollfd own = {.fd = client->fd, .events = events};
     while (poll(&own, 1, PROBE_AFTER_MS) <= 0) {
@@ -198,14 +208,17 @@ static enum err_code wait_for(const struct client *client, short events, int64_t
             return err_set(err, ERR_TIMEOUT, "no answer from the member in %g s; " FROZEN_ADVICE,
                            patience_ms(client->timeout_ms) / 1000.0);
         if (!deadline_left_ms(until_ms) && poll(&own, 1, 0) <= 0)
-            return err_set(err, ERR_TIMEOUT, "the member runs, but has not answered in time; --command-timeout 0 waits longer");
+            return err_set(
+                err, ERR_TIMEOUT,
+                "the member runs, but has not answered in time; --command-timeout 0 waits longer");
     }
     return ERR_OK;
 }
 
 /* A member that refuses a connection answers and closes, maybe before all was sent: what it said is
  * still there to be read, so a broken pipe is no failure yet. */
-static enum err_code send_all(const struct client *client, struct bytes from, int64_t until_ms, struct err *err)
+static enum err_code send_all(const struct client *client, struct bytes from, int64_t until_ms,
+                              struct err *err)
 {
     enum err_code code = ERR_OK;
     while (code == ERR_OK && from.size) {
@@ -215,12 +228,14 @@ static enum err_code send_all(const struct client *client, struct bytes from, in
         else if (sent < 0 && (errno == EPIPE || errno == ECONNRESET))
             break;
         else
-            code = sent < 0 && errno == EAGAIN ? wait_for(client, POLLOUT, until_ms, err) : broken(sent, err);
+            code = sent < 0 && errno == EAGAIN ? wait_for(client, POLLOUT, until_ms, err)
+                                               : broken(sent, err);
     }
     return code;
 }
 
-static enum err_code receive_all(const struct client *client, uint8_t *to, size_t size, int64_t until_ms, struct err *err)
+static enum err_code receive_all(const struct client *client, uint8_t *to, size_t size,
+                                 int64_t until_ms, struct err *err)
 {
     enum err_code code = ERR_OK;
     for (size_t done = 0; code == ERR_OK && done < size;) {
@@ -228,7 +243,8 @@ static enum err_code receive_all(const struct client *client, uint8_t *to, size_
         if (got > 0)
             done += (size_t)got;
         else
-            code = got < 0 && errno == EAGAIN ? wait_for(client, POLLIN, until_ms, err) : broken(got, err);
+            code = got < 0 && errno == EAGAIN ? wait_for(client, POLLIN, until_ms, err)
+                                              : broken(got, err);
     }
     return code;
 }
@@ -250,10 +266,12 @@ static int answer_limit_ms(const struct client *client, const struct socket_requ
 {
     if (client->timeout_ms < 0 || (request->kind == SOCKET_COMPACT && request->compact.physical))
         return -1;
-    return client->timeout_ms > SOCKET_ANSWER_MAX_S * 1000 ? client->timeout_ms : SOCKET_ANSWER_MAX_S * 1000;
+    return client->timeout_ms > SOCKET_ANSWER_MAX_S * 1000 ? client->timeout_ms
+                                                           : SOCKET_ANSWER_MAX_S * 1000;
 }
 
-static enum err_code ask_socket(struct client *client, const struct socket_request *request, struct err *err)
+static enum err_code ask_socket(struct client *client, const struct socket_request *request,
+                                struct err *err)
 {
     int64_t until_ms = deadline_after_ms(answer_limit_ms(client, request));
     buf_clear(&client->out);
@@ -273,8 +291,10 @@ static enum err_code call(struct client *client, const struct socket_request *re
 {
     CHECK(client->is_open);
     arena_clear(&client->arena);
-    enum err_code code = client->remote ? client_ask_remote(client, request, ret, err) : ask_socket(client, request, err);
-    if (code == ERR_OK && !client->remote)
+    enum err_code code = client->transport ? client->transport->call(client, request, ret, err)
+                         : client->remote  ? client_ask_remote(client, request, ret, err)
+                                           : ask_socket(client, request, err);
+    if (code == ERR_OK && !client->remote && !client->transport)
         code = socket_response_decode(buf_bytes(&client->in), &client->arena, ret, err);
     if (code != ERR_OK)
         return code;
@@ -282,10 +302,13 @@ static enum err_code call(struct client *client, const struct socket_request *re
         fill_sizes(&ret->result.range);
     client->has_answered = true;
     client->can_scan = ret->can_scan;
-    bool is_history = request->kind == SOCKET_HISTORY_QUERY || request->kind == SOCKET_HISTORY_CHANGE;
+    bool is_history =
+        request->kind == SOCKET_HISTORY_QUERY || request->kind == SOCKET_HISTORY_CHANGE;
     if (is_history && ret->code == ERR_INVALID && ret->kind != request->kind)
-        return err_set(err, ERR_NOT_CAPABLE, "times, pins and the history of files need a member of version 0.3 or later; "
-                       "restart this member with the new program");
+        return err_set(
+            err, ERR_NOT_CAPABLE,
+            "times, pins and the history of files need a member of version 0.3 or later; "
+            "restart this member with the new program");
     if (ret->code != ERR_OK) {
         if (err)
             *err = ret->err;
@@ -299,9 +322,9 @@ static enum err_code call(struct client *client, const struct socket_request *re
 /* Asks for a key that costs nothing: every answer says what the member can do. */
 static enum err_code meet(struct client *client, struct err *err)
 {
-    struct socket_request request = {.kind = SOCKET_RANGE,
-                                     .range = {.key = BYTES_LITERAL("/"), .keys_only = true,
-                                               .serializable = true}};
+    struct socket_request request = {
+        .kind = SOCKET_RANGE,
+        .range = {.key = BYTES_LITERAL("/"), .keys_only = true, .serializable = true}};
     struct socket_response response;
     return client->has_answered ? ERR_OK : call(client, &request, &response, err);
 }
@@ -320,6 +343,20 @@ enum err_code client_call(struct client *client, const struct socket_request *re
     return call(client, &known, ret, err);
 }
 
+enum err_code client_read_level(struct client *client, unsigned *ret, struct err *err)
+{
+    struct socket_response response;
+    enum err_code code =
+        client_call(client, &(struct socket_request){.kind = SOCKET_STATUS}, &response, err);
+    *ret = 0;
+    for (const struct status_field *field = !code && response.report ? response.report->fields
+                                                                     : NULL;
+         field; field = field->next)
+        if (bytes_equal(field->name, BYTES_LITERAL("level")))
+            *ret = (unsigned)field->number;
+    return code;
+}
+
 enum err_code client_query_history(struct client *client, const struct history_query *query,
                                    struct history_result *ret, struct err *err)
 {
@@ -335,10 +372,10 @@ enum err_code client_query_history(struct client *client, const struct history_q
 
 struct walk {
     const struct client_range *wanted;
-    struct kv_range range;      /* of the next piece */
-    struct buf next;            /* its first key */
-    int64_t left;               /* items still wanted; 0 when there is no limit */
-    int64_t count;              /* items so far */
+    struct kv_range range; /* of the next piece */
+    struct buf next;       /* its first key */
+    int64_t left;          /* items still wanted; 0 when there is no limit */
+    int64_t count;         /* items so far */
     int64_t chunk;
 };
 
@@ -399,9 +436,9 @@ static enum err_code walk_step(struct client *client, struct walk *walk,
         return code;
     const struct kv_range_result *piece = &response.result.range;
     if (*is_first)
-        *header = (struct client_header){response.cluster_id, response.member_id,
-                                         response.raft_term, response.revision, piece->total,
-                                         piece->more};
+        *header =
+            (struct client_header){response.cluster_id, response.member_id, response.raft_term,
+                                   response.revision,   piece->total,       piece->more};
     walk->count += (int64_t)piece->count;
     if (is_whole(&walk->wanted->range))
         header->total = walk->count;
@@ -420,7 +457,9 @@ static enum err_code walk_step(struct client *client, struct walk *walk,
 enum err_code client_range(struct client *client, const struct client_range *wanted,
                            struct client_header *ret_header, struct err *err)
 {
-    struct walk walk = {.wanted = wanted, .range = wanted->range, .left = wanted->range.limit,
+    struct walk walk = {.wanted = wanted,
+                        .range = wanted->range,
+                        .left = wanted->range.limit,
                         .chunk = CHUNK_ITEMS_FIRST};
     bool is_first = true, is_done = false;
     enum err_code code = ERR_OK;

@@ -7,6 +7,8 @@
 int cmd_host_invite(struct host_admin *admin);
 int cmd_host_invitations(struct host_admin *admin);
 int cmd_host_revoke(struct host_admin *admin);
+int cmd_host_forget(struct host_admin *admin);
+int cmd_host_retry(struct host_admin *admin);
 int cmd_host_adopt(struct host_admin *admin);
 int cmd_host_rekey(struct host_admin *admin);
 

@@ -5,26 +5,19 @@
 #include <time.h>
 
 #include "cluster/command/cmd_host.h"
+#include "cluster/command/host_publishers.h"
+#include "cluster/command/survey_format.h"
 #include "cluster/command/terminal.h"
 #include "cluster/fleet/host_invitation.h"
 #include "proto/base/units.h"
+#include "proto/publisher.h"
 #include "proto/status_report.h"
 
 #define USES_MAX 1000000
 #define TTL_MAX_S (UINT64_C(36500) * 86400)
-#define TIME_TEXT_SIZE 32
 /* A member that has just started stores its address after the election. */
 #define ADDRESS_POLLS 20
 #define ADDRESS_POLL_MS 100
-
-static const char *format_time(kv_time time, char space[TIME_TEXT_SIZE])
-{
-    time_t seconds = (time_t)(time / NS_PER_S);
-    struct tm parts;
-    if (!gmtime_r(&seconds, &parts) || !strftime(space, TIME_TEXT_SIZE, "%FT%TZ", &parts))
-        return "?";
-    return space;
-}
 
 static int parse_invitation(const struct host_admin *admin, struct fleet_invitation *ret)
 {
@@ -45,6 +38,8 @@ static int parse_invitation(const struct host_admin *admin, struct fleet_invitat
     if (!feed_prefix_is_valid(bytes_of_text(prefix)))
         return cmd_usage("host", "--prefix must be a folder that ends in \"/\", not \"%s\"",
                          prefix);
+    if (uses && admin->publishes)
+        return cmd_usage("host", "--publish excludes --uses; limit a credential with --ttl");
     if (uses && cmd_parse_number(uses, 1, USES_MAX, &count) != ERR_OK)
         return cmd_usage("host", "--uses takes a number from 1 to %d, not \"%s\"", USES_MAX, uses);
     if (ttl && (!units_whole_time(bytes_of_text(ttl), 1000, &ttl_s) || !ttl_s || ttl_s > TTL_MAX_S))
@@ -53,6 +48,8 @@ static int parse_invitation(const struct host_admin *admin, struct fleet_invitat
     *ret = (struct fleet_invitation){.prefix = bytes_of_text(prefix),
                                      .uses = count,
                                      .expires = host_admin_now() + (kv_time)ttl_s * NS_PER_S};
+    if (admin->publishes && !ttl)
+        ret->expires = 0;
     (void)snprintf(ret->group, sizeof ret->group, "%s", admin->word);
     return CMD_OK;
 }
@@ -133,13 +130,20 @@ static void print_invitation(const struct host_invitation *invitation,
                              const struct fleet_invitation *record, bool has_open_clients)
 {
     struct buf line = {0};
-    char time[TIME_TEXT_SIZE];
+    char time[SURVEY_TIME_SIZE];
     host_invitation_format(invitation, &line);
     (void)printf("%.*s\n", (int)line.size, (const char *)line.data);
     buf_release(&line);
-    terminal_print_line(stderr, "invitation %016" PRIx64 ": %" PRId64 " host%s can enrol until %s",
-                        fleet_invitation_id(record->hash), record->uses,
-                        record->uses == 1 ? "" : "s", format_time(record->expires, time));
+    if (invitation->is_for_publisher)
+        terminal_print_line(
+            stderr, "credential %016" PRIx64 ": can publish below %.*s until %s",
+            publisher_id(record->hash), (int)record->prefix.size, (const char *)record->prefix.data,
+            record->expires ? survey_format_time(record->expires, time) : "it is revoked");
+    else
+        terminal_print_line(
+            stderr, "invitation %016" PRIx64 ": %" PRId64 " host%s can enrol until %s",
+            fleet_invitation_id(record->hash), record->uses, record->uses == 1 ? "" : "s",
+            survey_format_time(record->expires, time));
     if (has_open_clients)
         terminal_print_line(stderr,
                             "concordfs host: warning: the prefix does not limit a host that "
@@ -166,7 +170,7 @@ static void warn_if_empty(struct host_admin *admin, struct bytes prefix)
 
 int cmd_host_invite(struct host_admin *admin)
 {
-    struct host_invitation invitation = {0};
+    struct host_invitation invitation = {.is_for_publisher = admin->publishes};
     struct search search = {.directory = &invitation.directory};
     struct fleet_invitation record = {0};
     int status = parse_invitation(admin, &record);
@@ -177,7 +181,8 @@ int cmd_host_invite(struct host_admin *admin)
     key_hash(bytes_of(invitation.secret, sizeof invitation.secret), record.hash);
     enum err_code code = await_directory(admin, &search);
     if (code == ERR_OK)
-        code = store_invitation(admin, &record);
+        code = admin->publishes ? host_publishers_store(admin, &record)
+                                : store_invitation(admin, &record);
     if (code == ERR_OK) {
         print_invitation(&invitation, &record, search.has_open_clients);
         warn_if_empty(admin, record.prefix);
@@ -185,23 +190,35 @@ int cmd_host_invite(struct host_admin *admin)
     return host_admin_finish(admin, code);
 }
 
-static enum err_code print_record(void *context, const struct kv_item *item)
+static void print_record(void *context, const struct fleet_invitation *record)
 {
-    struct fleet_invitation record;
-    char time[TIME_TEXT_SIZE];
+    char time[SURVEY_TIME_SIZE];
     (void)context;
-    if (fleet_invitation_decode(item, &record))
-        terminal_print_line(stdout,
-                            "%016" PRIx64 "  %s  %.*s  used %" PRId64 " of %" PRId64 "  %s %s",
-                            fleet_invitation_id(record.hash), record.group, (int)record.prefix.size,
-                            (const char *)record.prefix.data, record.used, record.uses,
-                            record.expires > host_admin_now() ? "until" : "expired",
-                            format_time(record.expires, time));
+    terminal_print_line(stdout, "%016" PRIx64 "  %s  %.*s  used %" PRId64 " of %" PRId64 "  %s %s",
+                        fleet_invitation_id(record->hash), record->group, (int)record->prefix.size,
+                        (const char *)record->prefix.data, record->used, record->uses,
+                        record->expires > host_admin_now() ? "until" : "expired",
+                        survey_format_time(record->expires, time));
+}
+
+static enum err_code print_publisher(void *context, const struct kv_item *item)
+{
+    struct publisher record;
+    char time[SURVEY_TIME_SIZE];
+    (void)context;
+    if (publisher_decode(item->value, &record))
+        terminal_print_line(
+            stdout, "%016" PRIx64 "  %s  %.*s  publishes  %s %s", publisher_id(record.hash),
+            record.name, (int)record.prefix.size, (const char *)record.prefix.data,
+            !record.expires || record.expires > host_admin_now() ? "until" : "expired",
+            record.expires ? survey_format_time(record.expires, time) : "revoked");
     return ERR_OK;
 }
 
 int cmd_host_invitations(struct host_admin *admin)
 {
-    enum err_code code = host_admin_walk(admin, FLEET_INVITATION_PREFIX, print_record, NULL);
+    enum err_code code = host_admin_walk_invitations(admin, print_record, NULL);
+    if (!code)
+        code = host_admin_walk(admin, PUBLISHER_PREFIX, print_publisher, NULL);
     return code ? cmd_fail_reading("host", code, &admin->err) : cmd_finish("host", CMD_OK);
 }

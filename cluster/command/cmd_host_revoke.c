@@ -1,12 +1,11 @@
 /* concordfs host revoke. Members end a host's stream when they apply the deletion of its record. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "cluster/command/cmd_host.h"
+#include "cluster/command/host_publishers.h"
 #include "cluster/command/terminal.h"
-
-#define ID_DIGITS_MIN 8
-#define HOSTS_PER_TXN (FLEET_TXN_OPS_MAX / 2)
 
 struct target {
     struct member_key id;
@@ -23,7 +22,7 @@ struct selection {
     const char *host, *group; /* at most one is set */
     uint64_t invitation;      /* otherwise */
     struct buf targets;       /* struct target */
-    struct buf invitations;   /* struct invited: all of them */
+    struct buf invitations;   /* struct invited: all of them, sorted by id */
 };
 
 static const struct target *targets_of(const struct selection *selection, size_t *ret_count)
@@ -38,45 +37,37 @@ static const struct invited *invitations_of(const struct selection *selection, s
     return (const struct invited *)(const void *)selection->invitations.data;
 }
 
+static int compare_id(const void *key, const void *element)
+{
+    uint64_t id = *(const uint64_t *)key, other = ((const struct invited *)element)->id;
+    return (id > other) - (id < other);
+}
+
 static const struct invited *find_invitation(const struct selection *selection, uint64_t id)
 {
     size_t count;
     const struct invited *all = invitations_of(selection, &count);
-    for (size_t i = 0; i < count; i++)
-        if (all[i].id == id)
-            return &all[i];
-    return NULL;
+    return count ? bsearch(&id, all, count, sizeof *all, compare_id) : NULL;
 }
 
-static enum err_code add_invitation(void *context, const struct kv_item *item)
+static void add_invitation(void *context, const struct fleet_invitation *record)
 {
     struct selection *selection = context;
-    struct fleet_invitation record;
-    if (!fleet_invitation_decode(item, &record))
-        return ERR_OK;
-    struct invited invited = {.id = fleet_invitation_id(record.hash),
-                              .expires = record.expires,
-                              .has_uses = record.used < record.uses};
+    struct invited invited = {.id = fleet_invitation_id(record->hash),
+                              .expires = record->expires,
+                              .has_uses = record->used < record->uses};
     invited.is_selected = selection->group
-                              ? strcmp(record.group, selection->group) == 0
+                              ? strcmp(record->group, selection->group) == 0
                               : !selection->host && invited.id == selection->invitation;
     buf_append(&selection->invitations, bytes_of(&invited, sizeof invited));
-    return ERR_OK;
 }
 
 static bool is_selected(const struct selection *selection, const struct fleet_host *host)
 {
-    char id[MEMBER_KEY_TEXT_SIZE];
     if (selection->group)
         return strcmp(host->group, selection->group) == 0;
-    if (!selection->host)
-        return host->invitation == selection->invitation;
-    size_t size = strlen(selection->host);
-    member_key_format(&host->id, id);
-    /* A host chooses its name, so a name must not hide the id of another. */
-    bool is_id = member_key_parse(selection->host, &(struct member_key){0});
-    return (!is_id && strcmp(host->name, selection->host) == 0) ||
-           (size >= ID_DIGITS_MIN && strncmp(id, selection->host, size) == 0);
+    return selection->host ? host_admin_names(selection->host, host)
+                           : host->invitation == selection->invitation;
 }
 
 static enum err_code add_host(void *context, const struct kv_item *item)
@@ -95,17 +86,17 @@ static enum err_code delete_invitations(struct host_admin *admin, const struct s
 {
     size_t count;
     const struct invited *all = invitations_of(selection, &count);
+    struct fleet_txn txn = {0};
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < count && code == ERR_OK; i++) {
         char space[FLEET_RECORD_KEY_SIZE];
-        struct fleet_txn txn = {0};
         if (!all[i].is_selected)
             continue;
         fleet_txn_delete(&txn, fleet_numbered_key(FLEET_INVITATION_PREFIX, all[i].id, space));
-        code = host_admin_commit(admin, &txn);
+        code = host_admin_commit_above(admin, &txn, FLEET_TXN_OPS_MAX - 1);
         (*ret_count)++;
     }
-    return code;
+    return code ? code : host_admin_commit_above(admin, &txn, 0);
 }
 
 static void add_revocation(struct fleet_txn *txn, const struct selection *selection,
@@ -134,10 +125,9 @@ static enum err_code delete_hosts(struct host_admin *admin, const struct selecti
         fleet_txn_delete(&txn, fleet_host_key(FLEET_HOST_PREFIX, &targets[i].id, space));
         if (stores_revocations)
             add_revocation(&txn, selection, &targets[i]);
-        if (i + 1 == count || (i + 1) % HOSTS_PER_TXN == 0)
-            code = host_admin_commit(admin, &txn);
+        code = host_admin_commit_above(admin, &txn, FLEET_TXN_OPS_MAX - 2);
     }
-    return code;
+    return code ? code : host_admin_commit_above(admin, &txn, 0);
 }
 
 /* A full quota must not keep a host in. */
@@ -152,14 +142,9 @@ static enum err_code revoke_host(struct host_admin *admin, const struct selectio
     size_t count;
     const struct target *target = targets_of(selection, &count);
     char id[MEMBER_KEY_TEXT_SIZE];
-    if (count == 0)
-        return err_set(&admin->err, ERR_NOT_FOUND, "no host has the name or id \"%s\"",
-                       selection->host);
-    if (count > 1)
-        return err_set(&admin->err, ERR_INVALID,
-                       "\"%s\" fits %zu hosts: use an id from \"concordfs host list\"",
-                       selection->host, count);
-    enum err_code code = revoke_hosts(admin, selection);
+    enum err_code code = host_admin_require_one(admin, count);
+    if (code == ERR_OK)
+        code = revoke_hosts(admin, selection);
     if (code != ERR_OK)
         return code;
     member_key_format(&target->id, id);
@@ -174,51 +159,82 @@ static enum err_code revoke_host(struct host_admin *admin, const struct selectio
     return ERR_OK;
 }
 
-static const char *plural(size_t count)
+/* The invitation may have been revoked before, or removed after its expiry. */
+static enum err_code revoke_invited(struct host_admin *admin, const struct selection *selection,
+                                    bool has_existed)
 {
-    return count == 1 ? "" : "s";
+    size_t hosts;
+    uint64_t id = selection->invitation;
+    (void)targets_of(selection, &hosts);
+    if (!has_existed && !(hosts && admin->includes_hosts))
+        return err_set(&admin->err, ERR_NOT_FOUND, "there is no invitation %016" PRIx64 "%s", id,
+                       hosts ? "; --with-hosts revokes the hosts that have used it" : "");
+    if (admin->includes_hosts) {
+        enum err_code code = revoke_hosts(admin, selection);
+        if (code == ERR_OK)
+            (void)printf("revoked invitation %016" PRIx64 " and %zu host%s\n", id, hosts,
+                         host_admin_plural(hosts));
+        return code;
+    }
+    (void)printf("revoked invitation %016" PRIx64 "; %zu host%s that used it can stay\n", id, hosts,
+                 host_admin_plural(hosts));
+    (void)fflush(stdout);
+    if (hosts)
+        terminal_print_line(stderr,
+                            "concordfs host: warning: its hosts still get every change. "
+                            "\"concordfs host list --long --invitation %016" PRIx64
+                            "\" shows them, and this command with --with-hosts revokes them",
+                            id);
+    return ERR_OK;
 }
 
 /* Invitations are deleted first, so that no host enrols after the hosts were listed. */
 static enum err_code revoke_selection(struct host_admin *admin, struct selection *selection)
 {
     size_t invitations = 0, hosts = 0;
-    enum err_code code = host_admin_walk(admin, FLEET_INVITATION_PREFIX, add_invitation, selection);
+    enum err_code code = host_admin_walk_invitations(admin, add_invitation, selection);
     if (code == ERR_OK)
         code = delete_invitations(admin, selection, &invitations);
     if (code == ERR_OK)
         code = host_admin_walk(admin, FLEET_HOST_PREFIX, add_host, selection);
     if (code != ERR_OK || selection->host)
         return code ? code : revoke_host(admin, selection);
+    if (!selection->group)
+        return revoke_invited(admin, selection, invitations > 0);
     (void)targets_of(selection, &hosts);
-    if (!selection->group && invitations == 0)
-        return err_set(&admin->err, ERR_NOT_FOUND, "there is no invitation %016" PRIx64,
-                       selection->invitation);
-    if (!selection->group) {
-        (void)printf("revoked invitation %016" PRIx64 "; %zu host%s that used it can stay\n",
-                     selection->invitation, hosts, plural(hosts));
-        return ERR_OK;
-    }
     if (invitations + hosts == 0)
         return err_set(&admin->err, ERR_NOT_FOUND, "there is no group \"%s\"", selection->group);
     code = revoke_hosts(admin, selection);
     if (code == ERR_OK)
-        (void)printf("revoked %zu host%s and %zu invitation%s\n", hosts, plural(hosts), invitations,
-                     plural(invitations));
+        (void)printf("revoked %zu host%s and %zu invitation%s\n", hosts, host_admin_plural(hosts),
+                     invitations, host_admin_plural(invitations));
     return code;
+}
+
+/* code is the result for hosts and invitations. A name means a credential if no host has it. */
+static enum err_code revoke_publishers(struct host_admin *admin, const struct selection *selection,
+                                       enum err_code code)
+{
+    if (code != ERR_NOT_FOUND && (code || !selection->group))
+        return code;
+    enum err_code own = host_publishers_revoke(
+        admin, selection->host ? selection->host : selection->group, selection->invitation);
+    return own == ERR_NOT_FOUND ? code : own;
 }
 
 int cmd_host_revoke(struct host_admin *admin)
 {
     const char *invitation = admin->invitation;
     struct selection selection = {.host = admin->word, .group = admin->group};
-    uint8_t id[sizeof selection.invitation] = {0};
     if ((selection.host != NULL) + (selection.group != NULL) + (invitation != NULL) != 1)
         return cmd_usage("host", "revoke takes one of HOST, --group and --invitation");
-    if (invitation && !hex_parse(invitation, id, sizeof id))
-        return cmd_usage("host", "--invitation takes an id from \"concordfs host invitations\"");
-    selection.invitation = get_be64(id);
+    if (admin->includes_hosts && !invitation)
+        return cmd_usage("host", "--with-hosts needs --invitation");
+    int status = host_admin_parse_invitation(admin, &selection.invitation);
+    if (status != CMD_OK)
+        return status;
     enum err_code code = revoke_selection(admin, &selection);
+    code = revoke_publishers(admin, &selection, code);
     buf_release(&selection.targets);
     buf_release(&selection.invitations);
     return host_admin_finish(admin, code);

@@ -3,26 +3,31 @@
 #include <stdio.h>
 
 #include "cluster/command/flags.h"
+#include "cluster/command/publisher_join.h"
 #include "cluster/command/revision_argument.h"
-#include "cluster/command/rollout.h"
+#include "cluster/command/rollout_follow.h"
 
 static const char help[] =
     "usage: concordfs wait [OPTION..] [REVISION]\n"
     "\n"
     "Waits until the hosts whose prefix REVISION has changed have it on their disks, and their\n"
     "--on-change commands have succeeded. Without REVISION, every host must have the last change\n"
-    "of its prefix; with a time or a pin, the last change up to then. Run it on a member's host.\n"
+    "of its prefix; with a time or a pin, the last change up to then. Run it on a member's host,\n"
+    "or with --join. In a folder with a policy, it waits until the rollout of the change has been\n"
+    "confirmed or has failed (see \"concordfs rollout\").\n"
     "\n" REVISION_ARGUMENT_HELP "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  cp app.conf /cfg/app/ && concordfs wait --group web\n"
     "  concordfs wait --timeout 30s --ignore-absent 812\n"
     "\n"
-    "Exit status: 0 applied on all hosts; 1 a host has failed, is late or absent, or no host is\n"
-    "concerned; 2 usage.\n";
+    "Exit status: 0 applied on all hosts, or confirmed; 1 a host or the rollout has failed, a "
+    "host\n"
+    "is late or absent, or no host is concerned; 2 usage.\n";
 
 struct wait_command {
     struct flags flags;
-    struct rollout_options rollout;
+    const char *join;
+    struct host_wait_options rollout;
     bool is_json;
 };
 
@@ -30,7 +35,8 @@ static const struct option_row options[] = {
     {"group", 0, "GROUP",
      "only the hosts of this group; \"members\" are the members' own mounts that have --on-change",
      OPTION_TEXT(struct wait_command, rollout.group)},
-    {"timeout", 0, "TIME", "give up after this time (default: 2m; 0: never)",
+    {"timeout", 0, "TIME",
+     "give up after this time (default: 2m without progress of a rollout; 0: never)",
      OPTION_TIMEOUT(struct wait_command, rollout.timeout_ms)},
     {"ignore-absent", 0, NULL,
      "leave out hosts that were offline before REVISION was made; without a number, before the "
@@ -38,31 +44,32 @@ static const struct option_row options[] = {
      OPTION_FLAG(struct wait_command, rollout.ignores_absent)},
     {.help = "print the result and every host as one JSON object",
      OPTION_JSON(struct wait_command, is_json)},
+    {OPTION_JOIN(struct wait_command, join)},
     OPTION_DATA(struct wait_command, flags.remote.data, NULL),
     {FLAGS_REMOTE(struct wait_command, flags), .is_hidden = true},
     {0},
 };
 
-static void print_result(const struct rollout_result *result, bool is_json)
+static void print_result(const struct host_wait_result *result, bool is_json)
 {
     struct buf text = {0};
     if (is_json) {
-        rollout_format_json(result, &text);
+        host_wait_format_json(result, &text);
     } else {
         buf_append_format(&text, "revision %" PRId64 ": ", result->revision);
-        rollout_format_summary(result, &text);
+        host_wait_format_summary(result, &text);
         buf_append_u8(&text, '\n');
-        rollout_format_details(result, &text);
+        host_wait_format_details(result, &text);
     }
     (void)fwrite(text.data, 1, text.size, stdout);
     buf_release(&text);
 }
 
-static int wait_for_hosts(struct client *client, const char *when, struct rollout_options *rollout,
-                          bool is_json)
+static int wait_for_hosts(struct client *client, const char *when,
+                          struct host_wait_options *rollout, bool is_json)
 {
     struct revision_argument found = {0};
-    struct rollout_result result;
+    struct host_wait_result result;
     struct err err = {0};
     int status =
         when ? revision_argument_resolve(client, "wait", when, NULL, REVISION_NUMBER, &found)
@@ -70,29 +77,29 @@ static int wait_for_hosts(struct client *client, const char *when, struct rollou
     if (status != CMD_OK)
         return status;
     bool is_number = when && revision_argument_is_number(when, &found.revision);
-    rollout->target = is_number ? ROLLOUT_CHANGE : ROLLOUT_STATE;
+    rollout->target = is_number ? HOST_WAIT_CHANGE : HOST_WAIT_STATE;
     rollout->revision = found.revision;
-    enum err_code code = rollout_wait(client, rollout, &result, &err);
+    struct rollout_follow follow = {.command = "wait", .options = *rollout, .is_json = is_json};
+    if (rollout_follow(client, &follow, &status))
+        return status;
+    enum err_code code = host_wait(client, rollout, &result, &err);
     if (code) {
         status = cmd_fail_history("wait", code, &err);
     } else {
         print_result(&result, is_json);
-        status = result.outcome == ROLLOUT_APPLIED ? CMD_OK : CMD_FAILED;
+        status = result.outcome == HOST_WAIT_APPLIED ? CMD_OK : CMD_FAILED;
     }
-    rollout_result_release(&result);
+    host_wait_result_release(&result);
     return status;
 }
 
-static int connect_and_wait(const struct flags *flags, const char *when,
-                            struct rollout_options *rollout, bool is_json)
+static int connect_and_wait(const struct flags *flags, const char *join, const char *when,
+                            struct host_wait_options *rollout, bool is_json)
 {
     struct client client = {0};
-    struct err err = {0};
-    if (flags->remote.endpoints)
-        return cmd_usage("wait", "it needs a local member, not --endpoints");
-    enum err_code code = client_open_at(&client, &flags->remote, &err);
-    int status = code ? cmd_fail_reading("wait", code, &err)
-                      : wait_for_hosts(&client, when, rollout, is_json);
+    int status = publisher_join_or_open(&client, "wait", join, &flags->remote);
+    if (status == CMD_OK)
+        status = wait_for_hosts(&client, when, rollout, is_json);
     client_close(&client);
     return cmd_finish("wait", status);
 }
@@ -105,7 +112,8 @@ static int wait_main(void *state, struct command_line *line)
     if (status == CMD_OK)
         status = flags_complete(&command->flags, line);
     if (status == CMD_OK)
-        status = connect_and_wait(&command->flags, when, &command->rollout, command->is_json);
+        status = connect_and_wait(&command->flags, command->join, when, &command->rollout,
+                                  command->is_json);
     return status;
 }
 

@@ -4,7 +4,9 @@
 
 #include "proto/companion.h"
 
-enum err_code file_locks_exist(struct client *client, uint64_t file_id, bool *ret, struct err *err)
+/* file_id 0: of any file. */
+static enum err_code find_locks(struct client *client, struct bytes key, uint64_t file_id,
+                                bool *ret, struct err *err)
 {
     struct buf prefix = {0}, end = {0};
     buf_append(&prefix, BYTES_LITERAL(KV_LOCK_PREFIX));
@@ -14,12 +16,18 @@ enum err_code file_locks_exist(struct client *client, uint64_t file_id, bool *re
     struct socket_response response;
     struct socket_request request = {
         .kind = SOCKET_RANGE,
-        .range = {.key = buf_bytes(&prefix), .range_end = buf_bytes(&end), .count_only = true}};
+        .range = {.key = buf_bytes(&prefix), .range_end = buf_bytes(&end), .count_only = true},
+        .subject = key};
     enum err_code code = client_call(client, &request, &response, err);
     *ret = code == ERR_OK && response.result.range.total > 0;
     buf_release(&prefix);
     buf_release(&end);
     return code;
+}
+
+enum err_code file_locks_exist(struct client *client, bool *ret, struct err *err)
+{
+    return find_locks(client, BYTES_EMPTY, 0, ret, err);
 }
 
 /* Sets *ret to the id of the file at key, or to 0 if there is none. */
@@ -61,7 +69,7 @@ enum err_code file_locks_protect(struct client *client, struct bytes key, bool *
         uint64_t file_id;
         code = find_file_id(client, keys[i], &file_id, err);
         if (!code && file_id)
-            code = file_locks_exist(client, file_id, ret, err);
+            code = find_locks(client, keys[i], file_id, ret, err);
     }
     return code;
 }

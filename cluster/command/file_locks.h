@@ -5,10 +5,8 @@
 
 #include "cluster/client/client.h"
 
-/* Finds whether any host has a lock on this file; with file_id 0, on any file. Errors: those of
- * client_call. */
-enum err_code file_locks_exist(struct client *client, uint64_t file_id, bool *ret,
-                               struct err *err) MUST_USE;
+/* Finds whether any host has a lock on any file. Errors: those of client_call. */
+enum err_code file_locks_exist(struct client *client, bool *ret, struct err *err) MUST_USE;
 /* Finds whether the file at key is locked, or the file whose companion it is (proto/companion.h).
  */
 enum err_code file_locks_protect(struct client *client, struct bytes key, bool *ret,

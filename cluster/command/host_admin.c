@@ -1,6 +1,9 @@
 #include "cluster/command/host_admin.h"
 
+#include "cluster/command/survey.h"
 #include "cluster/platform/clock.h"
+
+#define ID_DIGITS_MIN 8
 
 int host_admin_finish(struct host_admin *admin, enum err_code code)
 {
@@ -32,6 +35,11 @@ enum err_code host_admin_commit(struct host_admin *admin, struct fleet_txn *txn)
     return code;
 }
 
+enum err_code host_admin_commit_above(struct host_admin *admin, struct fleet_txn *txn, size_t count)
+{
+    return txn->txn.success_count > count ? host_admin_commit(admin, txn) : ERR_OK;
+}
+
 enum err_code host_admin_get(struct host_admin *admin, const char *key, const struct kv_item **ret)
 {
     struct socket_request request = {.kind = SOCKET_RANGE, .range.key = bytes_of_text(key)};
@@ -59,6 +67,113 @@ enum err_code host_admin_walk(struct host_admin *admin, const char *prefix,
         code = client_range(&admin->client, &walk, &header, &admin->err);
     buf_release(&end);
     return code;
+}
+
+/* An invitation is held back until the next key has shown whether it has refunds. */
+struct invitation_walk {
+    void (*each)(void *context, const struct fleet_invitation *record);
+    void *context;
+    struct buf key, value;
+    int64_t version;
+};
+
+static void pass_invitation(struct invitation_walk *walk, int64_t refunds)
+{
+    struct kv_item item = {.value = buf_bytes(&walk->value), .version = walk->version - refunds};
+    struct fleet_invitation record;
+    if (walk->key.size && fleet_invitation_decode(&item, &record))
+        walk->each(walk->context, &record);
+    buf_clear(&walk->key);
+}
+
+static enum err_code take_invitation(void *context, const struct kv_item *item)
+{
+    struct invitation_walk *walk = context;
+    kv_time expires;
+    if (fleet_refunds_decode(item, &expires)) {
+        pass_invitation(walk,
+                        bytes_starts_with(item->key, buf_bytes(&walk->key)) ? item->version : 0);
+        return ERR_OK;
+    }
+    pass_invitation(walk, 0);
+    buf_assign(&walk->key, item->key);
+    buf_assign(&walk->value, item->value);
+    walk->version = item->version;
+    return ERR_OK;
+}
+
+enum err_code host_admin_walk_invitations(struct host_admin *admin,
+                                          void (*each)(void *context,
+                                                       const struct fleet_invitation *record),
+                                          void *context)
+{
+    struct invitation_walk walk = {.each = each, .context = context};
+    enum err_code code = host_admin_walk(admin, FLEET_INVITATION_PREFIX, take_invitation, &walk);
+    if (code == ERR_OK)
+        pass_invitation(&walk, 0);
+    buf_release(&walk.key);
+    buf_release(&walk.value);
+    return code;
+}
+
+enum err_code host_admin_survey(struct host_admin *admin, struct survey **ret)
+{
+    struct survey_options options = {.group = admin->group, .change_limit = 1};
+    *ret = NULL;
+    enum err_code code = host_admin_connect(admin);
+    if (code == ERR_OK)
+        code = survey_open(ret, &admin->client, &options, &admin->err);
+    return code ? code : survey_complete(*ret, &admin->err);
+}
+
+bool host_admin_names(const char *word, const struct fleet_host *host)
+{
+    char id[MEMBER_KEY_TEXT_SIZE];
+    size_t size = strlen(word);
+    member_key_format(&host->id, id);
+    /* A host chooses its name, so a name must not hide the id of another. */
+    bool is_id = member_key_parse(word, &(struct member_key){0});
+    return (!is_id && strcmp(host->name, word) == 0) ||
+           (size >= ID_DIGITS_MIN && strncmp(id, word, size) == 0);
+}
+
+enum err_code host_admin_require_one(struct host_admin *admin, size_t count)
+{
+    if (count == 0)
+        return err_set(&admin->err, ERR_NOT_FOUND, "no host has the name or id \"%s\"",
+                       admin->word);
+    if (count > 1)
+        return err_set(&admin->err, ERR_INVALID,
+                       "\"%s\" fits %zu hosts: use an id from \"concordfs host list\"", admin->word,
+                       count);
+    return ERR_OK;
+}
+
+enum err_code host_admin_find(struct host_admin *admin, const struct survey *survey,
+                              const struct survey_host **ret)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < survey->host_count; i++) {
+        if (survey->hosts[i].member_id || !host_admin_names(admin->word, &survey->hosts[i].record))
+            continue;
+        *ret = &survey->hosts[i];
+        count++;
+    }
+    return host_admin_require_one(admin, count);
+}
+
+int host_admin_parse_invitation(const struct host_admin *admin, uint64_t *ret)
+{
+    uint8_t id[sizeof *ret] = {0};
+    if (admin->invitation && !hex_parse(admin->invitation, id, sizeof id))
+        return cmd_usage("host", "--invitation takes an id from \"concordfs host invitations\"");
+    *ret = get_be64(id);
+    return CMD_OK;
+}
+
+const char *host_admin_plural(size_t count)
+{
+    return count == 1 ? "" : "s";
 }
 
 kv_time host_admin_now(void)

@@ -7,9 +7,15 @@
 #include "cluster/fleet/fleet_txn.h"
 #include "cluster/fleet/records.h"
 
+struct survey;
+struct survey_host;
+
 struct host_admin {
     const char *prefix, *uses, *ttl, *group, *invitation; /* NULL: not given */
+    const char *absent;
     bool finishes, is_json;
+    bool is_long, includes_hosts, selects_all;
+    bool publishes;
     const char *word; /* the argument; NULL: none */
     struct flags flags;
     struct client client;
@@ -20,10 +26,13 @@ struct host_admin {
 /* Prints admin->err unless code is OK, and returns the exit status. */
 int host_admin_finish(struct host_admin *admin, enum err_code code);
 
-/* Opens admin->client, unless it is open. The next three call it. */
+/* Opens admin->client, unless it is open. The functions below call it. */
 enum err_code host_admin_connect(struct host_admin *admin) MUST_USE;
 /* Runs and releases txn. CONFLICT: a comparison has failed. */
 enum err_code host_admin_commit(struct host_admin *admin, struct fleet_txn *txn) MUST_USE;
+/* Does so only if txn has more than count operations. It splits a change of many records. */
+enum err_code host_admin_commit_above(struct host_admin *admin, struct fleet_txn *txn,
+                                      size_t count) MUST_USE;
 /* Reads one record, which lives until the next call. *ret is NULL if there is none. */
 enum err_code host_admin_get(struct host_admin *admin, const char *key,
                              const struct kv_item **ret) MUST_USE;
@@ -31,7 +40,25 @@ enum err_code host_admin_get(struct host_admin *admin, const char *key,
 enum err_code host_admin_walk(struct host_admin *admin, const char *prefix,
                               enum err_code (*each)(void *context, const struct kv_item *item),
                               void *context) MUST_USE;
+/* Calls each for all invitations, in the order of their ids. Refunds do not count as used. */
+enum err_code host_admin_walk_invitations(struct host_admin *admin,
+                                          void (*each)(void *context,
+                                                       const struct fleet_invitation *record),
+                                          void *context) MUST_USE;
+/* Opens a complete survey of admin->group. Free *ret in any case. */
+enum err_code host_admin_survey(struct host_admin *admin, struct survey **ret) MUST_USE;
+
+/* Returns true if word is the host's name, or its id or at least the first 8 digits of that. */
+bool host_admin_names(const char *word, const struct fleet_host *host);
+/* count hosts fit admin->word. Errors: NOT_FOUND (none), INVALID (several). */
+enum err_code host_admin_require_one(struct host_admin *admin, size_t count) MUST_USE;
+/* Finds the client mount that admin->word names. Errors: as host_admin_require_one. */
+enum err_code host_admin_find(struct host_admin *admin, const struct survey *survey,
+                              const struct survey_host **ret) MUST_USE;
+/* Parses admin->invitation. Returns the exit status. */
+int host_admin_parse_invitation(const struct host_admin *admin, uint64_t *ret);
 
 kv_time host_admin_now(void);
+const char *host_admin_plural(size_t count);
 
 #endif

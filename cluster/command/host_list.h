@@ -4,7 +4,13 @@
 
 #include "cluster/client/client.h"
 
-/* Prints the list and its errors, and returns an exit status (cmd.h). group may be NULL. */
-int host_list(struct client *client, const char *group, bool is_json);
+struct host_list_options {
+    const char *group;   /* NULL: all */
+    uint64_t invitation; /* only the hosts that have enrolled with it; 0: all */
+    bool is_long, is_json;
+};
+
+/* Prints the list and its errors, and returns an exit status (cmd.h). */
+int host_list(struct client *client, const struct host_list_options *options);
 
 #endif

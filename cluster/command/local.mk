@@ -11,8 +11,11 @@ libcluster_a_SOURCES += \
 	cluster/command/cmd_get.c \
 	cluster/command/cmd_health.c \
 	cluster/command/cmd_host.c cluster/command/cmd_host.h cluster/command/cmd_host_invite.c \
+	cluster/command/cmd_host_forget.c cluster/command/cmd_host_retry.c \
 	cluster/command/cmd_host_revoke.c cluster/command/cmd_host_trust.c \
 	cluster/command/host_admin.c cluster/command/host_admin.h \
+	cluster/command/host_publishers.c cluster/command/host_publishers.h \
+	cluster/command/publisher_join.c cluster/command/publisher_join.h \
 	cluster/command/cmd_lease_pb.c \
 	cluster/command/cmd_lock_pb.c \
 	cluster/command/cmd_ls.c \
@@ -46,7 +49,12 @@ libcluster_a_SOURCES += \
 	cluster/command/report_jansson.c \
 	cluster/command/report_text.c \
 	cluster/command/revision_argument.c cluster/command/revision_argument.h \
-	cluster/command/rollout.c cluster/command/rollout.h \
+	cluster/command/host_wait.c cluster/command/host_wait.h \
+	cluster/command/describe_json.c cluster/command/describe_json.h \
+	cluster/command/policy_text.c cluster/command/policy_text.h \
+	cluster/command/rollout_follow.c cluster/command/rollout_follow.h \
+	cluster/command/rollout_format.c cluster/command/rollout_format.h \
+	cluster/command/rollout_view.c cluster/command/rollout_view.h \
 	cluster/command/scrub.c cluster/command/scrub.h \
 	cluster/command/session_pb.c cluster/command/session.h \
 	cluster/command/signals.c cluster/command/signals.h \

@@ -5,13 +5,16 @@
 #include <stdio.h>
 
 #include "cluster/client/patience.h"
+#include "cluster/command/rollout_view.h"
 #include "proto/base/hash.h"
 
 #define HOSTS_FIRST 64
+#define ROLLOUTS_POLL_MS 200
 #define COMPLETE_POLL_MS 5
 #define DOWN_PATIENCE_MS 200 /* for a member from which nothing has come for long */
 
 static_assert(REPORT_NAME_SIZE == FLEET_NAME_SIZE, "reports have the names of records");
+static_assert(REPORT_ADDRESS_SIZE == FLEET_ADDRESS_SIZE, "and their addresses");
 
 /* ---- prefixes ---- */
 
@@ -81,6 +84,17 @@ static bool is_concerned(const struct survey *survey, const struct survey_prefix
         !history_scope_contains(&mounted, folder->key))
         return false;
     return !survey->options.only_changed || prefix->wanted.revision == survey->options.revision;
+}
+
+static bool is_settled(const struct survey *survey, const struct survey_prefix *prefix)
+{
+    const struct survey_settled *settled = survey->options.settled;
+    for (size_t i = 0; i < survey->options.settled_count; i++)
+        if (rollout_overlaps(settled[i].folder, prefix->key) &&
+            (prefix->wanted.revision <= settled[i].through ||
+             bytes_starts_with(prefix->key, settled[i].folder)))
+            return true;
+    return false;
 }
 
 static struct survey_host *host_add(struct survey *survey)
@@ -170,7 +184,7 @@ static enum err_code select_hosts(struct survey *survey, struct err *err)
         enum err_code code = prefix_for(survey, host.record.prefix, &host.prefix, err);
         if (code)
             return code;
-        if (is_concerned(survey, host.prefix))
+        if (is_concerned(survey, host.prefix) && !is_settled(survey, host.prefix))
             survey->hosts[survey->host_count++] = host;
     }
     return ERR_OK;
@@ -225,6 +239,20 @@ static enum err_code add_mount(struct survey *survey, const struct report_source
     return ERR_OK;
 }
 
+static void judge_hold(const struct survey *survey, struct survey_host *host, struct bytes id)
+{
+    const struct survey_prefix *prefix = host->prefix;
+    const struct rollout_view *holder = NULL;
+    if (host->standing == STANDING_LATE && !presence_problem(&host->presence)[0] &&
+        !presence_has_change(&host->presence, &prefix->wanted))
+        holder =
+            rollout_overview_holder(&survey->rollouts, id, prefix->key, prefix->wanted.revision);
+    if (holder)
+        host->standing = STANDING_HELD;
+    host->awaits_bake = holder && rollout_view_phase(holder) == ROLLOUT_PHASE_BAKING;
+    host->has_policy = rollout_overview_policy(&survey->rollouts, prefix->key) != NULL;
+}
+
 static enum err_code judge_hosts(struct survey *survey, struct err *err)
 {
     const struct report_page *members = &survey->members;
@@ -240,6 +268,7 @@ static enum err_code judge_hosts(struct survey *survey, struct err *err)
         struct bytes id = bytes_of(&host->record.id, sizeof host->record.id);
         host->presence = presence_of_host(&survey->reports, members, id, survey->polled_ms);
         host->standing = standing_of(&host->presence, &host->prefix->wanted);
+        judge_hold(survey, host, id);
     }
     enum err_code code = ERR_OK;
     for (size_t i = 0; i < members->source_count && !code; i++)
@@ -278,6 +307,10 @@ enum err_code survey_poll(struct survey *survey, struct err *err)
     do
         code = read_page(survey, err);
     while (!code && survey->members.has_more);
+    if (!code && survey->polled_ms >= survey->rollouts_due_ms) {
+        survey->rollouts_due_ms = survey->polled_ms + ROLLOUTS_POLL_MS;
+        code = rollout_overview_read(survey->client, true, &survey->rollouts, err);
+    }
     return code ? code : judge_hosts(survey, err);
 }
 
@@ -375,6 +408,7 @@ void survey_free(struct survey *survey)
         return;
     report_table_release(&survey->reports);
     hash_table_release(&survey->prefixes);
+    rollout_overview_release(&survey->rollouts);
     buf_release(&survey->mounts);
     arena_release(&survey->arena);
     free(survey->hosts);

@@ -10,9 +10,16 @@
 
 #include "cluster/client/client.h"
 #include "cluster/fleet/records.h"
+#include "cluster/fleet/rollout_overview.h"
 #include "cluster/fleet/standing.h"
 
 #define SURVEY_POLL_MS 20
+
+/* A rollout has confirmed folder up to a revision. */
+struct survey_settled {
+    struct bytes folder;
+    kv_rev through;
+};
 
 struct survey_options {
     const char *group;     /* NULL: all; borrowed */
@@ -21,6 +28,10 @@ struct survey_options {
     uint32_t change_limit; /* of each prefix, 1 or more */
     /* Only hosts whose prefix contains this folder or lies in it. NULL: all; borrowed. */
     const struct history_scope *folder;
+    /* Leaves out the client mounts of these folders, unless their prefix changed later. Borrowed.
+     */
+    const struct survey_settled *settled;
+    size_t settled_count;
 };
 
 struct survey_prefix {
@@ -40,6 +51,8 @@ struct survey_host {
     /* These are set by each poll. */
     struct presence presence;
     enum standing standing;
+    bool has_policy;
+    bool awaits_bake; /* it is held, and that rollout is baking */
     /* These are set by the caller. */
     bool is_ignored;
     bool is_confirmed;     /* it has succeeded with exactly the wanted state; polls keep this */
@@ -53,17 +66,19 @@ struct survey {
     struct survey_host *hosts; /* callers may reorder them */
     size_t host_count, host_capacity;
     struct report_page members;
-    int64_t begun_ms, polled_ms; /* monotonic */
-    kv_time polled;              /* the same moment by the wall clock */
+    struct rollout_overview rollouts; /* as of a recent poll */
+    int64_t begun_ms, polled_ms;      /* monotonic */
+    kv_time polled;                   /* the same moment by the wall clock */
 
     /* private */
     struct report_table reports;
     struct hash_table prefixes;
+    int64_t rollouts_due_ms;
     struct buf mounts; /* struct fleet_mount: as stored */
     struct arena arena;
 };
 
-/* Free *ret in any case. Errors as rollout_wait (rollout.h). */
+/* Free *ret in any case. Errors as host_wait (host_wait.h). */
 enum err_code survey_open(struct survey **ret, struct client *client,
                           const struct survey_options *options, struct err *err) MUST_USE;
 void survey_free(struct survey *survey); /* accepts NULL */

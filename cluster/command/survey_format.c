@@ -1,6 +1,8 @@
 #include "cluster/command/survey_format.h"
 
 #include <inttypes.h>
+#include <stdio.h>
+#include <time.h>
 
 #include "cluster/command/terminal.h"
 #include "proto/base/limits.h"
@@ -37,6 +39,21 @@ void survey_format_age(int64_t seconds, struct buf *ret)
                       units[i].letter);
 }
 
+const char *survey_format_time(kv_time time, char space[SURVEY_TIME_SIZE])
+{
+    time_t seconds = (time_t)(time / NS_PER_S);
+    struct tm parts;
+    if (!gmtime_r(&seconds, &parts) || !strftime(space, SURVEY_TIME_SIZE, "%FT%TZ", &parts))
+        return "?";
+    return space;
+}
+
+const char *survey_address_of(const struct survey_host *host)
+{
+    const struct report_entry *entry = host->presence.entry;
+    return entry && entry->address[0] ? entry->address : host->record.address;
+}
+
 void survey_format_name(const char *name, struct buf *ret)
 {
     terminal_escape(bytes_of_text(name), TERMINAL_NAME, ret);
@@ -63,14 +80,15 @@ void survey_format_reason(const struct survey_host *host, struct buf *ret)
     const char *problem = presence_problem(&host->presence);
     const struct host_report *report = &host->presence.entry->report;
     if (host->standing == STANDING_FAILED) {
-        buf_append_format(ret, "exit status %d%s", report->hook.exit_status,
-                          report->hook.message[0] ? ": " : "");
-        survey_format_name(report->hook.message, ret);
+        struct buf text = {0};
+        hook_failure_format(host_report_result(report), &text);
+        terminal_escape(buf_bytes(&text), TERMINAL_NAME, ret);
+        buf_release(&text);
     } else if (problem[0]) {
         survey_format_name(problem, ret);
     } else if (host->standing != STANDING_LATE) {
         return;
-    } else if (report->hook.is_running) {
+    } else if (report->hook.is_running || report->rejection.is_running) {
         buf_append_format(ret, "the command is running");
     } else if (report->cluster_id != host->prefix->wanted.cluster_id) {
         buf_append_format(ret, "%s",
@@ -123,12 +141,15 @@ static void json_report(const struct host_report *report, struct buf *ret)
 {
     static const char *const results[] = {
         [HOOK_NONE] = "", [HOOK_SUCCEEDED] = "succeeded", [HOOK_FAILED] = "failed"};
-    const struct hook_status *hook = &report->hook;
+    const struct hook_status *hook = host_report_result(report);
     json_number("revision", report->cluster_id, report->revision, ret);
     json_text("version", report->version, ret);
     json_text("result", results[hook->outcome], ret);
     json_number("exit_status", hook->outcome != HOOK_NONE, hook->exit_status, ret);
     json_text("message", hook->message, ret);
+    json_text("failed_command",
+              hook->outcome == HOOK_FAILED ? hook_command_name(hook->command) + strlen("--") : "",
+              ret);
     buf_append_format(ret, ",\"running\":%s", hook->is_running ? "true" : "false");
 }
 
@@ -138,7 +159,10 @@ static void json_host(const struct survey *survey, const struct survey_host *hos
     struct survey_lag lag = survey_lag_of(survey, host);
     kv_time seen = survey_last_seen(survey, host);
     char id[MEMBER_KEY_TEXT_SIZE];
+    char invitation[2 * sizeof(uint64_t) + 1] = "";
     survey_format_id(host, id);
+    if (!host->member_id)
+        (void)snprintf(invitation, sizeof invitation, "%016" PRIx64, host->record.invitation);
     buf_append_format(ret, "{\"name\":");
     json_string(bytes_of_text(host->record.name), ret);
     json_text("id", id, ret);
@@ -146,6 +170,9 @@ static void json_host(const struct survey *survey, const struct survey_host *hos
     buf_append_format(ret, ",\"prefix\":");
     json_string(host->prefix->key, ret);
     json_text("mountpoint", host->record.mountpoint, ret);
+    json_text("address", survey_address_of(host), ret);
+    json_text("invitation", invitation, ret);
+    json_number("enrolled", host->record.enrolled, host->record.enrolled / NS_PER_S, ret);
     json_text("state", host->is_ignored ? "ignored" : standing_name(host->standing), ret);
     buf_append_format(ret, ",\"connected\":%s", presence->is_connected ? "true" : "false");
     json_text("member", presence->member ? presence->member->name : "", ret);

@@ -2,7 +2,7 @@
 
 #define TIMEOUT_MS 3000
 #define ATTEMPTS_MAX 3
-/* A host that keeps changing its name must not fill the log. */
+/* A host that keeps changing its name or address must not fill the log. */
 #define RENAME_INTERVAL_NS (60 * NS_PER_S)
 
 static void read_host(struct enrolment *enrolment);
@@ -17,16 +17,41 @@ static const struct kv_item *item_of(const struct kv_request *request)
     return request->result.range.count ? request->result.range.items : NULL;
 }
 
+static void submit(struct enrolment *enrolment, struct kv_request request)
+{
+    kv_request_release(&enrolment->request);
+    enrolment->request = request;
+    enrolment->request.timeout_ms = TIMEOUT_MS;
+    enrolment->request.privileged = true;
+    kv_submit(enrolment->kv, &enrolment->request);
+}
+
 static void get(struct enrolment *enrolment, struct bytes key, bool is_serializable,
                 void (*done)(struct kv_request *request, enum err_code code))
 {
-    kv_request_release(&enrolment->request);
-    enrolment->request = (struct kv_request){.kind = KV_RANGE,
-                                             .range = {.key = key, .serializable = is_serializable},
-                                             .timeout_ms = TIMEOUT_MS,
-                                             .privileged = true,
-                                             .done = done};
-    kv_submit(enrolment->kv, &enrolment->request);
+    submit(enrolment, (struct kv_request){.kind = KV_RANGE,
+                                          .range = {.key = key, .serializable = is_serializable},
+                                          .done = done});
+}
+
+/* Reads the invitation, and its refunds if it has any. */
+static void get_invitation(struct enrolment *enrolment, uint64_t id,
+                           void (*done)(struct kv_request *request, enum err_code code))
+{
+    struct bytes last = fleet_refunds_key(id, enrolment->end);
+    struct kv_range range = {.key = fleet_numbered_key(FLEET_INVITATION_PREFIX, id, enrolment->key),
+                             .range_end = bytes_of(last.data, last.size + 1),
+                             .serializable = true};
+    submit(enrolment, (struct kv_request){.kind = KV_RANGE, .range = range, .done = done});
+}
+
+static int64_t refunds_of(const struct kv_request *request)
+{
+    const struct kv_range_result *found = &request->result.range;
+    kv_time expires;
+    return found->count == 2 && fleet_refunds_decode(&found->items[1], &expires)
+               ? found->items[1].version
+               : 0;
 }
 
 /* Submits enrolment->txn, with a put of the host's record. */
@@ -38,18 +63,13 @@ static void commit(struct enrolment *enrolment,
     struct buf value = {0};
     memcpy(host->name, enrolment->hello.name, sizeof host->name);
     memcpy(host->mountpoint, enrolment->hello.mountpoint, sizeof host->mountpoint);
+    memcpy(host->address, enrolment->address, sizeof host->address);
     host->seen = enrolment->now;
     fleet_host_encode(host, &value);
     fleet_txn_require(&enrolment->txn, key, KV_COMPARE_MOD, KV_EQUAL, enrolment->host_revision);
     fleet_txn_put(&enrolment->txn, key, buf_bytes(&value));
     buf_release(&value);
-    kv_request_release(&enrolment->request);
-    enrolment->request = (struct kv_request){.kind = KV_TXN,
-                                             .txn = enrolment->txn.txn,
-                                             .timeout_ms = TIMEOUT_MS,
-                                             .privileged = true,
-                                             .done = done};
-    kv_submit(enrolment->kv, &enrolment->request);
+    submit(enrolment, (struct kv_request){.kind = KV_TXN, .txn = enrolment->txn.txn, .done = done});
 }
 
 /* Returns true after ending the enrolment, if the last request has failed. */
@@ -87,7 +107,8 @@ static void admit_known(struct enrolment *enrolment)
 {
     const struct fleet_host *host = &enrolment->host;
     bool is_renamed = strcmp(host->name, enrolment->hello.name) != 0 ||
-                      strcmp(host->mountpoint, enrolment->hello.mountpoint) != 0;
+                      strcmp(host->mountpoint, enrolment->hello.mountpoint) != 0 ||
+                      strcmp(host->address, enrolment->address) != 0;
     if (enrolment->now - host->seen > (is_renamed ? RENAME_INTERVAL_NS : FLEET_DAY_NS))
         commit(enrolment, on_renewed);
     else
@@ -103,7 +124,7 @@ static bool is_other_machine(const uint8_t *left, const uint8_t *right)
 
 /* ---- a new host, or one with a new invitation ---- */
 
-static void on_enrolled(struct kv_request *request, enum err_code code)
+static void on_committed(struct kv_request *request, enum err_code code)
 {
     struct enrolment *enrolment = enrolment_of(request);
     if (try_fail(enrolment, code))
@@ -130,11 +151,12 @@ static void enrol(struct enrolment *enrolment, const struct kv_item *item,
     memcpy(host->machine, enrolment->hello.machine, sizeof host->machine);
     keep_prefix(enrolment, invitation->prefix);
     fleet_txn_require(txn, item->key, KV_COMPARE_CREATE, KV_EQUAL, item->create_revision);
-    fleet_txn_require(txn, item->key, KV_COMPARE_VERSION, KV_LESS, invitation->uses + 1);
+    fleet_txn_require(txn, item->key, KV_COMPARE_VERSION, KV_LESS,
+                      invitation->uses + refunds_of(&enrolment->request) + 1);
     fleet_txn_require(txn, revoked, KV_COMPARE_MOD, KV_EQUAL, enrolment->revocation_revision);
     fleet_txn_put(txn, item->key, item->value);
     fleet_txn_delete(txn, revoked);
-    commit(enrolment, on_enrolled);
+    commit(enrolment, on_committed);
 }
 
 /* Returns NULL if the invitation can be used. */
@@ -146,7 +168,7 @@ static const char *find_refusal(const struct enrolment *enrolment, const struct 
         return "the invitation is unknown or was revoked: \"concordfs host invite\" prints another";
     if (ret->expires <= enrolment->now)
         return "the invitation has expired: \"concordfs host invite\" prints another";
-    if (ret->used >= ret->uses)
+    if (ret->used - refunds_of(&enrolment->request) >= ret->uses)
         return "the invitation is used up: \"concordfs host invite\" prints another";
     return NULL;
 }
@@ -163,6 +185,12 @@ static void on_invitation_read(struct kv_request *request, enum err_code code)
         enrol(enrolment, item, &invitation);
     else if (enrolment->is_known)
         admit_known(enrolment);
+    else if (enrolment->hello.position.cluster_id) /* it has a copy */
+        enrolment->done(enrolment,
+                        err_set(&enrolment->err, ERR_DENIED,
+                                "the cluster has no record of this host (it was removed, is a "
+                                "clone, or is newer than a restored backup), and %s",
+                                refusal));
     else
         refuse(enrolment, refusal);
 }
@@ -180,8 +208,37 @@ static void on_revocation_read(struct kv_request *request, enum err_code code)
         revocation.invitation == invitation)
         refuse(enrolment, "this host was revoked: it needs a new invitation");
     else
-        get(enrolment, fleet_numbered_key(FLEET_INVITATION_PREFIX, invitation, enrolment->key),
-            true, on_invitation_read);
+        get_invitation(enrolment, invitation, on_invitation_read);
+}
+
+/* ---- a host that withdraws ---- */
+
+static void on_spent_invitation_read(struct kv_request *request, enum err_code code)
+{
+    struct enrolment *enrolment = enrolment_of(request);
+    struct fleet_txn *txn = &enrolment->txn;
+    struct fleet_invitation invitation;
+    if (try_fail(enrolment, code))
+        return;
+    struct bytes key = fleet_host_key(FLEET_HOST_PREFIX, &enrolment->id, enrolment->key);
+    fleet_txn_require(txn, key, KV_COMPARE_MOD, KV_EQUAL, enrolment->host_revision);
+    fleet_txn_delete(txn, key);
+    if (item_of(request) && fleet_invitation_decode(item_of(request), &invitation)) {
+        struct buf value = {0};
+        fleet_refunds_encode(invitation.expires, &value);
+        fleet_txn_put(txn, fleet_refunds_key(enrolment->host.invitation, enrolment->key),
+                      buf_bytes(&value));
+        buf_release(&value);
+    }
+    submit(enrolment, (struct kv_request){.kind = KV_TXN, .txn = txn->txn, .done = on_committed});
+}
+
+static void withdraw(struct enrolment *enrolment)
+{
+    if (enrolment->is_known)
+        get_invitation(enrolment, enrolment->host.invitation, on_spent_invitation_read);
+    else
+        enrolment->done(enrolment, ERR_OK);
 }
 
 /* ---- every host ---- */
@@ -199,6 +256,8 @@ static void on_host_read(struct kv_request *request, enum err_code code)
     keep_prefix(enrolment, enrolment->is_known ? host->prefix : BYTES_EMPTY);
     if (enrolment->is_known && is_other_machine(host->machine, enrolment->hello.machine))
         refuse(enrolment, "the key of this host belongs to another machine");
+    else if (enrolment->hello.withdraws)
+        withdraw(enrolment);
     else if (enrolment->is_known && host->invitation == fleet_invitation_id(enrolment->hash))
         admit_known(enrolment);
     else

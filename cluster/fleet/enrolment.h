@@ -1,10 +1,11 @@
-/* Decides what a host that has connected may get, and enrols it if it is new.
+/* Decides what a host that has connected may get, and enrols it if it is new. A hello
+ * that withdraws deletes its record instead, and refunds the use of its invitation.
  *
  * Invariants
  *   - The decision rests on a linearizable read, so a member that is behind admits no revoked host.
  *   - A known host costs one read, and one write a day.
- *   - An enrolment spends one use, however often it is repeated. Enrolments of different hosts do
- *     not conflict.
+ *   - An enrolment spends one use, however often it is repeated. A withdrawal refunds one. Those of
+ *     different hosts do not conflict.
  *
  * Loop thread only.
  */
@@ -19,6 +20,7 @@ struct enrolment {
     struct kv *kv;
     struct member_key id;
     struct host_hello hello;
+    char address[FLEET_ADDRESS_SIZE];
     kv_time now;
     /* Runs once, later. DENIED: the cluster refuses the host. Otherwise the errors of the kv. */
     void (*done)(struct enrolment *enrolment, enum err_code code);
@@ -32,7 +34,7 @@ struct enrolment {
     struct kv_request request;
     struct fleet_txn txn;
     struct buf prefix;
-    char key[FLEET_RECORD_KEY_SIZE];
+    char key[FLEET_RECORD_KEY_SIZE], end[FLEET_RECORD_KEY_SIZE];
     uint8_t hash[INVITATION_HASH_SIZE];
     kv_rev host_revision, revocation_revision; /* of their last changes; 0: there is none */
     bool is_known, is_canceled;

@@ -42,7 +42,10 @@ static void examine(struct expiry *expiry, const struct kv_item *item)
     struct fleet_invitation invitation;
     struct fleet_revocation revocation;
     kv_time last_use = INT64_MAX, limit = expiry->previous_time - FLEET_ABSENCE_MAX_NS;
-    if (bytes_starts_with(item->key, BYTES_LITERAL(FLEET_INVITATION_PREFIX))) {
+    kv_time expires;
+    if (fleet_refunds_decode(item, &expires)) {
+        last_use = expires;
+    } else if (bytes_starts_with(item->key, BYTES_LITERAL(FLEET_INVITATION_PREFIX))) {
         last_use = fleet_invitation_decode(item, &invitation) ? invitation.expires : INT64_MAX;
     } else if (bytes_starts_with(item->key, BYTES_LITERAL(FLEET_REVOKED_PREFIX))) {
         last_use =

@@ -1,13 +1,16 @@
-/* Subscribers of one prefix form a group, and those at one cursor a cohort. A group's watches only
- * tell when its prefix has changed; the messages always come from a read (HISTORY_FEED). A round is
- * one read barrier for all subscribers, after which they are told their progress. */
+/* Subscribers of one prefix form a group, and those at one cursor and in one rollout a cohort. A
+ * group's watches only tell when its prefix has changed; the messages always come from a read
+ * (HISTORY_FEED). A round is one read barrier for all subscribers, after which they are told their
+ * progress. */
 #include "cluster/fleet/feeds.h"
 
 #include <stdlib.h>
 
+#include "cluster/fleet/range_follower.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 #include "proto/history.h"
+#include "proto/rollout.h"
 
 #define WATCH_COUNT 3 /* keys, their records, and the records of folders */
 
@@ -40,6 +43,8 @@ struct feed_cohort {
     struct feed_cursor cursor;
     struct buf key; /* of the cursor */
     struct feed_read read;
+    kv_rev admitted; /* as in struct feed_query */
+    kv_rev held;     /* at this revision a rollout allowed nothing after the cursor; or 0 */
     bool is_checked;
     bool keeps_up; /* it has reached the newest revision, so its reads do not count as late */
 };
@@ -53,6 +58,11 @@ struct feeds {
     struct list due, late; /* cohorts that have work, and those that wait for a late read */
     size_t late_reads;
     bool is_stopping, has_empty_group;
+
+    struct range_follower admissions;
+    struct rollout_admitted lists[ROLLOUT_FOLDERS_MAX]; /* borrow from its copy */
+    size_t list_count;
+    kv_rev lists_revision;
 
     struct feed_read round;
     uint64_t rounds_begun, rounds_done;
@@ -140,6 +150,15 @@ static void cohort_add(struct feed_cohort *cohort, struct feed_subscriber *subsc
     list_push_back(&cohort->subscribers, &subscriber->link);
 }
 
+static struct feed_cohort *cohort_split(const struct feed_cohort *cohort)
+{
+    struct feed_cohort *part = cohort_new(cohort->group);
+    part->is_checked = cohort->is_checked;
+    part->admitted = cohort->admitted;
+    cohort_move(part, &cohort->cursor);
+    return part;
+}
+
 static void cohort_end(struct feed_cohort *cohort, const struct err *why)
 {
     for (struct list *link; (link = list_pop_front(&cohort->subscribers));) {
@@ -159,6 +178,7 @@ static void cohort_merge(struct feed_cohort *cohort)
         bool may_join = other->read.state == READ_NONE || other->cursor.phase == FEED_CURRENT;
         if (other == cohort || !other->is_checked || !may_join ||
             list_is_empty(&other->subscribers) || (cohort->keeps_up && !other->keeps_up) ||
+            other->admitted != cohort->admitted ||
             !feed_cursor_equal(&other->cursor, &cohort->cursor))
             continue;
         for (struct list *member; (member = list_pop_front(&cohort->subscribers));)
@@ -303,12 +323,69 @@ static void group_follow_round(struct group *group, kv_rev newest)
     group_queue(group);
 }
 
+/* ---- rollouts ---- */
+
+static kv_rev find_admission(const struct feeds *feeds, uint64_t host)
+{
+    for (size_t i = 0; i < feeds->list_count; i++)
+        if (rollout_admitted_find(&feeds->lists[i], host))
+            return feeds->lists[i].target;
+    return 0;
+}
+
+/* A cohort that is not checked has one subscriber, and has read nothing yet. */
+static void cohort_follow_admissions(struct feed_cohort *cohort)
+{
+    struct feed_cohort *part = NULL;
+    LIST_FOR_EACH_SAFE(link, &cohort->subscribers) {
+        kv_rev admitted = find_admission(cohort->group->feeds, subscriber_of(link)->host);
+        if (!cohort->is_checked)
+            cohort->admitted = admitted;
+        if (admitted == cohort->admitted)
+            continue;
+        if (!part || part->admitted != admitted) {
+            part = cohort_split(cohort);
+            part->admitted = admitted;
+            part->keeps_up = cohort->keeps_up;
+        }
+        list_remove(link);
+        cohort_add(part, subscriber_of(link));
+    }
+    cohort_queue(cohort);
+}
+
+static void follow_admissions(struct feeds *feeds)
+{
+    if (!range_follower_update(&feeds->admissions))
+        return;
+    const struct kv_request *copy = range_follower_copy(&feeds->admissions);
+    const struct kv_range_result *stored = &copy->result.range;
+    feeds->lists_revision = copy->revision;
+    feeds->list_count = 0;
+    for (size_t i = 0; i < stored->count && i < ARRAY_COUNT(feeds->lists); i++)
+        feeds->list_count +=
+            rollout_admitted_decode(stored->items[i].value, &feeds->lists[feeds->list_count]);
+    LIST_FOR_EACH(group_link, &feeds->groups) {
+        LIST_FOR_EACH(link, &container_of(group_link, struct group, link)->cohorts)
+            cohort_follow_admissions(container_of(link, struct feed_cohort, link));
+    }
+}
+
+/* Its limit is read again after each round, and when a step or a rollout has begun or ended. */
+static bool is_held(const struct feed_cohort *cohort)
+{
+    const struct feeds *feeds = cohort->group->feeds;
+    return cohort->held && cohort->held >= feeds->newest.revision &&
+           cohort->held >= feeds->lists_revision;
+}
+
 /* ---- messages ---- */
 
 /* The status is at least as new as the items, so no key is sent as public after it became
  * private. */
-static void append_source(const struct group *group, struct buf *ret)
+static void append_source(const struct feed_cohort *cohort, struct buf *ret)
 {
+    const struct group *group = cohort->group;
     struct kv_status status;
     kv_status_get(group->feeds->kv, &status);
     struct feed_source source = {.cluster_id = status.cluster_id,
@@ -316,14 +393,15 @@ static void append_source(const struct group *group, struct buf *ret)
                                  .prefix = buf_bytes(&group->prefix),
                                  .is_guarded = status.is_guarded,
                                  .adopted = group->feeds->adopted,
-                                 .level = status.level};
+                                 .level = status.level,
+                                 .rollout = cohort->admitted};
     feed_item_encode(&(struct feed_item){.kind = FEED_SOURCE, .source = source}, ret);
 }
 
-static struct blob *message_new(const struct group *group, struct bytes items)
+static struct blob *message_new(const struct feed_cohort *cohort, struct bytes items)
 {
     struct buf message = {0};
-    append_source(group, &message);
+    append_source(cohort, &message);
     buf_append(&message, items);
     struct blob *blob = blob_copy(buf_bytes(&message));
     buf_release(&message);
@@ -333,7 +411,7 @@ static struct blob *message_new(const struct group *group, struct bytes items)
 /* Subscribers that are not ready stay behind, in a new cohort. */
 static void send_items(struct feed_cohort *cohort, struct bytes items)
 {
-    struct blob *message = message_new(cohort->group, items);
+    struct blob *message = message_new(cohort, items);
     struct feed_cohort *behind = NULL;
     LIST_HEAD(waiting);
     list_splice_back(&waiting, &cohort->subscribers);
@@ -344,24 +422,23 @@ static void send_items(struct feed_cohort *cohort, struct bytes items)
             subscriber->send(subscriber, message);
             continue;
         }
-        if (!behind) {
-            behind = cohort_new(cohort->group);
-            behind->is_checked = true;
-            cohort_move(behind, &cohort->cursor);
-        }
+        if (!behind)
+            behind = cohort_split(cohort);
         cohort_add(behind, subscriber);
     }
     blob_unref(message);
 }
 
+/* A subscriber that waits for its seed only learns that the member is there. */
 static struct blob *progress_new(const struct feed_cohort *cohort, uint64_t barrier)
 {
     struct buf item = {0};
-    feed_item_encode(&(struct feed_item){.kind = FEED_PROGRESS,
-                                         .point = cohort->cursor.point,
-                                         .barrier = barrier},
-                     &item);
-    struct blob *message = message_new(cohort->group, buf_bytes(&item));
+    if (cohort->cursor.phase == FEED_CURRENT)
+        feed_item_encode(&(struct feed_item){.kind = FEED_PROGRESS,
+                                             .point = cohort->cursor.point,
+                                             .barrier = barrier},
+                         &item);
+    struct blob *message = message_new(cohort, buf_bytes(&item));
     buf_release(&item);
     return message;
 }
@@ -436,6 +513,7 @@ static void finish_check(struct feed_cohort *cohort)
 static void finish_page(struct feed_cohort *cohort)
 {
     const struct kv_request *request = &cohort->read.request;
+    cohort->held = 0;
     if (cohort->read.code == ERR_COMPACTED) {
         cohort->keeps_up = false;
         cohort_move(cohort, &(struct feed_cursor){.phase = FEED_UNSEEDED});
@@ -446,8 +524,9 @@ static void finish_page(struct feed_cohort *cohort)
         if (page->items.size)
             send_items(cohort, page->items);
         cohort_move(cohort, &page->next);
-        cohort->keeps_up |=
-            page->next.phase == FEED_CURRENT && page->next.point.revision == page->newest.revision;
+        cohort->held = page->is_held ? page->newest.revision : 0;
+        cohort->keeps_up |= page->next.phase == FEED_CURRENT &&
+                            (page->is_held || page->next.point.revision == page->newest.revision);
     }
 }
 
@@ -468,6 +547,7 @@ static void start_read(struct feed_cohort *cohort)
     read_submit(feeds, &cohort->read,
                 (struct feed_query){.prefix = buf_bytes(&cohort->group->prefix),
                                     .cursor = cohort->cursor,
+                                    .admitted = cohort->admitted,
                                     .only_checks = !cohort->is_checked},
                 on_cohort_read);
 }
@@ -492,7 +572,9 @@ static void follow_round(struct feed_cohort *cohort)
     const struct feeds *feeds = cohort->group->feeds;
     struct feed_cursor *cursor = &cohort->cursor;
     bool is_quiet = has_all_changes(cohort) && group_is_told(cohort->group, feeds->newest.revision);
-    if (cursor->phase != FEED_CURRENT)
+    if (is_held(cohort))
+        send_progress(cohort);
+    if (cursor->phase != FEED_CURRENT || is_held(cohort))
         return;
     if (cursor->point.revision < feeds->newest.revision &&
         (is_quiet || MUTANT(FEED_PROGRESS_EARLY))) {
@@ -517,8 +599,10 @@ static void cohort_work(struct feed_cohort *cohort, bool may_read_late)
     }
     if (list_is_empty(&cohort->subscribers)) {
         cohort_free(cohort);
-    } else if (cohort->is_checked && (has_all_changes(cohort) || !has_ready_subscriber(cohort))) {
-        cohort->keeps_up &= has_all_changes(cohort);
+    } else if (cohort->is_checked && (has_all_changes(cohort) || is_held(cohort))) {
+        return;
+    } else if (cohort->is_checked && !has_ready_subscriber(cohort)) {
+        cohort->keeps_up = false;
     } else if (!cohort->is_checked || cohort->keeps_up || may_read_late) {
         start_read(cohort);
     } else {
@@ -606,6 +690,8 @@ int64_t feeds_turn(struct feeds *feeds, int64_t now_ms)
         err_set(&why, ERR_CLOSING, "%s", err_text(ERR_CLOSING));
         end_all(feeds, &why);
     }
+    if (!list_is_empty(&feeds->groups) && !feeds->is_stopping)
+        follow_admissions(feeds);
     for (;;) {
         struct list *link = list_pop_front(&feeds->due);
         bool is_late = !link && feeds->late_reads < FEEDS_LATE_READS_MAX;
@@ -618,6 +704,8 @@ int64_t feeds_turn(struct feeds *feeds, int64_t now_ms)
     if (feeds->has_empty_group)
         retire_groups(feeds);
     if (list_is_empty(&feeds->groups) || feeds->is_stopping) {
+        range_follower_stop(&feeds->admissions);
+        feeds->list_count = 0;
         feeds->periodic_done = 0;
         feeds->next_period_ms = 0;
         return INT64_MAX;
@@ -631,6 +719,11 @@ struct feeds *feeds_new(struct kv *kv, void (*wake)(void *context), void *contex
 {
     struct feeds *feeds = mem_xzalloc(sizeof *feeds);
     *feeds = (struct feeds){.kv = kv, .wake = wake, .context = context};
+    feeds->admissions = (struct range_follower){.kv = kv,
+                                                .key = BYTES_LITERAL(ROLLOUT_ADMITTED_PREFIX),
+                                                .end = BYTES_LITERAL(ROLLOUT_PREFIX "admitted0"),
+                                                .wake = wake,
+                                                .context = context};
     list_init(&feeds->groups);
     list_init(&feeds->due);
     list_init(&feeds->late);
@@ -650,7 +743,8 @@ void feeds_stop(struct feeds *feeds)
 
 bool feeds_is_idle(const struct feeds *feeds)
 {
-    return list_is_empty(&feeds->groups) && feeds->round.state == READ_NONE;
+    return list_is_empty(&feeds->groups) && feeds->round.state == READ_NONE &&
+           range_follower_is_idle(&feeds->admissions);
 }
 
 void feeds_free(struct feeds *feeds)
@@ -670,6 +764,7 @@ void feeds_subscribe(struct feeds *feeds, struct feed_subscriber *subscriber, st
     CHECK(feed_prefix_is_valid(prefix));
     struct feed_cohort *cohort = cohort_new(group_for(feeds, prefix));
     cohort->cursor.point = position->point;
+    cohort->admitted = find_admission(feeds, subscriber->host);
     subscriber->position = *position;
     subscriber->barrier = subscriber->progress_round = 0;
     cohort_add(cohort, subscriber);

@@ -6,7 +6,9 @@
  *     that the subscriber's position is part of its history.
  *   - Subscribers at the same place of the same prefix share each read and each message.
  *   - Nothing is queued for a subscriber that is not ready, and nobody waits for it.
- *   - A prefix that does not change costs no reads.
+ *   - A prefix that does not change costs no reads, unless a rollout holds its subscribers back.
+ *   - A subscriber counts as admitted to a rollout (proto/rollout.h) only after the leader has
+ *     stored that.
  *
  * Callbacks run in feeds_turn. They may call anything of this header except feeds_turn and
  * feeds_free. Loop thread only.
@@ -24,6 +26,7 @@ struct feed_cohort;
 
 /* Embedded in its owner. */
 struct feed_subscriber {
+    uint64_t host; /* rollout_host_number */
     /* Returns false while the connection has enough to send; call feeds_resume afterwards. */
     bool (*is_ready)(struct feed_subscriber *subscriber);
     /* One message. Take a reference to keep it. */

@@ -7,6 +7,7 @@
 
 #define START HOST_INVITATION_WORD "/"
 #define VERSION_START START "1/"
+#define PUBLISHER_START START "publish1/"
 #define CHECKSUM_SIZE 9 /* with its '/' */
 
 /* Takes text up to the separator or the end. */
@@ -107,7 +108,9 @@ void host_invitation_format(const struct host_invitation *invitation, struct buf
     char secret[2 * HOST_INVITATION_SECRET_SIZE + 1], checksum[CHECKSUM_SIZE + 1];
     size_t start = ret->size;
     hex_format(bytes_of(invitation->secret, sizeof invitation->secret), secret);
-    buf_append_format(ret, VERSION_START "%s/%s/", invitation->group, secret);
+    buf_append_format(ret, "%s%s/%s/",
+                      invitation->is_for_publisher ? PUBLISHER_START : VERSION_START,
+                      invitation->group, secret);
     fleet_directory_format(&invitation->directory, ret);
     format_checksum(bytes_skip(buf_bytes(ret), start), checksum);
     buf_append(ret, bytes_of_text(checksum));
@@ -132,15 +135,16 @@ bool host_invitation_is_meant(struct bytes text)
     return next_candidate(&text).size > 0;
 }
 
-static bool parse_line(struct bytes line, struct host_invitation *ret)
+static bool parse_line(struct bytes line, bool is_for_publisher, struct host_invitation *ret)
 {
     char secret[2 * HOST_INVITATION_SECRET_SIZE + 1], checksum[CHECKSUM_SIZE + 1];
     struct bytes rest = bytes_of(line.data, line.size - CHECKSUM_SIZE);
     format_checksum(rest, checksum);
     if (!bytes_equal(bytes_skip(line, rest.size), bytes_of_text(checksum)))
         return false;
-    rest = bytes_skip(rest, strlen(VERSION_START));
+    rest = bytes_skip(rest, strlen(is_for_publisher ? PUBLISHER_START : VERSION_START));
     memset(ret, 0, sizeof *ret);
+    ret->is_for_publisher = is_for_publisher;
     return copy_word(next_word(&rest, '/'), ret->group, sizeof ret->group) &&
            fleet_name_is_valid(bytes_of_text(ret->group)) &&
            copy_word(next_word(&rest, '/'), secret, sizeof secret) &&
@@ -148,19 +152,40 @@ static bool parse_line(struct bytes line, struct host_invitation *ret)
            fleet_directory_parse(rest, &ret->directory) && ret->directory.address_count > 0;
 }
 
-enum err_code host_invitation_parse(struct bytes text, struct host_invitation *ret, struct err *err)
+static enum err_code parse(struct bytes text, bool is_for_publisher, struct host_invitation *ret,
+                           struct err *err)
 {
     struct bytes line = next_candidate(&text);
+    struct bytes start = bytes_of_text(is_for_publisher ? PUBLISHER_START : VERSION_START);
+    if (is_for_publisher && (!line.size || bytes_starts_with(line, BYTES_LITERAL(VERSION_START))))
+        return err_set(err, ERR_INVALID,
+                       "this is %s: \"concordfs host invite --publish\" prints a credential",
+                       line.size ? "an invitation for a host, which cannot publish"
+                                 : "no publishing credential");
     if (line.size == 0)
         return err_set(err, ERR_INVALID,
                        "this is no invitation for a host: \"concordfs host invite\" prints one");
     for (struct bytes other; (other = next_candidate(&text)).size;)
         if (!bytes_equal(other, line))
             return err_set(err, ERR_INVALID, "there are several invitations: keep only one");
-    if (line.size >= strlen(VERSION_START) &&
-        !bytes_starts_with(line, BYTES_LITERAL(VERSION_START)))
+    if (!is_for_publisher && bytes_starts_with(line, BYTES_LITERAL(PUBLISHER_START)))
+        return err_set(err, ERR_INVALID,
+                       "this is a publishing credential, which cannot mount: \"concordfs host "
+                       "invite\" without --publish prints an invitation");
+    if (line.size >= start.size && !bytes_starts_with(line, start))
         return err_set(err, ERR_INVALID, "this invitation is for another version of concordfs");
-    if (!parse_line(line, ret))
+    if (!parse_line(line, is_for_publisher, ret))
         return err_set(err, ERR_INVALID, "this invitation is damaged: copy all of its line");
     return ERR_OK;
+}
+
+enum err_code host_invitation_parse(struct bytes text, struct host_invitation *ret, struct err *err)
+{
+    return parse(text, false, ret, err);
+}
+
+enum err_code publish_credential_parse(struct bytes text, struct host_invitation *ret,
+                                       struct err *err)
+{
+    return parse(text, true, ret, err);
 }

@@ -3,6 +3,7 @@
  *     concordfs-host-invitation/1/GROUP/SECRET/KEY,KEY/HOST:PORT,HOST:PORT/CHECKSUM
  *
  * KEY is a fingerprint of the fleet key. GROUP is for people: the cluster's record decides.
+ * A publishing credential has "publish1" in place of the version 1, which release 0.3 refuses.
  *
  * Pure.
  */
@@ -35,6 +36,7 @@ void fleet_directory_format(const struct fleet_directory *directory, struct buf 
 bool fleet_directory_parse(struct bytes text, struct fleet_directory *ret) MUST_USE;
 
 struct host_invitation {
+    bool is_for_publisher;
     char group[FLEET_NAME_SIZE];
     uint8_t secret[HOST_INVITATION_SECRET_SIZE];
     struct fleet_directory directory;
@@ -47,5 +49,8 @@ bool host_invitation_is_meant(struct bytes text);
  * one, or several different ones. */
 enum err_code host_invitation_parse(struct bytes text, struct host_invitation *ret,
                                     struct err *err) MUST_USE;
+/* The same for a publishing credential. Each refuses the other kind. */
+enum err_code publish_credential_parse(struct bytes text, struct host_invitation *ret,
+                                       struct err *err) MUST_USE;
 
 #endif

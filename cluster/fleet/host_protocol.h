@@ -1,11 +1,12 @@
 /* The one call between a host and a member. Both sides stream.
  *
  *     host    hello { barrier | report | suspension }
- *     member  group and directory, then { feed | directory | waiting }; empty messages at any time
+ *     member  group and directory, then { feed | directory | waiting | retry }, and empty messages
  *
  * TLS has proved the host's key. A connection carries one call. A member sends something every
  * second, so silence means that it has failed. It ends the call with one of:
  *
+ *     OK                   after a hello that withdraws: the host is not enrolled
  *     PERMISSION_DENIED    the cluster refuses the host; other members would too
  *     ABORTED              another connection has the same key
  *     FAILED_PRECONDITION  it does not know this FEED_VERSION
@@ -34,6 +35,9 @@ struct host_hello {
     char name[FLEET_NAME_SIZE];
     char mountpoint[FLEET_MOUNTPOINT_SIZE];
     bool was_displaced; /* its last stream has ended with ABORTED */
+    /* Its first mount has failed, so its enrolment is to be undone. secret is zeros, because a
+     * member of release 0.3 takes this for an ordinary hello. */
+    bool withdraws;
 };
 
 struct host_request {
@@ -52,6 +56,7 @@ struct host_response {
     char group[FLEET_NAME_SIZE];
     struct bytes directory; /* fleet_directory_format */
     struct bytes waiting;   /* why no feed comes before an adoption */
+    uint64_t retry;         /* the host repeats its failed command, and reports this as retried */
     struct bytes feed;      /* one message */
 };
 

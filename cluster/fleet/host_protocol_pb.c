@@ -20,6 +20,7 @@ static void hello_encode(const struct host_hello *hello, struct buf *ret)
     message.name = flat_text(hello->name);
     message.mountpoint = flat_text(hello->mountpoint);
     message.was_displaced = hello->was_displaced;
+    message.withdraws = hello->withdraws;
     flat_encode(&message.base, ret);
     buf_release(&position);
 }
@@ -33,6 +34,7 @@ static bool hello_decode(struct bytes from, struct host_hello *ret)
     if (!flat_decode(from, &message.base))
         return false;
     ret->was_displaced = message.was_displaced;
+    ret->withdraws = message.withdraws;
     return feed_position_decode(message_bytes(message.position), &ret->position) &&
            flat_copy_array(message.secret, ret->secret, sizeof ret->secret) &&
            flat_copy_array(message.machine, ret->machine, sizeof ret->machine) &&
@@ -77,6 +79,7 @@ void host_response_encode_head(const struct host_response *response, struct buf 
     message.group = flat_text(response->group);
     message.directory = message_field(response->directory);
     message.waiting = message_field(response->waiting);
+    message.retry = response->retry;
     flat_encode(&message.base, ret);
     if (response->feed.size)
         wire_put_head(ret, RESPONSE_FEED, response->feed.size);
@@ -89,6 +92,7 @@ bool host_response_decode(struct bytes from, struct host_response *ret)
         return false;
     *ret = (struct host_response){.directory = message_bytes(message.directory),
                                   .waiting = message_bytes(message.waiting),
+                                  .retry = message.retry,
                                   .feed = message_bytes(message.feed)};
     return !message.group.len || fleet_name_copy(message_bytes(message.group), ret->group);
 }

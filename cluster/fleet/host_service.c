@@ -6,12 +6,15 @@
 #include "cluster/fleet/enrolment.h"
 #include "cluster/fleet/expiry.h"
 #include "cluster/fleet/feeds.h"
+#include "cluster/fleet/publish_protocol.h"
+#include "cluster/fleet/publish_service.h"
 #include "cluster/fleet/registry.h"
 #include "cluster/fleet/report_table.h"
 #include "cluster/fleet/reports.h"
 #include "proto/base/hash.h"
 #include "proto/base/hash_table.h"
 #include "proto/base/rand.h"
+#include "proto/rollout.h"
 
 #define ADMISSIONS_MAX 64 /* at a time */
 #define HELLO_MAX_MS 10000
@@ -20,6 +23,8 @@
 #define STARTING_TICK_MS 100 /* so that this member's address is stored soon after the election */
 #define CONTEST_MS (HOST_REFUSED_PAUSE_MAX_MS + HELLO_MAX_MS)
 #define HTTP_NOT_FOUND 404
+
+static_assert(HOST_REQUEST_SIZE_MAX <= RPC_UNAUTHENTICATED_MESSAGE_MAX, "every hello is accepted");
 
 enum session_state {
     SESSION_NEW,
@@ -50,6 +55,7 @@ struct session {
     struct hash_link by_id;
     struct list link, holding;
     struct admission *admission;
+    char address[FLEET_ADDRESS_SIZE], group[FLEET_NAME_SIZE];
     uint64_t invitation;
     kv_rev admitted; /* the revision of its record then */
     struct feed_subscriber subscriber;
@@ -66,6 +72,8 @@ struct host_service {
     struct host_service_options options;
     struct feeds *feeds;
     struct registry *registry;
+    struct publish_service *publishers;
+    struct rpc_method publish_method;
     struct expiry expiry;
     struct hash_table by_id;
     uint64_t seed;
@@ -169,6 +177,7 @@ static void session_end(struct session *session, enum grpc_status status, const 
     rpc_hang_up(session->call, status, why);
 }
 
+/* Also logs why. */
 static void session_refuse(struct session *session, enum grpc_status status, const char *why)
 {
     const struct host_service_options *options = &session->service->options;
@@ -284,14 +293,21 @@ static void admit(struct session *session, const struct admission *admission)
     const struct enrolment *enrolment = &admission->enrolment;
     struct host_response welcome = {.directory = buf_bytes(&service->directory)};
     memcpy(welcome.group, enrolment->host.group, sizeof welcome.group);
+    rpc_authenticate(session->call);
     respond(session, &welcome, NULL);
     session->state = SESSION_FEEDING;
+    memcpy(session->group, enrolment->host.group, sizeof session->group);
+    session->reporter.address = session->address;
     session->invitation = enrolment->host.invitation;
     session->admitted = enrolment->revision;
-    session->subscriber =
-        (struct feed_subscriber){.is_ready = is_ready, .send = hold, .ended = on_feed_ended};
+    session->subscriber = (struct feed_subscriber){
+        .host = rollout_host_number(bytes_of(session->id.bytes, sizeof session->id.bytes)),
+        .is_ready = is_ready,
+        .send = hold,
+        .ended = on_feed_ended};
     reports_connect(service->options.reports, &session->reporter,
                     bytes_of(session->id.bytes, sizeof session->id.bytes), enrolment->host.group);
+    buf_assign(&session->reporter.prefix, enrolment->host.prefix);
     feeds_subscribe(service->feeds, &session->subscriber, enrolment->host.prefix,
                     &enrolment->hello.position);
     serve(session, &admission->pending);
@@ -304,6 +320,8 @@ static void conclude(struct session *session, const struct admission *admission,
         session_refuse(session, GRPC_PERMISSION_DENIED, enrolment->err.text);
     else if (code != ERR_OK)
         session_end(session, GRPC_UNAVAILABLE, enrolment->err.text);
+    else if (enrolment->hello.withdraws)
+        session_refuse(session, GRPC_OK, "its first mount has failed, so it is not enrolled");
     else if (admission->changed_revision > enrolment->revision &&
              admission->changed_invitation != enrolment->host.invitation)
         session_end(session, GRPC_UNAVAILABLE, "the record of this host has changed");
@@ -355,6 +373,7 @@ static void take_hello(struct session *session, const struct host_request *reque
     admission->pending = *request;
     admission->enrolment = (struct enrolment){
         .kv = service->options.kv, .id = session->id, .hello = request->hello, .done = on_enrolled};
+    memcpy(admission->enrolment.address, session->address, sizeof session->address);
     list_push_back(&service->queued, &admission->link);
     session->admission = admission;
     session->state = SESSION_QUEUED;
@@ -383,6 +402,14 @@ static bool count_request(struct session *session)
 
 /* ---- the call ---- */
 
+/* peer is "HOST:PORT" or "[HOST]:PORT". */
+static void copy_without_port(const char *peer, char ret[FLEET_ADDRESS_SIZE])
+{
+    peer += peer[0] == '[' ? 1 : 0;
+    int size = (int)strcspn(peer, strchr(peer, ']') ? "]" : ":");
+    (void)snprintf(ret, FLEET_ADDRESS_SIZE, "%.*s", size, peer);
+}
+
 static void on_begin(struct rpc_call *call)
 {
     struct host_service *service = rpc_context(call);
@@ -391,6 +418,7 @@ static void on_begin(struct rpc_call *call)
     CHECK(key.size == sizeof session->id.bytes);
     *session = (struct session){.service = service, .call = call, .begun_ms = now_ms(service)};
     memcpy(session->id.bytes, key.data, key.size);
+    copy_without_port(rpc_peer(call), session->address);
     list_init(&session->holding);
     *rpc_user(call) = session;
     struct session *older = session_find(service, &session->id);
@@ -444,6 +472,11 @@ static void on_call_ended(struct rpc_call *call)
     free(session);
 }
 
+static void on_publisher_begin(struct rpc_call *call)
+{
+    publish_service_begin(((struct host_service *)rpc_context(call))->publishers, call);
+}
+
 static const struct rpc_method *find_method(void *context, struct bytes path)
 {
     static const struct rpc_method follow = {.path = HOST_CALL_PATH,
@@ -452,7 +485,8 @@ static const struct rpc_method *find_method(void *context, struct bytes path)
                                              .half_closed = on_half_closed,
                                              .drained = on_drained,
                                              .ended = on_call_ended};
-    (void)context;
+    if (bytes_equal(path, BYTES_LITERAL(PUBLISH_CALL_PATH)))
+        return &((struct host_service *)context)->publish_method;
     return bytes_equal(path, BYTES_LITERAL(HOST_CALL_PATH)) ? &follow : NULL;
 }
 
@@ -502,6 +536,16 @@ static void on_host_changed(void *context, const struct member_key *id, uint64_t
                invitation != session->invitation) {
         session_end(session, GRPC_PERMISSION_DENIED,
                     invitation ? "this host has enrolled again" : "this host was revoked");
+    }
+}
+
+static void on_retry(void *context, const struct fleet_retry *retry, kv_rev revision)
+{
+    struct host_service *service = context;
+    LIST_FOR_EACH(link, &service->sessions) {
+        struct session *session = container_of(link, struct session, link);
+        if (is_admitted(session) && fleet_retry_selects(retry, &session->id, session->group))
+            respond(session, &(struct host_response){.retry = (uint64_t)revision}, NULL);
     }
 }
 
@@ -558,6 +602,7 @@ int64_t host_service_turn(struct host_service *service)
         if (now >= service->keepalive_ms) {
             service->keepalive_ms = now + HOST_KEEPALIVE_MS;
             keep_alive(service, now);
+            publish_service_tick(service->publishers);
         }
     }
     start_admissions(service);
@@ -580,6 +625,8 @@ struct host_service *host_service_new(const struct host_service_options *options
     list_init(&service->queued);
     list_init(&service->admitting);
     service->feeds = feeds_new(options->kv, wake, service);
+    service->publishers = publish_service_new(&service->options);
+    service->publish_method = publish_service_method(on_publisher_begin);
     service->expiry =
         (struct expiry){.kv = options->kv, .is_connected = is_connected, .finished = on_swept};
     service->registry =
@@ -588,6 +635,7 @@ struct host_service *host_service_new(const struct host_service_options *options
                                                 .has_open_clients = has_open_clients,
                                                 .loaded = on_loaded,
                                                 .host_changed = on_host_changed,
+                                                .retry = on_retry,
                                                 .reset = on_reset,
                                                 .wake = wake,
                                                 .context = service});
@@ -597,8 +645,10 @@ struct host_service *host_service_new(const struct host_service_options *options
 
 struct rpc_host host_service_rpc(struct host_service *service)
 {
-    return (struct rpc_host){
-        .find = find_method, .http = answer_http, .context = service, .requires_call = true};
+    return (struct rpc_host){.find = find_method,
+                             .http = answer_http,
+                             .context = service,
+                             .requires_authentication = true};
 }
 
 void host_service_stop(struct host_service *service)
@@ -607,6 +657,7 @@ void host_service_stop(struct host_service *service)
     end_all(service, err_text(ERR_CLOSING));
     LIST_FOR_EACH(link, &service->admitting)
         enrolment_cancel(&container_of(link, struct admission, link)->enrolment);
+    publish_service_stop(service->publishers);
     registry_stop(service->registry);
     expiry_stop(&service->expiry);
     feeds_stop(service->feeds);
@@ -615,11 +666,13 @@ void host_service_stop(struct host_service *service)
 bool host_service_is_idle(const struct host_service *service)
 {
     return service->admitting_count == 0 && registry_is_idle(service->registry) &&
-           expiry_is_idle(&service->expiry) && feeds_is_idle(service->feeds);
+           expiry_is_idle(&service->expiry) && feeds_is_idle(service->feeds) &&
+           publish_service_is_idle(service->publishers);
 }
 
 void host_service_free(struct host_service *service)
 {
+    publish_service_free(service->publishers);
     registry_free(service->registry);
     feeds_free(service->feeds);
     hash_table_release(&service->by_id);

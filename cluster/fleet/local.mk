@@ -1,9 +1,12 @@
 # fleet: the members' side of client mounts
-libcluster_a_SOURCES += cluster/fleet/feeds.c cluster/fleet/feeds.h
+libcluster_a_SOURCES += cluster/fleet/feeds.c cluster/fleet/feeds.h \
+	cluster/fleet/range_follower.c cluster/fleet/range_follower.h
 libcluster_a_SOURCES += \
 	cluster/fleet/report_metrics.c cluster/fleet/report_metrics.h \
 	cluster/fleet/report_table_pb.c cluster/fleet/report_table.h \
 	cluster/fleet/reports.c cluster/fleet/reports.h \
+	cluster/fleet/rollout_metrics.c cluster/fleet/rollout_metrics.h \
+	cluster/fleet/rollout_overview.c cluster/fleet/rollout_overview.h \
 	cluster/fleet/standing.c cluster/fleet/standing.h
 libcluster_a_SOURCES += cluster/fleet/mount_record.c cluster/fleet/mount_record.h \
 	cluster/fleet/records_pb.c cluster/fleet/records.h \
@@ -13,4 +16,21 @@ libcluster_a_SOURCES += cluster/fleet/mount_record.c cluster/fleet/mount_record.
 	cluster/fleet/registry.c cluster/fleet/registry.h \
 	cluster/fleet/fleet_txn.c cluster/fleet/fleet_txn.h \
 	cluster/fleet/host_invitation.c cluster/fleet/host_invitation.h
+libcluster_a_SOURCES += \
+	cluster/fleet/publish_guard.c cluster/fleet/publish_guard.h \
+	cluster/fleet/publish_link.c cluster/fleet/publish_link.h \
+	cluster/fleet/publish_protocol_pb.c cluster/fleet/publish_protocol.h \
+	cluster/fleet/publish_service.c cluster/fleet/publish_service.h
+libcluster_a_SOURCES += \
+	cluster/fleet/rollout/exclusions.c cluster/fleet/rollout/exclusions.h \
+	cluster/fleet/rollout/guard.c cluster/fleet/rollout/guard.h \
+	cluster/fleet/rollout/guard_record_pb.c cluster/fleet/rollout/guard_record.h \
+	cluster/fleet/rollout/rollback.c cluster/fleet/rollout/rollback.h \
+	cluster/fleet/rollout/extent.c cluster/fleet/rollout/extent.h \
+	cluster/fleet/rollout/folder.c cluster/fleet/rollout/folder.h \
+	cluster/fleet/rollout/kept_states.c cluster/fleet/rollout/kept_states.h \
+	cluster/fleet/rollout/rollouts.c cluster/fleet/rollout/rollouts.h \
+	cluster/fleet/rollout/roster.c cluster/fleet/rollout/roster.h \
+	cluster/fleet/rollout/steps.c cluster/fleet/rollout/steps.h \
+	cluster/fleet/rollout/task.c cluster/fleet/rollout/task.h
 EXTRA_DIST += cluster/fleet/README.md

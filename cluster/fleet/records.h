@@ -3,9 +3,12 @@
  *     adoption         the last "host adopt"
  *     host/ID          an enrolled host. A machine with several client mounts is several hosts
  *     invitation/ID    its version counts the uses, so that enrolments never conflict
+ *     invitation/ID/refunds   its version counts the uses that failed first mounts have returned
  *     key              the fleet key, which members prove to hosts
  *     member/ID        the addresses at which hosts reach that member
  *     mount/ID         the prefix of that member's own mount, if it has --on-change
+ *     publisher/ID, receipts/ID    see proto/publisher.h
+ *     retry            the last "host retry". Members act when it is written
  *     revoked/ID       a host that must not return with the invitation that it has
  *
  * A group is only a name in the records of hosts and invitations. proto/schema/fleet.proto defines
@@ -31,11 +34,13 @@
 #define FLEET_MEMBER_PREFIX KV_FLEET_PREFIX "member/"
 #define FLEET_MOUNT_PREFIX KV_FLEET_PREFIX "mount/"
 #define FLEET_MOUNT_END KV_FLEET_PREFIX "mount0"
+#define FLEET_RETRY_KEY KV_FLEET_PREFIX "retry"
 #define FLEET_REVOKED_PREFIX KV_FLEET_PREFIX "revoked/"
 #define FLEET_RECORD_KEY_SIZE 64
 
 #define FLEET_NAME_SIZE 65 /* of hosts and groups, with the NUL */
 #define FLEET_MOUNTPOINT_SIZE 256
+#define FLEET_ADDRESS_SIZE 64
 #define FLEET_MACHINE_SIZE 16
 #define FLEET_DAY_NS (INT64_C(86400) * 1000 * 1000 * 1000)
 #define FLEET_ABSENCE_MAX_NS (30 * FLEET_DAY_NS)
@@ -50,6 +55,7 @@ struct fleet_host {
     char name[FLEET_NAME_SIZE]; /* chosen by the host */
     char group[FLEET_NAME_SIZE];
     char mountpoint[FLEET_MOUNTPOINT_SIZE]; /* untrusted text */
+    char address[FLEET_ADDRESS_SIZE]; /* from which it was connected, without the port; or "" */
     struct bytes prefix;
     uint8_t machine[FLEET_MACHINE_SIZE]; /* a hash of its machine id; zeros: it has none */
     uint64_t invitation;
@@ -71,7 +77,7 @@ struct fleet_invitation {
     char group[FLEET_NAME_SIZE];
     struct bytes prefix;
     int64_t uses;
-    int64_t used; /* not encoded */
+    int64_t used; /* not encoded; includes the refunds */
     kv_time expires;
 };
 
@@ -81,6 +87,24 @@ uint64_t fleet_invitation_id(const uint8_t hash[INVITATION_HASH_SIZE]);
 struct bytes fleet_numbered_key(const char *prefix, uint64_t id, char space[FLEET_RECORD_KEY_SIZE]);
 void fleet_invitation_encode(const struct fleet_invitation *invitation, struct buf *ret);
 bool fleet_invitation_decode(const struct kv_item *item, struct fleet_invitation *ret) MUST_USE;
+
+/* The key follows that of the invitation immediately. The result borrows from space. */
+struct bytes fleet_refunds_key(uint64_t invitation, char space[FLEET_RECORD_KEY_SIZE]);
+/* expires is that of the invitation. */
+void fleet_refunds_encode(kv_time expires, struct buf *ret);
+/* Returns false also if item has another kind of key. */
+bool fleet_refunds_decode(const struct kv_item *item, kv_time *ret_expires) MUST_USE;
+
+/* Selects hosts by both fields. */
+struct fleet_retry {
+    struct member_key host;      /* zeros: any */
+    char group[FLEET_NAME_SIZE]; /* "": any */
+};
+
+bool fleet_retry_selects(const struct fleet_retry *retry, const struct member_key *id,
+                         const char *group);
+void fleet_retry_encode(const struct fleet_retry *retry, struct buf *ret);
+bool fleet_retry_decode(struct bytes from, struct fleet_retry *ret) MUST_USE;
 
 struct fleet_revocation {
     uint64_t invitation;

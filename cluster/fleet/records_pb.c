@@ -6,6 +6,8 @@
 #include "proto/flat_pb.h"
 #include "proto/schema/fleet.pb-c.h"
 
+#define REFUNDS_SUFFIX "/refunds"
+
 bool fleet_name_is_valid(struct bytes name)
 {
     static const char allowed[] =
@@ -55,6 +57,7 @@ void fleet_host_encode(const struct fleet_host *host, struct buf *ret)
     message.rights = host->rights;
     message.enrolled = host->enrolled;
     message.seen = host->seen;
+    message.address = flat_text(host->address);
     flat_encode(&message.base, ret);
 }
 
@@ -71,6 +74,7 @@ bool fleet_host_decode(const struct kv_item *item, struct fleet_host *ret)
            fleet_name_copy(message_bytes(message.name), ret->name) &&
            fleet_name_copy(message_bytes(message.group), ret->group) &&
            flat_copy_text(message.mountpoint, ret->mountpoint, sizeof ret->mountpoint) &&
+           flat_copy_text(message.address, ret->address, sizeof ret->address) &&
            flat_copy_array(message.machine, ret->machine, sizeof ret->machine) &&
            fleet_host_id(item->key, &ret->id);
 }
@@ -111,6 +115,57 @@ bool fleet_invitation_decode(const struct kv_item *item, struct fleet_invitation
            feed_prefix_is_valid(ret->prefix) &&
            flat_copy_array(message.hash, ret->hash, sizeof ret->hash) &&
            fleet_name_copy(message_bytes(message.group), ret->group);
+}
+
+struct bytes fleet_refunds_key(uint64_t invitation, char space[FLEET_RECORD_KEY_SIZE])
+{
+    (void)snprintf(space, FLEET_RECORD_KEY_SIZE,
+                   FLEET_INVITATION_PREFIX "%016" PRIx64 REFUNDS_SUFFIX, invitation);
+    return bytes_of_text(space);
+}
+
+void fleet_refunds_encode(kv_time expires, struct buf *ret)
+{
+    Fleet__Refunds message = FLEET__REFUNDS__INIT;
+    message.expires = expires;
+    flat_encode(&message.base, ret);
+}
+
+bool fleet_refunds_decode(const struct kv_item *item, kv_time *ret_expires)
+{
+    Fleet__Refunds message = FLEET__REFUNDS__INIT;
+    size_t suffix_at = strlen(FLEET_INVITATION_PREFIX) + 2 * sizeof(uint64_t);
+    bool is_valid = item->key.size > suffix_at &&
+                    bytes_starts_with(item->key, BYTES_LITERAL(FLEET_INVITATION_PREFIX)) &&
+                    bytes_equal(bytes_skip(item->key, suffix_at), BYTES_LITERAL(REFUNDS_SUFFIX)) &&
+                    flat_decode(item->value, &message.base);
+    *ret_expires = message.expires;
+    return is_valid && message.expires >= 0;
+}
+
+/* ---- retries ---- */
+
+bool fleet_retry_selects(const struct fleet_retry *retry, const struct member_key *id,
+                         const char *group)
+{
+    return (!member_key_is_set(&retry->host) || member_key_equal(&retry->host, id)) &&
+           (!retry->group[0] || strcmp(retry->group, group) == 0);
+}
+
+void fleet_retry_encode(const struct fleet_retry *retry, struct buf *ret)
+{
+    Fleet__Retry message = FLEET__RETRY__INIT;
+    message.host = flat_array(retry->host.bytes, sizeof retry->host.bytes);
+    message.group = flat_text(retry->group);
+    flat_encode(&message.base, ret);
+}
+
+bool fleet_retry_decode(struct bytes from, struct fleet_retry *ret)
+{
+    Fleet__Retry message = FLEET__RETRY__INIT;
+    return flat_decode(from, &message.base) &&
+           flat_copy_array(message.host, ret->host.bytes, sizeof ret->host.bytes) &&
+           flat_copy_text(message.group, ret->group, sizeof ret->group);
 }
 
 /* ---- revocations and the adoption ---- */

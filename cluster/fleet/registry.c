@@ -6,6 +6,8 @@
 #include "cluster/fleet/host_invitation.h"
 #include "proto/base/mem.h"
 #include "proto/level.h"
+#include "proto/publisher.h"
+#include "proto/rollout.h"
 
 #define MEMBERS_END KV_FLEET_PREFIX "member0"
 
@@ -209,13 +211,19 @@ static void on_event(struct registry *registry, const struct kv_event *event)
 {
     const struct kv_item *item = &event->item;
     struct fleet_host host;
+    struct fleet_retry retry;
     struct member_key id;
     if (fleet_host_id(item->key, &id)) {
         bool exists = event->kind == KV_EVENT_PUT && fleet_host_decode(item, &host);
         registry->options.host_changed(registry->options.context, &id, exists ? host.invitation : 0,
                                        item->mod_revision);
+    } else if (bytes_equal(item->key, BYTES_LITERAL(FLEET_RETRY_KEY))) {
+        if (event->kind == KV_EVENT_PUT && fleet_retry_decode(item->value, &retry))
+            registry->options.retry(registry->options.context, &retry, item->mod_revision);
     } else if (!bytes_starts_with(item->key, BYTES_LITERAL(FLEET_INVITATION_PREFIX)) &&
-               !bytes_starts_with(item->key, BYTES_LITERAL(FLEET_REVOKED_PREFIX))) {
+               !bytes_starts_with(item->key, BYTES_LITERAL(PUBLISHER_RECEIPTS_PREFIX)) &&
+               !bytes_starts_with(item->key, BYTES_LITERAL(FLEET_REVOKED_PREFIX)) &&
+               !bytes_starts_with(item->key, BYTES_LITERAL(ROLLOUT_PREFIX))) {
         registry->wants_load = true;
     }
 }

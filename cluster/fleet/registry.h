@@ -27,6 +27,7 @@ struct registry_options {
     /* The record of a host has changed at revision. invitation is 0 if it was deleted. */
     void (*host_changed)(void *context, const struct member_key *id, uint64_t invitation,
                          kv_rev revision);
+    void (*retry)(void *context, const struct fleet_retry *retry, kv_rev revision);
     /* Changes may have been missed. */
     void (*reset)(void *context);
     /* A result of the functions below may have changed. */

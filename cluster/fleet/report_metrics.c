@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "cluster/fleet/reports.h"
 #include "cluster/rpc/metrics_text.h"
 
 enum { COUNT_CONNECTED, COUNT_FAILED, COUNT_LATE, COUNT_KINDS };
@@ -30,19 +31,24 @@ static struct group *group_for(struct groups *groups, const char *raw_name)
 }
 
 static void count_entry(struct group *group, const struct report_entry *entry, uint64_t cluster_id,
-                        kv_rev due)
+                        kv_rev due, const struct rollout_overview *rollouts)
 {
     const struct host_report *report = &entry->report;
-    bool is_behind = report->cluster_id != cluster_id || report->through < due;
+    bool is_held =
+        entry->reporter && rollout_overview_holder(rollouts, buf_bytes(&entry->id),
+                                                   buf_bytes(&entry->reporter->prefix), due);
+    bool is_behind = report->cluster_id != cluster_id || (report->through < due && !is_held);
     if (!entry->is_connected)
         return;
     group->counts[COUNT_CONNECTED]++;
-    group->counts[COUNT_FAILED] += report->hook.outcome == HOOK_FAILED;
+    group->counts[COUNT_FAILED] +=
+        report->hook.outcome == HOOK_FAILED || report->rejection.outcome == HOOK_FAILED;
     group->counts[COUNT_LATE] += entry->id.size && (is_behind || report->problem[0]);
 }
 
 void report_metrics_write(struct report_metrics *metrics, const struct report_table *table,
-                          const struct kv_status *status, int64_t now_ms, struct buf *ret)
+                          const struct rollout_overview *rollouts, const struct kv_status *status,
+                          int64_t now_ms, struct buf *ret)
 {
     static const struct {
         const char *name, *help;
@@ -58,7 +64,8 @@ void report_metrics_write(struct report_metrics *metrics, const struct report_ta
     {
         const struct report_entry *entry = report_entry_of(link);
         if (entry->member_id == status->member_id)
-            count_entry(group_for(&groups, entry->group), entry, status->cluster_id, metrics->due);
+            count_entry(group_for(&groups, entry->group), entry, status->cluster_id, metrics->due,
+                        rollouts);
     }
     for (size_t kind = 0; kind < COUNT_KINDS; kind++) {
         metrics_text_header(ret, kinds[kind].name, METRIC_GAUGE, kinds[kind].help);

@@ -3,6 +3,7 @@
 #define CLUSTER_FLEET_REPORT_METRICS_H
 
 #include "cluster/fleet/report_table.h"
+#include "cluster/fleet/rollout_overview.h"
 
 #define REPORT_METRICS_GROUPS_MAX 64 /* the others are added up as "(other)" */
 #define REPORT_METRICS_LATE_MS 30000
@@ -14,8 +15,10 @@ struct report_metrics {
     int64_t sampled_ms;
 };
 
-/* Appends those of the member of status. The group of its own mount is always there. */
+/* Appends those of the member of status. The group of its own mount is always there. A host
+ * that one of rollouts holds back is not late. */
 void report_metrics_write(struct report_metrics *metrics, const struct report_table *table,
-                          const struct kv_status *status, int64_t now_ms, struct buf *ret);
+                          const struct rollout_overview *rollouts, const struct kv_status *status,
+                          int64_t now_ms, struct buf *ret);
 
 #endif

@@ -16,7 +16,8 @@
 #include "proto/base/hash_table.h"
 #include "proto/host_report.h"
 
-#define REPORT_NAME_SIZE 65 /* as FLEET_NAME_SIZE */
+#define REPORT_NAME_SIZE 65    /* as FLEET_NAME_SIZE */
+#define REPORT_ADDRESS_SIZE 64 /* as FLEET_ADDRESS_SIZE */
 #define REPORT_MOUNT_GROUP "members"
 #define REPORT_CLONE_PROBLEM                                                                       \
     "two running mounts have the key of this host; give one a new data folder"
@@ -29,6 +30,7 @@ struct report_entry {
     struct buf id;     /* of the host; empty: the member's own mount */
     struct buf prefix; /* only of a member's mount */
     char group[REPORT_NAME_SIZE];
+    char address[REPORT_ADDRESS_SIZE]; /* of its last stream; may be empty */
     bool is_connected;
     int64_t connected_ms; /* when its last stream began */
     int64_t seen_ms;      /* its last report, or the end of the stream */
@@ -95,6 +97,10 @@ void report_table_read(const struct report_table *table, uint64_t member_id, siz
 void report_page_encode(const struct report_page *page, int64_t now_ms, struct buf *ret);
 /* Returns false if the page or one of its entries is malformed. */
 bool report_page_decode(struct bytes from, int64_t now_ms, struct report_page *ret) MUST_USE;
+/* Appends page with only the entries for which is_shown returns true. */
+void report_page_filter(struct bytes page,
+                        bool (*is_shown)(void *context, struct bytes id, struct bytes prefix),
+                        void *context, struct buf *ret);
 /* Stores the entries of a page that has been decoded. member_id: only its entries; 0: all. */
 void report_table_merge(struct report_table *table, struct bytes page, uint64_t member_id,
                         int64_t now_ms);

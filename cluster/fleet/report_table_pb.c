@@ -103,6 +103,7 @@ static void entry_encode(const struct report_entry *entry, int64_t now_ms, struc
     message.id = message_field(buf_bytes(&entry->id));
     message.prefix = message_field(buf_bytes(&entry->prefix));
     message.group = flat_text(entry->group);
+    message.address = flat_text(entry->address);
     message.is_connected = entry->is_connected;
     message.has_connected_age_ms =
         age_encode(entry->connected_ms, now_ms, &message.connected_age_ms);
@@ -187,6 +188,7 @@ static bool entry_decode(struct bytes from, int64_t now_ms, struct decoded_entry
         .prefix = message_bytes(message.prefix)};
     return is_valid && ret->id.size <= KEY_SIZE_MAX && ret->prefix.size <= KEY_SIZE_MAX &&
            flat_copy_text(message.group, entry->group, sizeof entry->group) &&
+           flat_copy_text(message.address, entry->address, sizeof entry->address) &&
            age_decode(true, message.connected_age_ms, now_ms, &entry->connected_ms) &&
            age_decode(true, message.seen_age_ms, now_ms, &entry->seen_ms) &&
            host_report_decode(message_bytes(message.report), &entry->report);
@@ -227,6 +229,19 @@ bool report_page_decode(struct bytes from, int64_t now_ms, struct report_page *r
     return is_valid && !cursor.failed;
 }
 
+void report_page_filter(struct bytes page,
+                        bool (*is_shown)(void *context, struct bytes id, struct bytes prefix),
+                        void *context, struct buf *ret)
+{
+    struct cursor cursor = cursor_of(page);
+    struct wire_field field;
+    struct decoded_entry entry;
+    for (struct bytes rest = page; wire_next(&cursor, &field); rest = cursor.rest)
+        if (field.number != PAGE_ENTRY ||
+            (entry_decode(field.bytes, 0, &entry) && is_shown(context, entry.id, entry.prefix)))
+            buf_append(ret, bytes_of(rest.data, rest.size - cursor.rest.size));
+}
+
 void report_table_merge(struct report_table *table, struct bytes page, uint64_t member_id,
                         int64_t now_ms)
 {
@@ -241,6 +256,7 @@ void report_table_merge(struct report_table *table, struct bytes page, uint64_t 
         struct report_entry *entry = report_table_change(table, from->member_id, decoded.id);
         buf_assign(&entry->prefix, decoded.prefix);
         memcpy(entry->group, from->group, sizeof entry->group);
+        memcpy(entry->address, from->address, sizeof entry->address);
         entry->is_connected = from->is_connected;
         entry->connected_ms = from->connected_ms;
         entry->seen_ms = from->seen_ms;

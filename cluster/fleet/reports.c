@@ -2,7 +2,9 @@
 
 #include <stdio.h>
 
+#include "cluster/fleet/range_follower.h"
 #include "cluster/fleet/report_metrics.h"
+#include "cluster/fleet/rollout_metrics.h"
 #include "cluster/member/fleet_link.h"
 #include "cluster/member/node.h"
 
@@ -26,6 +28,7 @@ struct reports {
     struct fleet_link *link;
     struct report_table table;
     struct report_metrics metrics;
+    const struct range_follower *rollout_keys;
     int64_t started_ms, swept_ms;
     size_t peer_count;
     struct peer peers[KV_MEMBERS_MAX];
@@ -79,6 +82,8 @@ void reports_connect(struct reports *reports, struct reporter *reporter, struct 
     entry->connected_ms = entry->seen_ms;
     entry->report = (struct host_report){0};
     (void)snprintf(entry->group, sizeof entry->group, "%s", group);
+    (void)snprintf(entry->address, sizeof entry->address, "%s",
+                   reporter->address ? reporter->address : "");
     reporter->entry = entry;
 }
 
@@ -91,6 +96,7 @@ void reports_update(struct reports *reports, struct reporter *reporter,
 
 void reports_disconnect(struct reports *reports, struct reporter *reporter)
 {
+    buf_release(&reporter->prefix);
     if (!reporter->entry)
         return;
     struct report_entry *entry = change_own(reports, buf_bytes(&reporter->entry->id));
@@ -228,24 +234,31 @@ static struct report_source poll_peer(struct reports *reports, raft_id id)
     return peer->source;
 }
 
-void reports_poll(struct reports *reports, uint64_t epoch, uint64_t sequence, struct buf *ret)
+const struct report_table *reports_survey(struct reports *reports, struct report_page *ret_members)
 {
     const struct membership *membership = node_membership(reports->node);
-    struct report_page page = {.cursor = {epoch, sequence}};
+    ret_members->source_count = 0;
     sweep(reports);
     for (size_t i = reports->peer_count; i-- > 0;)
         if (!is_member(reports, reports->peers[i].source.id))
             reports->peers[i] = reports->peers[--reports->peer_count];
-    for (size_t i = 0; i < membership->count && i < ARRAY_COUNT(page.sources); i++) {
+    for (size_t i = 0; i < membership->count && i < ARRAY_COUNT(ret_members->sources); i++) {
         const struct membership_member *member = &membership->members[i];
         if (member->generation == MEMBER_RESERVED)
             continue;
-        struct report_source *source = &page.sources[page.source_count++];
+        struct report_source *source = &ret_members->sources[ret_members->source_count++];
         *source = member->id == node_id(reports->node) ? own_source(reports)
                                                        : poll_peer(reports, member->id);
         (void)snprintf(source->name, sizeof source->name, "%s", member->name);
     }
-    report_table_read(&reports->table, 0, SOCKET_PAGE_BYTES, now_ms(reports), &page, ret);
+    return &reports->table;
+}
+
+void reports_poll(struct reports *reports, uint64_t epoch, uint64_t sequence, struct buf *ret)
+{
+    struct report_page page = {.cursor = {epoch, sequence}};
+    report_table_read(reports_survey(reports, &page), 0, SOCKET_PAGE_BYTES, now_ms(reports), &page,
+                      ret);
     report_page_encode(&page, now_ms(reports), ret);
 }
 
@@ -256,7 +269,20 @@ static void write_metrics(struct fleet_handler *handler, struct buf *ret)
     struct reports *reports = container_of(handler, struct reports, handler);
     struct kv_status status;
     kv_status_get(node_kv(reports->node), &status);
-    report_metrics_write(&reports->metrics, &reports->table, &status, now_ms(reports), ret);
+    struct rollout_overview rollouts = {0};
+    const struct kv_request *copy =
+        reports->rollout_keys ? range_follower_copy(reports->rollout_keys) : NULL;
+    if (copy)
+        rollout_overview_set(&rollouts, copy->result.range.items, copy->result.range.count);
+    report_metrics_write(&reports->metrics, &reports->table, &rollouts, &status, now_ms(reports),
+                         ret);
+    rollout_metrics_write(&rollouts, ret);
+    rollout_overview_release(&rollouts);
+}
+
+void reports_set_rollout_keys(struct reports *reports, const struct range_follower *keys)
+{
+    reports->rollout_keys = keys;
 }
 
 struct reports *reports_new(struct node *node)

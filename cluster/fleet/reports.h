@@ -1,8 +1,9 @@
 /* Keeps the reports of hosts (proto/host_report.h) in a member's memory, with when and where each
  * host was last seen. Nothing is written to the log.
  *
- * Each member knows the hosts that have connected to it. While a command polls a member, that
- * member fetches the changes of all other members' reports. Otherwise reports cause no traffic.
+ * Each member knows the hosts that have connected to it. While a command or a rollout polls a
+ * member, that member fetches the changes of all other members' reports. Otherwise reports cause no
+ * traffic.
  *
  * A member has one (member_reports in cluster/serve/loop_uv.h). No function calls back.
  *
@@ -14,11 +15,16 @@
 #include "proto/host_report.h"
 
 struct node;
+struct range_follower;
 struct reports;
 struct report_entry;
+struct report_page;
+struct report_table;
 
 /* One stream of a host. Embedded in its owner; zeroed memory is disconnected. */
 struct reporter {
+    const char *address; /* of the host, for reports_connect; may be NULL */
+    struct buf prefix; /* of the host: set it after reports_connect; reports_disconnect frees it */
     struct report_entry *entry; /* private */
 };
 
@@ -43,6 +49,12 @@ void reports_disconnect(struct reports *reports, struct reporter *reporter);
 void reports_update_mount(struct reports *reports, struct bytes prefix,
                           const struct host_report *report);
 
+/* Lets the metrics include the rollouts in keys, which is borrowed. */
+void reports_set_rollout_keys(struct reports *reports, const struct range_follower *keys);
+
+/* Returns all reports that this member has, sets the sources of ret_members, and requests newer
+ * reports from the other members. It does not wait for them. */
+const struct report_table *reports_survey(struct reports *reports, struct report_page *ret_members);
 /* Appends a page (report_table.h) with all members and the reports that have changed since the
  * cursor, and requests newer ones from the other members. It does not wait for them. */
 void reports_poll(struct reports *reports, uint64_t epoch, uint64_t sequence, struct buf *ret);

@@ -86,28 +86,45 @@ const char *presence_problem(const struct presence *presence)
     return presence->entry ? presence->entry->report.problem : "";
 }
 
+/* Returns the result of the host's commands that holds for the change, or NULL. */
+static const struct hook_status *find_result(const struct presence *presence,
+                                             const struct wanted_change *change)
+{
+    if (!presence->entry)
+        return NULL;
+    const struct host_report *report = &presence->entry->report;
+    if (!presence_has_change(presence, change)) {
+        bool is_rejected = report->rejection.outcome == HOOK_FAILED &&
+                           report->rejected_cluster_id == change->cluster_id &&
+                           report->rejection.last >= change->revision;
+        return is_rejected ? &report->rejection : NULL;
+    }
+    /* If the change is above the host's revision, the files are the same at both. */
+    kv_rev needed = change->revision < report->revision ? change->revision : report->revision;
+    const struct hook_status *hook = &report->hook;
+    return hook->outcome == HOOK_NONE || (hook->last >= needed && hook->last) ? hook : NULL;
+}
+
 enum standing standing_of(const struct presence *presence, const struct wanted_change *change)
 {
     enum standing waiting = presence->is_connected ? STANDING_LATE : STANDING_ABSENT;
-    if (!presence_has_change(presence, change))
+    const struct hook_status *result = find_result(presence, change);
+    if (!result)
         return waiting;
-    const struct host_report *report = &presence->entry->report;
-    const struct hook_status *hook = &report->hook;
-    enum standing success = presence_problem(presence)[0] ? waiting : STANDING_APPLIED;
-    if (hook->outcome == HOOK_NONE)
-        return success;
-    /* If the change is above the host's revision, the files are the same at both. */
-    kv_rev needed = change->revision < report->revision ? change->revision : report->revision;
-    if (hook->last < needed || hook->last == 0)
-        return waiting;
-    if (hook->outcome == HOOK_SUCCEEDED)
-        return success;
-    return hook->is_running && presence->is_connected ? STANDING_LATE : STANDING_FAILED;
+    if (result->outcome != HOOK_FAILED)
+        return presence_problem(presence)[0] ? waiting : STANDING_APPLIED;
+    return result->is_running && presence->is_connected ? STANDING_LATE : STANDING_FAILED;
+}
+
+const struct hook_status *standing_failure(const struct presence *presence,
+                                           const struct wanted_change *change)
+{
+    return standing_of(presence, change) == STANDING_FAILED ? find_result(presence, change) : NULL;
 }
 
 const char *standing_name(enum standing standing)
 {
-    static const char *const names[STANDING_COUNT] = {"failed", "superseded", "late", "absent",
-                                                      "applied"};
+    static const char *const names[STANDING_COUNT] = {"failed", "superseded", "late",
+                                                      "absent", "held",       "applied"};
     return names[standing];
 }

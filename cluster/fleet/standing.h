@@ -14,9 +14,10 @@
 /* In the order of lists. */
 enum standing {
     STANDING_FAILED,
-    STANDING_SUPERSEDED, /* only in the wait of a publish (rollout.h) */
+    STANDING_SUPERSEDED, /* only in the wait of a publish (host_wait.h) */
     STANDING_LATE,
     STANDING_ABSENT,
+    STANDING_HELD, /* by a rollout; only in a survey (survey.h) */
     STANDING_APPLIED,
     STANDING_COUNT
 };
@@ -53,8 +54,12 @@ bool presence_is_in_doubt(const struct presence *presence, const struct report_p
 /* Returns why the host cannot count as applied, or "". */
 const char *presence_problem(const struct presence *presence);
 
-/* An absent host keeps the result that it has reported. */
+/* An absent host keeps the result that it has reported. FAILED: --check has rejected a state that
+ * has the change, or --on-change or --probe has failed on one. */
 enum standing standing_of(const struct presence *presence, const struct wanted_change *change);
+/* Returns the failure for which standing_of is FAILED, for hook_failure_format; otherwise NULL. */
+const struct hook_status *standing_failure(const struct presence *presence,
+                                           const struct wanted_change *change);
 /* Returns true if the host's copy has the change, whatever its command has done. */
 bool presence_has_change(const struct presence *presence, const struct wanted_change *change);
 const char *standing_name(enum standing standing);

@@ -8,8 +8,9 @@
  * The comparison finds a restored etcd that has already passed the copy's revision again.
  *
  * Revisions outside the prefix have no events. A progress notification bridges them, but older
- * releases of etcd may send it ahead of events. With those the feeder proves instead that the
- * prefix is unchanged: no key is newer than the copy, and the number of keys is the same.
+ * releases of etcd may send it ahead of events, and etcd's gRPC proxy ignores the request for it.
+ * Then the feeder proves instead that the prefix is unchanged: no key is newer than the copy, and
+ * the number of keys is the same.
  */
 #include "cluster/mirror/etcd_feeder.h"
 
@@ -25,7 +26,9 @@
 
 #define QUIET_MS 20 /* after events, before the rest of the way to a target is bridged */
 #define BRIDGE_AGAIN_MS 500
-#define BRIDGE_ATTEMPTS_MAX 60 /* without a response of the watch */
+#define BRIDGE_ATTEMPTS_MAX 60  /* without a response of the watch */
+#define PROGRESS_REQUESTS_MAX 2 /* without a notification, before proofs are used too */
+#define RESTARTS_MAX 10         /* in a row, because of compactions */
 #define PROOF_PAUSE_MAX_MS                                                                         \
     4000 /* a proof costs etcd a read of all values: 1 ms of pause for each */
 #define ADOPT_ADVICE "; the copy stays until \"concordfs host adopt DIR\" accepts etcd's state"
@@ -60,7 +63,8 @@ struct session {
     kv_rev floor;  /* delivered, when the check was sent */
     kv_rev target; /* its result; 0: it was reported */
     int bridge_attempts;
-    kv_rev counted; /* at this revision the prefix has count keys */
+    int progress_requests; /* since the last notification; at most PROGRESS_REQUESTS_MAX */
+    kv_rev counted;        /* at this revision the prefix has count keys */
     int64_t count;
 };
 
@@ -73,7 +77,8 @@ struct etcd_feeder {
     struct etcd_items items;
     struct buf key, end; /* of the prefix */
     struct etcd_rollback rollback;
-    bool needs_seed; /* the copy has missed events */
+    bool needs_seed;   /* the copy has missed events */
+    int restart_count; /* because of compactions, since the last PROGRESS */
     struct session session;
 };
 
@@ -87,6 +92,21 @@ static void fail(struct etcd_feeder *etcd, enum err_code code, const char *text)
     struct err why;
     err_set(&why, code, "%s", text);
     grpc_link_fail(etcd->link.grpc, &why, NULL);
+}
+
+/* A compaction that overtakes the start of a connection is no failure of etcd, so the feeder begins
+ * again at the newest revision. Only one that does so every time is reported. */
+static void on_compacted(struct etcd_feeder *etcd)
+{
+    if (grpc_link_state(etcd->link.grpc) == GRPC_LINK_ESTABLISHED) {
+        fail(etcd, ERR_COMPACTED, "it has compacted changes before it sent them");
+    } else if (etcd->restart_count < RESTARTS_MAX) {
+        etcd->restart_count++;
+        etcd_link_restart(&etcd->link);
+    } else {
+        fail(etcd, ERR_COMPACTED,
+             "it is compacted faster than the prefix can be read; let it keep more history");
+    }
 }
 
 static bool was_rolled_back(const struct etcd_feeder *etcd)
@@ -156,6 +176,7 @@ static bool try_report(struct etcd_feeder *etcd)
     pause_ms = FEED_PROGRESS_MS + (pause_ms < PROOF_PAUSE_MAX_MS ? pause_ms : PROOF_PAUSE_MAX_MS);
     session->target = 0;
     session->bridge_attempts = 0;
+    etcd->restart_count = 0;
     grpc_link_establish(etcd->link.grpc);
     grpc_link_set_alarm(etcd->link.grpc, session->barrier_wanted != session->barrier_checked
                                              ? 0
@@ -189,26 +210,45 @@ static void on_counted(struct etcd_feeder *etcd, const struct etcd_page *page)
         request_proof(etcd);
 }
 
-/* Tries to reach the target without events. */
-static void bridge(struct etcd_feeder *etcd)
+static void prove(struct etcd_feeder *etcd)
 {
     struct session *session = &etcd->session;
     struct kv_range range = prefix_at(etcd, session->delivered);
+    if (session->counted == session->delivered) {
+        request_proof(etcd);
+        return;
+    }
+    session->counted = session->delivered;
+    range.count_only = true;
+    request_range(etcd, range, on_counted);
+}
+
+static void request_progress(struct etcd_feeder *etcd)
+{
     struct buf request = {0};
+    if (etcd->session.progress_requests < PROGRESS_REQUESTS_MAX)
+        etcd->session.progress_requests++;
+    etcd_encode_progress_request(&request);
+    grpc_link_send(etcd->link.grpc, buf_bytes(&request));
+    buf_release(&request);
+}
+
+/* Tries to reach the target without events. Progress is requested even beside proofs, because a
+ * watch that was only catching up responds again later. */
+static void bridge(struct etcd_feeder *etcd)
+{
+    struct session *session = &etcd->session;
+    bool needs_proof =
+        !session->has_reliable_progress || session->progress_requests == PROGRESS_REQUESTS_MAX;
     grpc_link_set_alarm(etcd->link.grpc, BRIDGE_AGAIN_MS);
     if (++session->bridge_attempts > BRIDGE_ATTEMPTS_MAX) {
         fail(etcd, ERR_NO_LEADER, "its watch delivers nothing");
-    } else if (session->has_reliable_progress) {
-        etcd_encode_progress_request(&request);
-        grpc_link_send(etcd->link.grpc, buf_bytes(&request));
-        buf_release(&request);
-    } else if (session->counted == session->delivered) {
-        request_proof(etcd);
-    } else {
-        session->counted = session->delivered;
-        range.count_only = true;
-        request_range(etcd, range, on_counted);
+        return;
     }
+    if (session->has_reliable_progress)
+        request_progress(etcd);
+    if (needs_proof && grpc_link_is_connected(etcd->link.grpc))
+        prove(etcd);
 }
 
 static void on_checked(struct etcd_feeder *etcd, const struct etcd_page *page)
@@ -285,6 +325,8 @@ static void take_events(struct etcd_feeder *etcd, const struct etcd_watch_respon
     }
     if (response->count && !response->is_fragment)
         end_revision(etcd);
+    if (!response->count)
+        session->progress_requests = 0;
     if (response->count)
         session->bridge_attempts = 0;
     else if (session->has_reliable_progress && !session->open &&
@@ -313,7 +355,7 @@ static void on_watch_response(void *context, struct bytes message)
     if (!etcd_decode_watch_response(message, &arena, &response)) {
         fail(etcd, ERR_CORRUPT, "a response of its watch is malformed");
     } else if (response.is_compacted) {
-        fail(etcd, ERR_COMPACTED, "it has compacted changes before it sent them");
+        on_compacted(etcd);
     } else if (response.is_canceled) {
         err_set(&why, ERR_DENIED, "it has canceled the watch: %s", response.reason);
         grpc_link_fail(etcd->link.grpc, &why, NULL);
@@ -487,6 +529,8 @@ static void on_response(void *context, struct bytes message, const struct err *e
         on_status(etcd, message, err);
     else if (err && err->code == ERR_COMPACTED && on_page == on_page_to_compare)
         start_seed(etcd);
+    else if (err && err->code == ERR_COMPACTED)
+        on_compacted(etcd);
     else if (err)
         grpc_link_fail(etcd->link.grpc, err, NULL);
     else if (!etcd_decode_page(message, &arena, &page))

@@ -20,6 +20,7 @@ struct feeder_context {
     /* An attempt to reach the source has failed at all its addresses, or was refused. A daemon that
      * has no copy ends with this error. */
     void (*unreachable)(void *context, const struct err *why);
+    void (*retry)(void *context); /* an operator has run "host retry" on a member */
     void *context;
 };
 
@@ -31,6 +32,9 @@ struct feeder {
     void (*describe)(struct feeder *feeder, struct buf *ret);
     /* Connects again without a pause, as after mirror_adopt. */
     void (*reconnect)(struct feeder *feeder);
+    /* Notes that the mount serves. Until the first one does, close undoes the enrolment. May be
+     * NULL. */
+    void (*mounted)(struct feeder *feeder);
     /* closed runs once, later. The feeder is freed before. */
     void (*close)(struct feeder *feeder, void (*closed)(void *context), void *context);
 };

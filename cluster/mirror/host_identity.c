@@ -30,7 +30,13 @@ void host_identity_format(const struct host_identity *identity, struct buf *ret)
         buf_append(ret, BYTES_LITERAL("\ndirectory "));
         fleet_directory_format(&identity->learned, ret);
     }
-    buf_append_u8(ret, '\n');
+    if (member_key_is_set(identity->retired)) {
+        char retired[2 * sizeof identity->retired + 1];
+        hex_format(bytes_of(identity->retired, sizeof identity->retired), retired);
+        buf_append_format(ret, "\nretired %s", retired);
+    }
+    buf_append_format(ret, "%s%s\n", identity->has_new_invitation ? "\nnew invitation" : "",
+                      identity->has_new_key ? "\nnew key" : "");
 }
 
 /* Returns what follows start, which begins with a line end, in its line; empty if there is none. */
@@ -42,6 +48,11 @@ static struct bytes value_of(struct bytes text, const char *start)
     text = bytes_skip(text, (size_t)(line - text.data) + strlen(start));
     const uint8_t *end = text.size ? memchr(text.data, '\n', text.size) : NULL;
     return end ? bytes_of(text.data, (size_t)(end - text.data)) : BYTES_EMPTY;
+}
+
+static bool has_line(struct bytes text, const char *line)
+{
+    return memmem(text.data, text.size, line, strlen(line)) != NULL;
 }
 
 static bool read_hex(struct bytes value, uint8_t *to, size_t size)
@@ -64,12 +75,16 @@ bool host_identity_parse(struct bytes text, struct host_identity *ret)
     if (!bytes_starts_with(text, BYTES_LITERAL(FIRST_LINE)))
         return false;
     struct bytes directory = value_of(text, "\ndirectory ");
+    struct bytes retired = value_of(text, "\nretired ");
+    ret->has_new_invitation = has_line(text, "\nnew invitation\n");
+    ret->has_new_key = has_line(text, "\nnew key\n");
     read_name(value_of(text, "\nname "), ret->name);
     read_name(value_of(text, "\ngroup "), ret->group);
     return read_hex(value_of(text, "\nkey "), ret->key.bytes, sizeof ret->key.bytes) &&
            read_hex(value_of(text, "\nmachine "), ret->machine, sizeof ret->machine) &&
            host_invitation_parse(value_of(text, "\ninvitation "), &ret->invitation, NULL) ==
                ERR_OK &&
+           (!retired.size || read_hex(retired, (uint8_t *)ret->retired, sizeof ret->retired)) &&
            (!directory.size || fleet_directory_parse(directory, &ret->learned));
 }
 
@@ -83,15 +98,52 @@ void host_identity_claim(struct host_identity *identity, const uint8_t machine[F
         return;
     key_draw(identity->key.bytes, sizeof identity->key.bytes);
     memcpy(identity->machine, machine, FLEET_MACHINE_SIZE);
+    identity->has_new_key = true;
+}
+
+bool host_identity_has_retired(const struct host_identity *identity, const struct member_key *key)
+{
+    for (size_t i = 0; i < HOST_RETIRED_KEYS_MAX; i++)
+        if (member_key_equal(&identity->retired[i], key))
+            return true;
+    return false;
+}
+
+static bool knows_any_key(const struct host_identity *identity,
+                          const struct fleet_directory *directory)
+{
+    for (size_t i = 0; i < directory->key_count; i++)
+        if (fleet_directory_has_key(&identity->learned, &directory->keys[i]) ||
+            fleet_directory_has_key(&identity->invitation.directory, &directory->keys[i]) ||
+            host_identity_has_retired(identity, &directory->keys[i]))
+            return true;
+    return false;
 }
 
 void host_identity_invite(struct host_identity *identity, const struct host_invitation *invitation)
 {
     if (memcmp(identity->invitation.secret, invitation->secret, sizeof invitation->secret) != 0) {
-        memset(&identity->learned, 0, sizeof identity->learned);
+        if (!knows_any_key(identity, &invitation->directory))
+            memset(&identity->learned, 0, sizeof identity->learned);
         identity->group[0] = '\0';
+        identity->has_new_invitation = true;
     }
     identity->invitation = *invitation;
+}
+
+void host_identity_learn(struct host_identity *identity, const char *group,
+                         const struct fleet_directory *directory)
+{
+    for (size_t i = 0; i < identity->learned.key_count; i++) {
+        const struct member_key *key = &identity->learned.keys[i];
+        if (fleet_directory_has_key(directory, key) || host_identity_has_retired(identity, key))
+            continue;
+        memmove(identity->retired + 1, identity->retired, sizeof identity->retired - sizeof *key);
+        identity->retired[0] = *key;
+    }
+    (void)snprintf(identity->group, sizeof identity->group, "%s", group);
+    identity->learned = *directory;
+    identity->has_new_invitation = false;
 }
 
 /* machine-id(5) asks that only a keyed hash of the id leaves the machine. */

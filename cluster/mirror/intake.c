@@ -81,6 +81,8 @@ static enum err_code take_source(struct intake *intake, const struct feed_source
     buf_assign(&intake->prefix, source->prefix);
     intake->source = *source;
     intake->source.prefix = buf_bytes(&intake->prefix);
+    intake->source.rollout = 0;
+    intake->rollout = source->rollout;
     intake->has_source = true;
     return ERR_OK;
 }
@@ -232,6 +234,7 @@ static enum err_code take_change(struct mirror *mirror, const struct feed_item *
         code = copy_apply(mirror->current, item, err);
     if (code || item->kind != FEED_END)
         return code;
+    mirror->change_count++;
     note_unsaved_change(mirror);
     serving_tell_changes(mirror);
     return ERR_OK;
@@ -268,9 +271,17 @@ void intake_turn(struct mirror *mirror)
     const struct message *message = first_message(intake);
     struct cursor items =
         cursor_of(bytes_skip(bytes_of(message->bytes, message->size), intake->offset));
-    while (!code && number == intake->number && mirror->job_kind == JOB_NONE &&
-           feed_item_next(&items, &item))
-        code = take(mirror, &item, &err);
+    bool must_wait = false;
+    while (!code && !must_wait && number == intake->number && mirror->job_kind == JOB_NONE) {
+        struct cursor before = items;
+        if (!feed_item_next(&items, &item))
+            break;
+        must_wait = mirror->is_held && item.kind == FEED_END && !mirror->seed;
+        if (must_wait)
+            items = before;
+        else
+            code = take(mirror, &item, &err);
+    }
     if (number != intake->number)
         return;
     if (!code && items.failed)
@@ -282,7 +293,7 @@ void intake_turn(struct mirror *mirror)
     intake->offset = message->size - items.rest.size;
     if (items.rest.size == 0)
         drop_message(intake);
-    if (!list_is_empty(&intake->messages))
+    if (!list_is_empty(&intake->messages) && !must_wait)
         mirror_wake(mirror);
     if (intake->was_full && mirror_wants_input(mirror)) {
         intake->was_full = false;

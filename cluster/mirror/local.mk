@@ -1,7 +1,7 @@
 # mirror: the local copy of a client mount, and its feeders
 libcluster_a_SOURCES += \
 	cluster/mirror/feeder.h cluster/mirror/intake.c cluster/mirror/mirror.c cluster/mirror/mirror.h \
-	cluster/mirror/mirror_internal.h cluster/mirror/serving.c \
+	cluster/mirror/mirror_internal.h cluster/mirror/serving.c cluster/mirror/gate.c cluster/mirror/gate.h \
 	cluster/mirror/grpc_link.h cluster/mirror/grpc_link_uv.c
 libcluster_a_SOURCES += \
 	cluster/mirror/etcd_feeder.c cluster/mirror/etcd_feeder.h \

@@ -133,9 +133,20 @@ static void on_lost(void *context, const struct err *why, bool is_last)
 static void on_welcomed(void *context, const char *group, const struct fleet_directory *directory)
 {
     struct member_feeder *own = context;
-    (void)snprintf(own->identity.group, sizeof own->identity.group, "%s", group);
-    own->identity.learned = *directory;
+    host_identity_learn(&own->identity, group, directory);
     store_or_warn(own);
+}
+
+static void on_retry(void *context)
+{
+    struct member_feeder *own = context;
+    own->context.retry(own->context.context);
+}
+
+static bool is_retired(void *context, const struct member_key *key)
+{
+    const struct member_feeder *own = context;
+    return host_identity_has_retired(&own->identity, key);
 }
 
 /* ---- calls of the mirror ---- */
@@ -192,6 +203,12 @@ static void reconnect(struct feeder *feeder)
     member_link_reconnect(own_of(feeder)->link);
 }
 
+static void mounted(struct feeder *feeder)
+{
+    own_of(feeder)->identity.has_new_key = false;
+    store_or_warn(own_of(feeder));
+}
+
 static void feeder_free(struct member_feeder *own)
 {
     disk_posix_free(own->disk);
@@ -208,23 +225,45 @@ static void on_link_closed(void *context)
     closed(closed_context);
 }
 
+static void on_withdrawn(void *context, const struct err *why)
+{
+    struct member_feeder *own = context;
+    if (why) {
+        say(own, LOG_LEVEL_WARNING,
+            "this host may stay enrolled until \"concordfs host forget\": ", why->text);
+    } else {
+        own->identity.group[0] = '\0';
+        store_or_warn(own);
+    }
+    member_link_close(own->link, on_link_closed, own);
+}
+
 static void close_feeder(struct feeder *feeder, void (*closed)(void *context), void *context)
 {
     struct member_feeder *own = own_of(feeder);
     own->closed = closed;
     own->closed_context = context;
     mirror_disconnect(own->context.mirror, NULL);
-    member_link_close(own->link, on_link_closed, own);
+    if (own->identity.has_new_key && (member_link_has_greeted(own->link) || own->identity.group[0]))
+        member_link_withdraw(own->link, on_withdrawn);
+    else
+        member_link_close(own->link, on_link_closed, own);
 }
 
 static void open_link(struct member_feeder *own, const char *mountpoint)
 {
-    static const struct member_link_events events = {on_begin, on_feed, on_lost, on_welcomed};
+    static const struct member_link_events events = {.begin = on_begin,
+                                                     .feed = on_feed,
+                                                     .lost = on_lost,
+                                                     .welcomed = on_welcomed,
+                                                     .retry = on_retry,
+                                                     .is_retired = is_retired};
     const struct host_identity *identity = &own->identity;
     struct member_link_options options = {
         .loop = own->context.loop,
         .invitation = &identity->invitation,
         .learned = identity->learned.key_count ? &identity->learned : NULL,
+        .has_new_invitation = identity->has_new_invitation,
         .key = identity->key,
         .name = own->name,
         .mountpoint = mountpoint,
@@ -241,8 +280,11 @@ enum err_code member_feeder_open(struct feeder **ret, const struct feeder_contex
                                  const struct member_feeder_options *options, struct err *err)
 {
     struct member_feeder *own = mem_xzalloc(sizeof *own);
-    own->feeder = (struct feeder){
-        .report = report, .describe = describe, .reconnect = reconnect, .close = close_feeder};
+    own->feeder = (struct feeder){.report = report,
+                                  .describe = describe,
+                                  .reconnect = reconnect,
+                                  .mounted = mounted,
+                                  .close = close_feeder};
     own->input = (struct mirror_feeder){
         .failed = on_failed, .request_barrier = request_barrier, .drained = on_drained};
     own->context = *context;

@@ -13,6 +13,7 @@
 #define CONNECT_STEP_S 3 /* more after each failed round: members may be slow, not dead */
 #define CONNECT_STEPS_MAX 9
 #define SUSPENSION_MEMORY_MS 600000
+#define WITHDRAWAL_ATTEMPTS_MAX 3
 
 static const struct grpc_backoff after_refusal = {1000, HOST_REFUSED_PAUSE_MAX_MS},
                                  after_bad_feed = {200, 60000},
@@ -28,6 +29,13 @@ struct member_link {
     struct fleet_directory directory; /* the cluster's addresses, then those */
     size_t current_count;             /* of the first kind */
     size_t next_address;
+    struct member_key invited_keys[FLEET_KEYS_MAX]; /* has_new_invitation; otherwise zeros */
+    struct err reason;                              /* the last that a server has given; OK: none */
+    char reason_address[MEMBER_ADDRESS_SIZE];
+    bool has_greeted;
+    void (*withdrawn)(void *context, const struct err *why); /* NULL: it does not withdraw */
+    unsigned withdrawal_attempts;
+    uint64_t retried;
     char group[FLEET_NAME_SIZE];
 
     unsigned suspensions; /* in a row */
@@ -46,6 +54,17 @@ static void set_directory(struct member_link *link, const struct fleet_directory
     link->directory = *directory;
     link->current_count = directory->address_count;
     (void)fleet_directory_add(&link->directory, buf_bytes(&link->invited));
+}
+
+static void prefer_invitation(struct member_link *link, const struct fleet_directory *invited)
+{
+    struct fleet_directory both = *invited;
+    for (size_t i = 0; i < link->current_count; i++)
+        (void)fleet_directory_add(&both, bytes_of_text(link->directory.addresses[i]));
+    memcpy(link->directory.addresses, both.addresses, sizeof both.addresses);
+    link->directory.address_count = both.address_count;
+    link->current_count = invited->address_count;
+    memcpy(link->invited_keys, invited->keys, invited->key_count * sizeof *invited->keys);
 }
 
 /* Spreads the hosts over the members. One that has just failed comes later. */
@@ -72,6 +91,8 @@ static void on_send(void *context)
     struct member_link *link = context;
     struct buf message = {0};
     link->pending.report = link->report;
+    link->pending.report.retried = link->retried;
+    link->has_greeted |= link->pending.has_hello;
     host_request_encode(&link->pending, &message);
     link->pending = (struct host_request){0};
     link->is_send_scheduled = false;
@@ -98,6 +119,8 @@ static void take_welcome(struct member_link *link, const struct host_response *r
     if (response->group[0]) {
         memcpy(link->group, response->group, sizeof link->group);
         link->hello.was_displaced = false;
+        link->reason.code = ERR_OK;
+        memset(link->invited_keys, 0, sizeof link->invited_keys);
         grpc_link_establish(link->grpc);
         grpc_link_set_timeout(link->grpc, SILENCE_S);
     }
@@ -106,6 +129,14 @@ static void take_welcome(struct member_link *link, const struct host_response *r
     set_directory(link, &directory);
     if (link->events->welcomed)
         link->events->welcomed(link->context, link->group, &directory);
+}
+
+static void take_retry(struct member_link *link, uint64_t retry)
+{
+    link->retried = retry;
+    next_request(link)->has_report |= link->has_report;
+    if (link->events->retry)
+        link->events->retry(link->context);
 }
 
 /* Each event may end the connection. */
@@ -118,10 +149,19 @@ static void on_message(void *context, struct bytes message)
         grpc_link_fail(link->grpc, &(struct err){ERR_INVALID, "malformed response"}, NULL);
         return;
     }
+    if (link->withdrawn) {
+        if (response.group[0])
+            grpc_link_fail(
+                link->grpc,
+                &(struct err){ERR_OUTDATED, "the member has an older version of concordfs"}, NULL);
+        return;
+    }
     if (response.group[0] || response.directory.size)
         take_welcome(link, &response);
     if (grpc_link_is_connected(link->grpc) && response.waiting.size)
         link->events->lost(link->context, error_of(ERR_CONFLICT, response.waiting, &why), false);
+    if (grpc_link_is_connected(link->grpc) && response.retry)
+        take_retry(link, response.retry);
     if (grpc_link_is_connected(link->grpc) && response.feed.size && !link->is_suspended)
         link->events->feed(link->context, response.feed);
 }
@@ -129,12 +169,17 @@ static void on_message(void *context, struct bytes message)
 static void on_stream_ended(void *context, enum grpc_status status, struct bytes text)
 {
     struct member_link *link = context;
+    if (link->withdrawn && status == GRPC_OK) {
+        link->withdrawn(link->context, NULL);
+        return;
+    }
     bool is_refused = status == GRPC_PERMISSION_DENIED || status == GRPC_ABORTED;
+    link->has_greeted &= status != GRPC_PERMISSION_DENIED;
     link->hello.was_displaced |= status == GRPC_ABORTED;
     struct err why;
     error_of(is_refused ? ERR_DENIED : ERR_NO_LEADER,
              text.size ? text : BYTES_LITERAL("the member has ended the stream"), &why);
-    grpc_link_fail(link->grpc, &why, is_refused ? &after_refusal : NULL);
+    grpc_link_fail(link->grpc, &why, is_refused && !link->withdrawn ? &after_refusal : NULL);
 }
 
 /* ---- connecting ---- */
@@ -150,20 +195,50 @@ static struct grpc_target choose(void *context, unsigned round_count)
                                 .timeout_s = CONNECT_S + steps * CONNECT_STEP_S};
 }
 
+static bool accepts_key(const struct member_link *link, const struct member_key *key)
+{
+    for (size_t i = 0; i < FLEET_KEYS_MAX; i++)
+        if (member_key_is_set(key) && member_key_equal(&link->invited_keys[i], key))
+            return true;
+    return fleet_directory_has_key(&link->directory, key);
+}
+
 static void on_connected(void *context, const struct member_key *key)
 {
     static const struct err wrong_key = {
         ERR_DENIED, "it does not have the fleet key: this is another port or cluster, or the key "
                     "was replaced and this host needs a new invitation"};
+    static const struct err retired_key = {
+        ERR_DENIED,
+        "it has a fleet key that was replaced: if the cluster was restored from a backup "
+        "that is older than \"host rekey\", this host needs a new invitation"};
     struct member_link *link = context;
-    if (!key || !fleet_directory_has_key(&link->directory, key)) {
-        grpc_link_fail(link->grpc, &wrong_key, NULL);
+    if (!key || !accepts_key(link, key)) {
+        bool is_retired =
+            key && link->events->is_retired && link->events->is_retired(link->context, key);
+        grpc_link_fail(link->grpc, is_retired ? &retired_key : &wrong_key, NULL);
         return;
     }
     link->is_send_scheduled = link->is_suspended = false;
+    link->retried = 0;
     *next_request(link) = (struct host_request){
         .has_hello = true, .hello = link->hello, .has_report = link->has_report};
-    link->pending.hello.position = link->events->begin(link->context);
+    if (!link->withdrawn)
+        link->pending.hello.position = link->events->begin(link->context);
+}
+
+/* Returns the reason that a server has given, as long as that is the last news from its address. */
+static const struct err *explain(struct member_link *link, const struct grpc_loss *loss,
+                                 const char *address)
+{
+    if (loss->cause == GRPC_LOST_BY_OWNER &&
+        (!loss->was_established || loss->why.code == ERR_DENIED)) {
+        link->reason = loss->why;
+        (void)snprintf(link->reason_address, sizeof link->reason_address, "%s", address);
+    } else if (strcmp(address, link->reason_address) == 0) {
+        link->reason.code = ERR_OK;
+    }
+    return link->reason.code ? &link->reason : &loss->why;
 }
 
 static void on_lost(void *context, struct grpc_loss *loss)
@@ -174,7 +249,11 @@ static void on_lost(void *context, struct grpc_loss *loss)
         err_wrap(&loss->why, loss->why.code, "%s", address);
     if (loss->was_established)
         pick_first_address(link, address);
-    link->events->lost(link->context, &loss->why, loss->is_last);
+    const struct err *why = explain(link, loss, address);
+    if (!link->withdrawn)
+        link->events->lost(link->context, why, loss->is_last);
+    else if (++link->withdrawal_attempts == WITHDRAWAL_ATTEMPTS_MAX)
+        link->withdrawn(link->context, why);
 }
 
 static void release(void *context)
@@ -205,6 +284,8 @@ struct member_link *member_link_new(const struct member_link_options *options)
     for (size_t i = 0; i < invited->address_count; i++)
         buf_append_format(&link->invited, "%s%s", i ? "," : "", invited->addresses[i]);
     set_directory(link, options->learned ? options->learned : invited);
+    if (options->has_new_invitation)
+        prefer_invitation(link, invited);
     pick_first_address(link, "");
 
     struct grpc_link_owner owner = {.context = link,
@@ -227,6 +308,26 @@ struct member_link *member_link_new(const struct member_link_options *options)
 void member_link_close(struct member_link *link, void (*closed)(void *context), void *context)
 {
     grpc_link_close(link->grpc, closed, context);
+}
+
+void member_link_withdraw(struct member_link *link,
+                          void (*done)(void *context, const struct err *why))
+{
+    const char *address = member_link_address(link);
+    for (size_t i = 0; address && i < link->directory.address_count; i++)
+        if (strcmp(link->directory.addresses[i], address) == 0)
+            link->next_address = i;
+    link->withdrawn = done;
+    link->hello.withdraws = true;
+    link->reason.code = ERR_OK;
+    link->has_report = false;
+    memset(link->hello.secret, 0, sizeof link->hello.secret);
+    grpc_link_restart(link->grpc);
+}
+
+bool member_link_has_greeted(const struct member_link *link)
+{
+    return link->has_greeted;
 }
 
 void member_link_report(struct member_link *link, const struct host_report *report)

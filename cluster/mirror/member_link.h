@@ -19,17 +19,25 @@ struct member_link_events {
     /* One message of the feed (proto/feed.h); borrowed. */
     void (*feed)(void *context, struct bytes message);
     /* The feed has ended, or an attempt has failed. is_last: all addresses have failed, or the
-     * cluster has refused the host. The link keeps trying. */
+     * cluster has refused the host. The link keeps trying. An address that cannot be reached does
+     * not hide the reason that another one has given. */
     void (*lost)(void *context, const struct err *why, bool is_last);
     /* A member has accepted the host, or has sent new addresses or keys. May be NULL. */
     void (*welcomed)(void *context, const char *group, const struct fleet_directory *directory);
+    /* An operator has run "host retry" on a member. May be NULL. */
+    void (*retry)(void *context);
+    /* Returns true if key was the fleet key once; for the text of an error. May be NULL. */
+    bool (*is_retired)(void *context, const struct member_key *key);
 };
 
 struct member_link_options {
     struct uv_loop_s *loop;
     const struct host_invitation *invitation;
     const struct fleet_directory *learned; /* from welcomed, in an earlier run; may be NULL */
-    struct key_secret key;                 /* the host's own: key_draw */
+    /* Until a member has accepted the host, the invitation's addresses come before the learned
+     * ones, and the keys of both are accepted. */
+    bool has_new_invitation;
+    struct key_secret key; /* the host's own: key_draw */
     uint8_t machine[FLEET_MACHINE_SIZE];
     const char *name, *mountpoint;           /* name: fleet_name_is_valid */
     const struct member_link_events *events; /* static; all else is copied */
@@ -40,6 +48,14 @@ struct member_link_options {
 struct member_link *member_link_new(const struct member_link_options *options);
 /* No event follows. closed runs once, later; the link is freed before. */
 void member_link_close(struct member_link *link, void (*closed)(void *context), void *context);
+
+/* Has the host's enrolment undone, on a new stream. No event follows but done, once and later. why
+ * is NULL if the host is not enrolled any more. It tries a few addresses. Close the link in done.
+ */
+void member_link_withdraw(struct member_link *link,
+                          void (*done)(void *context, const struct err *why));
+/* Returns true if a hello was sent and not refused, so that the host may be enrolled. */
+bool member_link_has_greeted(const struct member_link *link);
 
 /* Sends report if it differs from the last one, and again on each new stream. */
 void member_link_report(struct member_link *link, const struct host_report *report);

@@ -140,6 +140,7 @@ static void switch_to_seed(struct mirror *mirror)
     struct copy *old = mirror->current;
     mirror->current = mirror->seed;
     mirror->seed = NULL;
+    mirror->change_count++;
     mirror->slot = other_slot(mirror);
     mirror->other_slot_is_used = old != NULL;
     mirror->previous = mirror->seed_continues_history ? old : NULL;
@@ -183,6 +184,8 @@ static void finish_job(struct mirror *mirror)
     } else if (kind == JOB_BEGIN_SEED && is_same_stream) {
         mirror->seed = mirror->created;
         mirror->created = NULL;
+        if (mirror->keeps_piece_ids)
+            copy_keep_piece_ids(mirror->seed);
     }
     drop(&mirror->created);
 }
@@ -274,7 +277,7 @@ static bool may_write(const struct mirror *mirror)
 int64_t mirror_turn(struct mirror *mirror)
 {
     int64_t due_ns = INT64_MAX;
-    if (mirror->job_is_done)
+    if (mirror->job_is_done && !(mirror->is_held && mirror->job_kind == JOB_END_SEED))
         finish_job(mirror);
     if (mirror->job_kind == JOB_NONE)
         intake_turn(mirror);
@@ -353,8 +356,16 @@ enum err_code mirror_open(struct mirror **ret, const struct mirror_options *opti
     return ERR_OK;
 }
 
+void mirror_hold(struct mirror *mirror, bool is_held)
+{
+    if (mirror->is_held && !is_held)
+        mirror_wake(mirror);
+    mirror->is_held = is_held && !mirror->is_stopping && !MUTANT(MIRROR_IGNORES_HOLD);
+}
+
 void mirror_stop(struct mirror *mirror)
 {
+    mirror->is_held = false;
     mirror->is_stopping = true;
     mirror_disconnect(mirror, NULL);
     mirror_wake(mirror);
@@ -393,6 +404,7 @@ void mirror_state_get(struct mirror *mirror, struct mirror_state *ret)
                                  .durable = mirror->durable,
                                  .durable_through = mirror->durable_through,
                                  .confirmed = mirror->confirmed,
+                                 .rollout = mirror->intake.rollout,
                                  .is_connected = mirror->intake.is_confirmed,
                                  .is_seeding = mirror->seed || mirror->job_kind == JOB_BEGIN_SEED,
                                  .seed_bytes = mirror->intake.seed_bytes,

@@ -10,9 +10,10 @@
  *   M4  After a crash the copy is at mirror_state.durable or later.
  *
  * The kv has names, times, watches and an observer. Writes and leases fail with READ_ONLY. History
- * reaches back to the last seed, and at most MIRROR_HISTORY_S. After a seed, the observer is told
- * the keys that differ, and watches end with COMPACTED or CLOSING. After an adoption the observer
- * is also reset: equal revisions may then have other contents.
+ * reaches back to the last seed, and at most MIRROR_HISTORY_S. After a seed, the observer and the
+ * watches are told the keys that differ, as one revision; a watch that is behind ends with
+ * COMPACTED. After an adoption watches end with CLOSING, and the observer is also reset: equal
+ * revisions may then have other contents.
  *
  * Callbacks, also those of the kv, run in mirror_turn. Loop thread only.
  */
@@ -56,6 +57,8 @@ enum err_code mirror_open(struct mirror **ret, const struct mirror_options *opti
 struct kv *mirror_kv(struct mirror *mirror);
 /* Returns the time of the next turn that is due without a wake, in monotonic ns. */
 int64_t mirror_turn(struct mirror *mirror);
+/* While it is held, the copy does not change. Changes wait in the stream. */
+void mirror_hold(struct mirror *mirror, bool is_held);
 /* Ends requests and watches with CLOSING, and makes the copy durable. Turn until it is idle. */
 void mirror_stop(struct mirror *mirror);
 bool mirror_is_idle(const struct mirror *mirror);
@@ -69,6 +72,7 @@ struct mirror_state {
     kv_rev durable;            /* that survives a power loss */
     kv_rev durable_through;    /* the prefix is unchanged from durable up to this revision */
     kv_time confirmed;         /* when the source last confirmed the copy, by the local clock */
+    kv_rev rollout;            /* as in the last feed_source */
     bool is_connected;         /* the current stream has confirmed it */
     bool is_seeding;
     uint64_t seed_bytes; /* received so far */

@@ -1,5 +1,5 @@
 /* What the files of the mirror share: mirror.c (copies, their durability and history), intake.c
- * (the stream) and serving.c (the kv). */
+ * (the stream), serving.c (the kv) and gate.c. */
 #ifndef CLUSTER_MIRROR_MIRROR_INTERNAL_H
 #define CLUSTER_MIRROR_MIRROR_INTERNAL_H
 
@@ -25,7 +25,8 @@ struct intake {
     bool was_full;
     bool needs_seed; /* the stream does not continue the current copy */
     bool has_source;
-    struct feed_source source;
+    struct feed_source source; /* as it is stored: without its rollout */
+    kv_rev rollout;            /* outlasts the stream */
     struct buf prefix;
     bool is_confirmed;
     int64_t ended_ns;
@@ -50,7 +51,9 @@ struct mirror {
     bool other_slot_is_used;
     bool is_broken;   /* the current copy can only be read */
     bool adopts_next; /* mirror_adopt */
-    bool is_stopping;
+    bool is_held, is_stopping;
+    bool keeps_piece_ids;  /* copy_keep_piece_ids, for each seed */
+    uint64_t change_count; /* of revisions and seeds since the opening */
     struct err problem, fault;
 
     enum mirror_job job_kind;

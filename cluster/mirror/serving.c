@@ -356,17 +356,29 @@ static void end_hub(struct watch_hub *hub)
     watch_hub_free(hub);
 }
 
+/* The differences are listed only if somebody watches. */
+static void jump_watches(struct mirror *mirror, struct copy *old)
+{
+    struct watch_counts counts;
+    struct arena arena = {0};
+    struct buf events = {0};
+    watch_hub_count(mirror->serving.hub, &counts);
+    buf_reserve(&events, sizeof(struct kv_event));
+    bool is_listed =
+        counts.watches && differences_list(old, mirror->current, &arena, &events) == ERR_OK;
+    watch_hub_jump(mirror->serving.hub, copy_store(mirror->current),
+                   is_listed ? (const struct kv_event *)events.data : NULL,
+                   events.size / sizeof(struct kv_event));
+    buf_release(&events);
+    arena_release(&arena);
+}
+
 void serving_switch(struct mirror *mirror, struct copy *old, bool continues_history)
 {
     struct serving *serving = &mirror->serving;
     const struct copy_label *label = copy_label(mirror->current);
-    /* A watch that stands at the seed's revision would not notice that the seed has no changes. */
-    bool keeps_watches =
-        continues_history && label->point.revision != copy_label(old)->point.revision + 1;
-    struct watch_hub *ended = keeps_watches ? NULL : serving->hub;
-    if (keeps_watches)
-        watch_hub_reset(serving->hub, copy_store(mirror->current));
-    else
+    struct watch_hub *ended = continues_history ? NULL : serving->hub;
+    if (!continues_history)
         serving->hub = watch_hub_new(copy_store(mirror->current), (uint64_t)mirror_now(mirror));
     if (old && serving->observer) {
         bool is_told = differences_tell(old, mirror->current, continues_history, serving->observer,
@@ -375,6 +387,8 @@ void serving_switch(struct mirror *mirror, struct copy *old, bool continues_hist
             copy_label(old)->source.is_guarded != label->source.is_guarded)
             serving_tell_reset(mirror);
     }
+    if (continues_history)
+        jump_watches(mirror, old);
     end_hub(ended);
 }
 

@@ -86,6 +86,7 @@ struct net_calls {
     const char *(*address)(const struct net *net, const struct net_stream *stream);
     bool (*is_of_own_user)(const struct net *net, const struct net_stream *stream);    /* NULL: there are no users */
     void (*pause)(struct net *net, struct net_stream *stream, bool is_paused);  /* may be NULL */
+    void (*retain)(struct net *net, struct net_stream *stream);                 /* may be NULL */
 };
 
 /* Of nets that know keys. Their listeners take streams of both kinds, and their other connects are encrypted. */
@@ -167,6 +168,12 @@ static inline void net_pause(struct net *net, struct net_stream *stream, bool is
 {
     if (net->calls->pause)
         net->calls->pause(net, stream, is_paused);
+}
+/* Notes that the peer has authenticated: its stream is never ended to make room for another. */
+static inline void net_retain(struct net *net, struct net_stream *stream)
+{
+    if (net->calls->retain)
+        net->calls->retain(net, stream);
 }
 /* Of the other side, for people; lives as long as the stream. */
 static inline const char *net_address(const struct net *net, const struct net_stream *stream)

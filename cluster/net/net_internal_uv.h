@@ -26,6 +26,8 @@ struct net_uv {
     struct list streams, listeners, lookups;
     size_t open_count;                  /* of all these, and the anchor */
     size_t stream_count;
+    struct list replaceable;            /* streams, oldest first: net_uv_options.replace_after_ms */
+    size_t replaceable_count;
     struct list answers;                /* of look-ups that nobody waited for; not counted */
     bool is_closing;
     void (*closed)(void *context);
@@ -71,6 +73,9 @@ void net_stream_close(struct net *net, struct net_stream *stream);
 const char *net_stream_address(const struct net *net, const struct net_stream *stream);
 bool net_stream_is_of_own_user(const struct net *net, const struct net_stream *stream);
 void net_stream_pause(struct net *net, struct net_stream *stream, bool is_paused);
+void net_stream_retain(struct net *net, struct net_stream *stream);
+/* Ends the oldest replaceable stream and closes its descriptor. Returns false if none is old enough. */
+bool net_stream_evict(struct net_uv *net);
 void net_stream_close_all(struct net_uv *net);
 
 /* ---- listeners ---- */

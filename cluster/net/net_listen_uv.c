@@ -77,6 +77,8 @@ static const char *exceeded_bound(const struct place *place)
         return "the limit of connections";
     if (!reserved || getrlimit(RLIMIT_NOFILE, &limit) != 0)
         return NULL;
+    if (net->replaceable_count > limit.rlim_cur / 2)
+        return "the share of open files for peers that have not authenticated";
     if (reserved > limit.rlim_cur / 4)
         reserved = limit.rlim_cur / 4;
     int next = fcntl(place->fd, F_DUPFD_CLOEXEC, 0);
@@ -105,7 +107,7 @@ static bool accept_one(struct place *place)
     socklen_t size = sizeof(from);
     char address[NET_ADDRESS_TEXT_SIZE];
     const char *bound = exceeded_bound(place);
-    if (bound) {
+    if (bound && !net_stream_evict(listener->net)) {
         say_full(listener, bound);
         listener_pause(listener);
         return false;

@@ -64,6 +64,8 @@ struct net_stream {
     size_t wasted;           /* LINGERING: bytes read */
     bool owes_drained;
     bool is_paused;
+    struct list replaceable; /* in the net's list, or empty */
+    uint64_t accepted_ms;
 };
 
 /* Bytes that wait for the system. */
@@ -112,6 +114,7 @@ static struct net_stream *stream_new(struct net_uv *net, const char *address,
     stream->state = state;
     stream->address = mem_xstrdup(address);
     list_init(&stream->queued);
+    list_init(&stream->replaceable);
     CHECK(uv_timer_init(net->loop, &stream->timer) == 0);
     stream->handle_count = 1;
     list_push_back(&net->streams, &stream->link);
@@ -172,6 +175,7 @@ static void stream_end(struct net_stream *stream)
     if (stream->state == STREAM_ENDING)
         return;
     stream_move(stream, STREAM_ENDING);
+    net_stream_retain(&stream->net->net, stream);
     net_lookup_cancel(&stream->lookup);
     tcp_close(stream);
     uv_close((uv_handle_t *)&stream->timer, on_timer_closed);
@@ -497,6 +501,26 @@ void net_stream_pause(struct net *net, struct net_stream *stream, bool is_paused
         read_start(stream);
 }
 
+void net_stream_retain(struct net *net, struct net_stream *stream)
+{
+    CHECK(stream->net == net_uv_of(net));
+    stream->net->replaceable_count -= !list_is_empty(&stream->replaceable);
+    list_remove(&stream->replaceable);
+}
+
+bool net_stream_evict(struct net_uv *net)
+{
+    if (list_is_empty(&net->replaceable))
+        return false;
+    struct net_stream *stream = container_of(net->replaceable.next, struct net_stream, replaceable);
+    if (uv_now(net->loop) - stream->accepted_ms < (uint64_t)net->options.replace_after_ms)
+        return false;
+    if (stream->state == STREAM_OPEN)
+        err_set(&stream->why, ERR_IO, "\"%s\" has not authenticated, and others wait", stream->address);
+    stream_end(stream);
+    return true;
+}
+
 void net_uv_give(struct net *net, int fd, const char *address, struct bytes first,
                  const struct net_acceptor *acceptor)
 {
@@ -505,6 +529,11 @@ void net_uv_give(struct net *net, int fd, const char *address, struct bytes firs
     if (tcp_open(stream, fd) != 0) {
         stream_end(stream);
         return;
+    }
+    if (stream->net->options.replace_after_ms) {
+        stream->accepted_ms = uv_now(stream->net->loop);
+        list_push_back(&stream->net->replaceable, &stream->replaceable);
+        stream->net->replaceable_count++;
     }
     read_start(stream);
     if (!acceptor->accepted(acceptor->context, stream, &handler)) {

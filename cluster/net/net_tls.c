@@ -23,6 +23,8 @@ struct tls {
     struct tls_context *server, *client;
     struct list greeting; /* accepted streams whose handshake is under way, oldest first */
     size_t greeting_count;
+    size_t reclaimed_count; /* free places in greeting that stalled handshakes had */
+    int64_t busy_handshake_max_ms;
     struct list silent, queued; /* with want_turn: before the first byte; then until their turn */
     struct list deferred;       /* of those that greet: their next step waits for a turn */
     void (*want_turn)(void *context);
@@ -427,23 +429,35 @@ static void abort_older(struct list *list, int64_t since_ms)
         give_up(stream, "the handshake takes too long");
 }
 
+static struct tls_stream *next_queued(struct tls *tls)
+{
+    if (!tls->reclaimed_count)
+        return oldest(&tls->queued);
+    tls->reclaimed_count--;
+    return container_of(tls->queued.previous, struct tls_stream, link);
+}
+
 void net_tls_turn(struct net *net)
 {
     struct tls *tls = tls_of(net);
     if (!oldest(&tls->silent) && !oldest(&tls->queued) && !oldest(&tls->greeting))
         return;
     int64_t now_ms = tls->now_ms();
-    bool is_busy = oldest(&tls->queued) && tls->greeting_count >= TLS_QUEUED_ACTIVE_MAX;
     abort_older(&tls->silent, now_ms - TLS_HANDSHAKE_MAX_MS);
-    abort_older(&tls->greeting,
-                now_ms - (is_busy ? TLS_BUSY_HANDSHAKE_MAX_MS : TLS_HANDSHAKE_MAX_MS));
+    abort_older(&tls->greeting, now_ms - TLS_HANDSHAKE_MAX_MS);
+    if (!oldest(&tls->queued)) {
+        tls->reclaimed_count = 0;
+    } else if (tls->greeting_count >= TLS_QUEUED_ACTIVE_MAX) {
+        abort_older(&tls->greeting, now_ms - tls->busy_handshake_max_ms);
+        tls->reclaimed_count = TLS_QUEUED_ACTIVE_MAX - tls->greeting_count;
+    }
     take_deferred_steps(tls);
     for (int i = 0; oldest(&tls->queued) && tls->greeting_count < TLS_QUEUED_ACTIVE_MAX; i++) {
         if (i == STARTS_PER_TURN || (i > 0 && tls->now_ms() >= now_ms + TURN_MS)) {
             tls->want_turn(tls->say_context);
             return;
         }
-        struct tls_stream *stream = oldest(&tls->queued);
+        struct tls_stream *stream = next_queued(tls);
         move_to(&tls->greeting, stream);
         tls->greeting_count++;
         stream->is_waiting = false;
@@ -681,6 +695,11 @@ static void tls_pause(struct net *net, struct net_stream *door, bool is_paused)
     net_pause(tls_of(net)->below, stream_of(door)->below, is_paused);
 }
 
+static void tls_retain(struct net *net, struct net_stream *door)
+{
+    net_retain(tls_of(net)->below, stream_of(door)->below);
+}
+
 static bool tls_is_of_own_user(const struct net *net, const struct net_stream *door)
 {
     const struct tls_stream *stream = stream_of(door);
@@ -698,6 +717,7 @@ static const struct net_calls calls = {
     .address = tls_address,
     .is_of_own_user = tls_is_of_own_user,
     .pause = tls_pause,
+    .retain = tls_retain,
 };
 
 static const struct net_key_calls key_calls = {.connect = tls_connect_way,
@@ -728,6 +748,8 @@ enum err_code net_tls_new(struct net **ret, const struct net_tls_options *option
     tls->refused = options->refused;
     tls->want_turn = options->want_turn;
     tls->now_ms = options->now_ms;
+    tls->busy_handshake_max_ms =
+        options->busy_handshake_max_ms ? options->busy_handshake_max_ms : TLS_BUSY_HANDSHAKE_MAX_MS;
     CHECK(!options->want_turn || options->now_ms);
     list_init(&tls->greeting);
     list_init(&tls->silent);

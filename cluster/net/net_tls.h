@@ -5,8 +5,9 @@
  * send or receive.
  *
  * With want_turn, handshakes are queued: at most TLS_QUEUED_ACTIVE_MAX are in progress, and a few
- * start or continue in each loop iteration. Without it, the oldest is aborted above
- * TLS_HANDSHAKES_MAX; members use that, because they reconnect at once.
+ * start or continue in each loop iteration. The place of a stalled handshake goes to the newest
+ * one in the queue, so that many peers that stall do not delay the next client. Without it, the
+ * oldest is aborted above TLS_HANDSHAKES_MAX; members use that, because they reconnect at once.
  *
  * With a member's key pair, the net supports keys (net.h). Without want_turn, a listener then also
  * accepts plaintext streams, which it recognizes by their first bytes.
@@ -40,7 +41,8 @@ struct net_tls_options {
     const struct tls_member *member;
     /* Requests a call of net_tls_turn at the end of the loop iteration; gets say_context. */
     void (*want_turn)(void *context);
-    int64_t (*now_ms)(void); /* monotonic; with want_turn */
+    int64_t (*now_ms)(void);       /* monotonic; with want_turn */
+    int64_t busy_handshake_max_ms; /* 0: TLS_BUSY_HANDSHAKE_MAX_MS */
 };
 
 /* Errors as tls_context_new. */

@@ -18,6 +18,7 @@ static const struct net_calls calls = {
     .address = net_stream_address,
     .is_of_own_user = net_stream_is_of_own_user,
     .pause = net_stream_pause,
+    .retain = net_stream_retain,
 };
 
 struct net_uv *net_uv_of(const struct net *net)
@@ -52,6 +53,7 @@ struct net *net_uv_new(struct uv_loop_s *loop, const struct net_uv_options *opti
     CHECK(net->options.silence_ms > 0);
     CHECK(net->options.linger_ms > 0);
     list_init(&net->streams);
+    list_init(&net->replaceable);
     list_init(&net->listeners);
     list_init(&net->lookups);
     list_init(&net->answers);

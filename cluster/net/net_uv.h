@@ -42,6 +42,9 @@ struct net_uv_options {
     /* With so many streams, or when only the reserved descriptors are left, new connections wait in
      * the listen backlog. The reserve is at most a quarter of the limit. 0: no such bound. */
     size_t streams_max, descriptors_reserved;
+    /* At those bounds, a new connection replaces the oldest accepted one that is not retained (net_retain) and has had so
+     * long to authenticate. Such streams get at most half of all descriptors. 0: none is replaced. */
+    int replace_after_ms;
     void (*say_full)(void *context, const char *line); /* logs that they wait; may be NULL */
     int kernel_unsent_max;      /* bytes of one socket (TCP_NOTSENT_LOWAT); 0: the system's bound */
 };

@@ -15,6 +15,7 @@ struct rpc *rpc_new(const struct rpc_host *host, const char *peer, int64_t now_m
     rpc->peer = mem_xstrdup(peer);
     rpc->now_ms = rpc->opened_ms = rpc->heard_ms = rpc->idle_frames_ms = now_ms;
     rpc->due_ms = INT64_MAX;
+    rpc->is_authenticated = !host->requires_authentication;
     list_init(&rpc->calls);
     list_init(&rpc->waiting);
     list_init(&rpc->drained);
@@ -54,6 +55,17 @@ void rpc_trust(struct rpc *rpc)
 void rpc_set_certificate(struct rpc *rpc, struct bytes name)
 {
     buf_assign(&rpc->certificate, name);
+}
+
+bool rpc_is_authenticated(const struct rpc *rpc)
+{
+    return rpc->is_authenticated;
+}
+
+void rpc_authenticate(struct rpc_call *call)
+{
+    call->rpc->is_authenticated = true;
+    rpc_has_output(call->rpc);
 }
 
 /* ---- the budget ---- */
@@ -138,6 +150,8 @@ enum err_code rpc_receive(struct rpc *rpc, struct bytes from, int64_t now_ms, st
     enum err_code code =
         rpc->protocol == RPC_UNKNOWN ? receive_first(rpc, from, err) : receive(rpc, from, err);
     rpc_frame_keep_lent(rpc);
+    if (!code && !rpc->is_authenticated && rpc->share.used > RPC_UNAUTHENTICATED_MEMORY_MAX)
+        code = err_set(err, ERR_TOO_BIG, "the client sends too much before it has authenticated");
     rpc->is_broken |= code != ERR_OK;
     return code;
 }
@@ -229,14 +243,9 @@ static void expire_calls(struct rpc *rpc)
 }
 
 /* Returns when something has to have come. */
-static bool owes_call(const struct rpc *rpc)
-{
-    return rpc->host.requires_call && !rpc->has_called;
-}
-
 static int64_t silence_due(const struct rpc *rpc)
 {
-    if (owes_call(rpc))
+    if (!rpc->is_authenticated)
         return rpc->opened_ms + RPC_HELLO_MAX_MS;
     if (rpc->protocol == RPC_HTTP1)
         return http1_due_ms(rpc);
@@ -253,7 +262,7 @@ int64_t rpc_tick(struct rpc *rpc, int64_t now_ms)
     rpc->has_sent = false;
     expire_calls(rpc);
     if (now_ms >= silence_due(rpc)) {
-        if (rpc->has_greeted && !rpc->pinged_ms && !owes_call(rpc)) {
+        if (rpc->has_greeted && !rpc->pinged_ms && rpc->is_authenticated) {
             rpc->pinged_ms = now_ms;
             http2_ping(rpc);
             rpc_has_output(rpc);

@@ -22,6 +22,9 @@
  *   R6  A client that floods the connection (settings, pings, resets, continuations, empty frames)
  *       is disconnected.
  *   R7  All requests and unsent responses are charged to the connection's budget (budget.h).
+ *   R8  With rpc_host.requires_authentication, until rpc_authenticate: a message is uncompressed
+ * and has at most RPC_UNAUTHENTICATED_MESSAGE_MAX. A connection that holds more than
+ *       RPC_UNAUTHENTICATED_MEMORY_MAX, or is 30 s old, is closed.
  *
  * Loop thread only.
  */
@@ -41,6 +44,8 @@
 /* calls of one connection whose answers may be large, at a time: each may hold one */
 #define RPC_LARGE_MAX 8
 #define RPC_UNSENT_LOW (64 * KIB) /* drained runs when no more than this waits in a call */
+#define RPC_UNAUTHENTICATED_MESSAGE_MAX (4 * KIB)
+#define RPC_UNAUTHENTICATED_MEMORY_MAX (16 * KIB)
 
 struct budget;
 struct budget_share;
@@ -103,8 +108,8 @@ struct rpc_host {
     int64_t (*begun)(void *context, const struct rpc_method *method);
     void (*ended)(void *context, const struct rpc_method *method, enum grpc_status status,
                   int64_t begun);
-    struct rpc_traffic *traffic; /* the connection adds its messages; may be NULL */
-    bool requires_call;          /* a connection that calls no known method soon is closed */
+    struct rpc_traffic *traffic;  /* the connection adds its messages; may be NULL */
+    bool requires_authentication; /* R8 */
 };
 
 /* ---- a connection ---- */
@@ -146,6 +151,8 @@ void rpc_set_budget(struct rpc *rpc, struct budget *budget, void (*evict)(void *
 struct budget_share *rpc_share(struct rpc *rpc);
 /* Returns false while the owner must stop reading. Check it after rpc_receive and rpc_take. */
 bool rpc_wants_input(const struct rpc *rpc);
+/* Returns false while the limits of R8 apply. output runs when that changes. */
+bool rpc_is_authenticated(const struct rpc *rpc);
 /* Lets the calls that are open end, takes no new ones (GOAWAY), and is over then. */
 void rpc_shut_down(struct rpc *rpc);
 
@@ -160,6 +167,9 @@ const char *rpc_peer(const struct rpc_call *call);
 bool rpc_is_trusted(const struct rpc_call *call);
 /* Empty: the client has none. */
 struct bytes rpc_certificate(const struct rpc_call *call);
+/* Lifts the limits of R8 for the call's connection. The client must wait for a response before it
+ * sends more than they allow. */
+void rpc_authenticate(struct rpc_call *call);
 /* A call that was held begins, unless it was finished; with all that has come meanwhile. */
 void rpc_admit(struct rpc_call *call);
 /* A request header in lower case ("token"); empty: it was not sent. Borrowed until ended. */

@@ -70,7 +70,6 @@ void rpc_call_begin(struct rpc_call *call)
 void rpc_call_start(struct rpc_call *call)
 {
     const struct rpc_host *host = &call->rpc->host;
-    call->rpc->has_called = true;
     call->is_held = host->admit && !host->admit(host->context, call, call->method);
     if (!call->is_held)
         rpc_call_begin(call);

@@ -164,6 +164,12 @@ static bool check_prefix(struct rpc_call *call)
 {
     char text[100];
     uint32_t size = rpc_frame_size(call->prefix);
+    if (!call->rpc->is_authenticated &&
+        (call->prefix[0] || size > RPC_UNAUTHENTICATED_MESSAGE_MAX)) {
+        rpc_hang_up(call, GRPC_RESOURCE_EXHAUSTED,
+                    "a large or compressed message needs authentication");
+        return false;
+    }
     if (call->prefix[0] > 1) {
         rpc_finish(call, GRPC_INTERNAL, "grpc: received unexpected payload format");
         return false;

@@ -126,7 +126,7 @@ struct rpc {
     int64_t due_ms;                      /* no deadline is earlier */
     bool is_broken;                      /* nothing is received any more */
     bool is_shut_down;
-    bool has_called; /* a known method */
+    bool is_authenticated; /* or it need not be */
     bool is_trusted;
 
     size_t preface_size; /* matched so far, while the protocol is unknown */

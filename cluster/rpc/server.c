@@ -14,12 +14,16 @@
 /* between two looks at all clients, each of which may have calls that end soon */
 #define TICK_MIN_MS 20
 
+static_assert((size_t)RPC_UNAUTHENTICATED_MAX * RPC_UNAUTHENTICATED_MEMORY_MAX < BUDGET_CLIENTS / 2,
+              "unauthenticated peers cause no back-pressure for others");
+
 struct rpc_server {
     struct rpc_server_options options;
     struct net_listener *listeners[RPC_LISTENERS_MAX];
     size_t listener_count;
     struct list clients, to_flush;
-    size_t client_count, trusted_count;
+    struct list unauthenticated; /* oldest first */
+    size_t client_count, trusted_count, unauthenticated_count;
     size_t turn_bytes; /* written in this turn */
     int64_t alarm_ms;  /* of the next tick */
     int64_t ticked_ms; /* of the last one */
@@ -32,8 +36,8 @@ struct client {
     struct rpc_server *server;
     struct net *net; /* of the stream */
     struct net_stream *stream;
-    struct rpc *rpc;           /* NULL: the stream is ending */
-    struct list link, flushes; /* in the server's lists */
+    struct rpc *rpc;                            /* NULL: the stream is ending */
+    struct list link, flushes, unauthenticated; /* in the server's lists */
     struct budget *budget;
     size_t charged; /* for the stream's unsent bytes */
     bool is_trusted, is_paused;
@@ -65,9 +69,20 @@ static void want_flush(struct client *client)
     list_push_back(&server->to_flush, &client->flushes);
 }
 
+static void leave_unauthenticated(struct client *client)
+{
+    client->server->unauthenticated_count -= !list_is_empty(&client->unauthenticated);
+    list_remove(&client->unauthenticated);
+}
+
 static void on_output(void *owner)
 {
-    want_flush(owner);
+    struct client *client = owner;
+    if (!list_is_empty(&client->unauthenticated) && rpc_is_authenticated(client->rpc)) {
+        leave_unauthenticated(client);
+        net_retain(client->net, client->stream);
+    }
+    want_flush(client);
 }
 
 /* ---- streams ---- */
@@ -78,6 +93,7 @@ static void end_client(struct client *client)
     struct rpc *rpc = client->rpc;
     client->rpc = NULL;
     list_remove(&client->flushes);
+    leave_unauthenticated(client);
     rpc_free(rpc);
     net_close(client->net, client->stream);
 }
@@ -117,6 +133,10 @@ static void on_read(void *context, struct bytes from)
     if (!client->rpc)
         return;
     enum err_code code = rpc_receive(client->rpc, from, now_ms, NULL);
+    if (code == ERR_TOO_BIG) { /* it must not keep the memory by not reading */
+        end_client(client);
+        return;
+    }
     set_due(server, rpc_tick(client->rpc, now_ms));
     if (code != ERR_OK || rpc_wants_to_send(client->rpc) || rpc_is_over(client->rpc))
         want_flush(client);
@@ -141,6 +161,7 @@ static void on_closed(void *context, const struct err *why)
     struct client *client = context;
     struct rpc_server *server = client->server;
     list_remove(&client->flushes);
+    leave_unauthenticated(client);
     rpc_free(client->rpc);
     list_remove(&client->link);
     server->trusted_count -= client->is_trusted;
@@ -150,13 +171,23 @@ static void on_closed(void *context, const struct err *why)
         set_alarm(server, server->options.now_ms());
 }
 
+static void add_unauthenticated(struct rpc_server *server, struct client *client)
+{
+    if (server->unauthenticated_count == RPC_UNAUTHENTICATED_MAX)
+        end_client(container_of(server->unauthenticated.next, struct client, unauthenticated));
+    list_push_back(&server->unauthenticated, &client->unauthenticated);
+    server->unauthenticated_count++;
+}
+
 bool rpc_server_accept(struct rpc_server *server, struct net *net, struct net_stream *stream,
                        bool is_trusted, struct net_handler *ret_handler)
 {
     static const struct net_events events = {
         .read = on_read, .drained = on_drained, .closed = on_closed};
+    size_t limit = RPC_CONNECTIONS_MAX +
+                   (server->options.host.requires_authentication ? RPC_UNAUTHENTICATED_MAX : 0);
     bool is_full = is_trusted ? server->trusted_count >= RPC_TRUSTED_MAX
-                              : server->client_count - server->trusted_count >= RPC_CONNECTIONS_MAX;
+                              : server->client_count - server->trusted_count >= limit;
     if (is_full || server->is_closing)
         return false;
     int64_t now_ms = server->options.now_ms();
@@ -173,6 +204,9 @@ bool rpc_server_accept(struct rpc_server *server, struct net *net, struct net_st
     rpc_set_budget(client->rpc, client->budget, on_evict);
     server->trusted_count += is_trusted;
     list_init(&client->flushes);
+    list_init(&client->unauthenticated);
+    if (!rpc_is_authenticated(client->rpc))
+        add_unauthenticated(server, client);
     list_push_back(&server->clients, &client->link);
     server->client_count++;
     set_due(server, rpc_tick(client->rpc, now_ms));
@@ -279,6 +313,7 @@ enum err_code rpc_server_open(struct rpc_server **ret, const struct rpc_server_o
     server->alarm_ms = INT64_MAX;
     list_init(&server->clients);
     list_init(&server->to_flush);
+    list_init(&server->unauthenticated);
     enum err_code code = open_listeners(server, options->address, err);
     if (code != ERR_OK) {
         close_listeners(server);

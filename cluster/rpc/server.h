@@ -15,7 +15,9 @@
 #include "cluster/rpc/rpc.h"
 
 #define RPC_CONNECTIONS_MAX 10000 /* of one member; then the next is closed at once */
-#define RPC_TRUSTED_MAX 256       /* connections of root on the local socket, in addition */
+/* With rpc_host.requires_authentication, in addition. Then the oldest of them is closed. */
+#define RPC_UNAUTHENTICATED_MAX 2048
+#define RPC_TRUSTED_MAX 256 /* connections of root on the local socket, in addition */
 #define RPC_LISTENERS_MAX 16
 #define RPC_STREAM_UNSENT_MAX (256 * KIB)
 

@@ -145,8 +145,9 @@ enum err_code clients_open(struct clients **ret, const struct clients_options *o
                        .want_flush = options->want_flush,
                        .say = options->say,
                        .context = options->context};
-    port_init(&clients->main, &clients->ports, RPC_CONNECTIONS_MAX, CLIENTS_DESCRIPTORS_RESERVED);
-    port_init(&clients->metrics, &clients->ports, CLIENTS_MONITORS_MAX, 0);
+    port_init(&clients->main, &clients->ports, RPC_CONNECTIONS_MAX, CLIENTS_DESCRIPTORS_RESERVED,
+              0);
+    port_init(&clients->metrics, &clients->ports, CLIENTS_MONITORS_MAX, 0, 0);
     clients->gateway = gateway_new(
         &(struct gateway_options){.want_flush = port_want_flush, .context = &clients->main});
     CHECK(uv_timer_init(options->loop, &clients->seconds) == 0);

@@ -8,6 +8,10 @@
 #include "cluster/serve/clients.h"
 #include "proto/base/mem.h"
 
+/* While others wait, a peer has so long. Both are below a host's timeout for connecting. */
+#define REPLACE_AFTER_MS 1000
+#define BUSY_HANDSHAKE_MAX_MS 2000
+
 struct hosts {
     struct port port;
     struct node *node;
@@ -62,7 +66,8 @@ enum err_code hosts_open(struct hosts **ret, struct ports *ports, const struct s
     char *addresses = start_hosts_addresses(start);
     hosts->node = node;
     hosts->has_open_port = start_has_open_clients(start);
-    port_init(&hosts->port, ports, RPC_CONNECTIONS_MAX, CLIENTS_DESCRIPTORS_RESERVED);
+    port_init(&hosts->port, ports, RPC_CONNECTIONS_MAX + RPC_UNAUTHENTICATED_MAX,
+              CLIENTS_DESCRIPTORS_RESERVED, REPLACE_AFTER_MS);
     CHECK(uv_timer_init(ports->loop, &hosts->timer) == 0);
     hosts->service =
         host_service_new(&(struct host_service_options){.kv = node_kv(node),
@@ -81,7 +86,8 @@ enum err_code hosts_open(struct hosts **ret, struct ports *ports, const struct s
                                   .say = port_warn,
                                   .say_context = &hosts->port,
                                   .want_turn = port_want_flush,
-                                  .now_ms = port_now_ms};
+                                  .now_ms = port_now_ms,
+                                  .busy_handshake_max_ms = BUSY_HANDSHAKE_MAX_MS};
     CHECK(net_tls_new(&hosts->encrypted, &tls, NULL) == ERR_OK);
     struct rpc_server_options server = {.net = hosts->encrypted,
                                         .address = start->listen_hosts,

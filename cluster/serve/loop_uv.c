@@ -5,11 +5,12 @@
 
 #include "cluster/fleet/mount_record.h"
 #include "cluster/fleet/reports.h"
+#include "cluster/fleet/rollout/rollouts.h"
 #include "cluster/net/net_tls.h"
 #include "cluster/net/net_uv.h"
 #include "proto/base/mem.h"
 
-#define OPEN_FILES_WANTED 65536         /* enough for all clients and the reserves */
+#define OPEN_FILES_WANTED 65536 /* enough for all clients and the reserves */
 #define RECORD_PAUSE_MAX_MS 1000
 
 /* ---- small things ---- */
@@ -23,8 +24,14 @@ void loop_say(void *context, enum log_level level, const char *line)
         log_write(level, false, line);
 }
 
-void loop_want_turn(void *context) { event_loop_want_turn(((struct member *)context)->events); }
-void loop_want_flush(void *context) { event_loop_want_flush(((struct member *)context)->events); }
+void loop_want_turn(void *context)
+{
+    event_loop_want_turn(((struct member *)context)->events);
+}
+void loop_want_flush(void *context)
+{
+    event_loop_want_flush(((struct member *)context)->events);
+}
 
 static int64_t next_wake_ns(const struct member *member)
 {
@@ -60,6 +67,9 @@ static void begin_stop(struct member *member)
         return;
     member->stopping = true;
     event_alarm_stop(&member->record_alarm);
+    event_alarm_stop(&member->rollouts_alarm);
+    if (member->rollouts)
+        rollouts_stop(member->rollouts);
     arrival_stop(&member->arrival);
     if (member->clients)
         clients_close(member->clients, close_socket);
@@ -95,8 +105,7 @@ static void check(void *context)
         return;
     if (node_fault(member->node, NULL) != ERR_OK)
         begin_stop(member);
-    if (member->socket_closed && node_is_stopped(member->node) &&
-        arrival_is_idle(&member->arrival))
+    if (member->socket_closed && node_is_stopped(member->node) && arrival_is_idle(&member->arrival))
         event_loop_stop(member->events);
 }
 
@@ -120,6 +129,37 @@ static void on_record_alarm(struct event_alarm *alarm)
     if (member->record_pause_ms < RECORD_PAUSE_MAX_MS)
         member->record_pause_ms += member->record_pause_ms / 4 + 10;
     event_alarm_set(member->events, alarm, member->record_pause_ms);
+}
+
+static void on_rollouts_alarm(struct event_alarm *alarm)
+{
+    struct member *member = container_of(alarm, struct member, rollouts_alarm);
+    event_alarm_set(member->events, alarm, rollouts_turn(member->rollouts));
+}
+
+static void wake_rollouts(void *context)
+{
+    struct member *member = context;
+    if (!member->stopping)
+        event_alarm_set(member->events, &member->rollouts_alarm, 0);
+}
+
+static const struct report_table *survey_reports(void *context, struct report_page *ret_members)
+{
+    return reports_survey(((struct member *)context)->reports, ret_members);
+}
+
+static void start_rollouts(struct member *member)
+{
+    member->rollouts = rollouts_new(&(struct rollouts_options){.kv = node_kv(member->node),
+                                                               .clock = clock_system(),
+                                                               .survey = survey_reports,
+                                                               .wake = wake_rollouts,
+                                                               .log = loop_say,
+                                                               .context = member});
+    reports_set_rollout_keys(member->reports, rollouts_keys(member->rollouts));
+    member->rollouts_alarm.fire = on_rollouts_alarm;
+    wake_rollouts(member);
 }
 
 static struct member *member_new(const struct member_options *options)
@@ -160,7 +200,9 @@ static void member_free(struct member *member)
     close_net(member);
     arrival_release(&member->arrival);
     event_alarm_stop(&member->record_alarm);
+    event_alarm_stop(&member->rollouts_alarm);
     event_loop_free(member->events);
+    rollouts_free(member->rollouts);
     mount_record_free(member->mount_record);
     reports_free(member->reports);
     access_free(member->access);
@@ -188,23 +230,42 @@ enum err_code member_open(struct member **ret, const struct member_options *opti
     member->mount_record = mount_record_new(node_kv(member->node), options->reported_prefix);
     member->record_alarm.fire = on_record_alarm;
     event_alarm_set(member->events, &member->record_alarm, 0);
+    start_rollouts(member);
     loop_want_turn(member);
     *ret = member;
     return ERR_OK;
 }
 
-struct kv *member_kv(struct member *member) { return node_kv(member->node); }
-struct reports *member_reports(struct member *member) { return member->reports; }
-const char *member_data_path(const struct member *member) { return member->folder.path; }
-struct uv_loop_s *member_loop(struct member *member) { return event_loop_uv(member->events); }
-struct event_loop *member_events(struct member *member) { return member->events; }
+struct kv *member_kv(struct member *member)
+{
+    return node_kv(member->node);
+}
+struct reports *member_reports(struct member *member)
+{
+    return member->reports;
+}
+const char *member_data_path(const struct member *member)
+{
+    return member->folder.path;
+}
+struct uv_loop_s *member_loop(struct member *member)
+{
+    return event_loop_uv(member->events);
+}
+struct event_loop *member_events(struct member *member)
+{
+    return member->events;
+}
 
 bool member_is_behind(const struct member *member)
 {
     return arrival_is_behind(&member->arrival);
 }
 
-const char *member_warning(struct member *member) { return arrival_warning(&member->arrival); }
+const char *member_warning(struct member *member)
+{
+    return arrival_warning(&member->arrival);
+}
 
 void member_stop_now(struct member *member)
 {
@@ -245,7 +306,10 @@ static void stop_posted(void *context)
     begin_stop(context);
 }
 
-void member_stop(struct member *member) { event_loop_post(member->events, stop_posted, member); }
+void member_stop(struct member *member)
+{
+    event_loop_post(member->events, stop_posted, member);
+}
 
 enum err_code member_close(struct member *member, struct err *err)
 {
@@ -258,7 +322,10 @@ enum err_code member_close(struct member *member, struct err *err)
     return code;
 }
 
-void member_set_mount(struct member *member, const struct member_mount_calls *mount) { member->mount = *mount; }
+void member_set_mount(struct member *member, const struct member_mount_calls *mount)
+{
+    member->mount = *mount;
+}
 
 void member_set_asked_to_stop(struct member *member, void (*asked)(void *context), void *context)
 {

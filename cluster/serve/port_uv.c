@@ -56,7 +56,7 @@ static void set_alarm(void *context, int64_t at_ms)
 }
 
 void port_init(struct port *port, struct ports *ports, size_t streams_max,
-               size_t descriptors_reserved)
+               size_t descriptors_reserved, int replace_after_ms)
 {
     struct net_uv_options options = {.silence_ms = CLIENTS_SILENCE_MAX_MS,
                                      .context = port,
@@ -64,6 +64,7 @@ void port_init(struct port *port, struct ports *ports, size_t streams_max,
                                      .say_full = port_warn,
                                      .streams_max = streams_max,
                                      .descriptors_reserved = descriptors_reserved,
+                                     .replace_after_ms = replace_after_ms,
                                      .kernel_unsent_max = KERNEL_UNSENT_MAX};
     *port = (struct port){.ports = ports, .net = net_uv_new(ports->loop, &options)};
     CHECK(uv_timer_init(ports->loop, &port->timer) == 0);

@@ -144,6 +144,7 @@ static struct blob *encode(const struct proposer *proposer, const struct kv_requ
         .number = request->number,
         .lowest_open = proposer->lowest_open,
         .privileged = request->privileged,
+        .publisher = request->publisher,
         .has_client = request->client && proposer->level >= LEVEL_ACCESS,
     };
     if (entry.has_client)

@@ -131,6 +131,26 @@ groups:
           summary: Hosts of the group {{ $labels.group }} do not receive changes.
           description: Run "concordfs host list" for the reason.
 
+      - alert: ConcordfsRolloutFailed
+        expr: |
+          time() - max by (job, folder)
+            (concordfs_rollout_last_failure_timestamp_seconds{job="concordfs"} > 0) < 1800
+        labels: {severity: warning}
+        annotations:
+          summary: A rollout of {{ $labels.folder }} has failed.
+          description: Run "concordfs rollout status" for the cause, and whether it was undone.
+
+      - alert: ConcordfsRolloutStuck
+        expr: |
+          max by (job, folder)
+            (concordfs_rollout_state{job="concordfs", state!~"confirmed|baking|ended"}) == 1
+          unless on (job, folder) changes(concordfs_rollout_confirmed_revision[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Changes of {{ $labels.folder }} do not reach all hosts.
+          description: Run "concordfs rollout status" to see what they wait for.
+
       - alert: ConcordfsFewDescriptors
         expr: process_open_fds{job="concordfs"} / process_max_fds > 0.8
         for: 10m

@@ -296,3 +296,42 @@ tests:
             exp_annotations:
               summary: Hosts of the group web do not receive changes.
               description: Run "concordfs host list" for the reason.
+
+  - interval: 1m
+    input_series:
+      - series: >-
+          concordfs_rollout_last_failure_timestamp_seconds{
+          job="concordfs", instance="a", folder="/app/"}
+        values: 0x20 1260x40
+    alert_rule_test:
+      - {alertname: ConcordfsRolloutFailed, eval_time: 20m}
+      - {alertname: ConcordfsRolloutFailed, eval_time: 55m}
+      - alertname: ConcordfsRolloutFailed
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, folder: /app/, severity: warning}
+            exp_annotations:
+              summary: A rollout of /app/ has failed.
+              description: Run "concordfs rollout status" for the cause, and whether it was undone.
+
+  - interval: 1m
+    input_series:
+      - series: concordfs_rollout_state{job="concordfs", folder="/app/", state="baking"}
+        values: 1x20 0x30
+      - series: concordfs_rollout_state{job="concordfs", folder="/app/", state="no_hosts"}
+        values: 0x20 1x30
+      - series: concordfs_rollout_confirmed_revision{job="concordfs", folder="/app/"}
+        values: 7x51
+      - series: concordfs_rollout_state{job="concordfs", folder="/busy/", state="running"}
+        values: 1x51
+      - series: concordfs_rollout_confirmed_revision{job="concordfs", folder="/busy/"}
+        values: 7+1x51
+    alert_rule_test:
+      - {alertname: ConcordfsRolloutStuck, eval_time: 20m}
+      - alertname: ConcordfsRolloutStuck
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: {job: concordfs, folder: /app/, severity: warning}
+            exp_annotations:
+              summary: Changes of /app/ do not reach all hosts.
+              description: Run "concordfs rollout status" to see what they wait for.

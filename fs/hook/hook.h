@@ -1,4 +1,5 @@
-/* --on-change: runs a command on this host after the files of a mount have changed.
+/* --on-change and --probe: runs these commands on this host, in this order, after the content or
+ * the attributes of a mount's files have changed. Times are no attributes.
  *
  * Invariants
  *   H1  A run begins after the kernel and the watchers have been told of its revision.
@@ -6,6 +7,8 @@
  *   H3  A changed path is passed to every run until one succeeds. This survives a crash, and does
  *       not depend on the kv's history.
  *   H4  Nothing blocks the loop, so the command may use the mount.
+ *   H5  hook_needs_standstill holds from before a run's revision is chosen until --on-change ends.
+ *   H6  With a probe, a revision has succeeded only after a probe of its files has passed.
  *
  * Its files in the data folder have names that begin with "on-change". Loop thread only.
  */
@@ -22,9 +25,9 @@ struct uv_loop_s;
 
 /* Texts are borrowed until the hook is closed. */
 struct hook_options {
-    const char *command;
-    int64_t timeout_ms; /* --on-change-timeout; 0: the default */
-    struct kv *kv;      /* a mirror must have its copy */
+    const char *command, *probe; /* one of them may be NULL */
+    int64_t timeout_ms;          /* --on-change-timeout, of both; 0: their defaults */
+    struct kv *kv;               /* a mirror must have its copy */
     const char *prefix;
     const char *mountpoint; /* absolute */
     const char *data_path;  /* the locked data folder, or its route */
@@ -46,6 +49,12 @@ struct hook *hook_open(const struct hook_options *options);
 /* hook may be NULL: HOOK_NONE. If the kv is ahead of ret->last and no file has changed, changed
  * follows at once; without this call, within a second. */
 void hook_status_get(struct hook *hook, struct hook_status *ret);
+
+/* Returns true while the mount should not show a newer revision. hook may be NULL. The result
+ * becomes true only in a timer of the hook; changed follows when it becomes false. */
+bool hook_needs_standstill(const struct hook *hook);
+/* Sets feed_source.rollout (proto/feed.h), for the probe (probe_schedule.h). hook may be NULL. */
+void hook_set_rollout(struct hook *hook, kv_rev rollout);
 
 /* Has a failed run repeated, and does not wait for it. Errors: INVALID (hook is NULL, or its last
  * run has not failed). */

@@ -1,5 +1,7 @@
 /* One run:  IDLE -> UPDATING -> SAVING_START -> SETTLING -> RUNNING -> SAVING_END -> IDLE
- * An update that finds no difference returns to IDLE, and only advances the status. */
+ * An update that finds no difference returns to IDLE, and only advances the status. Without
+ * --on-change there is no RUNNING. A probe that is due takes the place of the last step, or begins
+ * in IDLE:  PROBING -> IDLE. */
 #include "fs/hook/hook.h"
 
 #include <inttypes.h>
@@ -7,6 +9,7 @@
 #include <stdio.h>
 #include <uv.h>
 
+#include "fs/hook/probe_schedule.h"
 #include "fs/hook/runner.h"
 #include "fs/hook/state_file.h"
 #include "fs/hook/tracker.h"
@@ -16,8 +19,9 @@
 #define BURST_MAX_MS 1000 /* a longer one is not waited for */
 #define RETRY_MS 100      /* after a failed update */
 #define CONFIRM_MS 1000
+#define PROBE_TIMEOUT_DEFAULT_MS 10000
 
-enum stage { IDLE, UPDATING, SAVING_START, SETTLING, RUNNING, SAVING_END };
+enum stage { IDLE, UPDATING, SAVING_START, SETTLING, RUNNING, SAVING_END, PROBING };
 
 /* Outlives the hook if that is closed before the notifier responds. */
 struct settling {
@@ -30,9 +34,12 @@ struct hook {
     struct tracker *tracker;
     struct runner *runner;
     struct hook_status status;
+    struct probe_schedule probes;
+    int64_t probe_timeout_ms;
     uv_timer_t timer;
 
     enum stage stage;
+    bool only_confirms;                      /* the update began without a known change */
     kv_rev revision;                         /* of the run; 0: its history may be gone */
     kv_rev run_revision;                     /* that the command is told */
     int64_t first_change_ms, last_change_ms; /* since the last update began; 0: none */
@@ -108,17 +115,49 @@ static bool is_behind(const struct hook *hook)
 {
     struct kv_status status;
     kv_status_get(hook->options.kv, &status);
-    return status.revision > hook->status.last;
+    return status.revision > hook->revision;
+}
+
+static void start_run(struct hook *hook, enum hook_command kind, struct buf *input)
+{
+    const struct hook_options *options = &hook->options;
+    bool is_probe = kind == HOOK_PROBE;
+    hook->stage = is_probe ? PROBING : RUNNING;
+    runner_start(
+        hook->runner,
+        &(struct run){.kind = kind,
+                      .launch = {.command = is_probe ? options->probe : options->command,
+                                 .mountpoint = options->mountpoint,
+                                 .revision = hook->run_revision},
+                      .timeout_ms = is_probe ? hook->probe_timeout_ms : options->timeout_ms,
+                      .is_quiet = is_probe},
+        input);
+}
+
+static bool has_probe(const struct hook *hook)
+{
+    return hook->options.probe && hook->ledger.result.outcome == HOOK_SUCCEEDED;
+}
+
+/* Starts the probe if it is due. */
+static bool try_probe(struct hook *hook)
+{
+    if (!has_probe(hook) || !hook->revision || !probe_schedule_is_due(&hook->probes, now_ms(hook)))
+        return false;
+    start_run(hook, HOOK_PROBE, NULL);
+    return true;
 }
 
 static void on_timer(uv_timer_t *timer)
 {
     struct hook *hook = timer->data;
     if (!has_work(hook) && !is_behind(hook)) {
-        schedule(hook, 0);
+        if (!try_probe(hook))
+            schedule(hook, 0);
         return;
     }
     hook->stage = UPDATING;
+    hook->only_confirms = !has_work(hook);
     hook->first_change_ms = 0;
     tracker_update(hook->tracker);
 }
@@ -139,17 +178,37 @@ static void on_changed(void *context, bool is_lost)
 
 /* ---- a run ---- */
 
-/* The result of the last run holds at hook->revision. */
+/* The results of the last run and the last probe hold at hook->revision. */
 static void confirm(struct hook *hook)
 {
+    const struct hook_status *probed = &hook->probes.result;
     if (hook->ledger.result.first > hook->revision && hook->revision)
         hook->ledger.result.first = hook->revision;
-    hook->status = hook->ledger.result;
+    hook->status =
+        has_probe(hook) && probed->outcome == HOOK_FAILED ? *probed : hook->ledger.result;
     hook->status.first = hook->revision ? hook->ledger.result.first : 0;
     hook->status.last = hook->revision;
     schedule(hook, 0);
     announce(hook);
 }
+
+/* Follows an update or a run. The status stays behind until a probe has a result for these files.
+ */
+static void conclude(struct hook *hook)
+{
+    bool needs_probe = has_probe(hook) && hook->probes.result.outcome == HOOK_NONE;
+    if (try_probe(hook)) {
+        hook->status.is_running |= needs_probe;
+        announce(hook);
+    } else if (needs_probe) {
+        schedule(hook, RETRY_MS);
+        announce(hook);
+    } else {
+        confirm(hook);
+    }
+}
+
+static void end_run(struct hook *hook, const struct hook_status *result);
 
 static void on_settled(void *argument)
 {
@@ -159,9 +218,13 @@ static void on_settled(void *argument)
     if (!hook)
         return;
     hook->settling = NULL;
-    hook->stage = RUNNING;
+    if (!hook->options.command) {
+        end_run(hook,
+                &(struct hook_status){.outcome = HOOK_SUCCEEDED, .first = hook->run_revision});
+        return;
+    }
     ledger_list_pending(&hook->ledger, &paths);
-    runner_start(hook->runner, hook->run_revision, &paths);
+    start_run(hook, HOOK_ON_CHANGE, &paths);
 }
 
 static void settle(struct hook *hook)
@@ -201,7 +264,7 @@ static void on_saved(uv_work_t *work, int status)
     else if (hook->ledger.is_due)
         schedule(hook, 0);
     else
-        confirm(hook);
+        conclude(hook);
 }
 
 static void save(struct hook *hook, enum stage stage)
@@ -218,8 +281,9 @@ static void on_updated(void *context, kv_rev revision)
     hook->revision = hook->run_revision = revision;
     if (!revision) {
         schedule(hook, RETRY_MS);
+        announce(hook);
     } else if (!hook->ledger.is_due) {
-        confirm(hook);
+        conclude(hook);
     } else {
         hook->status.is_running = true;
         save(hook, SAVING_START);
@@ -227,9 +291,38 @@ static void on_updated(void *context, kv_rev revision)
     }
 }
 
+static void end_run(struct hook *hook, const struct hook_status *result)
+{
+    ledger_end_run(&hook->ledger, result);
+    probe_schedule_restart(&hook->probes);
+    save(hook, SAVING_END);
+    announce(hook);
+}
+
+/* Only a change of the result is logged. */
+static void end_probe(struct hook *hook, const struct hook_status *result)
+{
+    enum hook_outcome before = hook->probes.result.outcome;
+    probe_schedule_record(&hook->probes, result, now_ms(hook));
+    if (hook->probes.result.outcome == HOOK_NONE) {
+        schedule(hook, 0);
+        return;
+    }
+    if (result->outcome != before && result->outcome == HOOK_SUCCEEDED)
+        say(hook, LOG_LEVEL_INFO, "probe succeeded at revision %" PRId64, result->first);
+    else if (result->outcome != before)
+        say(hook, LOG_LEVEL_WARNING, "probe failed at revision %" PRId64 " with exit status %d%s%s",
+            result->first, result->exit_status, result->message[0] ? ": " : "", result->message);
+    confirm(hook);
+}
+
 static void on_run_ended(void *context, const struct hook_status *result)
 {
     struct hook *hook = context;
+    if (hook->stage == PROBING) {
+        end_probe(hook, result);
+        return;
+    }
     if (result->outcome == HOOK_SUCCEEDED)
         say(hook, LOG_LEVEL_INFO, "on-change succeeded at revision %" PRId64, result->first);
     else
@@ -237,8 +330,7 @@ static void on_run_ended(void *context, const struct hook_status *result)
             "on-change failed at revision %" PRId64 " with exit status %d; it runs again after the "
             "next change, or \"concordfs host retry\"",
             result->first, result->exit_status);
-    ledger_end_run(&hook->ledger, result);
-    save(hook, SAVING_END);
+    end_run(hook, result);
 }
 
 /* ---- the daemon's calls ---- */
@@ -250,12 +342,25 @@ void hook_status_get(struct hook *hook, struct hook_status *ret)
         uv_timer_start(&hook->timer, on_timer, 0, 0);
 }
 
+bool hook_needs_standstill(const struct hook *hook)
+{
+    return hook && hook->options.command && hook->stage >= UPDATING && hook->stage <= RUNNING &&
+           (!hook->only_confirms || hook->stage != UPDATING);
+}
+
+void hook_set_rollout(struct hook *hook, kv_rev rollout)
+{
+    if (hook)
+        hook->probes.rollout = rollout;
+}
+
 enum err_code hook_retry(struct hook *hook, struct err *err)
 {
     if (!hook)
         return err_set(err, ERR_INVALID, "this mount has no --on-change command");
-    if (hook->ledger.result.outcome != HOOK_FAILED)
-        return err_set(err, ERR_INVALID, "the last run of the --on-change command has not failed");
+    if (hook->ledger.result.outcome != HOOK_FAILED && hook->probes.result.outcome != HOOK_FAILED)
+        return err_set(err, ERR_INVALID, "the last run of the %s command has not failed",
+                       hook_command_name(hook->options.command ? HOOK_ON_CHANGE : HOOK_PROBE));
     hook->ledger.is_due = hook->status.is_running = true;
     hook->status.first = hook->status.last = 0;
     if (hook->stage == IDLE)
@@ -275,8 +380,8 @@ static void load(struct hook *hook)
         say(hook, LOG_LEVEL_WARNING,
             "on-change: cannot read \"" STATE_FILE_NAME "\" in the data folder: %s",
             strerror(error));
-    ledger_init(&hook->ledger, prefix, hash_bytes(setup, bytes_of_text(options->command)),
-                buf_bytes(&file));
+    setup = hash_bytes(setup, bytes_of_text(options->command ? options->command : ""));
+    ledger_init(&hook->ledger, prefix, setup, buf_bytes(&file));
     buf_release(&file);
     hook->status = hook->ledger.result;
     hook->status.first = 0;
@@ -287,6 +392,8 @@ struct hook *hook_open(const struct hook_options *options)
 {
     struct hook *hook = mem_xzalloc(sizeof *hook);
     hook->options = *options;
+    hook->probe_timeout_ms = options->timeout_ms ? options->timeout_ms : PROBE_TIMEOUT_DEFAULT_MS;
+    probe_schedule_init(&hook->probes, now_ms(hook));
     if (!options->timeout_ms)
         hook->options.timeout_ms = HOOK_TIMEOUT_DEFAULT_MS;
     load(hook);
@@ -297,7 +404,15 @@ struct hook *hook_open(const struct hook_options *options)
                                                           .changed = on_changed,
                                                           .updated = on_updated,
                                                           .context = hook});
-    hook->runner = runner_new(&hook->options, on_run_ended, hook);
+    hook->runner =
+        runner_new(&(struct runner_options){.name = "on-change",
+                                            .data_path = options->data_path,
+                                            .survivor_timeout_ms = hook->options.timeout_ms,
+                                            .loop = options->loop,
+                                            .say = options->say,
+                                            .say_context = options->context,
+                                            .ended = on_run_ended,
+                                            .context = hook});
     hook->timer.data = hook->save.data = hook;
     CHECK(uv_timer_init(options->loop, &hook->timer) == 0);
     hook->open_count = 2;

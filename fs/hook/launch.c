@@ -11,16 +11,18 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "fs/hook/overlay.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 
 #define GATE_FD 3
 #define SHELL "/bin/sh"
 /* Waits for a line on GATE_FD, which does not come if the daemon has died. */
-#define GATE_SCRIPT "read -r _ <&3 || exit; umask 022; exec " SHELL " -c \"$1\" on-change 3<&-"
+#define GATE_SCRIPT "read -r _ <&3 || exit; umask 022; exec " SHELL " -c \"$1\" \"$0\" 3<&-"
 #define STAT_FIELD_STATE 3
 #define STAT_FIELD_START 22
 #define TEXT_SIZE 1024
+#define OWN_VARIABLES_MAX 3
 
 /* ---- recognising a process ---- */
 
@@ -103,22 +105,26 @@ static bool is_withheld(const char *variable)
     static const char *const beginnings[] = {
         "NOTIFY_SOCKET=",       "WATCHDOG_",           "LISTEN_",         "JOURNAL_STREAM=",
         "CONCORDFS_SUPERVISED", "CONCORDFS_PASSWORD=", "CONCORDFS_USER=", "CONCORDFS_REVISION=",
-        "CONCORDFS_MOUNT="};
+        "CONCORDFS_MOUNT=",     "CONCORDFS_CANDIDATE="};
     for (size_t i = 0; i < ARRAY_COUNT(beginnings); i++)
         if (strncmp(variable, beginnings[i], strlen(beginnings[i])) == 0)
             return true;
     return false;
 }
 
-/* The result and its first two texts are the caller's. */
-static char **environment_of(const struct launch *launch)
+/* The caller frees the result, and the texts in ret_own. */
+static char **environment_of(const struct launch *launch, char *ret_own[OWN_VARIABLES_MAX])
 {
-    size_t count = 0, used = 2;
+    size_t count = 0, used = 0;
     while (environ && environ[count])
         count++;
-    char **variables = (char **)mem_xzalloc((used + count + 1) * sizeof *variables);
-    variables[0] = mem_xformat("CONCORDFS_REVISION=%" PRId64, launch->revision);
-    variables[1] = mem_xformat("CONCORDFS_MOUNT=%s", launch->mountpoint);
+    char **variables = (char **)mem_xzalloc((OWN_VARIABLES_MAX + count + 1) * sizeof *variables);
+    ret_own[0] = mem_xformat("CONCORDFS_REVISION=%" PRId64, launch->revision);
+    ret_own[1] = mem_xformat("CONCORDFS_MOUNT=%s", launch->mountpoint);
+    ret_own[2] =
+        launch->candidate ? mem_xformat("CONCORDFS_CANDIDATE=%s", launch->candidate) : NULL;
+    for (; used < OWN_VARIABLES_MAX && ret_own[used]; used++)
+        variables[used] = ret_own[used];
     for (size_t i = 0; i < count; i++)
         if (!is_withheld(environ[i]))
             variables[used++] = environ[i];
@@ -137,31 +143,42 @@ static void describe_process(posix_spawnattr_t *ret)
                              POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
 }
 
-static void describe_files(int input, int output, int gate, posix_spawn_file_actions_t *ret)
+/* The overlay's descriptor must not be one that the others have replaced by then. */
+static void describe_files(int input, int output, int gate, int overlay,
+                           posix_spawn_file_actions_t *ret)
 {
+    static_assert(OVERLAY_FD == GATE_FD + 1, "all higher descriptors are closed");
     CHECK(posix_spawn_file_actions_init(ret) == 0);
     CHECK(posix_spawn_file_actions_adddup2(ret, input, STDIN_FILENO) == 0);
     CHECK(posix_spawn_file_actions_adddup2(ret, output, STDOUT_FILENO) == 0);
     CHECK(posix_spawn_file_actions_adddup2(ret, output, STDERR_FILENO) == 0);
     CHECK(posix_spawn_file_actions_adddup2(ret, gate, GATE_FD) == 0);
-    CHECK(posix_spawn_file_actions_addclosefrom_np(ret, GATE_FD + 1) == 0);
+    if (overlay) {
+        CHECK(overlay > GATE_FD);
+        CHECK(posix_spawn_file_actions_adddup2(ret, overlay, OVERLAY_FD) == 0);
+    }
+    CHECK(posix_spawn_file_actions_addclosefrom_np(ret, overlay ? OVERLAY_FD + 1 : OVERLAY_FD) ==
+          0);
     CHECK(posix_spawn_file_actions_addchdir_np(ret, "/") == 0);
 }
 
 static int spawn(const struct launch *launch, int input, int output, int gate, pid_t *ret)
 {
     const char *script = GATE_SCRIPT;
-    const char *arguments[] = {"sh", "-c", script, "on-change", launch->command, NULL};
-    char **variables = environment_of(launch);
+    const char *arguments[] = {OVERLAY_PROGRAM, launch->mountpoint, SHELL,           "-c",
+                               script,          launch->name,       launch->command, NULL};
+    char *own[OWN_VARIABLES_MAX], **variables = environment_of(launch, own);
     posix_spawnattr_t attributes;
     posix_spawn_file_actions_t actions;
     describe_process(&attributes);
-    describe_files(input, output, gate, &actions);
-    int error = posix_spawn(ret, SHELL, &actions, &attributes, (char *const *)arguments, variables);
+    describe_files(input, output, gate, launch->overlay_fd, &actions);
+    int error =
+        posix_spawn(ret, launch->overlay_fd ? "/proc/self/exe" : SHELL, &actions, &attributes,
+                    (char *const *)arguments + (launch->overlay_fd ? 0 : 2), variables);
     posix_spawn_file_actions_destroy(&actions);
     posix_spawnattr_destroy(&attributes);
-    free(variables[0]);
-    free(variables[1]);
+    for (size_t i = 0; i < OWN_VARIABLES_MAX; i++)
+        free(own[i]);
     free((void *)variables);
     return error;
 }

@@ -19,10 +19,14 @@ struct launched {
 };
 
 struct launch {
+    const char *name; /* $0 of the shell */
     const char *command, *mountpoint;
     const char *record_path;
     kv_rev revision;
     struct bytes input;
+    const char *candidate; /* CONCORDFS_CANDIDATE; NULL: it is not set */
+    /* Not 0: a detached mount, which covers the mount point for this command (overlay.h). */
+    int overlay_fd;
 };
 
 /* *ret_output is the non-blocking end of a pipe with its standard output and error. Returns 0 or an

@@ -90,6 +90,16 @@ void ledger_set(struct ledger *ledger, struct bytes key, uint64_t fingerprint)
     change(ledger, entry, fingerprint);
 }
 
+void ledger_translate(struct ledger *ledger, struct bytes key, uint64_t former,
+                      uint64_t fingerprint)
+{
+    struct entry *entry = find(ledger, key);
+    if (!entry || entry->fingerprint != former)
+        return;
+    entry->fingerprint = fingerprint;
+    enlist(&ledger->unsaved, &entry->unsaved);
+}
+
 void ledger_begin_scan(struct ledger *ledger)
 {
     ledger->scan++;

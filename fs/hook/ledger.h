@@ -40,6 +40,9 @@ void ledger_release(struct ledger *ledger);
 /* Records the state of a stored key; fingerprint 0: it does not exist. A difference makes the key
  * pending and a run due. */
 void ledger_set(struct ledger *ledger, struct bytes key, uint64_t fingerprint);
+/* Replaces the fingerprint of key if it is former. That is no change. */
+void ledger_translate(struct ledger *ledger, struct bytes key, uint64_t former,
+                      uint64_t fingerprint);
 /* Keys that are not set between these two calls do not exist. */
 void ledger_begin_scan(struct ledger *ledger);
 void ledger_end_scan(struct ledger *ledger);

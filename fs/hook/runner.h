@@ -9,16 +9,36 @@
 #ifndef FS_HOOK_RUNNER_H
 #define FS_HOOK_RUNNER_H
 
-#include "fs/hook/hook.h"
+#include "fs/hook/launch.h"
+#include "proto/base/log.h"
+#include "proto/host_report.h"
 
 struct runner;
+struct uv_loop_s;
 
-/* Borrows options. ended gets outcome, exit_status, message and first. */
-struct runner *runner_new(const struct hook_options *options,
-                          void (*ended)(void *context, const struct hook_status *result),
-                          void *context);
-/* Takes input. */
-void runner_start(struct runner *runner, kv_rev revision, struct buf *input);
+struct runner_options {
+    const char *name;      /* its file in the data folder is NAME.process */
+    const char *data_path; /* the locked data folder, or its route */
+    int64_t survivor_timeout_ms;
+    struct uv_loop_s *loop;
+    void (*say)(void *context, enum log_level level, const char *line);
+    void *say_context;
+    /* result has outcome, exit_status, message, first and command. */
+    void (*ended)(void *context, const struct hook_status *result);
+    void *context;
+};
+
+/* Its texts and its descriptor are borrowed until the run has ended. */
+struct run {
+    enum hook_command kind;
+    struct launch launch; /* without name, record_path and input */
+    int64_t timeout_ms;
+    bool is_quiet; /* its output is not logged */
+};
+
+struct runner *runner_new(const struct runner_options *options);
+/* Takes input, which may be NULL. */
+void runner_start(struct runner *runner, const struct run *run, struct buf *input);
 /* Kills the command, without a call of ended. closed runs later, after the runner was freed. */
 void runner_close(struct runner *runner, void (*closed)(void *context));
 

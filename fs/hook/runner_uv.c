@@ -11,12 +11,10 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "fs/hook/launch.h"
 #include "fs/hook/transcript.h"
 #include "proto/base/limits.h"
 #include "proto/base/mem.h"
 
-#define RECORD_FILE "on-change.process"
 #define POLL_MIN_MS 2
 #define POLL_MAX_MS 50
 #define KILL_AFTER_MS 2000    /* from SIGTERM to SIGKILL */
@@ -36,10 +34,8 @@ struct output {
 };
 
 struct runner {
-    const struct hook_options *options;
-    void (*ended)(void *context, const struct hook_status *result);
+    struct runner_options options;
     void (*closed)(void *context); /* not NULL: it is closing */
-    void *context;
     char *record_path;
     uv_timer_t timer;
     struct list outputs; /* the oldest first */
@@ -47,7 +43,7 @@ struct runner {
 
     bool is_requested, is_launching;
     uv_work_t work;
-    struct launch launch;
+    struct run run;
     struct buf input;
     struct launched launched; /* these three are the worker's results */
     int launched_output, launch_error;
@@ -63,26 +59,29 @@ static void on_timer(uv_timer_t *timer);
 
 static int64_t now_ms(const struct runner *runner)
 {
-    return (int64_t)uv_now(runner->options->loop);
+    return (int64_t)uv_now(runner->options.loop);
 }
 
 static void say(const struct runner *runner, enum log_level level, const char *text)
 {
     char line[TRANSCRIPT_LINE_SIZE + 16];
-    snprintf(line, sizeof line, "on-change: %s", text);
+    snprintf(line, sizeof line, "%s: %s",
+             runner->is_survivor ? runner->options.name : runner->run.launch.name, text);
     if (!runner->closed)
-        runner->options->say(runner->options->context, level, line);
+        runner->options.say(runner->options.say_context, level, line);
 }
 
 static void log_output(void *context, const char *line)
 {
-    say(context, LOG_LEVEL_INFO, line);
+    const struct runner *runner = context;
+    if (!runner->run.is_quiet)
+        say(runner, LOG_LEVEL_INFO, line);
 }
 
 static void release_handle(struct runner *runner)
 {
     void (*closed)(void *context) = runner->closed;
-    void *context = runner->context;
+    void *context = runner->options.context;
     if (--runner->handle_count)
         return;
     buf_release(&runner->input);
@@ -138,7 +137,7 @@ static void output_open(struct runner *runner, int fd)
 {
     struct output *output = mem_xalloc(sizeof *output);
     *output = (struct output){.poll.data = output, .runner = runner, .fd = fd};
-    CHECK(uv_poll_init(runner->options->loop, &output->poll, fd) == 0);
+    CHECK(uv_poll_init(runner->options.loop, &output->poll, fd) == 0);
     CHECK(uv_poll_start(&output->poll, UV_READABLE, on_output) == 0);
     list_push_back(&runner->outputs, &output->link);
     runner->output = output;
@@ -152,21 +151,22 @@ static void output_open(struct runner *runner, int fd)
 static void end_run(struct runner *runner, int exit_status, const char *reason)
 {
     struct hook_status result = {.outcome = exit_status ? HOOK_FAILED : HOOK_SUCCEEDED,
-                                 .first = runner->launch.revision,
+                                 .first = runner->run.launch.revision,
+                                 .command = exit_status ? runner->run.kind : HOOK_ON_CHANGE,
                                  .exit_status = exit_status};
     for (int i = 0; i < FINAL_READS_MAX && runner->output && output_read(runner->output); i++)
         continue;
     runner->output = NULL;
     transcript_end(&runner->transcript, reason, result.message);
     if (!runner->closed)
-        runner->ended(runner->context, &result);
+        runner->options.ended(runner->options.context, &result);
 }
 
 static void run_launch(uv_work_t *work)
 {
     struct runner *runner = work->data;
     runner->launch_error =
-        launch_command(&runner->launch, &runner->launched, &runner->launched_output);
+        launch_command(&runner->run.launch, &runner->launched, &runner->launched_output);
 }
 
 static void on_launched(uv_work_t *work, int status)
@@ -174,7 +174,7 @@ static void on_launched(uv_work_t *work, int status)
     struct runner *runner = work->data;
     char reason[128];
     (void)status;
-    runner->is_launching = false;
+    runner->is_launching = runner->is_survivor = runner->is_terminated = false;
     runner->transcript = (struct transcript){.log = log_output, .context = runner};
     buf_release(&runner->input);
     uv_timer_start(&runner->timer, on_timer, POLL_MIN_MS, 0);
@@ -184,7 +184,6 @@ static void on_launched(uv_work_t *work, int status)
         return;
     }
     runner->process = runner->launched;
-    runner->is_survivor = runner->is_terminated = false;
     runner->started_ms = now_ms(runner);
     output_open(runner, runner->launched_output);
 }
@@ -212,7 +211,7 @@ static void reap(struct runner *runner)
     CHECK(waitpid(pid, &status, WNOHANG) == pid);
     if (runner->is_terminated) {
         snprintf(reason, sizeof reason, "killed at the time limit of %g s",
-                 (double)runner->options->timeout_ms / 1000);
+                 (double)runner->run.timeout_ms / 1000);
         end_run(runner, EXIT_TIME_LIMIT, reason);
     } else if (WIFSIGNALED(status)) {
         snprintf(reason, sizeof reason, "killed by signal %d", WTERMSIG(status));
@@ -225,12 +224,14 @@ static void reap(struct runner *runner)
 static void enforce_limit(struct runner *runner)
 {
     int64_t now = now_ms(runner);
+    int64_t timeout_ms =
+        runner->is_survivor ? runner->options.survivor_timeout_ms : runner->run.timeout_ms;
     if (runner->is_terminated) {
         if (now - runner->terminated_ms >= KILL_AFTER_MS)
             kill(-runner->process.pid, SIGKILL);
         if (runner->closed && now - runner->terminated_ms >= ABANDON_AFTER_MS)
             runner->process = (struct launched){0};
-    } else if (runner->closed || now - runner->started_ms >= runner->options->timeout_ms) {
+    } else if (runner->closed || now - runner->started_ms >= timeout_ms) {
         runner->is_terminated = true;
         runner->terminated_ms = now;
         kill(-runner->process.pid, SIGTERM);
@@ -261,21 +262,22 @@ static void on_timer(uv_timer_t *timer)
     } else if (runner->is_requested) {
         runner->is_requested = false;
         runner->is_launching = true;
-        CHECK(uv_queue_work(runner->options->loop, &runner->work, run_launch, on_launched) == 0);
+        CHECK(uv_queue_work(runner->options.loop, &runner->work, run_launch, on_launched) == 0);
     }
 }
 
-void runner_start(struct runner *runner, kv_rev revision, struct buf *input)
+void runner_start(struct runner *runner, const struct run *run, struct buf *input)
 {
     CHECK(!runner->is_requested && !runner->is_launching);
     runner->is_requested = true;
-    runner->input = *input;
-    *input = (struct buf){0};
-    runner->launch = (struct launch){.command = runner->options->command,
-                                     .mountpoint = runner->options->mountpoint,
-                                     .record_path = runner->record_path,
-                                     .revision = revision,
-                                     .input = buf_bytes(&runner->input)};
+    if (input) {
+        runner->input = *input;
+        *input = (struct buf){0};
+    }
+    runner->run = *run;
+    runner->run.launch.name = hook_command_name(run->kind) + strlen("--");
+    runner->run.launch.record_path = runner->record_path;
+    runner->run.launch.input = buf_bytes(&runner->input);
     uv_timer_start(&runner->timer, on_timer, 0, 0);
 }
 
@@ -293,15 +295,11 @@ static void await_survivor(struct runner *runner)
     uv_timer_start(&runner->timer, on_timer, 0, 0);
 }
 
-struct runner *runner_new(const struct hook_options *options,
-                          void (*ended)(void *context, const struct hook_status *result),
-                          void *context)
+struct runner *runner_new(const struct runner_options *options)
 {
     struct runner *runner = mem_xzalloc(sizeof *runner);
-    runner->options = options;
-    runner->ended = ended;
-    runner->context = context;
-    runner->record_path = mem_xformat("%s/" RECORD_FILE, options->data_path);
+    runner->options = *options;
+    runner->record_path = mem_xformat("%s/%s.process", options->data_path, options->name);
     runner->handle_count = 1;
     runner->timer.data = runner->work.data = runner;
     list_init(&runner->outputs);

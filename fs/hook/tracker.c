@@ -174,11 +174,17 @@ static void submit(struct tracker *tracker, enum kv_kind kind, struct bytes end)
     kv_submit(tracker->options.kv, &tracker->request);
 }
 
-/* The value counts because revisions may repeat after an adoption. Times do not, because a new copy
- * of a plain etcd has other ones. */
-static uint64_t fingerprint_of(const struct kv_item *item)
+/* The ledgers of release 0.3 have fingerprints of the revision and the whole value. */
+static void record(struct tracker *tracker, const struct kv_item *item)
 {
-    return hash_bytes((uint64_t)item->mod_revision, item->value) | 1;
+    struct buf room = {0};
+    struct bytes reduced;
+    bool exists = feed_reduce_value(item->key, item->value, &room, &reduced);
+    uint64_t fingerprint = exists ? hash_bytes(0, reduced) | 1 : 0;
+    ledger_translate(tracker->options.ledger, item->key,
+                     hash_bytes((uint64_t)item->mod_revision, item->value) | 1, fingerprint);
+    ledger_set(tracker->options.ledger, item->key, fingerprint);
+    buf_release(&room);
 }
 
 static void read_next(struct tracker *tracker)
@@ -193,8 +199,10 @@ static void read_next(struct tracker *tracker)
 
 static void on_read(struct tracker *tracker, const struct kv_range_result *range)
 {
-    ledger_set(tracker->options.ledger, buf_bytes(&tracker->key),
-               range->count ? fingerprint_of(range->items) : 0);
+    if (range->count)
+        record(tracker, range->items);
+    else
+        ledger_set(tracker->options.ledger, buf_bytes(&tracker->key), 0);
     pass_change(tracker, tracker->revision);
     read_next(tracker);
 }
@@ -217,8 +225,7 @@ static void on_scanned(struct tracker *tracker, const struct kv_range_result *ra
 {
     for (size_t i = 0; i < range->count; i++)
         if (feed_covers(tracker->options.prefix, range->items[i].key))
-            ledger_set(tracker->options.ledger, range->items[i].key,
-                       fingerprint_of(&range->items[i]));
+            record(tracker, &range->items[i]);
     if (!range->more || !range->count) {
         scan_span(tracker, tracker->span + 1);
         return;

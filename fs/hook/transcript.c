@@ -38,6 +38,7 @@ static void end_line(struct transcript *transcript)
     char *text = line_at(transcript, transcript->count++);
     text[0] = '\0';
     append_escaped(text, TRANSCRIPT_LINE_SIZE, line);
+    cause_consider(&transcript->cause, text, transcript->count - 1);
     if (transcript->count <= TRANSCRIPT_HEAD_LINES)
         transcript->log(transcript->context, text);
 }
@@ -65,21 +66,27 @@ static void log_tail(struct transcript *transcript)
         transcript->log(transcript->context, line_at(transcript, index));
 }
 
-void transcript_end(struct transcript *transcript, const char *last_line,
+void transcript_end(struct transcript *transcript, const char *reason,
                     char ret[HOST_REPORT_TEXT_SIZE])
 {
     end_line(transcript);
-    transcript_add(transcript, bytes_of_text(last_line ? last_line : ""));
+    const struct cause cause = transcript->cause;
+    transcript_add(transcript, bytes_of_text(reason ? reason : ""));
     end_line(transcript);
     log_tail(transcript);
     uint64_t count = transcript->count;
+    const char *first = count > 1 ? line_at(transcript, count - 2) : "";
     const char *last = count ? line_at(transcript, count - 1) : "";
-    const char *preceding = count > 1 ? line_at(transcript, count - 2) : "";
-    ret[0] = '\0';
-    if (*preceding &&
-        strlen(preceding) + strlen(SEPARATOR) + strlen(last) < HOST_REPORT_TEXT_SIZE) {
-        append_escaped(ret, HOST_REPORT_TEXT_SIZE, bytes_of_text(preceding));
-        append_escaped(ret, HOST_REPORT_TEXT_SIZE, BYTES_LITERAL(SEPARATOR));
+    if (cause.text[0] && cause.first + 1 < count) {
+        first = cause.text;
+        last = cause.last + 1 < count ? last : "";
     }
-    append_escaped(ret, HOST_REPORT_TEXT_SIZE, bytes_of_text(last));
+    size_t tail_size = strlen(SEPARATOR) + strlen(last);
+    if (!reason && strlen(first) + tail_size >= HOST_REPORT_TEXT_SIZE)
+        *(first == cause.text ? &last : &first) = "";
+    CHECK(!reason || tail_size < HOST_REPORT_TEXT_SIZE);
+    ret[0] = '\0';
+    cause_append(ret, HOST_REPORT_TEXT_SIZE - (reason ? tail_size : 0), first);
+    cause_append(ret, HOST_REPORT_TEXT_SIZE, *first && *last ? SEPARATOR : "");
+    cause_append(ret, HOST_REPORT_TEXT_SIZE, last);
 }

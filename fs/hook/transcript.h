@@ -1,9 +1,9 @@
-/* The output of one run: logs its first and last lines, and keeps the last two for the report.
+/* The output of one run: logs its first and last lines, and keeps the cause for the report.
  * Memory and log are bounded, whatever the command prints. No I/O. */
 #ifndef FS_HOOK_TRANSCRIPT_H
 #define FS_HOOK_TRANSCRIPT_H
 
-#include "proto/host_report.h"
+#include "fs/hook/cause.h"
 
 #define TRANSCRIPT_LINE_SIZE 512 /* longer lines are cut */
 #define TRANSCRIPT_HEAD_LINES 40
@@ -18,12 +18,14 @@ struct transcript {
     size_t size;    /* of line */
     uint8_t line[TRANSCRIPT_LINE_SIZE];
     char tail[TRANSCRIPT_TAIL_LINES][TRANSCRIPT_LINE_SIZE];
+    struct cause cause;
 };
 
 void transcript_add(struct transcript *transcript, struct bytes output);
-/* Returns the last line, after the preceding one and "; " if both fit. last_line may be NULL; it
- * counts as a further line of output. */
-void transcript_end(struct transcript *transcript, const char *last_line,
+/* Returns the cause (cause.h), or else the line before the last; then "; " and the last line. If
+ * both do not fit, the cause is preferred. reason may be NULL; it counts as a further line of
+ * output and is always returned. */
+void transcript_end(struct transcript *transcript, const char *reason,
                     char ret[HOST_REPORT_TEXT_SIZE]);
 
 #endif

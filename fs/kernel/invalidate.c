@@ -94,6 +94,8 @@ static void step_changed(struct fs *fs, const struct notify_place *place, size_t
         forget_name(fs, node);          /* a client's put makes this name a file of its own */
     if (is_last && node) {
         place->node->told.is_plain = false;
+        place->node->told.may_be_renumbered |= fs->options.read_only && S_ISDIR(node->told.attr.st_mode) &&
+                                               changed->changes == (KV_CHANGED_META | KV_CHANGED_DIRECTORY);
         notify_attr(fs, node->id);
     }
 }
@@ -120,6 +122,8 @@ static void walk_changed(struct fs *fs, const struct kv_changed *changed)
 {
     size_t at = fs->layout.prefix.size, top = top_of(fs, changed);
     struct node *node = fs->nodes.root;
+    if (top && fs->loop->name_changed)
+        fs->loop->name_changed(fs->loop, bytes_of(changed->key.data, top));
     for (;;) {
         size_t end = component_end(changed->key, at);
         bool is_last = end == changed->key.size;

@@ -19,6 +19,9 @@
 #ifndef OPEN_TREE_CLOEXEC
 #define OPEN_TREE_CLOEXEC O_CLOEXEC
 #endif
+#ifndef AT_RECURSIVE
+#define AT_RECURSIVE 0x8000
+#endif
 #ifndef MOVE_MOUNT_F_EMPTY_PATH
 #define MOVE_MOUNT_F_EMPTY_PATH 0x4
 #endif
@@ -78,8 +81,7 @@ struct apart {
     int tree; /* the mount, detached; negative: there is none */
 };
 
-/* The thread's own mount namespace, from which nothing spreads to others. */
-static bool enter_namespace(void)
+bool remount_enter_namespace(void)
 {
     return unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0;
 }
@@ -95,11 +97,25 @@ static bool take_dead_away(const char *mountpoint)
 static void *mount_apart(void *context)
 {
     struct apart *apart = context;
-    if (enter_namespace() && take_dead_away(apart->mountpoint) &&
+    if (remount_enter_namespace() && take_dead_away(apart->mountpoint) &&
         apart->do_mount(apart->context) == 0)
-        apart->tree = (int)syscall(SYS_open_tree, AT_FDCWD, apart->mountpoint,
-                                   OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
+        apart->tree = remount_clone(apart->mountpoint);
     return NULL;
+}
+
+int remount_detached(const char *mountpoint, int (*do_mount)(void *context), void *context)
+{
+    struct apart apart = {mountpoint, do_mount, context, -1};
+    pthread_t thread;
+    if (pthread_create(&thread, NULL, mount_apart, &apart) == 0)
+        pthread_join(thread, NULL);
+    return apart.tree;
+}
+
+int remount_clone(const char *path)
+{
+    return (int)syscall(SYS_open_tree, AT_FDCWD, path,
+                        OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE);
 }
 
 /* ---- to its place ---- */
@@ -110,19 +126,22 @@ static bool move_to(int tree, const char *mountpoint, unsigned how)
            0;
 }
 
+bool remount_attach(int tree, const char *mountpoint)
+{
+    bool done = move_to(tree, mountpoint, 0);
+    close(tree);
+    return done;
+}
+
 bool remount_over_dead(const char *mountpoint, int (*do_mount)(void *context), void *context)
 {
-    struct apart apart = {mountpoint, do_mount, context, -1};
-    pthread_t thread;
-    if (pthread_create(&thread, NULL, mount_apart, &apart) != 0)
+    int tree = remount_detached(mountpoint, do_mount, context);
+    if (tree < 0)
         return false;
-    pthread_join(thread, NULL);
-    if (apart.tree < 0)
-        return false;
-    bool is_beneath = move_to(apart.tree, mountpoint, MOVE_MOUNT_BENEATH);
+    bool is_beneath = move_to(tree, mountpoint, MOVE_MOUNT_BENEATH);
     if (is_beneath)
         umount2(mountpoint, MNT_DETACH | UMOUNT_NOFOLLOW);
-    bool done = is_beneath || move_to(apart.tree, mountpoint, 0);
-    close(apart.tree);
+    bool done = is_beneath || move_to(tree, mountpoint, 0);
+    close(tree);
     return done;
 }

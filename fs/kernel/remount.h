@@ -27,4 +27,16 @@ bool remount_abort(const char *mountpoint, unsigned device);
  * mount is still there. */
 bool remount_over_dead(const char *mountpoint, int (*do_mount)(void *context), void *context);
 
+/* ---- detached mounts; these need CAP_SYS_ADMIN and Linux 5.2 ---- */
+
+/* Has do_mount(context) mount at mountpoint as above, and returns a descriptor of that mount, which
+ * no path leads to, or -1. */
+int remount_detached(const char *mountpoint, int (*do_mount)(void *context), void *context);
+/* Gives the thread its own mount namespace, from which nothing spreads to others. */
+bool remount_enter_namespace(void);
+/* Returns a detached bind mount of path, with the mounts below it, or -1. */
+int remount_clone(const char *path);
+/* Takes tree. A failure sets errno. */
+bool remount_attach(int tree, const char *mountpoint);
+
 #endif

@@ -13,8 +13,12 @@
 #include "cluster/mirror/member_feeder.h"
 #include "cluster/serve/socket.h"
 #include "config.h"
+#include "fs/program/candidate.h"
+#include "fs/program/checker.h"
 #include "fs/program/client_status.h"
 #include "fs/program/mount.h"
+#include "fs/program/remembered.h"
+#include "fs/program/shown_owner.h"
 #include "fs/request/filesystem.h"
 #include "proto/base/mem.h"
 
@@ -32,11 +36,13 @@ struct client_mount {
 
     struct datadir folder;
     struct mirror_slots *slots;
-    struct mirror *mirror;
-    struct feeder *feeder; /* NULL: it could not be opened, or is closed */
+    struct mirror *mirror;   /* that is mounted */
+    struct checker *checker; /* NULL: there is no --check, or it could not be opened */
+    struct feeder *feeder;   /* NULL: it could not be opened, or is closed */
     struct socket *socket;
     unsigned closing_count; /* of these two */
     bool has_stopped;       /* the filesystem; the mirror follows */
+    bool is_first;          /* the folder had no copy, and nothing has been served yet */
     struct err failure;     /* with which the daemon ends */
     struct err refusal;     /* of the source, which an operator must resolve */
 
@@ -60,14 +66,33 @@ static void fail(struct client_mount *self, const struct err *why)
     mount_stop(&self->mount, false);
 }
 
+static struct mirror *fed_mirror(const struct client_mount *self)
+{
+    return self->checker ? checker_mirror(self->checker) : self->mirror;
+}
+
+static struct gate_state state_of(const struct client_mount *self)
+{
+    struct gate_state state = {0};
+    if (self->checker)
+        gate_state_get(checker_gate(self->checker), &state);
+    else
+        mirror_state_get(self->mirror, &state.mirror);
+    return state;
+}
+
 /* ---- status and socket ---- */
 
 static void write_status(void *context, const struct status_writer *to)
 {
     struct client_mount *self = self_of(context);
+    struct gate_state state = state_of(self);
     client_status_write(
         to, &(struct client_status){.data_path = self->folder.path,
-                                    .mirror = self->mirror,
+                                    .kv = mirror_kv(self->mirror),
+                                    .state = &state,
+                                    .options = self->mount.options,
+                                    .mount_problem = mount_problem(&self->mount),
                                     .feeder = self->feeder,
                                     .hook = self->mount.hook,
                                     .refusal = self->refusal.code ? self->refusal.text : NULL});
@@ -86,11 +111,27 @@ static enum err_code act(void *context, const struct socket_mount *request, stru
         return mount_act(context, request, ret, err);
     if (!self->feeder)
         return err_set(err, ERR_INVALID, "the mount has no source; see \"concordfs status\"");
-    mirror_adopt(self->mirror);
+    mirror_adopt(fed_mirror(self));
     self->feeder->reconnect(self->feeder);
     mount_say(context, LOG_LEVEL_NOTICE, "the next copy is accepted, whatever its revision");
     buf_append_format(ret, "the copy will be replaced by the present state of its source\n");
     return ERR_OK;
+}
+
+static void on_retry(void *context)
+{
+    struct buf text = {0};
+    struct socket_mount request = {.action = SOCKET_MOUNT_RETRY};
+    if (act(context, &request, &text, &(struct err){0}) == ERR_OK)
+        mount_say(context, LOG_LEVEL_NOTICE,
+                  "\"host retry\" on a member repeats the failed command");
+    buf_release(&text);
+}
+
+static bool retry_check(struct mount *mount)
+{
+    struct checker *checker = self_of(mount)->checker;
+    return checker && gate_retry(checker_gate(checker));
 }
 
 /* A full disk must not prevent the mount, so it can do without a socket. */
@@ -130,21 +171,32 @@ static void send_report(void *context)
         self->feeder->report(self->feeder, &report);
 }
 
-/* A revision is reported when it is durable and the kernel has forgotten what it replaces. */
-static void update_report(struct client_mount *self, const struct mirror_state *state)
+static bool is_same_rejection(const struct hook_status *left, const struct hook_status *right)
 {
+    return left->outcome == right->outcome && left->first == right->first &&
+           left->last == right->last && left->is_running == right->is_running &&
+           strcmp(left->message, right->message) == 0;
+}
+
+/* A revision is reported when it is durable and the kernel has forgotten what it replaces. */
+static void update_report(struct client_mount *self, const struct gate_state *gate)
+{
+    const struct mirror_state *state = &gate->mirror;
     struct host_report *report = &self->report;
     const char *problem = state->problem ? state->problem : "";
     bool is_new_revision =
         report->revision != state->durable || report->cluster_id != state->source.cluster_id;
     if (self->is_settling ||
         (!is_new_revision && report->through == state->durable_through && !self->hook_has_changed &&
+         is_same_rejection(&report->rejection, &gate->rejection) &&
          strncmp(report->problem, problem, sizeof report->problem - 1) == 0))
         return;
     *report = (struct host_report){.cluster_id = state->source.cluster_id,
                                    .revision = state->durable,
                                    .through = state->durable_through,
-                                   .version = PACKAGE_VERSION};
+                                   .version = PACKAGE_VERSION,
+                                   .rejection = gate->rejection,
+                                   .rejected_cluster_id = gate->rejected_cluster_id};
     snprintf(report->problem, sizeof report->problem, "%.*s", HOST_REPORT_TEXT_SIZE - 1, problem);
     self->hook_has_changed = false;
     hook_status_get(self->mount.hook, &report->hook);
@@ -184,10 +236,10 @@ static void fail_without_copy(struct client_mount *self, enum err_code code, con
 static void on_fetch_alarm(struct event_alarm *alarm)
 {
     struct client_mount *self = container_of(alarm, struct client_mount, fetch_alarm);
-    struct mirror_state state;
+    bool is_checking = state_of(self).is_checking;
+    struct mirror_state state = state_of(self).mirror;
     char line[64];
-    mirror_state_get(self->mirror, &state);
-    if (state.seed_bytes > self->fetched_bytes) {
+    if (state.seed_bytes > self->fetched_bytes || is_checking) {
         self->fetched_bytes = state.seed_bytes;
         self->fetched_ms = fs_now_ms();
         mount_progress(&self->mount);
@@ -196,8 +248,22 @@ static void on_fetch_alarm(struct event_alarm *alarm)
         fail_without_copy(self, ERR_NO_LEADER,
                           state.problem ? state.problem : "the source sends nothing");
     snprintf(line, sizeof line, "fetching the first copy: %" PRIu64 " KiB", state.seed_bytes / KIB);
-    daemon_progress(&self->daemon, state.is_seeding ? line : "waiting for the source");
+    daemon_progress(&self->daemon, is_checking        ? "checking the first copy"
+                                   : state.is_seeding ? line
+                                                      : "waiting for the source");
     event_alarm_set(self->mount.events, alarm, FETCH_POLL_MS);
+}
+
+static void fail_without_accepted_copy(struct client_mount *self,
+                                       const struct hook_status *rejection)
+{
+    struct buf text = {0};
+    struct err err;
+    hook_failure_format(rejection, &text);
+    err_set(&err, ERR_CONFLICT, "there is no accepted copy yet, and revision %" PRId64 " was %.*s",
+            rejection->first, (int)text.size, (const char *)text.data);
+    buf_release(&text);
+    fail(self, &err);
 }
 
 static void on_unreachable(void *context, const struct err *why)
@@ -225,6 +291,8 @@ static void on_unreachable(void *context, const struct err *why)
 static enum err_code choose_prefix(struct client_mount *self, struct bytes copied, struct err *err)
 {
     struct mount_options *options = self->mount.options;
+    if (self->prefix)
+        return ERR_OK;
     self->prefix = bytes_to_text(copied);
     if (!options->has_prefix && !options->endpoints)
         options->fs.prefix = self->prefix;
@@ -240,12 +308,21 @@ static enum err_code choose_prefix(struct client_mount *self, struct bytes copie
 static void mount_copy(struct client_mount *self, const struct mirror_state *state)
 {
     struct err err = {0};
+    const char *warning =
+        state->source.is_guarded ? shown_owner_warning(self->mount.options) : NULL;
     event_alarm_stop(&self->fetch_alarm);
+    if (warning)
+        daemon_announce(&self->daemon, warning);
     if (choose_prefix(self, state->source.prefix, &err) != ERR_OK ||
-        mount_open(&self->mount, mirror_kv(self->mirror), &err) != ERR_OK)
+        mount_open(&self->mount, mirror_kv(self->mirror), &err) != ERR_OK) {
         fail(self, &err);
-    else
-        mount_serve(&self->mount, NULL, self->refusal.code ? self->refusal.text : NULL);
+        return;
+    }
+    self->is_first = false;
+    if (self->feeder && self->feeder->mounted)
+        self->feeder->mounted(self->feeder);
+    remembered_store(&self->folder, &self->daemon, self->mount.options);
+    mount_serve(&self->mount, NULL, self->refusal.code ? self->refusal.text : NULL);
 }
 
 static void on_adopted(void *context)
@@ -257,29 +334,59 @@ static void on_adopted(void *context)
 
 /* ---- the loop ---- */
 
+/* The first check precedes the mount. Later ones wait for --on-change. */
+static bool prepare_check(struct client_mount *self)
+{
+    struct mirror_state shown, received;
+    struct err err;
+    mirror_state_get(self->mirror, &shown);
+    mirror_state_get(fed_mirror(self), &received);
+    if (self->mount.is_stopping || !received.has_copy)
+        return false;
+    if (shown.has_copy)
+        return self->mount.is_serving && !hook_needs_standstill(self->mount.hook);
+    if (choose_prefix(self, received.source.prefix, &err) != ERR_OK)
+        fail(self, &err);
+    return !self->mount.is_stopping;
+}
+
+static int64_t turn_mirrors(struct client_mount *self)
+{
+    bool is_strict = self->mount.options->fs.reads == FS_READS_STRICT;
+    mirror_hold(self->mirror, !is_strict && hook_needs_standstill(self->mount.hook));
+    int64_t due_ns = mirror_turn(self->mirror);
+    int64_t checker_due_ns =
+        self->checker ? checker_turn(self->checker, prepare_check(self)) : due_ns;
+    return checker_due_ns < due_ns ? checker_due_ns : due_ns;
+}
+
 static int64_t turn(void *context)
 {
     struct client_mount *self = context;
-    struct mirror_state state;
-    int64_t due_ns = mirror_turn(self->mirror);
+    int64_t due_ns = turn_mirrors(self);
     if (self->mount.is_stopping)
         return due_ns;
-    mirror_state_get(self->mirror, &state);
-    if (state.is_connected)
+    const struct gate_state gate = state_of(self);
+    const struct mirror_state *state = &gate.mirror;
+    if (state->is_connected)
         self->refusal.code = ERR_OK;
-    if (!state.has_copy && state.fault)
-        fail_without_copy(self, state.fault->code, state.fault->text);
-    else if (state.has_copy && !self->mount.fs)
-        mount_copy(self, &state);
-    if (state.has_copy && !self->mount.is_stopping)
-        update_report(self, &state);
+    if (!state->has_copy && state->fault)
+        fail_without_copy(self, state->fault->code, state->fault->text);
+    else if (!state->has_copy && gate.rejection.outcome == HOOK_FAILED)
+        fail_without_accepted_copy(self, &gate.rejection);
+    else if (state->has_copy && !self->mount.fs)
+        mount_copy(self, state);
+    hook_set_rollout(self->mount.hook, state->rollout);
+    if (state->has_copy && !self->mount.is_stopping)
+        update_report(self, &gate);
     return due_ns;
 }
 
 static void check(void *context)
 {
     struct client_mount *self = context;
-    if (self->has_stopped && !self->closing_count && mirror_is_idle(self->mirror))
+    if (self->has_stopped && !self->closing_count && mirror_is_idle(self->mirror) &&
+        checker_is_idle(self->checker))
         event_loop_stop(self->mount.events);
 }
 
@@ -308,6 +415,7 @@ static void on_stopped(struct mount *mount)
         feeder->close(feeder, on_closed, self);
     if (self->socket)
         socket_close(self->socket, on_closed, self);
+    checker_stop(self->checker);
     mirror_stop(self->mirror);
 }
 
@@ -323,10 +431,11 @@ static enum err_code open_feeder(struct client_mount *self, struct bytes invitat
 {
     const struct mount_options *options = self->mount.options;
     const struct feeder_context context = {.loop = event_loop_uv(self->mount.events),
-                                           .mirror = self->mirror,
+                                           .mirror = fed_mirror(self),
                                            .data_path = self->folder.anchor->route,
                                            .say = mount_say,
                                            .unreachable = on_unreachable,
+                                           .retry = on_retry,
                                            .context = &self->mount};
     const struct member_feeder_options member = {.invitation = invitation,
                                                  .name = self->arguments->start.name,
@@ -342,22 +451,34 @@ static enum err_code open_feeder(struct client_mount *self, struct bytes invitat
                               : member_feeder_open(&self->feeder, &context, &member, err);
 }
 
+static enum err_code open_checker(struct client_mount *self, struct err *err)
+{
+    if (self->mount.options->check)
+        return checker_open(&self->checker, &self->mount, &self->folder, self->mirror, err);
+    checker_remove(&self->folder);
+    return ERR_OK;
+}
+
 /* A copy is mounted even without a feeder. */
 static enum err_code open_source(struct client_mount *self, struct err *err)
 {
     struct mirror_state state;
     mirror_state_get(self->mirror, &state);
-    enum err_code code = open_feeder(self, self->invitation, err);
+    self->is_first = !state.has_copy;
+    enum err_code code = open_checker(self, err);
+    bool may_feed = !code;
+    if (may_feed)
+        code = open_feeder(self, self->invitation, err);
     if (!code || !state.has_copy)
         return code;
-    if (self->invitation.size) {
+    if (may_feed && self->invitation.size) {
         err_wrap(err, code, "--join is ignored");
         daemon_announce(&self->daemon, err->text);
         code = open_feeder(self, BYTES_EMPTY, err);
     }
     if (code) {
         err_wrap(err, code, "the copy is not updated until it is mounted again");
-        mirror_disconnect(self->mirror, err->text);
+        mirror_disconnect(fed_mirror(self), err->text);
         self->refusal = *err;
     }
     return ERR_OK;
@@ -368,6 +489,8 @@ static enum err_code open_mirror(struct client_mount *self, struct err *err)
     const struct fs_options *fs = &self->mount.options->fs;
     enum err_code code = client_folder_open(&self->folder, self->daemon.data->route,
                                             source_of(self->mount.options), err);
+    if (!code)
+        code = remembered_recall(&self->folder, &self->daemon, self->mount.options, err);
     if (code)
         return code;
     self->slots = mirror_slots_leveldb_new(self->folder.anchor->route);
@@ -401,6 +524,17 @@ static void serve(struct client_mount *self)
     mount_end(&self->mount);
 }
 
+/* The next start is then a first one too: it enrols, and fetches the newest state, before it
+ * mounts. */
+static void discard_copy(struct client_mount *self)
+{
+    struct err err;
+    for (unsigned slot = 0; slot < MIRROR_SLOT_COUNT; slot++)
+        if (self->slots->erase(self->slots, slot, &err) != ERR_OK)
+            mount_say(&self->mount, LOG_LEVEL_WARNING, err.text);
+    checker_remove(&self->folder);
+}
+
 static int run(void *context)
 {
     struct client_mount *self = context;
@@ -421,10 +555,16 @@ static int run(void *context)
     if (failure->code)
         mount_say(&self->mount, LOG_LEVEL_ERROR, failure->text);
     int status = failure->code ? supervisor_status(failure->code, CMD_FAILED) : CMD_OK;
-    daemon_tell(&self->daemon, status, failure->code ? failure->text : NULL);
+    if (!self->is_first)
+        daemon_tell(&self->daemon, status, failure->code ? failure->text : NULL);
     mount_close(&self->mount);
     event_loop_end_workers(self->mount.events);
+    checker_close(self->checker);
     mirror_close(self->mirror);
+    if (self->is_first) {
+        discard_copy(self);
+        daemon_tell(&self->daemon, status, failure->code ? failure->text : NULL);
+    }
     event_loop_free(self->mount.events);
     mirror_slots_leveldb_free(self->slots);
     datadir_close(&self->folder);
@@ -448,9 +588,16 @@ int client_mount_start(struct mount_arguments *arguments, const char *mountpoint
     static const struct mount_owner owner = {.stopped = on_stopped,
                                              .hook_changed = on_hook_changed,
                                              .status = append_status,
+                                             .retry = retry_check,
                                              .always_reports = true};
     struct mount_options *options = &arguments->options;
     struct handover *handover = arguments->handover;
+    if (options->check && !options->check_uses_candidate && handover->role == HANDOVER_FIRST &&
+        !candidate_may_detach())
+        return cmd_usage(
+            "mount",
+            "without the right to mount, --check would test the old files: run as root, "
+            "or have the command read $CONCORDFS_CANDIDATE and add --check-uses-candidate");
     struct client_mount self = {
         .mount = {.owner = &owner,
                   .options = options,
@@ -469,6 +616,7 @@ int client_mount_start(struct mount_arguments *arguments, const char *mountpoint
         .password_file = handover_absolute(handover, options->password_file)};
     struct err err = {0};
     options->fs.read_only = true;
+    shown_owner_set_default(options);
     options->fs.locks = FS_LOCKS_LOCAL;
     if (!options->has_reads)
         options->fs.reads = FS_READS_LOCAL;

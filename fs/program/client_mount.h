@@ -1,7 +1,7 @@
 /* The daemon of a client mount: a mirror, its feeder, a socket and a read-only filesystem.
  *
  * With a copy it mounts at once, whatever the state of the source. Without one it mounts when the
- * first copy is complete, and fails if the source cannot be reached.
+ * first copy is complete and --check has accepted it, and fails if the source cannot be reached.
  */
 #ifndef FS_PROGRAM_CLIENT_MOUNT_H
 #define FS_PROGRAM_CLIENT_MOUNT_H

@@ -42,11 +42,11 @@ static void write_feeder(const struct status_writer *to, struct feeder *feeder)
     buf_release(&lines);
 }
 
-static void write_copy(const struct status_writer *to, struct mirror *mirror,
+static void write_copy(const struct status_writer *to, struct kv *copy,
                        const struct mirror_state *state)
 {
     struct kv_status kv;
-    kv_status_get(mirror_kv(mirror), &kv);
+    kv_status_get(copy, &kv);
     /* A clock that was set back must not make an old copy look new. */
     int64_t age_s = llabs(clock_wall_ns(clock_system()) - state->confirmed) / NS_PER_S;
     write_taken(to, "cluster", mem_xformat("%016" PRIx64, state->source.cluster_id));
@@ -61,27 +61,39 @@ static void write_copy(const struct status_writer *to, struct mirror *mirror,
     status_write_number(to, "bytes", kv.quota_used);
 }
 
-static void write_hook(const struct status_writer *to, struct hook *hook)
+static void write_command(const struct status_writer *to, enum hook_command command,
+                          const struct hook_status *status)
 {
-    struct hook_status status;
-    hook_status_get(hook, &status);
-    bool has_failed = status.outcome == HOOK_FAILED;
-    status_write_text(to, "on-change",
-                      status.is_running ? "running"
-                      : has_failed      ? "failed"
-                                        : "succeeded");
+    const char *name = hook_command_name(command);
+    bool has_failed = status->outcome == HOOK_FAILED && status->command == command;
+    status_write_text(to, name + strlen("--"),
+                      status->is_running                                        ? "running"
+                      : has_failed                                              ? "failed"
+                      : status->outcome == HOOK_FAILED && command == HOOK_PROBE ? "skipped"
+                                                                                : "succeeded");
     if (has_failed)
         write_taken(to, "alarm",
-                    mem_xformat("the --on-change command failed with status %d at revision %" PRId64
-                                "%s%s",
-                                status.exit_status, status.first, status.message[0] ? ": " : "",
-                                status.message));
+                    mem_xformat("the %s command failed with status %d at revision %" PRId64 "%s%s",
+                                name, status->exit_status, status->first,
+                                status->message[0] ? ": " : "", status->message));
+}
+
+static void write_commands(const struct status_writer *to, const struct client_status *status)
+{
+    struct hook_status check = status->state->rejection, hook;
+    check.is_running |= status->state->is_checking;
+    hook_status_get(status->hook, &hook);
+    if (status->options->check)
+        write_command(to, HOOK_CHECK, &check);
+    if (status->hook && status->options->on_change)
+        write_command(to, HOOK_ON_CHANGE, &hook);
+    if (status->hook && status->options->probe)
+        write_command(to, HOOK_PROBE, &hook);
 }
 
 void client_status_write(const struct status_writer *to, const struct client_status *status)
 {
-    struct mirror_state state;
-    mirror_state_get(status->mirror, &state);
+    const struct mirror_state state = status->state->mirror;
     status_write_text(to, "version", PACKAGE_VERSION);
     status_write_text(to, "role", STATUS_ROLE_CLIENT);
     status_write_text(to, "data", status->data_path);
@@ -89,13 +101,14 @@ void client_status_write(const struct status_writer *to, const struct client_sta
         write_feeder(to, status->feeder);
     status_write_flag(to, "connected", state.is_connected, state.is_connected ? "yes" : "no");
     if (state.has_copy)
-        write_copy(to, status->mirror, &state);
+        write_copy(to, status->kv, &state);
     if (state.is_seeding)
         write_taken(to, "fetching", mem_xformat("%" PRIu64 " bytes so far", state.seed_bytes));
     if (state.fault || status->refusal)
         status_write_text(to, "alarm", state.fault ? state.fault->text : status->refusal);
-    if (status->hook)
-        write_hook(to, status->hook);
+    if (status->mount_problem)
+        status_write_text(to, "alarm", status->mount_problem);
+    write_commands(to, status);
     if (state.problem)
         status_write_text(to, "last error", state.problem);
     else

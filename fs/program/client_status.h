@@ -7,13 +7,18 @@
 #define FS_PROGRAM_CLIENT_STATUS_H
 
 #include "cluster/mirror/feeder.h"
+#include "cluster/mirror/gate.h"
 #include "fs/hook/hook.h"
+#include "fs/program/mount_options.h"
 #include "proto/status_report.h"
 
 struct client_status {
     const char *data_path;
-    struct mirror *mirror;
-    struct feeder *feeder; /* these may be NULL */
+    struct kv *kv;
+    const struct gate_state *state; /* without --check, only its mirror is set */
+    const struct mount_options *options;
+    const char *mount_problem; /* may be NULL */
+    struct feeder *feeder;     /* these may be NULL */
     struct hook *hook;
     const char *refusal; /* why the source does not accept this host */
 };

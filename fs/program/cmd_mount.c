@@ -1,4 +1,5 @@
-/* concordfs mount: decides between a member's mount and a client mount, and chooses the data folder. */
+/* concordfs mount: decides between a member's mount and a client mount, and chooses the data
+ * folder. */
 #include "fs/program/cmd_mount.h"
 
 #include <stdio.h>
@@ -18,6 +19,7 @@
 #include "fs/program/member_mount.h"
 #include "fs/program/mount_note.h"
 #include "fs/program/mountpoint.h"
+#include "fs/program/shown_owner.h"
 #include "fs/restart/table.h"
 
 /* each waits for the patience; the keeper gives up earlier, unless there is progress */
@@ -32,13 +34,15 @@ struct plan {
 
 /* ---- which kind ---- */
 
-/* An unreadable invitation is no error here: only a first start needs one. A member that is named by its data folder
- * does not wait for standard input. */
-static enum err_code read_joined(const struct mount_arguments *arguments, struct plan *plan, struct err *err)
+/* An unreadable invitation is no error here: only a first start needs one. A member that is named
+ * by its data folder does not wait for standard input. */
+static enum err_code read_joined(const struct mount_arguments *arguments, struct plan *plan,
+                                 struct err *err)
 {
     const char *join = arguments->start.join, *data = arguments->options.data_path;
     struct err ignored;
-    if (!join || join_source_is_address(join) || (data && strcmp(join, "-") == 0 && datadir_may_have_identity(data)))
+    if (!join || join_source_is_address(join) ||
+        (data && strcmp(join, "-") == 0 && datadir_may_have_identity(data)))
         return ERR_OK;
     if (host_invitation_is_meant(bytes_of_text(join)))
         return join_source_refuse_secret(err);
@@ -47,32 +51,42 @@ static enum err_code read_joined(const struct mount_arguments *arguments, struct
     return ERR_OK;
 }
 
-static enum err_code check_client_options(const struct mount_arguments *arguments, const struct plan *plan, struct err *err)
+static enum err_code check_client_options(const struct mount_arguments *arguments,
+                                          const struct plan *plan, struct err *err)
 {
     const char *option = mount_arguments_member_option(arguments), *join = arguments->start.join;
-    if (join && (join_source_is_address(join) || join_source_invites_member(buf_bytes(&plan->joined))))
+    if (join &&
+        (join_source_is_address(join) || join_source_invites_member(buf_bytes(&plan->joined))))
         option = "this --join";
     if (!option)
         return ERR_OK;
     if (!datadir_is_of_client(plan->data_path))
         return err_set(err, ERR_INVALID, "%s is for members, not for client mounts", option);
     return err_set(err, ERR_INVALID,
-                   "%s is for members, but \"%s\" has the data of a client mount: leave the option out, remove that folder, or "
+                   "%s is for members, but \"%s\" has the data of a client mount: leave the option "
+                   "out, remove that folder, or "
                    "name another with --data",
                    option, plan->data_path);
 }
 
-static enum err_code choose_folder(const struct mount_arguments *arguments, struct plan *plan, struct err *err)
+static enum err_code choose_folder(const struct mount_arguments *arguments, struct plan *plan,
+                                   struct err *err)
 {
     const char *named = arguments->options.data_path;
     char *own = named || !plan->mountpoint ? NULL : client_folder_default(plan->mountpoint);
     const char *candidate = named ? named : own;
-    plan->is_client = arguments->options.endpoints || host_invitation_is_meant(buf_bytes(&plan->joined)) ||
+    plan->is_client = arguments->options.endpoints ||
+                      host_invitation_is_meant(buf_bytes(&plan->joined)) ||
                       (candidate && datadir_is_of_client(candidate));
-    enum err_code code = daemon_choose_folder(plan->is_client ? candidate : named, &plan->data_path, err);
+    enum err_code code =
+        daemon_choose_folder(plan->is_client ? candidate : named, &plan->data_path, err);
     free(own);
     if (!code && plan->is_client)
         code = check_client_options(arguments, plan, err);
+    if (!code && !plan->is_client && (arguments->options.check || arguments->options.probe))
+        code = err_set(err, ERR_INVALID,
+                       "--check and --probe are for client mounts: give the invitation of a host "
+                       "with --join, or --endpoints");
     if (!code && plan->is_client && !named && !arguments->is_helper)
         code = founding_check_client_mountpoint(plan->mountpoint, plan->data_path, err);
     return code;
@@ -108,7 +122,8 @@ static enum err_code await_restart(const char *directory, struct plan *plan, str
 }
 
 /* The data folder comes first: a killed daemon may block the mount point until its note is used. */
-static enum err_code make_plan(const struct mount_arguments *arguments, struct plan *plan, struct err *err)
+static enum err_code make_plan(const struct mount_arguments *arguments, struct plan *plan,
+                               struct err *err)
 {
     const char *directory = arguments->directory;
     enum err_code code = read_joined(arguments, plan, err);
@@ -129,14 +144,16 @@ static enum err_code make_plan(const struct mount_arguments *arguments, struct p
     if (!code)
         code = mountpoint_prepare(directory, &plan->mountpoint, err);
     if (!code && path_is_within(plan->data_path, plan->mountpoint))
-        code = err_set(err, ERR_INVALID, "the data folder \"%s\" lies in its own mount \"%s\"", plan->data_path,
-                       plan->mountpoint);
+        code = err_set(err, ERR_INVALID, "the data folder \"%s\" lies in its own mount \"%s\"",
+                       plan->data_path, plan->mountpoint);
     return code;
 }
 
 static int start_planned(struct mount_arguments *arguments, const struct plan *plan)
 {
     struct mount_options *options = &arguments->options;
+    if (options->owner && !plan->is_client)
+        return cmd_usage("mount", "-o owner= is for client mounts; on a member, use chown");
     arguments->handover->is_client = plan->is_client;
     if (options->restart == MOUNT_RESTART_UNSAID)
         options->restart =
@@ -191,6 +208,11 @@ static int check_handover(const struct handover *handover)
 static int start(struct mount_arguments *arguments)
 {
     const struct handover *handover = arguments->handover;
+    struct err err;
+    enum err_code code = shown_owner_resolve(&arguments->options, &err);
+    if (code)
+        return code == ERR_INVALID ? cmd_usage("mount", "%s", err.text)
+                                   : cmd_fail("mount", code, &err);
     if (handover->role == HANDOVER_FIRST)
         return start_first(arguments);
     if (handover->role == HANDOVER_CHECK)

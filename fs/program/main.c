@@ -6,6 +6,7 @@
 #include "cluster/command/cmd.h"
 #include "cluster/command/completion.h"
 #include "cluster/command/history/commands.h"
+#include "fs/hook/overlay.h"
 #include "fs/program/cmd_mount.h"
 #include "fs/program/handover.h"
 #include "cluster/command/web/cmd_web.h"
@@ -27,6 +28,8 @@ static int print_help(void)
 
 int main(int argc, char **argv)
 {
+    if (argc > 2 && strcmp(argv[0], OVERLAY_PROGRAM) == 0)
+        return overlay_run(argv[1], argv + 2);
     handover_note_arguments(argv);
     const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;
     if (argc > 0 && strcmp(slash ? slash + 1 : argv[0], "mount.concordfs") == 0)

@@ -19,6 +19,7 @@
 #include "fs/restart/restart.h"
 #include "fs/tree/proc_mount.h"
 #include "proto/base/check.h"
+#include "proto/base/hash.h"
 #include "proto/base/mem.h"
 #include "proto/base/mount_table.h"
 
@@ -159,31 +160,48 @@ static bool is_mounted(const struct mount *mount)
     return mountpoint_device(mount->mountpoint, &device) && device == mount->device;
 }
 
+static void read_table(struct mount *mount)
+{
+    mount->is_detached = !is_mounted(mount);
+    if (!mount->is_detached)
+        inner_mounts_update(&mount->inner, mount->mountpoint, mount->fs->layout.prefix);
+}
+
 /* After "umount -l", the kernel keeps the connection for as long as a file is open. */
 const char *mount_problem(struct mount *mount)
 {
     struct pollfd table = {.fd = mount->table ? fileno(mount->table) : -1, .events = POLLPRI};
     if (poll(&table, 1, 0) > 0)
-        mount->is_detached = !is_mounted(mount);
+        read_table(mount);
     return mount->is_detached ? "the mount is no longer at its mount point; stop it and mount again"
-                              : NULL;
+                              : inner_mounts_problem(&mount->inner);
+}
+
+static void on_name_changed(struct fs_loop *loop, struct bytes key)
+{
+    struct mount *mount = mount_of(loop);
+    if (!mount->table)
+        return;
+    (void)mount_problem(mount);
+    inner_mounts_endanger(&mount->inner, key);
 }
 
 static void on_table_alarm(struct event_alarm *alarm)
 {
     struct mount *mount = container_of(alarm, struct mount, table_alarm);
     const char *problem = mount_problem(mount);
+    uint64_t digest = problem ? hash_bytes(0, bytes_of_text(problem)) : 0;
     void (*run)(void *argument) = mount->held_run;
     if (mount->is_stopping)
         return;
     event_alarm_set(mount->events, alarm, TABLE_POLL_MS);
-    if (mount->is_detached != mount->was_detached) {
-        mount->was_detached = mount->is_detached;
+    if (digest != mount->problem_digest) {
+        mount->problem_digest = digest;
         if (problem)
             mount_say(mount, LOG_LEVEL_WARNING, problem);
         mount->owner->hook_changed(mount);
     }
-    if (run && !problem) {
+    if (run && !mount->is_detached) {
         mount->held_run = NULL;
         mount_settle(mount, run, mount->held_argument);
     }
@@ -192,7 +210,8 @@ static void on_table_alarm(struct event_alarm *alarm)
 static void follow_table(struct mount *mount)
 {
     mount->table = mount_table_open(0);
-    mount->is_detached = mount->table && !is_mounted(mount);
+    if (mount->table)
+        read_table(mount);
     mount->table_alarm.fire = on_table_alarm;
     event_alarm_set(mount->events, &mount->table_alarm, TABLE_POLL_MS);
 }
@@ -203,7 +222,7 @@ static void follow_table(struct mount *mount)
 static void settle_for_hook(void *context, void (*settled)(void *argument), void *argument)
 {
     struct mount *mount = context;
-    if (!mount_problem(mount)) {
+    if (!mount_problem(mount) || !mount->is_detached) {
         mount_settle(mount, settled, argument);
         return;
     }
@@ -222,6 +241,7 @@ static void open_hook(struct mount *mount)
     const struct mount_options *options = mount->options;
     mount->hook = hook_open(&(struct hook_options){
         .command = options->on_change,
+        .probe = options->probe,
         .timeout_ms = options->on_change_timeout_ms,
         .kv = mount->fs->kv,
         .prefix = options->fs.prefix,
@@ -250,13 +270,23 @@ static void close_hook(struct mount *mount)
     hook_close(hook, on_hook_closed, mount);
 }
 
+enum err_code mount_retry(struct mount *mount, struct err *err)
+{
+    bool has_retried = inner_mounts_forget_lost(&mount->inner);
+    has_retried |= mount->owner->retry && mount->owner->retry(mount);
+    if (has_retried)
+        on_hook_changed(mount);
+    enum err_code code = hook_retry(mount->hook, err);
+    return has_retried ? ERR_OK : code;
+}
+
 enum err_code mount_act(void *context, const struct socket_mount *request, struct buf *ret,
                         struct err *err)
 {
     struct mount *mount = context;
     if (request->action == SOCKET_MOUNT_UPGRADE)
         return mount_upgrade(mount, request, ret, err);
-    enum err_code code = hook_retry(mount->hook, err);
+    enum err_code code = mount_retry(mount, err);
     if (!code)
         buf_append_format(ret, "running the command again; the log of the mount has the result\n");
     return code;
@@ -410,6 +440,7 @@ void mount_close(struct mount *mount)
     event_alarm_stop(&mount->table_alarm);
     if (mount->table)
         fclose(mount->table);
+    inner_mounts_release(&mount->inner);
     kernel_close(mount->kernel);
 }
 
@@ -490,7 +521,8 @@ enum err_code mount_open(struct mount *mount, struct kv *kv, struct err *err)
                                    .post = post_job,
                                    .say = say_for_fs,
                                    .status = mount->owner->status ? write_status : NULL,
-                                   .more_status = write_more_status};
+                                   .more_status = write_more_status,
+                                   .name_changed = on_name_changed};
     options->mountpoint = mount->mountpoint;
     options->data_path = mount->daemon->data->route;
     options->validates = getenv("CONCORDFS_TEST_VALIDATE") != NULL;
@@ -544,7 +576,7 @@ void mount_serve(struct mount *mount, const char *remark, const char *warning)
     daemon_tell(mount->daemon, CMD_OK, warning);
     if (!mount->is_stopping && (mount->options->on_change || mount->owner->always_reports))
         follow_table(mount);
-    if (!mount->is_stopping && mount->options->on_change)
+    if (!mount->is_stopping && (mount->options->on_change || mount->options->probe))
         open_hook(mount);
 }
 

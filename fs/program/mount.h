@@ -17,6 +17,7 @@
 #include "cluster/serve/event_loop.h"
 #include "fs/hook/hook.h"
 #include "fs/program/handover.h"
+#include "fs/program/inner_mounts.h"
 #include "fs/program/mount_options.h"
 #include "fs/program/mount_upgrade.h"
 #include "proto/status_report.h"
@@ -32,6 +33,8 @@ struct mount_owner {
     void (*status)(struct mount *mount, struct buf *ret);
     /* Returns true while it is handing its leadership over, before an upgrade. May be NULL. */
     bool (*resigns)(struct mount *mount);
+    /* Repeats a failed --check, or returns false. May be NULL. */
+    bool (*retry)(struct mount *mount);
     bool always_reports; /* also without --on-change */
 };
 
@@ -62,7 +65,9 @@ struct mount {
     unsigned device; /* minor number of the mount */
     FILE *table;     /* the mount table, to poll for changes; NULL: it is not followed */
     struct event_alarm table_alarm;
-    bool is_detached, was_detached;   /* from the mount point, while files are still open */
+    bool is_detached; /* from the mount point, while files are still open */
+    struct inner_mounts inner;
+    uint64_t problem_digest;          /* of the last mount_problem that was announced; 0: none */
     void (*held_run)(void *argument); /* of --on-change, meanwhile */
     void *held_argument;
     bool is_disconnected, is_closing_hook;
@@ -116,6 +121,8 @@ void mount_settle(void *context, void (*settled)(void *argument), void *argument
 void mount_settle_kernel(void *context, void (*settled)(void *argument), void *argument);
 /* Returns true if the kernel knows them already. */
 bool mount_is_settled(void *context);
+/* Repeats the commands that have failed, and forgets lost inner mounts. INVALID: there are none. */
+enum err_code mount_retry(struct mount *mount, struct err *err) MUST_USE;
 /* Performs SOCKET_MOUNT_RETRY or SOCKET_MOUNT_UPGRADE. */
 enum err_code mount_act(void *context, const struct socket_mount *request, struct buf *ret,
                         struct err *err) MUST_USE;

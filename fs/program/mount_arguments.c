@@ -6,6 +6,7 @@
 #include "cluster/command/daemon.h"
 #include "fs/program/cmd_mount.h"
 #include "proto/base/check.h"
+#include "proto/host_report.h"
 
 static const char help[] =
     "usage: concordfs mount [-f] [-o OPTION,...] [--data DATA] [OPTION..] DIR\n\n"
@@ -16,7 +17,8 @@ static const char help[] =
     "member.\n\n" OPTIONS_HELP "\n"
     "  concordfs mount ~/cfg\n"
     "  concordfs mount -o prefix=/app/ --data /srv/concordfs /etc/app\n"
-    "  concordfs mount --join web.inv --on-change 'nginx -t && nginx -s reload' /etc/nginx/conf.d\n"
+    "  concordfs mount --join web.inv --check 'nginx -t' --on-change 'nginx -s reload' "
+    "/etc/nginx/conf.d\n"
     "  concordfs mount --endpoints 10.0.0.1:2379 -o prefix=/app/ /etc/app\n"
     "  ssh a concordfs member invite | concordfs mount --join - ~/cfg\n";
 
@@ -38,24 +40,35 @@ static const struct option_row mount_rows[] = {
     {"foreground", 'f', NULL, "stay in the foreground, write messages to standard error",
      OPTION_FLAG(struct mount_arguments, foreground)},
     {NULL, 'o', "OPTION,...",
-     "prefix=KEY/ timeo=5s reads=strict|lease|local locks=cluster|local ro uid=N gid=N fmask=022 "
+     "prefix=KEY/ timeo=5s reads=strict|lease|local locks=cluster|local ro uid=N gid=N "
+     "owner=USER:GROUP fmask=022 "
      "dmask=022 max_file_size=1M allow_other noallow_other noexec sync inotify=on|off "
      "fence=file|mount restart=on|off restart_limit=3 data=DATA name=NAME listen=H:P advertise=H:P "
      "join=H:P learner listen_client=H:P advertise_client=URL listen_metrics=H:P "
      "watch_progress=TIME listen_hosts=H:P advertise_hosts=H:P cert=FILE key=FILE client_ca=FILE "
      "peer_cert=FILE peer_key=FILE peer_ca=FILE on_change=COMMAND on_change_timeout=TIME "
+     "check=COMMAND check_uses_candidate probe=COMMAND forget_commands "
      "endpoints=LIST cacert=FILE login=NAME password_file=FILE",
      OPTION_CALL(struct mount_arguments, options, take_list), .list_choices = mount_options_list},
     {"data", 'd', "DATA", "data folder; each client mount has a default of its own",
      OPTION_TEXT(struct mount_arguments, options.data_path)},
     {"on-change", 0, "COMMAND", "run it with sh after files have changed",
      OPTION_TEXT(struct mount_arguments, options.on_change)},
-    {"on-change-timeout", 0, "TIME", "kill it after this time; default: 60s",
+    {"on-change-timeout", 0, "TIME",
+     "kill each command after this time; default: 60s, and 10s for --probe",
      OPTION_CALL(struct mount_arguments, options, take_change_timeout)},
     {.help = "Client mounts, which also take --name, and for etcd --cert and --key:\n"
              "  --join FILE                mount with an invitation (concordfs host invite); -: "
              "standard input.\n"
              "                             Later starts do not need it"},
+    {"check", 0, "COMMAND", "show a change only if this succeeds; it sees the change at DIR",
+     OPTION_TEXT(struct mount_arguments, options.check)},
+    {"check-uses-candidate", 0, NULL, "the check reads $CONCORDFS_CANDIDATE instead; needs no root",
+     OPTION_FLAG(struct mount_arguments, options.check_uses_candidate)},
+    {"probe", 0, "COMMAND", "test the service after --on-change, and during a rollout",
+     OPTION_TEXT(struct mount_arguments, options.probe)},
+    {"forget-commands", 0, NULL, "drop the remembered commands that are not given again",
+     OPTION_FLAG(struct mount_arguments, options.forgets_commands)},
     {"endpoints", 0, "LIST", "mount -o prefix= of a plain etcd at HOST:PORT,...",
      OPTION_TEXT(struct mount_arguments, options.endpoints)},
     {"cacert", 0, "FILE", "verify etcd with this authority",
@@ -150,10 +163,16 @@ static int complete(struct mount_arguments *arguments, const char *directory)
     const struct mount_options *options = &arguments->options;
     const struct start_options *start = &arguments->start;
     take_member_options(options, &arguments->start);
-    if (options->on_change && !options->on_change[0])
-        return cmd_usage("mount", "the command of --on-change is empty");
-    if (options->on_change_timeout_ms && !options->on_change)
-        return cmd_usage("mount", "--on-change-timeout needs --on-change");
+    const char *commands[] = {[HOOK_ON_CHANGE] = options->on_change,
+                              [HOOK_PROBE] = options->probe,
+                              [HOOK_CHECK] = options->check};
+    for (enum hook_command i = 0; i < ARRAY_COUNT(commands); i++)
+        if (commands[i] && !commands[i][strspn(commands[i], " \t\n")])
+            return cmd_usage("mount", "the command of %s is empty", hook_command_name(i));
+    if (options->on_change_timeout_ms && !options->on_change && !options->check && !options->probe)
+        return cmd_usage("mount", "--on-change-timeout needs --on-change, --check or --probe");
+    if (options->check_uses_candidate && !options->check)
+        return cmd_usage("mount", "--check-uses-candidate needs --check");
     if (options->endpoints && start->join)
         return cmd_usage("mount", "only one of --endpoints and --join");
     if (options->endpoints && !start->certificate != !start->key)

@@ -34,6 +34,7 @@ static const struct option options_table[] = {
     {"restart_limit", NUMBER, AT(restart_limit), 1, NULL},
     {"uid", NUMBER, AT(fs.uid), 0, NULL},
     {"gid", NUMBER, AT(fs.gid), 0, NULL},
+    {"owner", TEXT, AT(owner), 0, NULL},
     {"fmask", OCTAL, AT(fs.fmask), 0, NULL},
     {"dmask", OCTAL, AT(fs.dmask), 0, NULL},
     {"max_file_size", SIZE, AT(fs.file_size_max), 0, NULL},
@@ -57,6 +58,10 @@ static const struct option options_table[] = {
     {"peer_ca", TEXT, AT(peer_authority), 0, NULL},
     {"on_change", TEXT, AT(on_change), 0, NULL},
     {"on_change_timeout", DURATION, AT(on_change_timeout_ms), 0, NULL},
+    {"check", TEXT, AT(check), 0, NULL},
+    {"check_uses_candidate", FLAG, AT(check_uses_candidate), 1, NULL},
+    {"probe", TEXT, AT(probe), 0, NULL},
+    {"forget_commands", FLAG, AT(forgets_commands), 1, NULL},
     {"endpoints", TEXT, AT(endpoints), 0, NULL},
     {"cacert", TEXT, AT(authority), 0, NULL},
     {"login", TEXT, AT(login), 0, NULL},
@@ -89,7 +94,6 @@ static const struct option options_table[] = {
     {"lazytime", PASSED_OVER, 0, 0, NULL},
     {"dirsync", PASSED_OVER, 0, 0, NULL},
     {"nouser", PASSED_OVER, 0, 0, NULL},
-    {"owner", PASSED_OVER, 0, 0, NULL},
     {"group", PASSED_OVER, 0, 0, NULL},
     {"comment", PASSED_OVER, 0, 0, NULL},
     {"default_permissions", PASSED_OVER, 0, 0, NULL},
@@ -206,6 +210,10 @@ static enum err_code take_option(struct mount_options *options, const struct opt
 {
     options->has_prefix |= strcmp(option->name, "prefix") == 0;
     options->has_reads |= strcmp(option->name, "reads") == 0;
+    options->has_fmask |= strcmp(option->name, "fmask") == 0;
+    options->has_ids |= strcmp(option->name, "uid") == 0 || strcmp(option->name, "gid") == 0;
+    if (!value && strcmp(option->name, "owner") == 0)
+        return ERR_OK;                          /* without a value, it is fstab's own word */
     if (take_value(option, value, (char *)options + option->offset))
         return ERR_OK;
     return err_set(err, ERR_INVALID, "bad value of a mount option: \"%s%s%s\"%s", option->name, value ? "=" : "",
@@ -264,12 +272,16 @@ static char *find_end(char *word)
     return comma;
 }
 
-enum err_code mount_options_parse(struct mount_options *options, const char *text, struct err *err)
+char *mount_options_keep(struct mount_options *options, char *text)
 {
-    char *word = mem_xstrdup(text);
     size_t count = options->text_count + 1;
     options->texts = mem_xrealloc(options->texts, count * sizeof(*options->texts));
-    options->texts[options->text_count++] = word;
+    return options->texts[options->text_count++] = text;
+}
+
+enum err_code mount_options_parse(struct mount_options *options, const char *text, struct err *err)
+{
+    char *word = mount_options_keep(options, mem_xstrdup(text));
     while (word) {
         char *comma = find_end(word);
         if (comma)

@@ -12,13 +12,16 @@ struct mount_options {
     struct fs_options fs;
     bool allow_other, allow_dev_suid, no_exec, is_sync, debug;
     enum mount_restart restart;
-    uint32_t restart_limit;     /* crashes within a minute that end the mount */
-    bool is_sloppy;             /* unknown options are passed over */
-    const char *data_path;      /* data=; NULL: the default */
-    const char *member_name;    /* name= */
-    bool has_prefix, has_reads; /* they were given */
-    const char *on_change;      /* NULL: none */
-    int64_t on_change_timeout_ms;   /* 0: the default */
+    uint32_t restart_limit;  /* crashes within a minute that end the mount */
+    bool is_sloppy;          /* unknown options are passed over */
+    const char *data_path;   /* data=; NULL: the default */
+    const char *member_name; /* name= */
+    const char *owner;       /* owner=; NULL: not said. shown_owner_resolve makes fs.owner of it */
+    bool has_fmask, has_ids; /* fmask= was given; uid= or gid= was */
+    bool has_prefix, has_reads;   /* they were given */
+    const char *on_change, *check, *probe; /* NULL: none */
+    bool check_uses_candidate, forgets_commands;
+    int64_t on_change_timeout_ms; /* 0: the default */
     /* of a plain etcd; NULL: not said. certificate and key are its client's, too */
     const char *endpoints, *authority, *login, *password_file;
     /* of the member; NULL: not said */
@@ -26,7 +29,7 @@ struct mount_options {
     const char *advertise_client, *listen_metrics, *progress, *listen_hosts, *advertise_hosts;
     const char *peer_certificate, *peer_key, *peer_authority;
     bool learner;
-    char **texts;               /* what the strings above point into; owned */
+    char **texts; /* what the strings above point into; owned */
     size_t text_count;
 };
 
@@ -38,6 +41,8 @@ enum err_code mount_options_parse(struct mount_options *options, const char *tex
 /* Sets one option. value may have commas, and is borrowed. INVALID. */
 enum err_code mount_options_set(struct mount_options *options, const char *name, const char *value,
                                 struct err *err) MUST_USE;
+/* Takes text, which then lives as long as options, and returns it. */
+char *mount_options_keep(struct mount_options *options, char *text);
 /* Appends each option and a space, for completion: "ro", "timeo=", "reads=local". */
 void mount_options_list(struct buf *to);
 void mount_options_release(struct mount_options *options);

@@ -44,6 +44,7 @@ enum err_code fs_open(struct fs **ret, const struct fs_options *options, struct 
     enum err_code code = check_options(options, err);
     if (code != ERR_OK)
         return code;
+    CHECK(options->read_only || !(options->owner.has_uid || options->owner.has_gid));
     struct fs *fs = mem_xzalloc(sizeof(*fs));
     fs->options = *options;
     fs->kv = kv;
@@ -67,6 +68,7 @@ enum err_code fs_open(struct fs **ret, const struct fs_options *options, struct 
         .gid = options->gid,
         .file_mode = 0666 & ~options->fmask,
         .directory_mode = 0777 & ~options->dmask,
+        .owner = options->owner,
         .start = fs->status.clock,
         .has_names = fs->capabilities & KV_CAN_NAMES,
     };

@@ -157,6 +157,7 @@ void cache_told(struct node *node, const struct fs_file *file)
         node->told.changed_ms = fs_now_ms();
     record_touch(&node->record);
     node->told.known = true;
+    node->told.may_be_renumbered = false;
     node->told.attr = file->attr;
     keep_acl(&node->told.acl, xattr_get(&file->meta, ACL_ACCESS));
     keep_acl(&node->told.default_acl, xattr_get(&file->meta, ACL_DEFAULT));
@@ -235,6 +236,14 @@ void cache_own_change(struct fs *fs, struct node *node, const struct fs_file *fi
 {
     (void)fs;
     cache_told(node, file);
+}
+
+bool cache_is_same_file(const struct node *node, const struct fs_file *file)
+{
+    const struct stat *told = &node->told.attr;
+    bool stays = node->told.may_be_renumbered && !node->has_ended && !node->removed;
+    return (told->st_ino == file->attr.st_ino || stays) &&
+           (told->st_mode & S_IFMT) == (file->attr.st_mode & S_IFMT);
 }
 
 void cache_told_moved(struct node *node, kv_rev revision)

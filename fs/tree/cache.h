@@ -28,6 +28,8 @@ bool cache_may_believe_names(const struct fs *fs);
 
 /* Remembers that the kernel is being told this of node. */
 void cache_told(struct node *node, const struct fs_file *file);
+/* Returns true if file is the one that the kernel was told of for node. */
+bool cache_is_same_file(const struct node *node, const struct fs_file *file);
 /* Prepares attr for a response to op, and notes the size that the kernel's inode then has. */
 void cache_report_size(struct fs_op *op, struct node *node, struct stat *attr);
 /* Notes that the response that is being made may shrink the inode to size. */

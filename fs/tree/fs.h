@@ -1,9 +1,9 @@
 /* A filesystem over a kv: its options, and the state that all rooms share. Its life is in
  * fs/request/filesystem.h.
  *
- * Everything of it runs on the loop thread that owns the kv; the notifier alone has a thread (notify.h).
- * The loop is known only by what this header asks of it: call kernel_readable when the descriptor is,
- * and fs_on_alarm when the time that set_alarm named has come.
+ * Everything of it runs on the loop thread that owns the kv; the notifier alone has a thread
+ * (notify.h). The loop is known only by what this header asks of it: call kernel_readable when the
+ * descriptor is, and fs_on_alarm when the time that set_alarm named has come.
  */
 #ifndef FS_FS_H
 #define FS_FS_H
@@ -20,9 +20,9 @@
 #include "proto/level.h"
 #include "proto/mount_metrics.h"
 
-#define FS_CONTROL_TEXTS 2              /* .fs/status and .fs/revision */
-#define FS_ELECTION_WAIT_MS 1000        /* longer than an election */
-#define FS_PROBE_REST_MS 4000           /* after a wait in vain for a quorum that has been lost for long */
+#define FS_CONTROL_TEXTS 2       /* .fs/status and .fs/revision */
+#define FS_ELECTION_WAIT_MS 1000 /* longer than an election */
+#define FS_PROBE_REST_MS 4000    /* after a wait in vain for a quorum that has been lost for long */
 
 enum fs_reads { FS_READS_STRICT, FS_READS_LOCAL, FS_READS_LEASE };
 enum fs_locks { FS_LOCKS_CLUSTER, FS_LOCKS_LOCAL };
@@ -30,36 +30,39 @@ enum fs_fence { FS_FENCE_FILE, FS_FENCE_MOUNT };
 
 /* Mount options. Borrowed text lives as long as the filesystem. */
 struct fs_options {
-    const char *prefix;                 /* default "/"; empty or ending in '/' */
-    const char *snapshot_name;          /* ".snapshot" */
-    int64_t timeo_ms;                   /* how long a quorum is waited for */
+    const char *prefix;        /* default "/"; empty or ending in '/' */
+    const char *snapshot_name; /* ".snapshot" */
+    int64_t timeo_ms;          /* how long a quorum is waited for */
     enum fs_reads reads;
     enum fs_locks locks;
-    enum fs_fence fence;                /* what a lost lock protects (fs/lock/fence.h) */
+    enum fs_fence fence; /* what a lost lock protects (fs/lock/fence.h) */
     bool read_only;
-    bool validates;                     /* check the invariants of open files after each request; for tests */
-    bool inotify;                       /* replay remote changes for local watchers */
-    uid_t uid;                          /* of files without a record */
+    bool validates; /* check the invariants of open files after each request; for tests */
+    bool inotify;   /* replay remote changes for local watchers */
+    uid_t uid;      /* of files without a record */
     gid_t gid;
-    mode_t fmask, dmask;                /* taken from 0666 and 0777 of files without a record */
-    uint64_t file_size_max;             /* 0: the cluster's setting; else the smaller counts */
-    const char *mountpoint;             /* as the notifier reaches it */
-    const char *data_path;              /* route to the data folder (anchor.h), for conflicts. NULL: in memory */
+    mode_t fmask, dmask;       /* taken from 0666 and 0777 of files without a record */
+    struct layout_owner owner; /* requires read_only */
+    uint64_t file_size_max;    /* 0: the cluster's setting; else the smaller counts */
+    const char *mountpoint;    /* as the notifier reaches it */
+    const char *data_path; /* route to the data folder (anchor.h), for conflicts. NULL: in memory */
 };
 
 /* Work that may wait for a disk. Embedded in its owner's struct, in flight until done is called. */
 struct fs_job {
-    void (*run)(struct fs_job *job);    /* on another thread; touches what the job owns */
-    void (*done)(struct fs_job *job);   /* on the loop */
+    void (*run)(struct fs_job *job);  /* on another thread; touches what the job owns */
+    void (*done)(struct fs_job *job); /* on the loop */
 };
 
 /* What fs asks of the loop. */
 struct fs_loop {
-    /* Call fs_on_alarm once, delay_ms from now (0: soon); replaces an earlier one. Negative: never. */
+    /* Call fs_on_alarm once, delay_ms from now (0: soon); replaces an earlier one. Negative: never.
+     */
     void (*set_alarm)(struct fs_loop *loop, int64_t delay_ms);
     /* Run the job soon. Needed with options.data_path alone. */
     void (*submit)(struct fs_loop *loop, struct fs_job *job);
-    /* Call job->done on the loop soon. Any thread. NULL: there are no threads, and no pages in the kernel. */
+    /* Call job->done on the loop soon. Any thread. NULL: there are no threads, and no pages in the
+     * kernel. */
     void (*post)(struct fs_loop *loop, struct fs_job *job);
     /* A line for the operator; NULL: nobody reads it. */
     void (*say)(struct fs_loop *loop, enum log_level level, const char *line);
@@ -67,6 +70,9 @@ struct fs_loop {
     void (*status)(struct fs_loop *loop, struct buf *ret);
     /* Appends its last part, as far as that user may know it; may be NULL. */
     void (*more_status)(struct fs_loop *loop, uid_t uid, struct buf *ret);
+    /* Another host has created, removed or replaced the name at key; the kernel does not know yet.
+     * May be NULL. */
+    void (*name_changed)(struct fs_loop *loop, struct bytes key);
 };
 
 /* A timer inside its owner's struct; loop thread alone. */
@@ -89,53 +95,63 @@ struct tree;
 struct fs {
     struct fs_options options;
     struct kv *kv;
-    unsigned capabilities;              /* of kv */
+    unsigned capabilities; /* of kv */
     struct kernel *kernel;
-    dev_t device;                       /* of the mount; 0: unknown */
+    dev_t device; /* of the mount; 0: unknown */
     struct fs_loop *loop;
     struct trace *trace;
     struct layout layout;
     struct nodes nodes;
-    struct list ops;                    /* in flight */
+    struct list ops; /* in flight */
     struct list free_ops;
     uint32_t op_count, free_op_count;
-    struct list timers;                 /* by at_ms */
-    void (*dispatch)(struct fs_op *op); /* hands a request to the function of its kind; filesystem.c */
-    struct author (*author_of)(pid_t thread, uid_t uid);    /* process_author; tests may replace it */
-    /* This mount or another host has renamed a file or a folder; handle.c. Open files there and below it are saved at
-     * their new keys. While such a txn of this mount is in flight, renames counts it, so that a file that only has moved
-     * is not taken for gone. */
+    struct list timers; /* by at_ms */
+    void (*dispatch)(
+        struct fs_op *op); /* hands a request to the function of its kind; filesystem.c */
+    struct author (*author_of)(pid_t thread, uid_t uid); /* process_author; tests may replace it */
+    /* This mount or another host has renamed a file or a folder; handle.c. Open files there and
+     * below it are saved at their new keys. While such a txn of this mount is in flight, renames
+     * counts it, so that a file that only has moved is not taken for gone. */
     void (*renamed)(struct fs *fs, const struct kv_move *move, kv_rev revision);
     /* Returns true while a save runs, or its conflict is being kept; handle.c. */
     bool (*is_saving)(const struct fs *fs);
-    /* The file at node has lost its name, and is at key, another one of its hard links; handle.c. */
+    /* The file at node has lost its name, and is at key, another one of its hard links; handle.c.
+     */
     void (*relinked)(struct node *node, struct bytes key, const struct fs_file *file, kv_rev read);
-    /* Another mount has changed this key below KV_LOCK_PREFIX; empty: any. fs/lock, as is the next. */
+    /* Another mount has changed this key below KV_LOCK_PREFIX; empty: any. fs/lock, as is the next.
+     */
     void (*lock_changed)(struct fs *fs, struct bytes key);
-    /* Makes tree, which changes name in folder, depend on the locks that protect it. node is its file. node and tree may
-     * be NULL. Returns false if such a lock is lost. fs/lock/fence.c, as are the next two. */
-    bool (*fence)(struct fs *fs, struct tree *tree, const struct node *node, const struct node *folder, struct bytes name);
-    /* Returns true if name in folder is the companion of a file that thread may have locked on an earlier mount. */
+    /* Makes tree, which changes name in folder, depend on the locks that protect it. node is its
+     * file. node and tree may be NULL. Returns false if such a lock is lost. fs/lock/fence.c, as
+     * are the next two. */
+    bool (*fence)(struct fs *fs, struct tree *tree, const struct node *node,
+                  const struct node *folder, struct bytes name);
+    /* Returns true if name in folder is the companion of a file that thread may have locked on an
+     * earlier mount. */
     bool (*is_orphan)(struct fs *fs, pid_t thread, const struct node *folder, struct bytes name);
-    /* Returns false if another host may be changing these bytes of a file under a lock of its own. */
+    /* Returns false if another host may be changing these bytes of a file under a lock of its own.
+     */
     bool (*owns_range)(struct fs *fs, const struct node *node, uint64_t start, uint64_t size);
-    /* Returns true if a lock that was taken through the handle with this id is held. fs/lock/table.c */
+    /* Returns true if a lock that was taken through the handle with this id is held.
+     * fs/lock/table.c */
     bool (*locks_through)(const struct locked *file, uint64_t handle);
     /* Returns true if this host has a write lock on the file. fs/lock/table.c */
     bool (*is_write_locked)(const struct locked *file);
-    /* Gives the attributes of the image that owns the kernel's inode of node. False: none does. fs/open/inode.c, as is
-     * the next. */
+    /* Gives the attributes of the image that owns the kernel's inode of node. False: none does.
+     * fs/open/inode.c, as is the next. */
     bool (*inode_attr)(const struct node *node, struct stat *ret);
-    /* Keeps a response with attr from changing the size of that inode. Returns true if the kernel will discard it. */
+    /* Keeps a response with attr from changing the size of that inode. Returns true if the kernel
+     * will discard it. */
     bool (*protect_size)(struct fs_op *op, struct node *node, struct stat *attr);
-    /* Returns true if a crash has left the file with this inode number incomplete. NULL: none can be. */
+    /* Returns true if a crash has left the file with this inode number incomplete. NULL: none can
+     * be. */
     bool (*is_incomplete)(struct fs *fs, uint64_t ino);
     struct list streams;    /* stream.c: open .fs/watch */
     struct ids stream_ids;  /* of those that the kernel has not released */
     struct ids texts;       /* control.c: other open control files */
     struct ids directories; /* dir.c: open ones */
     struct buf
-        control_texts[FS_CONTROL_TEXTS]; /* as they were when the kernel was told their size */
+        control_texts[FS_CONTROL_TEXTS];     /* as they were when the kernel was told their size */
     uid_t control_readers[FS_CONTROL_TEXTS]; /* for whom they were made */
     int64_t names_believed_ms; /* cache.c: when the kernel was last told a name that it may believe;
                                   0: never */
@@ -145,27 +161,27 @@ struct fs {
     kv_rev moved_revision;       /* of the last rename that the nodes have followed */
     kv_rev moved_before;         /* that, when an earlier daemon ended (fs/restart) */
     struct {
-        kv_rev revision;                /* of the last rename of somebody else */
+        kv_rev revision; /* of the last rename of somebody else */
         struct buf from, to;
     } moving;
-    uint64_t epoch;                     /* cache.c: grows with each change of the store */
-    struct lookup_cache *lookups;       /* NULL: empty, as for the next */
+    uint64_t epoch;               /* cache.c: grows with each change of the store */
+    struct lookup_cache *lookups; /* NULL: empty, as for the next */
     struct dir_cache *listings;
     struct {
-        struct list believed;           /* cache.c: nodes whose attributes the kernel may believe */
-        struct {                        /* snapshot_pin.c: the last lookup behind a read barrier */
+        struct list believed; /* cache.c: nodes whose attributes the kernel may believe */
+        struct {              /* snapshot_pin.c: the last lookup behind a read barrier */
             pid_t thread;
             kv_rev revision;
             int64_t at_ms;
         } pin;
     } past;
-    struct kv_status status;            /* as of status_ms; see fs_status */
+    struct kv_status status; /* as of status_ms; see fs_status */
     int64_t status_ms;
-    struct {                            /* dispatch.c: a change without a quorum */
+    struct { /* dispatch.c: a change without a quorum */
         pid_t thread;
         int64_t until_ms;
     } refused;
-    int64_t probe_ms;                   /* when the last wait for a quorum lost for long began; 0: never */
+    int64_t probe_ms; /* when the last wait for a quorum lost for long began; 0: never */
     bool stopping;
     _Atomic bool has_invisible_callers; /* fs/kernel/invisible.h; the notifier reads it, too */
     uint64_t requests, errors;          /* since the mount; shown by .fs/status */
@@ -197,31 +213,36 @@ void fs_say(struct fs *fs, enum log_level level, const char *format, ...)
 const struct kv_status *fs_status(struct fs *fs);
 /* Lets fs_has_room see a disk that has just filled. It costs one system call. */
 void fs_measure_disk(struct fs *fs);
-/* Returns true if the file at key can be saved with that size: the disks have space, and so has the quota beside the
- * live data. History does not count, because it is deleted for a save (cluster/member/history/retainer.h). puts_record: the save
- * writes the file's record, too. */
+/* Returns true if the file at key can be saved with that size: the disks have space, and so has the
+ * quota beside the live data. History does not count, because it is deleted for a save
+ * (cluster/member/history/retainer.h). puts_record: the save writes the file's record, too. */
 bool fs_has_room(struct fs *fs, struct bytes key, uint64_t size, bool puts_record);
 /* For as long as a request would wait: whoever begins to change something is told at once. */
 bool fs_quorum_is_lost(struct fs *fs);
 /* For whoever waits no longer than an election: that, or timeo where it is shorter. */
 int64_t fs_election_wait_ms(const struct fs *fs);
-/* How long a request that comes now waits for a quorum: timeo. Once the quorum has been lost for as long, requests
- * share one wait for an election; when that was in vain, others fail at once for FS_PROBE_REST_MS. The kernel looks
- * up one name of a directory after the other, so with a wait of its own each caller would wait for all before it. */
+/* How long a request that comes now waits for a quorum: timeo. Once the quorum has been lost for as
+ * long, requests share one wait for an election; when that was in vain, others fail at once for
+ * FS_PROBE_REST_MS. The kernel looks up one name of a directory after the other, so with a wait of
+ * its own each caller would wait for all before it. */
 int64_t fs_wait_ms(struct fs *fs);
 /* Set again replaces; cancel of one that is not set is harmless (after fs_timer_init). */
 void fs_timer_init(struct fs_timer *timer, void (*fire)(struct fs_timer *timer));
 void fs_timer_set(struct fs *fs, struct fs_timer *timer, int64_t delay_ms);
 void fs_timer_cancel(struct fs_timer *timer);
-/* Returns true if the kernel may cache names although other hosts change them. OPEN then waits for the notifier, which
- * keeps the order of revisions. On a writable mount it could not: a change holds the lock that the notifier needs. */
+/* Returns true if the kernel may cache names although other hosts change them. OPEN then waits for
+ * the notifier, which keeps the order of revisions. On a writable mount it could not: a change
+ * holds the lock that the notifier needs. */
 static inline bool fs_caches_local_names(const struct fs *fs)
 {
     return fs->options.reads == FS_READS_LOCAL && fs->options.read_only;
 }
-/* Returns the error for opening a node that has lost its name. If the kernel may have reached it by a cached name, ESTALE
- * makes it walk the path again: another file may have that name now. */
-static inline int fs_gone_errno(const struct fs *fs) { return fs_caches_local_names(fs) ? ESTALE : ENOENT; }
+/* Returns the error for opening a node that has lost its name. If the kernel may have reached it by
+ * a cached name, ESTALE makes it walk the path again: another file may have that name now. */
+static inline int fs_gone_errno(const struct fs *fs)
+{
+    return fs_caches_local_names(fs) ? ESTALE : ENOENT;
+}
 /* Whether a name in a live directory is the snapshot directory's. */
 bool fs_is_snapshot_name(const struct fs *fs, struct bytes name);
 /* Whether a name below parent is the control directory's. */

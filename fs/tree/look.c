@@ -1,6 +1,7 @@
 /* Looking up the file at a node or a name: task_look, task_look_below, task_look_key,
  * task_look_history. */
 #include "fs/tree/lookup_cache.h"
+#include "fs/tree/cache.h"
 #include "fs/tree/task.h"
 
 static void look_split(struct fs_task *task, struct bytes key)
@@ -142,10 +143,7 @@ static void look_on_found(struct fs_task *task, enum err_code code)
         bool found =
             layout_file(layout, task->directory, &task->kv.name, node->step == STEP_OWN_VALUE,
                         node->revision, &task->arena, &task->file);
-        bool same =
-            found && (!node->told.known ||
-                      (node->told.attr.st_ino == task->file.attr.st_ino &&
-                       (node->told.attr.st_mode & S_IFMT) == (task->file.attr.st_mode & S_IFMT)));
+        bool same = found && (!node->told.known || cache_is_same_file(node, &task->file));
         if (!same)
             code = ERR_NOT_FOUND;
     }

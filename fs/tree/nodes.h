@@ -114,6 +114,7 @@ struct node {
         struct stat attr;
         kv_rev create_revision, mod_revision, meta_mod_revision;
         kv_rev directory_create_revision, directory_mod_revision;   /* of the directory's record; 0: implicit */
+        bool may_be_renumbered;     /* a directory whose record has changed since: a seed may have replaced it in place */
         struct blob *acl, *default_acl;     /* NULL: none */
         bool is_plain;          /* it has no extended attributes but those of users */
         bool is_linked;         /* it has, or had, hard links */

@@ -556,11 +556,9 @@ void op_answer_none(struct fs_op *op)
 
 static bool node_shows(const struct node *node, const struct fs_file *file)
 {
-    const struct stat *told = &node->told.attr;
     if (!node->told.known && node->lookups == 0 && !node_is_open(node))
         return true;                    /* made for what another host has moved below it */
-    if (!node->told.known || told->st_ino != file->attr.st_ino ||
-        (told->st_mode & S_IFMT) != (file->attr.st_mode & S_IFMT))
+    if (!node->told.known || !cache_is_same_file(node, file))
         return false;
     return node->pinned_revision == 0 || node->pinned_revision == file->mod_revision;
 }

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "proto/pieces.h"
+#include "proto/publisher.h"
 
 #define RECORD_SIZE_MAX_OF_EDIT ((size_t)4 * XATTR_SIZE_MAX) /* with the framing of each xattr */
 
@@ -11,13 +12,19 @@ static enum err_code malformed(const struct history_source *source)
     return err_set(source->err, ERR_INVALID, "the request has an invalid edit");
 }
 
+static bool may_use_piece(const struct history_source *source, uint64_t id, const struct head *head)
+{
+    return !source->publisher || (publisher_has_number(source->publisher, id) &&
+                                  publisher_has_number(source->publisher, (uint64_t)head->lease));
+}
+
 /* Finds a piece that has at least size bytes. ret_value may be NULL. */
 static enum err_code find_piece(const struct history_source *source, uint64_t id, uint64_t size,
                                 struct head *ret, struct bytes *ret_value)
 {
     enum err_code code = index_get(source->view, piece_key(id, source->arena), source->newest,
                                    source->arena, ret, ret_value, source->err);
-    if (code == ERR_NOT_FOUND || (!code && ret->size < size))
+    if (code == ERR_NOT_FOUND || (!code && (ret->size < size || !may_use_piece(source, id, ret))))
         return err_set(source->err, ERR_CONFLICT, "the staged data has expired");
     return code;
 }

@@ -3,6 +3,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "mvcc/history/feed_window.h"
+#include "mvcc/history/pins.h"
 #include "mvcc/history/query.h"
 #include "mvcc/index/changes.h"
 #include "mvcc/index/folders.h"
@@ -24,6 +26,7 @@ struct reading {
     struct err *err;
     struct bytes prefix;
     struct feed_cursor cursor;
+    struct feed_window window;
     struct buf items;
     size_t rows;
     struct arena scratch;        /* of one key */
@@ -39,6 +42,18 @@ static bool is_full(const struct reading *reading)
 static void emit(struct reading *reading, const struct feed_item *item)
 {
     feed_item_encode(item, &reading->items);
+}
+
+static kv_rev read_revision(const struct feed_cursor *cursor)
+{
+    return cursor->pin ? cursor->pin : cursor->point.revision;
+}
+
+static enum err_code point_of(const struct history_source *source, kv_rev revision,
+                              struct feed_point *ret)
+{
+    *ret = (struct feed_point){.revision = revision};
+    return history_time_of(source, revision, &ret->time);
 }
 
 /* ---- one value ---- */
@@ -80,7 +95,7 @@ static enum err_code emit_piece(struct reading *reading, const struct piece_exte
 {
     struct arena arena = {0};
     struct bytes piece;
-    enum err_code code = large_piece(reading->view, reading->cursor.point.revision, extent, &arena,
+    enum err_code code = large_piece(reading->view, read_revision(&reading->cursor), extent, &arena,
                                      &piece, reading->err);
     if (!code)
         emit(reading, &(struct feed_item){.kind = FEED_PIECE,
@@ -129,8 +144,7 @@ static enum err_code read_previous(struct reading *reading, struct bytes key, st
 {
     enum err_code code = ERR_NOT_FOUND;
     if (reading->cursor.phase == FEED_CHANGING)
-        code = index_get(reading->view, key, reading->cursor.point.revision - 1, NULL, ret, NULL,
-                         reading->err);
+        code = index_get(reading->view, key, reading->cursor.since, NULL, ret, NULL, reading->err);
     if (code)
         *ret = (struct head){0};
     return code == ERR_NOT_FOUND ? ERR_OK : code;
@@ -180,6 +194,8 @@ static enum err_code emit_put(struct reading *reading, struct bytes key, const s
                              .created = {head->create_revision, head->create_time}};
     if (reading->cursor.phase == FEED_SEEDING)
         item.point = (struct feed_point){head->mod.main, head->mod_time};
+    if (reading->cursor.pin) /* which keeps the times, but not the revisions */
+        item.point.revision = item.created.revision = reading->cursor.point.revision;
     enum err_code code = find_same(reading, head, &item);
     if (!code && item.value_kind != FEED_VALUE_SAME && head->list_size) {
         struct head old;
@@ -203,7 +219,8 @@ static enum err_code read_renames(struct reading *reading)
 {
     struct note note = {0};
     struct history_point point = {.revision = reading->cursor.point.revision};
-    enum err_code code = history_read_note(reading->source, &point);
+    bool is_merged = reading->cursor.since < point.revision - 1;
+    enum err_code code = is_merged ? ERR_OK : history_read_note(reading->source, &point);
     if (code || !note_decode(point.note, reading->source->arena, &note))
         note.rename_count = 0;
     reading->renames = note.renames;
@@ -217,12 +234,18 @@ static enum err_code read_renames(struct reading *reading)
     return code;
 }
 
+/* The changes below the window become one revision at its beginning. */
 static enum err_code begin_revision(struct reading *reading, const struct change_row *row)
 {
     struct feed_point point = {row->revision.main, row->time};
-    reading->cursor = (struct feed_cursor){.phase = FEED_CHANGING, .point = point};
+    enum err_code code = ERR_OK;
+    if (point.revision < reading->window.low)
+        code = point_of(reading->source, reading->window.low, &point);
+    reading->cursor = (struct feed_cursor){
+        .phase = FEED_CHANGING, .point = point, .since = row->revision.main - 1};
     emit(reading, &(struct feed_item){.kind = FEED_BEGIN, .point = point});
-    enum err_code code = read_renames(reading);
+    if (!code)
+        code = read_renames(reading);
     for (size_t i = 0; i < reading->rename_count; i++) {
         const struct note_rename *rename = &reading->renames[i];
         if (!rename->is_link)
@@ -241,39 +264,53 @@ static void end_revision(struct reading *reading)
     reading->cursor = (struct feed_cursor){.point = reading->cursor.point};
 }
 
-/* A put is left out if the same revision changes its key again: its pieces may be gone. */
+/* A put is left out if the same revision changes its key again: its pieces may be gone. So is a
+ * deletion that a later one of the merged revisions makes obsolete. */
 static enum err_code emit_change(struct reading *reading, const struct change_row *row)
 {
-    struct head head;
-    enum err_code code = ERR_OK;
-    if (reading->cursor.phase == FEED_CURRENT)
-        code = begin_revision(reading, row);
-    reading->cursor.index = row->revision.sub;
-    if (!code && row->kind == CHANGE_DELETE) {
-        emit(reading, &(struct feed_item){.kind = FEED_DELETE, .key = row->key});
-        return ERR_OK;
-    }
-    if (!code)
-        code = index_newest(reading->view, row->key, row->revision.main, &head, reading->err);
+    struct feed_cursor *cursor = &reading->cursor;
+    struct head head = {.mod = row->revision};
+    enum err_code code = cursor->phase == FEED_CURRENT ? begin_revision(reading, row) : ERR_OK;
+    if (!code && (row->kind != CHANGE_DELETE || row->revision.main < cursor->point.revision))
+        code = index_newest(reading->view, row->key, cursor->point.revision, &head, reading->err);
     if (code == ERR_NOT_FOUND)
         return err_set(reading->err, ERR_CORRUPT, "the store lacks a version of revision %" PRId64,
                        row->revision.main);
-    return code || head.mod.sub != row->revision.sub ? code : emit_put(reading, row->key, &head);
+    if (code || revision_compare(head.mod, row->revision) != 0)
+        return code;
+    if (row->kind != CHANGE_DELETE)
+        return emit_put(reading, row->key, &head);
+    emit(reading, &(struct feed_item){.kind = FEED_DELETE, .key = row->key});
+    return ERR_OK;
+}
+
+/* Returns the last revision that the cursor may reach. One that was begun is finished. */
+static kv_rev find_limit(const struct reading *reading)
+{
+    const struct feed_window *window = &reading->window;
+    kv_rev reached = reading->cursor.point.revision;
+    return window->low <= window->high && reached < window->high ? window->high : reached;
 }
 
 /* A page ends only within a revision that was begun, or between two revisions. */
-static enum err_code read_changes(struct reading *reading, struct feed_point newest)
+static enum err_code read_changes(struct reading *reading)
 {
     struct feed_cursor *cursor = &reading->cursor;
     struct change_cursor changes;
     struct change_row row;
     bool is_changing = cursor->phase == FEED_CHANGING;
     struct feed_point seen = cursor->point;
+    kv_rev limit = find_limit(reading);
     enum err_code code = is_changing ? read_renames(reading) : ERR_OK;
-    change_cursor_init(&changes, reading->view,
-                       (struct revision){cursor->point.revision + !is_changing, cursor->index});
+    change_cursor_init(
+        &changes, reading->view,
+        (struct revision){is_changing ? cursor->at : cursor->point.revision + 1, cursor->index});
     while (!code && !(code = change_cursor_next(&changes, &reading->scratch, &row, reading->err))) {
-        if (row.revision.main != seen.revision) {
+        if (row.revision.main > limit) {
+            code = ERR_NOT_FOUND;
+            break;
+        }
+        if (row.revision.main > seen.revision) {
             end_revision(reading);
             cursor->point = seen;
             seen = (struct feed_point){row.revision.main, row.time};
@@ -284,17 +321,19 @@ static enum err_code read_changes(struct reading *reading, struct feed_point new
             code = emit_change(reading, &row);
         arena_clear(&reading->scratch);
         reading->rows++;
-        if (cursor->phase == FEED_CHANGING && is_full(reading)) {
-            cursor->index = row.revision.sub + !cursor->offset;
+        if (cursor->phase != FEED_CHANGING)
+            continue;
+        seen = cursor->point;
+        cursor->at = row.revision.main;
+        cursor->index = row.revision.sub + !cursor->offset;
+        if (is_full(reading))
             break;
-        }
     }
     change_cursor_release(&changes);
     if (code != ERR_NOT_FOUND)
         return code;
     end_revision(reading);
-    cursor->point = newest;
-    return ERR_OK;
+    return point_of(reading->source, limit, &cursor->point);
 }
 
 /* ---- seeds ---- */
@@ -312,7 +351,7 @@ static enum err_code seed_range(struct reading *reading, struct bytes first, str
     struct index_cursor keys;
     enum err_code code;
     index_cursor_init(&keys, reading->view, cursor->key.size ? cursor->key : first, end,
-                      cursor->point.revision);
+                      read_revision(cursor));
     while (!(code = range_next(&keys, first, reading->err)) && keys.found) {
         struct bytes key = index_cursor_key(&keys);
         bool was_full = is_full(reading);
@@ -390,13 +429,17 @@ static enum err_code seed_folders(struct reading *reading)
     return code == ERR_NOT_FOUND ? ERR_OK : code;
 }
 
-static enum err_code read_seed(struct reading *reading, struct feed_point newest)
+static enum err_code read_seed(struct reading *reading)
 {
     struct feed_cursor *cursor = &reading->cursor;
+    const struct history_pin *pin = &reading->window.pin;
     enum err_code code = ERR_OK;
     if (cursor->phase == FEED_UNSEEDED) {
-        *cursor = (struct feed_cursor){.phase = FEED_SEEDING, .point = newest};
-        emit(reading, &(struct feed_item){.kind = FEED_SEED, .point = newest});
+        *cursor = (struct feed_cursor){
+            .phase = FEED_SEEDING, .point = {pin->source, pin->time}, .pin = pin->revision};
+        if (!cursor->pin)
+            code = point_of(reading->source, reading->window.high, &cursor->point);
+        emit(reading, &(struct feed_item){.kind = FEED_SEED, .point = cursor->point});
     }
     while (!code && cursor->phase == FEED_SEEDING && !is_full(reading)) {
         if (cursor->index == PART_FOLDERS)
@@ -427,10 +470,23 @@ static enum err_code check_point(const struct history_source *source, struct fee
 static enum err_code check_floor(const struct history_source *source,
                                  const struct feed_cursor *cursor)
 {
-    kv_rev needed = cursor->point.revision - (cursor->phase == FEED_CHANGING);
+    kv_rev needed = cursor->phase == FEED_CHANGING ? cursor->since : cursor->point.revision;
+    if (cursor->pin)
+        return pins_check_exists(source->view, cursor->pin, source->newest, source->err);
     if (cursor->phase == FEED_UNSEEDED || needed >= source->floor)
         return ERR_OK;
     return err_set(source->err, ERR_COMPACTED, "revision %" PRId64 " is compacted", needed);
+}
+
+/* Returns true if the window has nothing newer than the cursor that can still be read. */
+static bool is_at_limit(const struct reading *reading)
+{
+    const struct feed_window *window = &reading->window;
+    const struct feed_cursor *cursor = &reading->cursor;
+    if (cursor->phase == FEED_CHANGING || cursor->phase == FEED_SEEDING)
+        return false;
+    kv_rev readable = window->high >= reading->source->floor ? window->high : window->pin.source;
+    return window->low > window->high || readable <= cursor->point.revision;
 }
 
 enum err_code feed_read(const struct history_source *source, const struct feed_query *query,
@@ -441,16 +497,19 @@ enum err_code feed_read(const struct history_source *source, const struct feed_q
                               .err = source->err,
                               .prefix = query->prefix,
                               .cursor = query->cursor};
-    *ret = (struct feed_page){.newest.revision = source->newest, .next = query->cursor};
-    enum err_code code = history_time_of(source, source->newest, &ret->newest.time);
-    if (!code && query->cursor.point.revision && !MUTANT(FEED_SKIPS_COMPACTED))
+    *ret = (struct feed_page){.next = query->cursor};
+    enum err_code code = point_of(source, source->newest, &ret->newest);
+    if (query->only_checks && !query->cursor.point.revision)
+        return code;
+    if (!code)
+        code = feed_window_find(source, query->prefix, query->admitted, &reading.window);
+    if (!code && !is_at_limit(&reading) && !MUTANT(FEED_SKIPS_COMPACTED))
         code = check_floor(source, &query->cursor);
     if (query->only_checks)
         return code ? code : check_point(source, query->cursor.point);
-    if (!code && query->cursor.phase < FEED_UNSEEDED)
-        code = read_changes(&reading, ret->newest);
-    else if (!code)
-        code = read_seed(&reading, ret->newest);
+    if (!code && !is_at_limit(&reading))
+        code = query->cursor.phase < FEED_UNSEEDED ? read_changes(&reading) : read_seed(&reading);
+    ret->is_held = is_at_limit(&reading) && reading.cursor.point.revision < source->newest;
     ret->next = reading.cursor;
     ret->next.key = arena_copy(source->arena, reading.cursor.key);
     ret->items = arena_copy(source->arena, buf_bytes(&reading.items));

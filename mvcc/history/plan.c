@@ -89,6 +89,7 @@ struct gatherer {
     struct buf steps;   /* of struct plan_step * */
     uint64_t differing; /* of them, those that are written for certain */
     bool has_links;
+    unsigned ignored_aspects;
 };
 
 static bool gather(struct tree_visitor *visitor, const struct tree_pair *pair)
@@ -97,12 +98,17 @@ static bool gather(struct tree_visitor *visitor, const struct tree_pair *pair)
     struct arena *arena = gatherer->source->arena;
     if (kept_contains(&gatherer->kept, pair) || kept_needs(&gatherer->kept, pair))
         return true;
+    unsigned aspects = pair->aspects & ~gatherer->ignored_aspects;
+    bool has_links = tree_side_has_links(&pair->before) || tree_side_has_links(&pair->after);
+    if (pair->aspects && !aspects && !has_links)
+        return true;
     struct plan_step *step = ARENA_NEW(arena, struct plan_step);
     step->pair = tree_pair_copy(pair, arena);
+    step->pair.aspects = aspects;
     step->current_names = 1;
     buf_append(&gatherer->steps, bytes_of(&step, sizeof(struct plan_step *)));
-    gatherer->has_links |= tree_side_has_links(&pair->before) || tree_side_has_links(&pair->after);
-    gatherer->differing += (pair->aspects & ~(unsigned)HISTORY_LINKS) != 0;
+    gatherer->has_links |= has_links;
+    gatherer->differing += (aspects & ~(unsigned)HISTORY_LINKS) != 0;
     return gatherer->differing <= gatherer->source->settings.rename_keys_max;
 }
 
@@ -144,9 +150,10 @@ static enum err_code too_many_keys(const struct history_source *source)
 /* Hard links are decided by all names of a file, so a restore that meets one looks again. */
 static enum err_code gather_all(const struct history_source *source,
                                 struct tree_comparison comparison, bool has_parents,
-                                struct kept kept, struct plan *ret)
+                                struct kept kept, unsigned ignored_aspects, struct plan *ret)
 {
-    struct gatherer gatherer = {.visitor = {gather}, .source = source, .kept = kept};
+    struct gatherer gatherer = {
+        .visitor = {gather}, .source = source, .kept = kept, .ignored_aspects = ignored_aspects};
     enum err_code code = compare_trees(source, &comparison, &gatherer.visitor);
     bool fits = gatherer.differing <= source->settings.rename_keys_max;
     if (!code && fits && gatherer.has_links && comparison.before) {
@@ -370,6 +377,13 @@ static enum err_code check_unchanged(const struct history_source *source,
                    comparison.before);
 }
 
+enum err_code plan_check_unchanged(const struct history_source *source, struct history_scope scope,
+                                   kv_rev since)
+{
+    struct history_change change = {.scope = scope, .unchanged_since = since};
+    return check_unchanged(source, &change, (struct kept){0});
+}
+
 /* Checks the source, and finds what it has at the key. The root of all keys always exists. */
 static enum err_code begin(const struct history_source *source, const struct history_change *change,
                            struct kv_name *ret_name, struct plan *ret)
@@ -400,7 +414,8 @@ enum err_code plan_restore(const struct history_source *source, const struct his
                   (name.is_directory && change->scope.kind != HISTORY_FILE);
     if (!exists && !change->may_be_empty)
         return err_set(source->err, ERR_NOT_FOUND, "the path did not exist at that point");
-    code = gather_all(source, comparison, exists, kept, ret);
+    code = gather_all(source, comparison, exists, kept, change->has_new_times ? HISTORY_MTIME : 0,
+                      ret);
     if (code)
         return code;
     decide_groups(ret);
@@ -449,7 +464,7 @@ enum err_code plan_publish(const struct history_source *source, const struct his
 {
     struct bytes edits;
     *ret = (struct plan){0};
-    enum err_code code = check_unchanged(source, change, (struct kept){0});
+    enum err_code code = plan_check_unchanged(source, change->scope, change->unchanged_since);
     if (!code)
         code = check_parents(source, change->scope);
     if (!code)
@@ -468,6 +483,6 @@ enum err_code plan_pin(const struct history_source *source, const struct history
     if (!code && !name.is_directory && change->scope.key.size)
         code = err_set(source->err, ERR_NOT_FOUND, "no such folder existed at that point");
     if (!code)
-        code = gather_all(source, comparison, true, (struct kept){0}, ret);
+        code = gather_all(source, comparison, true, (struct kept){0}, 0, ret);
     return code ? code : finish(source, ret);
 }

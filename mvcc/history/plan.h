@@ -33,6 +33,9 @@ enum err_code plan_publish(const struct history_source *source, const struct his
 enum err_code plan_pin(const struct history_source *source, const struct history_change *change,
                        struct plan *ret) MUST_USE;
 
+/* Returns CONFLICT if scope is not as it was at the revision since. */
+enum err_code plan_check_unchanged(const struct history_source *source, struct history_scope scope,
+                                   kv_rev since) MUST_USE;
 /* Returns TOO_WIDE if one change may not write so many bytes. */
 enum err_code plan_check_bytes(const struct history_source *source, uint64_t bytes) MUST_USE;
 

@@ -15,8 +15,9 @@ struct history_source {
     const struct view *view;
     kv_rev floor, newest;
     kv_time floor_time;
-    kv_time clock;   /* the highest stamp that was applied */
-    uint64_t origin; /* the seed of file ids */
+    kv_time clock;      /* the highest stamp that was applied */
+    uint64_t origin;    /* the seed of file ids */
+    uint64_t publisher; /* not 0: edits may use only the pieces that this credential has staged */
     struct store_settings settings;
     struct arena *arena; /* of results */
     struct err *err;

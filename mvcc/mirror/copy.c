@@ -34,6 +34,7 @@ struct copy {
     struct copy_label label;
     struct buf prefix;
     int64_t next_sub;
+    bool keeps_piece_ids;
     struct feed_point point; /* of the unfinished seed or revision; zeros: none */
     struct buf pending;      /* its items, encoded, with this store's ids of pieces */
 };
@@ -151,13 +152,19 @@ static uint64_t id_of_extent(const struct piece_extent *extent)
     return id ? id : 1;
 }
 
+/* Returns the id that an extent of the feed has here; 0 for a hole. */
+static uint64_t translate_id(const struct copy *copy, const struct piece_extent *extent)
+{
+    return copy->keeps_piece_ids || !extent->id ? extent->id : id_of_extent(extent);
+}
+
 /* Writes a piece unless it exists. In a seed it has to be older than every key that may use it. */
-static enum err_code write_piece(struct copy *copy, const struct piece_extent *extent,
-                                 struct bytes value, struct err *err)
+static enum err_code write_piece(struct copy *copy, uint64_t id, struct bytes value,
+                                 struct err *err)
 {
     struct store *store = copy->store;
     struct arena arena = {0};
-    struct bytes key = piece_key(id_of_extent(extent), &arena);
+    struct bytes key = piece_key(id, &arena);
     struct head old;
     struct revision mod = {copy->label.is_complete ? copy->point.revision : FIRST_REVISION,
                            copy->next_sub++};
@@ -179,20 +186,19 @@ static enum err_code write_piece(struct copy *copy, const struct piece_extent *e
     return commit(copy, &copy->label, code, err);
 }
 
-static void list_append(struct buf *list, uint64_t *last_id, const struct piece_extent *extent)
+static void list_append(struct buf *list, uint64_t *last_id, uint64_t id, uint64_t size)
 {
-    piece_list_append(
-        list, last_id,
-        &(struct piece_extent){.id = extent->id ? id_of_extent(extent) : 0, .size = extent->size});
+    piece_list_append(list, last_id, &(struct piece_extent){.id = id, .size = size});
 }
 
-static enum err_code translate_list(struct bytes list, struct buf *ret, struct err *err)
+static enum err_code translate_list(const struct copy *copy, struct bytes list, struct buf *ret,
+                                    struct err *err)
 {
     struct piece_cursor cursor = {.list = cursor_of(list)};
     struct piece_extent extent;
     uint64_t last_id = 0;
     while (piece_cursor_next(&cursor, &extent))
-        list_append(ret, &last_id, &extent);
+        list_append(ret, &last_id, translate_id(copy, &extent), extent.size);
     return piece_list_size(list) ? ERR_OK : invalid(err, "a malformed list of pieces");
 }
 
@@ -205,8 +211,8 @@ static enum err_code write_as_pieces(struct copy *copy, const struct feed_item *
     for (; !code && extent.offset < put->value.size; extent.offset += extent.size) {
         struct bytes rest = bytes_skip(put->value, extent.offset);
         extent.size = rest.size < PIECE_SIZE ? rest.size : PIECE_SIZE;
-        code = write_piece(copy, &extent, bytes_of(rest.data, extent.size), err);
-        list_append(ret_list, &last_id, &extent);
+        code = write_piece(copy, id_of_extent(&extent), bytes_of(rest.data, extent.size), err);
+        list_append(ret_list, &last_id, id_of_extent(&extent), extent.size);
     }
     return code;
 }
@@ -338,7 +344,7 @@ static enum err_code take_put(struct copy *copy, struct feed_item put, struct er
                      put.value.size > VALUE_INLINE_MAX && copy->pending.size > PENDING_BYTES_MAX;
     enum err_code code = check_put(copy, &put, err);
     if (!code && put.value_kind == FEED_VALUE_LIST)
-        code = translate_list(put.value, &list, err);
+        code = translate_list(copy, put.value, &list, err);
     else if (!code && is_excess)
         code = write_as_pieces(copy, &put, &list, err);
     if (list.size) {
@@ -394,7 +400,8 @@ static enum err_code take(struct copy *copy, const struct feed_item *item, struc
         return take_put(copy, *item, err);
     case FEED_PIECE:
         return write_piece(copy,
-                           &(struct piece_extent){item->piece_id, item->offset, item->value.size},
+                           translate_id(copy, &(struct piece_extent){item->piece_id, item->offset,
+                                                                     item->value.size}),
                            item->value, err);
     default:
         feed_item_encode(item, &copy->pending);
@@ -411,6 +418,11 @@ enum err_code copy_apply(struct copy *copy, const struct feed_item *item, struct
     if (code)
         copy_abandon(copy);
     return code;
+}
+
+void copy_keep_piece_ids(struct copy *copy)
+{
+    copy->keeps_piece_ids = true;
 }
 
 void copy_abandon(struct copy *copy)

@@ -36,6 +36,10 @@ void copy_close(struct copy *copy); /* accepts NULL */
 struct store *copy_store(struct copy *copy);
 const struct copy_label *copy_label(const struct copy *copy);
 
+/* Declares that the feed comes from another copy, whose pieces have their final ids. Both copies
+ * can then continue with the feed of the source. */
+void copy_keep_piece_ids(struct copy *copy);
+
 /* Takes an item of the seed, or of a revision from BEGIN to END. After the END of a revision,
  * store_changes has its changes. Errors: INVALID (the item does not fit, and the revision is
  * abandoned); IO, NO_SPACE and CORRUPT, after which the copy can only be read. */

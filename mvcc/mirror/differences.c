@@ -1,7 +1,13 @@
 #include "mvcc/mirror/differences.h"
 
+#include <stdlib.h>
+
 #include "mvcc/history/events.h"
 #include "mvcc/index/folders.h"
+#include "mvcc/index/large.h"
+#include "mvcc/index/range.h"
+
+#define EVENT_BYTES_MAX ((size_t)16 * MIB)
 
 struct side {
     struct view view;
@@ -10,24 +16,14 @@ struct side {
 
 struct comparison {
     struct side before, after;
+    struct bytes prefix; /* of the copies */
     bool is_one_history;
-    struct kv_observer *observer;
+    /* Takes a stored key that differs. old and now: its versions; either may be NULL. */
+    enum err_code (*visit)(struct comparison *comparison, struct bytes stored,
+                           const struct head *old, const struct head *now);
+    void *context;
     struct err *err;
 };
-
-/* old and now: the versions of the stored key; either may be NULL. */
-static enum err_code tell(struct comparison *comparison, struct bytes stored,
-                          const struct head *old, const struct head *now)
-{
-    const struct event_side before = {.view = &comparison->before.view, .head = old};
-    const struct event_side after = {.view = &comparison->after.view, .head = now};
-    struct kv_changed changed;
-    enum err_code code = event_describe(stored, &before, &after, &changed, comparison->err);
-    changed.revision = comparison->after.keys.at;
-    if (!code && changed.changes)
-        comparison->observer->changed(comparison->observer, &changed);
-    return code;
-}
 
 static enum err_code step(struct comparison *comparison)
 {
@@ -39,9 +35,10 @@ static enum err_code step(struct comparison *comparison)
     bool is_same = !order && before->head.mod.main == after->head.mod.main;
     if (is_same && before->head.mod_time != after->head.mod_time)
         comparison->is_one_history = false;
-    if (!is_same || !comparison->is_one_history)
-        code = tell(comparison, index_cursor_key(order < 0 ? before : after),
-                    order <= 0 ? &before->head : NULL, order >= 0 ? &after->head : NULL);
+    struct bytes key = index_cursor_key(order < 0 ? before : after);
+    if ((!is_same || !comparison->is_one_history) && feed_covers(comparison->prefix, key))
+        code = comparison->visit(comparison, key, order <= 0 ? &before->head : NULL,
+                                 order >= 0 ? &after->head : NULL);
     if (!code && order <= 0)
         code = index_cursor_next(before, comparison->err);
     if (!code && order >= 0)
@@ -63,20 +60,218 @@ static void side_close(struct side *side)
     view_release(&side->view);
 }
 
+static enum err_code compare(struct comparison *comparison, struct copy *before, struct copy *after)
+{
+    enum err_code first = side_open(&comparison->before, before, comparison->err);
+    enum err_code code = side_open(&comparison->after, after, comparison->err);
+    comparison->prefix = copy_label(after)->source.prefix;
+    code = first ? first : code;
+    while (!code && (comparison->before.keys.found || comparison->after.keys.found))
+        code = step(comparison);
+    side_close(&comparison->before);
+    side_close(&comparison->after);
+    return code;
+}
+
+/* ---- for the observer ---- */
+
+struct note_of_change {
+    struct kv_changed changed;
+    bool is_removal;
+};
+
+struct telling {
+    struct arena arena;
+    struct buf notes;
+};
+
+/* A folder that was removed and made again stays, for the sake of mounts and working directories.
+ */
+static enum err_code note_change(struct comparison *comparison, struct bytes stored,
+                                 const struct head *old, const struct head *now)
+{
+    const struct event_side before = {.view = &comparison->before.view, .head = old};
+    const struct event_side after = {.view = &comparison->after.view, .head = now};
+    struct telling *telling = comparison->context;
+    struct note_of_change note = {.is_removal = !now};
+    struct kv_changed *changed = &note.changed;
+    enum err_code code = event_describe(stored, &before, &after, changed, comparison->err);
+    if (code || !changed->changes)
+        return code;
+    if (old && now && changed->changes & KV_CHANGED_DIRECTORY)
+        changed->changes &= ~(unsigned)KV_CHANGED_NAME;
+    changed->key = arena_copy(&telling->arena, changed->key);
+    changed->revision = comparison->after.keys.at;
+    buf_append(&telling->notes, bytes_of(&note, sizeof note));
+    return ERR_OK;
+}
+
+static size_t common_size(struct bytes left, struct bytes right)
+{
+    size_t size = 0;
+    while (size < left.size && size < right.size && left.data[size] == right.data[size])
+        size++;
+    return size;
+}
+
+/* Sorts a folder directly before its contents, and a value before its record. */
+static int by_path(const void *left, const void *right)
+{
+    const struct kv_changed *a = left, *b = right;
+    size_t size = common_size(a->key, b->key);
+    int next_a = size == a->key.size ? -2 : a->key.data[size] == '/' ? -1 : a->key.data[size];
+    int next_b = size == b->key.size ? -2 : b->key.data[size] == '/' ? -1 : b->key.data[size];
+    if (next_a != next_b)
+        return next_a - next_b;
+    return (int)(b->changes & KV_CHANGED_VALUE) - (int)(a->changes & KV_CHANGED_VALUE);
+}
+
+/* Leaves the names that changed shares with previous to that one. */
+static void lower_top(struct kv_changed *changed, struct bytes previous)
+{
+    struct bytes key = changed->key;
+    size_t shared = common_size(key, previous);
+    size_t top = shared + (shared == previous.size && shared < key.size && key.data[shared] == '/');
+    while (top < key.size && key.data[top] != '/')
+        top++;
+    if (top > changed->top)
+        changed->top = top;
+}
+
+/* Makes the notes what a transaction would cause: one for a file and its record, and one for each
+ * name that comes or goes. Returns how many are left. */
+static size_t arrange(struct note_of_change *notes, size_t count)
+{
+    struct bytes previous[2] = {BYTES_EMPTY, BYTES_EMPTY}; /* the last name that came; that went */
+    size_t kept = 0;
+    if (count)
+        qsort(notes, count, sizeof *notes, by_path);
+    for (size_t i = 0; i < count; i++) {
+        struct kv_changed *changed = &notes[i].changed;
+        struct kv_changed *last = kept ? &notes[kept - 1].changed : NULL;
+        if (last && last->changes & KV_CHANGED_VALUE && bytes_equal(last->key, changed->key) &&
+            !(changed->changes & KV_CHANGED_DIRECTORY)) {
+            last->changes |= KV_CHANGED_META;
+            continue;
+        }
+        if (changed->changes & KV_CHANGED_NAME) {
+            lower_top(changed, previous[notes[i].is_removal]);
+            previous[notes[i].is_removal] = changed->key;
+        }
+        notes[kept++] = notes[i];
+    }
+    return kept;
+}
+
+/* Removals come first, and begin with the contents of folders. */
 enum err_code differences_tell(struct copy *before, struct copy *after, bool is_one_history,
                                struct kv_observer *observer, struct err *err)
 {
+    struct telling telling = {0};
     struct comparison comparison = {
-        .is_one_history = is_one_history, .observer = observer, .err = err};
-    enum err_code first = side_open(&comparison.before, before, err);
-    enum err_code code = side_open(&comparison.after, after, err);
-    code = first ? first : code;
-    while (!code && (comparison.before.keys.found || comparison.after.keys.found))
-        code = step(&comparison);
-    side_close(&comparison.before);
-    side_close(&comparison.after);
+        .is_one_history = is_one_history, .visit = note_change, .context = &telling, .err = err};
+    enum err_code code = compare(&comparison, before, after);
+    struct note_of_change *notes = (struct note_of_change *)telling.notes.data;
+    size_t count = arrange(notes, telling.notes.size / sizeof *notes);
+    for (size_t i = count; i-- > 0;)
+        if (notes[i].is_removal)
+            observer->changed(observer, &notes[i].changed);
+    for (size_t i = 0; i < count; i++)
+        if (!notes[i].is_removal)
+            observer->changed(observer, &notes[i].changed);
+    buf_release(&telling.notes);
+    arena_release(&telling.arena);
     return !code && is_one_history && !comparison.is_one_history ? ERR_CONFLICT : code;
 }
+
+/* ---- for watches ---- */
+
+struct listing {
+    struct arena *arena;
+    struct buf *events;
+    struct feed_point point;
+};
+
+static enum err_code list(struct comparison *comparison, struct bytes stored,
+                          const struct head *old, const struct head *now)
+{
+    struct listing *listing = comparison->context;
+    struct kv_event event = {.kind = now ? KV_EVENT_PUT : KV_EVENT_DELETE};
+    enum err_code code = ERR_OK;
+    range_item(&event.item, arena_copy(listing->arena, stored), now ? now : &(struct head){0},
+               true);
+    event.item.mod_revision = listing->point.revision;
+    event.item.mod_time = listing->point.time ? listing->point.time : event.item.mod_time;
+    if (now && !old)
+        event.item.create_revision = event.item.mod_revision;
+    if (now)
+        code = index_cursor_value(&comparison->after.keys, listing->arena, &event.item.value, NULL);
+    buf_append(listing->events, bytes_of(&event, sizeof event));
+    return listing->arena->taken + listing->events->size > EVENT_BYTES_MAX ? ERR_TOO_BIG : code;
+}
+
+enum err_code differences_list(struct copy *before, struct copy *after, struct arena *arena,
+                               struct buf *ret_events)
+{
+    struct listing listing = {arena, ret_events, copy_label(after)->point};
+    return compare(&(struct comparison){.is_one_history = true, .visit = list, .context = &listing},
+                   before, after);
+}
+
+/* ---- for --check ---- */
+
+struct measure {
+    struct bytes prefix;
+    enum difference difference;
+};
+
+/* Reads the reduced value of the key that side stands on. A large value is its list. */
+static enum err_code read_reduced(struct side *side, struct arena *arena, bool *ret_exists,
+                                  struct bytes *ret)
+{
+    const struct head *head = &side->keys.head;
+    struct buf room = {0};
+    enum err_code code = head->list_size && head->size > REQUEST_SIZE_MAX
+                             ? large_list(&side->view, head, arena, ret, NULL)
+                             : index_cursor_value(&side->keys, arena, ret, NULL);
+    *ret_exists = !code && feed_reduce_value(index_cursor_key(&side->keys), *ret, &room, ret);
+    if (room.size)
+        *ret = arena_copy(arena, *ret);
+    buf_release(&room);
+    return code;
+}
+
+/* Ends the comparison with CONFLICT at the first visible difference. */
+static enum err_code measure(struct comparison *comparison, struct bytes stored,
+                             const struct head *old, const struct head *now)
+{
+    struct measure *measure = comparison->context;
+    struct arena arena = {0};
+    struct bytes before = BYTES_EMPTY, after = BYTES_EMPTY;
+    bool existed = false, exists = false;
+    measure->difference = DIFFERENCE_HIDDEN;
+    if (!feed_covers(measure->prefix, stored))
+        return ERR_OK;
+    enum err_code code =
+        old ? read_reduced(&comparison->before, &arena, &existed, &before) : ERR_OK;
+    if (!code && now)
+        code = read_reduced(&comparison->after, &arena, &exists, &after);
+    if (!code && (existed != exists || (exists && !bytes_equal(before, after))))
+        code = ERR_CONFLICT;
+    arena_release(&arena);
+    return code;
+}
+
+enum difference differences_measure(struct copy *before, struct copy *after, bool is_one_history,
+                                    struct bytes prefix)
+{
+    struct measure result = {prefix, is_one_history ? DIFFERENCE_NONE : DIFFERENCE_HIDDEN};
+    struct comparison comparison = {
+        .is_one_history = is_one_history, .visit = measure, .context = &result};
+    return compare(&comparison, before, after) ? DIFFERENCE_VISIBLE : result.difference;
+}
+
+/* ---- seeds of another history ---- */
 
 /* A folder that has the seed's own revision may have changed later (mvcc/history/feed.c). */
 bool differences_contradict(struct copy *copy, const struct feed_item *item, kv_rev revision)

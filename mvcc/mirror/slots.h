@@ -29,5 +29,7 @@ struct mirror_slots {
  */
 struct mirror_slots *mirror_slots_leveldb_new(const char *data_folder);
 void mirror_slots_leveldb_free(struct mirror_slots *slots); /* accepts NULL */
+/* Removes a folder that only has slots, as far as that is possible. */
+void mirror_slots_leveldb_remove(const char *folder);
 
 #endif

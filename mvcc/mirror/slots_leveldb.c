@@ -109,3 +109,9 @@ void mirror_slots_leveldb_free(struct mirror_slots *slots)
     free(self->reserve);
     free(self);
 }
+
+void mirror_slots_leveldb_remove(const char *folder)
+{
+    struct err ignored;
+    (void)!files_remove(folder, &ignored);
+}

@@ -2,7 +2,9 @@
 
 #include "mvcc/store/lease_rows.h"
 #include "mvcc/store/pieces.h"
+#include "mvcc/store/publishers.h"
 #include "mvcc/store/rename.h"
+#include "mvcc/store/rollback_guards.h"
 #include "mvcc/store/store_internal.h"
 
 enum err_code plan_admit(struct txn *txn, const struct plan *plan, struct err *err)
@@ -63,13 +65,16 @@ static void keep_current_identity(const struct tree_pair *pair, struct meta *met
 }
 
 /* A file that is created gets a new id: its old one may belong to a file that was moved. */
-static enum err_code put_file(struct txn *txn, const struct plan_step *step, struct err *err)
+static enum err_code put_file(struct txn *txn, const struct plan_step *step, bool has_new_time,
+                              struct err *err)
 {
     const struct tree_pair *pair = &step->pair;
     struct meta meta = pair->after.state.meta;
     bool keeps_value = step->is_in_place && !(pair->aspects & HISTORY_CONTENT);
     meta.origin = keeps_value ? pair->before.state.meta.origin : 0;
     meta.generation = keeps_value ? pair->before.state.meta.generation : 0;
+    if (has_new_time)
+        meta.mtime = txn->time;
     if (step->is_in_place) {
         keep_current_identity(pair, &meta);
         meta.for_create = pair->before.value.create_revision;
@@ -101,31 +106,53 @@ static enum err_code put_folder(struct txn *txn, const struct plan_step *step, s
     return rename_record_put(txn, record_key_of(txn, pair), &meta, err);
 }
 
+static enum err_code write_plan(struct txn *txn, const struct history_change *change,
+                                const struct plan *plan, struct err *err)
+{
+    enum err_code code = ERR_OK;
+    txn_note(txn, &(struct note){.action = change->action,
+                                 .source = plan->source.source,
+                                 .pin = plan->source.name,
+                                 .message = change->message});
+    for (size_t i = plan->count; i-- > 0 && !code;)
+        if (!plan->steps[i]->is_in_place &&
+            !(MUTANT(RESTORE_KEEPS_NEWER) && !plan->steps[i]->pair.after.state.exists))
+            code = delete_current(txn, &plan->steps[i]->pair, err);
+    for (size_t i = 0; i < plan->count && !code; i++) {
+        const struct plan_step *step = plan->steps[i];
+        if (step->pair.after.state.exists)
+            code = step->pair.is_directory ? put_folder(txn, step, err)
+                                           : put_file(txn, step, change->has_new_times, err);
+    }
+    return code;
+}
+
 static enum err_code replace_scope(struct txn *txn, const struct history_source *source,
                                    const struct history_change *change)
 {
     struct err *err = source->err;
+    struct buf guard = {0};
     struct plan plan;
     enum err_code code = change->action == HISTORY_PUBLISH ? plan_publish(source, change, &plan)
                                                            : plan_restore(source, change, &plan);
+    if (!code && txn->publisher)
+        code = publishers_confine(txn, source, change, &plan);
+    if (!code && change->ends_guard)
+        code = rollback_guards_check(txn, change, err);
+    if (!code && change->guard.size && plan.count) {
+        code = rollback_guards_prepare(txn, source, change, &guard);
+        plan.bytes += guard.size;
+    }
     if (!code)
         code = plan_admit(txn, &plan, err);
-    if (code)
-        return code;
-    txn_note(txn, &(struct note){.action = change->action,
-                                 .source = plan.source.source,
-                                 .pin = plan.source.name,
-                                 .message = change->message});
-    for (size_t i = plan.count; i-- > 0 && !code;)
-        if (!plan.steps[i]->is_in_place &&
-            !(MUTANT(RESTORE_KEEPS_NEWER) && !plan.steps[i]->pair.after.state.exists))
-            code = delete_current(txn, &plan.steps[i]->pair, err);
-    for (size_t i = 0; i < plan.count && !code; i++) {
-        const struct plan_step *step = plan.steps[i];
-        if (step->pair.after.state.exists)
-            code = step->pair.is_directory ? put_folder(txn, step, err) : put_file(txn, step, err);
-    }
-    return code;
+    if (!code)
+        code = write_plan(txn, change, &plan, err);
+    if (!code && guard.size && txn->sub)
+        code = rollback_guards_put(txn, &change->scope, buf_bytes(&guard), err);
+    if (!code && change->ends_guard)
+        code = rollback_guards_end(txn, change, err);
+    buf_release(&guard);
+    return code || !txn->publisher ? code : publishers_add_receipt(txn, err);
 }
 
 enum err_code history_change_apply(struct txn *txn, const struct history_change *change,
@@ -137,6 +164,7 @@ enum err_code history_change_apply(struct txn *txn, const struct history_change 
                                     .newest = txn->main - 1,
                                     .floor_time = store->state.floor_time,
                                     .origin = store->origin,
+                                    .publisher = txn->publisher ? txn->publisher->claim.id : 0,
                                     .settings = *config_current(txn->config),
                                     .arena = &txn->arena,
                                     .err = err};
@@ -144,10 +172,12 @@ enum err_code history_change_apply(struct txn *txn, const struct history_change 
         return err_set(err, ERR_DENIED,
                        "only root and the member's user may restore, publish and pin");
     enum err_code code = history_change_validate(change, err);
-    if (code)
+    if (code || (txn->publisher && publishers_is_repeated(txn)))
         return code;
     if (change->action == HISTORY_RESTORE || change->action == HISTORY_PUBLISH)
         return replace_scope(txn, &source, change);
+    if (change->action == HISTORY_UNGUARD)
+        return rollback_guards_end(txn, change, err);
     return change->action == HISTORY_PIN ? pin_create(txn, &source, change)
                                          : pin_release(txn, &source, change);
 }

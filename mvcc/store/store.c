@@ -12,6 +12,7 @@
 #include "mvcc/backend/values.h"
 #include "mvcc/store/lease_rows.h"
 #include "mvcc/store/links.h"
+#include "mvcc/store/publishers.h"
 #include "mvcc/store/restore.h"
 #include "mvcc/store/store_internal.h"
 #include "proto/base/check.h"
@@ -211,6 +212,8 @@ enum err_code store_load(struct store *store, struct err *err)
         code = auth_load(store->auth, &view, err);
     if (!code)
         code = links_exist(&view, &store->has_links, err);
+    if (!code)
+        code = rollout_marks_load(&view, store->state.revision, &store->rollout_folders, err);
     view_release(&view);
     return code;
 }
@@ -324,6 +327,7 @@ void store_close(struct store *store)
     checkpoint_release(store);
     buf_release(&store->gaps);
     buf_release(&store->note);
+    buf_release(&store->rollout_folders);
     buf_release(&store->configuration);
     buf_release(&store->new_configuration);
     arena_release(&store->arena);
@@ -515,6 +519,8 @@ static enum err_code apply_txn(struct store *store, const struct entry_request *
     ret->result.kind = KV_OP_TXN;
     enum err_code code = kv_validate_txn(&request->txn, &ret->err);
     if (!code)
+        code = publishers_admit(&txn, request, &ret->err);
+    if (!code)
         code = txn_apply(&txn, &request->txn, want, arena, &ret->result.txn, &ret->err);
     ret->fits_compacted = code == ERR_NO_SPACE && txn.fits_compacted;
     ret->is_response_lost = txn.is_response_lost;
@@ -530,7 +536,9 @@ static enum err_code apply_history(struct store *store, const struct entry_reque
                                    struct err *err)
 {
     struct txn txn = txn_start(store, request);
-    enum err_code code = history_change_apply(&txn, &request->change, &ret->err);
+    enum err_code code = publishers_admit(&txn, request, &ret->err);
+    if (!code)
+        code = history_change_apply(&txn, &request->change, &ret->err);
     ret->result = (struct kv_op_result){.kind = KV_OP_TXN, .txn = {.succeeded = txn.sub > 0}};
     return answer(ret, txn_end(store, &txn, code, &ret->err), err);
 }
@@ -541,7 +549,9 @@ static enum err_code apply_lease(struct store *store, const struct entry *entry,
 {
     struct txn txn = txn_start(store, request);
     const struct kv_lease *lease = &request->lease;
-    enum err_code code;
+    enum err_code code = publishers_admit(&txn, request, &ret->err);
+    if (code)
+        return answer(ret, txn_end(store, &txn, code, &ret->err), err);
     if (request->kind == ENTRY_LEASE_GRANT)
         code = lease_rows_grant(&txn, lease, request->lease_owner, entry->index, &ret->lease, &ret->err);
     else if (request->kind == ENTRY_LEASE_RENEW)
@@ -707,7 +717,13 @@ static enum err_code apply_kind(struct store *store, const struct entry *entry,
 static bool needs_level_mounts(const struct entry_request *request)
 {
     return request->lease_owner || request->author.size || request->kind == ENTRY_CLIENT_ALARM ||
-           request->kind == ENTRY_HISTORY || (request->kind == ENTRY_COMPACT && request->compact.scrub);
+           (request->kind == ENTRY_COMPACT && request->compact.scrub);
+}
+
+static bool may_have_publisher(const struct store *store, enum entry_request_kind kind)
+{
+    return store->level >= LEVEL_GENERATIONS && (kind == ENTRY_TXN || kind == ENTRY_HISTORY || kind == ENTRY_LEASE_GRANT ||
+                                                 kind == ENTRY_LEASE_RENEW || kind == ENTRY_LEASE_REVOKE);
 }
 
 static enum err_code apply_payload(struct store *store, const struct entry *entry, bool want,
@@ -725,6 +741,8 @@ static enum err_code apply_payload(struct store *store, const struct entry *entr
     bool is_early = !code && ((request.time && store->level < LEVEL_TIMES) ||
                               (request.kind == ENTRY_QUOTA && store->level < LEVEL_FILES) ||
                               (store->level < LEVEL_MOUNTS && needs_level_mounts(&request)) ||
+                              (request.publisher.id && !may_have_publisher(store, request.kind)) ||
+                              (request.kind == ENTRY_HISTORY && store->level < history_change_level(&request.change)) ||
                               ((request.has_client || request.kind == ENTRY_AUTH) && store->level < LEVEL_ACCESS));
     if (code || is_early) {
         /* Every member refuses it alike. */

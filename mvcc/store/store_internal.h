@@ -94,6 +94,7 @@ struct store {
     struct store_change *changes;
     size_t change_count, change_capacity;
     struct written written;             /* versions of this batch, for watches */
+    struct buf rollout_folders;         /* the value of ROLLOUT_FOLDERS_KEY */
     struct buf note;                    /* of one entry */
     struct arena scratch;               /* of one entry, or of one compaction step */
     uint64_t walks, figures;            /* rows META_WALK and META_FREED */

@@ -100,8 +100,9 @@ static enum err_code copy_deleted(struct txn *txn, const struct head *old, struc
     return code ? code : pinned_count(txn->batch, old, -1, err);
 }
 
-static void count_change(struct txn *txn, struct bytes key)
+static void count_change(struct txn *txn, struct bytes key, const struct bytes *value)
 {
+    rollout_marks_note(txn, key, value);
     if (txn->note && !txn->has_saves)
         txn->has_saves = store_key_holds_saves(key);
 }
@@ -118,7 +119,7 @@ enum err_code txn_put_version(struct txn *txn, struct bytes key, const struct he
         code = index_put_compacted(txn->batch, key, head, value, err);
     if (code)
         return code;
-    count_change(txn, key);
+    count_change(txn, key, &value);
     written_note(&txn->store->written, key, head, old, value);
     quota_charge(txn->quota, (int64_t)version_bytes(key, head));
     txn->live_change += (int64_t)live_bytes(key, head) - (old ? (int64_t)live_bytes(key, old) : 0);
@@ -211,7 +212,7 @@ enum err_code txn_delete_key(struct txn *txn, struct bytes key, const struct hea
     quota_charge(txn->quota, (int64_t)key.size);
     txn->live_change -= (int64_t)live_bytes(key, old);
     lease_rows_moved(txn->batch, key, old->lease, 0);
-    count_change(txn, key);
+    count_change(txn, key, NULL);
     enum err_code code = pin_shares_value(key, old) ? copy_deleted(txn, old, err) : ERR_OK;
     if (code || system_is_inside(key))
         return code ? code : system_changed(txn, key, old, NULL, NULL, err);
@@ -241,6 +242,8 @@ enum err_code txn_settle(struct txn *txn, struct err *err)
     enum err_code code = links_settle(txn, err);
     if (!code)
         code = pieces_settle(txn, err);
+    if (!code)
+        code = rollout_marks_settle(txn, err);
     if (!code && txn->has_saves)
         code = note_put(txn, err);
     quota_count_live(txn->quota, txn->live_change);

@@ -12,6 +12,7 @@
 
 #include "mvcc/index/index.h"
 #include "proto/author.h"
+#include "mvcc/store/rollout_marks.h"
 #include "proto/base/hash_table.h"
 
 struct store;
@@ -30,12 +31,14 @@ struct txn {
     kv_rev at;                          /* compares look at this revision; 0: at the newest */
     kv_time time;                       /* of the changes: see entry_request.time */
     bool privileged;
+    const struct txn_publisher *publisher;  /* publishers.h; NULL: the entry has none */
     bool is_of_client;                  /* over the network, from LEVEL_MOUNTS on: see clients.c */
     bool deletes_protected;
     bool is_response_lost;              /* store_result.is_response_lost */
     bool fits_compacted;                /* store_result.fits_compacted */
     struct buf *note;                   /* of its revision so far (proto/author.h); NULL: it gets none */
     bool has_saves;                     /* with a note: it has changed a key of store_key_holds_saves */
+    struct rollout_marks marks;
     int64_t live_change;                /* of the live bytes so far */
     struct orphan *orphans;             /* pieces.c */
     struct edit_plan *edit;             /* edit.h; NULL: the chosen path has no edit */
@@ -90,7 +93,7 @@ enum err_code txn_overdraw(struct txn *txn, uint64_t bytes, struct err *err) MUS
 enum err_code txn_apply(struct txn *txn, const struct kv_txn *request, bool want, struct arena *arena,
                         struct kv_txn_result *ret, struct err *err) MUST_USE;
 
-/* Writes what follows from the changes so far, for links, pieces, the note and live bytes. Once, after the last one. IO, CORRUPT. */
+/* Writes what follows from the changes so far, for links, pieces, rollouts, the note and live bytes. Once, after the last one. IO, CORRUPT. */
 enum err_code txn_settle(struct txn *txn, struct err *err) MUST_USE;
 
 /* Builds the answer of a txn that was applied before, from what the store remembers: the revisions right

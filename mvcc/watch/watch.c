@@ -713,6 +713,56 @@ void watch_hub_reset(struct watch_hub *hub, struct store *store)
     end_compacted(hub);
 }
 
+static bool wants(const struct kv_watch *watch, const struct kv_event *event)
+{
+    struct bytes system = BYTES_LITERAL(KV_SYSTEM_PREFIX);
+    return kv_range_contains(watch->key, watch->range_end, event->item.key) &&
+           (!bytes_starts_with(event->item.key, system) || bytes_starts_with(watch->key, system)) &&
+           !(event->kind == KV_EVENT_PUT ? watch->no_put : watch->no_delete);
+}
+
+/* Returns a watch that has not been told of revision, or NULL. */
+static struct watcher *find_behind(struct watch_hub *hub, kv_rev revision)
+{
+    for (enum state state = FRESH; state < ENDING; state++)
+        LIST_FOR_EACH(link, &hub->watchers[state])
+            if (watcher_of(link)->place <= revision)
+                return watcher_of(link);
+    return NULL;
+}
+
+/* The store has no events of its first revision, so nobody may be left to read that back. */
+void watch_hub_jump(struct watch_hub *hub, struct store *store, const struct kv_event *events, size_t count)
+{
+    CHECK(!hub->in_callback && hub->reading_state == READING_NONE);
+    kv_rev revision = store_revision(store);
+    const struct kv_event **wanted = mem_xalloc((count + 1) * sizeof *wanted);
+    admit(hub);
+    hub->store = store;
+    hub->floor = store_compact_revision(store);
+    written_want(&store->written, count_all(hub) > 0);
+    for (struct watcher *watcher; revision > hub->told && (watcher = find_behind(hub, revision));) {
+        struct kv_watch *watch = watcher->watch;
+        size_t used = 0;
+        if (!events || watcher->state != SYNCED) {
+            leave(hub, watcher);
+            end(hub, watcher, ERR_COMPACTED);
+            watcher->compact_revision = revision + 1;
+            continue;
+        }
+        for (size_t i = 0; i < count; i++)
+            if (wants(watch, &events[i]))
+                wanted[used++] = &events[i];
+        watcher->place = revision + 1;
+        hub->in_callback = true;
+        if (used)
+            watch->events(watch, wanted, used, revision);
+        hub->in_callback = false;
+    }
+    hub->told = revision;
+    free(wanted);
+}
+
 void watch_hub_close(struct watch_hub *hub)
 {
     hub->is_closing = true;

@@ -92,6 +92,10 @@ bool watch_hub_is_reading(const struct watch_hub *hub);
  * while reading. */
 void watch_hub_reset(struct watch_hub *hub, struct store *store);
 
+/* The same for a store whose history begins at its revision, which is not lower. events are all that differs, as
+ * changes of that revision; NULL: they are not known. Those who cannot be told now end with COMPACTED. */
+void watch_hub_jump(struct watch_hub *hub, struct store *store, const struct kv_event *events, size_t count);
+
 /* Everything ends with CLOSING, what is watched later too. Ends are told by watch_hub_end. */
 void watch_hub_close(struct watch_hub *hub);
 /* Tells the ends that wait to be told, as a turn does; for when no turn will come. */

@@ -145,14 +145,28 @@
     X(MIRROR_SPLITS_REVISION, "a mirror publishes a long revision in parts")                       \
     X(MIRROR_SWITCHES_EARLY, "a mirror erases its copy before the new one is durable")             \
     X(MIRROR_REPORTS_EARLY, "a mirror reports a revision before its checkpoint")                   \
-    X(MIRROR_TAKES_ANY_CLUSTER, "a mirror accepts another cluster without adoption")
+    X(MIRROR_TAKES_ANY_CLUSTER, "a mirror accepts another cluster without adoption")              \
+    X(MIRROR_IGNORES_HOLD, "a mirror changes while it is held")                                    \
+    X(GATE_LETS_CANDIDATE_MOVE, "a candidate changes during its check")                            \
+    X(GATE_REPLAYS_HISTORY, "a host shows the revisions between two accepted ones")                \
+    X(GATE_HURRIES_BARRIER, "a strict read does not wait for a check")
+
+/* These are for the simulation of rollouts. */
+#define ROLLOUT_MUTANTS(X) \
+    X(ROLLOUT_MISSES_DELETES, "a deletion in a folder with a policy starts no rollout") \
+    X(ROLLOUT_IGNORES_MARK, "a feed has the changes that wait for a rollout") \
+    X(ROLLOUT_ADMITS_ALL, "every feed has the target") \
+    X(ROLLOUT_SHOWS_STEPS_BETWEEN, "a feed that was held has each revision that it has missed") \
+    X(ROLLOUT_UNDOES_EDITS, "a failed rollout restores its folder although that has changed") \
+    X(ROLLOUT_AWAITS_ABSENT, "a rollout waits for an absent host without a limit") \
+    X(ROLLOUT_NEEDS_NO_SUCCESS, "a step passes without a host that has succeeded")
 
 enum mutant {
     MUTANT_NONE,
 #define X(name, text) MUTANT_##name,
     MUTANTS(X)
         MUTANT_END,
-    MIRROR_MUTANTS(X)
+    MIRROR_MUTANTS(X) ROLLOUT_MUTANTS(X)
 #undef X
 };
 

@@ -48,6 +48,14 @@ static void try_records(struct bytes from)
     struct fleet_member member;
     struct fleet_mount mount;
     struct fleet_key key;
+    struct fleet_retry retry;
+    struct kv_item refunds = {
+        .key = BYTES_LITERAL(FLEET_INVITATION_PREFIX "0123456789abcdef/refunds"), .value = from};
+    kv_time expires;
+    if (fleet_retry_decode(from, &retry))
+        CHECK(strlen(retry.group) < from.size);
+    if (fleet_refunds_decode(&refunds, &expires))
+        CHECK(expires >= 0);
     if (fleet_host_decode(&item, &host))
         CHECK(feed_prefix_is_valid(host.prefix));
     if (fleet_invitation_decode(&item, &invitation))

@@ -3,7 +3,6 @@
 # the working directory. It adds to lib.sh:
 #
 #   now                     prints the newest revision
-#   fails STATUS PART ARGUMENT..   the program exits with STATUS, and its output contains PART
 #   changes ARGUMENT..      prints the changes of a log on one line, without the headings
 #   json EXPRESSION         evaluates it in Python; "all" has the JSON lines of standard input
 # shellcheck source-path=SCRIPTDIR
@@ -29,13 +28,6 @@ c mount --name a --data "$(data a)" "$cfg" 2>/dev/null || exit 1
 cd "$cfg" || exit 1
 
 now() { c revision --data "$(data a)" now 2>/dev/null; }
-fails() {
-    local wanted=$1 part=$2 out
-    shift 2
-    out=$(c "$@" 2>&1)
-    is "the exit status of $*" "$?" "$wanted"
-    holds "$*" "$out" "$part"
-}
 changes() { c log "$@" 2>/dev/null | sed -n 's/^    //p' | tr -s ' ' | paste -sd ';'; }
 json() {
     python3 -c 'import json, sys

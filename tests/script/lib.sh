@@ -10,6 +10,7 @@
 #   pick_ports NAME..       ${at[NAME]} is an address that nobody listens on
 #   serve NAME OPTION..     a member in the background;  c COMMAND..  the program
 #   pid_of, voters, leader NAME;  log_has, status_has, get_is, first_is  conditions for until_true
+#   fails STATUS TEXT COMMAND..  the program ends with that status, and prints the text
 #   killed NAME..           kill -9; they are gone when it returns
 #   all_stop NAME..         stops them in order, and finishes the test
 # shellcheck source=tests/lib.sh
@@ -60,6 +61,13 @@ killed() { # names
         kill -9 "$pid" || wrong "$name does not run"
         until_true "$name is gone" has_ended "$pid"
     done
+}
+fails() {
+    local wanted=$1 part=$2 out
+    shift 2
+    out=$(c "$@" 2>&1)
+    is "the exit status of $*" "$?" "$wanted"
+    holds "$*" "$out" "$part"
 }
 status_has() { c status "$work/$1" | grep -- "$2"; }
 first_is() { [ "$(voters "$1")" = "$2" ]; }

@@ -334,6 +334,23 @@ class Test:
         assert not page.texts("main img, main script")
         self.open("cluster").wait_for(".problems li", "failed on 1 host", "concordfs host retry")
 
+    def shows_rollouts(self) -> None:
+        (self.app / "conf").write_text("port = 80\n")
+        self.catch_up()
+        self.run("wait")
+        self.run("rollout", "set", "/app", "--steps", "1", "--bake", "1h")
+        (self.app / "conf").write_text("port = 81\n")
+        page = self.open("hosts")
+        page.wait_for(".card", "Rollouts of /app/", "step 1 of 2, applied on 1 of 2 hosts; baking")
+        page.wait_for("tbody tr", "held")
+        self.run("rollout", "promote", "/app")
+        self.run("rollout", "set", "/app", "--bake", "0")
+        (self.app / "conf").write_text("broken\n")
+        page.wait_for(".reasons li", "undone by revision", "web2", HTML)
+        assert not page.texts("main img, main script")
+        self.open("cluster").wait_for(".problems li", "A rollout of /app/ has failed", HTML)
+        self.open("history").wait_for(".message", "rollback of revision", HTML)
+
     def fits_a_narrow_window(self) -> None:
         self.browser.resize(360, 700)
         odd = quote(b"/app/odd/" + ODD_NAME)
@@ -363,7 +380,7 @@ class Test:
         self.has_quorum = False
         page.wait_for("#banner", "No quorum")
         self.open("hosts").wait_for(".state", "without a quorum")
-        self.open("files?path=/app/conf").wait_for(".patch", "broken")
+        self.open("files?path=/app/conf").wait_for(".patch", "port = 81")
         self.open("history?since=1h").wait_for(".timeline > li", "/app/conf")
 
     def has_a_clean_console(self) -> None:
@@ -406,6 +423,7 @@ def main() -> None:
             test.undoes_all_of_a_large_change,
             test.shows_a_change_of_the_root,
             test.shows_a_failed_command,
+            test.shows_rollouts,
             test.fits_a_narrow_window,
             test.names_a_member_that_is_low_on_disk,
             test.shows_lost_members,

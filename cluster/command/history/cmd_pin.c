@@ -5,6 +5,7 @@
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/describe.h"
 #include "cluster/command/history/output.h"
+#include "cluster/command/rollout_view.h"
 #include "proto/when.h"
 
 static const char help[] =
@@ -53,6 +54,8 @@ static void print_json(const struct invocation *invocation, const struct history
     describe_json_text("key", pin->scope.key, &json);
     describe_json_time("time", pin->time, &json);
     describe_json_time("created", pin->created, &json);
+    if (rollout_pin_revision(pin->name))
+        buf_append(&json, BYTES_LITERAL(",\"rollout\":true"));
     buf_append_u8(&json, '}');
     output_json(&json);
     buf_release(&path);
@@ -75,8 +78,9 @@ static void print_row(const struct invocation *invocation, const struct history_
     print_column(pin->name);
     putchar('\t');
     print_column(buf_bytes(&path));
-    printf("\t%" PRId64 "\t%s\n", pin->source,
-           pin->time ? local_time_format(pin->time, time) : "-");
+    printf("\t%" PRId64 "\t%s%s\n", pin->source,
+           pin->time ? local_time_format(pin->time, time) : "-",
+           rollout_pin_revision(pin->name) ? "\tkept by the folder's rollout policy" : "");
     buf_release(&path);
 }
 
@@ -143,6 +147,20 @@ static enum err_code find_pin(struct invocation *invocation, struct history_pin 
     return ERR_OK;
 }
 
+static enum err_code check_unused(struct invocation *invocation, struct err *err)
+{
+    struct rollout_view view;
+    struct buf folder = {0};
+    rollout_folder_of_scope(&invocation->location.scope, &folder);
+    enum err_code code = rollout_view_read(&invocation->client, buf_bytes(&folder), &view, err);
+    buf_release(&folder);
+    if (code == ERR_OK && view.record.state != ROLLOUT_ENDED)
+        return err_set(err, ERR_INVALID,
+                       "the folder's policy needs this pin, and releases it by itself; "
+                       "\"concordfs rollout unset\" removes the policy");
+    return code;
+}
+
 static int delete_pin(struct invocation *invocation)
 {
     struct err err = {0};
@@ -155,6 +173,8 @@ static int delete_pin(struct invocation *invocation)
     if (status != CMD_OK)
         return status;
     enum err_code code = find_pin(invocation, &pin, &err);
+    if (code == ERR_OK && rollout_pin_revision(pin.name))
+        code = check_unused(invocation, &err);
     struct history_change change = {.action = HISTORY_UNPIN, .scope = pin.scope, .name = pin.name};
     if (code == ERR_OK)
         code = invocation_change(invocation, &change, &response, &err);
@@ -176,6 +196,8 @@ static int create_pin(struct invocation *invocation)
                          "\"%s\" cannot name a pin: use a file name that does not read as a "
                          "revision or a time, and does not begin with \"-\", \"@\" or \".\"",
                          name);
+    if (rollout_pin_revision(bytes_of_text(name)))
+        return cmd_usage("pin", "names such as \"%s\" are reserved for the pins of rollouts", name);
     int status = invocation_open_when_and_path(invocation, &when_text);
     if (status == CMD_OK && when_text)
         status = invocation_resolve(invocation, when_text, REVISION_TO_READ, &when);

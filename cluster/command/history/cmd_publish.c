@@ -11,7 +11,9 @@
 #include "cluster/command/history/patch.h"
 #include "cluster/command/history/publish_upload.h"
 #include "cluster/command/history/publish_wait.h"
+#include "cluster/command/history/publish_warnings.h"
 #include "cluster/command/history/restore_risks.h"
+#include "cluster/command/publisher_join.h"
 #include "proto/base/mem.h"
 #include "proto/base/mount_table.h"
 
@@ -22,11 +24,15 @@ static const char help[] =
     "\n"
     "Makes the folder DIR of a mount equal to the local folder SOURCE, in one revision. It\n"
     "compares content, type and execute bit, and sends only what differs. Existing files keep\n"
-    "their owner and other permissions; new ones get the owner of DIR and their mode in SOURCE.\n"
+    "their owner and other permissions; new ones get the owner of DIR and their mode in SOURCE,\n"
+    "and inherit a group and a default ACL as with cp. If DIR has a policy, the change reaches "
+    "the\n"
+    "hosts in steps, and --wait and --rollback follow its rollout.\n"
     "\n" OPTIONS_HELP "\n"
     "Examples:\n"
     "  concordfs publish --dry-run ./conf.d /cfg/nginx\n"
     "  concordfs publish ./conf.d /cfg/nginx --wait --rollback -m \"$(git log -1 --format=%s)\"\n"
+    "  concordfs publish --join ci.inv ./conf.d /nginx --wait\n"
     "\n"
     "Exit status: 0 done, 1 failed, superseded or rolled back, 2 usage.\n";
 
@@ -36,6 +42,7 @@ struct publish_command {
     const char *check, *message;
     struct exclusions exclusions;
     struct publish_wait wait;
+    struct publish_policy policy;
 
     struct source_tree source;
     struct publish_plan plan;
@@ -68,6 +75,8 @@ static const struct option_row options[] = {
     {"exclude", 0, "PATTERN",
      "neither send nor delete such paths; .git is always excluded, unless a PATTERN is empty",
      OPTION_CALL(struct publish_command, exclusions, take_exclusion)},
+    {"dereference", 'L', NULL, "follow symbolic links in SOURCE, and publish what they lead to",
+     OPTION_FLAG(struct publish_command, source.follows_links)},
     {"preserve", 0, NULL, "also copy modes, owners, times of files, ACLs and extended attributes",
      OPTION_FLAG(struct publish_command, plan.preserves)},
     {"force", 0, NULL,
@@ -83,6 +92,10 @@ static const struct option_row options[] = {
      OPTION_TEXT(struct publish_command, wait.options.group)},
     {"ignore-absent", 0, NULL, "do not wait for hosts that were offline before",
      OPTION_FLAG(struct publish_command, wait.options.ignores_absent)},
+    {.help = "send this change to the hosts in steps, as \"concordfs rollout set\"",
+     OPTION_GROUP(struct publish_command, policy.options, struct policy_options,
+                  policy_option_rows)},
+    {OPTION_JOIN(struct publish_command, invocation.join)},
     {.group = invocation_color_rows,
      OPTION_AT(struct publish_command, invocation, struct invocation)},
     {OPTION_JSON(struct publish_command, invocation.is_json)},
@@ -102,7 +115,7 @@ static int parse(void *state, struct command_line *line, int argc, char **argv)
 static int check_usage(const struct publish_command *command)
 {
     const struct invocation *invocation = &command->invocation;
-    const struct rollout_options *wait = &command->wait.options;
+    const struct host_wait_options *wait = &command->wait.options;
     if (invocation->word_count > 2)
         return cmd_usage("publish", "too many arguments");
     if (invocation->word_count < 2 || !invocation->words[0][0] || !invocation->words[1][0])
@@ -111,6 +124,12 @@ static int check_usage(const struct publish_command *command)
         return cmd_usage("publish", "the message has more than %d bytes", HISTORY_MESSAGE_SIZE_MAX);
     if (command->check && !command->check[strspn(command->check, " \t\n")])
         return cmd_usage("publish", "the command of --check is empty");
+    if (invocation->join && command->plan.preserves)
+        return cmd_usage("publish", "a credential sets no owners, so --join excludes --preserve");
+    if (invocation->join && policy_options_are_given(&command->policy.options))
+        return cmd_usage(
+            "publish",
+            "a credential sets no policy, so --join excludes --steps, --bake and --max-failures");
     if (!command->waits && (wait->timeout_ms || wait->group || wait->ignores_absent))
         return cmd_usage("publish", "--timeout, --group and --ignore-absent need --wait");
     return CMD_OK;
@@ -162,7 +181,8 @@ static enum err_code run_check(const struct publish_command *command, struct err
 static enum err_code open_source(struct publish_command *command, struct err *err)
 {
     const char *root = command->invocation.words[0];
-    command->source = (struct source_tree){.root = root, .exclusions = &command->exclusions};
+    command->source.root = root;
+    command->source.exclusions = &command->exclusions;
     if (overlaps(&command->invocation.location, root))
         return err_set(err, ERR_INVALID, "\"%s\" and \"%s\" overlap; neither may contain the other",
                        root, command->invocation.words[1]);
@@ -180,6 +200,10 @@ static enum err_code attempt(struct publish_command *command, bool *ret_may_repe
     struct publish_plan *plan = &command->plan;
     size_t risk_count = 0;
     enum err_code code = publish_plan_make(plan, err);
+    if (!code)
+        code = publish_policy_check(&command->invocation, &command->policy, plan,
+                                    command->wait.rolls_back, err);
+    command->wait.is_staged = command->policy.is_staged;
     if (!code && !command->is_dry_run)
         code = publish_wait_check(&command->wait, err);
     if (!code && plan->changes.count && (!command->is_forced || command->is_dry_run))
@@ -190,7 +214,8 @@ static enum err_code attempt(struct publish_command *command, bool *ret_may_repe
     else if (!code && risk_count)
         code = err_set(err, ERR_INVALID, "nothing was changed; --force publishes anyway");
     else if (!code)
-        code = publish_upload(&command->invocation, plan, bytes_of_text(command->message),
+        code = publish_upload(&command->invocation, plan, &command->policy,
+                              bytes_of_text(command->message), &command->wait.rollback,
                               &command->revision, err);
     *ret_may_repeat = code == ERR_CONFLICT || code == ERR_COMPACTED;
     return code;
@@ -227,18 +252,6 @@ static void warn_of_key(const struct invocation *invocation)
         invocation_warn(invocation, bytes_of_text(typed),
                         "is taken as a key, not as the path in a mount; for that, omit --data");
     location_release(&as_path);
-}
-
-static void warn_of_links(const struct publish_command *command)
-{
-    const struct change_list *changes = &command->plan.changes;
-    for (size_t i = 0; i < changes->count; i++) {
-        const struct history_difference *difference = &changes->items[i].difference;
-        if (!difference->is_directory && difference->before.meta.links > 1)
-            invocation_warn(&command->invocation, difference->key,
-                            "leaves its other hard links; a rollback or restore joins only those "
-                            "within the folder again");
-    }
 }
 
 static enum err_code read_source(struct patch_writer *writer, struct bytes key, struct buf *ret,
@@ -288,9 +301,10 @@ static int report(struct publish_command *command)
 {
     struct invocation *invocation = &command->invocation;
     kv_rev revision = command->revision ? command->revision : command->plan.revision;
+    bool is_staged = command->revision && command->policy.is_staged;
     struct buf line = {0};
     struct err err = {0};
-    warn_of_links(command);
+    publish_warnings_print(invocation, &command->plan);
     if (invocation->is_json)
         printf("{\"revision\":%" PRId64 ",\"changed\":%s,\"dry_run\":%s,\"changes\":[", revision,
                command->revision ? "true" : "false", command->is_dry_run ? "true" : "false");
@@ -314,7 +328,10 @@ static int report(struct publish_command *command)
         printf("%.*s changed\n", (int)line.size, (const char *)line.data);
     }
     if (invocation->is_json)
-        puts("}");
+        puts(is_staged ? ",\"staged\":true}" : "}");
+    else if (is_staged && !command->waits)
+        printf("it is being staged; \"concordfs wait %" PRId64 "\" follows its rollout\n",
+               revision);
     buf_release(&line);
     return status;
 }
@@ -345,6 +362,7 @@ static int publish_main(void *state, struct command_line *line)
     command->waits |= command->wait.rolls_back;
     int status = run(command);
     patch_writer_release(&command->writer);
+    publish_rollback_release(&command->wait.rollback);
     publish_plan_release(&command->plan);
     source_tree_release(&command->source);
     return invocation_finish(&command->invocation, status);

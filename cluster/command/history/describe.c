@@ -5,13 +5,11 @@
 #include <pwd.h>
 #include <stdio.h>
 #include <sys/sysmacros.h>
-#include <time.h>
 
 #include "cluster/command/terminal.h"
-#include "proto/json_text.h"
 #include "proto/layout.h"
+#include "proto/rollout.h"
 #include "proto/xattr.h"
-#include "proto/base/base64.h"
 
 #define NAME_CACHE_SIZE 32
 #define ACCOUNT_NAME_SIZE 256
@@ -176,8 +174,12 @@ void describe_change(const struct location *location, const struct file_change *
 void describe_author(const struct note *note, struct buf *ret)
 {
     const struct author *author = &note->author;
-    if (note->api_user.size)
+    if (note->publisher.size)
+        buf_append(ret, note->publisher);
+    else if (note->api_user.size)
         buf_append(ret, note->api_user);
+    else if (!author->has_uid && strcmp(author->program, ROLLOUT_AUTHOR) == 0)
+        buf_append(ret, BYTES_LITERAL("leader"));
     else
         buf_append(ret,
                    bytes_of_text(author->has_uid ? account_name(author->uid, false) : "unknown"));
@@ -185,6 +187,8 @@ void describe_author(const struct note *note, struct buf *ret)
     buf_append(ret, note->host);
     if (author->has_login_uid && !(author->has_uid && author->uid == author->login_uid))
         buf_append_format(ret, " (login %s)", account_name(author->login_uid, false));
+    if (note->publisher.size)
+        buf_append_format(ret, "  credential %016" PRIx64, note->publisher_id);
     if (note->api_user.size || author->program[0]) {
         buf_append(ret, BYTES_LITERAL("  "));
         buf_append(ret, note->api_user.size ? BYTES_LITERAL("etcd API") : program_of(author));
@@ -203,34 +207,6 @@ void describe_action(const struct note *note, struct buf *ret)
 }
 
 /* ---- JSON ---- */
-
-void describe_json_text(const char *name, struct bytes text, struct buf *ret)
-{
-    buf_append_format(ret, ",\"%s\":", name);
-    if (json_text_append(text, ret))
-        return;
-    buf_append_format(ret, ",\"%s_base64\":\"", name);
-    base64_encode(text, ret);
-    buf_append_u8(ret, '"');
-}
-
-static void append_json_time(const char *name, kv_time time, struct buf *ret)
-{
-    char text[sizeof("2026-12-24T09:00:30")] = "";
-    struct tm civil;
-    struct timespec parts = layout_timespec(time);
-    if (gmtime_r(&parts.tv_sec, &civil))
-        strftime(text, sizeof(text), "%FT%T", &civil);
-    buf_append_format(ret, ",\"%s\":\"%s.%09ldZ\"", name, text, parts.tv_nsec);
-}
-
-void describe_json_time(const char *name, kv_time time, struct buf *ret)
-{
-    if (time)
-        append_json_time(name, time, ret);
-    else
-        buf_append_format(ret, ",\"%s\":null", name);
-}
 
 static void append_json_path(const char *name, const struct location *location, struct bytes key,
                              struct buf *ret)
@@ -256,7 +232,7 @@ static void append_json_state(const char *name, const struct history_state *stat
     if (meta->has_owner)
         buf_append_format(ret, ",\"uid\":%" PRIu32 ",\"gid\":%" PRIu32, meta->uid, meta->gid);
     if (meta->has_mtime)
-        append_json_time("mtime", meta->mtime, ret);
+        describe_json_instant("mtime", meta->mtime, ret);
     buf_append_u8(ret, '}');
 }
 
@@ -300,4 +276,8 @@ void describe_author_json(const struct note *note, struct buf *ret)
         describe_json_text("program", program_of(author), ret);
     if (note->api_user.size)
         describe_json_text("api_user", note->api_user, ret);
+    if (note->publisher.size) {
+        describe_json_text("credential", note->publisher, ret);
+        buf_append_format(ret, ",\"credential_id\":\"%016" PRIx64 "\"", note->publisher_id);
+    }
 }

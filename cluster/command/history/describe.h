@@ -3,6 +3,7 @@
 #ifndef CLUSTER_COMMAND_HISTORY_DESCRIBE_H
 #define CLUSTER_COMMAND_HISTORY_DESCRIBE_H
 
+#include "cluster/command/describe_json.h"
 #include "cluster/command/history/location.h"
 #include "cluster/command/history/reader.h"
 
@@ -27,15 +28,10 @@ void describe_owner(const struct meta *meta, struct buf *ret);
 /* Appends what a restore or a publish has done, as in "restored revision 12"; otherwise nothing. */
 void describe_action(const struct note *note, struct buf *ret);
 
-/* Appends ,"name":"text". If text is not UTF-8, its invalid bytes become U+FFFD, and the member
- * NAME_base64 follows with the exact bytes. */
-void describe_json_text(const char *name, struct bytes text, struct buf *ret);
 /* Appends the members of an object, without braces. */
 void describe_change_json(const struct location *location, const struct file_change *change,
                           struct buf *ret);
 /* Appends the members that note has, each after a comma. */
 void describe_author_json(const struct note *note, struct buf *ret);
-/* Appends ,"name":"2026-12-24T09:00:30.250000000Z", or null for 0. */
-void describe_json_time(const char *name, kv_time time, struct buf *ret);
 
 #endif

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cluster/command/publisher_join.h"
 #include "cluster/command/terminal.h"
 #include "proto/base/mem.h"
 #include "proto/when.h"
@@ -81,6 +82,9 @@ static int connect_member(struct invocation *invocation)
     struct err err = {0};
     const struct location *location = &invocation->location;
     enum err_code code;
+    if (invocation->join)
+        return publisher_join(&invocation->client, invocation->command, invocation->join,
+                              invocation->data);
     if (location->path && !location->whole)
         code = err_set(&err, ERR_INVALID,
                        "the root of the filesystem is not mounted here, so its member is unknown; "
@@ -101,7 +105,7 @@ static enum err_code locate(struct invocation *invocation, const char *path, str
 {
     location_release(&invocation->location);
     client_close(&invocation->client);
-    if (!invocation->data)
+    if (!invocation->data && !invocation->join)
         return location_of_path(path ? path : ".", &invocation->location, err);
     location_of_key(bytes_of_text(path ? path : "/"), &invocation->location);
     return ERR_OK;

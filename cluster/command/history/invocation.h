@@ -28,6 +28,7 @@ extern const struct option_row invocation_color_rows[], invocation_rows[];
 struct invocation {
     const char *command;
     const char *data;
+    const char *join; /* publisher_join.h; a path is then a key, as with data */
     bool is_json, has_color;
     char **words; /* the arguments that are not options, without "--" */
     int word_count;

@@ -3,9 +3,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "proto/acl.h"
 #include "proto/layout.h"
 #include "proto/base/check.h"
 #include "proto/pieces.h"
+#include "proto/xattr.h"
 
 struct source_key {
     struct bytes key;
@@ -21,36 +23,26 @@ struct key_list {
 struct planner {
     struct publish_plan *plan;
     struct err *err;
-    struct bytes prefix;        /* of the mount, which decides how names are spelled */
+    struct exclusions_top top;
     struct buf base;            /* the folder's path in the mount: empty, or with a final '/' */
     struct change_list current; /* the cluster's files and folders, as created from nothing */
     struct key_list all, excluded;
     struct meta owner; /* of new files */
+    struct meta above; /* of the folder that contains a new location; else zero */
+    const struct meta *
+        *folders; /* for each folder of the source, what its new entries inherit from */
     struct buf path, local, remote;
 };
 
 /* ---- names ---- */
 
-static void find_base(struct planner *planner)
+struct exclusions_top publish_plan_top(const struct publish_plan *plan)
 {
-    const struct location *location = planner->plan->location;
+    const struct location *location = plan->location;
     struct history_scope scope = location->scope;
     bool is_absolute = scope.kind == HISTORY_TREE && (!scope.key.size || scope.key.data[0] == '/');
-    planner->prefix = bytes_of_text(location->prefix ? location->prefix : is_absolute ? "/" : "");
-    struct history_scope root = history_scope_of_directory(planner->prefix);
-    if (!history_scope_equal(&scope, &root) &&
-        layout_path_of_key(planner->prefix, scope.key, &planner->base))
-        buf_append_u8(&planner->base, '/');
-}
-
-/* Returns the path of key below the folder, which lives until the next call. */
-static struct bytes path_of_key(struct planner *planner, struct bytes key)
-{
-    buf_clear(&planner->path);
-    if (bytes_equal(key, planner->plan->location->scope.key) ||
-        !layout_path_of_key(planner->prefix, key, &planner->path))
-        return BYTES_EMPTY;
-    return bytes_skip(buf_bytes(&planner->path), planner->base.size);
+    const char *prefix = location->prefix ? location->prefix : is_absolute ? "/" : "";
+    return (struct exclusions_top){scope, bytes_of_text(prefix)};
 }
 
 static bool is_own_value(const struct source_entry *entry)
@@ -73,10 +65,11 @@ static enum err_code find_key(struct planner *planner, const struct source_entry
     buf_append(&planner->local, path);
     buf_clear(&planner->remote);
     bool has_key =
-        layout_key_of_path(planner->prefix, buf_bytes(&planner->local), &planner->remote);
+        layout_key_of_path(planner->top.prefix, buf_bytes(&planner->local), &planner->remote);
     ret->key = arena_copy(&plan->arena, buf_bytes(&planner->remote));
     if (has_key && ret->key.size && history_scope_contains(&plan->location->scope, ret->key) &&
-        (is_own_value(entry) || bytes_equal(path_of_key(planner, ret->key), path)))
+        (is_own_value(entry) ||
+         bytes_equal(exclusions_path_of_key(&planner->top, ret->key, &planner->path), path)))
         return ERR_OK;
     return err_set(planner->err, ERR_INVALID,
                    "\"%s\" is a reserved name in a mount; rename it, or --exclude it", entry->path);
@@ -136,20 +129,19 @@ static bool has_key_below(const struct key_list *list, struct bytes folder)
     return is_found;
 }
 
-static bool is_excluded(struct planner *planner, const struct history_difference *found)
+bool publish_plan_excludes(const struct publish_plan *plan, const struct history_difference *found)
 {
-    return exclusions_match(planner->plan->source->exclusions, path_of_key(planner, found->key),
-                            found->is_directory);
+    struct exclusions_top top = publish_plan_top(plan);
+    return exclusions_match(plan->source->exclusions, &top, found);
 }
 
-bool publish_plan_excludes(struct publish_plan *plan, const struct history_difference *found)
+bool publish_plan_affects(const struct publish_plan *plan, struct bytes prefix)
 {
-    struct planner planner = {.plan = plan};
-    find_base(&planner);
-    bool excludes = is_excluded(&planner, found);
-    buf_release(&planner.base);
-    buf_release(&planner.path);
-    return excludes;
+    struct history_scope mounted = history_scope_of_directory(prefix);
+    for (size_t i = 0; i < plan->changes.count; i++)
+        if (history_scope_contains(&mounted, plan->changes.items[i].difference.key))
+            return true;
+    return plan->changes.count == 0;
 }
 
 static enum err_code list_current(struct planner *planner)
@@ -167,9 +159,45 @@ static enum err_code list_current(struct planner *planner)
     for (size_t i = 0; i < planner->current.count; i++) {
         const struct history_difference *found = &planner->current.items[i].difference;
         planner->all.keys[planner->all.count++] = found->key;
-        if (is_excluded(planner, found))
+        if (publish_plan_excludes(planner->plan, found))
             planner->excluded.keys[planner->excluded.count++] = found->key;
     }
+    return code;
+}
+
+/* Replaces planner->remote by the stored value of key, which is file or one of its pieces. */
+static enum err_code read_stored(struct planner *planner, struct bytes file, struct bytes key,
+                                 bool *ret_is_list)
+{
+    struct socket_response response;
+    struct socket_request request = {.kind = SOCKET_RANGE,
+                                     .range = {.key = key,
+                                               .revision = planner->plan->revision,
+                                               .serializable = true,
+                                               .want_lists = true},
+                                     .subject = file};
+    enum err_code code = client_call(planner->plan->client, &request, &response, planner->err);
+    bool is_found = !code && response.result.range.count;
+    buf_assign(&planner->remote, is_found ? response.result.range.items[0].value : BYTES_EMPTY);
+    *ret_is_list = is_found && response.result.range.items[0].is_in_pieces;
+    return code;
+}
+
+/* Reads the record of the folder that contains the location. A publishing credential reads nothing
+ * outside the location, so a new location inherits nothing. */
+static enum err_code read_folder_above(struct planner *planner)
+{
+    struct bytes key = planner->plan->location->scope.key;
+    const uint8_t *slash = memrchr(key.data, '/', key.size);
+    if (!slash || planner->plan->client->publisher)
+        return ERR_OK;
+    buf_clear(&planner->local);
+    meta_directory_key(&planner->local, bytes_of(key.data, (size_t)(slash - key.data)));
+    enum err_code code =
+        read_stored(planner, BYTES_EMPTY, buf_bytes(&planner->local), &(bool){false});
+    struct arena *arena = &planner->plan->arena;
+    if (meta_decode(arena_copy(arena, buf_bytes(&planner->remote)), arena, &planner->above))
+        planner->above = (struct meta){0};
     return code;
 }
 
@@ -186,10 +214,12 @@ static enum err_code inspect_folder(struct planner *planner)
         if (found->is_directory)
             planner->owner = found->after.meta;
     }
-    if (!is_folder)
+    if (!is_folder && !planner->plan->client->publisher)
         planner->owner = (struct meta){.has_owner = true, .uid = geteuid(), .gid = getegid()};
-    if (is_folder || !is_file)
+    if (is_folder)
         return ERR_OK;
+    if (!is_file)
+        return read_folder_above(planner);
     buf_clear(&planner->path);
     location_append_path(planner->plan->location, key, &planner->path);
     return err_set(planner->err, ERR_INVALID, "\"%.*s\" is not a folder", (int)planner->path.size,
@@ -197,22 +227,6 @@ static enum err_code inspect_folder(struct planner *planner)
 }
 
 /* ---- content ---- */
-
-/* Replaces planner->remote by the stored value of key. */
-static enum err_code read_stored(struct planner *planner, struct bytes key, bool *ret_is_list)
-{
-    struct socket_response response;
-    struct socket_request request = {.kind = SOCKET_RANGE,
-                                     .range = {.key = key,
-                                               .revision = planner->plan->revision,
-                                               .serializable = true,
-                                               .want_lists = true}};
-    enum err_code code = client_call(planner->plan->client, &request, &response, planner->err);
-    bool is_found = !code && response.result.range.count;
-    buf_assign(&planner->remote, is_found ? response.result.range.items[0].value : BYTES_EMPTY);
-    *ret_is_list = is_found && response.result.range.items[0].is_in_pieces;
-    return code;
-}
 
 static bool is_zero(struct bytes data)
 {
@@ -236,7 +250,7 @@ static enum err_code compare_extent(struct planner *planner, const struct source
 }
 
 static enum err_code compare_pieces(struct planner *planner, const struct source_entry *entry,
-                                    bool *ret_is_equal)
+                                    struct bytes key, bool *ret_is_equal)
 {
     struct arena arena = {0};
     struct piece_cursor cursor = {.list =
@@ -247,7 +261,7 @@ static enum err_code compare_pieces(struct planner *planner, const struct source
     while (!code && *ret_is_equal && piece_cursor_next(&cursor, &extent)) {
         if (extent.id && extent.id != loaded_id) {
             loaded_id = extent.id;
-            code = read_stored(planner, piece_key(extent.id, &arena), &(bool){false});
+            code = read_stored(planner, key, piece_key(extent.id, &arena), &(bool){false});
         }
         if (!code)
             code = compare_extent(planner, entry, cursor.end - extent.size, extent, ret_is_equal);
@@ -263,9 +277,9 @@ static enum err_code compare_content(struct planner *planner, const struct sourc
     bool is_equal = difference->before.size == size, is_list = false;
     enum err_code code = ERR_OK;
     if (is_equal && size)
-        code = read_stored(planner, difference->key, &is_list);
+        code = read_stored(planner, difference->key, difference->key, &is_list);
     if (!code && is_list) {
-        code = compare_pieces(planner, entry, &is_equal);
+        code = compare_pieces(planner, entry, difference->key, &is_equal);
     } else if (!code && is_equal && size) {
         code =
             source_tree_read(planner->plan->source, entry, 0, size, &planner->local, planner->err);
@@ -300,28 +314,89 @@ static enum err_code copy_attributes(struct planner *planner, const struct sourc
                                    planner->err);
 }
 
-static struct meta new_attributes(const struct planner *planner, const struct source_entry *entry)
+static void inherit_group(const struct meta *folder, struct meta *meta)
 {
-    enum meta_type type = type_of(entry);
-    mode_t mask = type == META_DIRECTORY ? 07777 : type == META_FILE ? 0777 : 0;
-    return (struct meta){.type = type,
-                         .has_mode = type != META_SYMLINK,
-                         .mode = entry->status.st_mode & mask,
-                         .has_owner = planner->owner.has_owner,
-                         .uid = planner->owner.uid,
-                         .gid = planner->owner.gid};
+    /* A record has both ids or none, so a folder and its entry must agree in that. */
+    if (!meta->has_owner || !folder->has_owner)
+        meta->uid = folder->uid;
+    meta->has_owner = folder->has_owner;
+    meta->gid = folder->gid;
+    if (meta->type == META_DIRECTORY)
+        meta->mode |= S_ISGID;
 }
 
-/* A file without a stored mode has the mount's default, which may keep it private. */
-static mode_t shown_mode(struct planner *planner, struct bytes key)
+static struct meta new_attributes(const struct planner *planner, const struct source_entry *entry)
+{
+    const struct meta *folder = entry->path[0] ? planner->folders[entry->parent] : &planner->above;
+    struct bytes acl = xattr_get(folder, ACL_DEFAULT);
+    enum meta_type type = type_of(entry);
+    mode_t mask = type == META_DIRECTORY ? 07777 : type == META_FILE ? 0777 : 0;
+    if (planner->plan->client->publisher)
+        mask &= ~(mode_t)(S_ISUID | S_ISGID);
+    struct meta meta = {.type = type,
+                        .has_mode = type != META_SYMLINK,
+                        .mode = entry->status.st_mode & mask,
+                        .has_owner = planner->owner.has_owner,
+                        .uid = planner->owner.uid,
+                        .gid = planner->owner.gid};
+    if (folder->has_mode && (folder->mode & S_ISGID))
+        inherit_group(folder, &meta);
+    if (acl.size && type != META_SYMLINK) {
+        meta.mode &= acl_mode(acl, 07777);
+        acl_inherit(acl, &planner->plan->arena, &meta);
+    }
+    return meta;
+}
+
+static int by_found_key(const void *wanted, const void *change)
+{
+    const struct history_difference *found = &((const struct file_change *)change)->difference;
+    return by_key(wanted,
+                  &(struct source_key){.key = found->key, .is_directory = found->is_directory});
+}
+
+/* Returns true if the cluster has the folder of source even without a record. */
+static bool exists_implicitly(const struct planner *planner, const struct source_key *source)
+{
+    return (!source->entry->path[0] && planner->base.size == 0) ||
+           has_key_below(&planner->all, source->key);
+}
+
+/* Fills in planner->folders. The key of a folder sorts before those of the folders in it. */
+static void find_folders(struct planner *planner)
+{
+    struct publish_plan *plan = planner->plan;
+    const struct change_list *current = &planner->current;
+    planner->folders = ARENA_NEW_ARRAY(&plan->arena, const struct meta *, plan->source->count);
+    for (const struct source_key *key = plan->keys; key < plan->keys + plan->source->count; key++) {
+        if (!key->is_directory)
+            continue;
+        const struct file_change *found =
+            current->count
+                ? bsearch(key, current->items, current->count, sizeof *found, by_found_key)
+                : NULL;
+        struct meta *meta = ARENA_NEW(&plan->arena, struct meta);
+        *meta = found                             ? found->difference.after.meta
+                : exists_implicitly(planner, key) ? (struct meta){0}
+                                                  : new_attributes(planner, key->entry);
+        planner->folders[key->entry - plan->source->entries] = meta;
+    }
+}
+
+/* A file without a stored mode has the mount's default, which may keep it private. Returns unknown
+ * if no mount shows the file. */
+static mode_t shown_mode(struct planner *planner, struct bytes key, const struct meta *meta,
+                         mode_t unknown)
 {
     struct stat status;
     const struct location *location = planner->plan->location;
+    if (meta->has_mode)
+        return meta->mode;
     buf_clear(&planner->path);
     location_append_path(location, key, &planner->path);
     buf_append_u8(&planner->path, '\0');
     bool is_shown = location->path && lstat((const char *)planner->path.data, &status) == 0;
-    return is_shown ? status.st_mode & 0777 : 0600;
+    return is_shown ? status.st_mode & 0777 : unknown;
 }
 
 /* As in git, whoever may read an executable file may execute it. */
@@ -331,9 +406,41 @@ static void copy_execute_bit(struct planner *planner, const struct source_entry 
     bool is_executable = entry->status.st_mode & S_IXUSR;
     if (is_executable == (meta->has_mode && (meta->mode & S_IXUSR)))
         return;
-    mode_t mode = meta->has_mode ? meta->mode : shown_mode(planner, key);
+    mode_t mode = shown_mode(planner, key, meta, 0600);
     meta->has_mode = true;
     meta->mode = is_executable ? mode | S_IXUSR | (mode & 0044) >> 2 : mode & ~(mode_t)0111;
+}
+
+/* ---- warnings ---- */
+
+static bool is_more_readable(mode_t mode, mode_t source_mode, bool is_directory)
+{
+    mode_t others = is_directory ? S_IROTH | S_IXOTH : S_IROTH;
+    mode_t granted = source_mode | (source_mode & others) << 3; /* others include the group */
+    return mode & ~granted & (others | others << 3);
+}
+
+/* The mode of the top folder is not compared: it is often that of a temporary folder. */
+static void find_warning(struct planner *planner, const struct source_entry *entry,
+                         const struct history_difference *difference)
+{
+    struct publish_plan *plan = planner->plan;
+    struct publish_warning warning = {.key = difference->key,
+                                      .source_mode = entry->status.st_mode & 0777};
+    bool applies = false;
+    if (S_ISLNK(entry->status.st_mode)) {
+        warning.kind = PUBLISH_LINK_LEADS_OUT;
+        applies = source_tree_link_leads_out(plan->source, entry);
+    } else if (entry->path[0] &&
+               is_more_readable(0777, warning.source_mode, difference->is_directory)) {
+        warning.kind = PUBLISH_MORE_READABLE;
+        warning.mode = 0777 & shown_mode(planner, difference->key, &difference->after.meta,
+                                         difference->is_directory ? 0755 : 0644);
+        applies = is_more_readable(warning.mode, warning.source_mode, difference->is_directory);
+    }
+    CHECK(plan->warning_count < plan->source->count);
+    if (applies)
+        plan->warnings[plan->warning_count++] = warning;
 }
 
 /* ---- changes ---- */
@@ -381,8 +488,7 @@ static enum err_code plan_entry(struct planner *planner, const struct source_key
     struct history_difference difference = {.key = source->key,
                                             .is_directory = source->is_directory};
     bool is_root = !source->entry->path[0] && planner->base.size == 0;
-    bool is_implicit =
-        !found && source->is_directory && (is_root || has_key_below(&planner->all, source->key));
+    bool is_implicit = !found && source->is_directory && exists_implicitly(planner, source);
     if (is_root && planner->plan->location->scope.kind == HISTORY_EVERYTHING)
         return ERR_OK;
     if (found)
@@ -393,6 +499,7 @@ static enum err_code plan_entry(struct planner *planner, const struct source_key
     if (has_excluded && !source->is_directory && !is_own_value(source->entry))
         return obstructed(planner, source);
     enum err_code code = compare_entry(planner, source->entry, &difference);
+    find_warning(planner, source->entry, &difference);
     /* A folder without a record would vanish with its last key. */
     bool needs_record = is_implicit && !is_root && !source->entry->has_children && !has_excluded;
     if (!code && (difference.aspects || needs_record))
@@ -406,7 +513,7 @@ static enum err_code plan_surplus(struct planner *planner, const struct history_
     /* No mount shows a value at the key of its root. */
     if (planner->base.size == 0 && bytes_equal(found->key, planner->plan->location->scope.key))
         return ERR_OK;
-    if (!is_excluded(planner, found) &&
+    if (!publish_plan_excludes(planner->plan, found) &&
         !(found->is_directory && has_key_below(&planner->excluded, found->key))) {
         add_change(planner, &(struct history_difference){.key = found->key,
                                                          .is_directory = found->is_directory,
@@ -423,10 +530,12 @@ static enum err_code merge(struct planner *planner)
     const struct publish_plan *plan = planner->plan;
     size_t local = 0, remote = 0;
     enum err_code code = ERR_OK;
+    find_folders(planner);
     while (!code && remote < planner->current.count) {
         const struct history_difference *found = &planner->current.items[remote].difference;
-        struct source_key other = {.key = found->key, .is_directory = found->is_directory};
-        int order = local < plan->source->count ? by_key(&plan->keys[local], &other) : 1;
+        int order = local < plan->source->count
+                        ? by_found_key(&plan->keys[local], &planner->current.items[remote])
+                        : 1;
         code = order > 0 ? plan_surplus(planner, found)
                          : plan_entry(planner, &plan->keys[local++], order ? NULL : found);
         remote += order >= 0;
@@ -438,10 +547,12 @@ static enum err_code merge(struct planner *planner)
 
 enum err_code publish_plan_make(struct publish_plan *plan, struct err *err)
 {
-    struct planner planner = {.plan = plan, .err = err};
+    struct planner planner = {.plan = plan, .err = err, .top = publish_plan_top(plan)};
     change_list_clear(&plan->changes);
     arena_clear(&plan->arena);
-    find_base(&planner);
+    plan->warnings = ARENA_NEW_ARRAY(&plan->arena, struct publish_warning, plan->source->count);
+    plan->warning_count = 0;
+    exclusions_top_path(&planner.top, &planner.base);
     enum err_code code = list_current(&planner);
     if (!code)
         code = inspect_folder(&planner);

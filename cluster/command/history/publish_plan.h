@@ -2,7 +2,8 @@
  *
  *   - Content, type and the owner's execute bit are compared; with preserves, all attributes.
  *   - An existing file keeps its other attributes. A new one, or one of another type, gets the
- *     owner of the cluster's folder and the source's mode without set-id bits.
+ *     owner of the cluster's folder and the source's mode without set-id bits. As with cp, it
+ *     inherits the group of a set-group-ID folder, and the default ACL, which may narrow its mode.
  *   - Excluded paths stay, and so do the folders that contain them.
  */
 #ifndef CLUSTER_COMMAND_HISTORY_PUBLISH_PLAN_H
@@ -11,6 +12,17 @@
 #include "cluster/command/history/location.h"
 #include "cluster/command/history/reader.h"
 #include "cluster/command/history/source_tree.h"
+
+/* Something that is published as it was asked for, but probably not as it was meant. */
+struct publish_warning {
+    enum publish_warning_kind {
+        PUBLISH_LINK_LEADS_OUT,
+        PUBLISH_MORE_READABLE, /* it keeps a mode that lets more users read it than its source's */
+        PUBLISH_WARNING_KIND_COUNT
+    } kind;
+    struct bytes key;
+    mode_t mode, source_mode; /* MORE_READABLE */
+};
 
 /* Fill in the first four fields, and zero the others. */
 struct publish_plan {
@@ -21,6 +33,8 @@ struct publish_plan {
 
     kv_rev revision;            /* with which the source was compared */
     struct change_list changes; /* in the order of keys; "after" is the state that is published */
+    struct publish_warning *warnings; /* in the order of keys, also of unchanged files */
+    size_t warning_count;
 
     /* private */
     struct source_key *keys; /* one for each entry of the source, sorted */
@@ -35,7 +49,10 @@ enum err_code publish_plan_make(struct publish_plan *plan, struct err *err) MUST
 /* Returns the source of the file at key, which a change creates or modifies. */
 const struct source_entry *publish_plan_source(const struct publish_plan *plan, struct bytes key);
 /* Returns true if the exclusions match a file or folder of the cluster's folder. */
-bool publish_plan_excludes(struct publish_plan *plan, const struct history_difference *found);
+bool publish_plan_excludes(const struct publish_plan *plan, const struct history_difference *found);
+struct exclusions_top publish_plan_top(const struct publish_plan *plan);
+/* Returns true if a host with this prefix has a changed path, or if the plan has no changes. */
+bool publish_plan_affects(const struct publish_plan *plan, struct bytes prefix);
 void publish_plan_release(struct publish_plan *plan);
 
 #endif

@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-static struct publish_successors *self_of(struct rollout_successors *interface)
+static struct publish_successors *self_of(struct host_wait_successors *interface)
 {
     return container_of(interface, struct publish_successors, interface);
 }
@@ -20,7 +20,7 @@ static enum err_code add_revision(struct publish_successors *self, kv_rev revisi
     return code;
 }
 
-static enum err_code update(struct rollout_successors *interface, bool is_strict, struct err *err)
+static enum err_code update(struct host_wait_successors *interface, bool is_strict, struct err *err)
 {
     struct publish_successors *self = self_of(interface);
     struct history_query query = {.kind = HISTORY_LOG,
@@ -50,7 +50,7 @@ static enum err_code update(struct rollout_successors *interface, bool is_strict
     return ERR_OK;
 }
 
-static kv_rev find(struct rollout_successors *interface, struct bytes prefix)
+static kv_rev find(struct host_wait_successors *interface, struct bytes prefix)
 {
     const struct change_list *changes = &self_of(interface)->changes;
     struct history_scope mounted = history_scope_of_directory(prefix);

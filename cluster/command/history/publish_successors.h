@@ -3,11 +3,11 @@
 #ifndef CLUSTER_COMMAND_HISTORY_PUBLISH_SUCCESSORS_H
 #define CLUSTER_COMMAND_HISTORY_PUBLISH_SUCCESSORS_H
 
-#include "cluster/command/rollout.h"
+#include "cluster/command/host_wait.h"
 #include "cluster/command/history/publish_plan.h"
 
 struct publish_successors {
-    struct rollout_successors interface; /* update fails with COMPACTED if changes are unknown */
+    struct host_wait_successors interface; /* update fails with COMPACTED if changes are unknown */
 
     /* private */
     struct publish_plan *plan;

@@ -5,9 +5,12 @@
 #include "proto/base/rand.h"
 #include "proto/history_edit.h"
 #include "proto/pieces.h"
+#include "proto/publisher.h"
 
 #define RENEWAL_S (PUBLISH_LEASE_S / 5)
 #define INLINE_EDITS_SIZE ((size_t)PIECE_SIZE) /* up to it, edits contain files of any size */
+
+static_assert(PUBLISH_LEASE_S <= PUBLISHER_LEASE_MAX_S, "a publishing credential gets the lease");
 
 struct upload {
     const struct publish_plan *plan;
@@ -24,6 +27,13 @@ struct upload {
 };
 
 /* ---- staging ---- */
+
+/* Returns a positive id for a lease, or for the first of many pieces. */
+static uint64_t draw_id(const struct client *client)
+{
+    uint64_t random = rand_system_seed();
+    return client->publisher ? publisher_number(client->publisher, random) : random >> 1 | 1;
+}
 
 static enum err_code call_lease(struct upload *upload, enum socket_lease_use use, int64_t ttl_s,
                                 struct err *err)
@@ -42,7 +52,7 @@ static enum err_code hold_lease(struct upload *upload)
         return ERR_OK;
     enum socket_lease_use use = upload->lease ? SOCKET_LEASE_RENEW : SOCKET_LEASE_STAGE;
     if (!upload->lease)
-        upload->lease = (int64_t)(rand_system_seed() >> 1 | 1);
+        upload->lease = (int64_t)draw_id(upload->plan->client);
     upload->renewed_s = now.tv_sec;
     return call_lease(upload, use, PUBLISH_LEASE_S, upload->err);
 }
@@ -61,6 +71,8 @@ static enum err_code flush_pieces(struct upload *upload)
         code = client_call(upload->plan->client, &request, &response, upload->err);
     upload->put_count = upload->put_bytes = 0;
     arena_clear(&upload->put_arena);
+    if (code == ERR_EXISTS)
+        return err_set(upload->err, ERR_CONFLICT, "the id of a staged piece is in use");
     return code == ERR_NOT_FOUND ? err_set(upload->err, ERR_CONFLICT, "the staged data has expired")
                                  : code;
 }
@@ -182,19 +194,20 @@ static enum err_code prepare(struct upload *upload, struct history_change *chang
 }
 
 enum err_code publish_upload(struct invocation *invocation, const struct publish_plan *plan,
-                             struct bytes message, kv_rev *ret_revision, struct err *err)
+                             const struct publish_policy *policy, struct bytes message,
+                             const struct publish_rollback *rollback, kv_rev *ret_revision,
+                             struct err *err)
 {
-    struct socket_response response;
-    struct upload upload = {.plan = plan, .err = err, .last_piece = rand_system_seed() >> 1};
+    struct upload upload = {.plan = plan, .err = err, .last_piece = draw_id(plan->client)};
     struct history_change change = {.action = HISTORY_PUBLISH,
                                     .scope = plan->location->scope,
                                     .unchanged_since = plan->revision,
-                                    .message = message};
+                                    .message = message,
+                                    .guard = buf_bytes(&rollback->guard),
+                                    .continues_guard = rollback->continues_guard};
     enum err_code code = prepare(&upload, &change);
     if (!code)
-        code = invocation_change(invocation, &change, &response, err);
-    if (!code)
-        *ret_revision = response.result.txn.succeeded ? response.revision : 0;
+        code = publish_policy_change(invocation, policy, &change, ret_revision, err);
     if (upload.lease && code != ERR_TIMEOUT)
         (void)call_lease(&upload, SOCKET_LEASE_STAGE, 0, &(struct err){0}); /* or it expires */
     buf_release(&upload.edits);

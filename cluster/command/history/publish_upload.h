@@ -7,8 +7,8 @@
 #ifndef CLUSTER_COMMAND_HISTORY_PUBLISH_UPLOAD_H
 #define CLUSTER_COMMAND_HISTORY_PUBLISH_UPLOAD_H
 
-#include "cluster/command/history/invocation.h"
-#include "cluster/command/history/publish_plan.h"
+#include "cluster/command/history/publish_policy.h"
+#include "cluster/command/history/publish_rollback.h"
 
 #define PUBLISH_LEASE_S 20
 
@@ -16,6 +16,8 @@
  * Errors: those of HISTORY_PUBLISH, source_tree.h and invocation_change. After CONFLICT and
  * COMPACTED, a new plan may succeed. */
 enum err_code publish_upload(struct invocation *invocation, const struct publish_plan *plan,
-                             struct bytes message, kv_rev *ret_revision, struct err *err) MUST_USE;
+                             const struct publish_policy *policy, struct bytes message,
+                             const struct publish_rollback *rollback, kv_rev *ret_revision,
+                             struct err *err) MUST_USE;
 
 #endif

@@ -2,29 +2,19 @@
 
 #include <inttypes.h>
 
+#include "cluster/command/rollout_follow.h"
 #include "cluster/command/signals.h"
 #include "cluster/command/survey.h"
 #include "cluster/command/terminal.h"
 #include "cluster/command/history/output.h"
-#include "cluster/command/history/publish_rollback.h"
 #include "cluster/command/history/publish_successors.h"
 
 /* ---- before the publish ---- */
 
-static bool is_affected(const struct survey_host *host, const struct change_list *changes)
-{
-    struct history_scope mounted = history_scope_of_directory(host->prefix->key);
-    for (size_t i = 0; i < changes->count; i++)
-        if (history_scope_contains(&mounted, changes->items[i].difference.key))
-            return true;
-    return changes->count == 0;
-}
-
-enum err_code publish_wait_check(const struct publish_wait *wait, struct err *err)
+enum err_code publish_wait_check(struct publish_wait *wait, struct err *err)
 {
     const char *group = wait->options.group;
-    struct survey_options wanted = {
-        .group = group, .folder = &wait->plan->location->scope, .change_limit = 1};
+    struct survey_options wanted = {.folder = &wait->plan->location->scope, .change_limit = 1};
     struct survey *survey;
     bool has_host = false;
     if (!group && !wait->rolls_back)
@@ -34,9 +24,14 @@ enum err_code publish_wait_check(const struct publish_wait *wait, struct err *er
         code = survey_complete(survey, err);
     for (size_t i = 0; !code && !has_host && i < survey->host_count; i++) {
         const struct survey_host *host = &survey->hosts[i];
-        has_host = !(wait->options.ignores_absent && rollout_would_ignore(survey, host)) &&
-                   is_affected(host, &wait->plan->changes);
+        has_host = (!group || strcmp(group, host->record.group) == 0) &&
+                   !(wait->options.ignores_absent && host_wait_would_ignore(survey, host)) &&
+                   publish_plan_affects(wait->plan, host->prefix->key);
     }
+    buf_clear(&wait->rollback.guard); /* of an earlier attempt */
+    wait->rollback.continues_guard = false;
+    if (has_host && wait->rolls_back && wait->plan->changes.count && !wait->is_staged)
+        code = publish_rollback_prepare(&wait->rollback, wait->plan, survey, &wait->options, err);
     survey_free(survey);
     if (code || has_host)
         return code;
@@ -51,38 +46,53 @@ enum err_code publish_wait_check(const struct publish_wait *wait, struct err *er
 /* ---- after the publish ---- */
 
 static void print_result(const struct invocation *invocation, const char *name,
-                         struct bytes heading, const struct rollout_result *result)
+                         struct bytes heading, const struct host_wait_result *result)
 {
     struct buf text = {0};
     if (invocation->is_json) {
         buf_append_format(&text, ",\"%s\":", name);
-        rollout_format_json(result, &text);
+        host_wait_format_json(result, &text);
         text.size--; /* the line end */
         output_json(&text);
         return;
     }
     buf_append(&text, heading);
     buf_append(&text, BYTES_LITERAL("; "));
-    rollout_format_summary(result, &text);
+    host_wait_format_summary(result, &text);
     buf_append_u8(&text, '\n');
-    rollout_format_details(result, &text);
+    host_wait_format_details(result, &text);
     terminal_write(stdout, buf_bytes(&text), TERMINAL_TEXT);
     fflush(stdout);
     buf_release(&text);
 }
 
-/* Waits, and prints the result or the error. An error counts as late. */
-static enum rollout_outcome wait_and_print(struct invocation *invocation, struct publish_plan *plan,
-                                           struct rollout_options options, const char *name,
-                                           struct bytes heading)
+enum ending {
+    ENDING_APPLIED,
+    ENDING_FAILED,
+    ENDING_EXCUSED,     /* hosts have failed, but all of them had failed before */
+    ENDING_UNCONFIRMED, /* late, absent, superseded, or no hosts */
+    ENDING_UNKNOWN,     /* the wait has ended with an error or a signal */
+};
+
+static enum ending ending_of(const struct host_wait_result *result)
 {
-    struct rollout_result result = {0};
+    if (result->outcome == HOST_WAIT_FAILED)
+        return result->failed > result->excused ? ENDING_FAILED : ENDING_EXCUSED;
+    return result->outcome == HOST_WAIT_APPLIED ? ENDING_APPLIED : ENDING_UNCONFIRMED;
+}
+
+/* Waits, and prints the result or the error. */
+static enum ending wait_and_print(struct invocation *invocation, struct publish_plan *plan,
+                                  struct host_wait_options options, const char *name,
+                                  struct bytes heading)
+{
+    struct host_wait_result result = {0};
     struct err err = {0};
     struct publish_successors successors;
     publish_successors_init(&successors, plan, options.revision);
     options.successors = &successors.interface;
     options.shows_progress = options.is_interruptible = true;
-    enum err_code code = rollout_wait(&invocation->client, &options, &result, &err);
+    enum err_code code = host_wait(&invocation->client, &options, &result, &err);
     if (!code)
         print_result(invocation, name, heading, &result);
     else if (!invocation->is_json)
@@ -100,47 +110,91 @@ static enum rollout_outcome wait_and_print(struct invocation *invocation, struct
                             " before all hosts had confirmed it",
                             options.revision, result.superseded_by);
     publish_successors_release(&successors);
-    enum rollout_outcome outcome = code ? ROLLOUT_LATE : result.outcome;
-    rollout_result_release(&result);
-    return outcome;
+    enum ending ending = code ? ENDING_UNKNOWN : ending_of(&result);
+    host_wait_result_release(&result);
+    return ending;
 }
 
-static void roll_back(struct invocation *invocation, struct publish_plan *plan,
-                      struct rollout_options options)
+/* Rolls back, or ends the guard. Returns the revision of the rollback, which may be the leader's,
+ * or 0. After an interruption or a passing error, the guard stays. */
+static kv_rev conclude(struct invocation *invocation, const struct publish_wait *wait,
+                       enum ending ending)
 {
-    struct buf text = {0};
-    struct err err = {0};
-    kv_rev published = options.revision;
-    enum err_code code = publish_rollback(invocation, plan, published, &options.revision, &err);
-    if (code) {
+    const struct publish_rollback *rollback = &wait->rollback;
+    struct err err = {0}, end_err = {0};
+    kv_rev undo = 0;
+    enum err_code code = ERR_OK;
+    if (ending == ENDING_FAILED &&
+        !(code = publish_rollback_run(rollback, invocation, wait->plan, &undo, &err)))
+        return undo;
+    bool stays = ending == ENDING_UNKNOWN || (code && err_kind(code) != ERR_KIND_RESULT) ||
+                 publish_rollback_end(rollback, invocation, &undo, &end_err) != ERR_OK;
+    if (undo)
+        return undo;
+    if (code)
         terminal_print_line(stderr, "concordfs publish: %s: %s",
                             code == ERR_TIMEOUT ? "rollback" : "not rolled back", err.text);
-    } else {
-        options.stops_at_failure = false;
-        buf_append_format(&text, "revision %" PRId64 ": rolled back to revision %" PRId64,
-                          options.revision, published - 1);
-        wait_and_print(invocation, plan, options, "rollback", buf_bytes(&text));
-    }
-    buf_release(&text);
+    else if (ending == ENDING_EXCUSED)
+        terminal_print_line(stderr, "concordfs publish: not rolled back: the failed hosts had also "
+                                    "failed with the previous state");
+    if (stays && rollback->guard.size && ending != ENDING_APPLIED)
+        terminal_print_line(stderr,
+                            "concordfs publish: the cluster still rolls revision %" PRId64
+                            " back if a host fails",
+                            rollback->record.revision);
+    return 0;
 }
 
-int publish_wait(struct invocation *invocation, const struct publish_wait *wait, kv_rev revision,
+static bool follow_policy(struct invocation *invocation, const struct host_wait_options *options,
+                          struct bytes heading, int *ret_status)
+{
+    struct rollout_follow follow = {.command = "publish",
+                                    .options = *options,
+                                    .is_json = invocation->is_json,
+                                    .heading = invocation->is_json ? BYTES_LITERAL(",\"hosts\":")
+                                                                   : heading};
+    follow.options.shows_progress = follow.options.is_interruptible = true;
+    return rollout_follow(&invocation->client, &follow, ret_status);
+}
+
+static int wait_or_roll_back(struct invocation *invocation, struct publish_wait *wait,
+                             struct host_wait_options options, struct bytes heading)
+{
+    struct buf text = {0};
+    publish_rollback_begin(&wait->rollback, wait->plan, options.revision);
+    options.stops_at_failure = true;
+    options.excuses = &wait->rollback.excuses;
+    enum ending ending = wait_and_print(invocation, wait->plan, options, "hosts", heading);
+    options.revision = conclude(invocation, wait, ending);
+    if (!options.revision)
+        return ending == ENDING_APPLIED ? CMD_OK : CMD_FAILED;
+    options.stops_at_failure = false;
+    options.excuses = NULL;
+    buf_append_format(&text, "revision %" PRId64 ": rolled back to revision %" PRId64,
+                      options.revision, wait->rollback.record.base);
+    wait_and_print(invocation, wait->plan, options, "rollback", buf_bytes(&text));
+    buf_release(&text);
+    return CMD_FAILED;
+}
+
+int publish_wait(struct invocation *invocation, struct publish_wait *wait, kv_rev revision,
                  bool is_new, struct bytes heading)
 {
-    struct rollout_options options = wait->options;
-    options.target = is_new ? ROLLOUT_CHANGE : ROLLOUT_STATE;
+    struct host_wait_options options = wait->options;
+    options.target = is_new ? HOST_WAIT_CHANGE : HOST_WAIT_STATE;
     options.revision = revision;
     options.folder = &invocation->location.scope;
-    options.stops_at_failure = wait->rolls_back && is_new;
     signals_catch();
     signal(SIGPIPE, SIG_IGN); /* a closed pipe must not prevent the rollback */
-    enum rollout_outcome outcome =
-        wait_and_print(invocation, wait->plan, options, "hosts", heading);
-    if (outcome == ROLLOUT_FAILED && options.stops_at_failure)
-        roll_back(invocation, wait->plan, options);
-    else if (outcome == ROLLOUT_FAILED && wait->rolls_back)
+    if (wait->rolls_back && is_new && !wait->is_staged)
+        return wait_or_roll_back(invocation, wait, options, heading);
+    int status;
+    if (follow_policy(invocation, &options, heading, &status))
+        return status;
+    enum ending ending = wait_and_print(invocation, wait->plan, options, "hosts", heading);
+    if (ending == ENDING_FAILED && wait->rolls_back && !is_new)
         invocation_warn(invocation, invocation->location.scope.key,
                         "was not changed, so there is nothing to roll back; find a good revision "
                         "with \"concordfs log\", and use \"concordfs restore REVISION DIR\"");
-    return outcome == ROLLOUT_APPLIED ? CMD_OK : CMD_FAILED;
+    return ending == ENDING_APPLIED ? CMD_OK : CMD_FAILED;
 }

@@ -147,6 +147,8 @@ static enum err_code read_status(struct risks *risks, bool *ret_is_alone)
         if (bytes_equal(field->name, BYTES_LITERAL("quota_limit")))
             risks->quota_limit = field->number;
     }
+    if (risks->invocation->client.publisher)
+        return ERR_OK; /* it has no mount to ask */
     request = (struct socket_request){.kind = SOCKET_MEMBER, .member.action = SOCKET_MEMBER_LIST};
     code = client_call(&risks->invocation->client, &request, &response, risks->err);
     if (code == ERR_OK && response.report)
@@ -163,7 +165,7 @@ static enum err_code check_all_locks(struct risks *risks, bool is_alone)
         location_of_socket(risks->invocation->client.path, &of_member))
         risks->mount = &of_member;
     enum err_code code =
-        file_locks_exist(&risks->invocation->client, 0, &risks->has_published_locks, risks->err);
+        file_locks_exist(&risks->invocation->client, &risks->has_published_locks, risks->err);
     for (size_t i = 0; i < plan->count && code == ERR_OK; i++)
         if (!plan->items[i].difference.is_directory)
             code = check_locks(risks, &plan->items[i].difference, is_alone);

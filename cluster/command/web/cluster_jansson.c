@@ -5,6 +5,8 @@
 #include <unistd.h>
 
 #include "cluster/command/host_admin.h"
+#include "cluster/command/rollout_format.h"
+#include "cluster/command/policy_text.h"
 #include "cluster/command/survey_format.h"
 #include "cluster/command/terminal.h"
 #include "cluster/command/web/call_jansson.h"
@@ -148,6 +150,36 @@ static json_t *host_of(const struct survey *survey, const struct survey_host *ho
         presence->is_connected, "seen", web_time(survey_last_seen(survey, host)));
 }
 
+static json_t *results_of(const struct rollout_record *record)
+{
+    json_t *results = json_array();
+    for (size_t i = 0; i < record->result_count; i++) {
+        const struct rollout_result *result = &record->results[i];
+        struct buf text = {0};
+        rollout_format_result(result, &text);
+        json_array_append_new(results, json_pack("{so sI sb so}", "time", web_time(result->time),
+                                                 "target", (json_int_t)result->target, "hasFailed",
+                                                 result->outcome >= ROLLOUT_UNDONE, "text",
+                                                 web_take_line(&text)));
+    }
+    return results;
+}
+
+static json_t *rollout_of(const struct rollout_view *view, kv_time now)
+{
+    struct buf policy = {0}, progress = {0};
+    if (view->record.state != ROLLOUT_ENDED) {
+        policy_format(&view->record.policy, &policy);
+        rollout_format_state(view, now, &progress);
+    }
+    json_t *rollout =
+        json_pack("{so ss so so so}", "folder", web_key(view->folder, false), "state",
+                  rollout_phase_name(rollout_view_phase(view)), "policy", web_take_line(&policy),
+                  "progress", web_text(buf_bytes(&progress)), "results", results_of(&view->record));
+    buf_release(&progress);
+    return rollout;
+}
+
 enum err_code web_hosts(struct web_call *call)
 {
     struct survey *survey;
@@ -157,11 +189,14 @@ enum err_code web_hosts(struct web_call *call)
         code = survey_complete(survey, &call->err);
     if (!code) {
         struct buf silent = {0};
-        json_t *hosts = json_array();
+        json_t *hosts = json_array(), *rollouts = json_array();
         survey_sort(survey);
         for (size_t i = 0; i < survey->host_count; i++)
             json_array_append_new(hosts, host_of(survey, &survey->hosts[i]));
+        for (size_t i = 0; i < survey->rollouts.count; i++)
+            json_array_append_new(rollouts, rollout_of(&survey->rollouts.views[i], survey->polled));
         survey_format_silent_members(survey, &silent);
+        json_object_set_new(call->response, "rollouts", rollouts);
         json_object_set_new(call->response, "hosts", hosts);
         json_object_set_new(call->response, "silent", web_text(buf_bytes(&silent)));
         buf_release(&silent);

@@ -20,7 +20,8 @@ void requests_init(struct requests *requests)
 static bool needs_room(const struct kv_request *request)
 {
     if (request->kind == KV_HISTORY_CHANGE)
-        return request->change->action != HISTORY_UNPIN;
+        return request->change->action != HISTORY_UNPIN &&
+               request->change->action != HISTORY_UNGUARD;
     return request->kind == KV_TXN ? kv_txn_needs_room(&request->txn)
                                    : request->kind == KV_LEASE_GRANT;
 }
@@ -171,7 +172,7 @@ static enum err_code check_history_change(const struct requests *requests,
         code = err_set(&request->err, ERR_INVALID,
                        "the name of a pin must not read as a revision or a time, or begin with "
                        "'-', '@' or '.'");
-    return code ? code : check_level(requests, LEVEL_MOUNTS, &request->err);
+    return code ? code : check_level(requests, history_change_level(change), &request->err);
 }
 
 static enum err_code refuse(struct requests *requests, struct kv_request *request)
@@ -190,6 +191,8 @@ static enum err_code refuse(struct requests *requests, struct kv_request *reques
     else if (request->kind == KV_AUTH ||
              (request->kind == KV_COMPACT && request->compact.for_clients))
         code = check_level(requests, LEVEL_ACCESS, &request->err);
+    if (!code && request->publisher.id)
+        code = check_level(requests, LEVEL_GENERATIONS, &request->err);
     if (!code)
         code = check_corrupt(requests, request);
     if (!code)

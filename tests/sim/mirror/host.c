@@ -7,6 +7,7 @@
 #include "cluster/mirror/mirror_internal.h"
 #include "proto/level.h"
 #include "proto/pieces.h"
+#include "tests/sim/mirror/checked.h"
 
 static void require(bool holds, const struct host *host, const char *what)
 {
@@ -68,7 +69,7 @@ static void submit_job(struct worker *worker, enum worker_lane lane, struct work
     host->job_has_run = false;
 }
 
-static void advance_job(struct host *host)
+void host_advance_job(struct host *host)
 {
     struct worker_job *job = host->job;
     if (job && host->job_has_run) {
@@ -194,7 +195,7 @@ static void run_reads(struct kv *kv)
     serving_turn(container_of(kv, struct mirror, serving.kv));
 }
 
-static uint64_t digest_of(struct host *host, bool with_folder_times)
+uint64_t host_digest(struct host *host, bool with_folder_times)
 {
     return tree_digest(mirror_kv(host->mirror), run_reads, prefixes[host->prefix],
                        with_folder_times);
@@ -205,7 +206,7 @@ static uint64_t digest_of(struct host *host, bool with_folder_times)
 static void check_content(struct host *host, const struct mirror_state *state, bool is_of_stream)
 {
     const struct source *source = host->source;
-    uint64_t digest = digest_of(host, false);
+    uint64_t digest = host_digest(host, false);
     require(digest == host->digest || host->was_told, host, "the observer has missed a change");
     if (is_of_stream || source->history == 0)
         require(digest == source_entry_of(source, state->revision)->digests[host->prefix], host,
@@ -253,7 +254,8 @@ void host_read_strictly(struct host *host)
 
 bool host_is_current(struct host *host)
 {
-    return host->mirror && host->seen.is_connected &&
+    return (!host->checked || checked_settle(host->checked)) && host->mirror &&
+           host->seen.is_connected &&
            host->seen.durable_through == store_revision(host->source->newest.store);
 }
 
@@ -275,7 +277,7 @@ void host_check_end(struct host *host)
     kv_status_get(mirror_kv(host->mirror), &status);
     /* A seed relies on later revisions for the times of folders, and a rollback may drop those. */
     bool with_times = !host->source->was_rolled_back;
-    require(digest_of(host, with_times) ==
+    require(host_digest(host, with_times) ==
                 tree_digest(source, run_direct, prefixes[host->prefix], with_times),
             host, "it differs from its source at the end");
     require(status.is_guarded == host->source->is_guarded, host, "private keys are not private");
@@ -291,15 +293,20 @@ static void ignore_wake(void *context)
     (void)context;
 }
 
-static void start(struct host *host)
+void host_open_mirror(struct host *host)
 {
     struct mirror_options options = {.slots = &host->slots,
                                      .worker = &host->worker,
                                      .clock = host->clock,
                                      .is_strict = true,
                                      .wake = ignore_wake};
-    bool had_copy = host->seen.has_copy;
     CHECK(mirror_open(&host->mirror, &options, NULL) == ERR_OK);
+}
+
+static void start(struct host *host)
+{
+    bool had_copy = host->seen.has_copy;
+    host_open_mirror(host);
     kv_observe(mirror_kv(host->mirror), &host->observer);
     mirror_state_get(host->mirror, &host->seen);
     require(host->seen.has_copy || !had_copy, host, "the copy is gone after a restart");
@@ -319,15 +326,19 @@ void host_step(struct host *host)
     if (host->member)
         deliver(host);
     if (below(host, 2))
-        advance_job(host);
+        host_advance_job(host);
     host->was_told |= !host->seen.has_copy;
     mirror_turn(host->mirror);
     check_state(host);
+    if (host->checked)
+        checked_step(host->checked);
 }
 
 void host_crash(struct host *host)
 {
     end_connection(host);
+    if (host->checked)
+        checked_crash(host->checked);
     mirror_close(host->mirror);
     host->mirror = NULL;
     host->job = NULL;
@@ -348,7 +359,7 @@ void host_stop(struct host *host)
     end_connection(host);
     mirror_stop(host->mirror);
     do {
-        advance_job(host);
+        host_advance_job(host);
         mirror_turn(host->mirror);
     } while (!mirror_is_idle(host->mirror));
     if (!host->mirror->is_broken && host->reported_adoption == host->seen.source.adopted)

@@ -12,6 +12,7 @@ struct host {
     struct source *source;
     size_t prefix; /* in prefixes */
     struct clock *clock;
+    struct checked *checked; /* NULL: it has no --check */
 
     struct mirror *mirror; /* NULL: it is down */
     struct mirror_slots slots;
@@ -54,5 +55,10 @@ void host_read_strictly(struct host *host);
 bool host_is_current(struct host *host);
 /* Checks a host that is current: also the times of folders, and that it keeps no unused piece. */
 void host_check_end(struct host *host);
+
+/* For checked.c. */
+void host_open_mirror(struct host *host);
+void host_advance_job(struct host *host);
+uint64_t host_digest(struct host *host, bool with_folder_times);
 
 #endif

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "proto/base/mutant.h"
-#include "tests/sim/mirror/host.h"
+#include "tests/sim/mirror/checked.h"
 
 #define HOST_COUNT 5
 #define STEPS 2500
@@ -47,6 +47,7 @@ struct run {
     struct rand rand;
     struct source source;
     struct host hosts[HOST_COUNT];
+    struct checked checked; /* of the last host */
     struct totals *totals;
 };
 
@@ -161,6 +162,7 @@ static void run_seed(uint64_t seed, struct totals *totals)
     run.wall_offset_ns = run.source.clock;
     for (size_t i = 0; i < HOST_COUNT; i++)
         host_init(&run.hosts[i], &run.source, i < PREFIX_COUNT ? i : 0, &run.clock);
+    checked_init(&run.checked, &run.hosts[HOST_COUNT - 1]);
     run_faults(&run);
     for (size_t i = 0; i < HOST_COUNT; i++)
         host_fill_disk(&run.hosts[i], false);
@@ -178,6 +180,7 @@ static void run_seed(uint64_t seed, struct totals *totals)
         totals->seeds += run.hosts[i].seeds;
         host_release(&run.hosts[i]);
     }
+    checked_release(&run.checked);
     source_release(&run.source);
 }
 

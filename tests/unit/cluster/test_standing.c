@@ -1,5 +1,6 @@
 /* Tables of reports, their pages and metrics, and the standing of hosts. */
 #include "cluster/fleet/report_metrics.h"
+#include "cluster/fleet/reports.h"
 #include "cluster/fleet/standing.h"
 #include "tests/test.h"
 
@@ -81,6 +82,9 @@ static void malformed_pages_are_refused(void **state)
     buf_release(&crowd);
 }
 
+#define REJECTED(from, to, cluster)                                                                \
+    .rejection = {HOOK_FAILED, from, .last = (to)}, .rejected_cluster_id = (cluster)
+
 static void standings_follow_reports(void **state)
 {
     static const struct {
@@ -106,10 +110,20 @@ static void standings_follow_reports(void **state)
         {{CLUSTER, 10, 10, .hook = {HOOK_FAILED, 8, .last = 9}}, true, STANDING_LATE},
         {{CLUSTER, 10, 10, .hook = {HOOK_FAILED, 10, .last = 10}}, true, STANDING_FAILED},
         {{CLUSTER, 10, 10, .hook = {HOOK_FAILED, 10, 10, .is_running = true}}, true, STANDING_LATE},
+        {{CLUSTER, 8, 9, REJECTED(10, 11, CLUSTER)}, true, STANDING_FAILED},
+        {{CLUSTER, 8, 9, REJECTED(12, 12, CLUSTER)}, false, STANDING_FAILED},
+        {{CLUSTER, 8, 8, REJECTED(9, 9, CLUSTER)}, true, STANDING_LATE},
+        {{CLUSTER, 10, 10, REJECTED(11, 11, CLUSTER)}, true, STANDING_APPLIED},
+        {{CLUSTER, 8, 9, REJECTED(10, 10, CLUSTER + 1)}, true, STANDING_LATE},
+        {{CLUSTER + 1, 50, 50, REJECTED(10, 10, CLUSTER)}, true, STANDING_FAILED},
     };
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct report_entry entry = {.id.size = 1, .report = cases[i].report};
+        struct report_entry entry = {.id.size = 1};
+        struct buf encoded = {0};
+        host_report_encode(&cases[i].report, &encoded);
+        assert_true(host_report_decode(buf_bytes(&encoded), &entry.report));
+        buf_release(&encoded);
         struct presence presence = {.entry = &entry, .is_connected = cases[i].is_connected};
         assert_int_equal(standing_of(&presence, &(struct wanted_change){CLUSTER, 10, false}),
                          cases[i].wanted);
@@ -170,8 +184,9 @@ static void metrics_have_a_bounded_number_of_groups(void **state)
         (void)snprintf(name, sizeof name, "g\"%d", i);
         memcpy(add(&table, 1, name, 0)->group, name, sizeof name);
     }
-    report_metrics_write(&metrics, &table, &status, NOW_MS, &text);
-    report_metrics_write(&metrics, &table, &status, NOW_MS + REPORT_METRICS_LATE_MS, &text);
+    report_metrics_write(&metrics, &table, &(struct rollout_overview){0}, &status, NOW_MS, &text);
+    report_metrics_write(&metrics, &table, &(struct rollout_overview){0}, &status,
+                         NOW_MS + REPORT_METRICS_LATE_MS, &text);
     buf_append_u8(&text, 0);
     const char *all = (const char *)text.data;
     const char *in_time = strstr(all, "concordfs_hosts_late{group=\"g_0\"} 0\n");
@@ -179,6 +194,49 @@ static void metrics_have_a_bounded_number_of_groups(void **state)
     assert_non_null(strstr(in_time, "concordfs_hosts_late{group=\"g_0\"} 1\n"));
     assert_non_null(strstr(all, "concordfs_hosts_connected{group=\"(other)\"} 37\n"));
     buf_release(&text);
+    report_table_release(&table);
+}
+
+static void a_held_host_is_not_late(void **state)
+{
+    static struct kv_status status = {.cluster_id = CLUSTER, .member_id = 1, .revision = 11};
+    static struct rollout_view view = {
+        .record = {.state = ROLLOUT_RUNNING, .base = 10, .first = 11, .target = 11}};
+    static const struct {
+        const char *id, *prefix;
+        int late;
+    } hosts[] = {{"admitted", "/app/", 1},
+                 {"held-one", "/app/", 0},
+                 {"held-two", "/", 0},
+                 {"outsider", "/db/", 1}};
+    struct reporter reporters[ARRAY_COUNT(hosts)] = {0};
+    struct report_metrics metrics = {.due = 11, .sampled = 11, .sampled_ms = NOW_MS};
+    struct report_table table;
+    struct buf text = {0}, admitted = {0};
+    (void)state;
+    rollout_admitted_append(rollout_host_number(bytes_of_text(hosts[0].id)), ROLLOUT_ADMITTED,
+                            &admitted);
+    view.folder = BYTES_LITERAL("/app/");
+    view.admitted = (struct rollout_admitted){11, buf_bytes(&admitted)};
+    report_table_init(&table, 7);
+    for (size_t i = 0; i < ARRAY_COUNT(hosts); i++) {
+        struct report_entry *entry = add(&table, 1, hosts[i].id, 0);
+        (void)snprintf(entry->group, sizeof entry->group, "%s", hosts[i].id);
+        buf_assign(&reporters[i].prefix, bytes_of_text(hosts[i].prefix));
+        entry->reporter = &reporters[i];
+    }
+    report_metrics_write(&metrics, &table, &(struct rollout_overview){.views = &view, .count = 1},
+                         &status, NOW_MS, &text);
+    buf_append_u8(&text, 0);
+    for (size_t i = 0; i < ARRAY_COUNT(hosts); i++) {
+        char line[64];
+        (void)snprintf(line, sizeof line, "hosts_late{group=\"%s\"} %d\n", hosts[i].id,
+                       hosts[i].late);
+        assert_non_null(strstr((const char *)text.data, line));
+        buf_release(&reporters[i].prefix);
+    }
+    buf_release(&text);
+    buf_release(&admitted);
     report_table_release(&table);
 }
 
@@ -190,6 +248,7 @@ int main(void)
         cmocka_unit_test(standings_follow_reports),
         cmocka_unit_test(the_newest_stream_counts),
         cmocka_unit_test(reports_on_two_streams_are_a_clone),
+        cmocka_unit_test(a_held_host_is_not_late),
         cmocka_unit_test(metrics_have_a_bounded_number_of_groups),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

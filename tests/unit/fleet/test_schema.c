@@ -150,7 +150,8 @@ static void check_response(struct host_response response, const char *hex)
 static void the_call_keeps_its_bytes(void **state)
 {
     (void)state;
-    struct host_hello hello = {FEED_VERSION, full_position, {1, 2}, {3, 4}, "web1", "/etc/x", true};
+    struct host_hello hello = {FEED_VERSION, full_position, {1, 2}, {3, 4},
+                               "web1",       "/etc/x",      true,   false};
     check_request((struct host_request){0}, "");
     check_request((struct host_request){.has_report = true}, "1200");
     check_request(
@@ -164,7 +165,8 @@ static void the_call_keeps_its_bytes(void **state)
                   "2e332e302a096469736b2066756c6c300238aa0240ab024801507c5a0974696d6564206f"
                   "757418f4032001");
     check_response((struct host_response){0}, "");
-    check_response((struct host_response){"web", BYTES_LITERAL("key/a:1"), BYTES_LITERAL("why"),
+    check_response((struct host_response){.retry = 7}, "2807");
+    check_response((struct host_response){"web", BYTES_LITERAL("key/a:1"), BYTES_LITERAL("why"), 0,
                                           BYTES_LITERAL("\x4a\x00")},
                    "0a0377656212076b65792f613a311a0377687922024a00");
 }
@@ -258,6 +260,7 @@ static void encode_put(const struct feed_item *item)
     put.adopted = item->source.adopted;
     put.remaining = item->remaining;
     put.level = item->source.level;
+    put.rollout = item->source.rollout;
     message.n_put = 1;
     message.put = items;
     message_append(&message.base, &encoded);
@@ -288,7 +291,8 @@ static void items_match_the_schema(void **state)
     }
     check_put((struct feed_item){.is_exchange = true}, "32026801");
     check_put((struct feed_item){.source.level = 5}, "3203a00105");
-    check_put((struct feed_item){.source = {UINT64_MAX, 15, BYTES_LITERAL("/x/"), true, 18, 0},
+    check_put((struct feed_item){.source.rollout = 7}, "3203a80107");
+    check_put((struct feed_item){.source = {UINT64_MAX, 15, BYTES_LITERAL("/x/"), true, 18, 0, 0},
                                  .point = {300, -2},
                                  .created = {3, 4},
                                  .key = BYTES_LITERAL("/x/a"),

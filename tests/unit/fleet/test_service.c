@@ -21,6 +21,7 @@ struct peer {
     struct buf received; /* all bytes of the connection */
     char group[FLEET_NAME_SIZE], text[ERR_TEXT_SIZE];
     int status;
+    uint64_t retry;
     bool is_waiting, is_stalled;
 };
 
@@ -55,6 +56,12 @@ void reports_update(struct reports *reports, struct reporter *reporter,
     assert_non_null(reporter->entry);
     the.reported = report->revision;
     the.has_problem = report->problem[0] != 0;
+}
+
+void reports_poll(struct reports *reports, uint64_t epoch, uint64_t sequence, struct buf *ret)
+{
+    (void)reports, (void)epoch, (void)sequence, (void)ret;
+    CHECK(false); /* only publishers poll */
 }
 
 void reports_disconnect(struct reports *reports, struct reporter *reporter)
@@ -243,6 +250,7 @@ static void on_message(struct rpc_ask *ask, struct bytes message)
     assert_true(host_response_decode(message, &response));
     if (response.group[0])
         memcpy(peer->group, response.group, sizeof peer->group);
+    peer->retry = response.retry ? response.retry : peer->retry;
     peer->is_waiting |= response.waiting.size > 0;
 }
 
@@ -340,6 +348,67 @@ static void a_repeated_enrolment_spends_no_use(void **state)
     assert_int_equal(the.direct.writes, writes);
     assert_true(has(join(2, hello(1)), "inside"));
     assert_refused(join(3, hello(1)), "used up");
+}
+
+static void hosts_withdraw_at_once_and_each_refunds_one_use(void **state)
+{
+    struct host_request withdrawal = hello(0), clone = hello(0);
+    (void)state;
+    withdrawal.hello.withdraws = clone.hello.withdraws = true;
+    clone.hello.machine[0] = 2;
+    uint64_t invitation = invite(1, "web", 42, 1);
+    for (unsigned i = 0; i < 42; i++)
+        (void)begin(i, hello(1));
+    settle();
+    revoke_host(40, invitation);
+    assert_refused(join(41, clone), "another machine");
+    for (int repetition = 0; repetition < 2; repetition++) {
+        for (unsigned i = 0; i <= 40; i++)
+            (void)begin(i, withdrawal);
+        settle();
+        for (unsigned i = 0; i <= 40; i++) {
+            const struct peer *peer = the.peers[the.peer_count - 1 - i];
+            assert_true(peer->status == GRPC_OK && !has(peer, "inside") && !is_enrolled(i));
+        }
+    }
+    assert_true(is_enrolled(41));
+    assert_refused(join(40, hello(1)), "revoked");
+    for (unsigned i = 100; i < 150; i++)
+        (void)begin(i, hello(1));
+    settle();
+    assert_int_equal(the.connected, 40);
+
+    char key[FLEET_RECORD_KEY_SIZE];
+    struct buf value = {0};
+    (void)fleet_refunds_key(invitation, key);
+    assert_true(kv_direct_value(&the.direct, key, &value));
+    pass(40 * FLEET_DAY_NS);
+    pass(FLEET_DAY_NS);
+    assert_false(kv_direct_value(&the.direct, key, &value));
+    buf_release(&value);
+}
+
+static void request_retry(struct fleet_retry retry)
+{
+    struct buf value = {0};
+    fleet_retry_encode(&retry, &value);
+    put(BYTES_LITERAL(FLEET_RETRY_KEY), &value);
+    settle();
+}
+
+static void a_retry_reaches_the_selected_hosts_once(void **state)
+{
+    (void)state;
+    (void)invite(1, "web", 9, 1);
+    (void)invite(2, "db", 9, 1);
+    struct peer *first = join(1, hello(1)), *second = join(2, hello(1)), *db = join(3, hello(2));
+    request_retry((struct fleet_retry){.host = id_of(1)});
+    assert_true(first->retry && !second->retry && !db->retry);
+    request_retry((struct fleet_retry){.group = "web"});
+    assert_true(first->retry == second->retry && !db->retry);
+    request_retry((struct fleet_retry){0});
+    assert_true(db->retry && db->retry == first->retry);
+    assert_int_equal(join(4, hello(1))->retry, 0);
 }
 
 static void only_a_valid_invitation_enrols(void **state)
@@ -442,6 +511,27 @@ static void a_connection_without_a_stream_is_closed(void **state)
     (void)rpc_tick(fed->server, later_ms);
     assert_true(rpc_is_over(idle->server));
     assert_false(rpc_is_over(fed->server));
+}
+
+static void only_an_admitted_peer_may_send_much(void **state)
+{
+    static const uint8_t large[RPC_UNAUTHENTICATED_MEMORY_MAX];
+    (void)state;
+    (void)invite(1, "web", 9, 1);
+    struct peer *unknown = call(1, HOST_CALL_PATH), *admitted = join(2, hello(1));
+    assert_false(rpc_is_authenticated(join(3, hello(2))->server));
+    rpc_client_send(unknown->client, &unknown->ask, bytes_of(large, sizeof large), false);
+    rpc_client_send(admitted->client, &admitted->ask, bytes_of(large, sizeof large), false);
+    settle();
+    assert_int_equal(unknown->status, GRPC_RESOURCE_EXHAUSTED);
+    assert_int_equal(admitted->status, GRPC_INVALID_ARGUMENT); /* it was read */
+
+    struct rpc_host service = host_service_rpc(the.service);
+    struct rpc *http = rpc_new(&service, "test", 0);
+    assert_ok(rpc_receive(http, BYTES_LITERAL("POST / HTTP/1.1\r\nContent-Length: 999999\r\n\r\n"),
+                          0, NULL));
+    assert_err(rpc_receive(http, bytes_of(large, sizeof large), 0, NULL), TOO_BIG);
+    rpc_free(http);
 }
 
 /* tear_down looks for the bytes. */
@@ -585,12 +675,15 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(hosts_enrol_at_once_up_to_the_uses),
         TEST(a_repeated_enrolment_spends_no_use),
+        TEST(hosts_withdraw_at_once_and_each_refunds_one_use),
+        TEST(a_retry_reaches_the_selected_hosts_once),
         TEST(only_a_valid_invitation_enrols),
         TEST(a_revoked_host_gets_no_later_change),
         TEST(a_revocation_at_any_step_of_the_admission_counts),
         TEST(a_member_without_quorum_admits_nobody),
         TEST(bad_requests_end_the_call),
         TEST(a_connection_without_a_stream_is_closed),
+        TEST(only_an_admitted_peer_may_send_much),
         TEST(no_position_reaches_outside_the_prefix),
         TEST(a_flooding_or_stalled_host_delays_nobody),
         TEST(a_host_of_another_cluster_reports_and_waits),

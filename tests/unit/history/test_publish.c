@@ -1,5 +1,6 @@
 /* What the store refuses of a publish. test_random.c checks what it applies. */
 #include "proto/history_edit.h"
+#include "proto/rollout.h"
 #include "tests/unit/history/fixture.h"
 
 static enum err_code publish(struct tree *tree, kv_rev since, const struct history_edit *edits,
@@ -125,6 +126,85 @@ static void the_settings_limit_it(void **state)
     assert_err(publish(tree, 1, edits, 1), TOO_BIG);
 }
 
+/* ---- guards ---- */
+
+static enum err_code publish_guarded(struct tree *tree, const char *key, bool continues)
+{
+    struct buf edits = {0};
+    struct history_edit edit = file(key);
+    history_edit_append(&edit, &edits);
+    enum err_code code = change(tree, (struct history_change){.action = HISTORY_PUBLISH,
+                                                              .scope = scope_of("/d"),
+                                                              .unchanged_since = newest(tree),
+                                                              .edits = buf_bytes(&edits),
+                                                              .guard = filled('g', 5000),
+                                                              .continues_guard = continues});
+    buf_release(&edits);
+    return code;
+}
+
+static kv_rev guard_base(struct tree *tree)
+{
+    return rollout_guard_base(value_at(tree, B(ROLLOUT_GUARD_PREFIX "/d/"), 0), newest(tree));
+}
+
+static enum err_code unguard(struct tree *tree, kv_rev published)
+{
+    return change(tree, (struct history_change){.action = HISTORY_UNGUARD,
+                                                .scope = scope_of("/d"),
+                                                .unchanged_since = published});
+}
+
+static void a_guard_keeps_only_the_base_of_one_that_exists(void **state)
+{
+    struct tree *tree = *state;
+    assert_ok(put_file(tree, "/d/a", B("old")));
+    kv_rev good = newest(tree);
+    assert_err(publish_guarded(tree, "/d/a", false), INVALID);
+    assert_err(unguard(tree, good), INVALID);
+    tree->store->level = LEVEL_ROLLOUTS;
+    assert_ok(publish_guarded(tree, "/d/a", true));
+    assert_ok(publish_guarded(tree, "/d/b", true));
+    assert_int_equal(guard_base(tree), good);
+    assert_ok(unguard(tree, good + 1));
+    assert_int_equal(newest(tree), good + 2);
+    assert_ok(publish_guarded(tree, "/d/c", false));
+    assert_int_equal(guard_base(tree), good + 2);
+    compact_all(tree);
+    assert_ok(publish_guarded(tree, "/d/d", true));
+    assert_int_equal(guard_base(tree), good + 3);
+    assert_ok(unguard(tree, newest(tree)));
+    assert_int_equal(guard_base(tree), 0);
+    assert_ok(publish_guarded(tree, "/d/e", true));
+    assert_int_equal(guard_base(tree), newest(tree) - 1);
+}
+
+static void a_guarded_rollback_needs_its_guard_and_ends_it(void **state)
+{
+    struct tree *tree = *state;
+    tree->store->level = LEVEL_ROLLOUTS;
+    assert_ok(put_file(tree, "/d/a", B("old")));
+    assert_ok(publish_guarded(tree, "/d/a", false));
+    assert_ok(publish_guarded(tree, "/d/b", true));
+    struct history_change undo = {.action = HISTORY_RESTORE,
+                                  .scope = scope_of("/d"),
+                                  .revision = newest(tree) - 1,
+                                  .unchanged_since = newest(tree),
+                                  .ends_guard = true};
+    assert_err(change(tree, undo), CONFLICT);
+    undo.revision--;
+    assert_ok(change(tree, undo));
+    assert_int_equal(newest(tree), undo.unchanged_since + 1);
+    assert_string_equal(tree_value(tree, "/d/a"), "old");
+    assert_int_equal(guard_base(tree), 0);
+
+    assert_ok(publish_guarded(tree, "/d/a", false));
+    undo.unchanged_since = newest(tree);
+    undo.revision = newest(tree) - 1;
+    assert_ok(unguard(tree, newest(tree)));
+    assert_err(change(tree, undo), CONFLICT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -133,6 +213,8 @@ int main(void)
         TEST(an_invalid_edit_changes_nothing),
         TEST(expired_pieces_are_a_conflict),
         TEST(the_settings_limit_it),
+        TEST(a_guard_keeps_only_the_base_of_one_that_exists),
+        TEST(a_guarded_rollback_needs_its_guard_and_ends_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -227,10 +227,53 @@ static void a_pin_of_everything_has_no_system_keys(void **state)
     assert_string_equal(tree_value(tree, KV_CONFIG_PREFIX "rename_keys"), "50");
 }
 
+static kv_time mtime_of(struct tree *tree, const char *key)
+{
+    struct history_query listing = {.kind = HISTORY_DIFF, .scope = scope_of(key)};
+    return query(tree, listing).differences[0].after.meta.mtime;
+}
+
+static void new_times_go_to_the_files_that_are_written(void **state)
+{
+    struct tree *tree = *state;
+    const char *const written[] = {"/d/changed", "/d/deleted", "/d/linked", "/d/linked2"};
+    tree_put(tree, "/d/changed", "old");
+    tree_put(tree, "/d/deleted", "old");
+    tree_put(tree, "/d/linked", "old");
+    tree_put(tree, "/d/touched", "same");
+    tree_put(tree, "/d/twin", "same");
+    assert_ok(move(tree, "/d/linked", "/d/linked2", true));
+    assert_ok(move(tree, "/d/twin", "/d/twin2", true));
+    struct history_change undo = {.action = HISTORY_RESTORE,
+                                  .scope = scope_of("/d"),
+                                  .revision = newest(tree),
+                                  .has_new_times = true};
+    tree_put(tree, "/d/changed", "new");
+    tree_delete(tree, "/d/deleted");
+    assert_ok(put_file(tree, "/d/linked", B("new")));
+    assert_ok(put_file(tree, "/d/twin", B("same")));
+    tree_put(tree, "/d/touched", "same");
+    kv_time touched = mtime_of(tree, "/d/touched"), twin = mtime_of(tree, "/d/twin");
+    assert_err(change(tree, undo), INVALID);
+
+    tree->store->level = LEVEL_ROLLOUTS;
+    assert_ok(change(tree, undo));
+    for (size_t i = 0; i < ARRAY_COUNT(written); i++) {
+        assert_string_equal(tree_value(tree, written[i]), "old");
+        assert_int_equal(mtime_of(tree, written[i]), tree->clock);
+    }
+    assert_int_equal(mtime_of(tree, "/d/touched"), touched);
+    assert_int_equal(mtime_of(tree, "/d/twin2"), twin);
+    kv_rev restored = newest(tree);
+    assert_ok(change(tree, undo));
+    assert_int_equal(newest(tree), restored);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(only_what_differs_is_written),
+        TEST(new_times_go_to_the_files_that_are_written),
         TEST(a_file_that_comes_back_is_not_the_one_that_moved),
         TEST(missing_folders_above_get_their_old_mode),
         TEST(a_path_that_did_not_exist_is_deleted_only_on_request),

@@ -5,27 +5,27 @@ import {bytes, clock, counted, duration, moment, number} from "./format.js";
 import {SAMPLED_MS, metric, samples} from "./metrics.js";
 import {badge, card, command, table} from "./parts.js";
 import {barPlot, linePlot, meter} from "./plot.js";
-import {isMissing, problemsOf, problemsOfHosts} from "./problems.js";
+import {isMissing, problemsOf, problemsOfHosts, problemsOfRollouts} from "./problems.js";
 import {address} from "./route.js";
 
 const HOSTS_EVERY_MS = 5000, HOSTS_WAIT_MS = 700;
 const SPANS = [{name: "hour", stepS: 60}, {name: "day", stepS: 1440}, {name: "month", stepS: 43200}];
 
 /** They take seconds while a member is silent, so the view waits for them only briefly. */
-const fleet = {hosts: /** @type {Host[]} */ ([]), dueAt: 0};
+const fleet = {hosts: /** @type {Host[]} */ ([]), rollouts: /** @type {Rollout[]} */ ([]), dueAt: 0};
 
 /** @param {Context} context */
 async function refreshHosts(context) {
   if (!field(context.status, "quorum")) {
-    Object.assign(fleet, {hosts: [], dueAt: 0});
+    Object.assign(fleet, {hosts: [], rollouts: [], dueAt: 0});
     return;
   }
   if (Date.now() < fleet.dueAt)
     return;
   fleet.dueAt = Infinity;
   const done = request("hosts", {}, context).then(
-    ({hosts}) => Object.assign(fleet, {hosts, dueAt: Date.now() + HOSTS_EVERY_MS}),
-    () => Object.assign(fleet, {hosts: [], dueAt: 0}));
+    ({hosts, rollouts}) => Object.assign(fleet, {hosts, rollouts, dueAt: Date.now() + HOSTS_EVERY_MS}),
+    () => Object.assign(fleet, {hosts: [], rollouts: [], dueAt: 0}));
   await Promise.race([done, new Promise(resolve => setTimeout(resolve, HOSTS_WAIT_MS))]);
 }
 
@@ -145,7 +145,7 @@ export const cluster = {
   title: "Cluster",
   everyMs: 0,
   controls() {
-    Object.assign(fleet, {hosts: [], dueAt: 0});
+    Object.assign(fleet, {hosts: [], rollouts: [], dueAt: 0});
     return tag("h1", "Cluster");
   },
   async content(context) {
@@ -153,7 +153,8 @@ export const cluster = {
     await refreshHosts(context);
     const activity = await request("activity", {step: String(span.stepS)}, context);
     return [
-      summary([...problemsOf(status), ...problemsOfHosts(status, fleet.hosts)]), figures(status),
+      summary([...problemsOf(status), ...problemsOfHosts(status, fleet.hosts), ...problemsOfRollouts(fleet.rollouts)]),
+      figures(status),
       tag("div.columns", members(status), space(status), saves(activity, span), latency()),
     ];
   },

@@ -1,13 +1,15 @@
 // The view "Hosts": where each client mount stands with the last change of its prefix.
 import {field, request} from "./api.js";
 import {element, tag} from "./dom.js";
-import {counted, duration, number} from "./format.js";
+import {counted, duration, moment, number} from "./format.js";
 import {badge, buttonLink, card, command, form, link, pager, state, table} from "./parts.js";
 import {commandFor} from "./problems.js";
 import {address, decode, encode} from "./route.js";
 
-const STATES = ["failed", "late", "absent", "applied"]; // in the order of the response
-const PAGE_SIZE = 50, GROUPS_MAX = 12, SQUARES_MAX = 2000, REASONS_MAX = 3, ID_DIGITS = 12;
+const STATES = ["failed", "late", "absent", "held", "applied"]; // in the order of the response
+const PAGE_SIZE = 50, GROUPS_MAX = 12, SQUARES_MAX = 2000, REASONS_MAX = 3, ID_DIGITS = 12, RESULTS_MAX = 3;
+const ROLLOUT_BADGES = new Map([["confirmed", "applied"], ["no_hosts", "late"], ["undoing", "failed"],
+  ["failed", "failed"], ["ended", "absent"]]);
 
 /**
  * Keeps the order in which the values first occur.
@@ -30,7 +32,8 @@ function groupBy(hosts, valueOf) {
  * @param {Params} params
  */
 function totals(hosts, params) {
-  return element("nav.figures", {"aria-label": "States"}, [undefined, ...STATES].map(name => {
+  const states = STATES.filter(name => name !== "held" || hosts.some(host => host.state === name));
+  return element("nav.figures", {"aria-label": "States"}, [undefined, ...states].map(name => {
     const count = hosts.filter(host => !name || host.state === name).length;
     return element(`a.${name && count ? name : ""}`, {
       "href": address("hosts", {...params, state: name, page: undefined}),
@@ -57,6 +60,17 @@ function group(name, hosts) {
     tag("ul.reasons", reasons.slice(0, REASONS_MAX).map(([reason, some]) =>
       tag("li", badge(some[0].state, `${number(some.length)} ×`), tag("span.mono", reason))),
     reasons.length > REASONS_MAX && tag("li.muted", `and ${counted(reasons.length - REASONS_MAX, "other message")}`))));
+}
+
+/** @param {Rollout} rollout */
+function rolloutCard({folder: path, state: name, policy, progress, results}) {
+  return card(["Rollouts of ", link("history", {path}, decode(path) || "all keys")],
+    badge(ROLLOUT_BADGES.get(name) || "held", name.replace("_", " ")), tag("div.body",
+      tag("p.legend", policy || "no policy"),
+      progress.split("\n").filter(Boolean).map(line => tag("p.mono", line)),
+      tag("ul.reasons", results.slice(0, RESULTS_MAX).map(({time, target, hasFailed, text}) =>
+        tag("li", link("diff", {revision: String(target), path}, badge(hasFailed ? "failed" : "applied", moment(time))),
+          tag("span.mono", text))))));
 }
 
 /**
@@ -99,16 +113,18 @@ export const hosts = {
       return state("The hosts are unknown without a quorum", "They keep their copies meanwhile.",
         buttonLink("cluster", {}, "See what is missing"));
     const response = await request("hosts", {}, context);
+    const rollouts = response.rollouts.filter(rollout => rollout.policy || rollout.results.length).map(rolloutCard);
     if (!response.hosts.length)
-      return state("There are no hosts yet",
+      return [rollouts, state("There are no hosts yet",
         "A host is a read-only client mount of one folder. Once a member runs with --listen-hosts, invite some:",
-        command(commandFor(status, "host invite web --prefix /app/ --uses 100")));
+        command(commandFor(status, "host invite web --prefix /app/ --uses 100")))];
     const chosen = response.hosts.filter(host => (!params.group || encode(host.group) === params.group) &&
       `${host.name}\n${host.reason}`.toLowerCase().includes(text));
     const groups = groupBy(chosen, host => host.group);
     return [
       tag("ul.problems", response.silent.split("\n").filter(Boolean).map(line => tag("li", tag("p", line)))),
       totals(chosen, params),
+      rollouts,
       tag("div.columns", groups.slice(0, GROUPS_MAX).map(([name, some]) => group(name, some))),
       groups.length > GROUPS_MAX &&
         tag("p.note", `${counted(groups.length - GROUPS_MAX, "more group")}: filter by one.`),

@@ -2,9 +2,10 @@
 import {field} from "./api.js";
 import {counted, sentence} from "./format.js";
 import {metric} from "./metrics.js";
-import {address} from "./route.js";
+import {address, decode} from "./route.js";
 
 const NEARLY_FULL = 0.8, LOW_DISK = 2 ** 30, HOUR_S = 3600;
+const RECENT_FAILURE_MS = 3600000;
 const QUOTA_COMMAND = "put .concordfs/config/quota SIZE";
 
 /**
@@ -125,8 +126,8 @@ export function problemsOfHosts(status, hosts) {
   return [
     {isUrgent: false, text: `The command has failed on ${counted(failed, "host")}.`, count: failed,
       link: address("hosts", {state: "failed"}),
-      advice: "Publish a correction, or run this on each host, with --data if it has several mounts:",
-      command: "concordfs host retry"},
+      advice: "Publish a correction, or correct the hosts and run their commands again:",
+      command: commandFor(status, "host retry --all")},
     {isUrgent: false, text: `The copy on ${counted(diverged, "host")} is from before a restore or recovery.`,
       count: diverged, link: address("hosts", {state: "late"}),
       advice: "If the files of the cluster are right, this replaces it:", command: commandFor(status, "host adopt")},
@@ -134,6 +135,19 @@ export function problemsOfHosts(status, hosts) {
       link: address("hosts", {state: "late"}), command: commandFor(status, "wait")},
     {isUrgent: false, text: `${counted(absent, "absent host")} may lack the last change.`, count: absent,
       link: address("hosts", {state: "absent"}), advice: "If one is gone for good, give its name or id:",
-      command: commandFor(status, "host revoke NAME")},
+      command: commandFor(status, "host forget NAME")},
   ].filter(problem => problem.count);
 }
+
+/**
+ * @param {Rollout[]} rollouts
+ * @returns {Problem[]}
+ */
+export const problemsOfRollouts = rollouts => rollouts.flatMap(({folder, state, progress, results: [last]}) => {
+  const isRecent = last && last.hasFailed && Date.now() - Number(last.time) < RECENT_FAILURE_MS;
+  const advice = state === "no_hosts" || state === "undoing" ? progress.split("\n")[0]
+    : state === "failed" || isRecent ? last && last.text : "";
+  const what = state === "no_hosts" ? "waits for a host" : "has failed";
+  return advice ? [{isUrgent: false, text: `A rollout of ${decode(folder) || "all keys"} ${what}.`, advice,
+    link: address("hosts", {})}] : [];
+});

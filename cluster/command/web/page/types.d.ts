@@ -69,8 +69,20 @@ interface Host {
   seen: number | null;
 }
 
+interface Rollout {
+  folder: Key;
+  state: string;
+  /** Empty if it has ended. */
+  policy: string;
+  /** Whole lines. */
+  progress: string;
+  /** Newest first. */
+  results: {time: number | null, target: number, hasFailed: boolean, text: string}[];
+}
+
 interface Hosts {
   hosts: Host[];
+  rollouts: Rollout[];
   silent: string;
 }
 

@@ -1,5 +1,6 @@
-/* The ledger and the transcript of --on-change. */
+/* The ledger, the transcript and the probe's schedule. */
 #include "fs/hook/ledger.h"
+#include "fs/hook/probe_schedule.h"
 #include "fs/hook/transcript.h"
 #include "tests/test.h"
 
@@ -162,6 +163,71 @@ static void test_transcript(void **state)
     assert_message(output, 1, "last");
 }
 
+static void test_the_cause_is_reported(void **state)
+{
+    static const char *const cases[][2] = {
+        {"nginx: [warn] duplicate MIME type in /n/a.conf:2\n"
+         "nginx: [alert] could not open error log file\n"
+         "nginx: [emerg] unknown directive \"x\" in /n/b.conf:3\nnginx: test failed\nusage\n",
+         "nginx: [emerg] unknown directive \"x\" in /n/b.conf:3; usage"},
+        {"/s/config line 1: Deprecated option A\n/s/config: line 3: Bad configuration option: B\n"
+         "/s/config: line 4: Bad configuration option: C\n/s/config: terminating, 2 bad options\n",
+         "/s/config: line 3: Bad configuration option: B; /s/config: terminating, 2 bad options"},
+        {"[NOTICE]   (7) : haproxy version is 2.6\n"
+         "[ALERT]    (7) : config : parsing [/h.cfg:12] : unknown keyword 'x'\n"
+         "[ALERT]    (7) : config : Error(s) found in configuration file : /h.cfg\n"
+         "[ALERT]    (7) : config : Fatal errors found in configuration.\n",
+         "[ALERT]    (7) : config : parsing [/h.cfg:12] : unknown keyword 'x'; "
+         "[ALERT]    (7) : config : Fatal errors found in configuration."},
+        {"Traceback (most recent call last):\n  File \"a.py\", line 3, in f\n    fail()\n"
+         "KeyError: 1\n\nDuring handling of the above exception, another exception occurred:\n"
+         "Traceback (most recent call last):\n  File \"a.py\", line 5, in f\n"
+         "ScannerError: no mapping here\n  in \"a.yml\", line 2\nmake: Error 1\n",
+         "ScannerError: no mapping here in \"a.yml\", line 2; make: Error 1"},
+        {"AH00526: Syntax error on line 3 of /a.conf:\nInvalid command 'X'\n"
+         "Action 'configtest' failed.\nSee the log.\n",
+         "AH00526: Syntax error on line 3 of /a.conf: Invalid command 'X'; See the log."},
+        {"reading /var/log/error.log at 10:20:30\none\ntwo\n", "one; two"},
+    };
+    char output[3 * HOST_REPORT_TEXT_SIZE], cause[HOST_REPORT_TEXT_SIZE] = "error ";
+    (void)state;
+    for (size_t i = 0; i < ARRAY_COUNT(cases); i++)
+        assert_message(cases[i][0], 1, cases[i][1]);
+    memset(cause + strlen(cause), 'x', sizeof cause - strlen(cause) - 1);
+    snprintf(output, sizeof output, "%s and more\nlast\n", cause);
+    assert_message(output, 1, cause);
+}
+
+static void test_when_the_probe_runs(void **state)
+{
+    struct probe_schedule schedule;
+    (void)state;
+    probe_schedule_init(&schedule, 0);
+    probe_schedule_record(&schedule, &failure, 1); /* the service has not started yet */
+    assert_int_equal(schedule.result.outcome, HOOK_NONE);
+    assert_false(probe_schedule_is_due(&schedule, 2));
+    assert_true(probe_schedule_is_due(&schedule, 1 + PROBE_PERIOD_MS));
+    probe_schedule_record(&schedule, &success, 0);
+    assert_false(probe_schedule_is_due(&schedule, INT32_MAX));
+
+    schedule.rollout = failure.first + 1; /* its revision has not arrived */
+    assert_true(probe_schedule_is_due(&schedule, PROBE_PERIOD_MS));
+    probe_schedule_record(&schedule, &failure, 0);
+    assert_true(probe_schedule_is_due(&schedule, PROBE_PERIOD_MS));
+
+    schedule.rollout = failure.first;
+    probe_schedule_restart(&schedule);
+    assert_true(probe_schedule_is_due(&schedule, 0));
+    probe_schedule_record(&schedule, &failure, 0);
+    assert_int_equal(schedule.result.outcome, HOOK_FAILED);
+    assert_false(probe_schedule_is_due(&schedule, INT32_MAX));
+    schedule.rollout = 0;
+    for (int i = 0; i < 100; i++)
+        probe_schedule_record(&schedule, &failure, 0);
+    assert_false(probe_schedule_is_due(&schedule, PROBE_PERIOD_MS));
+    assert_true(probe_schedule_is_due(&schedule, PROBE_PERIOD_MAX_MS));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -169,6 +235,8 @@ int main(void)
         cmocka_unit_test(test_every_torn_file_repeats_the_run),
         cmocka_unit_test(test_a_change_costs_the_same_in_a_large_tree),
         cmocka_unit_test(test_transcript),
+        cmocka_unit_test(test_the_cause_is_reported),
+        cmocka_unit_test(test_when_the_probe_runs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

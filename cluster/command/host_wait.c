@@ -1,4 +1,4 @@
-#include "cluster/command/rollout.h"
+#include "cluster/command/host_wait.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -12,11 +12,10 @@
 #define FIRST_POLL_MS 2 /* the pause doubles up to SURVEY_POLL_MS */
 #define REASONS_MAX 5   /* lines for each standing */
 #define NAMES_MAX 10    /* on each line */
-#define ERASE_LINE "\r\033[K"
 
 /* ---- waiting ---- */
 
-bool rollout_would_ignore(const struct survey *survey, const struct survey_host *host)
+bool host_wait_would_ignore(const struct survey *survey, const struct survey_host *host)
 {
     return !host->presence.is_connected &&
            !presence_is_in_doubt(&host->presence, &survey->members, survey->polled_ms);
@@ -26,7 +25,7 @@ bool rollout_would_ignore(const struct survey *survey, const struct survey_host 
 static bool was_offline_before(const struct survey *survey, const struct survey_host *host)
 {
     const struct presence *presence = &host->presence;
-    if (!rollout_would_ignore(survey, host))
+    if (!host_wait_would_ignore(survey, host))
         return false;
     if (!survey->options.only_changed)
         return presence->seen_ms < survey->begun_ms;
@@ -34,7 +33,7 @@ static bool was_offline_before(const struct survey *survey, const struct survey_
 }
 
 /* The successors are read after the reports, so a confirmed host cannot have seen any of them. */
-static enum err_code confirm_hosts(struct rollout_successors *successors, struct survey *survey,
+static enum err_code confirm_hosts(struct host_wait_successors *successors, struct survey *survey,
                                    struct err *err)
 {
     bool has_result = false;
@@ -62,18 +61,22 @@ static void find_later_states(struct survey *survey)
             survey->hosts[i].later_revision = survey_find_later_change(survey, &survey->hosts[i]);
 }
 
-static void count_hosts(const struct rollout_options *options, struct rollout_result *result)
+static void count_hosts(const struct host_wait_options *options, struct host_wait_result *result)
 {
     struct survey *survey = result->survey;
     size_t counts[STANDING_COUNT] = {0};
-    result->ignored = 0;
+    result->ignored = result->excused = 0;
+    result->awaits_bake = false;
     result->superseded_by = 0;
     for (size_t i = 0; i < survey->host_count; i++) {
         struct survey_host *host = &survey->hosts[i];
-        host->is_ignored = options->ignores_absent && host->standing != STANDING_APPLIED &&
-                           was_offline_before(survey, host);
+        host->is_ignored = (options->ignores_absent || host->has_policy) &&
+                           host->standing != STANDING_APPLIED && was_offline_before(survey, host);
         result->ignored += host->is_ignored;
+        result->awaits_bake |= host->awaits_bake;
         counts[host->standing] += !host->is_ignored;
+        if (options->excuses && options->excuses->is_excused(options->excuses, survey, host))
+            result->excused += host->standing == STANDING_FAILED && !host->is_ignored;
         if (host->later_revision && !host->is_ignored &&
             (!result->superseded_by || host->later_revision < result->superseded_by))
             result->superseded_by = host->later_revision;
@@ -82,35 +85,39 @@ static void count_hosts(const struct rollout_options *options, struct rollout_re
     result->applied = counts[STANDING_APPLIED];
     result->failed = counts[STANDING_FAILED];
     result->superseded = counts[STANDING_SUPERSEDED];
-    result->late = counts[STANDING_LATE];
+    result->held = counts[STANDING_HELD];
+    result->late = counts[STANDING_LATE] + result->held;
     result->absent = counts[STANDING_ABSENT];
     if (result->failed)
-        result->outcome = ROLLOUT_FAILED;
+        result->outcome = HOST_WAIT_FAILED;
     else if (result->superseded)
-        result->outcome = ROLLOUT_SUPERSEDED;
+        result->outcome = HOST_WAIT_SUPERSEDED;
     else if (result->late || result->absent)
-        result->outcome = ROLLOUT_LATE;
+        result->outcome = HOST_WAIT_LATE;
     else
-        result->outcome = result->concerned ? ROLLOUT_APPLIED : ROLLOUT_NO_HOSTS;
+        result->outcome = result->concerned ? HOST_WAIT_APPLIED : HOST_WAIT_NO_HOSTS;
 }
 
-static bool is_decided(const struct rollout_options *options, const struct rollout_result *result)
+static bool is_decided(const struct host_wait_options *options,
+                       const struct host_wait_result *result)
 {
-    return (!result->late && !result->absent) || (options->stops_at_failure && result->failed);
+    return (!result->late && !result->absent) ||
+           (options->stops_at_failure && result->failed > result->excused);
 }
 
 /* shown is the line on the terminal. */
-static void show_progress(const struct rollout_result *result, struct buf *shown)
+static void show_progress(const struct host_wait_result *result, struct buf *shown)
 {
     struct buf line = {0};
-    rollout_format_summary(result, &line);
+    host_wait_format_summary(result, &line);
     if (!bytes_equal(buf_bytes(&line), buf_bytes(shown)))
-        (void)fprintf(stderr, ERASE_LINE "%.*s", (int)line.size, (const char *)line.data);
+        (void)fprintf(stderr, HOST_WAIT_ERASE_LINE "%.*s", (int)line.size, (const char *)line.data);
     buf_release(shown);
     *shown = line;
 }
 
-static enum err_code pause_for(const struct rollout_options *options, int pause_ms, struct err *err)
+enum err_code host_wait_pause(const struct host_wait_options *options, int pause_ms,
+                              struct err *err)
 {
     if (!options->is_interruptible) {
         (void)poll(NULL, 0, pause_ms);
@@ -122,35 +129,44 @@ static enum err_code pause_for(const struct rollout_options *options, int pause_
                               : ERR_OK;
 }
 
-enum err_code rollout_wait(struct client *client, const struct rollout_options *options,
-                           struct rollout_result *ret, struct err *err)
+struct survey_options host_wait_survey_options(const struct host_wait_options *options)
+{
+    return (struct survey_options){.group = options->group,
+                                   .folder = options->folder,
+                                   .revision = options->revision,
+                                   .only_changed = options->target == HOST_WAIT_CHANGE,
+                                   .change_limit = 1,
+                                   .settled = options->settled,
+                                   .settled_count = options->settled_count};
+}
+
+enum err_code host_wait(struct client *client, const struct host_wait_options *options,
+                        struct host_wait_result *ret, struct err *err)
 {
     int64_t until_ms =
-        deadline_after_ms(options->timeout_ms ? options->timeout_ms : ROLLOUT_TIMEOUT_MS);
+        deadline_after_ms(options->timeout_ms ? options->timeout_ms : HOST_WAIT_TIMEOUT_MS);
     bool shows_progress = options->shows_progress && isatty(STDERR_FILENO);
-    struct survey_options wanted = {.group = options->group,
-                                    .folder = options->folder,
-                                    .revision = options->revision,
-                                    .only_changed = options->target == ROLLOUT_CHANGE,
-                                    .change_limit = 1};
+    struct survey_options wanted = host_wait_survey_options(options);
     struct buf shown = {0};
-    *ret = (struct rollout_result){.outcome = ROLLOUT_LATE};
+    *ret = (struct host_wait_result){.outcome = HOST_WAIT_LATE};
     enum err_code code = survey_open(&ret->survey, client, &wanted, err);
     ret->revision = ret->survey->options.revision;
     for (int pause_ms = FIRST_POLL_MS; !code && !(code = survey_poll(ret->survey, err));) {
         if (options->successors && (code = confirm_hosts(options->successors, ret->survey, err)))
             break;
         count_hosts(options, ret);
+        if (ret->awaits_bake && !options->timeout_ms)
+            until_ms = deadline_after_ms(HOST_WAIT_TIMEOUT_MS);
         bool is_complete = survey_is_complete(ret->survey);
         if (is_complete && (is_decided(options, ret) || !deadline_left_ms(until_ms)))
             break;
         if (is_complete && shows_progress)
             show_progress(ret, &shown);
-        code = pause_for(options, pause_ms, err);
+        code = host_wait_pause(options, pause_ms, err);
         pause_ms = 2 * pause_ms < SURVEY_POLL_MS ? 2 * pause_ms : SURVEY_POLL_MS;
     }
     if (shown.size)
-        (void)fputs(ERASE_LINE, stderr);
+        (void)fputs(HOST_WAIT_ERASE_LINE, stderr);
     buf_release(&shown);
     if (!code && !options->successors)
         find_later_states(ret->survey);
@@ -158,7 +174,7 @@ enum err_code rollout_wait(struct client *client, const struct rollout_options *
     return code;
 }
 
-void rollout_result_release(struct rollout_result *result)
+void host_wait_result_release(struct host_wait_result *result)
 {
     survey_free(result->survey);
     result->survey = NULL;
@@ -166,14 +182,15 @@ void rollout_result_release(struct rollout_result *result)
 
 /* ---- results ---- */
 
-void rollout_format_summary(const struct rollout_result *result, struct buf *ret)
+void host_wait_format_summary(const struct host_wait_result *result, struct buf *ret)
 {
     const struct {
         size_t count;
         const char *name;
     } rest[] = {{result->failed, "failed"},
                 {result->superseded, "superseded"},
-                {result->late, "late"},
+                {result->late - result->held, "late"},
+                {result->held, "held by a rollout"},
                 {result->absent, "absent"},
                 {result->ignored, "offline and ignored"}};
     const char *separator = ";";
@@ -242,20 +259,20 @@ static void format_standing(const struct survey *survey, enum standing standing,
     buf_release(&reason);
 }
 
-void rollout_format_details(const struct rollout_result *result, struct buf *ret)
+void host_wait_format_details(const struct host_wait_result *result, struct buf *ret)
 {
     for (enum standing standing = 0; standing < STANDING_COUNT; standing++)
         format_standing(result->survey, standing, ret);
     survey_format_silent_members(result->survey, ret);
 }
 
-void rollout_format_json(const struct rollout_result *result, struct buf *ret)
+void host_wait_format_json_counts(const struct host_wait_result *result, struct buf *ret)
 {
-    static const char *const outcomes[] = {[ROLLOUT_APPLIED] = "applied",
-                                           [ROLLOUT_FAILED] = "failed",
-                                           [ROLLOUT_SUPERSEDED] = "superseded",
-                                           [ROLLOUT_LATE] = "late",
-                                           [ROLLOUT_NO_HOSTS] = "no_hosts"};
+    static const char *const outcomes[] = {[HOST_WAIT_APPLIED] = "applied",
+                                           [HOST_WAIT_FAILED] = "failed",
+                                           [HOST_WAIT_SUPERSEDED] = "superseded",
+                                           [HOST_WAIT_LATE] = "late",
+                                           [HOST_WAIT_NO_HOSTS] = "no_hosts"};
     buf_append_format(ret,
                       "{\"revision\":%" PRId64 ",\"outcome\":\"%s\",\"concerned\":%zu,"
                       "\"applied\":%zu,\"failed\":%zu,\"late\":%zu,\"absent\":%zu,\"ignored\":%zu,",
@@ -263,6 +280,11 @@ void rollout_format_json(const struct rollout_result *result, struct buf *ret)
                       result->applied, result->failed, result->late, result->absent,
                       result->ignored);
     buf_append_format(ret, "\"superseded\":%zu,", result->superseded);
+}
+
+void host_wait_format_json(const struct host_wait_result *result, struct buf *ret)
+{
+    host_wait_format_json_counts(result, ret);
     survey_format_json_fields(result->survey, ret);
     buf_append_format(ret, "}\n");
 }

@@ -1,14 +1,14 @@
 # Tests of wait and host list.
-dist_check_SCRIPTS += tests/script/rollout
-TESTS += tests/script/rollout
+dist_check_SCRIPTS += tests/script/wait
+TESTS += tests/script/wait
 
 UNIT += tests/unit/cluster/test_standing
 tests_unit_cluster_test_standing_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_cluster_test_standing_LDADD = libcluster.a libproto.a libbase.a $(PROTOBUF_C_LIBS) $(CMOCKA_LIBS)
 
-UNIT += tests/unit/cluster/test_rollout
-tests_unit_cluster_test_rollout_CFLAGS = $(UNIT_CFLAGS)
-tests_unit_cluster_test_rollout_LDADD = $(CLUSTER_LDADD)
+UNIT += tests/unit/cluster/test_host_wait
+tests_unit_cluster_test_host_wait_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_cluster_test_host_wait_LDADD = $(CLUSTER_LDADD)
 
 EXTRA_PROGRAMS += tests/bench/bench_fleet
 tests_bench_bench_fleet_SOURCES = tests/bench/bench_fleet.c tests/bench/bench.c tests/bench/bench.h

@@ -1,0 +1,16 @@
+/* The publishing credentials (proto/publisher.h) in "concordfs host". */
+#ifndef CLUSTER_COMMAND_HOST_PUBLISHERS_H
+#define CLUSTER_COMMAND_HOST_PUBLISHERS_H
+
+#include "cluster/command/host_admin.h"
+
+/* Stores a credential with the hash, group, prefix and expiry of record. NOT_CAPABLE: the cluster's
+ * feature level is too low. */
+enum err_code host_publishers_store(struct host_admin *admin,
+                                    const struct fleet_invitation *record) MUST_USE;
+/* Deletes the credentials with this name, or without a name the one with id, and prints each.
+ * NOT_FOUND, and admin->err is unchanged: there is none. */
+enum err_code host_publishers_revoke(struct host_admin *admin, const char *name,
+                                     uint64_t id) MUST_USE;
+
+#endif

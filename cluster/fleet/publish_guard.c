@@ -1,0 +1,399 @@
+#include "cluster/fleet/publish_guard.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "cluster/fleet/report_table.h"
+#include "proto/pieces.h"
+#include "proto/rollout.h"
+#include "proto/status_report.h"
+
+static enum err_code refuse(struct err *err)
+{
+    return err_set(err, ERR_DENIED,
+                   "a publishing credential may only publish, wait and read the status of its "
+                   "prefix");
+}
+
+/* Sets *ret to the rest of key if that begins with prefix. */
+static bool strip(struct bytes key, const char *prefix, struct bytes *ret)
+{
+    if (!bytes_starts_with(key, bytes_of_text(prefix)))
+        return false;
+    *ret = bytes_skip(key, strlen(prefix));
+    return true;
+}
+
+/* Moves the content of buf into the guard's arena. */
+static struct bytes keep(const struct publish_guard *guard, struct buf *buf)
+{
+    struct bytes kept = arena_copy(guard->arena, buf_bytes(buf));
+    buf_release(buf);
+    return kept;
+}
+
+static struct kv_range range_of_prefix(const struct publish_guard *guard, struct bytes prefix)
+{
+    struct buf end = {0};
+    kv_prefix_end(&end, prefix);
+    return (struct kv_range){.key = prefix, .range_end = keep(guard, &end)};
+}
+
+/* ---- requests ---- */
+
+static enum err_code admit_file(struct publish_guard *guard, const struct kv_range *range,
+                                struct err *err)
+{
+    struct bytes key = range->key;
+    (void)strip(key, KV_META_PREFIX, &key);
+    if (!publisher_covers(guard->publisher, key, false))
+        return publisher_refuse_key(guard->publisher, key, err);
+    guard->access = GUARD_FILE;
+    guard->main.range.keys_only = range->keys_only;
+    guard->main.range.want_lists = range->want_lists;
+    return range->range_end.size ? refuse(err) : ERR_OK;
+}
+
+static enum err_code admit_piece(struct publish_guard *guard, const struct socket_request *request,
+                                 struct err *err)
+{
+    const struct kv_range *range = &request->range;
+    if (range->range_end.size || !range->revision ||
+        !publisher_covers(guard->publisher, request->subject, false))
+        return refuse(err);
+    guard->access = GUARD_PIECE;
+    guard->subject = (struct kv_request){.kind = KV_RANGE, .range = guard->main.range};
+    guard->subject.range.key = request->subject;
+    guard->subject.range.want_lists = true;
+    return ERR_OK;
+}
+
+static enum err_code admit_locks(struct publish_guard *guard, const struct socket_request *request,
+                                 struct err *err)
+{
+    if (!request->range.count_only)
+        return refuse(err);
+    guard->access = GUARD_ANY_LOCK;
+    guard->main.range = range_of_prefix(guard, BYTES_LITERAL(KV_LOCK_PREFIX));
+    guard->main.range.count_only = true;
+    if (bytes_equal(request->range.key, BYTES_LITERAL(KV_LOCK_PREFIX)))
+        return ERR_OK;
+    guard->access = GUARD_LOCKS;
+    guard->subject =
+        (struct kv_request){.kind = KV_LOOKUP, .lookup = kv_lookup_of(request->subject)};
+    return publisher_covers(guard->publisher, request->subject, false) ? ERR_OK : refuse(err);
+}
+
+static bool is_within(const struct publish_guard *guard, const struct kv_range *range,
+                      const char *prefix)
+{
+    struct kv_range all = range_of_prefix(guard, bytes_of_text(prefix));
+    return bytes_starts_with(range->key, all.key) &&
+           (!range->range_end.size || bytes_starts_with(range->range_end, all.key) ||
+            bytes_equal(range->range_end, all.range_end));
+}
+
+/* Only the named fields are copied, so that no other option of a range has an effect. */
+static enum err_code admit_range(struct publish_guard *guard, const struct socket_request *request,
+                                 struct err *err)
+{
+    const struct kv_range *range = &request->range;
+    guard->main.kind = KV_RANGE;
+    guard->main.range = (struct kv_range){
+        .key = range->key, .revision = range->revision, .serializable = range->serializable};
+    if (piece_is_key(range->key))
+        return admit_piece(guard, request, err);
+    if (is_within(guard, range, KV_LOCK_PREFIX))
+        return admit_locks(guard, request, err);
+    if (!is_within(guard, range, FLEET_HOST_PREFIX) &&
+        !is_within(guard, range, FLEET_MOUNT_PREFIX) && !is_within(guard, range, ROLLOUT_PREFIX))
+        return admit_file(guard, range, err);
+    guard->access = GUARD_RECORDS;
+    guard->main.range.range_end = range->range_end;
+    return ERR_OK;
+}
+
+/* A host may have more than the prefix. A wait for it then concerns only the prefix's changes. */
+static enum err_code admit_query(struct publish_guard *guard, const struct history_query *query,
+                                 struct err *err)
+{
+    struct history_scope own = history_scope_of_directory(guard->publisher->prefix);
+    guard->access = GUARD_HISTORY;
+    guard->query = *query;
+    guard->main.kind = KV_HISTORY_QUERY;
+    guard->main.query = &guard->query;
+    if (query->want_notes ||
+        (query->kind != HISTORY_TIMES && query->kind != HISTORY_LOG && query->kind != HISTORY_DIFF))
+        return refuse(err);
+    if (query->kind == HISTORY_TIMES ||
+        (query->kind == HISTORY_LOG && history_scope_contains(&query->scope, own.key)))
+        guard->query.scope = own;
+    if (!publisher_covers_scope(guard->publisher, &guard->query.scope))
+        return publisher_refuse_key(guard->publisher, query->scope.key, err);
+    return ERR_OK;
+}
+
+static enum err_code admit_write(struct publish_guard *guard,
+                                 const struct publish_request *published, struct err *err)
+{
+    const struct socket_request *request = &published->request;
+    struct kv_request *main = &guard->main;
+    guard->access = GUARD_STAGING;
+    main->publisher.id = publisher_id(guard->publisher->hash);
+    if (request->kind == SOCKET_HISTORY_CHANGE) {
+        guard->access = GUARD_CHANGE;
+        main->kind = KV_HISTORY_CHANGE;
+        main->change = &request->change;
+        main->publisher.token = published->token;
+        return ERR_OK;
+    }
+    if (request->kind == SOCKET_LEASE) {
+        main->lease = (struct kv_lease){
+            .id = request->lease.id, .ttl_s = request->lease.ttl_s, .owner = main->publisher.id};
+        main->kind = request->lease_use == SOCKET_LEASE_RENEW ? KV_LEASE_KEEP_ALIVE
+                     : request->lease.ttl_s                   ? KV_LEASE_GRANT
+                                                              : KV_LEASE_REVOKE;
+        return request->lease_use == SOCKET_LEASE_REPACK ? refuse(err) : ERR_OK;
+    }
+    /* A member reads the store for other transactions before apply sees them. */
+    main->kind = KV_TXN;
+    main->txn = request->txn;
+    bool is_staging = !main->txn.compare_count && !main->txn.failure_count;
+    for (size_t i = 0; i < main->txn.success_count; i++)
+        is_staging = is_staging && main->txn.success[i].kind == KV_OP_PUT &&
+                     piece_is_key(main->txn.success[i].put.key);
+    return is_staging ? ERR_OK : refuse(err);
+}
+
+enum err_code publish_guard_admit(struct publish_guard *guard,
+                                  const struct publish_request *published, struct err *err)
+{
+    const struct socket_request *request = &published->request;
+    switch (request->kind) {
+    case SOCKET_RANGE:
+        return admit_range(guard, request, err);
+    case SOCKET_HISTORY_QUERY:
+        return admit_query(guard, &request->query, err);
+    case SOCKET_TXN:
+    case SOCKET_LEASE:
+    case SOCKET_HISTORY_CHANGE:
+        return admit_write(guard, published, err);
+    case SOCKET_STATUS:
+        guard->access = GUARD_STATUS;
+        return ERR_OK;
+    case SOCKET_MEMBER:
+        guard->access = GUARD_REPORTS;
+        guard->main.kind = KV_RANGE;
+        guard->main.range = range_of_prefix(guard, BYTES_LITERAL(FLEET_HOST_PREFIX));
+        return request->member.action == SOCKET_MEMBER_REPORTS ? ERR_OK : refuse(err);
+    default:
+        return refuse(err);
+    }
+}
+
+/* ---- chunks and locks ---- */
+
+static struct piece_cursor subject_extents(const struct publish_guard *guard)
+{
+    const struct kv_range_result *file = &guard->subject.result.range;
+    bool has_list = file->count && file->items[0].is_in_pieces;
+    return (struct piece_cursor){.list = cursor_of(has_list ? file->items[0].value : BYTES_EMPTY)};
+}
+
+/* Finds the next extent of the subject that lies in the requested piece. */
+static bool next_use(const struct publish_guard *guard, struct piece_cursor *cursor,
+                     struct piece_extent *ret)
+{
+    char digits[PIECE_KEY_SIZE] = "";
+    struct bytes key = guard->main.range.key;
+    if (key.size != PIECE_KEY_SIZE)
+        return false;
+    memcpy(digits, key.data + strlen(KV_PIECE_PREFIX), key.size - strlen(KV_PIECE_PREFIX));
+    uint64_t id = strtoull(digits, NULL, 16);
+    while (id && piece_cursor_next(cursor, ret))
+        if (ret->id == id)
+            return bytes_equal(key, piece_key(id, guard->arena));
+    return false;
+}
+
+enum err_code publish_guard_take_subject(struct publish_guard *guard, uint64_t origin,
+                                         struct err *err)
+{
+    if (guard->access == GUARD_PIECE) {
+        struct piece_cursor cursor = subject_extents(guard);
+        return next_use(guard, &cursor, &(struct piece_extent){0}) ? ERR_OK : refuse(err);
+    }
+    const struct kv_lookup *lookup = &guard->subject.lookup;
+    const struct kv_name *file = &guard->subject.name;
+    struct bytes key = bytes_of(lookup->directory.data, lookup->directory.size + lookup->name.size);
+    struct buf prefix = {0};
+    struct meta meta;
+    bool has_meta = meta_decode(file->meta, guard->arena, &meta) == ERR_OK;
+    buf_append_format(&prefix, KV_LOCK_PREFIX "%016" PRIx64 "/",
+                      meta_file_id(origin, key, file->create_revision, has_meta ? &meta : NULL));
+    guard->main.range = range_of_prefix(guard, keep(guard, &prefix));
+    guard->main.range.count_only = true;
+    return ERR_OK;
+}
+
+/* Files share pieces, and the rest of one may be part of a file outside the prefix. */
+static void blank_unused(const struct publish_guard *guard, struct kv_item *piece)
+{
+    struct piece_cursor cursor = subject_extents(guard);
+    struct piece_extent extent;
+    size_t size = piece->value.size;
+    uint8_t *shown = memset(arena_alloc(guard->arena, size + 1), 0, size);
+    while (next_use(guard, &cursor, &extent))
+        if (extent.offset < size && extent.size <= size - extent.offset)
+            memcpy(shown + extent.offset, piece->value.data + extent.offset, extent.size);
+    piece->value = bytes_of(shown, size);
+}
+
+/* ---- records ---- */
+
+static bool decode_own_host(const struct publish_guard *guard, const struct kv_item *item,
+                            struct fleet_host *ret)
+{
+    return fleet_host_decode(item, ret) && publisher_overlaps(guard->publisher, ret->prefix);
+}
+
+static struct bytes reduce_host(const struct publish_guard *guard, const struct fleet_host *host)
+{
+    struct fleet_host shown = {
+        .prefix = host->prefix, .enrolled = host->enrolled, .seen = host->seen};
+    struct buf value = {0};
+    memcpy(shown.name, host->name, sizeof shown.name);
+    memcpy(shown.group, host->group, sizeof shown.group);
+    fleet_host_encode(&shown, &value);
+    return keep(guard, &value);
+}
+
+static struct bytes reduce_folders(const struct publish_guard *guard, struct bytes list)
+{
+    struct cursor cursor = cursor_of(list);
+    struct buf value = {0};
+    struct bytes folder;
+    while (rollout_folders_next(&cursor, &folder))
+        if (publisher_overlaps(guard->publisher, folder))
+            rollout_folders_append(folder, &value);
+    return keep(guard, &value);
+}
+
+/* Returns false if the publisher may see nothing of item. */
+static bool reduce_record(const struct publish_guard *guard, struct kv_item *item)
+{
+    struct fleet_host host;
+    struct fleet_mount mount;
+    struct bytes folder;
+    if (bytes_starts_with(item->key, BYTES_LITERAL(FLEET_MOUNT_PREFIX)))
+        return fleet_mount_decode(item->value, &mount) &&
+               publisher_overlaps(guard->publisher, mount.prefix);
+    if (strip(item->key, ROLLOUT_RECORD_PREFIX, &folder) ||
+        strip(item->key, ROLLOUT_CHANGED_PREFIX, &folder) ||
+        strip(item->key, ROLLOUT_ADMITTED_PREFIX, &folder) ||
+        strip(item->key, ROLLOUT_GUARD_PREFIX, &folder))
+        return publisher_overlaps(guard->publisher, folder);
+    if (bytes_equal(item->key, BYTES_LITERAL(ROLLOUT_FOLDERS_KEY)))
+        item->value = reduce_folders(guard, item->value);
+    else if (decode_own_host(guard, item, &host))
+        item->value = reduce_host(guard, &host);
+    else
+        return false;
+    item->size = item->value.size;
+    return true;
+}
+
+/* ---- responses ---- */
+
+static void filter_range(const struct publish_guard *guard, struct kv_range_result *range)
+{
+    struct kv_item *items = ARENA_NEW_ARRAY(guard->arena, struct kv_item, range->count);
+    size_t count = 0;
+    for (size_t i = 0; i < range->count; i++) {
+        items[count] = range->items[i];
+        if (guard->access == GUARD_PIECE)
+            blank_unused(guard, &items[count]);
+        count += guard->access != GUARD_RECORDS || reduce_record(guard, &items[count]);
+    }
+    bool is_of_locks = guard->access == GUARD_LOCKS || guard->access == GUARD_ANY_LOCK;
+    *range = (struct kv_range_result){
+        .items = items, .count = count, .total = is_of_locks ? range->total > 0 : (int64_t)count};
+}
+
+/* The scope of the prefix's folder also has the file of that name. */
+static void filter_differences(const struct publish_guard *guard, struct history_result *result)
+{
+    const struct history_difference *all = result->differences;
+    size_t count = result->count;
+    result->differences = ARENA_NEW_ARRAY(guard->arena, struct history_difference, count);
+    result->count = 0;
+    for (size_t i = 0; i < count; i++)
+        if (publisher_covers(guard->publisher, all[i].key, all[i].is_directory))
+            result->differences[result->count++] = all[i];
+}
+
+void publish_guard_filter(struct publish_guard *guard, struct socket_response *ret)
+{
+    const struct kv_request *main = &guard->main;
+    CHECK(guard->access != GUARD_STATUS && guard->access != GUARD_REPORTS);
+    ret->revision = main->revision;
+    if (main->kind == KV_HISTORY_QUERY) {
+        ret->history = *main->history;
+        if (guard->query.kind == HISTORY_DIFF)
+            filter_differences(guard, &ret->history);
+    } else if (main->kind == KV_RANGE) {
+        ret->result = main->result;
+        filter_range(guard, &ret->result.range);
+    } else if (main->kind == KV_TXN || main->kind == KV_HISTORY_CHANGE) {
+        ret->result = main->result;
+    }
+}
+
+void publish_guard_status(const struct publish_guard *guard, const struct kv_status *status,
+                          struct socket_response *ret)
+{
+    ret->report = status_report_new(guard->arena);
+    status_report_add_number(ret->report, "quota_used", status->quota_used);
+    status_report_add_number(ret->report, "quota_limit", status->quota_limit);
+    status_report_add_number(ret->report, "level", status->level);
+}
+
+/* ---- reports ---- */
+
+static int compare_ids(const void *left, const void *right)
+{
+    return memcmp(left, right, sizeof(struct member_key));
+}
+
+void publish_guard_list_hosts(const struct publish_guard *guard, struct buf *ret)
+{
+    const struct kv_range_result *records = &guard->main.result.range;
+    struct fleet_host host;
+    buf_clear(ret);
+    for (size_t i = 0; i < records->count; i++)
+        if (decode_own_host(guard, &records->items[i], &host))
+            buf_append(ret, bytes_of(&host.id, sizeof host.id));
+    if (ret->size)
+        qsort(ret->data, ret->size / sizeof host.id, sizeof host.id, compare_ids);
+}
+
+struct audience {
+    const struct publisher *publisher;
+    struct bytes hosts;
+};
+
+static bool is_shown(void *context, struct bytes id, struct bytes prefix)
+{
+    const struct audience *audience = context;
+    size_t size = sizeof(struct member_key);
+    if (id.size == 0)
+        return publisher_overlaps(audience->publisher, prefix);
+    return id.size == size && audience->hosts.size &&
+           bsearch(id.data, audience->hosts.data, audience->hosts.size / size, size, compare_ids);
+}
+
+void publish_guard_filter_reports(const struct publish_guard *guard, struct bytes hosts,
+                                  struct bytes page, struct buf *ret)
+{
+    report_page_filter(page, is_shown, &(struct audience){guard->publisher, hosts}, ret);
+}

@@ -1,0 +1,62 @@
+/* Decides what a publisher may request, and removes from responses what it may not see.
+ *
+ *     range      a file in its prefix, or its attributes; the chunks and locks of such a file, if
+ *                the request names it as the subject; whether any lock exists; the hosts, members'
+ *                mounts and rollouts that overlap its prefix, without a limit
+ *     query      differences and changes in its prefix, without notes; the revision of a time
+ *     status     the quota and the feature level
+ *     member     the reports of those hosts and mounts
+ *     txn, lease, change    as apply decides (mvcc/store/publishers.h)
+ *
+ * Everything else is refused, also what a later release adds.
+ *
+ * Pure.
+ */
+#ifndef CLUSTER_FLEET_PUBLISH_GUARD_H
+#define CLUSTER_FLEET_PUBLISH_GUARD_H
+
+#include "cluster/fleet/publish_protocol.h"
+#include "proto/publisher.h"
+
+enum publish_guard_access {
+    GUARD_FILE,
+    GUARD_PIECE, /* these two need the subject */
+    GUARD_LOCKS,
+    GUARD_ANY_LOCK,
+    GUARD_RECORDS,
+    GUARD_HISTORY,
+    GUARD_STATUS,  /* it has no kv request */
+    GUARD_REPORTS, /* its kv request reads the records of all hosts */
+    GUARD_STAGING,
+    GUARD_CHANGE,
+};
+
+/* One request. The caller zeroes it, sets the first two fields, and submits the requests. */
+struct publish_guard {
+    const struct publisher *publisher;
+    struct arena *arena;
+
+    enum publish_guard_access access;
+    struct kv_request subject; /* is read first */
+    struct kv_request main;
+    struct history_query query;
+};
+
+/* Fills in the rest of guard, which borrows from request. DENIED. */
+enum err_code publish_guard_admit(struct publish_guard *guard,
+                                  const struct publish_request *request, struct err *err) MUST_USE;
+/* Completes guard->main after the subject was read. origin: kv_status.origin_id. DENIED. */
+enum err_code publish_guard_take_subject(struct publish_guard *guard, uint64_t origin,
+                                         struct err *err) MUST_USE;
+/* Copies what the publisher may see of the result of guard->main. Not for status and reports. */
+void publish_guard_filter(struct publish_guard *guard, struct socket_response *ret);
+
+void publish_guard_status(const struct publish_guard *guard, const struct kv_status *status,
+                          struct socket_response *ret);
+/* Replaces ret by the sorted ids of the hosts that the publisher may see, after GUARD_REPORTS. */
+void publish_guard_list_hosts(const struct publish_guard *guard, struct buf *ret);
+/* Appends a page of reports (report_table.h) without those of other hosts and mounts. */
+void publish_guard_filter_reports(const struct publish_guard *guard, struct bytes hosts,
+                                  struct bytes page, struct buf *ret);
+
+#endif

@@ -1,0 +1,225 @@
+#include "cluster/fleet/publish_link.h"
+
+#include <poll.h>
+#include <stdlib.h>
+
+#include "cluster/client/channel.h"
+#include "cluster/client/patience.h"
+#include "cluster/fleet/publish_protocol.h"
+#include "cluster/rpc/rpc_client.h"
+#include "proto/base/rand.h"
+#include "proto/publisher.h"
+
+#define DIAL_MS 4000
+#define ROUND_PAUSE_MS 200
+
+struct link {
+    struct client_transport transport;
+    struct host_invitation credential;
+    bool (*is_interrupted)(void);
+    size_t address; /* the current one */
+    uint64_t token;
+    bool has_met_member; /* one has proved the fleet key, and knows the call */
+
+    /* Of the current connection. */
+    struct channel *channel; /* NULL: there is none */
+    struct rpc_client *rpc;
+    struct rpc_ask call;
+    struct buf *response;
+    bool has_response;
+    enum grpc_status status; /* these two after the call has ended */
+    struct err end;
+};
+
+static const char *address_of(const struct link *link)
+{
+    return link->credential.directory.addresses[link->address];
+}
+
+/* ---- one connection ---- */
+
+static void on_message(struct rpc_ask *call, struct bytes message)
+{
+    struct link *link = container_of(call, struct link, call);
+    buf_assign(link->response, message);
+    link->has_response = true;
+}
+
+static void on_ended(struct rpc_ask *call, enum grpc_status status, struct bytes text)
+{
+    struct link *link = container_of(call, struct link, call);
+    int size = text.size < ERR_TEXT_SIZE ? (int)text.size : ERR_TEXT_SIZE;
+    const char *why = size ? (const char *)text.data : "";
+    link->status = status;
+    if (status == GRPC_PERMISSION_DENIED)
+        err_set(&link->end, ERR_DENIED, "%.*s", size, why);
+    else if (status == GRPC_UNIMPLEMENTED)
+        err_set(&link->end, ERR_NO_LEADER, "\"%s\" needs a newer version of concordfs",
+                address_of(link));
+    else
+        err_set(&link->end, ERR_NO_LEADER, "\"%s\" has ended the call%s%.*s", address_of(link),
+                size ? ": " : "", size, why);
+}
+
+static void disconnect(struct link *link)
+{
+    rpc_client_free(link->rpc);
+    channel_close(link->channel);
+    link->rpc = NULL;
+    link->channel = NULL;
+}
+
+/* Sends and receives once. It moves *until_ms when something arrives. */
+static enum err_code turn(struct link *link, int64_t *until_ms, struct err *err)
+{
+    struct buf bytes = {0};
+    if (rpc_client_take(link->rpc, &bytes))
+        channel_put(link->channel, buf_bytes(&bytes));
+    buf_clear(&bytes);
+    enum err_code code =
+        channel_turn(link->channel, deadline_left_ms(*until_ms), NULL, &bytes, err);
+    if (bytes.size) {
+        enum err_code parsed = rpc_client_receive(link->rpc, buf_bytes(&bytes), err);
+        code = code ? code : parsed;
+        *until_ms = deadline_after_ms(PATIENCE_DEFAULT_MS);
+    }
+    buf_release(&bytes);
+    if (!code && !deadline_left_ms(*until_ms))
+        return err_set(err, ERR_TIMEOUT, "\"%s\" does not respond", address_of(link));
+    return code;
+}
+
+/* Sends request, and waits for link->response. DENIED is final; other errors are this member's. */
+static enum err_code exchange(struct link *link, const struct publish_request *request,
+                              struct err *err)
+{
+    struct buf message = {0};
+    int64_t until_ms = deadline_after_ms(PATIENCE_DEFAULT_MS);
+    enum err_code code = ERR_OK;
+    link->has_response = false;
+    publish_request_encode(request, &message);
+    if (link->call.client)
+        rpc_client_send(link->rpc, &link->call, buf_bytes(&message), false);
+    buf_release(&message);
+    while (!code && !link->has_response && link->call.client)
+        code = turn(link, &until_ms, err);
+    if (link->has_response)
+        return ERR_OK;
+    if (!link->call.client)
+        *err = link->end;
+    return err->code;
+}
+
+/* The secret is sent only to a member that has proved the fleet key. */
+static enum err_code dial(struct link *link, struct err *err)
+{
+    struct key_secret own;
+    struct member_key key;
+    key_draw(own.bytes, sizeof own.bytes);
+    struct channel_options options = {.own_key = &own, .dial_timeout_ms = DIAL_MS};
+    if (channel_open(&link->channel, address_of(link), &options, err) != ERR_OK)
+        return err->code = ERR_NO_LEADER;
+    if (channel_peer_key(link->channel, &key) &&
+        fleet_directory_has_key(&link->credential.directory, &key))
+        return ERR_OK;
+    return err_set(err, ERR_NO_LEADER,
+                   "\"%s\" does not have the fleet key: this is another port or cluster, or the "
+                   "key was replaced and a new credential is needed",
+                   address_of(link));
+}
+
+static enum err_code connect_member(struct link *link, struct err *err)
+{
+    struct publish_request hello = {.is_hello = true};
+    enum err_code code = dial(link, err);
+    if (code)
+        return code;
+    link->rpc = rpc_client_new(address_of(link));
+    link->call = (struct rpc_ask){.message = on_message, .ended = on_ended};
+    link->status = GRPC_OK;
+    rpc_client_call(link->rpc, &link->call, PUBLISH_CALL_PATH);
+    memcpy(hello.secret, link->credential.secret, sizeof hello.secret);
+    code = exchange(link, &hello, err);
+    link->has_met_member |= link->status != GRPC_UNIMPLEMENTED;
+    return code;
+}
+
+/* ---- failover ---- */
+
+/* Tries the members in turn. request is NULL to only connect. */
+static enum err_code deliver(struct link *link, struct publish_request *request, struct err *err)
+{
+    size_t count = link->credential.directory.address_count;
+    int64_t until_ms = DEADLINE_NONE;
+    for (size_t failures = 1;; failures++) {
+        enum err_code code = link->channel ? ERR_OK : connect_member(link, err);
+        if (!code && request) {
+            code = exchange(link, request, err);
+            request->is_retry |= code && (code != ERR_DENIED || request->is_retry);
+        }
+        if (!code)
+            return ERR_OK;
+        disconnect(link);
+        if (code == ERR_DENIED)
+            return code;
+        link->address = (link->address + 1) % count;
+        until_ms = deadline_earlier(until_ms, deadline_after_ms(PUBLISH_FAILOVER_MS));
+        bool is_hopeless = !link->has_met_member || !deadline_left_ms(until_ms);
+        if ((failures >= count && is_hopeless) || (link->is_interrupted && link->is_interrupted()))
+            return err_wrap(err, ERR_NO_LEADER, "no member of the credential is available");
+        if (failures % count == 0)
+            (void)poll(NULL, 0, ROUND_PAUSE_MS);
+    }
+}
+
+static enum err_code call(struct client *client, const struct socket_request *request,
+                          struct socket_response *ret, struct err *ret_err)
+{
+    struct link *link = container_of(client->transport, struct link, transport);
+    bool is_change = request->kind == SOCKET_HISTORY_CHANGE;
+    struct publish_request sent = {.request = *request, .token = is_change ? link->token : 0};
+    struct err err = {0};
+    link->response = &client->in;
+    enum err_code code = deliver(link, &sent, &err);
+    if (!code && !publish_response_decode(buf_bytes(&client->in), &client->arena, ret))
+        code = err_set(&err, ERR_CORRUPT, "\"%s\" has sent a malformed response", address_of(link));
+    if (!code && ret->code == ERR_DENIED && is_change && sent.is_retry) {
+        err = ret->err; /* a revocation has deleted the receipts */
+        code = ERR_DENIED;
+    }
+    if (code && is_change && sent.is_retry)
+        code = err.code = ERR_TIMEOUT;
+    if (!code && is_change && ret->code == ERR_OK)
+        link->token += 2;
+    if (code && ret_err)
+        *ret_err = err;
+    return code;
+}
+
+static void close_link(struct client_transport *transport)
+{
+    struct link *link = container_of(transport, struct link, transport);
+    disconnect(link);
+    free(link);
+}
+
+enum err_code publish_link_open(struct client *client, const struct host_invitation *credential,
+                                bool (*is_interrupted)(void), struct err *err)
+{
+    struct link *link = mem_xzalloc(sizeof *link);
+    uint8_t hash[PUBLISHER_HASH_SIZE];
+    CHECK(credential->directory.address_count > 0);
+    key_hash(bytes_of(credential->secret, sizeof credential->secret), hash);
+    *client = (struct client){.fd = -1,
+                              .is_open = true,
+                              .has_answered = true,
+                              .transport = &link->transport,
+                              .publisher = publisher_id(hash)};
+    *link = (struct link){.transport = {call, close_link},
+                          .credential = *credential,
+                          .is_interrupted = is_interrupted,
+                          .address = rand_system_seed() % credential->directory.address_count,
+                          .token = rand_system_seed() | 1,
+                          .response = &client->in};
+    return deliver(link, NULL, err);
+}

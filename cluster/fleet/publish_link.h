@@ -1,0 +1,27 @@
+/* A publisher's end of its call (publish_protocol.h): a client (client.h) that uses any member of a
+ * credential. It stores nothing.
+ *
+ * When a member fails, the request is repeated with the next one, for up to PUBLISH_FAILOVER_MS.
+ * Each change has one token until it succeeds, so it is made at most once. client_call can fail
+ * with:
+ *
+ *     DENIED      the cluster refuses the credential or the request; nothing has changed
+ *     NO_LEADER   no member serves it; nothing has changed
+ *     TIMEOUT     a change was sent, and its outcome is unknown
+ *
+ * Blocks; one thread.
+ */
+#ifndef CLUSTER_FLEET_PUBLISH_LINK_H
+#define CLUSTER_FLEET_PUBLISH_LINK_H
+
+#include "cluster/client/client.h"
+#include "cluster/fleet/host_invitation.h"
+
+#define PUBLISH_FAILOVER_MS 30000
+
+/* Connects and authenticates. It gives up at once if no member is reachable. is_interrupted may be
+ * NULL; when it returns true, no further member is tried. Close client in any case. */
+enum err_code publish_link_open(struct client *client, const struct host_invitation *credential,
+                                bool (*is_interrupted)(void), struct err *err) MUST_USE;
+
+#endif

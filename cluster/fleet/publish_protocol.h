@@ -1,0 +1,40 @@
+/* The one call between a publisher (proto/publisher.h) and a member.
+ *
+ *     publisher  secret         request              request
+ *     member            empty           response             response ..
+ *
+ * Requests and responses are those of the local socket (proto/kv_pb.h), one at a time. A response
+ * is final; SESSION_LOST means that no member can tell the outcome of a retry. The member ends the
+ * call with one of:
+ *
+ *     PERMISSION_DENIED    the cluster refuses the credential; other members would too
+ *     any other status     repeat the request with another member
+ *
+ * Encoding: proto/schema/hosts.proto. Decoders return false for malformed input, and borrow from
+ * it. Pure.
+ */
+#ifndef CLUSTER_FLEET_PUBLISH_PROTOCOL_H
+#define CLUSTER_FLEET_PUBLISH_PROTOCOL_H
+
+#include "cluster/fleet/host_invitation.h"
+#include "proto/kv_pb.h"
+
+#define PUBLISH_CALL_PATH "/concordfs.Hosts/Publish"
+
+struct publish_request {
+    bool is_hello; /* then only secret counts */
+    uint8_t secret[HOST_INVITATION_SECRET_SIZE];
+    struct socket_request request;
+    uint64_t token; /* of a change (struct kv_publisher) */
+    bool is_retry;  /* it was sent before, without a response */
+};
+
+void publish_request_encode(const struct publish_request *request, struct buf *ret);
+bool publish_request_decode(struct bytes from, struct arena *arena,
+                            struct publish_request *ret) MUST_USE;
+
+void publish_response_encode(const struct socket_response *response, struct buf *ret);
+bool publish_response_decode(struct bytes from, struct arena *arena,
+                             struct socket_response *ret) MUST_USE;
+
+#endif

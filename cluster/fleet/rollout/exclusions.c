@@ -1,0 +1,65 @@
+#include "cluster/fleet/rollout/exclusions.h"
+
+#include <fnmatch.h>
+#include <stdlib.h>
+
+#include "proto/layout.h"
+
+static bool pattern_matches(const char *pattern, const char *path, bool is_directory)
+{
+    size_t size = strlen(pattern);
+    bool needs_directory = size && pattern[size - 1] == '/';
+    if (needs_directory && !is_directory)
+        return false;
+    char *glob = bytes_to_text(bytes_of(pattern, size - needs_directory));
+    const char *slash = strrchr(path, '/');
+    size_t skipped = strncmp(glob, "./", 2) == 0 ? 2 : glob[0] == '/';
+    bool matches =
+        fnmatch(glob + skipped, slash && !strchr(glob, '/') ? slash + 1 : path, FNM_PATHNAME) == 0;
+    free(glob);
+    return matches;
+}
+
+bool exclusions_match_path(const struct exclusions *exclusions, const char *path, bool is_directory)
+{
+    for (size_t i = 0; i < exclusions->count; i++)
+        if (pattern_matches(exclusions->patterns[i], path, is_directory))
+            return true;
+    return false;
+}
+
+void exclusions_top_path(const struct exclusions_top *top, struct buf *ret)
+{
+    struct history_scope root = history_scope_of_directory(top->prefix);
+    if (!history_scope_equal(&top->scope, &root) &&
+        layout_path_of_key(top->prefix, top->scope.key, ret))
+        buf_append_u8(ret, '/');
+}
+
+struct bytes exclusions_path_of_key(const struct exclusions_top *top, struct bytes key,
+                                    struct buf *space)
+{
+    buf_clear(space);
+    exclusions_top_path(top, space);
+    size_t skipped = space->size;
+    buf_clear(space);
+    if (bytes_equal(key, top->scope.key) || !layout_path_of_key(top->prefix, key, space) ||
+        space->size < skipped)
+        return BYTES_EMPTY;
+    return bytes_skip(buf_bytes(space), skipped);
+}
+
+bool exclusions_match(const struct exclusions *exclusions, const struct exclusions_top *top,
+                      const struct history_difference *found)
+{
+    struct buf space = {0};
+    char *text = bytes_to_text(exclusions_path_of_key(top, found->key, &space)), *slash;
+    bool matches = text[0] && exclusions_match_path(exclusions, text, found->is_directory);
+    while (!matches && (slash = strrchr(text, '/'))) {
+        *slash = '\0';
+        matches = exclusions_match_path(exclusions, text, true);
+    }
+    free(text);
+    buf_release(&space);
+    return matches;
+}

@@ -1,0 +1,55 @@
+/* The leader's work for one record of proto/rollout.h.
+ *
+ *     IDLE ──changes, then quiet──▶ RUNNING ──all steps, or promote──▶ IDLE
+ *                                     │ a failure, or abort
+ *                                     ▼
+ *                                  UNDOING ──restored, or changed again──▶ IDLE
+ *
+ * A rollout that cannot tell anything about its target takes the changes that wait, too: if it has
+ * no host, has only an editor's scratch files, or has lost its target to a compaction.
+ *
+ * Invariants
+ *   F1  Each write requires the record to be as it was read. One that deletes the mark of changes
+ *       requires that too, so no change is confirmed or taken unseen.
+ *   F2  A restore requires the folder to be as it was in the target.
+ *   F3  All else is derived again from what is stored, so any leader can continue at any point.
+ *
+ * Loop thread only.
+ */
+#ifndef CLUSTER_FLEET_ROLLOUT_FOLDER_H
+#define CLUSTER_FLEET_ROLLOUT_FOLDER_H
+
+#include "cluster/fleet/rollout/rollouts.h"
+
+#define FOLDER_QUIET_MS 1000      /* after the last change */
+#define FOLDER_QUIET_MAX_MS 30000 /* after the first one, if they do not pause */
+#define FOLDER_ONCE_MS 60000      /* that a policy for one change waits for it */
+
+struct rollout_folder;
+
+/* What is stored, as of revision. Items are NULL if their keys do not exist. */
+struct folder_stored {
+    kv_rev revision;
+    const struct kv_item *record, *changed, *admitted, *folders;
+};
+
+struct folder_turn {
+    const struct kv_status *status;
+    struct roster *roster;
+    int64_t now_ms;
+    /* results */
+    bool is_busy;     /* the next turn is due after ROSTER_POLL_MS */
+    bool has_written; /* what is stored may have changed */
+};
+
+/* Borrows options, and copies name. */
+struct rollout_folder *folder_new(const struct rollouts_options *options, struct bytes name,
+                                  int64_t now_ms);
+struct bytes folder_prefix(const struct rollout_folder *folder);
+void folder_turn(struct rollout_folder *folder, const struct folder_stored *stored,
+                 struct folder_turn *turn);
+/* Cancels its requests. Returns true if none is running; only then it may be freed. */
+bool folder_stop(struct rollout_folder *folder);
+void folder_free(struct rollout_folder *folder);
+
+#endif

@@ -1,0 +1,260 @@
+#include "cluster/fleet/rollout/guard.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "cluster/fleet/rollout/guard_record.h"
+#include "cluster/fleet/rollout/rollback.h"
+#include "cluster/fleet/rollout/task.h"
+#include "proto/base/mem.h"
+#include "proto/rollout.h"
+
+enum guard_state {
+    GUARD_WATCHING, /* it also compares the folder now and then, to notice a later change */
+    GUARD_RESTORING,
+    GUARD_ENDING,
+    GUARD_ENDED, /* the copy of the keys still has it */
+};
+
+struct rollout_guard {
+    struct list link;
+    const struct rollouts_options *options;
+    struct bytes folder;
+    struct guard_record record;
+    enum guard_state state;
+    int64_t begun_ms;
+    int64_t due_ms; /* of the next request */
+    int conflicts;
+    struct buf message; /* of the restore; not empty once a host has failed */
+    struct rollback rollback;
+    struct task task;
+    struct arena arena;
+};
+
+static struct rollout_guard *guard_of(struct list *link)
+{
+    return container_of(link, struct rollout_guard, link);
+}
+
+/* Folder and message are untrusted. */
+static void announce(const struct rollout_guard *guard, const char *outcome)
+{
+    struct buf line = {0};
+    buf_append(&line, BYTES_LITERAL("folder \""));
+    buf_append(&line, guard->folder);
+    buf_append(&line, BYTES_LITERAL("\": "));
+    buf_append(&line, buf_bytes(&guard->message));
+    buf_append_format(&line, "; %s", outcome);
+    for (size_t i = 0; i < line.size; i++)
+        line.data[i] = line.data[i] < ' ' ? '?' : line.data[i];
+    buf_append_u8(&line, 0);
+    guard->options->log(guard->options->context, LOG_LEVEL_NOTICE, (const char *)line.data);
+    buf_release(&line);
+}
+
+static void enter(struct rollout_guard *guard, enum guard_state state, int64_t due_ms)
+{
+    CHECK(guard->task.state != TASK_RUNNING && state >= guard->state);
+    guard->state = state;
+    guard->due_ms = due_ms;
+    rollback_reset(&guard->rollback);
+}
+
+/* ---- hosts ---- */
+
+static void note_failure(struct rollout_guard *guard, const struct roster_host *host,
+                         uint64_t cluster_id)
+{
+    struct wanted_change change = {.cluster_id = cluster_id, .revision = guard->record.revision};
+    rollback_format_message(&guard->rollback, &guard->message);
+    buf_append_format(&guard->message, ", which failed on %s: ", host->name);
+    hook_failure_format(standing_failure(&host->presence, &change), &guard->message);
+    if (guard->message.size > HISTORY_MESSAGE_SIZE_MAX)
+        guard->message.size = HISTORY_MESSAGE_SIZE_MAX;
+}
+
+/* Returns the state that the hosts call for. One that was revoked no longer counts. */
+static enum guard_state judge(struct rollout_guard *guard, const struct roster_view *view)
+{
+    const struct guard_record *record = &guard->record;
+    bool is_waiting = false;
+    for (size_t i = 0; i < view->count; i++) {
+        const struct roster_host *host = &view->hosts[i];
+        struct guard_host *guarded =
+            guard_record_find(record, host->number ? host->number : host->presence.member->id);
+        if (!guarded)
+            continue;
+        guard_host_observe(guarded, record, &host->presence, view->cluster_id);
+        enum standing standing =
+            guard_host_standing(guarded, record, &host->presence, view->cluster_id);
+        if (standing == STANDING_FAILED) {
+            note_failure(guard, host, view->cluster_id);
+            return GUARD_RESTORING;
+        }
+        is_waiting |= standing != STANDING_APPLIED;
+    }
+    bool is_over = record->timeout_ms && view->now_ms - guard->begun_ms > record->timeout_ms;
+    return is_waiting && !is_over ? GUARD_WATCHING : GUARD_ENDING;
+}
+
+/* ---- requests ---- */
+
+static void give_up(struct rollout_guard *guard, const char *reason, int64_t now_ms)
+{
+    if (guard->state == GUARD_RESTORING) {
+        char *outcome = mem_xformat("not rolled back: %s", reason);
+        announce(guard, outcome);
+        free(outcome);
+    }
+    enter(guard, guard->state == GUARD_ENDING ? GUARD_ENDED : GUARD_ENDING, now_ms);
+}
+
+static void take_result(struct rollout_guard *guard, struct folder_turn *turn)
+{
+    const struct task *task = &guard->task;
+    int64_t now_ms = turn->now_ms;
+    turn->has_written |= task->request.kind == KV_HISTORY_CHANGE;
+    if (task_may_retry(task)) {
+        enter(guard, guard->state, now_ms + GUARD_GRACE_MS);
+    } else if (task->code == ERR_CONFLICT && ++guard->conflicts < ROLLBACK_ATTEMPTS_MAX) {
+        enter(guard, guard->state, now_ms + ROSTER_POLL_MS);
+    } else if (task->code) {
+        give_up(guard, task->request.err.text, now_ms);
+    } else if (task->request.kind == KV_HISTORY_QUERY) {
+        rollback_take(&guard->rollback, task->request.history);
+        if (guard->rollback.is_superseded)
+            give_up(guard, "the folder has changed since", now_ms);
+    } else {
+        if (guard->state == GUARD_RESTORING)
+            announce(guard, "rolled back");
+        enter(guard, GUARD_ENDED, now_ms);
+    }
+    task_reset(&guard->task);
+}
+
+static void send_next(struct rollout_guard *guard, int64_t now_ms)
+{
+    struct history_query query;
+    if (guard->state == GUARD_ENDING) {
+        task_change(&guard->task,
+                    (struct history_change){.action = HISTORY_UNGUARD,
+                                            .scope = guard->rollback.top.scope,
+                                            .unchanged_since = guard->record.revision});
+    } else if (rollback_next_query(&guard->rollback, &query)) {
+        task_query(&guard->task, query);
+    } else if (guard->state == GUARD_RESTORING) {
+        struct history_change change = rollback_change(&guard->rollback);
+        change.message = buf_bytes(&guard->message);
+        task_change(&guard->task, change);
+    } else {
+        enter(guard, GUARD_WATCHING, now_ms + GUARD_GRACE_MS);
+    }
+}
+
+static void guard_turn(struct rollout_guard *guard, struct folder_turn *turn)
+{
+    if (guard->task.state == TASK_ENDED)
+        take_result(guard, turn);
+    turn->is_busy |= guard->state != GUARD_ENDED;
+    if (guard->task.state == TASK_RUNNING || guard->state == GUARD_ENDED)
+        return;
+    const struct roster_view *view =
+        guard->state == GUARD_WATCHING ? roster_view(turn->roster, turn->now_ms) : NULL;
+    enum guard_state state = view ? judge(guard, view) : guard->state;
+    if (state != guard->state)
+        enter(guard, state, turn->now_ms + GUARD_GRACE_MS);
+    if (turn->now_ms >= guard->due_ms)
+        send_next(guard, turn->now_ms);
+}
+
+/* ---- life ---- */
+
+/* A guard that cannot be decoded is only deleted. */
+static struct rollout_guard *guard_new(const struct rollouts_options *options, struct bytes folder,
+                                       const struct kv_item *item, int64_t now_ms)
+{
+    struct rollout_guard *guard = mem_xzalloc(sizeof *guard);
+    guard->options = options;
+    guard->folder = arena_copy(&guard->arena, folder);
+    guard->state =
+        guard_record_decode(item, &guard->arena, &guard->record) ? GUARD_WATCHING : GUARD_ENDING;
+    guard->begun_ms = now_ms;
+    guard->due_ms = now_ms + GUARD_GRACE_MS;
+    guard->rollback =
+        (struct rollback){.top = {history_scope_of_directory(guard->folder), guard->record.prefix},
+                          .exclusions = &guard->record.exclusions,
+                          .published = guard->record.revision,
+                          .base = guard->record.base,
+                          .is_guarded = true};
+    guard->task =
+        (struct task){.kv = options->kv, .wake = options->wake, .context = options->context};
+    return guard;
+}
+
+/* The deletion of a guard may be seen before the response to the restore that has deleted it. */
+static void free_retired(struct rollout_guards *guards, struct folder_turn *turn)
+{
+    LIST_FOR_EACH_SAFE(link, &guards->retired) {
+        struct rollout_guard *guard = guard_of(link);
+        if (guard->task.state == TASK_RUNNING)
+            continue;
+        if (guard->task.state == TASK_ENDED && guard->task.request.kind == KV_HISTORY_CHANGE &&
+            !guard->task.code)
+            take_result(guard, turn);
+        list_remove(link);
+        task_reset(&guard->task);
+        rollback_reset(&guard->rollback);
+        buf_release(&guard->message);
+        arena_release(&guard->arena);
+        free(guard);
+    }
+}
+
+/* Removes the guards up to folder from earlier, and returns the one of this revision, or NULL. */
+static struct rollout_guard *take_guard(struct rollout_guards *guards, struct list *earlier,
+                                        struct bytes folder, kv_rev revision)
+{
+    while (!list_is_empty(earlier) && bytes_compare(guard_of(earlier->next)->folder, folder) <= 0) {
+        struct rollout_guard *guard = guard_of(list_pop_front(earlier));
+        if (guard->record.revision == revision && bytes_equal(guard->folder, folder))
+            return guard;
+        list_push_back(&guards->retired, &guard->link);
+    }
+    return NULL;
+}
+
+void rollout_guards_init(struct rollout_guards *guards, const struct rollouts_options *options)
+{
+    guards->options = options;
+    list_init(&guards->watched);
+    list_init(&guards->retired);
+}
+
+void rollout_guards_turn(struct rollout_guards *guards, const struct kv_range_result *stored,
+                         struct folder_turn *turn)
+{
+    struct bytes prefix = BYTES_LITERAL(ROLLOUT_GUARD_PREFIX);
+    LIST_HEAD(earlier);
+    list_splice_back(&earlier, &guards->watched);
+    for (size_t i = 0; i < stored->count; i++) {
+        const struct kv_item *item = &stored->items[i];
+        if (!bytes_starts_with(item->key, prefix))
+            continue;
+        struct bytes folder = bytes_skip(item->key, prefix.size);
+        struct rollout_guard *guard = take_guard(guards, &earlier, folder, item->mod_revision);
+        if (!guard)
+            guard = guard_new(guards->options, folder, item, turn->now_ms);
+        list_push_back(&guards->watched, &guard->link);
+        guard_turn(guard, turn);
+    }
+    list_splice_back(&guards->retired, &earlier);
+    free_retired(guards, turn);
+}
+
+void rollout_guards_clear(struct rollout_guards *guards)
+{
+    list_splice_back(&guards->retired, &guards->watched);
+    LIST_FOR_EACH_SAFE(link, &guards->retired)
+        task_cancel(&guard_of(link)->task);
+    free_retired(guards, &(struct folder_turn){0});
+}

@@ -1,0 +1,55 @@
+/* What the guard of a "publish --rollback" contains (guard.h), and how hosts count for it. The
+ * command and the leader use the same rules.
+ *
+ * Encoding: proto/schema/rollout.proto. Pure.
+ */
+#ifndef CLUSTER_FLEET_ROLLOUT_GUARD_RECORD_H
+#define CLUSTER_FLEET_ROLLOUT_GUARD_RECORD_H
+
+#include "cluster/fleet/rollout/exclusions.h"
+#include "cluster/fleet/standing.h"
+
+#define GUARD_PATTERNS_SIZE_MAX 16384 /* the leader matches them on its loop */
+
+/* These are stored. */
+enum guard_host_flag {
+    GUARD_HOST_WAS_ABSENT = 1 << 0, /* with --ignore-absent: it counts only while it is connected */
+    /* The host has failed on the base, so its failure says nothing about the change, and a rollback
+     * would bring back what it has rejected. */
+    GUARD_HOST_WAS_FAILING = 1 << 1,  /* --on-change or --probe */
+    GUARD_HOST_WAS_REJECTING = 1 << 2 /* --check */
+};
+#define GUARD_HOST_EXCUSED (GUARD_HOST_WAS_FAILING | GUARD_HOST_WAS_REJECTING)
+
+struct guard_host {
+    uint64_t number; /* rollout_host_number, or of a member's own mount the member's id */
+    unsigned flags;  /* enum guard_host_flag */
+};
+
+struct guard_record {
+    kv_rev revision, base; /* the publish, and the state to restore; apply sets both */
+    int64_t timeout_ms;    /* 0: no limit */
+    struct bytes prefix;   /* of struct exclusions_top */
+    struct exclusions exclusions;
+    struct guard_host *hosts; /* those of the group whose files the publish changes; sorted */
+    size_t host_count;
+};
+
+/* Sorts the hosts, and appends history_change.guard. Returns false if that is too large. */
+bool guard_record_encode(struct guard_record *record, struct buf *ret) MUST_USE;
+/* Returns false if the stored guard is malformed. ret lives in arena. */
+bool guard_record_decode(const struct kv_item *item, struct arena *arena,
+                         struct guard_record *ret) MUST_USE;
+
+/* Returns NULL if the guard does not have the host. */
+struct guard_host *guard_record_find(const struct guard_record *record, uint64_t number);
+
+/* Updates the flags of host by what it reports about states up to record->base, which may be after
+ * the publish. record->revision is 0 before the publish. */
+void guard_host_observe(struct guard_host *host, const struct guard_record *record,
+                        const struct presence *presence, uint64_t cluster_id);
+/* Returns where the host stands with record->revision; APPLIED if it does not count. */
+enum standing guard_host_standing(const struct guard_host *host, const struct guard_record *record,
+                                  const struct presence *presence, uint64_t cluster_id);
+
+#endif

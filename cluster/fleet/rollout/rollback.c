@@ -1,0 +1,90 @@
+#include "cluster/fleet/rollout/rollback.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "proto/history_edit.h"
+
+#define DIFFERENCES_MAX 128 /* of a page; each is matched with all patterns */
+
+bool rollback_next_query(const struct rollback *rollback, struct history_query *ret)
+{
+    *ret = (struct history_query){.kind = HISTORY_DIFF,
+                                  .scope = rollback->top.scope,
+                                  .serializable = rollback->newest != 0,
+                                  .revision = rollback->stage == ROLLBACK_SINCE_PUBLISH
+                                                  ? rollback->published
+                                                  : rollback->base,
+                                  .other = rollback->newest,
+                                  .limit = DIFFERENCES_MAX,
+                                  .after = rollback->last,
+                                  .has_after = rollback->has_last};
+    return rollback->stage != ROLLBACK_READY;
+}
+
+void rollback_take(struct rollback *rollback, const struct history_result *result)
+{
+    CHECK(rollback->stage != ROLLBACK_READY);
+    bool is_since_publish = rollback->stage == ROLLBACK_SINCE_PUBLISH;
+    rollback->newest = rollback->newest ? rollback->newest : result->newest;
+    for (size_t i = 0; i < result->count; i++) {
+        const struct history_difference *found = &result->differences[i];
+        struct history_edit path = {.key = arena_copy(&rollback->arena, found->key),
+                                    .is_directory = found->is_directory};
+        rollback->last = path.key;
+        if (exclusions_match(rollback->exclusions, &rollback->top, found))
+            buf_append(&rollback->paths, bytes_of(&path, sizeof path));
+        else
+            rollback->is_superseded |= is_since_publish;
+    }
+    rollback->has_last = result->more && result->count && !rollback->is_superseded;
+    if (rollback->has_last)
+        return;
+    /* Excluded paths may also have changed between overlapping publishes. */
+    bool needs_base =
+        is_since_publish && !rollback->is_superseded && rollback->base + 1 < rollback->published;
+    rollback->stage = needs_base ? ROLLBACK_SINCE_BASE : ROLLBACK_READY;
+    rollback->last = BYTES_EMPTY;
+}
+
+static int path_compare(const void *left, const void *right)
+{
+    return history_edit_compare(left, right);
+}
+
+struct history_change rollback_change(struct rollback *rollback)
+{
+    struct history_edit *paths = (void *)rollback->paths.data;
+    size_t count = rollback->paths.size / sizeof *paths;
+    CHECK(rollback->stage == ROLLBACK_READY && rollback->edits.size == 0);
+    if (count)
+        qsort(paths, count, sizeof *paths, path_compare);
+    for (size_t i = 0; i < count; i++)
+        if (i == 0 || history_edit_compare(&paths[i - 1], &paths[i]) != 0)
+            history_edit_append(&paths[i], &rollback->edits);
+    return (struct history_change){.action = HISTORY_RESTORE,
+                                   .scope = rollback->top.scope,
+                                   .revision = rollback->base,
+                                   .may_be_empty = true,
+                                   .unchanged_since = rollback->published,
+                                   .edits = buf_bytes(&rollback->edits),
+                                   .has_new_times = rollback->is_guarded,
+                                   .ends_guard = rollback->is_guarded};
+}
+
+void rollback_format_message(const struct rollback *rollback, struct buf *ret)
+{
+    buf_append_format(ret, "rollback of revision %" PRId64, rollback->published);
+}
+
+void rollback_reset(struct rollback *rollback)
+{
+    buf_release(&rollback->paths);
+    buf_release(&rollback->edits);
+    arena_release(&rollback->arena);
+    *rollback = (struct rollback){.top = rollback->top,
+                                  .exclusions = rollback->exclusions,
+                                  .published = rollback->published,
+                                  .base = rollback->base,
+                                  .is_guarded = rollback->is_guarded};
+}

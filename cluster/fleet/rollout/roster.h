@@ -1,0 +1,47 @@
+/* The leader's view of all hosts: their records, and what they have reported to any member.
+ *
+ * It costs nothing before the first roster_view, and after roster_clear.
+ *
+ * Loop thread only.
+ */
+#ifndef CLUSTER_FLEET_ROLLOUT_ROSTER_H
+#define CLUSTER_FLEET_ROLLOUT_ROSTER_H
+
+#include "cluster/fleet/standing.h"
+
+struct roster;
+
+/* reports_survey (reports.h) */
+typedef const struct report_table *roster_survey(void *context, struct report_page *ret_members);
+
+struct roster_host {
+    uint64_t number; /* rollout_host_number; 0: a member's own mount, which has --on-change */
+    struct bytes id;
+    const char *name, *group;
+    struct bytes prefix;
+    struct presence presence;
+};
+
+struct roster_view {
+    const struct roster_host *hosts; /* by number */
+    size_t count;
+    const struct report_page *members;
+    uint64_t cluster_id;
+    int64_t now_ms;
+};
+
+struct roster *roster_new(struct kv *kv, roster_survey *survey, void (*wake)(void *context),
+                          void *context);
+/* Returns the view of now_ms, which is valid until the end of the turn. Returns NULL while the
+ * records are being read, or a member has neither responded lately nor fallen silent: call again
+ * after ROSTER_POLL_MS. */
+const struct roster_view *roster_view(struct roster *roster, int64_t now_ms);
+void roster_end_turn(struct roster *roster);
+/* Forgets the hosts, and ends its requests. */
+void roster_clear(struct roster *roster);
+bool roster_is_idle(const struct roster *roster);
+void roster_free(struct roster *roster); /* after roster_clear, once the kv calls back no more */
+
+#define ROSTER_POLL_MS 50
+
+#endif

@@ -1,0 +1,9 @@
+/* The metrics of the folders that have a policy, or have had one lately. Pure. */
+#ifndef CLUSTER_FLEET_ROLLOUT_METRICS_H
+#define CLUSTER_FLEET_ROLLOUT_METRICS_H
+
+#include "cluster/fleet/rollout_overview.h"
+
+void rollout_metrics_write(const struct rollout_overview *overview, struct buf *ret);
+
+#endif

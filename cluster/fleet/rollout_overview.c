@@ -1,0 +1,106 @@
+#include "cluster/fleet/rollout_overview.h"
+
+static bool is_taken(const struct rollout_record *record, kv_rev revision)
+{
+    return record->state == ROLLOUT_ENDED || revision <= record->confirmed ||
+           (rollout_has_target(record) && revision <= record->target) ||
+           rollout_result_of(record, revision);
+}
+
+bool rollout_view_decode(const struct kv_item *record, const struct kv_item *changed,
+                         struct rollout_view *view)
+{
+    if (!rollout_record_decode(record->value, &view->record))
+        return false;
+    view->create_revision = record->create_revision;
+    view->mod_revision = record->mod_revision;
+    if (is_taken(&view->record, changed->mod_revision))
+        return true;
+    /* The mark also has an undo, if an edit has followed that. */
+    kv_rev confirmed = view->record.confirmed;
+    view->waiting_first =
+        changed->create_revision > confirmed ? changed->create_revision : confirmed + 1;
+    view->waiting_last = changed->mod_revision;
+    return true;
+}
+
+enum rollout_phase rollout_view_phase(const struct rollout_view *view)
+{
+    return rollout_phase_of(&view->record, view->waiting_last != 0);
+}
+
+kv_rev rollout_view_base(const struct rollout_view *view)
+{
+    if (view->record.state == ROLLOUT_ENDED)
+        return 0;
+    if (view->record.base)
+        return view->record.base;
+    return view->waiting_first ? view->waiting_first - 1 : 0;
+}
+
+/* Returns zeros if the key is missing. */
+static struct kv_item find_item(const struct kv_item *items, size_t count, const char *prefix,
+                                struct bytes folder)
+{
+    struct buf key = {0};
+    size_t i = 0;
+    rollout_key(prefix, folder, &key);
+    while (i < count && !bytes_equal(items[i].key, buf_bytes(&key)))
+        i++;
+    buf_release(&key);
+    return i < count ? items[i] : (struct kv_item){0};
+}
+
+void rollout_overview_set(struct rollout_overview *overview, const struct kv_item *items,
+                          size_t count)
+{
+    struct bytes records = BYTES_LITERAL(ROLLOUT_RECORD_PREFIX);
+    struct arena *arena = &overview->arena;
+    rollout_overview_release(overview);
+    overview->views = ARENA_NEW_ARRAY(arena, struct rollout_view, count);
+    for (size_t i = 0; i < count; i++) {
+        if (!bytes_starts_with(items[i].key, records))
+            continue;
+        struct bytes folder = arena_copy(arena, bytes_skip(items[i].key, records.size));
+        struct kv_item changed = find_item(items, i, ROLLOUT_CHANGED_PREFIX, folder);
+        struct kv_item admitted = find_item(items, i, ROLLOUT_ADMITTED_PREFIX, folder);
+        struct rollout_view *view = &overview->views[overview->count];
+        *view = (struct rollout_view){.folder = folder};
+        if (!rollout_admitted_decode(arena_copy(arena, admitted.value), &view->admitted))
+            view->admitted = (struct rollout_admitted){0};
+        overview->count += rollout_view_decode(&items[i], &changed, view);
+    }
+}
+
+void rollout_overview_release(struct rollout_overview *overview)
+{
+    arena_release(&overview->arena);
+    *overview = (struct rollout_overview){0};
+}
+
+const struct rollout_view *rollout_overview_policy(const struct rollout_overview *overview,
+                                                   struct bytes prefix)
+{
+    for (size_t i = 0; i < overview->count; i++)
+        if (overview->views[i].record.state != ROLLOUT_ENDED &&
+            rollout_overlaps(overview->views[i].folder, prefix))
+            return &overview->views[i];
+    return NULL;
+}
+
+const struct rollout_view *rollout_overview_holder(const struct rollout_overview *overview,
+                                                   struct bytes id, struct bytes prefix,
+                                                   kv_rev revision)
+{
+    for (size_t i = 0; i < overview->count && id.size >= sizeof(uint64_t); i++) {
+        const struct rollout_view *view = &overview->views[i];
+        kv_rev base = rollout_view_base(view);
+        if (!base || revision <= base || !rollout_overlaps(view->folder, prefix))
+            continue;
+        bool is_admitted = view->admitted.target == view->record.target &&
+                           rollout_admitted_find(&view->admitted, rollout_host_number(id));
+        if (!is_admitted || (view->waiting_first && revision >= view->waiting_first))
+            return view;
+    }
+    return NULL;
+}

@@ -1,0 +1,47 @@
+/* The stored keys of rollouts (proto/rollout.h), decoded for commands and metrics. Pure. */
+#ifndef CLUSTER_FLEET_ROLLOUT_OVERVIEW_H
+#define CLUSTER_FLEET_ROLLOUT_OVERVIEW_H
+
+#include "proto/rollout.h"
+
+/* One folder. */
+struct rollout_view {
+    struct bytes folder;                  /* borrowed */
+    struct rollout_record record;         /* without a stored one: zeros, and ENDED */
+    kv_rev create_revision, mod_revision; /* of the record; 0: there is none */
+    kv_rev waiting_first, waiting_last;   /* the changes that no rollout has taken; 0: none */
+    kv_rev revision;                      /* the view has all changes up to it */
+    struct rollout_admitted admitted;     /* only in an overview */
+};
+
+/* Fills view from the keys record/FOLDER and changed/FOLDER. changed may be zeros, and may have
+ * been read before record. Returns false if the record is malformed. */
+bool rollout_view_decode(const struct kv_item *record, const struct kv_item *changed,
+                         struct rollout_view *view) MUST_USE;
+enum rollout_phase rollout_view_phase(const struct rollout_view *view);
+/* Returns the last revision with the confirmed state if the folder has unconfirmed changes, and
+ * otherwise 0. */
+kv_rev rollout_view_base(const struct rollout_view *view);
+
+/* All folders with a record, also an ENDED one. Zeroed memory is empty. */
+struct rollout_overview {
+    struct rollout_view *views;
+    size_t count;
+    struct arena arena;
+};
+
+/* Replaces overview by a copy of items, which are keys from ROLLOUT_PREFIX on, in their order.
+ * Malformed records are left out, as the leader and the feeds ignore them. */
+void rollout_overview_set(struct rollout_overview *overview, const struct kv_item *items,
+                          size_t count);
+void rollout_overview_release(struct rollout_overview *overview);
+/* Returns a folder with a policy that concerns the hosts of prefix, or NULL. */
+const struct rollout_view *rollout_overview_policy(const struct rollout_overview *overview,
+                                                   struct bytes prefix);
+/* Returns the folder whose rollout keeps revision from the client mount with this id and prefix, or
+ * NULL. */
+const struct rollout_view *rollout_overview_holder(const struct rollout_overview *overview,
+                                                   struct bytes id, struct bytes prefix,
+                                                   kv_rev revision);
+
+#endif

@@ -1,0 +1,399 @@
+/* IDLE -> CHECKING -> IDLE gives the received state a verdict.
+ * An accepted state goes on through SENDING and LANDING, and then it is shown. */
+#include "cluster/mirror/gate.h"
+
+#include <stdlib.h>
+
+#include "cluster/mirror/mirror_internal.h"
+#include "mvcc/mirror/differences.h"
+#include "proto/base/mem.h"
+#include "proto/base/mutant.h"
+#include "proto/history.h"
+
+#define QUIET_NS (50 * NS_PER_MS) /* without a change, which ends a burst */
+#define BURST_MAX_NS NS_PER_S     /* a longer one is not waited for */
+#define PAUSE_MIN_NS NS_PER_S     /* after shown has failed to take a state */
+#define PAUSE_MAX_NS (60 * NS_PER_S)
+
+enum stage { IDLE, CHECKING, SENDING, LANDING };
+enum verdict { UNDECIDED, REJECTED, ACCEPTED, SHOWN };
+
+struct gate {
+    struct gate_options options;
+    struct mirror *received, *shown;
+    enum stage stage;
+
+    /* States of received are numbered by its change_count. */
+    uint64_t state, settled_state; /* the present one; the last that was rejected or shown */
+    enum verdict verdict;          /* of the present one */
+    int64_t first_change_ns, due_ns, pause_ns;
+    struct hook_status rejection;
+    uint64_t rejected_cluster_id;
+
+    /* Not 0: shown equals the state shown_state, of this generation of received. */
+    uint64_t shown_generation, shown_state;
+    bool adopts;
+
+    struct mirror_feeder feeder;
+    uint64_t stream_cluster_id; /* 0: shown has no stream */
+    struct feed_cursor cursor;
+    struct buf cursor_key;
+    kv_time confirmed; /* of received, at the last PROGRESS */
+
+    struct {
+        uint64_t wanted;   /* by shown; 0: none */
+        uint64_t upstream; /* of received; 0: it has passed, in the state below */
+        uint64_t state;
+        int64_t overdue_ns;
+    } barrier;
+    bool is_overdue; /* a barrier has run out of patience, and there was no verdict since */
+};
+
+static const struct copy_label *label_of(const struct mirror *mirror)
+{
+    return copy_label(mirror->current);
+}
+
+static void enter(struct gate *gate, enum stage stage)
+{
+    gate->stage = stage;
+    mirror_hold(gate->received, stage != IDLE && !MUTANT(GATE_LETS_CANDIDATE_MOVE));
+    mirror_wake(gate->shown);
+}
+
+static void begin_sending(struct gate *gate);
+
+static void set_verdict(struct gate *gate, enum verdict verdict)
+{
+    gate->verdict = verdict;
+    if (verdict != REJECTED)
+        gate->rejection = (struct hook_status){0};
+    if (verdict != ACCEPTED) {
+        gate->settled_state = gate->state;
+        gate->is_overdue = false;
+    }
+    if (verdict == SHOWN) {
+        gate->shown_generation = label_of(gate->received)->generation;
+        gate->shown_state = gate->state;
+        gate->adopts = false;
+        gate->pause_ns = 0;
+    }
+    if (verdict == ACCEPTED)
+        begin_sending(gate);
+    else
+        enter(gate, IDLE);
+}
+
+/* ---- the stream of shown ---- */
+
+static struct gate *gate_of(struct mirror_feeder *feeder)
+{
+    return container_of(feeder, struct gate, feeder);
+}
+
+static void forget_stream(struct gate *gate)
+{
+    gate->stream_cluster_id = gate->barrier.wanted = 0;
+}
+
+/* The next attempt is a seed, after a pause. */
+static void on_failed(struct mirror_feeder *feeder, const struct err *why)
+{
+    struct gate *gate = gate_of(feeder);
+    (void)why;
+    forget_stream(gate);
+    gate->shown_generation = 0;
+    gate->pause_ns = gate->pause_ns ? 2 * gate->pause_ns : PAUSE_MIN_NS;
+    gate->pause_ns = gate->pause_ns < PAUSE_MAX_NS ? gate->pause_ns : PAUSE_MAX_NS;
+    gate->due_ns = mirror_now(gate->shown) + gate->pause_ns;
+    if (gate->verdict == SHOWN)
+        gate->verdict = ACCEPTED;
+    if (gate->stage != CHECKING)
+        enter(gate, IDLE);
+}
+
+static void on_barrier_wanted(struct mirror_feeder *feeder, uint64_t barrier)
+{
+    struct gate *gate = gate_of(feeder);
+    gate->barrier.wanted = barrier;
+    gate->barrier.upstream = gate->received->intake.barrier_sent + 1;
+    gate->barrier.overdue_ns = mirror_now(gate->shown) + gate->options.patience_ms * NS_PER_MS;
+    mirror_wake(gate->shown);
+}
+
+static void on_drained(struct mirror_feeder *feeder)
+{
+    mirror_wake(gate_of(feeder)->shown);
+}
+
+static void open_stream(struct gate *gate, uint64_t cluster_id)
+{
+    if (gate->stream_cluster_id == cluster_id)
+        return;
+    forget_stream(gate);
+    (void)mirror_connect(gate->shown, &gate->feeder);
+    gate->stream_cluster_id = cluster_id;
+    gate->confirmed = 0;
+}
+
+static void close_stream(struct gate *gate)
+{
+    if (gate->stream_cluster_id)
+        mirror_disconnect(gate->shown, NULL);
+    forget_stream(gate);
+}
+
+static void send_item(struct gate *gate, const struct feed_item *item)
+{
+    struct buf message = {0};
+    feed_item_encode(item, &message);
+    mirror_receive(gate->shown, buf_bytes(&message));
+    buf_release(&message);
+}
+
+/* ---- passing a state on ---- */
+
+static void begin_sending(struct gate *gate)
+{
+    const struct copy_label *label = label_of(gate->received);
+    bool is_one_revision = gate->shown_generation == label->generation &&
+                           (gate->state == gate->shown_state + 1 || MUTANT(GATE_REPLAYS_HISTORY));
+    if (gate->adopts) {
+        mirror_adopt(gate->shown);
+        close_stream(gate);
+    }
+    open_stream(gate, label->source.cluster_id);
+    gate->cursor = (struct feed_cursor){.phase = FEED_UNSEEDED};
+    if (is_one_revision && !gate->shown->intake.needs_seed)
+        gate->cursor = (struct feed_cursor){.point = label_of(gate->shown)->point};
+    send_item(gate, &(struct feed_item){.kind = FEED_SOURCE, .source = label->source});
+    enter(gate, SENDING);
+}
+
+static void send_page(struct gate *gate)
+{
+    struct feed_query feed = {.prefix = label_of(gate->received)->source.prefix,
+                              .cursor = gate->cursor};
+    struct kv_request request = {.kind = KV_HISTORY_QUERY,
+                                 .query =
+                                     &(struct history_query){.kind = HISTORY_FEED, .feed = &feed}};
+    enum err_code code = store_read(copy_store(gate->received->current), &request, 0);
+    if (code == ERR_COMPACTED) {
+        gate->cursor = (struct feed_cursor){.phase = FEED_UNSEEDED};
+    } else if (code) {
+        mirror_break(gate->received, &request.err);
+        close_stream(gate);
+        on_failed(&gate->feeder, &request.err);
+    } else {
+        const struct feed_page *page = request.history->feed;
+        mirror_receive(gate->shown, page->items);
+        buf_assign(&gate->cursor_key, page->next.key);
+        gate->cursor = page->next;
+        gate->cursor.key = buf_bytes(&gate->cursor_key);
+        if (page->next.phase == FEED_CURRENT && page->next.point.revision >= page->newest.revision)
+            gate->stage = LANDING;
+    }
+    kv_request_release(&request);
+    mirror_wake(gate->shown);
+}
+
+static bool has_taken_all(const struct mirror *mirror)
+{
+    return list_is_empty(&mirror->intake.messages) && mirror->job_kind != JOB_END_SEED;
+}
+
+/* ---- verdicts ---- */
+
+static void notice_change(struct gate *gate, int64_t now_ns)
+{
+    if (gate->state == gate->received->change_count || gate->stage != IDLE)
+        return;
+    if (gate->verdict != UNDECIDED)
+        gate->first_change_ns = now_ns;
+    gate->state = gate->received->change_count;
+    gate->verdict = UNDECIDED;
+    gate->due_ns = gate->first_change_ns + BURST_MAX_NS;
+    if (gate->due_ns > now_ns + QUIET_NS)
+        gate->due_ns = now_ns + QUIET_NS;
+}
+
+static bool is_one_history(const struct gate *gate)
+{
+    const struct copy_label *shown = label_of(gate->shown), *received = label_of(gate->received);
+    return !gate->adopts && shown->source.cluster_id == received->source.cluster_id &&
+           shown->source.adopted == received->source.adopted &&
+           shown->point.revision <= received->point.revision &&
+           bytes_equal(shown->source.prefix, received->source.prefix);
+}
+
+static void examine(struct gate *gate)
+{
+    struct bytes prefix = gate->options.prefix(gate->options.context);
+    enum difference difference =
+        gate->shown->current ? differences_measure(gate->shown->current, gate->received->current,
+                                                   is_one_history(gate), prefix)
+                             : DIFFERENCE_VISIBLE;
+    if (difference == DIFFERENCE_VISIBLE) {
+        gate->rejection.is_running = gate->rejection.outcome == HOOK_FAILED;
+        enter(gate, CHECKING);
+        gate->options.check(gate->options.context, label_of(gate->received)->point.revision);
+        return;
+    }
+    /* Changes that have undone each other leave new times on their folders. */
+    bool is_equal = difference == DIFFERENCE_NONE && !gate->shown->is_broken &&
+                    gate->shown_generation != label_of(gate->received)->generation;
+    set_verdict(gate, is_equal ? SHOWN : ACCEPTED);
+}
+
+void gate_decide(struct gate *gate, const struct hook_status *result)
+{
+    const struct copy_label *label = label_of(gate->received);
+    CHECK(gate->stage == CHECKING);
+    gate->rejection = *result;
+    gate->rejection.last = label->point.revision;
+    gate->rejected_cluster_id = label->source.cluster_id;
+    set_verdict(gate, result->outcome == HOOK_FAILED ? REJECTED : ACCEPTED);
+}
+
+bool gate_retry(struct gate *gate)
+{
+    if (gate->verdict != REJECTED)
+        return false;
+    gate->verdict = UNDECIDED;
+    gate->rejection.is_running = true;
+    gate->due_ns = 0;
+    mirror_wake(gate->shown);
+    return true;
+}
+
+void gate_adopt(struct gate *gate)
+{
+    gate->adopts = true;
+}
+
+/* ---- progress and barriers ---- */
+
+/* Returns true if the wanted barrier may pass. */
+static bool follow_barrier(struct gate *gate, int64_t now_ns)
+{
+    if (!gate->barrier.wanted)
+        return false;
+    if (gate->barrier.upstream > gate->received->intake.barrier_passed) {
+        intake_request_barrier(gate->received);
+    } else if (gate->barrier.upstream) {
+        gate->barrier.upstream = 0;
+        gate->barrier.state = gate->received->change_count;
+    }
+    if (gate->barrier.upstream && gate->stage != CHECKING) /* which may hold its answer back */
+        return false;
+    if (!gate->barrier.upstream && gate->barrier.state <= gate->settled_state &&
+        gate->verdict != UNDECIDED)
+        return true;
+    gate->is_overdue |= now_ns >= gate->barrier.overdue_ns && gate->verdict == UNDECIDED;
+    return gate->is_overdue || MUTANT(GATE_HURRIES_BARRIER);
+}
+
+/* While shown is behind, it keeps its own point and adoption. */
+static void send_progress(struct gate *gate, bool passes_barrier)
+{
+    const struct copy_label *received = label_of(gate->received);
+    struct copy_label label = gate->verdict == SHOWN ? *received : *label_of(gate->shown);
+    bool is_settled = gate->verdict == SHOWN || gate->verdict == REJECTED;
+    if (label.source.cluster_id == received->source.cluster_id)
+        label.source.is_guarded = received->source.is_guarded;
+    open_stream(gate, label.source.cluster_id);
+    bool has_news = gate->confirmed != gate->received->confirmed ||
+                    label.point.revision > label_of(gate->shown)->point.revision;
+    passes_barrier = passes_barrier && gate->barrier.wanted;
+    if (gate->shown->intake.needs_seed || !(passes_barrier || (is_settled && has_news)))
+        return;
+    send_item(gate, &(struct feed_item){.kind = FEED_SOURCE, .source = label.source});
+    send_item(gate, &(struct feed_item){.kind = FEED_PROGRESS,
+                                        .point = label.point,
+                                        .barrier = passes_barrier ? gate->barrier.wanted : 0});
+    gate->confirmed = gate->received->confirmed;
+    if (passes_barrier)
+        gate->barrier.wanted = 0;
+}
+
+/* ---- turns ---- */
+
+/* Returns when it is due next. */
+static int64_t advance(struct gate *gate, bool may_check, int64_t now_ns)
+{
+    if (gate->stage == SENDING && mirror_wants_input(gate->shown))
+        send_page(gate);
+    else if (gate->stage == LANDING && has_taken_all(gate->shown))
+        set_verdict(gate, SHOWN);
+    bool may_examine =
+        gate->verdict == UNDECIDED && may_check && gate->received->intake.is_confirmed;
+    if (gate->stage != IDLE || !(may_examine || gate->verdict == ACCEPTED) ||
+        !has_taken_all(gate->shown))
+        return INT64_MAX;
+    if (now_ns < gate->due_ns)
+        return gate->due_ns;
+    if (may_examine)
+        examine(gate);
+    else
+        begin_sending(gate);
+    return INT64_MAX;
+}
+
+int64_t gate_turn(struct gate *gate, bool may_check)
+{
+    int64_t now_ns = mirror_now(gate->shown);
+    if (!gate->received->current)
+        return INT64_MAX;
+    notice_change(gate, now_ns);
+    if (gate->verdict == REJECTED)
+        gate->rejection.last = label_of(gate->received)->point.revision;
+    int64_t due_ns = advance(gate, may_check, now_ns);
+    if (gate->stage == SENDING || gate->stage == LANDING || !gate->shown->current)
+        return due_ns;
+    if (!gate->received->intake.is_confirmed)
+        close_stream(gate);
+    else if (has_taken_all(gate->shown))
+        send_progress(gate, follow_barrier(gate, now_ns));
+    bool awaits_patience = gate->barrier.wanted && gate->barrier.overdue_ns > now_ns;
+    return awaits_patience && gate->barrier.overdue_ns < due_ns ? gate->barrier.overdue_ns : due_ns;
+}
+
+/* ---- life ---- */
+
+struct gate *gate_new(const struct gate_options *options)
+{
+    struct gate *gate = mem_xzalloc(sizeof *gate);
+    gate->options = *options;
+    gate->received = options->received;
+    gate->shown = options->shown;
+    gate->feeder = (struct mirror_feeder){on_failed, on_barrier_wanted, on_drained};
+    gate->shown->keeps_piece_ids = true;
+    if (gate->shown->current)
+        copy_keep_piece_ids(gate->shown->current);
+    return gate;
+}
+
+void gate_free(struct gate *gate)
+{
+    if (!gate)
+        return;
+    close_stream(gate);
+    buf_release(&gate->cursor_key);
+    free(gate);
+}
+
+void gate_state_get(struct gate *gate, struct gate_state *ret)
+{
+    struct mirror_state received, *state = &ret->mirror;
+    *ret = (struct gate_state){.is_checking = gate->stage == CHECKING,
+                               .rejection = gate->rejection,
+                               .rejected_cluster_id = gate->rejected_cluster_id};
+    mirror_state_get(gate->received, &received);
+    mirror_state_get(gate->shown, state);
+    state->rollout = received.rollout;
+    state->is_connected = received.is_connected;
+    state->is_seeding = received.is_seeding;
+    state->seed_bytes = received.seed_bytes + (state->has_copy ? 0 : state->seed_bytes);
+    state->problem = received.problem ? received.problem : state->problem;
+    state->fault = received.fault ? received.fault : state->fault;
+}

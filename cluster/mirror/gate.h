@@ -1,0 +1,61 @@
+/* The gate of --check. A host with a check has two mirrors:
+ *
+ *     feeder ──▶ received ──▶ gate ──▶ shown ◀── the mount
+ *                    ▲
+ *                    └── the check
+ *
+ * The gate is the feeder of shown. When received has changed, the gate holds it and requests a
+ * check. It passes an accepted state on as one revision, or as a seed if that took more than one.
+ *
+ * Invariants
+ *   G1  shown only gets states that were accepted, or that differ from its own in nothing but
+ *       times (feed_reduce_value). It never stores any other, so no crash or seed can reveal one.
+ *   G2  received does not change from the start of a check until shown has its result.
+ *   G3  A check begins only while the source confirms received. Verdicts are not stored: after a
+ *       restart, a state that differs from shown is checked again.
+ *   G4  A barrier of shown passes when the source has answered it, and all that came before has a
+ *       verdict. It waits for a verdict at most patience_ms, and then for none until that is there.
+ *
+ * Loop thread only.
+ */
+#ifndef CLUSTER_MIRROR_GATE_H
+#define CLUSTER_MIRROR_GATE_H
+
+#include "cluster/mirror/mirror.h"
+#include "proto/host_report.h"
+
+struct gate;
+
+struct gate_options {
+    struct mirror *received, *shown; /* borrowed; they have the same clock and wake */
+    int64_t patience_ms;
+    /* Returns the prefix that is mounted. Changes outside it need no check. */
+    struct bytes (*prefix)(void *context);
+    /* Begins to check the kv of received. gate_decide follows, but not within this call. */
+    void (*check)(void *context, kv_rev revision);
+    void *context;
+};
+
+struct gate *gate_new(const struct gate_options *options);
+/* Ends the stream of shown. Accepts NULL. */
+void gate_free(struct gate *gate);
+
+/* Call it after each turn of the mirrors. No check begins unless may_check is set. Returns the time
+ * of the next turn that is due without a wake, in monotonic ns. */
+int64_t gate_turn(struct gate *gate, bool may_check);
+/* Ends the check. The state is accepted unless result is HOOK_FAILED. */
+void gate_decide(struct gate *gate, const struct hook_status *result);
+/* Has a rejected state checked again. Returns false if there is none. */
+bool gate_retry(struct gate *gate);
+/* An adoption has replaced received, so the next accepted state replaces shown too. */
+void gate_adopt(struct gate *gate);
+
+struct gate_state {
+    struct mirror_state mirror; /* the copy of shown, with the source's side of received */
+    bool is_checking;
+    struct hook_status rejection; /* as in host_report */
+    uint64_t rejected_cluster_id;
+};
+void gate_state_get(struct gate *gate, struct gate_state *ret);
+
+#endif

@@ -1,0 +1,240 @@
+#include "fs/program/checker.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fs/hook/runner.h"
+#include "fs/program/candidate.h"
+#include "fs/program/mountpoint.h"
+#include "proto/base/mem.h"
+
+#define FOLDER "candidate"
+#define FILES FOLDER "/files"
+#define EXIT_NOT_STARTED 126
+#define CLOSE_POLL_NS NS_PER_MS
+
+enum stage { IDLE, RUNNING, ENDED /* its candidate is being closed */ };
+
+struct checker {
+    struct mount *mount;
+    struct mirror_slots *slots;
+    struct mirror *received;
+    struct gate *gate;
+    struct runner *runner; /* NULL: it is closed */
+    char *files_path;
+    bool is_stopping;
+
+    enum stage stage;
+    struct candidate *candidate;
+    struct hook_status result;
+};
+
+/* ---- callbacks of the mirror and the gate ---- */
+
+static void wake(void *context)
+{
+    event_loop_want_turn(((struct checker *)context)->mount->events);
+}
+
+static void say(void *context, enum log_level level, const char *line)
+{
+    mount_say(((struct checker *)context)->mount, level, line);
+}
+
+static void on_adopted(void *context)
+{
+    gate_adopt(((struct checker *)context)->gate);
+}
+
+static struct bytes get_prefix(void *context)
+{
+    return bytes_of_text(((struct checker *)context)->mount->options->fs.prefix);
+}
+
+/* ---- a run ---- */
+
+static int64_t timeout_ms_of(const struct mount_options *options)
+{
+    return options->on_change_timeout_ms ? options->on_change_timeout_ms : HOOK_TIMEOUT_DEFAULT_MS;
+}
+
+static void on_run_ended(void *context, const struct hook_status *result)
+{
+    struct checker *checker = context;
+    char *line = result->outcome == HOOK_SUCCEEDED
+                     ? mem_xformat("check accepted revision %" PRId64, result->first)
+                     : mem_xformat("check rejected revision %" PRId64 " with exit status %d%s%s",
+                                   result->first, result->exit_status,
+                                   result->message[0] ? ": " : "", result->message);
+    say(checker, result->outcome == HOOK_SUCCEEDED ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING, line);
+    free(line);
+    checker->result = *result;
+    checker->stage = ENDED;
+    wake(checker);
+}
+
+/* A state that cannot be checked is rejected. */
+static void begin_check(void *context, kv_rev revision)
+{
+    struct checker *checker = context;
+    const struct mount *mount = checker->mount;
+    const struct mount_options *options = mount->options;
+    struct err err = {0};
+    CHECK(checker->stage == IDLE);
+    checker->stage = RUNNING;
+    if (candidate_open(&checker->candidate, mount->events, mirror_kv(checker->received), options,
+                       checker->files_path, &err) != ERR_OK) {
+        struct hook_status result = {.outcome = HOOK_FAILED,
+                                     .first = revision,
+                                     .exit_status = EXIT_NOT_STARTED,
+                                     .command = HOOK_CHECK};
+        snprintf(result.message, sizeof result.message, "%.*s", HOST_REPORT_TEXT_SIZE - 1,
+                 err.text);
+        on_run_ended(checker, &result);
+        return;
+    }
+    const struct launch launch = {.command = options->check,
+                                  .mountpoint = mount->mountpoint,
+                                  .revision = revision,
+                                  .candidate = options->check_uses_candidate ? checker->files_path
+                                                                             : mount->mountpoint,
+                                  .overlay_fd = candidate_fd(checker->candidate)};
+    runner_start(
+        checker->runner,
+        &(struct run){.kind = HOOK_CHECK, .launch = launch, .timeout_ms = timeout_ms_of(options)},
+        NULL);
+}
+
+int64_t checker_turn(struct checker *checker, bool may_check)
+{
+    int64_t due_ns = mirror_turn(checker->received);
+    if (checker->stage == ENDED) {
+        if (!candidate_close(checker->candidate))
+            return clock_monotonic_ns(clock_system()) + CLOSE_POLL_NS;
+        checker->candidate = NULL;
+        checker->stage = IDLE;
+        if (!checker->is_stopping)
+            gate_decide(checker->gate, &checker->result);
+    }
+    if (checker->is_stopping)
+        return due_ns;
+    int64_t gate_due_ns = gate_turn(checker->gate, may_check);
+    return gate_due_ns < due_ns ? gate_due_ns : due_ns;
+}
+
+/* ---- life ---- */
+
+/* A daemon that was killed may have left a dead mount. */
+static char *clear_files_path(const struct datadir *folder)
+{
+    char *path = mem_xformat("%s/" FILES, folder->path);
+    struct err ignored;
+    (void)!mountpoint_clear(path, &ignored);
+    return path;
+}
+
+void checker_remove(const struct datadir *folder)
+{
+    char *path = datadir_route(folder, FOLDER);
+    if (access(path, F_OK) == 0) {
+        free(clear_files_path(folder));
+        mirror_slots_leveldb_remove(path);
+    }
+    free(path);
+}
+
+/* On a full disk the folders may be missing. The first seed reports that. */
+static char *make_folders(const struct datadir *folder)
+{
+    char *path = datadir_route(folder, FOLDER), *files = datadir_route(folder, FILES);
+    (void)mkdir(path, S_IRWXU);
+    (void)mkdir(files, S_IRWXU);
+    free(files);
+    return path;
+}
+
+enum err_code checker_open(struct checker **ret, struct mount *mount, const struct datadir *folder,
+                           struct mirror *shown, struct err *err)
+{
+    struct checker *checker = mem_xzalloc(sizeof *checker);
+    char *path = make_folders(folder);
+    checker->mount = mount;
+    checker->files_path = clear_files_path(folder);
+    checker->slots = mirror_slots_leveldb_new(path);
+    free(path);
+    enum err_code code =
+        mirror_open(&checker->received,
+                    &(struct mirror_options){.slots = checker->slots,
+                                             .worker = event_loop_worker(mount->events),
+                                             .clock = clock_system(),
+                                             .wake = wake,
+                                             .say = say,
+                                             .adopted = on_adopted,
+                                             .context = checker},
+                    err);
+    if (code) {
+        checker_close(checker);
+        return code;
+    }
+    checker->gate = gate_new(&(struct gate_options){.received = checker->received,
+                                                    .shown = shown,
+                                                    .patience_ms = mount->options->fs.timeo_ms / 2,
+                                                    .prefix = get_prefix,
+                                                    .check = begin_check,
+                                                    .context = checker});
+    checker->runner = runner_new(&(struct runner_options){.name = "check",
+                                                          .data_path = folder->anchor->route,
+                                                          .loop = event_loop_uv(mount->events),
+                                                          .say = say,
+                                                          .say_context = checker,
+                                                          .ended = on_run_ended,
+                                                          .context = checker});
+    *ret = checker;
+    return ERR_OK;
+}
+
+struct mirror *checker_mirror(struct checker *checker)
+{
+    return checker->received;
+}
+
+struct gate *checker_gate(struct checker *checker)
+{
+    return checker->gate;
+}
+
+static void on_runner_closed(void *context)
+{
+    struct checker *checker = context;
+    checker->runner = NULL;
+    if (checker->stage == RUNNING)
+        checker->stage = ENDED;
+    mirror_stop(checker->received);
+}
+
+void checker_stop(struct checker *checker)
+{
+    if (!checker)
+        return;
+    checker->is_stopping = true;
+    runner_close(checker->runner, on_runner_closed);
+}
+
+bool checker_is_idle(const struct checker *checker)
+{
+    return !checker ||
+           (!checker->runner && checker->stage == IDLE && mirror_is_idle(checker->received));
+}
+
+void checker_close(struct checker *checker)
+{
+    if (!checker)
+        return;
+    gate_free(checker->gate);
+    mirror_close(checker->received);
+    mirror_slots_leveldb_free(checker->slots);
+    free(checker->files_path);
+    free(checker);
+}

@@ -1,0 +1,25 @@
+/* Notices lost mounts below a mount point. The kernel detaches a mount when another host removes
+ * or replaces its folder, and it stays away when the folder returns. A mount that goes without such
+ * a change was unmounted on purpose. */
+#ifndef FS_PROGRAM_INNER_MOUNTS_H
+#define FS_PROGRAM_INNER_MOUNTS_H
+
+#include "proto/host_report.h"
+
+/* Zero it first. */
+struct inner_mounts {
+    struct inner_mount *first;
+    char problem[HOST_REPORT_TEXT_SIZE];
+};
+
+/* Reads the mount table. A mount is no longer lost when its path has a mount again. */
+void inner_mounts_update(struct inner_mounts *mounts, const char *mountpoint, struct bytes prefix);
+/* Notes that the name at key was removed or replaced. */
+void inner_mounts_endanger(struct inner_mounts *mounts, struct bytes key);
+/* Returns a text that names a lost mount, or NULL. It is valid until the next call. */
+const char *inner_mounts_problem(struct inner_mounts *mounts);
+/* Returns false if none is lost. */
+bool inner_mounts_forget_lost(struct inner_mounts *mounts);
+void inner_mounts_release(struct inner_mounts *mounts);
+
+#endif

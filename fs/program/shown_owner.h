@@ -1,0 +1,20 @@
+/* Decides with which owner a client mount shows its files: -o owner=, and its default. */
+#ifndef FS_PROGRAM_SHOWN_OWNER_H
+#define FS_PROGRAM_SHOWN_OWNER_H
+
+#include "fs/program/mount_options.h"
+
+/* Sets options->fs.owner from options->owner, if that is given: USER, USER:GROUP, :GROUP, or USER:
+ * for the login group. Names are looked up on this host; numbers need no account.
+ * Errors: INVALID it has another form; IO an account cannot be found. */
+enum err_code shown_owner_resolve(struct mount_options *options, struct err *err) MUST_USE;
+
+/* Makes the user of a mount without root the owner, if nobody else can enter the mount and no other
+ * user is given. That user can read the data folder anyway. */
+void shown_owner_set_default(struct mount_options *options);
+
+/* Returns a warning if options do less than they say for the private keys of a guarded source;
+ * else NULL. */
+const char *shown_owner_warning(const struct mount_options *options);
+
+#endif

@@ -1,0 +1,335 @@
+#include "mvcc/store/publishers.h"
+
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "mvcc/store/lease_rows.h"
+#include "mvcc/store/store_internal.h"
+#include "proto/acl.h"
+#include "proto/pieces.h"
+
+#define SET_ID_BITS ((uint32_t)(S_ISUID | S_ISGID))
+#define KEY_SHOWN_MAX 120
+
+static enum err_code refuse(struct err *err, const char *what)
+{
+    return err_set(err, ERR_DENIED, "a publishing credential may not %s", what);
+}
+
+/* ---- entries ---- */
+
+/* *ret is empty if there is no such key. */
+static enum err_code read_record(struct txn *txn, const char *prefix, uint64_t id,
+                                 struct bytes *ret, struct err *err)
+{
+    char space[PUBLISHER_KEY_SIZE];
+    struct head head;
+    *ret = BYTES_EMPTY;
+    enum err_code code = index_get(&txn->view, publisher_key(prefix, id, space), txn->main - 1,
+                                   &txn->arena, &head, ret, err);
+    return code == ERR_NOT_FOUND ? ERR_OK : code;
+}
+
+static enum err_code check_own_lease(struct txn *txn, int64_t id, struct err *err)
+{
+    struct lease_row row;
+    uint64_t publisher = txn->publisher->claim.id;
+    if (!publisher_has_number(publisher, (uint64_t)id))
+        return refuse(err, "use this lease");
+    enum err_code code = lease_row_get(txn->batch, id, &row, err);
+    return code || row.owner == publisher ? code : refuse(err, "use this lease");
+}
+
+/* Other leases with an owner may overdraw the quota, which is reserved for file locks. */
+static enum err_code check_grant(struct txn *txn, const struct kv_lease *lease, struct err *err)
+{
+    if (!publisher_has_number(txn->publisher->claim.id, (uint64_t)lease->id) ||
+        lease->ttl_s > PUBLISHER_LEASE_MAX_S)
+        return refuse(err, "have such a lease");
+    enum err_code code = alarm_check(txn->store, true, err);
+    return code ? code
+                : quota_check(txn->quota, config_current(txn->config)->quota_limit, LEASE_BYTES,
+                              false, err);
+}
+
+static enum err_code check_lease(struct txn *txn, const struct entry_request *request,
+                                 struct err *err)
+{
+    if (request->lease_owner != request->publisher.id)
+        return refuse(err, "use this lease");
+    return request->kind == ENTRY_LEASE_GRANT ? check_grant(txn, &request->lease, err)
+                                              : check_own_lease(txn, request->lease.id, err);
+}
+
+static bool is_own_piece(struct txn *txn, struct bytes key)
+{
+    char digits[PIECE_KEY_SIZE] = "";
+    if (key.size != PIECE_KEY_SIZE || !piece_is_key(key))
+        return false;
+    memcpy(digits, key.data + strlen(KV_PIECE_PREFIX), key.size - strlen(KV_PIECE_PREFIX));
+    uint64_t id = strtoull(digits, NULL, 16);
+    return publisher_has_number(txn->publisher->claim.id, id) &&
+           bytes_equal(key, piece_key(id, &txn->arena));
+}
+
+/* The id of a deleted piece is not free: a restore of a file that was moved out of the prefix would
+ * take the new piece for the old one. Compaction deletes versions in the background, so only what
+ * is above the floor is the same on all members. */
+static enum err_code check_unused(struct txn *txn, struct bytes key, struct err *err)
+{
+    struct head head;
+    enum err_code code = index_newest(&txn->view, key, txn->main - 1, &head, err);
+    if (code)
+        return code == ERR_NOT_FOUND ? ERR_OK : code;
+    return head.is_tombstone && head.mod.main <= txn->floor
+               ? ERR_OK
+               : err_set(err, ERR_EXISTS, "the piece exists");
+}
+
+static enum err_code check_staging(struct txn *txn, const struct kv_txn *request, struct err *err)
+{
+    enum err_code code = ERR_OK;
+    if (request->compare_count || request->failure_count)
+        return refuse(err, "run transactions");
+    for (size_t i = 0; i < request->success_count && !code; i++) {
+        const struct kv_put *put = &request->success[i].put;
+        if (request->success[i].kind != KV_OP_PUT || !is_own_piece(txn, put->key) ||
+            put->want_previous || put->ignore_value || put->ignore_lease || put->is_list ||
+            put->to_all_links)
+            return refuse(err, "run transactions");
+        code = check_own_lease(txn, put->lease, err);
+        if (!code)
+            code = check_unused(txn, put->key, err);
+    }
+    return code;
+}
+
+static enum err_code check_change(const struct txn_publisher *publisher,
+                                  const struct history_change *change, struct err *err)
+{
+    bool is_own = receipts_have_revision(publisher->receipts, change->unchanged_since);
+    /* A restore that ends a guard goes to the base that apply has stored there. */
+    bool is_rollback = change->action == HISTORY_RESTORE && change->revision > 0 &&
+                       (change->ends_guard || change->revision == change->unchanged_since - 1);
+    if (!publisher_covers_scope(&publisher->record, &change->scope))
+        return publisher_refuse_key(&publisher->record, change->scope.key, err);
+    if (change->action != HISTORY_PUBLISH &&
+        !(is_own && (is_rollback || change->action == HISTORY_UNGUARD)))
+        return refuse(err, "do more than publish, and roll back its own recent changes");
+    return publisher->claim.token ? ERR_OK : err_set(err, ERR_INVALID, "the change has no token");
+}
+
+enum err_code publishers_admit(struct txn *txn, const struct entry_request *request,
+                               struct err *err)
+{
+    uint64_t id = request->publisher.id;
+    struct bytes stored;
+    if (!id)
+        return ERR_OK;
+    struct txn_publisher *publisher = ARENA_NEW(&txn->arena, struct txn_publisher);
+    publisher->claim = request->publisher;
+    enum err_code code = read_record(txn, PUBLISHER_PREFIX, id, &stored, err);
+    if (!code)
+        code = publisher_load(stored, txn->time, &publisher->record, err);
+    if (!code)
+        code = read_record(txn, PUBLISHER_RECEIPTS_PREFIX, id, &publisher->receipts, err);
+    if (code)
+        return code;
+    txn->publisher = publisher;
+    txn->privileged = true;
+    txn_note(txn, &(struct note){.publisher = bytes_of_text(publisher->record.name),
+                                 .publisher_id = id});
+    if (request->kind == ENTRY_HISTORY)
+        return check_change(publisher, &request->change, err);
+    return request->kind == ENTRY_TXN ? check_staging(txn, &request->txn, err)
+                                      : check_lease(txn, request, err);
+}
+
+/* ---- attributes ---- */
+
+/* The existing folders above a key and within the prefix, nearest first. */
+struct ancestry {
+    const struct history_source *source;
+    const struct publisher *publisher;
+    struct bytes directory; /* of the keys that they are above */
+    struct buf folders;     /* struct meta */
+};
+
+static const struct meta *folders_of(const struct ancestry *ancestry, size_t *ret_count)
+{
+    *ret_count = ancestry->folders.size / sizeof(struct meta);
+    return (const struct meta *)(const void *)ancestry->folders.data;
+}
+
+static enum err_code ancestry_read(struct ancestry *ancestry, struct bytes key)
+{
+    const struct history_source *source = ancestry->source;
+    struct bytes directory = kv_lookup_of(key).directory;
+    if (bytes_equal(directory, ancestry->directory))
+        return ERR_OK;
+    ancestry->directory = directory;
+    buf_clear(&ancestry->folders);
+    while (bytes_starts_with(directory, ancestry->publisher->prefix)) {
+        struct tree_side side;
+        key = history_scope_of_directory(directory).key;
+        enum err_code code = tree_side_at(source, key, source->newest, true, &side);
+        if (code)
+            return code;
+        if (side.state.exists)
+            buf_append(&ancestry->folders, bytes_of(&side.state.meta, sizeof side.state.meta));
+        directory = kv_lookup_of(key).directory;
+    }
+    return ERR_OK;
+}
+
+static bool have_same_owner(const struct meta *left, const struct meta *right)
+{
+    return left->has_owner == right->has_owner &&
+           (!left->has_owner || (left->uid == right->uid && left->gid == right->gid));
+}
+
+/* Without an owner a file would belong to the user of each mount, so it gets the nearest one. */
+static bool inherit_owner(const struct ancestry *ancestry, struct meta *meta)
+{
+    size_t count;
+    const struct meta *folders = folders_of(ancestry, &count);
+    bool has_user = false, has_group = false;
+    if (!meta->has_owner) {
+        meta->has_owner = count && folders[0].has_owner;
+        meta->uid = meta->has_owner ? folders[0].uid : 0;
+        meta->gid = meta->has_owner ? folders[0].gid : 0;
+        return true;
+    }
+    for (size_t i = 0; i < count; i++) {
+        has_user |= folders[i].has_owner && folders[i].uid == meta->uid;
+        has_group |= folders[i].has_owner && folders[i].gid == meta->gid;
+    }
+    return has_user && has_group;
+}
+
+static uint32_t set_id_bits(const struct meta *meta)
+{
+    return meta->has_mode ? meta->mode & SET_ID_BITS : 0;
+}
+
+static uint32_t inherited_bits(const struct ancestry *ancestry, const struct meta *meta)
+{
+    size_t count;
+    const struct meta *folders = folders_of(ancestry, &count);
+    return meta->type == META_DIRECTORY && count ? set_id_bits(&folders[0]) & S_ISGID : 0;
+}
+
+/* An ACL is a permission like the mode, with which it changes. */
+static bool may_have_xattr(const struct meta *before, const struct meta_xattr *xattr)
+{
+    for (size_t i = 0; before && i < before->xattr_count; i++)
+        if (bytes_equal(before->xattrs[i].name, xattr->name) &&
+            bytes_equal(before->xattrs[i].value, xattr->value))
+            return true;
+    return bytes_equal(xattr->name, ACL_ACCESS) || bytes_equal(xattr->name, ACL_DEFAULT);
+}
+
+static void drop_privileges(struct meta *meta)
+{
+    size_t kept = 0;
+    meta->mode &= ~SET_ID_BITS;
+    for (size_t i = 0; i < meta->xattr_count; i++)
+        if (!bytes_equal(meta->xattrs[i].name, XATTR_CAPABILITY))
+            meta->xattrs[kept++] = meta->xattrs[i];
+    meta->xattr_count = kept;
+}
+
+static enum err_code refuse_attribute(const struct ancestry *ancestry, struct bytes key,
+                                      const char *what)
+{
+    return err_set(ancestry->source->err, ERR_DENIED,
+                   "a publishing credential may not set %s of \"%.*s\"", what,
+                   key.size < KEY_SHOWN_MAX ? (int)key.size : KEY_SHOWN_MAX,
+                   key.size ? (const char *)key.data : "");
+}
+
+static enum err_code confine_attributes(struct ancestry *ancestry, struct tree_pair *pair)
+{
+    struct meta *meta = &pair->after.state.meta;
+    const struct meta *before = &pair->before.state.meta;
+    if (!pair->before.state.exists || before->type != meta->type)
+        before = NULL;
+    enum err_code code = before ? ERR_OK : ancestry_read(ancestry, pair->key);
+    if (code)
+        return code;
+    if (before ? !have_same_owner(before, meta) : !inherit_owner(ancestry, meta))
+        return refuse_attribute(ancestry, pair->key, "the owner");
+    if (set_id_bits(meta) & ~(before ? set_id_bits(before) : inherited_bits(ancestry, meta)))
+        return refuse_attribute(ancestry, pair->key, "a set-ID bit");
+    for (size_t i = 0; i < meta->xattr_count; i++)
+        if (!may_have_xattr(before, &meta->xattrs[i]))
+            return refuse_attribute(ancestry, pair->key, "an extended attribute");
+    if (!pair->is_directory)
+        drop_privileges(meta);
+    return ERR_OK;
+}
+
+/* ---- changes ---- */
+
+bool publishers_is_repeated(const struct txn *txn)
+{
+    return receipts_find(txn->publisher->receipts, txn->publisher->claim.token) != 0;
+}
+
+/* A new folder would hide the file. */
+static enum err_code check_root(const struct history_source *source,
+                                const struct publisher *publisher)
+{
+    struct bytes key = history_scope_of_directory(publisher->prefix).key;
+    struct kv_name name;
+    enum err_code code = tree_name_at(source, key, source->newest, &name);
+    if (code || name.is_directory || !(name.has_value || name.has_node))
+        return code;
+    return err_set(source->err, ERR_EXISTS, "the prefix of the credential is not a folder");
+}
+
+/* A rollback needs no check of attributes, because it writes those that were there before. */
+static enum err_code confine_step(struct ancestry *ancestry, bool is_publish,
+                                  struct tree_pair *pair)
+{
+    const struct publisher *publisher = ancestry->publisher;
+    if (!publisher_covers(publisher, pair->key, pair->is_directory))
+        return publisher_refuse_key(publisher, pair->key, ancestry->source->err);
+    if (!is_publish)
+        return ERR_OK;
+    if (pair->after.state.exists)
+        return confine_attributes(ancestry, pair);
+    return publisher_covers(publisher, pair->key, false)
+               ? ERR_OK
+               : refuse(ancestry->source->err, "delete the folder of its prefix");
+}
+
+enum err_code publishers_confine(const struct txn *txn, const struct history_source *source,
+                                 const struct history_change *change, struct plan *plan)
+{
+    struct ancestry ancestry = {.source = source, .publisher = &txn->publisher->record};
+    enum err_code code = check_root(source, ancestry.publisher);
+    for (size_t i = 0; i < plan->count && !code; i++)
+        code = confine_step(&ancestry, change->action == HISTORY_PUBLISH, &plan->steps[i]->pair);
+    buf_release(&ancestry.folders);
+    return code;
+}
+
+/* Like the note, the receipt is charged to the quota, but never refused. */
+enum err_code publishers_add_receipt(struct txn *txn, struct err *err)
+{
+    const struct txn_publisher *publisher = txn->publisher;
+    char space[PUBLISHER_KEY_SIZE];
+    struct bytes key = publisher_key(PUBLISHER_RECEIPTS_PREFIX, publisher->claim.id, space);
+    struct buf value = {0};
+    struct head old;
+    if (txn->sub == 0)
+        return ERR_OK;
+    enum err_code code = txn_head(txn, key, &old, err);
+    if (code && code != ERR_NOT_FOUND)
+        return code;
+    receipts_add(publisher->receipts, publisher->claim.token, txn->main, &value);
+    code = txn_put_key(txn, key, buf_bytes(&value), 0, code ? NULL : &old, err);
+    buf_release(&value);
+    return code;
+}

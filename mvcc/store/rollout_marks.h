@@ -1,0 +1,28 @@
+/* The apply rule of rollouts (proto/rollout.h): a revision that changes a folder with a policy also
+ * puts that folder's key below ROLLOUT_CHANGED_PREFIX. So no change can reach a feed before it is
+ * known to be unconfirmed, whatever has made it.
+ *
+ * The writer's. Errors: IO, CORRUPT.
+ */
+#ifndef MVCC_STORE_ROLLOUT_MARKS_H
+#define MVCC_STORE_ROLLOUT_MARKS_H
+
+#include "mvcc/index/index.h"
+#include "proto/rollout.h"
+
+struct txn;
+
+/* Which folders of the list a txn has changed. Zeroed memory: none. */
+struct rollout_marks {
+    uint64_t bits[ROLLOUT_FOLDERS_MAX / 64];
+};
+
+/* Reads the stored list of folders. */
+enum err_code rollout_marks_load(const struct view *view, kv_rev revision, struct buf *ret_folders,
+                                 struct err *err) MUST_USE;
+/* Notes a put of any stored key, or with a NULL value its deletion. */
+void rollout_marks_note(struct txn *txn, struct bytes key, const struct bytes *value);
+/* Puts the keys, after the last change of txn. They are charged to the quota, but never refused. */
+enum err_code rollout_marks_settle(struct txn *txn, struct err *err) MUST_USE;
+
+#endif

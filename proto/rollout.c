@@ -1,0 +1,165 @@
+#include "proto/rollout.h"
+
+#include <inttypes.h>
+
+#include "proto/base/wire.h"
+
+#define FIELD_FOLDER 1
+#define PIN_NAME "rollout-"
+#define REVISION_DIGITS_MAX 18
+
+void rollout_key(const char *prefix, struct bytes folder, struct buf *ret)
+{
+    buf_append(ret, bytes_of_text(prefix));
+    buf_append(ret, folder);
+}
+
+bool rollout_overlaps(struct bytes folder, struct bytes other)
+{
+    return bytes_starts_with(folder, other) || bytes_starts_with(other, folder);
+}
+
+bool rollout_folders_next(struct cursor *list, struct bytes *ret)
+{
+    struct wire_field field;
+    while (wire_next(list, &field)) {
+        if (field.number == FIELD_FOLDER && field.type == WIRE_BYTES) {
+            *ret = field.bytes;
+            return true;
+        }
+    }
+    return false;
+}
+
+void rollout_folders_append(struct bytes folder, struct buf *list)
+{
+    wire_put_bytes(list, FIELD_FOLDER, folder);
+}
+
+static bool step_is_valid(const struct rollout_step *step)
+{
+    if (step->kind == ROLLOUT_STEP_GROUP)
+        return step->group[0] != '\0';
+    return step->number > 0 && (step->kind == ROLLOUT_STEP_COUNT ||
+                                (step->kind == ROLLOUT_STEP_PERCENT && step->number <= 100));
+}
+
+bool rollout_policy_is_valid(const struct rollout_policy *policy)
+{
+    if (policy->step_count == 0 || policy->step_count > ROLLOUT_STEPS_MAX || policy->bake_ms < 0 ||
+        policy->bake_ms > ROLLOUT_BAKE_MAX_MS)
+        return false;
+    for (size_t i = 0; i < policy->step_count; i++)
+        if (!step_is_valid(&policy->steps[i]))
+            return false;
+    const struct rollout_step *last = &policy->steps[policy->step_count - 1];
+    return last->kind == ROLLOUT_STEP_PERCENT && last->number == 100;
+}
+
+const struct rollout_result *rollout_result_of(const struct rollout_record *record, kv_rev revision)
+{
+    for (size_t i = 0; i < record->result_count; i++)
+        if (record->results[i].first <= revision && revision <= record->results[i].target)
+            return &record->results[i];
+    return NULL;
+}
+
+enum rollout_phase rollout_phase_of(const struct rollout_record *record, bool has_changes)
+{
+    static const enum rollout_phase of_wait[] = {[ROLLOUT_WAIT_RESULTS] = ROLLOUT_PHASE_RUNNING,
+                                                 [ROLLOUT_WAIT_BAKE] = ROLLOUT_PHASE_BAKING,
+                                                 [ROLLOUT_WAIT_HOSTS] = ROLLOUT_PHASE_NO_HOSTS};
+    if (record->state == ROLLOUT_RUNNING)
+        return of_wait[record->progress.wait];
+    if (record->state != ROLLOUT_IDLE)
+        return record->state == ROLLOUT_UNDOING ? ROLLOUT_PHASE_UNDOING : ROLLOUT_PHASE_ENDED;
+    if (has_changes)
+        return ROLLOUT_PHASE_PENDING;
+    return record->base ? ROLLOUT_PHASE_FAILED : ROLLOUT_PHASE_CONFIRMED;
+}
+
+const char *rollout_phase_name(enum rollout_phase phase)
+{
+    static const char *const names[] = {
+        [ROLLOUT_PHASE_CONFIRMED] = "confirmed", [ROLLOUT_PHASE_PENDING] = "pending",
+        [ROLLOUT_PHASE_RUNNING] = "running",     [ROLLOUT_PHASE_BAKING] = "baking",
+        [ROLLOUT_PHASE_NO_HOSTS] = "no_hosts",   [ROLLOUT_PHASE_UNDOING] = "undoing",
+        [ROLLOUT_PHASE_FAILED] = "failed",       [ROLLOUT_PHASE_ENDED] = "ended"};
+    return names[phase];
+}
+
+void rollout_pin_name(kv_rev revision, struct buf *ret)
+{
+    buf_append_format(ret, PIN_NAME "%" PRId64, revision);
+}
+
+kv_rev rollout_pin_revision(struct bytes name)
+{
+    if (!bytes_starts_with(name, BYTES_LITERAL(PIN_NAME)))
+        return 0;
+    struct bytes digits = bytes_skip(name, sizeof PIN_NAME - 1);
+    kv_rev revision = 0;
+    for (size_t i = 0; i < digits.size; i++) {
+        if (i == REVISION_DIGITS_MAX || digits.data[i] < '0' + (i == 0) || digits.data[i] > '9')
+            return 0;
+        revision = revision * 10 + (digits.data[i] - '0');
+    }
+    return revision;
+}
+
+/* ---- guards ---- */
+
+void rollout_guard_key(const struct history_scope *scope, struct buf *ret)
+{
+    rollout_key(ROLLOUT_GUARD_PREFIX, scope->key, ret);
+    if (scope->kind != HISTORY_EVERYTHING)
+        buf_append_u8(ret, '/');
+}
+
+void rollout_guard_value(kv_rev base, struct bytes guard, struct buf *ret)
+{
+    uint8_t encoded[ROLLOUT_GUARD_BASE_SIZE];
+    put_be64(encoded, (uint64_t)base);
+    buf_append(ret, bytes_of(encoded, sizeof encoded));
+    buf_append(ret, guard);
+}
+
+kv_rev rollout_guard_base(struct bytes value, kv_rev mod_revision)
+{
+    uint64_t base = value.size >= ROLLOUT_GUARD_BASE_SIZE ? get_be64(value.data) : 0;
+    return base < (uint64_t)mod_revision ? (kv_rev)base : 0;
+}
+
+/* ---- admitted hosts ---- */
+
+uint64_t rollout_host_number(struct bytes id)
+{
+    CHECK(id.size >= sizeof(uint64_t));
+    return get_be64(id.data);
+}
+
+enum rollout_admission rollout_admitted_find(const struct rollout_admitted *admitted, uint64_t host)
+{
+    size_t low = 0, high = admitted->hosts.size / ROLLOUT_ADMISSION_SIZE;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        const uint8_t *entry = admitted->hosts.data + middle * ROLLOUT_ADMISSION_SIZE;
+        if (get_be64(entry) == host)
+            return (enum rollout_admission)entry[sizeof host];
+        if (get_be64(entry) < host)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return ROLLOUT_NOT_ADMITTED;
+}
+
+void rollout_admitted_append(uint64_t host, enum rollout_admission admission, struct buf *hosts)
+{
+    uint8_t entry[ROLLOUT_ADMISSION_SIZE];
+    CHECK(admission != ROLLOUT_NOT_ADMITTED);
+    CHECK(!hosts->size || get_be64(hosts->data + hosts->size - sizeof entry) < host);
+    put_be64(entry, host);
+    entry[sizeof host] = (uint8_t)admission;
+    buf_append(hosts, bytes_of(entry, sizeof entry));
+}

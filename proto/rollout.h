@@ -1,0 +1,231 @@
+/* What a cluster stores about rollouts, from LEVEL_ROLLOUTS on. A folder with a policy has its
+ * changes reach client mounts in steps. FOLDER is the beginning of its keys, like a host's prefix.
+ *
+ *     folders          the folders whose changes apply notes: those with a policy
+ *     record/FOLDER    the policy, and the state of the rollout
+ *     changed/FOLDER   apply puts it in each revision that changes the folder, and the leader
+ *                      deletes it when a rollout takes those changes. So its create revision is the
+ *                      first change that waits, and its mod revision the last
+ *     admitted/FOLDER  the hosts that may have the target, while a rollout runs
+ *     guard/FOLDER     a "publish --rollback" without a policy (cluster/fleet/rollout/guard.h)
+ *
+ * Members limit each feed by these keys (mvcc/history/feed_window.h), and the leader advances the
+ * records (cluster/fleet/rollout). Commands only add a record together with its entry in folders,
+ * and change policy and request, each guarded by the mod revisions.
+ *
+ * Invariants
+ *   R1  No folder of the list lies in another one.
+ *   R2  A folder is in the list if and only if it has a record that is not ENDED.
+ *   R3  confirmed never decreases, and the folder does not change after it up to base.
+ *   R4  While a rollout runs, confirmed <= base < first <= target.
+ *
+ * Encoding: proto/schema/rollout.proto. Decoders return false for malformed input.
+ *
+ * Pure.
+ */
+#ifndef PROTO_ROLLOUT_H
+#define PROTO_ROLLOUT_H
+
+#include "proto/fleet_range.h"
+#include "proto/history.h"
+
+#define ROLLOUT_PREFIX KV_FLEET_PREFIX "rollout/"
+#define ROLLOUT_END KV_FLEET_PREFIX "rollout0"
+#define ROLLOUT_FOLDERS_KEY ROLLOUT_PREFIX "folders"
+#define ROLLOUT_RECORD_PREFIX ROLLOUT_PREFIX "record/"
+#define ROLLOUT_CHANGED_PREFIX ROLLOUT_PREFIX "changed/"
+#define ROLLOUT_ADMITTED_PREFIX ROLLOUT_PREFIX "admitted/"
+#define ROLLOUT_GUARD_PREFIX ROLLOUT_PREFIX "guard/"
+
+#define ROLLOUT_AUTHOR "rollout" /* the program in the notes of the leader's changes */
+
+#define ROLLOUT_FOLDERS_MAX 256
+#define ROLLOUT_STEPS_MAX 16
+#define ROLLOUT_RESULTS_MAX 8
+#define ROLLOUT_GROUP_SIZE 65 /* as FLEET_NAME_SIZE */
+#define ROLLOUT_TEXT_SIZE 400
+#define ROLLOUT_BAKE_MAX_MS (INT64_C(7) * 24 * 3600 * 1000)
+
+/* Appends the key of folder below one of the prefixes above. */
+void rollout_key(const char *prefix, struct bytes folder, struct buf *ret);
+/* Returns true if one of two folders, or a folder and a host's prefix, lies in the other. */
+bool rollout_overlaps(struct bytes folder, struct bytes other);
+
+/* ---- the list of folders ---- */
+
+/* Reads the next folder, which borrows from the list. Returns false at its end. */
+bool rollout_folders_next(struct cursor *list, struct bytes *ret) MUST_USE;
+void rollout_folders_append(struct bytes folder, struct buf *list);
+
+/* ---- policies. The numbers of all enums are stored. ---- */
+
+/* The admitted hosts after a step: those of earlier steps, and */
+enum rollout_step_kind {
+    ROLLOUT_STEP_COUNT,   /* others, until they are so many */
+    ROLLOUT_STEP_PERCENT, /* others, until they are this share of the connected ones, rounded up */
+    ROLLOUT_STEP_GROUP,   /* the connected hosts of a group */
+};
+
+struct rollout_step {
+    enum rollout_step_kind kind;
+    uint32_t number; /* 1 or more; of a percentage at most 100 */
+    char group[ROLLOUT_GROUP_SIZE];
+};
+
+struct rollout_policy {
+    struct rollout_step steps[ROLLOUT_STEPS_MAX];
+    size_t step_count;     /* 1 or more; the last one is 100 % */
+    int64_t bake_ms;       /* after each step, also the last one */
+    uint32_t max_failures; /* hosts that may fail */
+    bool is_once;          /* it ends with its first rollout, or after a minute without a change */
+};
+
+bool rollout_policy_is_valid(const struct rollout_policy *policy);
+
+/* ---- records ---- */
+
+enum rollout_state {
+    ROLLOUT_IDLE, /* changes may be waiting */
+    ROLLOUT_RUNNING,
+    ROLLOUT_UNDOING, /* it has failed, and the confirmed state is being restored */
+    ROLLOUT_ENDED,   /* the policy is gone. Returning hosts still skip what lies before confirmed */
+};
+
+/* From a command. The leader carries it out and sets it back to NONE. */
+enum rollout_request {
+    ROLLOUT_REQUEST_NONE,
+    ROLLOUT_REQUEST_PROMOTE, /* confirms the folder as it is, with the changes that wait */
+    ROLLOUT_REQUEST_ABORT,   /* fails the rollout that runs, or else the changes that wait */
+    ROLLOUT_REQUEST_UNSET,   /* PROMOTE, and the record becomes ENDED */
+};
+
+/* What the current step waits for. */
+enum rollout_wait {
+    ROLLOUT_WAIT_RESULTS, /* of admitted hosts */
+    ROLLOUT_WAIT_BAKE,
+    ROLLOUT_WAIT_HOSTS, /* no connected host can give it the one success that it needs */
+};
+
+/* At most a second old. Only hosts that count are included. */
+struct rollout_progress {
+    enum rollout_wait wait;
+    kv_time baked; /* WAIT_BAKE: when it ends, by the leader's wall clock */
+    uint32_t concerned, admitted, applied, failed;
+    /* Hosts that do not count: absent before they were admitted, failing on the confirmed state,
+     * unable to update their copy, or under two policies. */
+    uint32_t excused;
+    /* Untrusted text that names a few hosts of each kind, with reasons, or is "". */
+    char failed_hosts[ROLLOUT_TEXT_SIZE], late_hosts[ROLLOUT_TEXT_SIZE];
+    char excused_hosts[ROLLOUT_TEXT_SIZE];
+};
+
+enum rollout_outcome {
+    ROLLOUT_CONFIRMED, /* by all steps */
+    ROLLOUT_PROMOTED,
+    ROLLOUT_UNDONE, /* it has failed or was aborted, and the revision undo has the confirmed state
+                     */
+    /* It has failed or was aborted, but the folder had changed again, or could not be restored. Its
+     * changes are still unconfirmed, and the next rollout includes them. */
+    ROLLOUT_FAILED,
+};
+
+/* The end of the changes from first to target. */
+struct rollout_result {
+    enum rollout_outcome outcome;
+    kv_rev first, target;
+    kv_rev undo;
+    kv_time time;
+    uint32_t step; /* from 0 */
+    uint32_t concerned, admitted, applied, failed, excused;
+    char cause[ROLLOUT_TEXT_SIZE]; /* of the failure; untrusted text */
+};
+
+struct rollout_record {
+    struct rollout_policy policy;
+    enum rollout_request request;
+    enum rollout_state state;
+    /* No host is sent an older state. A new record has the cluster's newest revision here, its
+     * policy, and zeros in all other fields. */
+    kv_rev confirmed;
+    /* The last revision with the confirmed state. It stays set after ROLLOUT_FAILED, also in IDLE.
+     * 0: the revision before changed/FOLDER, or the newest. */
+    kv_rev base;
+    kv_rev first, target; /* RUNNING, UNDOING: the changes that no earlier rollout had */
+    uint32_t step;        /* from 0 */
+    struct rollout_progress progress;
+    char cause[ROLLOUT_TEXT_SIZE];                      /* UNDOING */
+    struct rollout_result results[ROLLOUT_RESULTS_MAX]; /* newest first */
+    size_t result_count;
+    uint64_t confirmed_total, failed_total; /* of results */
+};
+
+static inline bool rollout_has_target(const struct rollout_record *record)
+{
+    return record->state == ROLLOUT_RUNNING || record->state == ROLLOUT_UNDOING;
+}
+
+/* The state as users see it. */
+enum rollout_phase {
+    ROLLOUT_PHASE_CONFIRMED,
+    ROLLOUT_PHASE_PENDING, /* changes wait for a rollout to begin */
+    ROLLOUT_PHASE_RUNNING,
+    ROLLOUT_PHASE_BAKING,
+    ROLLOUT_PHASE_NO_HOSTS,
+    ROLLOUT_PHASE_UNDOING,
+    ROLLOUT_PHASE_FAILED, /* the folder keeps changes that have failed */
+    ROLLOUT_PHASE_ENDED,
+};
+
+/* has_changes: changed/FOLDER exists. */
+enum rollout_phase rollout_phase_of(const struct rollout_record *record, bool has_changes);
+const char *rollout_phase_name(enum rollout_phase phase);
+
+void rollout_record_encode(const struct rollout_record *record, struct buf *ret);
+bool rollout_record_decode(struct bytes from, struct rollout_record *ret) MUST_USE;
+/* Returns the result of the change at revision, or NULL if it has none yet, or no longer. */
+const struct rollout_result *rollout_result_of(const struct rollout_record *record,
+                                               kv_rev revision);
+
+/* Appends the name of the pin that keeps the folder's state of revision. */
+void rollout_pin_name(kv_rev revision, struct buf *ret);
+/* Returns the revision of such a name, or 0. */
+kv_rev rollout_pin_revision(struct bytes name);
+
+/* ---- guards ---- */
+
+/* The value of a guard is its base, the revision that a rollback restores, followed by
+ * history_change.guard. Its mod revision is the publish. */
+#define ROLLOUT_GUARD_BASE_SIZE 8
+
+void rollout_guard_key(const struct history_scope *scope, struct buf *ret);
+void rollout_guard_value(kv_rev base, struct bytes guard, struct buf *ret);
+/* Returns 0 if value has no base before mod_revision. */
+kv_rev rollout_guard_base(struct bytes value, kv_rev mod_revision);
+
+/* ---- admitted hosts ---- */
+
+/* A host is known by the first 8 bytes of its id. The list is sorted by them. */
+#define ROLLOUT_ADMISSION_SIZE 9
+
+enum rollout_admission {
+    ROLLOUT_NOT_ADMITTED,
+    ROLLOUT_ADMITTED,
+    ROLLOUT_ADMITTED_FAILING, /* it had failed on the confirmed state: only its success counts */
+};
+
+struct rollout_admitted {
+    kv_rev target;
+    struct bytes hosts; /* each: the number, big-endian, and enum rollout_admission */
+};
+
+/* id has at least 8 bytes. */
+uint64_t rollout_host_number(struct bytes id);
+void rollout_admitted_encode(const struct rollout_admitted *admitted, struct buf *ret);
+/* ret borrows from from. */
+bool rollout_admitted_decode(struct bytes from, struct rollout_admitted *ret) MUST_USE;
+enum rollout_admission rollout_admitted_find(const struct rollout_admitted *admitted,
+                                             uint64_t host);
+/* host must be above all that hosts has. */
+void rollout_admitted_append(uint64_t host, enum rollout_admission admission, struct buf *hosts);
+
+#endif

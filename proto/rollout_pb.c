@@ -1,0 +1,213 @@
+#include "proto/rollout.h"
+
+#include "proto/base/wire.h"
+#include "proto/flat_pb.h"
+#include "proto/schema/rollout.pb-c.h"
+
+enum { FIELD_STEPS = 1, FIELD_RESULTS = 14 };
+
+/* ---- encoding ---- */
+
+static void put_message(ProtobufCMessage *message, uint32_t field, struct buf *ret)
+{
+    struct buf encoded = {0};
+    flat_encode(message, &encoded);
+    wire_put_bytes(ret, field, buf_bytes(&encoded));
+    buf_release(&encoded);
+}
+
+static void put_step(const struct rollout_step *step, struct buf *ret)
+{
+    Rollout__Step message = ROLLOUT__STEP__INIT;
+    message.kind = step->kind;
+    message.number = step->number;
+    message.group = flat_text(step->group);
+    put_message(&message.base, FIELD_STEPS, ret);
+}
+
+static void put_result(const struct rollout_result *result, struct buf *ret)
+{
+    Rollout__Result message = ROLLOUT__RESULT__INIT;
+    message.outcome = result->outcome;
+    message.first = result->first;
+    message.target = result->target;
+    message.undo = result->undo;
+    message.time = result->time;
+    message.step = result->step;
+    message.concerned = result->concerned;
+    message.admitted = result->admitted;
+    message.applied = result->applied;
+    message.failed = result->failed;
+    message.excused = result->excused;
+    message.cause = flat_text(result->cause);
+    put_message(&message.base, FIELD_RESULTS, ret);
+}
+
+static void encode_progress(const struct rollout_progress *progress, struct buf *ret)
+{
+    Rollout__Progress message = ROLLOUT__PROGRESS__INIT;
+    message.wait = progress->wait;
+    message.baked = progress->baked;
+    message.concerned = progress->concerned;
+    message.admitted = progress->admitted;
+    message.applied = progress->applied;
+    message.failed = progress->failed;
+    message.excused = progress->excused;
+    message.failed_hosts = flat_text(progress->failed_hosts);
+    message.late_hosts = flat_text(progress->late_hosts);
+    message.excused_hosts = flat_text(progress->excused_hosts);
+    flat_encode(&message.base, ret);
+}
+
+void rollout_record_encode(const struct rollout_record *record, struct buf *ret)
+{
+    struct buf progress = {0};
+    Rollout__Record message = ROLLOUT__RECORD__INIT;
+    encode_progress(&record->progress, &progress);
+    message.bake_ms = record->policy.bake_ms;
+    message.max_failures = record->policy.max_failures;
+    message.is_once = record->policy.is_once;
+    message.request = record->request;
+    message.state = record->state;
+    message.confirmed = record->confirmed;
+    message.base_revision = record->base;
+    message.first = record->first;
+    message.target = record->target;
+    message.step = record->step;
+    message.progress = message_field(buf_bytes(&progress));
+    message.cause = flat_text(record->cause);
+    message.confirmed_total = record->confirmed_total;
+    message.failed_total = record->failed_total;
+    flat_encode(&message.base, ret);
+    for (size_t i = 0; i < record->policy.step_count; i++)
+        put_step(&record->policy.steps[i], ret);
+    for (size_t i = 0; i < record->result_count; i++)
+        put_result(&record->results[i], ret);
+    buf_release(&progress);
+}
+
+void rollout_admitted_encode(const struct rollout_admitted *admitted, struct buf *ret)
+{
+    Rollout__Admitted message = ROLLOUT__ADMITTED__INIT;
+    message.target = admitted->target;
+    message.hosts = message_field(admitted->hosts);
+    flat_encode(&message.base, ret);
+}
+
+/* ---- decoding ---- */
+
+static uint32_t narrow(uint64_t number)
+{
+    return number < UINT32_MAX ? (uint32_t)number : UINT32_MAX;
+}
+
+static bool get_step(struct bytes from, struct rollout_step *ret)
+{
+    Rollout__Step message = ROLLOUT__STEP__INIT;
+    if (!flat_decode(from, &message.base) || message.kind > ROLLOUT_STEP_GROUP)
+        return false;
+    *ret = (struct rollout_step){.kind = (enum rollout_step_kind)message.kind,
+                                 .number = narrow(message.number)};
+    return flat_copy_text(message.group, ret->group, sizeof ret->group);
+}
+
+static bool get_result(struct bytes from, struct rollout_result *ret)
+{
+    Rollout__Result message = ROLLOUT__RESULT__INIT;
+    if (!flat_decode(from, &message.base) || message.outcome > ROLLOUT_FAILED)
+        return false;
+    *ret = (struct rollout_result){.outcome = (enum rollout_outcome)message.outcome,
+                                   .first = message.first,
+                                   .target = message.target,
+                                   .undo = message.undo,
+                                   .time = message.time,
+                                   .step = narrow(message.step),
+                                   .concerned = narrow(message.concerned),
+                                   .admitted = narrow(message.admitted),
+                                   .applied = narrow(message.applied),
+                                   .failed = narrow(message.failed),
+                                   .excused = narrow(message.excused)};
+    return ret->first >= 0 && ret->target >= 0 && ret->undo >= 0 && ret->time >= 0 &&
+           flat_copy_text(message.cause, ret->cause, sizeof ret->cause);
+}
+
+static bool get_progress(struct bytes from, struct rollout_progress *ret)
+{
+    Rollout__Progress message = ROLLOUT__PROGRESS__INIT;
+    if (!flat_decode(from, &message.base) || message.wait > ROLLOUT_WAIT_HOSTS)
+        return false;
+    *ret = (struct rollout_progress){.wait = (enum rollout_wait)message.wait,
+                                     .baked = message.baked,
+                                     .concerned = narrow(message.concerned),
+                                     .admitted = narrow(message.admitted),
+                                     .applied = narrow(message.applied),
+                                     .failed = narrow(message.failed),
+                                     .excused = narrow(message.excused)};
+    return ret->baked >= 0 &&
+           flat_copy_text(message.failed_hosts, ret->failed_hosts, sizeof ret->failed_hosts) &&
+           flat_copy_text(message.late_hosts, ret->late_hosts, sizeof ret->late_hosts) &&
+           flat_copy_text(message.excused_hosts, ret->excused_hosts, sizeof ret->excused_hosts);
+}
+
+static bool get_lists(struct bytes from, struct rollout_record *ret)
+{
+    struct rollout_policy *policy = &ret->policy;
+    struct cursor cursor = cursor_of(from);
+    struct wire_field field;
+    bool is_valid = true;
+    while (is_valid && wire_next(&cursor, &field)) {
+        if (field.number == FIELD_STEPS)
+            is_valid = policy->step_count < ROLLOUT_STEPS_MAX &&
+                       get_step(wire_bytes(&cursor, &field), &policy->steps[policy->step_count++]);
+        else if (field.number == FIELD_RESULTS && ret->result_count < ROLLOUT_RESULTS_MAX)
+            is_valid = get_result(wire_bytes(&cursor, &field), &ret->results[ret->result_count++]);
+    }
+    return is_valid && !cursor.failed;
+}
+
+static bool has_ordered_revisions(const struct rollout_record *record)
+{
+    if (record->confirmed < 0 || record->first < 0 || record->target < 0 ||
+        (record->base && record->base < record->confirmed))
+        return false;
+    return !rollout_has_target(record) ||
+           (record->base && record->base < record->first && record->first <= record->target);
+}
+
+bool rollout_record_decode(struct bytes from, struct rollout_record *ret)
+{
+    Rollout__Record message = ROLLOUT__RECORD__INIT;
+    if (!flat_decode(from, &message.base) || message.request > ROLLOUT_REQUEST_UNSET ||
+        message.state > ROLLOUT_ENDED || message.step >= ROLLOUT_STEPS_MAX)
+        return false;
+    *ret = (struct rollout_record){.policy = {.bake_ms = message.bake_ms,
+                                              .max_failures = narrow(message.max_failures),
+                                              .is_once = message.is_once},
+                                   .request = (enum rollout_request)message.request,
+                                   .state = (enum rollout_state)message.state,
+                                   .confirmed = message.confirmed,
+                                   .base = message.base_revision,
+                                   .first = message.first,
+                                   .target = message.target,
+                                   .step = (uint32_t)message.step,
+                                   .confirmed_total = message.confirmed_total,
+                                   .failed_total = message.failed_total};
+    return get_lists(from, ret) && get_progress(message_bytes(message.progress), &ret->progress) &&
+           flat_copy_text(message.cause, ret->cause, sizeof ret->cause) &&
+           rollout_policy_is_valid(&ret->policy) && has_ordered_revisions(ret);
+}
+
+bool rollout_admitted_decode(struct bytes from, struct rollout_admitted *ret)
+{
+    Rollout__Admitted message = ROLLOUT__ADMITTED__INIT;
+    bool is_valid = flat_decode(from, &message.base);
+    *ret = (struct rollout_admitted){message.target, message_bytes(message.hosts)};
+    is_valid &= ret->target > 0 && ret->hosts.size % ROLLOUT_ADMISSION_SIZE == 0;
+    for (size_t at = 0; is_valid && at < ret->hosts.size; at += ROLLOUT_ADMISSION_SIZE) {
+        const uint8_t *entry = ret->hosts.data + at;
+        uint8_t admission = entry[ROLLOUT_ADMISSION_SIZE - 1];
+        is_valid = (admission == ROLLOUT_ADMITTED || admission == ROLLOUT_ADMITTED_FAILING) &&
+                   (at == 0 || get_be64(entry - ROLLOUT_ADMISSION_SIZE) < get_be64(entry));
+    }
+    return is_valid;
+}

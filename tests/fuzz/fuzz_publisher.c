@@ -1,0 +1,92 @@
+/* Credentials, receipts and the messages of publishers. What is accepted survives encoding, and the
+ * guard admits no read of a file outside the prefix, and no write without the credential. */
+#include "cluster/fleet/publish_guard.h"
+#include "cluster/fleet/rollout/guard_record.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void try_guard(const struct publish_request *request, struct arena *arena)
+{
+    const struct publisher publisher = {.hash = {1}, .prefix = BYTES_LITERAL("/app/")};
+    struct publish_guard guard = {.publisher = &publisher, .arena = arena};
+    const struct kv_range *range = &guard.main.range;
+    struct err err;
+    if (publish_guard_admit(&guard, request, &err) != ERR_OK)
+        return;
+    CHECK((guard.access == GUARD_STAGING || guard.access == GUARD_CHANGE) ==
+          (guard.main.publisher.id != 0));
+    if (guard.access == GUARD_FILE)
+        CHECK(!range->range_end.size &&
+              (bytes_starts_with(range->key, publisher.prefix) ||
+               bytes_starts_with(range->key, BYTES_LITERAL(KV_META_PREFIX "/app/"))));
+    if (guard.access == GUARD_HISTORY)
+        CHECK(publisher_covers_scope(&publisher, &guard.query.scope));
+    if (guard.access == GUARD_PIECE)
+        CHECK(publish_guard_take_subject(&guard, 1, &err) ==
+              ERR_DENIED); /* the subject has no pieces */
+}
+
+static void try_messages(struct bytes from, struct buf *again)
+{
+    struct arena arena = {0};
+    struct publish_request request;
+    struct socket_response response;
+    if (publish_request_decode(from, &arena, &request)) {
+        if (!request.is_hello)
+            try_guard(&request, &arena);
+        publish_request_encode(&request, again);
+        CHECK(publish_request_decode(buf_bytes(again), &arena, &request));
+    }
+    if (publish_response_decode(from, &arena, &response))
+        CHECK(response.status.size <= from.size);
+    arena_release(&arena);
+}
+
+/* The leader reads the guard of a rollback as a publisher has sent it. */
+static void try_rollback_guard(struct bytes from, struct buf *again)
+{
+    struct arena arena = {0};
+    struct guard_record record;
+    struct kv_item item = {.value = from, .mod_revision = INT64_MAX};
+    if (guard_record_decode(&item, &arena, &record)) {
+        struct exclusions_top top = {{HISTORY_TREE, BYTES_LITERAL("/app")}, record.prefix};
+        (void)exclusions_match(&record.exclusions, &top,
+                               &(struct history_difference){.key = BYTES_LITERAL("/app/a/b")});
+        for (size_t i = 0; i < record.host_count; i++)
+            CHECK(guard_record_find(&record, record.hosts[i].number));
+        buf_clear(again);
+        CHECK(guard_record_encode(&record, again) || again->size > HISTORY_GUARD_SIZE_MAX);
+    }
+    arena_release(&arena);
+}
+
+static void try_records(struct bytes from, struct buf *again)
+{
+    struct publisher publisher = {.prefix = BYTES_LITERAL("/")};
+    struct host_invitation credential;
+    buf_clear(again);
+    publish_guard_filter_reports(&(struct publish_guard){.publisher = &publisher}, BYTES_EMPTY,
+                                 from, again);
+    CHECK(again->size <= from.size);
+    buf_clear(again);
+    if (publisher_decode(from, &publisher)) {
+        publisher_encode(&publisher, again);
+        CHECK(publisher_decode(buf_bytes(again), &publisher));
+    }
+    buf_clear(again);
+    receipts_add(from, 1, 2, again);
+    CHECK(receipts_have_revision(buf_bytes(again), 2));
+    CHECK(receipts_are_complete(buf_bytes(again), INT64_MAX));
+    if (publish_credential_parse(from, &credential, NULL) == ERR_OK)
+        CHECK(host_invitation_parse(from, &credential, NULL) == ERR_INVALID);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct buf again = {0};
+    try_messages(bytes_of(data, size), &again);
+    try_records(bytes_of(data, size), &again);
+    try_rollback_guard(bytes_of(data, size), &again);
+    buf_release(&again);
+    return 0;
+}

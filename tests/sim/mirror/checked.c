@@ -1,0 +1,187 @@
+#include "tests/sim/mirror/checked.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cluster/mirror/mirror_internal.h"
+#include "proto/base/hash.h"
+
+static void require(bool holds, const char *what)
+{
+    if (!holds) {
+        printf("the host with a check: %s\n", what);
+        exit(1);
+    }
+}
+
+static bool one_in(const struct checked *checked, size_t count)
+{
+    return rand_below(checked->received->source->rand, count) == 0;
+}
+
+static struct bytes get_prefix(void *context)
+{
+    return bytes_of_text(prefixes[((struct checked *)context)->received->prefix]);
+}
+
+/* Returns a digest of the keys and values in the prefix, without revisions or records. */
+static uint64_t digest_values(struct checked *checked, struct mirror *mirror)
+{
+    struct buf end = {0};
+    struct bytes prefix = get_prefix(checked);
+    uint64_t digest = 1;
+    if (!mirror->current)
+        return 0;
+    kv_prefix_end(&end, prefix);
+    struct kv_request request = {.kind = KV_RANGE,
+                                 .range = {.key = prefix, .range_end = buf_bytes(&end)}};
+    CHECK(store_read(copy_store(mirror->current), &request, 0) == ERR_OK);
+    for (size_t i = 0; i < request.result.range.count; i++) {
+        const struct kv_item *item = &request.result.range.items[i];
+        digest = hash_bytes(hash_bytes(digest, item->key), item->value);
+    }
+    kv_request_release(&request);
+    buf_release(&end);
+    return digest;
+}
+
+static void begin_check(void *context, kv_rev revision)
+{
+    struct checked *checked = context;
+    checked->checked_revision = revision;
+    checked->candidate = digest_values(checked, checked->received->mirror);
+}
+
+static void end_check(struct checked *checked)
+{
+    bool accepts = checked->accepts_all || !one_in(checked, 3);
+    require(checked->candidate == digest_values(checked, checked->received->mirror),
+            "the candidate has changed during its check");
+    if (accepts)
+        checked->accepted = checked->candidate;
+    else
+        checked->strict_revision = 0;
+    gate_decide(checked->gate,
+                &(struct hook_status){.outcome = accepts ? HOOK_SUCCEEDED : HOOK_FAILED,
+                                      .first = checked->checked_revision});
+    checked->checked_revision = 0;
+}
+
+static void on_changed(struct kv_observer *observer, const struct kv_changed *changed)
+{
+    struct checked *checked = container_of(observer, struct checked, observer);
+    require(!checked->told || checked->told == changed->revision, "a step has several revisions");
+    checked->told = changed->revision;
+}
+
+static void on_reset(struct kv_observer *observer)
+{
+    (void)observer;
+}
+
+static void on_strict_read(struct kv_request *request, enum err_code code)
+{
+    struct checked *checked = container_of(request, struct checked, strict);
+    require(code || checked->strict_history != checked->received->source->history ||
+                request->revision >= checked->strict_revision,
+            "a strict read is stale");
+    kv_request_release(request);
+}
+
+static void read_strictly(struct checked *checked)
+{
+    const struct source *source = checked->received->source;
+    struct gate_state state;
+    gate_state_get(checked->gate, &state);
+    checked->strict = (struct kv_request){.kind = KV_CURRENT, .done = on_strict_read};
+    checked->strict_revision =
+        state.rejection.outcome == HOOK_FAILED ? 0 : store_revision(source->newest.store);
+    checked->strict_history = source->history;
+    kv_submit(mirror_kv(checked->shown.mirror), &checked->strict);
+}
+
+static void start(struct checked *checked)
+{
+    host_open_mirror(&checked->shown);
+    struct mirror *shown = checked->shown.mirror;
+    kv_observe(mirror_kv(shown), &checked->observer);
+    require(shown->current || !checked->content, "the accepted copy is gone after a restart");
+    checked->content = checked->accepted = digest_values(checked, shown);
+    checked->gate = gate_new(&(struct gate_options){.received = checked->received->mirror,
+                                                    .shown = shown,
+                                                    .patience_ms = INT32_MAX,
+                                                    .prefix = get_prefix,
+                                                    .check = begin_check,
+                                                    .context = checked});
+}
+
+static void turn_shown(struct checked *checked)
+{
+    struct mirror *shown = checked->shown.mirror;
+    bool is_held = one_in(checked, 4);
+    uint64_t change_count = shown->change_count;
+    if (one_in(checked, 2))
+        host_advance_job(&checked->shown);
+    checked->told = 0;
+    mirror_hold(shown, is_held);
+    mirror_turn(shown);
+    if (shown->change_count == change_count)
+        return;
+    require(!is_held, "it has changed while it was held");
+    uint64_t content = digest_values(checked, shown);
+    require(content == checked->content || content == checked->accepted,
+            "it shows what no check has accepted");
+    require(host_digest(&checked->shown, false) == host_digest(checked->received, false),
+            "it differs from the candidate");
+    checked->content = content;
+}
+
+void checked_step(struct checked *checked)
+{
+    if (!checked->gate)
+        start(checked);
+    host_fill_disk(&checked->shown, checked->received->is_full);
+    if (checked->checked_revision && one_in(checked, 6))
+        end_check(checked);
+    if (!checked->strict.owner && one_in(checked, 10))
+        read_strictly(checked);
+    if (checked->accepts_all || one_in(checked, 100))
+        (void)gate_retry(checked->gate);
+    turn_shown(checked);
+    gate_turn(checked->gate, true);
+}
+
+bool checked_settle(struct checked *checked)
+{
+    struct mirror_state state;
+    checked->accepts_all = true;
+    if (!checked->gate)
+        return false;
+    mirror_state_get(checked->shown.mirror, &state);
+    if (!state.is_connected || state.durable_through != checked->received->seen.durable_through)
+        return false;
+    require(host_digest(&checked->shown, false) == host_digest(checked->received, false),
+            "it differs from its source at the end");
+    return true;
+}
+
+void checked_crash(struct checked *checked)
+{
+    gate_free(checked->gate);
+    checked->gate = NULL;
+    checked->checked_revision = 0;
+    host_crash(&checked->shown);
+}
+
+void checked_init(struct checked *checked, struct host *received)
+{
+    *checked = (struct checked){.received = received,
+                                .observer = {.changed = on_changed, .reset = on_reset}};
+    host_init(&checked->shown, received->source, received->prefix, received->clock);
+    received->checked = checked;
+}
+
+void checked_release(struct checked *checked)
+{
+    host_release(&checked->shown);
+}

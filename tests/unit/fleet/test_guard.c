@@ -1,0 +1,142 @@
+/* The record of a guard, how hosts count for it, and the paths that its rollback keeps. */
+#include "cluster/fleet/rollout/guard_record.h"
+#include "cluster/fleet/rollout/rollback.h"
+#include "proto/history_edit.h"
+#include "proto/rollout.h"
+#include "tests/test.h"
+
+enum { CLUSTER = 9, BASE = 10, PUBLISHED = 12 };
+
+static const struct guard_record published = {.revision = PUBLISHED, .base = BASE};
+static const char *patterns[] = {"*.local", "cache/"};
+
+static void a_record_survives_encoding_unless_it_is_too_large(void **state)
+{
+    struct guard_host hosts[] = {{7, GUARD_HOST_WAS_FAILING}, {3, 0}};
+    struct guard_record record = {.timeout_ms = 5,
+                                  .prefix = BYTES_LITERAL("/"),
+                                  .exclusions = {patterns, 2},
+                                  .hosts = hosts,
+                                  .host_count = 2};
+    struct guard_record decoded;
+    struct buf guard = {0}, value = {0};
+    struct arena arena = {0};
+    (void)state;
+    assert_true(guard_record_encode(&record, &guard));
+    rollout_guard_value(BASE, buf_bytes(&guard), &value);
+    struct kv_item item = {.value = buf_bytes(&value), .mod_revision = PUBLISHED};
+    assert_true(guard_record_decode(&item, &arena, &decoded));
+    assert_int_equal(decoded.base, BASE);
+    assert_int_equal(decoded.timeout_ms, 5);
+    assert_string_equal(decoded.exclusions.patterns[1], "cache/");
+    assert_int_equal(guard_record_find(&decoded, 7)->flags, GUARD_HOST_WAS_FAILING);
+    assert_null(guard_record_find(&decoded, 4));
+    item.mod_revision = BASE;
+    assert_false(guard_record_decode(&item, &arena, &decoded));
+
+    char *huge =
+        memset(arena_alloc(&arena, GUARD_PATTERNS_SIZE_MAX + 1), 0, GUARD_PATTERNS_SIZE_MAX + 1);
+    record.exclusions =
+        (struct exclusions){(const char *[]){memset(huge, 'x', GUARD_PATTERNS_SIZE_MAX)}, 1};
+    assert_false(guard_record_encode(&record, &guard));
+    buf_release(&guard);
+    buf_release(&value);
+    arena_release(&arena);
+}
+
+/* Reports the result of --on-change for one revision, and returns the host's standing. */
+static enum standing after_run(struct guard_host *host, const char *version, kv_rev revision,
+                               enum hook_outcome outcome)
+{
+    struct report_entry entry = {.id.size = 1,
+                                 .report = {.cluster_id = CLUSTER,
+                                            .revision = PUBLISHED,
+                                            .hook = {outcome, revision, revision}}};
+    struct presence presence = {.entry = &entry, .is_connected = true};
+    memcpy(entry.report.version, version, strlen(version));
+    guard_host_observe(host, &published, &presence, CLUSTER);
+    return guard_host_standing(host, &published, &presence, CLUSTER);
+}
+
+static void only_a_failure_on_the_base_excuses_a_host(void **state)
+{
+    struct guard_host host = {0};
+    (void)state;
+    assert_int_equal(after_run(&host, "0.4.0", BASE + 1, HOOK_FAILED), STANDING_LATE);
+    assert_int_equal(after_run(&host, "0.3.0", BASE, HOOK_FAILED), STANDING_LATE);
+    assert_int_equal(after_run(&host, "0.4.0", PUBLISHED, HOOK_FAILED), STANDING_FAILED);
+    assert_int_equal(after_run(&host, "0.4.0", BASE - 1, HOOK_FAILED), STANDING_LATE);
+    assert_int_equal(after_run(&host, "0.4.0", PUBLISHED, HOOK_FAILED), STANDING_APPLIED);
+    assert_int_equal(after_run(&host, "0.4.0", BASE, HOOK_SUCCEEDED), STANDING_LATE);
+    assert_int_equal(after_run(&host, "0.4.0", PUBLISHED, HOOK_FAILED), STANDING_FAILED);
+}
+
+static void rejections_and_absence_count(void **state)
+{
+    struct report_entry entry = {.report = {.cluster_id = CLUSTER,
+                                            .revision = 5,
+                                            .hook = {HOOK_SUCCEEDED, 5, 5},
+                                            .rejection = {HOOK_FAILED, PUBLISHED, PUBLISHED},
+                                            .rejected_cluster_id = CLUSTER}};
+    struct presence presence = {.entry = &entry}, unseen = {0};
+    struct guard_host host = {0};
+    (void)state;
+    assert_int_equal(guard_host_standing(&host, &published, &unseen, CLUSTER), STANDING_ABSENT);
+    host.flags = GUARD_HOST_WAS_ABSENT;
+    assert_int_equal(guard_host_standing(&host, &published, &unseen, CLUSTER), STANDING_APPLIED);
+    guard_host_observe(&host, &published, &presence, CLUSTER);
+    assert_int_equal(guard_host_standing(&host, &published, &presence, CLUSTER), STANDING_FAILED);
+    entry.report.rejection.first = BASE;
+    guard_host_observe(&host, &published, &presence, CLUSTER);
+    assert_int_equal(guard_host_standing(&host, &published, &presence, CLUSTER), STANDING_APPLIED);
+}
+
+static void take(struct rollback *rollback, kv_rev since, const char *key, bool more)
+{
+    struct history_query query;
+    struct history_difference difference = {.key = bytes_of_text(key)};
+    assert_true(rollback_next_query(rollback, &query));
+    assert_int_equal(query.revision, since);
+    rollback_take(rollback,
+                  &(struct history_result){
+                      .newest = 20, .differences = &difference, .count = 1, .more = more});
+}
+
+static void excluded_paths_are_kept_since_the_base(void **state)
+{
+    struct rollback rollback = {.top = {{HISTORY_TREE, BYTES_LITERAL("/d")}, BYTES_LITERAL("/")},
+                                .exclusions = &(struct exclusions){patterns, 2},
+                                .published = PUBLISHED,
+                                .base = BASE};
+    const char *const kept[] = {"/d/a.local", "/d/cache/x", "/d/z.local"};
+    struct history_query query;
+    struct history_edit edit;
+    (void)state;
+    take(&rollback, PUBLISHED, kept[1], true);
+    take(&rollback, PUBLISHED, kept[2], false);
+    take(&rollback, BASE, kept[0], true);
+    take(&rollback, BASE, "/d/published", true);
+    take(&rollback, BASE, kept[2], false);
+    assert_false(rollback_next_query(&rollback, &query) || rollback.is_superseded);
+    struct cursor edits = cursor_of(rollback_change(&rollback).edits);
+    for (size_t i = 0; i < ARRAY_COUNT(kept); i++)
+        assert_true(history_edit_next(&edits, &edit) &&
+                    bytes_equal(edit.key, bytes_of_text(kept[i])));
+    assert_false(history_edit_next(&edits, &edit));
+
+    rollback_reset(&rollback);
+    take(&rollback, PUBLISHED, "/d/cache", true);
+    assert_true(rollback.is_superseded && !rollback_next_query(&rollback, &query));
+    rollback_reset(&rollback);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_record_survives_encoding_unless_it_is_too_large),
+        cmocka_unit_test(only_a_failure_on_the_base_excuses_a_host),
+        cmocka_unit_test(rejections_and_absence_count),
+        cmocka_unit_test(excluded_paths_are_kept_since_the_base),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
