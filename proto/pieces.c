@@ -10,6 +10,21 @@ struct bytes piece_key(uint64_t id, struct arena *arena)
     return bytes_of(key, PIECE_KEY_SIZE);
 }
 
+uint64_t piece_id_of_key(struct bytes key)
+{
+    static const char digits[] = "0123456789abcdef";
+    uint64_t id = 0;
+    if (key.size != PIECE_KEY_SIZE || !piece_is_key(key))
+        return 0;
+    for (size_t i = strlen(KV_PIECE_PREFIX); i < key.size; i++) {
+        const char *digit = memchr(digits, key.data[i], sizeof digits - 1);
+        if (!digit)
+            return 0;
+        id = id << 4 | (uint64_t)(digit - digits);
+    }
+    return id;
+}
+
 void piece_list_append(struct buf *list, uint64_t *last_id, const struct piece_extent *extent)
 {
     uint64_t step = extent->id ? extent->id - *last_id : 0;

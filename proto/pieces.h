@@ -29,6 +29,8 @@ struct piece_extent {
 
 /* Returns the key of the piece with this id, in arena. */
 struct bytes piece_key(uint64_t id, struct arena *arena);
+/* Returns the id for which piece_key returns key, or 0. */
+uint64_t piece_id_of_key(struct bytes key);
 static inline bool piece_is_key(struct bytes key)
 {
     return bytes_starts_with(key, BYTES_LITERAL(KV_PIECE_PREFIX));

@@ -204,15 +204,10 @@ static struct piece_cursor subject_extents(const struct publish_guard *guard)
 static bool next_use(const struct publish_guard *guard, struct piece_cursor *cursor,
                      struct piece_extent *ret)
 {
-    char digits[PIECE_KEY_SIZE] = "";
-    struct bytes key = guard->main.range.key;
-    if (key.size != PIECE_KEY_SIZE)
-        return false;
-    memcpy(digits, key.data + strlen(KV_PIECE_PREFIX), key.size - strlen(KV_PIECE_PREFIX));
-    uint64_t id = strtoull(digits, NULL, 16);
+    uint64_t id = piece_id_of_key(guard->main.range.key);
     while (id && piece_cursor_next(cursor, ret))
         if (ret->id == id)
-            return bytes_equal(key, piece_key(id, guard->arena));
+            return true;
     return false;
 }
 

@@ -1,6 +1,5 @@
 #include "mvcc/store/publishers.h"
 
-#include <stdlib.h>
 #include <sys/stat.h>
 
 #include "mvcc/store/lease_rows.h"
@@ -61,17 +60,6 @@ static enum err_code check_lease(struct txn *txn, const struct entry_request *re
                                               : check_own_lease(txn, request->lease.id, err);
 }
 
-static bool is_own_piece(struct txn *txn, struct bytes key)
-{
-    char digits[PIECE_KEY_SIZE] = "";
-    if (key.size != PIECE_KEY_SIZE || !piece_is_key(key))
-        return false;
-    memcpy(digits, key.data + strlen(KV_PIECE_PREFIX), key.size - strlen(KV_PIECE_PREFIX));
-    uint64_t id = strtoull(digits, NULL, 16);
-    return publisher_has_number(txn->publisher->claim.id, id) &&
-           bytes_equal(key, piece_key(id, &txn->arena));
-}
-
 /* The id of a deleted piece is not free: a restore of a file that was moved out of the prefix would
  * take the new piece for the old one. Compaction deletes versions in the background, so only what
  * is above the floor is the same on all members. */
@@ -93,7 +81,8 @@ static enum err_code check_staging(struct txn *txn, const struct kv_txn *request
         return refuse(err, "run transactions");
     for (size_t i = 0; i < request->success_count && !code; i++) {
         const struct kv_put *put = &request->success[i].put;
-        if (request->success[i].kind != KV_OP_PUT || !is_own_piece(txn, put->key) ||
+        if (request->success[i].kind != KV_OP_PUT ||
+            !publisher_has_number(txn->publisher->claim.id, piece_id_of_key(put->key)) ||
             put->want_previous || put->ignore_value || put->ignore_lease || put->is_list ||
             put->to_all_links)
             return refuse(err, "run transactions");
