@@ -117,6 +117,9 @@ struct rollout_progress {
     /* Untrusted text that names a few hosts of each kind, with reasons, or is "". */
     char failed_hosts[ROLLOUT_TEXT_SIZE], late_hosts[ROLLOUT_TEXT_SIZE];
     char excused_hosts[ROLLOUT_TEXT_SIZE];
+    /* The shortest prefix of these hosts is so many bytes shorter than the folder, or 0. It decides
+     * which publishing credentials may read the texts. */
+    uint32_t outer_size;
 };
 
 enum rollout_outcome {
@@ -136,7 +139,7 @@ struct rollout_result {
     kv_rev undo;
     kv_time time;
     uint32_t step; /* from 0 */
-    uint32_t concerned, admitted, applied, failed, excused;
+    uint32_t concerned, admitted, applied, failed, excused, outer_size;
     char cause[ROLLOUT_TEXT_SIZE]; /* of the failure; untrusted text */
 };
 

@@ -39,6 +39,7 @@ static void put_result(const struct rollout_result *result, struct buf *ret)
     message.applied = result->applied;
     message.failed = result->failed;
     message.excused = result->excused;
+    message.outer_size = result->outer_size;
     message.cause = flat_text(result->cause);
     put_message(&message.base, FIELD_RESULTS, ret);
 }
@@ -53,6 +54,7 @@ static void encode_progress(const struct rollout_progress *progress, struct buf 
     message.applied = progress->applied;
     message.failed = progress->failed;
     message.excused = progress->excused;
+    message.outer_size = progress->outer_size;
     message.failed_hosts = flat_text(progress->failed_hosts);
     message.late_hosts = flat_text(progress->late_hosts);
     message.excused_hosts = flat_text(progress->excused_hosts);
@@ -126,7 +128,8 @@ static bool get_result(struct bytes from, struct rollout_result *ret)
                                    .admitted = narrow(message.admitted),
                                    .applied = narrow(message.applied),
                                    .failed = narrow(message.failed),
-                                   .excused = narrow(message.excused)};
+                                   .excused = narrow(message.excused),
+                                   .outer_size = narrow(message.outer_size)};
     return ret->first >= 0 && ret->target >= 0 && ret->undo >= 0 && ret->time >= 0 &&
            flat_copy_text(message.cause, ret->cause, sizeof ret->cause);
 }
@@ -142,7 +145,8 @@ static bool get_progress(struct bytes from, struct rollout_progress *ret)
                                      .admitted = narrow(message.admitted),
                                      .applied = narrow(message.applied),
                                      .failed = narrow(message.failed),
-                                     .excused = narrow(message.excused)};
+                                     .excused = narrow(message.excused),
+                                     .outer_size = narrow(message.outer_size)};
     return ret->baked >= 0 &&
            flat_copy_text(message.failed_hosts, ret->failed_hosts, sizeof ret->failed_hosts) &&
            flat_copy_text(message.late_hosts, ret->late_hosts, sizeof ret->late_hosts) &&

@@ -163,7 +163,8 @@ static void add_result(struct work *work, enum rollout_outcome outcome, kv_rev u
                                 .admitted = progress->admitted,
                                 .applied = progress->applied,
                                 .failed = progress->failed,
-                                .excused = progress->excused};
+                                .excused = progress->excused,
+                                .outer_size = progress->outer_size};
     if (outcome >= ROLLOUT_UNDONE)
         memcpy(record->results[0].cause, record->cause, sizeof record->cause);
     record->confirmed_total += outcome < ROLLOUT_UNDONE;

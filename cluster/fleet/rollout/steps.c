@@ -269,6 +269,11 @@ static void describe(const struct census *census, struct rollout_progress *ret)
     ret->applied = (uint32_t)census->roles[ROLE_APPLIED];
     ret->failed = (uint32_t)census->roles[ROLE_FAILED];
     ret->excused = (uint32_t)census->count - ret->concerned;
+    for (size_t i = 0; i < census->count; i++) {
+        size_t size = census->entries[i].host->prefix.size;
+        if (size + ret->outer_size < census->input->folder.size)
+            ret->outer_size = (uint32_t)(census->input->folder.size - size);
+    }
     name_hosts(census, ROLE_BIT(ROLE_FAILED), ret->failed_hosts);
     name_hosts(census, ROLE_BIT(ROLE_PENDING), ret->late_hosts);
     name_hosts(census,
