@@ -26,6 +26,8 @@ enum item_field {
     ITEM_REMAINING,
     ITEM_LEVEL,
     ITEM_ROLLOUT,
+    ITEM_JUMP,
+    ITEM_PINNED,
     ITEM_FIELD_END
 };
 
@@ -34,7 +36,8 @@ enum position_field {
     POSITION_REVISION,
     POSITION_TIME,
     POSITION_ADOPTED,
-    POSITION_WANTS_SEED
+    POSITION_WANTS_SEED,
+    POSITION_TAKES_JUMPS,
 };
 
 #define REVISION_MAX (KV_PIN_BASE / 2)
@@ -92,8 +95,8 @@ bool feed_cursor_equal(const struct feed_cursor *left, const struct feed_cursor 
 {
     return left->phase == right->phase && left->point.revision == right->point.revision &&
            left->since == right->since && left->at == right->at && left->pin == right->pin &&
-           left->index == right->index && left->offset == right->offset &&
-           bytes_equal(left->key, right->key);
+           left->is_jump == right->is_jump && left->index == right->index &&
+           left->offset == right->offset && bytes_equal(left->key, right->key);
 }
 
 void feed_item_encode(const struct feed_item *item, struct buf *ret)
@@ -115,6 +118,8 @@ void feed_item_encode(const struct feed_item *item, struct buf *ret)
                                               [ITEM_GUARDED] = item->source.is_guarded,
                                               [ITEM_LEVEL] = item->source.level,
                                               [ITEM_ROLLOUT] = (uint64_t)item->source.rollout,
+                                              [ITEM_JUMP] = item->is_jump,
+                                              [ITEM_PINNED] = item->source.is_pinned,
                                               [ITEM_ADOPTED] = (uint64_t)item->source.adopted};
     const struct bytes texts[ITEM_FIELD_END] = {[ITEM_KEY] = item->key,
                                                 [ITEM_TO] = item->to,
@@ -203,6 +208,12 @@ static void read_item_field(struct cursor *cursor, const struct wire_field *fiel
     case ITEM_LEVEL:
         ret->source.level = wire_below(cursor, field, UINT32_MAX);
         break;
+    case ITEM_JUMP:
+        ret->is_jump = wire_bool(cursor, field);
+        break;
+    case ITEM_PINNED:
+        ret->source.is_pinned = wire_bool(cursor, field);
+        break;
     case ITEM_ROLLOUT:
         ret->source.rollout = read_count(cursor, field);
         break;
@@ -233,6 +244,7 @@ void feed_position_encode(const struct feed_position *position, struct buf *ret)
     wire_put_some_u64(ret, POSITION_TIME, (uint64_t)position->point.time);
     wire_put_some_u64(ret, POSITION_ADOPTED, (uint64_t)position->adopted);
     wire_put_some_u64(ret, POSITION_WANTS_SEED, position->wants_seed);
+    wire_put_some_u64(ret, POSITION_TAKES_JUMPS, position->takes_jumps);
 }
 
 bool feed_position_decode(struct bytes from, struct feed_position *ret)
@@ -253,6 +265,9 @@ bool feed_position_decode(struct bytes from, struct feed_position *ret)
             break;
         case POSITION_ADOPTED:
             ret->adopted = wire_i64(&cursor, &field);
+            break;
+        case POSITION_TAKES_JUMPS:
+            ret->takes_jumps = wire_bool(&cursor, &field);
             break;
         case POSITION_WANTS_SEED:
             ret->wants_seed = wire_bool(&cursor, &field);

@@ -1,15 +1,18 @@
 /* The feed: the versions of one prefix, with the cluster's revisions and times, from which a client
  * mount builds its copy (cluster/mirror). A message is a sequence of items:
  *
- *     stream   = SOURCE { SOURCE | seed | revision | PROGRESS }
+ *     stream   = SOURCE { SOURCE | seed | revision | jump | PROGRESS }
  *     seed     = SEED { PIECE | PUT | FOLDER } END          the whole prefix at one revision
  *     revision = BEGIN { RENAME } { PIECE | PUT | DELETE } END
+ *     jump     = BEGIN { PIECE | PUT | DELETE | FOLDER } END
  *
  * A seed or revision may span messages, and SOURCE may come between any two items. A SEED abandons
  * an unfinished seed or revision. A revision has at most one PUT for each key.
  *
- * Under a rollout policy (rollout.h) the feed may end before the newest revision, and one revision
- * may have the net changes of several, without their renames.
+ * Under a rollout policy (rollout.h) the feed may end before the newest revision, and may skip
+ * revisions. A jump is a revision with the net changes of several, without their renames. Each
+ * change keeps its own revision, because records refer to those (meta.h). A host that takes no
+ * jumps gets a seed instead.
  *
  * The feed has only keys that feed_covers accepts, and only those bytes of pieces that their values
  * use. It has no leases, authors or pins, and no rename with an end outside the prefix.
@@ -59,6 +62,9 @@ struct feed_source {
     /* The target revision of the running rollout to which this host is admitted, or 0. The member
      * sends a SOURCE when it changes. It is not stored, and does not affect the copy. */
     kv_rev rollout;
+    /* The seed is read from a pin, so its keys have other revisions than in the cluster. Only
+     * another seed can follow it. A member sets this in the SEED. */
+    bool is_pinned;
 };
 
 /* What a host has, when it subscribes. */
@@ -67,6 +73,7 @@ struct feed_position {
     struct feed_point point;
     kv_time adopted;
     bool wants_seed; /* its copy cannot be continued */
+    bool takes_jumps;
 };
 
 enum feed_value {
@@ -78,12 +85,12 @@ enum feed_value {
 enum feed_kind {
     FEED_SOURCE = 1, /* source */
     FEED_SEED,       /* point */
-    FEED_BEGIN,      /* point */
+    FEED_BEGIN,      /* point, is_jump */
     FEED_RENAME,     /* key, to, is_exchange: for observers; the changes of the keys follow */
     FEED_PIECE,      /* piece_id, offset, value: the bytes of one extent */
-    FEED_PUT,    /* key, value, value_kind, version, created; in a seed also point, its change */
-    FEED_DELETE, /* key, which may not exist */
-    FEED_FOLDER, /* key without its '/'; point: the last change of its names */
+    FEED_PUT,        /* key, value, value_kind, version, created; in a seed or jump also point */
+    FEED_DELETE,     /* key, which may not exist; in a jump also point */
+    FEED_FOLDER,     /* key without its '/'; point: the last change of its names */
     FEED_END,
     /* Nothing else has changed up to point, which was the cluster's newest revision, or the limit
      * of a rollout, after the host requested barrier (0: it has requested none), and less than a
@@ -100,7 +107,7 @@ struct feed_item {
     int64_t version;
     uint64_t piece_id, offset, barrier;
     uint64_t remaining; /* PIECE: the bytes of this one and the following ones of its value */
-    bool is_exchange;
+    bool is_exchange, is_jump;
 };
 
 void feed_item_encode(const struct feed_item *item, struct buf *ret);
@@ -125,6 +132,7 @@ struct feed_cursor {
     enum feed_phase phase;
     struct feed_point point;
     kv_rev since, at; /* CHANGING: it has the changes after since */
+    bool is_jump;     /* CHANGING */
     kv_rev pin;       /* SEEDING: it is read from this pin; 0: from history */
     int64_t index;
     struct bytes key;
@@ -139,6 +147,8 @@ struct feed_query {
     struct bytes prefix;
     struct feed_cursor cursor;
     kv_rev admitted;  /* as feed_source.rollout; an outdated one counts as 0 */
+    bool takes_jumps; /* as in feed_position */
+    bool wants_jump;  /* to the newest revision, whatever has changed */
     bool only_checks; /* the cursor; the page has no items */
 };
 

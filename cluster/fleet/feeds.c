@@ -45,7 +45,7 @@ struct feed_cohort {
     struct feed_read read;
     kv_rev admitted; /* as in struct feed_query */
     kv_rev held;     /* at this revision a rollout allowed nothing after the cursor; or 0 */
-    bool is_checked;
+    bool is_checked, takes_jumps;
     bool keeps_up; /* it has reached the newest revision, so its reads do not count as late */
 };
 
@@ -154,6 +154,7 @@ static struct feed_cohort *cohort_split(const struct feed_cohort *cohort)
 {
     struct feed_cohort *part = cohort_new(cohort->group);
     part->is_checked = cohort->is_checked;
+    part->takes_jumps = cohort->takes_jumps;
     part->admitted = cohort->admitted;
     cohort_move(part, &cohort->cursor);
     return part;
@@ -178,7 +179,7 @@ static void cohort_merge(struct feed_cohort *cohort)
         bool may_join = other->read.state == READ_NONE || other->cursor.phase == FEED_CURRENT;
         if (other == cohort || !other->is_checked || !may_join ||
             list_is_empty(&other->subscribers) || (cohort->keeps_up && !other->keeps_up) ||
-            other->admitted != cohort->admitted ||
+            other->admitted != cohort->admitted || other->takes_jumps != cohort->takes_jumps ||
             !feed_cursor_equal(&other->cursor, &cohort->cursor))
             continue;
         for (struct list *member; (member = list_pop_front(&cohort->subscribers));)
@@ -548,6 +549,7 @@ static void start_read(struct feed_cohort *cohort)
                 (struct feed_query){.prefix = buf_bytes(&cohort->group->prefix),
                                     .cursor = cohort->cursor,
                                     .admitted = cohort->admitted,
+                                    .takes_jumps = cohort->takes_jumps,
                                     .only_checks = !cohort->is_checked},
                 on_cohort_read);
 }
@@ -764,6 +766,7 @@ void feeds_subscribe(struct feeds *feeds, struct feed_subscriber *subscriber, st
     CHECK(feed_prefix_is_valid(prefix));
     struct feed_cohort *cohort = cohort_new(group_for(feeds, prefix));
     cohort->cursor.point = position->point;
+    cohort->takes_jumps = position->takes_jumps;
     cohort->admitted = find_admission(feeds, subscriber->host);
     subscriber->position = *position;
     subscriber->barrier = subscriber->progress_round = 0;

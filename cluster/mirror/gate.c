@@ -153,18 +153,25 @@ static void send_item(struct gate *gate, const struct feed_item *item)
 
 /* ---- passing a state on ---- */
 
+/* Returns the revision of shown if received has all changes from there on; otherwise 0. */
+static kv_rev find_common_revision(const struct gate *gate)
+{
+    if (gate->shown_generation != label_of(gate->received)->generation)
+        return 0;
+    kv_rev revision = label_of(gate->shown)->point.revision;
+    return revision >= store_compact_revision(copy_store(gate->received->current)) ? revision : 0;
+}
+
 static void begin_sending(struct gate *gate)
 {
     const struct copy_label *label = label_of(gate->received);
-    bool is_one_revision = gate->shown_generation == label->generation &&
-                           (gate->state == gate->shown_state + 1 || MUTANT(GATE_REPLAYS_HISTORY));
     if (gate->adopts) {
         mirror_adopt(gate->shown);
         close_stream(gate);
     }
     open_stream(gate, label->source.cluster_id);
     gate->cursor = (struct feed_cursor){.phase = FEED_UNSEEDED};
-    if (is_one_revision && !gate->shown->intake.needs_seed)
+    if (find_common_revision(gate) && !gate->shown->intake.needs_seed)
         gate->cursor = (struct feed_cursor){.point = label_of(gate->shown)->point};
     send_item(gate, &(struct feed_item){.kind = FEED_SOURCE, .source = label->source});
     enter(gate, SENDING);
@@ -173,7 +180,10 @@ static void begin_sending(struct gate *gate)
 static void send_page(struct gate *gate)
 {
     struct feed_query feed = {.prefix = label_of(gate->received)->source.prefix,
-                              .cursor = gate->cursor};
+                              .cursor = gate->cursor,
+                              .takes_jumps = true,
+                              .wants_jump = gate->state != gate->shown_state + 1 &&
+                                            !MUTANT(GATE_REPLAYS_HISTORY)};
     struct kv_request request = {.kind = KV_HISTORY_QUERY,
                                  .query =
                                      &(struct history_query){.kind = HISTORY_FEED, .feed = &feed}};
@@ -230,9 +240,12 @@ static void examine(struct gate *gate)
 {
     struct bytes prefix = gate->options.prefix(gate->options.context);
     enum difference difference =
-        gate->shown->current ? differences_measure(gate->shown->current, gate->received->current,
-                                                   is_one_history(gate), prefix)
-                             : DIFFERENCE_VISIBLE;
+        gate->shown->current
+            ? differences_measure(&(struct copy_pair){gate->shown->current, gate->received->current,
+                                                      is_one_history(gate),
+                                                      find_common_revision(gate)},
+                                  prefix)
+            : DIFFERENCE_VISIBLE;
     if (difference == DIFFERENCE_VISIBLE) {
         gate->rejection.is_running = gate->rejection.outcome == HOOK_FAILED;
         enter(gate, CHECKING);
@@ -370,6 +383,9 @@ struct gate *gate_new(const struct gate_options *options)
     gate->shown->keeps_piece_ids = true;
     if (gate->shown->current)
         copy_keep_piece_ids(gate->shown->current);
+    gate->received->keeps_history = true;
+    if (gate->received->current)
+        copy_keep_history(gate->received->current);
     return gate;
 }
 

@@ -5,7 +5,8 @@
  *                    └── the check
  *
  * The gate is the feeder of shown. When received has changed, the gate holds it and requests a
- * check. It passes an accepted state on as one revision, or as a seed if that took more than one.
+ * check. It passes an accepted state on as one revision or jump, or as a seed if received lacks the
+ * history for that.
  *
  * Invariants
  *   G1  shown only gets states that were accepted, or that differ from its own in nothing but

@@ -152,14 +152,16 @@ static enum err_code check_space(struct mirror *mirror, const struct feed_item *
                    (item->remaining + SPACE_MARGIN) / MIB + 1);
 }
 
-static enum err_code take_seed(struct mirror *mirror, struct feed_point point, struct err *err)
+static enum err_code take_seed(struct mirror *mirror, const struct feed_item *item, struct err *err)
 {
     struct intake *intake = &mirror->intake;
+    struct feed_point point = item->point;
     struct copy_label label = {.generation = 1,
                                .source = intake->source,
                                .point = point,
                                .confirmed = clock_wall_ns(mirror->options.clock)};
     bool continues_history = false;
+    label.source.is_pinned |= item->source.is_pinned;
     if (point.revision < 1)
         return err_set(err, ERR_INVALID, "the feed has a seed without a revision");
     const struct copy_label *old = mirror->current ? copy_label(mirror->current) : NULL;
@@ -186,7 +188,8 @@ static enum err_code take_seed_item(struct mirror *mirror, const struct feed_ite
     struct copy_label label = updated_label(&mirror->intake, mirror->seed);
     bool is_end = item->kind == FEED_END;
     mirror->intake.seed_bytes += item->value.size;
-    if (mirror->seed_continues_history &&
+    if (mirror->seed_continues_history && !label.source.is_pinned &&
+        !copy_label(mirror->current)->source.is_pinned &&
         differences_contradict(mirror->current, item, label.point.revision))
         return refuse_older(err);
     enum err_code code =
@@ -229,14 +232,24 @@ static enum err_code take_progress(struct mirror *mirror, const struct feed_item
 static enum err_code take_change(struct mirror *mirror, const struct feed_item *item,
                                  struct err *err)
 {
+    const struct copy_label *label = copy_label(mirror->current);
+    kv_rev since = label->point.revision;
+    bool is_jump = copy_is_in_jump(mirror->current);
+    if (label->source.is_pinned) {
+        mirror->is_broken = true;
+        return err_set(err, ERR_INVALID, "the copy was read from a pin, and will be fetched again");
+    }
     enum err_code code = check_space(mirror, item, err);
     if (!code)
         code = copy_apply(mirror->current, item, err);
     if (code || item->kind != FEED_END)
         return code;
-    mirror->change_count++;
+    mirror->change_count += is_jump ? 2 : 1;
     note_unsaved_change(mirror);
-    serving_tell_changes(mirror);
+    if (is_jump)
+        serving_tell_jump(mirror, since);
+    else
+        serving_tell_changes(mirror);
     return ERR_OK;
 }
 
@@ -247,7 +260,7 @@ static enum err_code take(struct mirror *mirror, const struct feed_item *item, s
     if (!mirror->intake.has_source)
         return err_set(err, ERR_INVALID, "the feed does not begin with its source");
     if (item->kind == FEED_SEED)
-        return take_seed(mirror, item->point, err);
+        return take_seed(mirror, item, err);
     if (mirror->seed)
         return take_seed_item(mirror, item, err);
     enum err_code code = continue_copy(mirror, err);
@@ -324,6 +337,7 @@ struct feed_position mirror_connect(struct mirror *mirror, struct mirror_feeder 
                                           .adopted = label->source.adopted,
                                           .wants_seed = mirror->is_broken};
     }
+    position.takes_jumps = true;
     mirror->intake.needs_seed = !position.cluster_id || position.wants_seed;
     return position;
 }

@@ -186,6 +186,8 @@ static void finish_job(struct mirror *mirror)
         mirror->created = NULL;
         if (mirror->keeps_piece_ids)
             copy_keep_piece_ids(mirror->seed);
+        if (mirror->keeps_history)
+            copy_keep_history(mirror->seed);
     }
     drop(&mirror->created);
 }

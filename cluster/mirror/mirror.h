@@ -10,8 +10,8 @@
  *   M4  After a crash the copy is at mirror_state.durable or later.
  *
  * The kv has names, times, watches and an observer. Writes and leases fail with READ_ONLY. History
- * reaches back to the last seed, and at most MIRROR_HISTORY_S. After a seed, the observer and the
- * watches are told the keys that differ, as one revision; a watch that is behind ends with
+ * reaches back to the last seed or jump, and at most MIRROR_HISTORY_S. After either, the observer
+ * and the watches are told the keys that differ, as one revision; a watch that is behind ends with
  * COMPACTED. After an adoption watches end with CLOSING, and the observer is also reset: equal
  * revisions may then have other contents.
  *

@@ -53,7 +53,8 @@ struct mirror {
     bool adopts_next; /* mirror_adopt */
     bool is_held, is_stopping;
     bool keeps_piece_ids;  /* copy_keep_piece_ids, for each seed */
-    uint64_t change_count; /* of revisions and seeds since the opening */
+    bool keeps_history;    /* copy_keep_history, likewise */
+    uint64_t change_count; /* of revisions and seeds since the opening; a jump counts as two */
     struct err problem, fault;
 
     enum mirror_job job_kind;
@@ -116,6 +117,8 @@ void serving_init(struct serving *serving);
 int64_t serving_turn(struct mirror *mirror);
 /* Tells the observer and the watches of the last batch. */
 void serving_tell_changes(struct mirror *mirror);
+/* Tells them of a jump from the revision since, as one change. */
+void serving_tell_jump(struct mirror *mirror, kv_rev since);
 void serving_tell_reset(struct mirror *mirror);
 /* Follows the exchange of old, which may be NULL, for the current copy. */
 void serving_switch(struct mirror *mirror, struct copy *old, bool continues_history);

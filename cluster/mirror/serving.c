@@ -357,15 +357,14 @@ static void end_hub(struct watch_hub *hub)
 }
 
 /* The differences are listed only if somebody watches. */
-static void jump_watches(struct mirror *mirror, struct copy *old)
+static void jump_watches(struct mirror *mirror, const struct copy_pair *pair)
 {
     struct watch_counts counts;
     struct arena arena = {0};
     struct buf events = {0};
     watch_hub_count(mirror->serving.hub, &counts);
     buf_reserve(&events, sizeof(struct kv_event));
-    bool is_listed =
-        counts.watches && differences_list(old, mirror->current, &arena, &events) == ERR_OK;
+    bool is_listed = counts.watches && differences_list(pair, &arena, &events) == ERR_OK;
     watch_hub_jump(mirror->serving.hub, copy_store(mirror->current),
                    is_listed ? (const struct kv_event *)events.data : NULL,
                    events.size / sizeof(struct kv_event));
@@ -373,22 +372,31 @@ static void jump_watches(struct mirror *mirror, struct copy *old)
     arena_release(&arena);
 }
 
+void serving_tell_jump(struct mirror *mirror, kv_rev since)
+{
+    const struct copy_pair pair = {mirror->current, mirror->current, true, since};
+    struct kv_observer *observer = mirror->serving.observer;
+    if (observer && differences_tell(&pair, observer, NULL) != ERR_OK)
+        serving_tell_reset(mirror);
+    jump_watches(mirror, &pair);
+}
+
 void serving_switch(struct mirror *mirror, struct copy *old, bool continues_history)
 {
     struct serving *serving = &mirror->serving;
     const struct copy_label *label = copy_label(mirror->current);
+    const struct copy_pair pair = {old, mirror->current, continues_history, 0};
     struct watch_hub *ended = continues_history ? NULL : serving->hub;
     if (!continues_history)
         serving->hub = watch_hub_new(copy_store(mirror->current), (uint64_t)mirror_now(mirror));
     if (old && serving->observer) {
-        bool is_told = differences_tell(old, mirror->current, continues_history, serving->observer,
-                                        NULL) == ERR_OK;
+        bool is_told = differences_tell(&pair, serving->observer, NULL) == ERR_OK;
         if (!is_told || !continues_history ||
             copy_label(old)->source.is_guarded != label->source.is_guarded)
             serving_tell_reset(mirror);
     }
     if (continues_history)
-        jump_watches(mirror, old);
+        jump_watches(mirror, &pair);
     end_hub(ended);
 }
 

@@ -24,6 +24,7 @@ struct reading {
     const struct history_source *source;
     const struct view *view;
     struct err *err;
+    const struct feed_query *query;
     struct bytes prefix;
     struct feed_cursor cursor;
     struct feed_window window;
@@ -32,6 +33,7 @@ struct reading {
     struct arena scratch;        /* of one key */
     struct note_rename *renames; /* of the cursor's revision, with both ends in the prefix */
     size_t rename_count;
+    struct buf parent; /* of the last change of a jump, with its '/' */
 };
 
 static bool is_full(const struct reading *reading)
@@ -192,7 +194,7 @@ static enum err_code emit_put(struct reading *reading, struct bytes key, const s
                              .key = key,
                              .version = head->version,
                              .created = {head->create_revision, head->create_time}};
-    if (reading->cursor.phase == FEED_SEEDING)
+    if (reading->cursor.phase == FEED_SEEDING || reading->cursor.is_jump)
         item.point = (struct feed_point){head->mod.main, head->mod_time};
     if (reading->cursor.pin) /* which keeps the times, but not the revisions */
         item.point.revision = item.created.revision = reading->cursor.point.revision;
@@ -213,14 +215,52 @@ static enum err_code emit_put(struct reading *reading, struct bytes key, const s
     return code;
 }
 
+/* ---- folders ---- */
+
+/* Only the newest time of a folder is stored. If it is later than the seed or jump, a revision that
+ * follows sets it again. */
+static void emit_folder(struct reading *reading, const struct folder_change *folder)
+{
+    struct feed_point point = {folder->revision, folder->time};
+    if (point.revision > reading->cursor.point.revision)
+        point = reading->cursor.point;
+    emit(reading, &(struct feed_item){.kind = FEED_FOLDER, .key = folder->key, .point = point});
+}
+
+/* Sends the times of the folders that a change in a jump may have set. */
+static enum err_code emit_folders(struct reading *reading, struct bytes stored)
+{
+    struct folder_change folder;
+    struct bytes key;
+    if (!scope_is_changed_by(&(struct history_scope){.kind = HISTORY_EVERYTHING}, stored, &key))
+        return ERR_OK;
+    struct bytes parent = key;
+    while (parent.size && parent.data[parent.size - 1] != '/')
+        parent.size--;
+    size_t least =
+        bytes_equal(parent, buf_bytes(&reading->parent)) ? parent.size + 1 : reading->prefix.size;
+    buf_assign(&reading->parent, parent);
+    for (size_t size = key.size; size && size + 1 >= least; size--) {
+        if (size < key.size && key.data[size] != '/')
+            continue;
+        enum err_code code = folder_change_get(reading->view, bytes_of(key.data, size),
+                                               &reading->scratch, &folder, reading->err);
+        if (code && code != ERR_NOT_FOUND)
+            return code;
+        if (!code)
+            emit_folder(reading, &folder);
+    }
+    return ERR_OK;
+}
+
 /* ---- revisions ---- */
 
 static enum err_code read_renames(struct reading *reading)
 {
     struct note note = {0};
     struct history_point point = {.revision = reading->cursor.point.revision};
-    bool is_merged = reading->cursor.since < point.revision - 1;
-    enum err_code code = is_merged ? ERR_OK : history_read_note(reading->source, &point);
+    enum err_code code =
+        reading->cursor.is_jump ? ERR_OK : history_read_note(reading->source, &point);
     if (code || !note_decode(point.note, reading->source->arena, &note))
         note.rename_count = 0;
     reading->renames = note.renames;
@@ -234,16 +274,42 @@ static enum err_code read_renames(struct reading *reading)
     return code;
 }
 
-/* The changes below the window become one revision at its beginning. */
+/* Returns true if the prefix may have changed again after revision, up to the window. */
+static bool changes_again(struct reading *reading, kv_rev revision)
+{
+    struct change_cursor changes;
+    struct change_row row;
+    struct arena arena = {0};
+    bool may_change = true;
+    change_cursor_init(&changes, reading->view, (struct revision){revision + 1, 0});
+    for (size_t i = 0; i < ROWS_MAX; i++) {
+        enum err_code code = change_cursor_next(&changes, &arena, &row, NULL);
+        may_change = code ? code != ERR_NOT_FOUND : row.revision.main <= reading->window.low;
+        if (code || !may_change || feed_covers(reading->prefix, row.key))
+            break;
+        arena_clear(&arena);
+    }
+    change_cursor_release(&changes);
+    arena_release(&arena);
+    return may_change;
+}
+
+/* Several revisions up to the window become a jump to its beginning, or else a seed. */
 static enum err_code begin_revision(struct reading *reading, const struct change_row *row)
 {
     struct feed_point point = {row->revision.main, row->time};
-    enum err_code code = ERR_OK;
-    if (point.revision < reading->window.low)
-        code = point_of(reading->source, reading->window.low, &point);
-    reading->cursor = (struct feed_cursor){
-        .phase = FEED_CHANGING, .point = point, .since = row->revision.main - 1};
-    emit(reading, &(struct feed_item){.kind = FEED_BEGIN, .point = point});
+    bool is_jump = reading->query->wants_jump ||
+                   (point.revision < reading->window.low && changes_again(reading, point.revision));
+    if (is_jump && !reading->query->takes_jumps) {
+        reading->cursor = (struct feed_cursor){.phase = FEED_UNSEEDED};
+        return ERR_OK;
+    }
+    enum err_code code = is_jump ? point_of(reading->source, reading->window.low, &point) : ERR_OK;
+    reading->cursor = (struct feed_cursor){.phase = FEED_CHANGING,
+                                           .point = point,
+                                           .since = row->revision.main - 1,
+                                           .is_jump = is_jump};
+    emit(reading, &(struct feed_item){.kind = FEED_BEGIN, .point = point, .is_jump = is_jump});
     if (!code)
         code = read_renames(reading);
     for (size_t i = 0; i < reading->rename_count; i++) {
@@ -265,12 +331,16 @@ static void end_revision(struct reading *reading)
 }
 
 /* A put is left out if the same revision changes its key again: its pieces may be gone. So is a
- * deletion that a later one of the merged revisions makes obsolete. */
+ * deletion that a later revision of a jump makes obsolete. */
 static enum err_code emit_change(struct reading *reading, const struct change_row *row)
 {
     struct feed_cursor *cursor = &reading->cursor;
     struct head head = {.mod = row->revision};
     enum err_code code = cursor->phase == FEED_CURRENT ? begin_revision(reading, row) : ERR_OK;
+    if (cursor->phase == FEED_UNSEEDED)
+        return code;
+    if (!code && cursor->is_jump)
+        code = emit_folders(reading, row->key);
     if (!code && (row->kind != CHANGE_DELETE || row->revision.main < cursor->point.revision))
         code = index_newest(reading->view, row->key, cursor->point.revision, &head, reading->err);
     if (code == ERR_NOT_FOUND)
@@ -280,7 +350,10 @@ static enum err_code emit_change(struct reading *reading, const struct change_ro
         return code;
     if (row->kind != CHANGE_DELETE)
         return emit_put(reading, row->key, &head);
-    emit(reading, &(struct feed_item){.kind = FEED_DELETE, .key = row->key});
+    struct feed_item item = {.kind = FEED_DELETE, .key = row->key};
+    if (cursor->is_jump)
+        item.point = (struct feed_point){row->revision.main, row->time};
+    emit(reading, &item);
     return ERR_OK;
 }
 
@@ -321,6 +394,8 @@ static enum err_code read_changes(struct reading *reading)
             code = emit_change(reading, &row);
         arena_clear(&reading->scratch);
         reading->rows++;
+        if (cursor->phase == FEED_UNSEEDED)
+            break;
         if (cursor->phase != FEED_CHANGING)
             continue;
         seen = cursor->point;
@@ -380,16 +455,6 @@ static enum err_code seed_keys(struct reading *reading, enum key_part part)
     return code;
 }
 
-/* Only the newest time of a folder is stored. If it is later than the seed, a revision that follows
- * sets it again. */
-static void emit_folder(struct reading *reading, const struct folder_change *folder)
-{
-    struct feed_point point = {folder->revision, folder->time};
-    if (point.revision > reading->cursor.point.revision)
-        point = reading->cursor.point;
-    emit(reading, &(struct feed_item){.kind = FEED_FOLDER, .key = folder->key, .point = point});
-}
-
 static enum err_code seed_root(struct reading *reading)
 {
     struct folder_change folder;
@@ -439,7 +504,9 @@ static enum err_code read_seed(struct reading *reading)
             .phase = FEED_SEEDING, .point = {pin->source, pin->time}, .pin = pin->revision};
         if (!cursor->pin)
             code = point_of(reading->source, reading->window.high, &cursor->point);
-        emit(reading, &(struct feed_item){.kind = FEED_SEED, .point = cursor->point});
+        emit(reading, &(struct feed_item){.kind = FEED_SEED,
+                                          .point = cursor->point,
+                                          .source.is_pinned = cursor->pin != 0});
     }
     while (!code && cursor->phase == FEED_SEEDING && !is_full(reading)) {
         if (cursor->index == PART_FOLDERS)
@@ -495,6 +562,7 @@ enum err_code feed_read(const struct history_source *source, const struct feed_q
     struct reading reading = {.source = source,
                               .view = source->view,
                               .err = source->err,
+                              .query = query,
                               .prefix = query->prefix,
                               .cursor = query->cursor};
     *ret = (struct feed_page){.next = query->cursor};
@@ -503,6 +571,8 @@ enum err_code feed_read(const struct history_source *source, const struct feed_q
         return code;
     if (!code)
         code = feed_window_find(source, query->prefix, query->admitted, &reading.window);
+    if (query->wants_jump)
+        reading.window.low = reading.window.high;
     if (!code && !is_at_limit(&reading) && !MUTANT(FEED_SKIPS_COMPACTED))
         code = check_floor(source, &query->cursor);
     if (query->only_checks)
@@ -514,6 +584,7 @@ enum err_code feed_read(const struct history_source *source, const struct feed_q
     ret->next.key = arena_copy(source->arena, reading.cursor.key);
     ret->items = arena_copy(source->arena, buf_bytes(&reading.items));
     buf_release(&reading.items);
+    buf_release(&reading.parent);
     arena_release(&reading.scratch);
     return code;
 }

@@ -34,9 +34,11 @@ struct copy {
     struct copy_label label;
     struct buf prefix;
     int64_t next_sub;
-    bool keeps_piece_ids;
+    bool keeps_piece_ids, keeps_history;
     struct feed_point point; /* of the unfinished seed or revision; zeros: none */
     struct buf pending;      /* its items, encoded, with this store's ids of pieces */
+    kv_rev reached;          /* not 0: it is a jump, whose next change has at least this revision */
+    struct buf folders;      /* the items of a jump that follow all others */
 };
 
 static enum err_code invalid(struct err *err, const char *what)
@@ -158,7 +160,15 @@ static uint64_t translate_id(const struct copy *copy, const struct piece_extent 
     return copy->keeps_piece_ids || !extent->id ? extent->id : id_of_extent(extent);
 }
 
-/* Writes a piece unless it exists. In a seed it has to be older than every key that may use it. */
+/* A piece must not be newer than any key that may use it. */
+static kv_rev revision_of_pieces(const struct copy *copy)
+{
+    if (!copy->label.is_complete)
+        return FIRST_REVISION;
+    return copy_is_in_jump(copy) ? copy->label.point.revision + 1 : copy->point.revision;
+}
+
+/* Writes a piece unless it exists. */
 static enum err_code write_piece(struct copy *copy, uint64_t id, struct bytes value,
                                  struct err *err)
 {
@@ -166,8 +176,7 @@ static enum err_code write_piece(struct copy *copy, uint64_t id, struct bytes va
     struct arena arena = {0};
     struct bytes key = piece_key(id, &arena);
     struct head old;
-    struct revision mod = {copy->label.is_complete ? copy->point.revision : FIRST_REVISION,
-                           copy->next_sub++};
+    struct revision mod = {revision_of_pieces(copy), copy->next_sub++};
     struct head head = {.mod = mod,
                         .place = mod,
                         .create_revision = mod.main,
@@ -293,24 +302,45 @@ static enum err_code write_item(struct txn *txn, const struct feed_item *item, s
     return old ? txn_delete_key(txn, item->key, old, false, err) : code;
 }
 
+static void txn_move(struct txn *txn, struct feed_point point)
+{
+    txn->sub = point.revision == txn->main ? txn->sub : 0;
+    txn->main = point.revision;
+    txn->time = point.time;
+}
+
+static enum err_code hide_jump(struct copy *copy, struct err *err)
+{
+    copy->store->state.revision = copy->point.revision;
+    history_cut(copy->store, KV_HISTORY_AGE);
+    enum err_code code = compact_announce(copy->store, copy->point.revision, err);
+    copy->store->state.floor_time = copy->point.time;
+    return code;
+}
+
 /* Writes the pending items in one batch. is_last: they end the seed or revision. */
 static enum err_code write_pending(struct copy *copy, bool is_last, struct err *err)
 {
+    buf_append(&copy->pending, buf_bytes(&copy->folders));
     struct cursor items = cursor_of(buf_bytes(&copy->pending));
     struct feed_item item;
     struct copy_label label = copy->label;
     struct txn txn = txn_of(copy, copy->point);
+    bool is_jump = copy_is_in_jump(copy);
     enum err_code code = ERR_OK;
     store_begin(copy->store);
     while (!code && feed_item_next(&items, &item)) {
-        if (!label.is_complete) {
-            txn.main = item.point.revision;
-            txn.time = item.point.time;
+        if (!label.is_complete || (is_jump && item.kind != FEED_FOLDER))
+            txn_move(&txn, item.point);
+        if (!label.is_complete)
             txn.sub = copy->next_sub++;
-        }
         code = write_item(&txn, &item, err);
     }
+    if (is_jump)
+        txn_move(&txn, copy->point);
     code = txn_finish(&txn, code, err);
+    if (!code && is_jump && !copy->keeps_history && !MUTANT(MIRROR_SHOWS_JUMP))
+        code = hide_jump(copy, err);
     buf_release(&copy->pending);
     label.point = copy->point;
     label.is_complete |= is_last;
@@ -325,7 +355,7 @@ static enum err_code check_put(const struct copy *copy, const struct feed_item *
                                struct err *err)
 {
     bool is_seed = !copy->label.is_complete;
-    kv_rev revision = is_seed ? put->point.revision : copy->point.revision;
+    kv_rev revision = is_seed || copy_is_in_jump(copy) ? put->point.revision : copy->point.revision;
     bool is_first = put->version == 1;
     if (revision > copy->point.revision || put->version < 1 || put->created.revision < 1 ||
         put->created.revision > revision || (is_first && put->created.revision != revision))
@@ -363,12 +393,20 @@ static bool is_covered(const struct copy *copy, struct bytes key)
            feed_covers(copy->label.source.prefix, key);
 }
 
+static bool is_change_of_jump(const struct copy *copy, const struct feed_item *item)
+{
+    return copy_is_in_jump(copy) && (item->kind == FEED_PUT || item->kind == FEED_DELETE);
+}
+
 static bool is_expected(const struct copy *copy, const struct feed_item *item)
 {
     bool is_seed = !copy->label.is_complete;
     if (item->kind == FEED_BEGIN)
         return !copy->point.revision && item->point.revision > copy->label.point.revision;
     if (!copy->point.revision)
+        return false;
+    if (is_change_of_jump(copy, item) &&
+        (item->point.revision < copy->reached || item->point.revision > copy->point.revision))
         return false;
     switch (item->kind) {
     case FEED_PIECE:
@@ -378,9 +416,10 @@ static bool is_expected(const struct copy *copy, const struct feed_item *item)
     case FEED_DELETE:
         return !is_seed && is_covered(copy, item->key);
     case FEED_RENAME:
-        return !is_seed && is_covered(copy, item->key) && is_covered(copy, item->to);
+        return !is_seed && !copy_is_in_jump(copy) && is_covered(copy, item->key) &&
+               is_covered(copy, item->to);
     case FEED_FOLDER:
-        return is_seed && item->point.revision <= copy->point.revision;
+        return (is_seed || copy_is_in_jump(copy)) && item->point.revision <= copy->point.revision;
     default:
         return item->kind == FEED_END;
     }
@@ -390,9 +429,15 @@ static enum err_code take(struct copy *copy, const struct feed_item *item, struc
 {
     if (!is_expected(copy, item))
         return invalid(err, "an item that is out of place");
+    if (is_change_of_jump(copy, item))
+        copy->reached = item->point.revision;
     switch (item->kind) {
     case FEED_BEGIN:
         copy->point = item->point;
+        copy->reached = item->is_jump ? copy->label.point.revision + 1 : 0;
+        return ERR_OK;
+    case FEED_FOLDER:
+        feed_item_encode(item, copy_is_in_jump(copy) ? &copy->folders : &copy->pending);
         return ERR_OK;
     case FEED_END:
         return write_pending(copy, true, err);
@@ -425,15 +470,27 @@ void copy_keep_piece_ids(struct copy *copy)
     copy->keeps_piece_ids = true;
 }
 
+void copy_keep_history(struct copy *copy)
+{
+    copy->keeps_history = true;
+}
+
 void copy_abandon(struct copy *copy)
 {
     buf_release(&copy->pending);
+    buf_release(&copy->folders);
+    copy->reached = 0;
     copy->point = (struct feed_point){0};
 }
 
 bool copy_is_in_revision(const struct copy *copy)
 {
     return copy->point.revision != 0;
+}
+
+bool copy_is_in_jump(const struct copy *copy)
+{
+    return copy->reached != 0;
 }
 
 enum err_code copy_relabel(struct copy *copy, const struct copy_label *label, struct err *err)
@@ -530,7 +587,7 @@ void copy_close(struct copy *copy)
         return;
     store_close(copy->store);
     buf_release(&copy->prefix);
-    buf_release(&copy->pending);
+    copy_abandon(copy);
     free(copy);
 }
 

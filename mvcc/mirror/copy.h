@@ -3,9 +3,11 @@
  *
  * Invariants
  *   C1  Each revision is one batch. Only pieces are written ahead of it, which no reader can reach.
- *       A revision that is abandoned comes again with the same pieces, so none is left over.
+ *       A revision that is abandoned comes again with the same pieces, so none is left over; those
+ *       of a jump that does not come again stay until the next seed.
  *   C2  A seed is written in many batches. The copy is complete with the last one.
  *   C3  Memory is bounded by the keys and small values of one revision.
+ *   C4  A jump is one batch too. That compacts the copy, so no reader can reach a state in between.
  *
  * Threads: one writer; readers as in store.h.
  */
@@ -39,6 +41,8 @@ const struct copy_label *copy_label(const struct copy *copy);
 /* Declares that the feed comes from another copy, whose pieces have their final ids. Both copies
  * can then continue with the feed of the source. */
 void copy_keep_piece_ids(struct copy *copy);
+/* Declares that nobody is shown the copy. A jump then compacts nothing, so it can be passed on. */
+void copy_keep_history(struct copy *copy);
 
 /* Takes an item of the seed, or of a revision from BEGIN to END. After the END of a revision,
  * store_changes has its changes. Errors: INVALID (the item does not fit, and the revision is
@@ -47,6 +51,7 @@ enum err_code copy_apply(struct copy *copy, const struct feed_item *item, struct
 /* Forgets an unfinished revision. */
 void copy_abandon(struct copy *copy);
 bool copy_is_in_revision(const struct copy *copy);
+bool copy_is_in_jump(const struct copy *copy);
 
 /* Stores a new label, whose point is not lower and whose prefix is the same. */
 enum err_code copy_relabel(struct copy *copy, const struct copy_label *label,

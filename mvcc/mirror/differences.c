@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "mvcc/history/events.h"
+#include "mvcc/index/changes.h"
 #include "mvcc/index/folders.h"
 #include "mvcc/index/large.h"
 #include "mvcc/index/range.h"
@@ -11,6 +12,8 @@
 
 struct side {
     struct view view;
+    kv_rev revision;
+    bool is_past; /* the copy has a later revision */
     struct index_cursor keys;
 };
 
@@ -46,30 +49,66 @@ static enum err_code step(struct comparison *comparison)
     return code;
 }
 
-static enum err_code side_open(struct side *side, struct copy *copy, struct err *err)
+/* Compares the keys from first up to end, as in struct kv_range. */
+static enum err_code compare_range(struct comparison *comparison, struct bytes first,
+                                   struct bytes end)
 {
-    side->view = view_open_passing(store_backend(copy_store(copy)));
-    index_cursor_init(&side->keys, &side->view, BYTES_EMPTY, BYTES_LITERAL("\0"),
-                      copy_label(copy)->point.revision);
-    return index_cursor_next(&side->keys, err);
-}
-
-static void side_close(struct side *side)
-{
-    index_cursor_release(&side->keys);
-    view_release(&side->view);
-}
-
-static enum err_code compare(struct comparison *comparison, struct copy *before, struct copy *after)
-{
-    enum err_code first = side_open(&comparison->before, before, comparison->err);
-    enum err_code code = side_open(&comparison->after, after, comparison->err);
-    comparison->prefix = copy_label(after)->source.prefix;
-    code = first ? first : code;
-    while (!code && (comparison->before.keys.found || comparison->after.keys.found))
+    struct side *before = &comparison->before, *after = &comparison->after;
+    index_cursor_init(&before->keys, &before->view, first, end, before->revision);
+    index_cursor_init(&after->keys, &after->view, first, end, after->revision);
+    enum err_code code = index_cursor_next(&before->keys, comparison->err);
+    if (!code)
+        code = index_cursor_next(&after->keys, comparison->err);
+    while (!code && (before->keys.found || after->keys.found))
         code = step(comparison);
-    side_close(&comparison->before);
-    side_close(&comparison->after);
+    index_cursor_release(&before->keys);
+    index_cursor_release(&after->keys);
+    return code;
+}
+
+/* Each key is compared at its last change. */
+static enum err_code compare_changes(struct comparison *comparison)
+{
+    const struct side *after = &comparison->after;
+    struct change_cursor changes;
+    struct change_row row;
+    struct head last;
+    struct arena arena = {0};
+    enum err_code code, end = ERR_OK;
+    change_cursor_init(&changes, &after->view,
+                       (struct revision){comparison->before.revision + 1, 0});
+    for (code = ERR_OK;
+         !code && !(end = change_cursor_next(&changes, &arena, &row, comparison->err));
+         arena_clear(&arena)) {
+        if (!feed_covers(comparison->prefix, row.key))
+            continue;
+        code = index_newest(&after->view, row.key, after->revision, &last, comparison->err);
+        if (!code && revision_compare(last.mod, row.revision) == 0)
+            code = compare_range(comparison, row.key, BYTES_EMPTY);
+    }
+    change_cursor_release(&changes);
+    arena_release(&arena);
+    return code || end == ERR_NOT_FOUND ? code : end;
+}
+
+static struct side side_of(struct copy *copy, kv_rev revision)
+{
+    kv_rev newest = copy_label(copy)->point.revision;
+    return (struct side){.view = view_open_passing(store_backend(copy_store(copy))),
+                         .revision = revision ? revision : newest,
+                         .is_past = revision && revision < newest};
+}
+
+static enum err_code compare(struct comparison *comparison, const struct copy_pair *pair)
+{
+    comparison->before = side_of(pair->before, pair->since);
+    comparison->after = side_of(pair->after, 0);
+    comparison->prefix = copy_label(pair->after)->source.prefix;
+    comparison->is_one_history = pair->is_one_history;
+    enum err_code code = pair->since ? compare_changes(comparison)
+                                     : compare_range(comparison, BYTES_EMPTY, BYTES_LITERAL("\0"));
+    view_release(&comparison->before.view);
+    view_release(&comparison->after.view);
     return code;
 }
 
@@ -90,7 +129,10 @@ struct telling {
 static enum err_code note_change(struct comparison *comparison, struct bytes stored,
                                  const struct head *old, const struct head *now)
 {
-    const struct event_side before = {.view = &comparison->before.view, .head = old};
+    const struct event_side before = {
+        .view = &comparison->before.view,
+        .revision = comparison->before.is_past ? comparison->before.revision : 0,
+        .head = old};
     const struct event_side after = {.view = &comparison->after.view, .head = now};
     struct telling *telling = comparison->context;
     struct note_of_change note = {.is_removal = !now};
@@ -164,13 +206,12 @@ static size_t arrange(struct note_of_change *notes, size_t count)
 }
 
 /* Removals come first, and begin with the contents of folders. */
-enum err_code differences_tell(struct copy *before, struct copy *after, bool is_one_history,
-                               struct kv_observer *observer, struct err *err)
+enum err_code differences_tell(const struct copy_pair *pair, struct kv_observer *observer,
+                               struct err *err)
 {
     struct telling telling = {0};
-    struct comparison comparison = {
-        .is_one_history = is_one_history, .visit = note_change, .context = &telling, .err = err};
-    enum err_code code = compare(&comparison, before, after);
+    struct comparison comparison = {.visit = note_change, .context = &telling, .err = err};
+    enum err_code code = compare(&comparison, pair);
     struct note_of_change *notes = (struct note_of_change *)telling.notes.data;
     size_t count = arrange(notes, telling.notes.size / sizeof *notes);
     for (size_t i = count; i-- > 0;)
@@ -181,7 +222,7 @@ enum err_code differences_tell(struct copy *before, struct copy *after, bool is_
             observer->changed(observer, &notes[i].changed);
     buf_release(&telling.notes);
     arena_release(&telling.arena);
-    return !code && is_one_history && !comparison.is_one_history ? ERR_CONFLICT : code;
+    return !code && pair->is_one_history && !comparison.is_one_history ? ERR_CONFLICT : code;
 }
 
 /* ---- for watches ---- */
@@ -210,12 +251,11 @@ static enum err_code list(struct comparison *comparison, struct bytes stored,
     return listing->arena->taken + listing->events->size > EVENT_BYTES_MAX ? ERR_TOO_BIG : code;
 }
 
-enum err_code differences_list(struct copy *before, struct copy *after, struct arena *arena,
+enum err_code differences_list(const struct copy_pair *pair, struct arena *arena,
                                struct buf *ret_events)
 {
-    struct listing listing = {arena, ret_events, copy_label(after)->point};
-    return compare(&(struct comparison){.is_one_history = true, .visit = list, .context = &listing},
-                   before, after);
+    struct listing listing = {arena, ret_events, copy_label(pair->after)->point};
+    return compare(&(struct comparison){.visit = list, .context = &listing}, pair);
 }
 
 /* ---- for --check ---- */
@@ -262,13 +302,11 @@ static enum err_code measure(struct comparison *comparison, struct bytes stored,
     return code;
 }
 
-enum difference differences_measure(struct copy *before, struct copy *after, bool is_one_history,
-                                    struct bytes prefix)
+enum difference differences_measure(const struct copy_pair *pair, struct bytes prefix)
 {
-    struct measure result = {prefix, is_one_history ? DIFFERENCE_NONE : DIFFERENCE_HIDDEN};
-    struct comparison comparison = {
-        .is_one_history = is_one_history, .visit = measure, .context = &result};
-    return compare(&comparison, before, after) ? DIFFERENCE_VISIBLE : result.difference;
+    struct measure result = {prefix, pair->is_one_history ? DIFFERENCE_NONE : DIFFERENCE_HIDDEN};
+    struct comparison comparison = {.visit = measure, .context = &result};
+    return compare(&comparison, pair) ? DIFFERENCE_VISIBLE : result.difference;
 }
 
 /* ---- seeds of another history ---- */

@@ -1,19 +1,27 @@
-/* Compares a copy with the seed that is to replace it. */
+/* Compares two states of a prefix: before and after a seed or jump, or before a check. */
 #ifndef MVCC_MIRROR_DIFFERENCES_H
 #define MVCC_MIRROR_DIFFERENCES_H
 
 #include "mvcc/mirror/copy.h"
 
+struct copy_pair {
+    struct copy *before, *after;
+    /* Versions of one history are compared by their revisions. Otherwise all keys differ. */
+    bool is_one_history;
+    /* Not 0: before is read at this revision, and after has the history from there on. Only the
+     * keys that have changed are read then, and the two may be the same copy. */
+    kv_rev since;
+};
+
 /* Tells observer what differs, as if one revision had changed it; a folder that both have has
- * stayed. Versions of one history are compared by their revisions. Unless is_one_history is set,
- * every key counts as changed. IO, CORRUPT: the observer may have missed differences. CONFLICT: a
- * revision has different times in the copies, so they are not of one history. */
-enum err_code differences_tell(struct copy *before, struct copy *after, bool is_one_history,
-                               struct kv_observer *observer, struct err *err) MUST_USE;
+ * stayed. IO, CORRUPT: the observer may have missed differences. CONFLICT: a revision has different
+ * times in the copies, so they are not of one history. */
+enum err_code differences_tell(const struct copy_pair *pair, struct kv_observer *observer,
+                               struct err *err) MUST_USE;
 
 /* Appends a struct kv_event for each key that differs, as if the revision of after had changed it.
  * The copies are of one history. TOO_BIG: there are too many to keep in memory. IO, CORRUPT. */
-enum err_code differences_list(struct copy *before, struct copy *after, struct arena *arena,
+enum err_code differences_list(const struct copy_pair *pair, struct arena *arena,
                                struct buf *ret_events) MUST_USE;
 
 enum difference {
@@ -21,8 +29,7 @@ enum difference {
     DIFFERENCE_HIDDEN,  /* only outside the prefix, or in what feed_reduce_value leaves out */
     DIFFERENCE_VISIBLE, /* or a copy cannot be read */
 };
-enum difference differences_measure(struct copy *before, struct copy *after, bool is_one_history,
-                                    struct bytes prefix);
+enum difference differences_measure(const struct copy_pair *pair, struct bytes prefix);
 
 /* Returns true if an item of the seed at revision cannot be of the same history as copy: it is not
  * newer than copy, but copy has another version of it. */

@@ -146,6 +146,7 @@
     X(MIRROR_SWITCHES_EARLY, "a mirror erases its copy before the new one is durable")             \
     X(MIRROR_REPORTS_EARLY, "a mirror reports a revision before its checkpoint")                   \
     X(MIRROR_TAKES_ANY_CLUSTER, "a mirror accepts another cluster without adoption")              \
+    X(MIRROR_SHOWS_JUMP, "a mirror lets readers see the revisions that it has jumped over")        \
     X(MIRROR_IGNORES_HOLD, "a mirror changes while it is held")                                    \
     X(GATE_LETS_CANDIDATE_MOVE, "a candidate changes during its check")                            \
     X(GATE_REPLAYS_HISTORY, "a host shows the revisions between two accepted ones")                \

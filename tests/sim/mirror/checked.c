@@ -25,7 +25,7 @@ static struct bytes get_prefix(void *context)
 }
 
 /* Returns a digest of the keys and values in the prefix, without revisions or records. */
-static uint64_t digest_values(struct checked *checked, struct mirror *mirror)
+static uint64_t digest_values_at(struct checked *checked, struct mirror *mirror, kv_rev revision)
 {
     struct buf end = {0};
     struct bytes prefix = get_prefix(checked);
@@ -33,9 +33,10 @@ static uint64_t digest_values(struct checked *checked, struct mirror *mirror)
     if (!mirror->current)
         return 0;
     kv_prefix_end(&end, prefix);
-    struct kv_request request = {.kind = KV_RANGE,
-                                 .range = {.key = prefix, .range_end = buf_bytes(&end)}};
-    CHECK(store_read(copy_store(mirror->current), &request, 0) == ERR_OK);
+    struct kv_request request = {
+        .kind = KV_RANGE,
+        .range = {.key = prefix, .range_end = buf_bytes(&end), .revision = revision}};
+    require(store_read(copy_store(mirror->current), &request, 0) == ERR_OK, request.err.text);
     for (size_t i = 0; i < request.result.range.count; i++) {
         const struct kv_item *item = &request.result.range.items[i];
         digest = hash_bytes(hash_bytes(digest, item->key), item->value);
@@ -43,6 +44,11 @@ static uint64_t digest_values(struct checked *checked, struct mirror *mirror)
     kv_request_release(&request);
     buf_release(&end);
     return digest;
+}
+
+static uint64_t digest_values(struct checked *checked, struct mirror *mirror)
+{
+    return digest_values_at(checked, mirror, 0);
 }
 
 static void begin_check(void *context, kv_rev revision)
@@ -133,6 +139,10 @@ static void turn_shown(struct checked *checked)
             "it shows what no check has accepted");
     require(host_digest(&checked->shown, false) == host_digest(checked->received, false),
             "it differs from the candidate");
+    struct store *store = copy_store(shown->current);
+    require(store_compact_revision(store) == store_revision(store) ||
+                digest_values_at(checked, shown, store_revision(store) - 1) == checked->content,
+            "its history has a state between two accepted ones");
     checked->content = content;
 }
 

@@ -24,7 +24,7 @@ static const struct host_report full_report = {
     .version = "0.3.0",
     .problem = "disk full"};
 
-static const struct feed_position full_position = {7, {300, -2}, 1700000000000000000, true};
+static const struct feed_position full_position = {7, {300, -2}, 1700000000000000000, true, false};
 
 static struct buf encoded;
 
@@ -231,6 +231,7 @@ static void positions_match_the_schema(void **state)
     message.time = position.point.time;
     message.adopted = position.adopted;
     message.wants_seed = position.wants_seed;
+    message.takes_jumps = position.takes_jumps;
     message_append(&message.base, &encoded);
     expect_bytes(hex);
 }
@@ -261,6 +262,8 @@ static void encode_put(const struct feed_item *item)
     put.remaining = item->remaining;
     put.level = item->source.level;
     put.rollout = item->source.rollout;
+    put.is_jump = item->is_jump;
+    put.is_pinned = item->source.is_pinned;
     message.n_put = 1;
     message.put = items;
     message_append(&message.base, &encoded);
@@ -292,22 +295,25 @@ static void items_match_the_schema(void **state)
     check_put((struct feed_item){.is_exchange = true}, "32026801");
     check_put((struct feed_item){.source.level = 5}, "3203a00105");
     check_put((struct feed_item){.source.rollout = 7}, "3203a80107");
-    check_put((struct feed_item){.source = {UINT64_MAX, 15, BYTES_LITERAL("/x/"), true, 18, 0, 0},
-                                 .point = {300, -2},
-                                 .created = {3, 4},
-                                 .key = BYTES_LITERAL("/x/a"),
-                                 .to = BYTES_LITERAL("/x/b"),
-                                 .value = BYTES_LITERAL("v"),
-                                 .value_kind = FEED_VALUE_SAME,
-                                 .version = 9,
-                                 .piece_id = 10,
-                                 .offset = 11,
-                                 .barrier = 12,
-                                 .remaining = 19,
-                                 .is_exchange = true},
-              "324908ac0210feffffffffffffffff01180320042a042f782f6132042f782f623a017640"
-              "024809500a580b600c680170ffffffffffffffffff01780f8201032f782f880101900112"
-              "980113");
+    check_put((struct feed_item){.is_jump = true}, "3203b00101");
+    check_put((struct feed_item){.source.is_pinned = true}, "3203b80101");
+    check_put(
+        (struct feed_item){.source = {UINT64_MAX, 15, BYTES_LITERAL("/x/"), true, 18, 0, 0, false},
+                           .point = {300, -2},
+                           .created = {3, 4},
+                           .key = BYTES_LITERAL("/x/a"),
+                           .to = BYTES_LITERAL("/x/b"),
+                           .value = BYTES_LITERAL("v"),
+                           .value_kind = FEED_VALUE_SAME,
+                           .version = 9,
+                           .piece_id = 10,
+                           .offset = 11,
+                           .barrier = 12,
+                           .remaining = 19,
+                           .is_exchange = true},
+        "324908ac0210feffffffffffffffff01180320042a042f782f6132042f782f623a017640"
+        "024809500a580b600c680170ffffffffffffffffff01780f8201032f782f880101900112"
+        "980113");
 }
 
 /* ---- validation ---- */

@@ -1,0 +1,89 @@
+#!/bin/sh
+# Client mounts that a rollout has held get several revisions in one jump, with and without --check.
+# shellcheck disable=SC2016,SC2317
+[ -n "${IS_APART-}" ] || ! unshare -mn true 2>/dev/null || IS_APART=yes exec unshare -mn sh "$0"
+. "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/client.sh"
+plain=$work/plain checked=$work/checked
+export work
+start_source
+rollout() { ends 0 "$program" rollout "$@" "$app"; }
+hold() { rollout set --steps nobody --bake 0; }
+applied() { ends 0 concordfs wait --timeout "${WAIT_S}s"; }
+seeds() { grep -c 'fetched a new copy' "$(field "$1" data)/log"; }
+runs() { wc -l <"$work/runs"; }
+has_no_problem() { is "the last error of $1" "$(field "$1" 'last error')" none; }
+
+mkdir "$app/local" "$app/folder"
+echo 1 | tee "$app/edited" "$app/moved" >"$app/folder/removed"
+head -c 3000000 /dev/urandom >"$app/large"
+mount_client "$plain" --join "$invitation"
+mount_client "$checked" --join "$invitation" --check 'echo >>"$work/runs"' --on-change 'echo >>"$work/runs"'
+applied
+for host in "$plain" "$checked"; do mount -t tmpfs tmpfs "$host/local" && touch "$host/local/own"; done
+first_seeds="$(seeds "$plain") $(seeds "$checked")"
+
+# An undone change runs no command, and keeps inner mounts.
+hold
+count=$(runs)
+rm -r "${app:?}"/*
+rollout abort
+applied
+for host in "$plain" "$checked"; do
+    is "the inner mount of $host" "$(ls "$host/local")" own
+    umount "$host/local"
+done
+is "runs after an undo" "$(runs)" "$count"
+
+# Modes, links and times count only for the revisions that they were stored with.
+exec 3<"$plain/large"
+cp "$app/large" "$work/large"
+(umask 077 && echo secret >"$app/key")
+ln -s key "$app/link"
+echo 2 >"$app/edited"
+between=$(revision)
+touch -d 2020-01-01 "$app/edited"
+mv "$app/moved" "$app/folder/moved"
+printf changed | dd of="$app/large" bs=1 seek=2000000 conv=notrunc status=none
+echo 1 >"$app/folder/added"
+rm "$app/folder/removed"
+echo 2 >>"$app/folder/added"
+chmod 640 "$app/key"
+rollout promote
+applied
+for host in "$plain" "$checked"; do
+    same "$app" "$host"
+    is "an inode number" "$(stat -c %i "$host/key")" "$(stat -c %i "$app/key")"
+    [ ! -e "$host/.snapshot/$between" ] || wrong "$host shows a revision that it has skipped"
+done
+silent "a large file that is open" cmp "$work/large" - <&3
+exec 3<&-
+is "copies that were fetched" "$(seeds "$plain") $(seeds "$checked")" "$first_seeds"
+
+# A rollout that runs no command succeeds on the hosts.
+rollout set --steps 1
+count=$(runs)
+touch "$app/edited"
+applied
+says "confirmed; applied on 2 of 2"
+is "runs after a new time" "$(runs)" "$count"
+
+# A copy that has jumped accepts a seed, and so does one that was read from the pin of a rollout.
+ends 0 "$program" umount "$plain"
+echo 3 >"$app/edited"
+applied
+hold
+echo 4 >"$app/edited"
+concordfs compact "$(revision)" >"$work/out"
+mount_client "$plain"
+until_true "the confirmed state arrives" grep -q 3 "$plain/edited"
+is "a mode from the pin" "$(stat -c %a "$plain/key")" 640
+rollout promote
+caught_up "$plain"
+caught_up "$checked"
+for host in "$plain" "$checked"; do
+    same "$app" "$host"
+    has_no_problem "$host"
+    ends 0 "$program" umount "$host"
+done
+finish
