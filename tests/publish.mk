@@ -23,8 +23,9 @@ tests_fuzz_fuzz_publisher_SOURCES = tests/fuzz/fuzz_publisher.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_publisher_LDADD = $(CLUSTER_LDADD)
 tests_fuzz_fuzz_publisher_LDFLAGS = $(FUZZ_LINK_FLAGS)
 
-dist_check_SCRIPTS += tests/script/rollout
-TESTS += tests/script/rollout
+dist_check_SCRIPTS += tests/script/rollout tests/script/rollout-nginx
+TESTS += tests/script/rollout tests/script/rollout-nginx
+EXTRA_DIST += tests/script/nginx_load.py
 
 FUZZ += tests/fuzz/fuzz_steps
 tests_fuzz_fuzz_steps_SOURCES = tests/fuzz/fuzz_steps.c $(FUZZ_MAIN)
