@@ -120,7 +120,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The --on-change command has failed on hosts of the group {{ $labels.group }}.
+          summary: A command has failed on hosts of the group {{ $labels.group }}.
           description: Run "concordfs host list" for its message, and correct the files.
 
       - alert: ConcordfsHostsLate

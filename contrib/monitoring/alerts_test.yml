@@ -278,7 +278,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: concordfs, group: web, severity: warning}
             exp_annotations:
-              summary: The --on-change command has failed on hosts of the group web.
+              summary: A command has failed on hosts of the group web.
               description: Run "concordfs host list" for its message, and correct the files.
 
   - interval: 1m
