@@ -72,8 +72,8 @@ struct feed_position {
     uint64_t cluster_id; /* 0: it accepts any state */
     struct feed_point point;
     kv_time adopted;
-    bool wants_seed; /* its copy cannot be continued */
-    bool takes_jumps;
+    bool wants_seed;  /* its copy cannot be continued */
+    bool takes_jumps; /* and seeds from pins; not in 0.3 */
 };
 
 enum feed_value {
@@ -123,8 +123,8 @@ bool feed_position_decode(struct bytes from, struct feed_position *ret) MUST_USE
 enum feed_phase {
     FEED_CURRENT,  /* everything up to point was sent */
     FEED_CHANGING, /* in the revision at point: the change at and index is next */
-    FEED_UNSEEDED,
-    FEED_SEEDING, /* in the seed of point: key of the part index is next */
+    FEED_UNSEEDED, /* a seed after point is next */
+    FEED_SEEDING,  /* in the seed of point: key of the part index is next */
 };
 
 /* A place in the feed of a prefix. Equal cursors continue with equal items. */
@@ -133,7 +133,7 @@ struct feed_cursor {
     struct feed_point point;
     kv_rev since, at; /* CHANGING: it has the changes after since */
     bool is_jump;     /* CHANGING */
-    kv_rev pin;       /* SEEDING: it is read from this pin; 0: from history */
+    kv_rev pin;       /* the last seed is or was read from this pin; 0: from history */
     int64_t index;
     struct bytes key;
     uint64_t offset; /* in the next value, up to which its pieces were sent */

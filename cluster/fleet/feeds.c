@@ -489,7 +489,7 @@ static uint64_t own_cluster_id(const struct feeds *feeds)
 static void finish_check(struct feed_cohort *cohort)
 {
     const struct feeds *feeds = cohort->group->feeds;
-    const struct feed_position *position = &subscriber_of(cohort->subscribers.next)->position;
+    struct feed_position *position = &subscriber_of(cohort->subscribers.next)->position;
     enum err_code code = cohort->read.code;
     bool is_own = position->cluster_id == own_cluster_id(feeds);
     bool is_foreign = position->cluster_id && (!is_own || code == ERR_CONFLICT);
@@ -506,9 +506,38 @@ static void finish_check(struct feed_cohort *cohort)
         cohort_end(cohort, &why);
     } else if (is_foreign || !is_own || code == ERR_COMPACTED || position->wants_seed ||
                position->point.revision < 1) {
+        if (is_foreign || !is_own)
+            position->point.revision = 0;
         cohort_move(cohort, &(struct feed_cursor){.phase = FEED_UNSEEDED});
     }
     cohort->is_checked = true;
+}
+
+/* The subscribers' positions keep the revisions of their copies. */
+static void begin_seed(struct feed_cohort *cohort)
+{
+    const struct feed_cursor *cursor = &cohort->cursor;
+    LIST_FOR_EACH(link, &cohort->subscribers)
+        if (cursor->phase != FEED_SEEDING)
+            subscriber_of(link)->position.point.revision =
+                cursor->phase == FEED_CHANGING ? cursor->since : cursor->point.revision;
+    cohort->keeps_up = false;
+    cohort_move(cohort, &(struct feed_cursor){.phase = FEED_UNSEEDED});
+}
+
+/* A host that has had a failed target is ahead of the confirmed state. It waits for a later seed.
+ */
+static void leave_newer_copies(struct feed_cohort *cohort, kv_rev seed)
+{
+    LIST_FOR_EACH_SAFE(link, &cohort->subscribers) {
+        kv_rev own = subscriber_of(link)->position.point.revision;
+        if (own <= seed)
+            continue;
+        struct feed_cohort *part = cohort_split(cohort);
+        part->cursor.point.revision = own - 1;
+        list_remove(link);
+        cohort_add(part, subscriber_of(link));
+    }
 }
 
 static void finish_page(struct feed_cohort *cohort)
@@ -516,12 +545,13 @@ static void finish_page(struct feed_cohort *cohort)
     const struct kv_request *request = &cohort->read.request;
     cohort->held = 0;
     if (cohort->read.code == ERR_COMPACTED) {
-        cohort->keeps_up = false;
-        cohort_move(cohort, &(struct feed_cursor){.phase = FEED_UNSEEDED});
+        begin_seed(cohort);
     } else if (cohort->read.code) {
         cohort_end(cohort, &request->err);
     } else {
         const struct feed_page *page = request->history->feed;
+        if (page->items.size && cohort->cursor.phase == FEED_UNSEEDED)
+            leave_newer_copies(cohort, page->next.point.revision);
         if (page->items.size)
             send_items(cohort, page->items);
         cohort_move(cohort, &page->next);
@@ -564,7 +594,7 @@ static bool has_ready_subscriber(struct feed_cohort *cohort)
 
 static bool has_all_changes(const struct feed_cohort *cohort)
 {
-    return cohort->cursor.phase == FEED_CURRENT &&
+    return cohort->cursor.phase == FEED_CURRENT && !cohort->cursor.pin &&
            cohort->cursor.point.revision >= cohort->group->last_change;
 }
 

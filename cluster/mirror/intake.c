@@ -235,10 +235,8 @@ static enum err_code take_change(struct mirror *mirror, const struct feed_item *
     const struct copy_label *label = copy_label(mirror->current);
     kv_rev since = label->point.revision;
     bool is_jump = copy_is_in_jump(mirror->current);
-    if (label->source.is_pinned) {
-        mirror->is_broken = true;
-        return err_set(err, ERR_INVALID, "the copy was read from a pin, and will be fetched again");
-    }
+    if (label->source.is_pinned)
+        return err_set(err, ERR_INVALID, "the feed continues a copy that was read from a pin");
     enum err_code code = check_space(mirror, item, err);
     if (!code)
         code = copy_apply(mirror->current, item, err);
@@ -332,10 +330,11 @@ struct feed_position mirror_connect(struct mirror *mirror, struct mirror_feeder 
     mirror->intake.feeder = mirror->is_stopping ? NULL : feeder;
     if (mirror->current && !mirror->adopts_next) {
         const struct copy_label *label = copy_label(mirror->current);
-        position = (struct feed_position){.cluster_id = label->source.cluster_id,
-                                          .point = label->point,
-                                          .adopted = label->source.adopted,
-                                          .wants_seed = mirror->is_broken};
+        position =
+            (struct feed_position){.cluster_id = label->source.cluster_id,
+                                   .point = label->point,
+                                   .adopted = label->source.adopted,
+                                   .wants_seed = mirror->is_broken || label->source.is_pinned};
     }
     position.takes_jumps = true;
     mirror->intake.needs_seed = !position.cluster_id || position.wants_seed;

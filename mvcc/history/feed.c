@@ -300,10 +300,8 @@ static enum err_code begin_revision(struct reading *reading, const struct change
     struct feed_point point = {row->revision.main, row->time};
     bool is_jump = reading->query->wants_jump ||
                    (point.revision < reading->window.low && changes_again(reading, point.revision));
-    if (is_jump && !reading->query->takes_jumps) {
-        reading->cursor = (struct feed_cursor){.phase = FEED_UNSEEDED};
-        return ERR_OK;
-    }
+    if (is_jump && !reading->query->takes_jumps)
+        return err_set(reading->err, ERR_COMPACTED, "the host can skip revisions only with a seed");
     enum err_code code = is_jump ? point_of(reading->source, reading->window.low, &point) : ERR_OK;
     reading->cursor = (struct feed_cursor){.phase = FEED_CHANGING,
                                            .point = point,
@@ -327,7 +325,8 @@ static void end_revision(struct reading *reading)
 {
     if (reading->cursor.phase != FEED_CURRENT)
         emit(reading, &(struct feed_item){.kind = FEED_END});
-    reading->cursor = (struct feed_cursor){.point = reading->cursor.point};
+    reading->cursor =
+        (struct feed_cursor){.point = reading->cursor.point, .pin = reading->cursor.pin};
 }
 
 /* A put is left out if the same revision changes its key again: its pieces may be gone. So is a
@@ -337,8 +336,6 @@ static enum err_code emit_change(struct reading *reading, const struct change_ro
     struct feed_cursor *cursor = &reading->cursor;
     struct head head = {.mod = row->revision};
     enum err_code code = cursor->phase == FEED_CURRENT ? begin_revision(reading, row) : ERR_OK;
-    if (cursor->phase == FEED_UNSEEDED)
-        return code;
     if (!code && cursor->is_jump)
         code = emit_folders(reading, row->key);
     if (!code && (row->kind != CHANGE_DELETE || row->revision.main < cursor->point.revision))
@@ -394,8 +391,6 @@ static enum err_code read_changes(struct reading *reading)
             code = emit_change(reading, &row);
         arena_clear(&reading->scratch);
         reading->rows++;
-        if (cursor->phase == FEED_UNSEEDED)
-            break;
         if (cursor->phase != FEED_CHANGING)
             continue;
         seen = cursor->point;
@@ -538,9 +533,9 @@ static enum err_code check_floor(const struct history_source *source,
                                  const struct feed_cursor *cursor)
 {
     kv_rev needed = cursor->phase == FEED_CHANGING ? cursor->since : cursor->point.revision;
-    if (cursor->pin)
+    if (cursor->pin && cursor->phase == FEED_SEEDING)
         return pins_check_exists(source->view, cursor->pin, source->newest, source->err);
-    if (cursor->phase == FEED_UNSEEDED || needed >= source->floor)
+    if (cursor->phase == FEED_UNSEEDED || (needed >= source->floor && !cursor->pin))
         return ERR_OK;
     return err_set(source->err, ERR_COMPACTED, "revision %" PRId64 " is compacted", needed);
 }
@@ -571,6 +566,8 @@ enum err_code feed_read(const struct history_source *source, const struct feed_q
         return code;
     if (!code)
         code = feed_window_find(source, query->prefix, query->admitted, &reading.window);
+    if (!query->takes_jumps)
+        reading.window.pin = (struct history_pin){0};
     if (query->wants_jump)
         reading.window.low = reading.window.high;
     if (!code && !is_at_limit(&reading) && !MUTANT(FEED_SKIPS_COMPACTED))
