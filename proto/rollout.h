@@ -16,7 +16,7 @@
  * Invariants
  *   R1  No folder of the list lies in another one.
  *   R2  A folder is in the list if and only if it has a record that is not ENDED.
- *   R3  confirmed never decreases, and the folder does not change after it up to base.
+ *   R3  confirmed never decreases. Under a policy, the folder does not change after it up to base.
  *   R4  While a rollout runs, confirmed <= base < first <= target.
  *
  * Encoding: proto/schema/rollout.proto. Decoders return false for malformed input.
@@ -77,7 +77,7 @@ struct rollout_policy {
     size_t step_count;     /* 1 or more; the last one is 100 % */
     int64_t bake_ms;       /* after each step, also the last one */
     uint32_t max_failures; /* hosts that may fail */
-    bool is_once;          /* it ends with its first rollout, or after a minute without a change */
+    bool is_once;          /* it ends once all is confirmed, or after a minute without a change */
 };
 
 bool rollout_policy_is_valid(const struct rollout_policy *policy);

@@ -33,4 +33,4 @@ libcluster_a_SOURCES += \
 	cluster/fleet/rollout/roster.c cluster/fleet/rollout/roster.h \
 	cluster/fleet/rollout/steps.c cluster/fleet/rollout/steps.h \
 	cluster/fleet/rollout/task.c cluster/fleet/rollout/task.h
-EXTRA_DIST += cluster/fleet/README.md
+EXTRA_DIST += cluster/fleet/README.md cluster/fleet/rollout/README.md

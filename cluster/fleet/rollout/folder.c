@@ -184,17 +184,18 @@ static void enter_idle(struct work *work)
     delete_admitted(work);
 }
 
-/* The folder is good as of revision. */
-static void confirm(struct work *work, kv_rev revision, bool ends_policy)
+/* The folder is good as of revision. A policy for one change stays while others wait. */
+static void confirm(struct work *work, kv_rev revision, bool is_unset)
 {
     struct rollout_record *record = &work->record;
     const struct kv_item *changed = work->stored->changed;
     bool is_marked = changed && changed->create_revision <= revision;
     bool has_later = changed && changed->mod_revision > revision;
-    CHECK(revision >= record->confirmed);
+    bool ends_policy = is_unset || (record->policy.is_once && !has_later);
+    CHECK(revision >= record->confirmed && !(ends_policy && has_later));
     enter_idle(work);
     record->confirmed = revision;
-    record->base = is_marked && has_later && !ends_policy ? revision : 0;
+    record->base = is_marked && has_later ? revision : 0;
     if (ends_policy || (is_marked && !has_later))
         delete_mark(work);
     if (ends_policy) {
@@ -267,7 +268,7 @@ static void follow_request(struct work *work)
         if (has_target)
             add_result(work, ROLLOUT_PROMOTED, 0);
         confirm(work, has_target ? record->target : record->confirmed,
-                request == ROLLOUT_REQUEST_UNSET || record->policy.is_once);
+                request == ROLLOUT_REQUEST_UNSET);
     } else if (record->state == ROLLOUT_RUNNING) {
         if (takes)
             delete_mark(work);
@@ -283,9 +284,8 @@ static bool is_quiet(const struct work *work)
 {
     const struct rollout_folder *folder = work->folder;
     int64_t now_ms = work->turn->now_ms;
-    return work->stored->changed &&
-           (work->record.policy.is_once || now_ms - folder->last_change_ms >= FOLDER_QUIET_MS ||
-            now_ms - folder->first_change_ms >= FOLDER_QUIET_MAX_MS);
+    return work->stored->changed && (now_ms - folder->last_change_ms >= FOLDER_QUIET_MS ||
+                                     now_ms - folder->first_change_ms >= FOLDER_QUIET_MAX_MS);
 }
 
 static void work_idle(struct work *work)
@@ -293,9 +293,9 @@ static void work_idle(struct work *work)
     const struct rollout_record *record = &work->record;
     if (is_quiet(work))
         start_rollout(work);
-    else if (record->policy.is_once && !record->base &&
+    else if (record->policy.is_once && !record->base && !work->stored->changed &&
              work->turn->now_ms - work->folder->clock.began_ms >= FOLDER_ONCE_MS)
-        confirm(work, record->confirmed, true);
+        confirm(work, record->confirmed, false);
 }
 
 /* Once history begins after confirmed, a returning host gets a seed anyway. */
@@ -324,7 +324,7 @@ static void compare_states(struct work *work)
                                   .has_after = folder->extent.kind != EXTENT_NOTHING});
 }
 
-/* A pin serves only hosts that have nothing but the folder. */
+/* A pin serves only hosts that have nothing but the folder, and none of 0.3. */
 static bool is_target_lost(const struct work *work, const struct roster_view *roster)
 {
     struct bytes name = buf_bytes(&work->folder->name);
@@ -332,7 +332,11 @@ static bool is_target_lost(const struct work *work, const struct roster_view *ro
         return false;
     for (size_t i = 0; i < roster->count; i++) {
         const struct roster_host *host = &roster->hosts[i];
-        if (host->number && host->prefix.size < name.size && bytes_starts_with(name, host->prefix))
+        const struct report_entry *entry = host->presence.entry;
+        bool is_old =
+            entry && bytes_starts_with(bytes_of_text(entry->report.version), BYTES_LITERAL("0.3."));
+        if (host->number && rollout_overlaps(name, host->prefix) &&
+            (is_old || host->prefix.size < name.size))
             return true;
     }
     return !kept_states_find(&work->folder->kept, work->record.target);
@@ -389,7 +393,7 @@ static void work_running(struct work *work)
         start_undo(work, decision.cause);
     } else if (decision.verdict == STEPS_CONFIRM) {
         add_result(work, ROLLOUT_CONFIRMED, 0);
-        confirm(work, record->target, record->policy.is_once);
+        confirm(work, record->target, false);
     } else if (is_quiet(work) &&
                (decision.progress.wait == ROLLOUT_WAIT_HOSTS ||
                 folder->extent.kind == EXTENT_SCRATCH || is_target_lost(work, input.roster))) {
@@ -473,7 +477,7 @@ static void work_undoing(struct work *work, bool are_pins_known)
     } else if (folder->undo != UNDO_OPEN) {
         kv_rev undo = changed ? changed->create_revision : work->record.target;
         add_result(work, ROLLOUT_UNDONE, undo);
-        confirm(work, undo, work->record.policy.is_once);
+        confirm(work, undo, false);
     } else if (are_pins_known || work->record.base >= work->turn->status->compact_revision) {
         restore(work);
     }

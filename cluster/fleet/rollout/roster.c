@@ -117,8 +117,10 @@ const struct roster_view *roster_view(struct roster *roster, int64_t now_ms)
         roster->loaded_ms = now_ms;
         load(roster);
     }
+    bool is_recent =
+        range_follower_is_current(&roster->records) || now_ms - roster->loaded_ms < RELOAD_PAUSE_MS;
     roster->has_view =
-        are_reports_complete(roster, now_ms) && range_follower_copy(&roster->records);
+        are_reports_complete(roster, now_ms) && range_follower_copy(&roster->records) && is_recent;
     if (roster->has_view)
         fill_view(roster, table, now_ms);
     return roster->has_view ? &roster->view : NULL;
