@@ -113,7 +113,7 @@ LONG_TESTS = \
 	tests/script/voters tests/lossy/test_rig.sh tests/script/recovered-copy tests/script/guide-security \
 	tests/mount/86-no-quorum.sh tests/script/guide-monitoring tests/script/guide-distribute \
 	tests/mount/77-whole-files.sh tests/mount/85-remount.sh tests/mount/97-keeper.sh tests/mount/94-requests.sh
-UNIT_QUEUE = tests/sim/mirror/seeds.sh contrib/test_lint.sh $(UNIT) $(FUZZ)
+UNIT_QUEUE = tests/sim/mirror/seeds.sh tests/sim/rollout/seeds.sh contrib/test_lint.sh $(UNIT) $(FUZZ)
 .PHONY: check-programs list-busy-tests list-unit-tests list-other-tests
 check-programs: $(check_PROGRAMS) $(check_DATA)
 list-busy-tests:

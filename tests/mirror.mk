@@ -5,21 +5,25 @@ check_PROGRAMS += tests/sim/mirror/simulate
 tests_sim_mirror_simulate_SOURCES = tests/sim/mirror/changes.c \
 	tests/sim/mirror/checked.c tests/sim/mirror/checked.h tests/sim/mirror/host.c \
 	tests/sim/mirror/host.h tests/sim/mirror/simulate.c tests/sim/mirror/source.c \
-	tests/sim/mirror/source.h tests/sim/door/kv_direct.c \
+	tests/sim/mirror/source.h tests/sim/mirror/mirrors.c tests/sim/mirror/scenario.h \
+	tests/sim/rollout/agents.c tests/sim/rollout/judge.c tests/sim/rollout/members.c \
+	tests/sim/rollout/operator.c tests/sim/rollout/rollouts.c tests/sim/rollout/world.h \
+	tests/sim/door/kv_direct.c \
 	proto/base/mutant.c proto/feed.c mvcc/history/feed.c mvcc/mirror/copy.c cluster/fleet/feeds.c \
-	cluster/fleet/range_follower.c \
+	mvcc/history/feed_window.c mvcc/store/rollout_marks.c \
+	cluster/fleet/rollout/folder.c cluster/fleet/rollout/steps.c \
 	cluster/mirror/gate.c cluster/mirror/intake.c cluster/mirror/mirror.c cluster/mirror/serving.c
 tests_sim_mirror_simulate_CFLAGS = $(AM_CFLAGS) -DCONCORD_VERIFY=1
-tests_sim_mirror_simulate_LDADD = libmvcc.a libproto.a libbase.a $(PROTOBUF_C_LIBS) -lpthread
-dist_check_SCRIPTS += tests/sim/mirror/seeds.sh
-TESTS += tests/sim/mirror/seeds.sh
-EXTRA_DIST += tests/sim/mirror/README.md
+tests_sim_mirror_simulate_LDADD = $(concordfs_LDADD)
+dist_check_SCRIPTS += tests/sim/mirror/seeds.sh tests/sim/rollout/seeds.sh
+TESTS += tests/sim/mirror/seeds.sh tests/sim/rollout/seeds.sh
+EXTRA_DIST += tests/sim/mirror/README.md tests/sim/rollout/README.md
 
-.PHONY: sim-mirrors sim-mirror-mutants
-sim-mirrors: tests/sim/mirror/simulate
-	tests/sim/mirror/simulate $(if $(SEED),1 $(SEED),$(SEEDS))
-sim-mirror-mutants: tests/sim/mirror/simulate
-	tests/sim/mirror/simulate mutants
+.PHONY: sim-mirrors sim-mirror-mutants sim-rollouts sim-rollout-mutants
+sim-mirrors sim-rollouts: tests/sim/mirror/simulate
+	tests/sim/mirror/simulate $(@:sim-%=%) $(if $(SEED),1 $(SEED),$(SEEDS))
+sim-mirror-mutants sim-rollout-mutants: tests/sim/mirror/simulate
+	tests/sim/mirror/simulate $(@:sim-%-mutants=%s) mutants
 
 dist_check_SCRIPTS += tests/script/client-owner tests/script/etcd-relay
 TESTS += tests/script/client-owner tests/script/etcd-relay
@@ -29,3 +33,12 @@ FUZZ += tests/fuzz/fuzz_feed
 tests_fuzz_fuzz_feed_SOURCES = tests/fuzz/fuzz_feed.c $(FUZZ_MAIN)
 tests_fuzz_fuzz_feed_LDADD = libmvcc.a libproto.a libbase.a $(PROTOBUF_C_LIBS) -lpthread
 tests_fuzz_fuzz_feed_LDFLAGS = $(FUZZ_LINK_FLAGS)
+
+FUZZ += tests/fuzz/fuzz_rollout
+tests_fuzz_fuzz_rollout_SOURCES = tests/fuzz/fuzz_rollout.c $(FUZZ_MAIN)
+tests_fuzz_fuzz_rollout_LDADD = libproto.a libbase.a $(PROTOBUF_C_LIBS) -lpthread
+tests_fuzz_fuzz_rollout_LDFLAGS = $(FUZZ_LINK_FLAGS)
+
+UNIT += tests/unit/fleet/test_steps
+tests_unit_fleet_test_steps_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_fleet_test_steps_LDADD = $(CLUSTER_LDADD)

@@ -64,7 +64,7 @@ static void apply(struct kv_direct *direct, const struct entry_request *request,
 /* ---- requests ---- */
 
 /* Of a txn or a change of history. The host's name is "direct". */
-static struct blob *encode_write(struct kv_direct *direct, const struct kv_request *request)
+struct blob *kv_direct_encode_write(struct kv_direct *direct, const struct kv_request *request)
 {
     struct entry_request entry = {.kind = ENTRY_TXN, .privileged = request->privileged};
     struct buf author = {0};
@@ -92,7 +92,7 @@ static enum err_code run_txn(struct kv_direct *direct, struct kv_request *reques
     if (code != ERR_OK)
         return code;
     direct->writes++;
-    apply_payload(direct, encode_write(direct, request), true, &result);
+    apply_payload(direct, kv_direct_encode_write(direct, request), true, &result);
     arena_release(&request->arena);
     request->arena = result.arena;
     request->result = result.result;
@@ -110,7 +110,7 @@ static enum err_code delay_txn(struct kv_direct *direct, struct kv_request *requ
 {
     CHECK(!direct->delayed);
     direct->delay_write = false;
-    direct->delayed = encode_write(direct, request);
+    direct->delayed = kv_direct_encode_write(direct, request);
     return err_set(&request->err, ERR_TIMEOUT, "delayed");
 }
 
@@ -306,7 +306,8 @@ static void direct_status(struct kv *kv, struct kv_status *ret)
     *ret = direct->status;
     ret->origin_id = CLUSTER_ID;
     ret->cluster_id = ret->cluster_id ? ret->cluster_id : CLUSTER_ID;
-    ret->member_id = ret->leader_id = 1;
+    ret->member_id = ret->member_id ? ret->member_id : 1;
+    ret->leader_id = ret->leader_id ? ret->leader_id : 1;
     ret->revision = store_revision(direct->store);
     ret->compact_revision = store_compact_revision(direct->store);
     ret->client_floor = store_client_floor(direct->store);
@@ -484,6 +485,13 @@ void kv_direct_walk(struct kv_direct *direct)
     }
 }
 
+void kv_direct_apply(struct kv_direct *direct, struct blob *payload, struct store_result *ret)
+{
+    direct->clock += TICK_NS;
+    entry_stamp_set(payload, direct->clock);
+    apply_payload(direct, payload, true, ret);
+}
+
 void kv_direct_apply_delayed(struct kv_direct *direct)
 {
     struct store_result result = {0};
@@ -491,9 +499,7 @@ void kv_direct_apply_delayed(struct kv_direct *direct)
     if (!payload)
         return;
     direct->delayed = NULL;
-    direct->clock += TICK_NS;
-    entry_stamp_set(payload, direct->clock);
-    apply_payload(direct, payload, true, &result);
+    kv_direct_apply(direct, payload, &result);
     arena_release(&result.arena);
 }
 

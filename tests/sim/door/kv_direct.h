@@ -67,6 +67,10 @@ void kv_direct_walk(struct kv_direct *direct);
 /* The txn that was delayed comes now; nothing when there is none. */
 void kv_direct_apply_delayed(struct kv_direct *direct);
 
+/* For a log outside: the entry of a txn or a change of history, and its application, which takes it. */
+struct blob *kv_direct_encode_write(struct kv_direct *direct, const struct kv_request *request);
+void kv_direct_apply(struct kv_direct *direct, struct blob *payload, struct store_result *ret);
+
 /* What everyone sees: the value of key, appended to ret; false: there is none. */
 bool kv_direct_value(struct kv_direct *direct, const char *key, struct buf *ret);
 

@@ -60,7 +60,8 @@ static void begin_check(void *context, kv_rev revision)
 
 static void end_check(struct checked *checked)
 {
-    bool accepts = checked->accepts_all || !one_in(checked, 3);
+    bool accepts =
+        checked->accepts ? checked->accepts(checked) : checked->accepts_all || !one_in(checked, 3);
     require(checked->candidate == digest_values(checked, checked->received->mirror),
             "the candidate has changed during its check");
     if (accepts)
@@ -100,8 +101,8 @@ static void read_strictly(struct checked *checked)
     struct gate_state state;
     gate_state_get(checked->gate, &state);
     checked->strict = (struct kv_request){.kind = KV_CURRENT, .done = on_strict_read};
-    checked->strict_revision =
-        state.rejection.outcome == HOOK_FAILED ? 0 : store_revision(source->newest.store);
+    bool may_be_held = state.rejection.outcome == HOOK_FAILED || source->has_rollouts;
+    checked->strict_revision = may_be_held ? 0 : store_revision(source->newest.store);
     checked->strict_history = source->history;
     kv_submit(mirror_kv(checked->shown.mirror), &checked->strict);
 }
@@ -137,7 +138,8 @@ static void turn_shown(struct checked *checked)
     uint64_t content = digest_values(checked, shown);
     require(content == checked->content || content == checked->accepted,
             "it shows what no check has accepted");
-    require(host_digest(&checked->shown, false) == host_digest(checked->received, false),
+    require(host_digest(&checked->shown, DIGEST_VERSIONS) ==
+                host_digest(checked->received, DIGEST_VERSIONS),
             "it differs from the candidate");
     struct store *store = copy_store(shown->current);
     require(store_compact_revision(store) == store_revision(store) ||
@@ -170,7 +172,8 @@ bool checked_settle(struct checked *checked)
     mirror_state_get(checked->shown.mirror, &state);
     if (!state.is_connected || state.durable_through != checked->received->seen.durable_through)
         return false;
-    require(host_digest(&checked->shown, false) == host_digest(checked->received, false),
+    require(host_digest(&checked->shown, DIGEST_VERSIONS) ==
+                host_digest(checked->received, DIGEST_VERSIONS),
             "it differs from its source at the end");
     return true;
 }

@@ -8,8 +8,9 @@
 
 struct checked {
     struct host *received;
-    struct host shown; /* only its disks, worker and mirror are used */
-    struct gate *gate; /* NULL: it is down */
+    struct host shown;                        /* only its disks, worker and mirror are used */
+    struct gate *gate;                        /* NULL: it is down */
+    bool (*accepts)(struct checked *checked); /* the command; NULL: chance decides */
     bool accepts_all;
 
     struct kv_observer observer;

@@ -101,6 +101,10 @@ static void send_message(struct feed_subscriber *subscriber, struct blob *messag
     bool has_outer = memmem(message->data, message->size, secret, sizeof secret) ||
                      memmem(message->data, message->size, OUTER_WORD, strlen(OUTER_WORD));
     require(!has_outer || host->prefix == PREFIX_COUNT - 1, host, "bytes from outside were sent");
+    struct feed_item item;
+    for (struct cursor items = cursor_of(blob_bytes(message));
+         host->is_old && feed_item_next(&items, &item);)
+        require(!item.is_jump && !item.source.is_pinned, host, "an item is unknown to 0.3");
     require(is_ready(subscriber), host, "a message was sent to a connection that is not ready");
     host->messages[host->message_count++] = blob_ref(message);
 }
@@ -151,6 +155,7 @@ static void connect_host(struct host *host)
 {
     struct buf encoded = {0};
     struct feed_position position = mirror_connect(host->mirror, &host->feeder);
+    position.takes_jumps &= !host->is_old;
     feed_position_encode(&position, &encoded);
     CHECK(feed_position_decode(buf_bytes(&encoded), &position));
     buf_release(&encoded);
@@ -195,10 +200,9 @@ static void run_reads(struct kv *kv)
     serving_turn(container_of(kv, struct mirror, serving.kv));
 }
 
-uint64_t host_digest(struct host *host, bool with_folder_times)
+uint64_t host_digest(struct host *host, enum digest_detail detail)
 {
-    return tree_digest(mirror_kv(host->mirror), run_reads, prefixes[host->prefix],
-                       with_folder_times);
+    return tree_digest(mirror_kv(host->mirror), run_reads, prefixes[host->prefix], detail);
 }
 
 /* The source knows only its present history. A copy belongs to that if a stream of it has changed
@@ -206,11 +210,15 @@ uint64_t host_digest(struct host *host, bool with_folder_times)
 static void check_content(struct host *host, const struct mirror_state *state, bool is_of_stream)
 {
     const struct source *source = host->source;
-    uint64_t digest = host_digest(host, false);
-    require(digest == host->digest || host->was_told, host, "the observer has missed a change");
+    const struct source_entry *entry = source_entry_of(source, state->revision);
+    bool is_pinned = state->source.is_pinned;
+    uint64_t digest = host_digest(host, is_pinned ? DIGEST_CONTENT : DIGEST_VERSIONS);
+    require(digest == host->digest || host->was_told || is_pinned != host->was_pinned, host,
+            "the observer has missed a change");
     if (is_of_stream || source->history == 0)
-        require(digest == source_entry_of(source, state->revision)->digests[host->prefix], host,
+        require(digest == (is_pinned ? entry->contents : entry->digests)[host->prefix], host,
                 "it differs from its source");
+    host->was_pinned = is_pinned;
     host->digest = digest;
     host->was_told = false;
 }
@@ -276,9 +284,10 @@ void host_check_end(struct host *host)
     struct kv *source = &host->source->newest.kv;
     kv_status_get(mirror_kv(host->mirror), &status);
     /* A seed relies on later revisions for the times of folders, and a rollback may drop those. */
-    bool with_times = !host->source->was_rolled_back;
-    require(host_digest(host, with_times) ==
-                tree_digest(source, run_direct, prefixes[host->prefix], with_times),
+    enum digest_detail detail =
+        host->source->was_rolled_back ? DIGEST_VERSIONS : DIGEST_FOLDER_TIMES;
+    require(host_digest(host, detail) ==
+                tree_digest(source, run_direct, prefixes[host->prefix], detail),
             host, "it differs from its source at the end");
     require(status.is_guarded == host->source->is_guarded, host, "private keys are not private");
     require((status.level >= LEVEL_GENERATIONS) == host->source->has_generations, host,

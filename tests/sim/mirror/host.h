@@ -13,6 +13,7 @@ struct host {
     size_t prefix; /* in prefixes */
     struct clock *clock;
     struct checked *checked; /* NULL: it has no --check */
+    bool is_old;             /* it subscribes like a host of 0.3 */
 
     struct mirror *mirror; /* NULL: it is down */
     struct mirror_slots slots;
@@ -34,7 +35,7 @@ struct host {
 
     /* what the checks have seen */
     struct kv_observer observer;
-    bool was_told;
+    bool was_told, was_pinned;
     struct mirror_state seen;
     uint64_t digest;
     kv_rev reported;
@@ -59,6 +60,6 @@ void host_check_end(struct host *host);
 /* For checked.c. */
 void host_open_mirror(struct host *host);
 void host_advance_job(struct host *host);
-uint64_t host_digest(struct host *host, bool with_folder_times);
+uint64_t host_digest(struct host *host, enum digest_detail detail);
 
 #endif

@@ -6,10 +6,10 @@
 #include "mvcc/store/store_internal.h"
 #include "proto/base/hash.h"
 #include "proto/base/mem.h"
+#include "proto/meta.h"
 
 #define TICK_NS NS_PER_MS /* that kv_direct adds to its clock */
 #define SKIPPED_REVISIONS 1000000000
-#define LOG_MAX 20000
 
 const char *const prefixes[PREFIX_COUNT] = {"/p/", "/p/d/", "/"};
 
@@ -18,7 +18,7 @@ const char *const prefixes[PREFIX_COUNT] = {"/p/", "/p/d/", "/"};
 struct walk {
     struct kv *kv;
     void (*run)(struct kv *kv);
-    bool with_folder_times;
+    enum digest_detail detail;
     uint64_t hash;
 };
 
@@ -40,16 +40,31 @@ static bool ask(struct walk *walk, struct kv_request *request)
     return request->err.code == ERR_OK;
 }
 
+static void add_attributes(struct walk *walk, struct bytes record)
+{
+    struct arena arena = {0};
+    struct meta meta;
+    CHECK(meta_decode(record, &arena, &meta) == ERR_OK);
+    const uint64_t numbers[] = {meta.has_mode, meta.mode, meta.xattr_count};
+    walk->hash = hash_bytes(walk->hash, bytes_of(numbers, sizeof numbers));
+    arena_release(&arena);
+}
+
 static void add_folder(struct walk *walk, const struct kv_name *name)
 {
+    if (walk->detail == DIGEST_CONTENT) {
+        add_attributes(walk, name->directory_record);
+        return;
+    }
+    bool with_times = walk->detail == DIGEST_FOLDER_TIMES;
     const int64_t numbers[] = {name->directory_create_revision,
                                name->directory_mod_revision,
                                name->directory_create_time,
                                name->directory_mod_time,
                                (int64_t)name->name_count,
                                (int64_t)name->directory_count,
-                               walk->with_folder_times ? name->change_revision : 0,
-                               walk->with_folder_times ? name->change_time : 0};
+                               with_times ? name->change_revision : 0,
+                               with_times ? name->change_time : 0};
     walk->hash = hash_bytes(walk->hash, bytes_of(numbers, sizeof numbers));
     walk->hash = hash_bytes(walk->hash, name->directory_record);
 }
@@ -63,8 +78,12 @@ static void add_file(struct walk *walk, struct bytes key, const struct kv_name *
     bool wants_lists = !(kv_capabilities(walk->kv) & KV_CAN_LEASE) && name->mod_revision % 2;
     struct kv_request request = {
         .kind = KV_RANGE, .range = {.key = key, .serializable = true, .want_lists = wants_lists}};
-    walk->hash = hash_bytes(hash_bytes(walk->hash, key), bytes_of(numbers, sizeof numbers));
-    walk->hash = hash_bytes(walk->hash, name->meta);
+    walk->hash = hash_bytes(walk->hash, key);
+    if (walk->detail == DIGEST_CONTENT)
+        add_attributes(walk, name->meta);
+    else
+        walk->hash =
+            hash_bytes(hash_bytes(walk->hash, name->meta), bytes_of(numbers, sizeof numbers));
     if (ask(walk, &request) && request.result.range.count)
         walk->hash = hash_bytes(walk->hash, request.result.range.items[0].value);
     kv_request_release(&request);
@@ -94,9 +113,9 @@ static void add_names(struct walk *walk, struct bytes directory)
 }
 
 uint64_t tree_digest(struct kv *kv, void (*run)(struct kv *kv), const char *prefix,
-                     bool with_folder_times)
+                     enum digest_detail detail)
 {
-    struct walk walk = {kv, run, with_folder_times, 0};
+    struct walk walk = {kv, run, detail, 0};
     struct kv_request root = {.kind = KV_LOOKUP,
                               .lookup = kv_lookup_of(bytes_of(prefix, strlen(prefix) - 1))};
     root.lookup.serializable = true;
@@ -114,13 +133,16 @@ void run_direct(struct kv *kv)
 
 /* ---- the log ---- */
 
-static void apply(struct kv_direct *direct, const struct source_entry *entry)
+/* ret may be NULL. */
+static void apply(struct kv_direct *direct, const struct source_entry *entry,
+                  struct store_result *ret)
 {
     struct store *store = direct->store;
+    struct store_result unused = {0};
     if (entry->payload) {
         direct->clock = entry->stamp - TICK_NS;
-        direct->delayed = blob_ref(entry->payload);
-        kv_direct_apply_delayed(direct);
+        kv_direct_apply(direct, blob_ref(entry->payload), ret ? ret : &unused);
+        arena_release(&unused.arena);
         kv_direct_walk(direct);
         return;
     }
@@ -130,26 +152,33 @@ static void apply(struct kv_direct *direct, const struct source_entry *entry)
     CHECK(store_commit(store, NULL) == ERR_OK);
 }
 
-static void append(struct source *source, struct blob *payload)
+void source_append_payload(struct source *source, struct blob *payload, struct store_result *ret)
 {
-    CHECK(source->count < LOG_MAX);
+    CHECK(source->count < SOURCE_LOG_MAX);
     struct source_entry *entry = &source->log[source->count++];
     source->clock += 2 * TICK_NS;
     *entry = (struct source_entry){.payload = payload, .stamp = source->clock};
-    apply(&source->newest, entry);
+    apply(&source->newest, entry, ret);
     entry->revision = store_revision(source->newest.store);
     bool is_same = source->count > 1 && entry[-1].revision == entry->revision;
-    for (size_t i = 0; i < PREFIX_COUNT; i++)
-        entry->digests[i] = is_same
-                                ? entry[-1].digests[i]
-                                : tree_digest(&source->newest.kv, run_direct, prefixes[i], false);
+    struct kv *kv = &source->newest.kv;
+    for (size_t i = 0; i < PREFIX_COUNT; i++) {
+        entry->digests[i] = is_same ? entry[-1].digests[i]
+                                    : tree_digest(kv, run_direct, prefixes[i], DIGEST_VERSIONS);
+        if (source->count > 1 && entry->digests[i] == entry[-1].digests[i])
+            entry->contents[i] = entry[-1].contents[i];
+        else if (source->has_rollouts)
+            entry->contents[i] = tree_digest(kv, run_direct, prefixes[i], DIGEST_CONTENT);
+    }
+    if (source->appended)
+        source->appended(source);
 }
 
 void source_append(struct source *source, struct entry_request request)
 {
     request.privileged = true;
     request.author = BYTES_LITERAL("\x0a\x05" OUTER_WORD);
-    append(source, entry_request_encode(&request));
+    source_append_payload(source, entry_request_encode(&request), NULL);
 }
 
 const struct source_entry *source_entry_of(const struct source *source, kv_rev revision)
@@ -187,7 +216,7 @@ void source_run_member(struct source *source, struct source_member *member, size
                        int64_t now_ms)
 {
     for (; count > 0 && member->applied < source->count; count--)
-        apply(&member->direct, &source->log[member->applied++]);
+        apply(&member->direct, &source->log[member->applied++], NULL);
     member->direct.has_no_leader = !member->has_quorum;
     member->direct.hold_reads = member->has_quorum && member->applied < source->count;
     member->direct.status.is_guarded = source->is_guarded;
@@ -200,7 +229,7 @@ void source_run_member(struct source *source, struct source_member *member, size
 static void open_direct(const struct source *source, struct kv_direct *direct)
 {
     kv_direct_init(direct);
-    kv_direct_set_level(direct, LEVEL_MOUNTS);
+    kv_direct_set_level(direct, source->has_rollouts ? LEVEL_ROLLOUTS : LEVEL_MOUNTS);
     direct->status.cluster_id = source->cluster_id;
 }
 
@@ -208,7 +237,7 @@ static void start(struct source *source)
 {
     open_direct(source, &source->newest);
     for (size_t i = 0; i < source->count; i++)
-        apply(&source->newest, &source->log[i]);
+        apply(&source->newest, &source->log[i], NULL);
     for (size_t i = 0; i < SOURCE_MEMBERS; i++) {
         struct source_member *member = &source->members[i];
         *member = (struct source_member){.has_quorum = true};
@@ -238,7 +267,7 @@ void source_go_back(struct source *source, bool is_new_cluster)
     source->adopted = 0;
     start(source);
     if (is_new_cluster)
-        append(source, NULL);
+        source_append_payload(source, NULL, NULL);
 }
 
 void source_adopt(struct source *source)
@@ -247,10 +276,11 @@ void source_adopt(struct source *source)
     source->adopted = source->clock;
 }
 
-void source_init(struct source *source, struct rand *rand)
+void source_init(struct source *source, struct rand *rand, bool has_rollouts)
 {
     *source = (struct source){.rand = rand,
-                              .log = mem_xalloc(LOG_MAX * sizeof *source->log),
+                              .log = mem_xalloc(SOURCE_LOG_MAX * sizeof *source->log),
+                              .has_rollouts = has_rollouts,
                               .cluster_id = 1,
                               .next_piece = 1};
     start(source);

@@ -10,6 +10,7 @@
 #include "tests/sim/door/kv_direct.h"
 
 #define SOURCE_MEMBERS 2
+#define SOURCE_LOG_MAX 20000
 #define PREFIX_COUNT 3
 /* What only prefixes[PREFIX_COUNT - 1] may receive: this word in a name, and a run of this byte. */
 #define OUTER_WORD "outer"
@@ -17,11 +18,15 @@
 
 extern const char *const prefixes[PREFIX_COUNT];
 
+/* Each includes the one before. */
+enum digest_detail { DIGEST_CONTENT, DIGEST_VERSIONS, DIGEST_FOLDER_TIMES };
+
 struct source_entry {
     struct blob *payload; /* NULL: a restore skips revisions */
     kv_time stamp;
-    kv_rev revision;                /* after it */
-    uint64_t digests[PREFIX_COUNT]; /* after it */
+    kv_rev revision;                 /* after it */
+    uint64_t digests[PREFIX_COUNT];  /* after it, with DIGEST_VERSIONS */
+    uint64_t contents[PREFIX_COUNT]; /* with DIGEST_CONTENT, if the source has rollouts */
 };
 
 struct source_member {
@@ -40,14 +45,18 @@ struct source {
     uint64_t cluster_id, next_piece;
     unsigned history; /* counts the restores, recoveries and rollbacks */
     kv_time clock, adopted;
+    bool has_rollouts;
+    void (*appended)(struct source *source); /* may be NULL */
     bool is_guarded, has_generations, was_rolled_back;
 };
 
-void source_init(struct source *source, struct rand *rand);
+void source_init(struct source *source, struct rand *rand, bool has_rollouts);
 void source_release(struct source *source);
 
 /* Appends an entry. It may be refused, like any. */
 void source_append(struct source *source, struct entry_request request);
+/* Takes payload. The caller releases the arena of ret. */
+void source_append_payload(struct source *source, struct blob *payload, struct store_result *ret);
 /* Applies up to count entries, and answers requests. */
 void source_run_member(struct source *source, struct source_member *member, size_t count,
                        int64_t now_ms);
@@ -61,7 +70,7 @@ const struct source_entry *source_entry_of(const struct source *source, kv_rev r
 
 /* Hashes all names, attributes and contents that kv shows below prefix. */
 uint64_t tree_digest(struct kv *kv, void (*run)(struct kv *kv), const char *prefix,
-                     bool with_folder_times);
+                     enum digest_detail detail);
 void run_direct(struct kv *kv);
 
 /* changes.c: makes one random change, of one or more entries. */

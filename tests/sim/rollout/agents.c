@@ -1,0 +1,214 @@
+/* Hosts with real mirrors and gates. Their commands, and the way of their reports, are models. */
+#include <stdio.h>
+
+#include "cluster/mirror/mirror_internal.h"
+#include "tests/sim/rollout/world.h"
+
+static void ignore_result(struct kv_request *request, enum err_code code)
+{
+    (void)request;
+    CHECK(code == ERR_OK);
+}
+
+static void run_reads(struct kv *kv)
+{
+    serving_turn(container_of(kv, struct mirror, serving.kv));
+}
+
+bool has_poison(struct kv *kv, void (*run)(struct kv *kv), bool fails_check)
+{
+    struct kv_request request = {.kind = KV_RANGE,
+                                 .range = {.key = BYTES_LITERAL(POISON_KEY), .serializable = true},
+                                 .done = ignore_result};
+    kv_submit(kv, &request);
+    run(kv);
+    const struct kv_range_result *found = &request.result.range;
+    bool has = found->count && (!fails_check || found->items[0].value.size);
+    kv_request_release(&request);
+    return has;
+}
+
+static bool accepts(struct checked *checked)
+{
+    return !has_poison(mirror_kv(checked->received->mirror), run_reads, true);
+}
+
+static struct host *shown_of(struct agent *agent)
+{
+    return agent->host.checked ? &agent->checked.shown : &agent->host;
+}
+
+static struct gate_state state_of(const struct agent *agent)
+{
+    struct gate_state state = {0};
+    if (agent->host.checked)
+        gate_state_get(agent->checked.gate, &state);
+    else
+        mirror_state_get(agent->host.mirror, &state.mirror);
+    return state;
+}
+
+/* ---- --on-change ---- */
+
+static void examine(struct agent *agent, kv_rev revision)
+{
+    struct world *world = agent->world;
+    struct kv *kv = mirror_kv(shown_of(agent)->mirror);
+    uint64_t fingerprint = host_digest(shown_of(agent), DIGEST_CONTENT);
+    judge_require(world, !agent->host.checked || !has_poison(kv, run_reads, true),
+                  "a host shows a state that it has rejected");
+    agent->examined = revision;
+    if (fingerprint == agent->fingerprint) {
+        agent->hook.last = revision;
+        return;
+    }
+    bool fails = agent->is_broken || has_poison(kv, run_reads, false);
+    agent->result = (struct hook_status){.outcome = fails ? HOOK_FAILED : HOOK_SUCCEEDED,
+                                         .first = revision,
+                                         .last = revision,
+                                         .exit_status = fails};
+    agent->result_fingerprint = fingerprint;
+    agent->result_ms = now_ms(world) + (int64_t)below(world, below(world, 10) ? 200 : 3000);
+    agent->hook.is_running = true;
+}
+
+static void run_command(struct agent *agent, kv_rev revision)
+{
+    if (agent->hook.is_running && now_ms(agent->world) >= agent->result_ms) {
+        agent->hook = agent->result;
+        agent->fingerprint = agent->result_fingerprint;
+    }
+    if (!agent->hook.is_running && revision != agent->examined)
+        examine(agent, revision);
+    const struct success *successes = (const struct success *)agent->successes.data;
+    size_t count = agent->successes.size / sizeof *successes;
+    struct success success = {agent->hook.last, now_ms(agent->world)};
+    if (agent->hook.outcome == HOOK_SUCCEEDED &&
+        success.revision > (count ? successes[count - 1].revision : 0))
+        buf_append(&agent->successes, bytes_of(&success, sizeof success));
+}
+
+/* ---- reports ---- */
+
+static struct report_entry *entry_of(struct agent *agent)
+{
+    struct world *world = agent->world;
+    struct report_entry *entry =
+        report_table_change(&world->reports, agent->reported_to - world->source.members + 1,
+                            bytes_of(&agent->id, sizeof agent->id));
+    entry->seen_ms = now_ms(world);
+    return entry;
+}
+
+static void follow_connection(struct agent *agent)
+{
+    if (agent->reported_to && agent->reported_to != agent->host.member)
+        entry_of(agent)->is_connected = false;
+    if (agent->reported_to != agent->host.member)
+        agent->report_ms = 0;
+    agent->reported_to = agent->host.member;
+}
+
+static void report(struct agent *agent, const struct gate_state *state)
+{
+    struct world *world = agent->world;
+    struct report_entry *entry = entry_of(agent);
+    if (!entry->is_connected)
+        entry->connected_ms = now_ms(world);
+    entry->is_connected = true;
+    entry->report = (struct host_report){.cluster_id = state->mirror.source.cluster_id,
+                                         .revision = state->mirror.durable,
+                                         .through = state->mirror.durable_through,
+                                         .hook = agent->hook,
+                                         .rejection = state->rejection,
+                                         .rejected_cluster_id = state->rejected_cluster_id};
+    (void)snprintf(entry->report.version, sizeof entry->report.version, "%s",
+                   agent->host.is_old ? "0.3.0" : "0.4.0");
+    if (state->mirror.problem)
+        (void)snprintf(entry->report.problem, sizeof entry->report.problem, "%s",
+                       state->mirror.problem);
+    agent->report_ms = now_ms(world) + (int64_t)below(world, 400);
+}
+
+/* ---- life ---- */
+
+static void on_changed(struct kv_observer *observer, const struct kv_changed *changed)
+{
+    struct agent *agent = container_of(observer, struct agent, host.observer);
+    agent->forward_change(observer, changed);
+    judge_shown(agent, changed->revision);
+}
+
+void agent_step(struct agent *agent)
+{
+    struct gate_state state = {0};
+    if (agent->state == AGENT_RUNNING) {
+        host_step(&agent->host);
+        judge_shown(agent, agent->host.seen.revision);
+        state = state_of(agent);
+    }
+    if (state.mirror.has_copy)
+        run_command(agent, state.mirror.revision);
+    follow_connection(agent);
+    if (agent->reported_to && now_ms(agent->world) >= agent->report_ms)
+        report(agent, &state);
+    if (!agent->reported_to || state.mirror.problem || agent->hook.outcome == HOOK_FAILED ||
+        state.rejection.outcome == HOOK_FAILED)
+        agent->troubled_ms = now_ms(agent->world);
+}
+
+void agent_crash(struct agent *agent)
+{
+    host_crash(&agent->host);
+    if (agent->hook.is_running)
+        agent->fingerprint = 0;
+    agent->hook.is_running = false;
+    agent->examined = 0;
+    follow_connection(agent);
+}
+
+bool agent_is_current(struct agent *agent)
+{
+    const struct source *source = &agent->world->source;
+    return agent->host.mirror && state_of(agent).mirror.is_connected && !agent->hook.is_running &&
+           agent->fingerprint == source->log[source->count - 1].contents[agent->host.prefix];
+}
+
+/* Most mount the folder itself. The first one always does, and is in the group. */
+void agents_init(struct world *world)
+{
+    for (size_t i = 0; i < AGENT_COUNT; i++) {
+        struct agent *agent = &world->agents[i];
+        size_t prefix = i == 0 || below(world, 4) ? world->folder : below(world, PREFIX_COUNT);
+        *agent = (struct agent){.world = world,
+                                .group = i == 0 || below(world, 4) == 0 ? CANARY_GROUP : "web",
+                                .hook.outcome = HOOK_SUCCEEDED};
+        for (size_t k = 0; k < sizeof agent->id.bytes; k++)
+            agent->id.bytes[k] = (uint8_t)below(world, 256);
+        host_init(&agent->host, &world->source, prefix, &world->time.clock);
+        agent->host.subscriber.host = rollout_host_number(bytes_of(&agent->id, sizeof agent->id));
+        agent->forward_change = agent->host.observer.changed;
+        agent->host.observer.changed = on_changed;
+        if (below(world, 3) == 0) {
+            checked_init(&agent->checked, &agent->host);
+            agent->checked.accepts = accepts;
+        } else {
+            agent->host.is_old = below(world, 4) == 0;
+        }
+        trace(world, "host%zu mounts %s in group %s%s", i, prefixes[prefix], agent->group,
+              agent->host.checked  ? ", with a check"
+              : agent->host.is_old ? ", with 0.3"
+                                   : "");
+    }
+}
+
+void agents_release(struct world *world)
+{
+    for (size_t i = 0; i < AGENT_COUNT; i++) {
+        struct agent *agent = &world->agents[i];
+        host_release(&agent->host);
+        if (agent->host.checked)
+            checked_release(&agent->checked);
+        buf_release(&agent->successes);
+    }
+}

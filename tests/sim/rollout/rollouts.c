@@ -1,0 +1,260 @@
+/* The scenario of rollouts: changes, faults, and the phases of a run. */
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "proto/base/mem.h"
+#include "tests/sim/rollout/world.h"
+
+#define FAULTS_MS 120000
+#define SETTLE_MS_MAX 240000 /* several rollouts, whose steps may each wait for a lost host */
+
+/* With the highest number of times that it happens in a minute. */
+#define FAULTS(X)                                                                                  \
+    X(changes, 30)                                                                                 \
+    X(bursts, 8)                                                                                   \
+    X(bad_changes, 8)                                                                              \
+    X(repairs, 8)                                                                                  \
+    X(policies, 3)                                                                                 \
+    X(promotions, 2)                                                                               \
+    X(aborts, 3) X(unsets, 1) X(enrolments, 6) X(revocations, 2) X(boots, 30) X(absences, 8)       \
+        X(returns, 12) X(broken_hosts, 8) X(cuts, 30) X(full_disks, 10) X(full_members, 6)         \
+            X(elections, 12) X(member_restarts, 6) X(lost_quorums, 10) X(compactions, 20)          \
+                X(restores, 1)
+
+enum fault {
+#define X(name, rate) FAULT_##name,
+    FAULTS(X)
+#undef X
+        FAULT_COUNT
+};
+
+void trace(const struct world *world, const char *format, ...)
+{
+    va_list arguments;
+    if (!world->is_verbose)
+        return;
+    printf("%7" PRId64 " ", now_ms(world));
+    va_start(arguments, format);
+    vprintf(format, arguments);
+    va_end(arguments);
+    putchar('\n');
+}
+
+static void step(struct world *world)
+{
+    world->time.now_ns += (int64_t)below(world, 40) * NS_PER_MS;
+    if (world->source.clock < clock_wall_ns(&world->time.clock))
+        world->source.clock = clock_wall_ns(&world->time.clock);
+    members_step(world);
+    for (size_t i = 0; i < AGENT_COUNT; i++)
+        if (below(world, 2))
+            agent_step(&world->agents[i]);
+}
+
+/* ---- faults ---- */
+
+static void restore_cluster(struct world *world)
+{
+    void (*appended)(struct source * source) = world->source.appended;
+    members_stop(world);
+    world->source.appended = NULL;
+    source_go_back(&world->source, true);
+    judge_go_back(world);
+    world->source.appended = appended;
+    appended(&world->source);
+    source_adopt(&world->source);
+    members_start(world);
+    for (size_t i = 0; i < AGENT_COUNT; i++) {
+        struct agent *agent = &world->agents[i];
+        buf_clear(&agent->successes);
+        operator_enrol(agent, agent->state != AGENT_UNENROLLED);
+    }
+}
+
+static void inject_on_host(struct world *world, enum fault fault)
+{
+    struct agent *agent = &world->agents[below(world, AGENT_COUNT)];
+    trace(world, "  of host%td", agent - world->agents);
+    if (fault == FAULT_enrolments && agent->state == AGENT_UNENROLLED)
+        operator_enrol(agent, true);
+    else if (fault == FAULT_revocations)
+        operator_enrol(agent, false);
+    else if (fault == FAULT_boots || fault == FAULT_absences)
+        agent_crash(agent);
+    else if (fault == FAULT_broken_hosts)
+        agent->is_broken = below(world, 3) == 0;
+    else if (fault == FAULT_cuts)
+        host_disconnect(&agent->host);
+    else if (fault == FAULT_full_disks)
+        host_fill_disk(&agent->host, below(world, 3) == 0);
+    if ((fault == FAULT_absences || fault == FAULT_returns) && agent->state != AGENT_UNENROLLED)
+        agent->state = fault == FAULT_returns ? AGENT_RUNNING : AGENT_SWITCHED_OFF;
+}
+
+static void inject(struct world *world, enum fault fault)
+{
+    struct source *source = &world->source;
+    size_t member = below(world, SOURCE_MEMBERS);
+    world->totals[TOTAL_FAULTS + fault]++;
+    trace(world, "%s", rollout_scenario.totals[TOTAL_FAULTS + fault]);
+    switch (fault) {
+    case FAULT_changes:
+    case FAULT_bursts:
+        for (size_t count = fault == FAULT_bursts ? 2 + below(world, 8) : 1; count; count--) {
+            source_change(source, false);
+            step(world);
+        }
+        break;
+    case FAULT_bad_changes:
+    case FAULT_repairs:
+        operator_poison(world, fault == FAULT_bad_changes);
+        break;
+    case FAULT_policies:
+        operator_set_policy(world);
+        break;
+    case FAULT_promotions:
+    case FAULT_aborts:
+    case FAULT_unsets:
+        operator_request(world, ROLLOUT_REQUEST_PROMOTE + (fault - FAULT_promotions));
+        break;
+    case FAULT_full_members:
+        world->is_full = below(world, 4) == 0;
+        break;
+    case FAULT_elections:
+        world->leader = member;
+        world->term++;
+        break;
+    case FAULT_member_restarts:
+        members_restart(world, member);
+        break;
+    case FAULT_lost_quorums:
+        source->members[member].has_quorum = below(world, 4);
+        break;
+    case FAULT_compactions:
+        source_append(source, (struct entry_request){.kind = ENTRY_COMPACT,
+                                                     .compact.revision =
+                                                         store_revision(source->newest.store)});
+        break;
+    case FAULT_restores:
+        restore_cluster(world);
+        break;
+    default:
+        inject_on_host(world, fault);
+        break;
+    }
+}
+
+static void run_faults(struct world *world)
+{
+    size_t rates[FAULT_COUNT] = {
+#define X(name, rate) rate,
+        FAULTS(X)
+#undef X
+    };
+    for (size_t i = 0; i < FAULT_COUNT; i++)
+        rates[i] = i == FAULT_changes || below(world, 3) ? 1 + below(world, rates[i]) : 0;
+    world->has_faults = true;
+    while (now_ms(world) < FAULTS_MS) {
+        for (enum fault fault = 0; fault < FAULT_COUNT; fault++)
+            if (below(world, 3000) < rates[fault]) /* a minute has so many steps */
+                inject(world, fault);
+        if (world->record.state == ROLLOUT_ENDED && below(world, 300) == 0)
+            operator_set_policy(world);
+        step(world);
+    }
+    world->has_faults = world->is_full = false;
+    for (size_t i = 0; i < SOURCE_MEMBERS; i++)
+        world->source.members[i].has_quorum = true;
+}
+
+/* ---- the end of a run ---- */
+
+static void settle(struct world *world, bool (*is_done)(struct world *world), const char *rule)
+{
+    int64_t until_ms = now_ms(world) + SETTLE_MS_MAX;
+    trace(world, "settling, or else: %s", rule);
+    while (!is_done(world)) {
+        judge_require(world, now_ms(world) < until_ms, rule);
+        for (int i = 0; i < 20; i++)
+            step(world);
+    }
+}
+
+static bool has_nothing_to_await(struct world *world)
+{
+    return judge_is_settled(world) || world->record.progress.wait == ROLLOUT_WAIT_HOSTS;
+}
+
+static bool are_all_current(struct world *world)
+{
+    for (size_t i = 0; i < AGENT_COUNT; i++)
+        if (!agent_is_current(&world->agents[i]))
+            return false;
+    return judge_is_settled(world);
+}
+
+static void repair_hosts(struct world *world)
+{
+    for (size_t i = 0; i < AGENT_COUNT; i++) {
+        struct agent *agent = &world->agents[i];
+        host_fill_disk(&agent->host, false);
+        if (agent->state == AGENT_UNENROLLED)
+            operator_enrol(agent, true);
+        agent->state = AGENT_RUNNING;
+        agent->is_broken = false;
+        if (agent->hook.outcome == HOOK_FAILED)
+            agent->fingerprint = agent->examined = 0; /* host retry */
+    }
+}
+
+static void run_seed(uint64_t seed, uint64_t *totals, bool is_verbose)
+{
+    struct world *world = mem_xzalloc(sizeof *world);
+    world->totals = totals;
+    world->is_verbose = is_verbose;
+    world->term = 1;
+    rand_init(&world->rand, seed);
+    world->folder = below(world, 4) == 0;
+    source_init(&world->source, &world->rand, true);
+    world->source.has_generations = true;
+    scenario_clock_init(&world->time, world->source.clock);
+    report_table_init(&world->reports, 1);
+    judge_init(world);
+    members_start(world);
+    agents_init(world);
+    for (size_t i = 0; i < AGENT_COUNT; i++)
+        if (below(world, 5))
+            operator_enrol(&world->agents[i], true);
+    for (size_t count = below(world, 20); count; count--)
+        source_change(&world->source, false);
+    operator_set_policy(world);
+
+    run_faults(world);
+    settle(world, has_nothing_to_await, "a rollout waits for hosts that are absent or failing");
+    repair_hosts(world);
+    settle(world, judge_is_settled, "a rollout does not end although its hosts are connected");
+    for (int attempt = 0; attempt < 2; attempt++) { /* hosts may still report old failures */
+        operator_poison(world, true);
+        operator_poison(world, false);
+        settle(world, judge_is_settled, "the rollout of a good change does not end");
+    }
+    judge_require(world, !has_poison(&world->source.newest.kv, run_direct, false),
+                  "a repair was undone");
+    settle(world, are_all_current, "a host does not get the confirmed state");
+
+    agents_release(world);
+    members_stop(world);
+    report_table_release(&world->reports);
+    judge_release(world);
+    source_release(&world->source);
+    free(world);
+}
+
+const struct scenario rollout_scenario = {
+    .run = run_seed,
+#define X(name, rate) #name,
+    .totals = {"confirmed", "promoted", "undone", "failed and not undone", FAULTS(X)},
+#undef X
+    .mutants = {ROLLOUT_MUTANTS(SCENARIO_MUTANT)}};
