@@ -294,7 +294,7 @@ static void on_updated(void *context, kv_rev revision)
 static void end_run(struct hook *hook, const struct hook_status *result)
 {
     ledger_end_run(&hook->ledger, result);
-    probe_schedule_restart(&hook->probes);
+    probe_schedule_restart(&hook->probes, now_ms(hook));
     save(hook, SAVING_END);
     announce(hook);
 }
@@ -330,6 +330,7 @@ static void on_run_ended(void *context, const struct hook_status *result)
             "on-change failed at revision %" PRId64 " with exit status %d; it runs again after the "
             "next change, or \"concordfs host retry\"",
             result->first, result->exit_status);
+    tracker_note_reader(hook->tracker);
     end_run(hook, result);
 }
 

@@ -57,14 +57,18 @@ static void enlist(struct list *list, struct list *link)
         list_push_back(list, link);
 }
 
-static void change(struct ledger *ledger, struct entry *entry, uint64_t fingerprint)
+static void make_pending(struct ledger *ledger, struct entry *entry)
 {
-    if (entry->fingerprint == fingerprint)
-        return;
-    entry->fingerprint = fingerprint;
     enlist(&ledger->pending, &entry->pending);
     enlist(&ledger->unsaved, &entry->unsaved);
     ledger->is_due = true;
+}
+
+static void change(struct ledger *ledger, struct entry *entry, uint64_t fingerprint)
+{
+    if (entry->fingerprint != fingerprint)
+        make_pending(ledger, entry);
+    entry->fingerprint = fingerprint;
 }
 
 static void clear_pending(struct ledger *ledger)
@@ -88,6 +92,12 @@ void ledger_set(struct ledger *ledger, struct bytes key, uint64_t fingerprint)
     entry = entry ? entry : add(ledger, key);
     entry->scan = ledger->scan;
     change(ledger, entry, fingerprint);
+}
+
+void ledger_force(struct ledger *ledger, struct bytes key)
+{
+    struct entry *entry = find(ledger, key);
+    make_pending(ledger, entry ? entry : add(ledger, key));
 }
 
 void ledger_translate(struct ledger *ledger, struct bytes key, uint64_t former,

@@ -40,6 +40,8 @@ void ledger_release(struct ledger *ledger);
 /* Records the state of a stored key; fingerprint 0: it does not exist. A difference makes the key
  * pending and a run due. */
 void ledger_set(struct ledger *ledger, struct bytes key, uint64_t fingerprint);
+/* Makes key pending and a run due, whatever its state. */
+void ledger_force(struct ledger *ledger, struct bytes key);
 /* Replaces the fingerprint of key if it is former. That is no change. */
 void ledger_translate(struct ledger *ledger, struct bytes key, uint64_t former,
                       uint64_t fingerprint);

@@ -5,9 +5,10 @@ void probe_schedule_init(struct probe_schedule *schedule, int64_t now_ms)
     *schedule = (struct probe_schedule){.grace_end_ms = now_ms + PROBE_GRACE_MS};
 }
 
-void probe_schedule_restart(struct probe_schedule *schedule)
+void probe_schedule_restart(struct probe_schedule *schedule, int64_t now_ms)
 {
-    *schedule = (struct probe_schedule){.rollout = schedule->rollout};
+    *schedule = (struct probe_schedule){.rollout = schedule->rollout,
+                                        .grace_end_ms = now_ms + PROBE_RELOAD_MS};
 }
 
 bool probe_schedule_is_due(const struct probe_schedule *schedule, int64_t now_ms)
@@ -15,6 +16,8 @@ bool probe_schedule_is_due(const struct probe_schedule *schedule, int64_t now_ms
     int64_t pause_ms = schedule->rollout ? PROBE_PERIOD_MS : schedule->pause_ms;
     if (!schedule->pause_ms)
         return true;
+    if (schedule->result.outcome == HOOK_NONE)
+        return now_ms - schedule->ended_ms >= PROBE_RETRY_MS;
     if (schedule->result.outcome == HOOK_SUCCEEDED && !schedule->rollout)
         return false;
     if (schedule->rollout && schedule->rollout == schedule->failed_rollout)

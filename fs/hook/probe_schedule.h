@@ -4,8 +4,9 @@
  *   - During a rollout it runs every PROBE_PERIOD_MS.
  *   - A failure of the rollout's revision stands until the rollout ends, so the leader cannot miss
  *     it. After any other failure it runs at growing intervals until it passes.
- *   - At a boot the service starts after the mount. So until the files change, failures in the
- * first PROBE_GRACE_MS of a daemon are no result.
+ *   - A service may still be reloading when --on-change has ended, and at a boot it starts after
+ *     the mount. So until the probe has passed, it is repeated, and its failures are no result for
+ *     PROBE_RELOAD_MS after a change, or for PROBE_GRACE_MS after the start of the daemon.
  *
  * Pure.
  */
@@ -16,6 +17,8 @@
 
 #define PROBE_PERIOD_MS 2000
 #define PROBE_PERIOD_MAX_MS 30000
+#define PROBE_RETRY_MS 500 /* while there is no result */
+#define PROBE_RELOAD_MS 3000
 #define PROBE_GRACE_MS 30000
 
 struct probe_schedule {
@@ -29,7 +32,7 @@ struct probe_schedule {
 
 void probe_schedule_init(struct probe_schedule *schedule, int64_t now_ms);
 /* The files have changed. */
-void probe_schedule_restart(struct probe_schedule *schedule);
+void probe_schedule_restart(struct probe_schedule *schedule, int64_t now_ms);
 bool probe_schedule_is_due(const struct probe_schedule *schedule, int64_t now_ms);
 void probe_schedule_record(struct probe_schedule *schedule, const struct hook_status *result,
                            int64_t now_ms);

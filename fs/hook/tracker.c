@@ -19,7 +19,10 @@ struct span {
 struct change {
     struct hash_link by_key;
     struct list link;
-    kv_rev revision; /* the newest */
+    kv_rev revision;      /* the newest */
+    uint64_t fingerprint; /* of its first event */
+    bool has_varied;      /* a later event had another one */
+    bool may_be_read;     /* by a command */
     size_t size;
     uint8_t key[];
 };
@@ -49,18 +52,43 @@ static struct bytes key_of(const struct change *change)
     return bytes_of(change->key, change->size);
 }
 
-static void note_change(struct tracker *tracker, struct bytes key, kv_rev revision)
+/* Returns 0 if the key might as well not exist. */
+static uint64_t fingerprint_of(const struct kv_item *item)
 {
+    struct buf room = {0};
+    struct bytes reduced;
+    bool exists = feed_reduce_value(item->key, item->value, &room, &reduced);
+    uint64_t fingerprint = exists ? hash_bytes(0, reduced) | 1 : 0;
+    buf_release(&room);
+    return fingerprint;
+}
+
+/* An event has no large value, so each version of one counts as different. */
+static uint64_t fingerprint_of_event(const struct kv_event *event)
+{
+    if (event->kind == KV_EVENT_DELETE)
+        return 0;
+    return event->item.size > REQUEST_SIZE_MAX ? (uint64_t)event->item.mod_revision
+                                               : fingerprint_of(&event->item);
+}
+
+static void note_change(struct tracker *tracker, const struct kv_event *event)
+{
+    struct bytes key = event->item.key;
+    kv_rev revision = event->item.mod_revision;
+    uint64_t fingerprint = fingerprint_of_event(event);
     uint64_t hash = hash_bytes(0, key);
     HASH_TABLE_FOR_HASH(link, &tracker->changes, hash) {
         struct change *change = container_of(link, struct change, by_key);
         if (bytes_equal(key_of(change), key)) {
             change->revision = revision;
+            change->has_varied |= fingerprint != change->fingerprint;
             return;
         }
     }
     struct change *change = mem_xzalloc(sizeof *change + key.size);
     change->revision = revision;
+    change->fingerprint = fingerprint;
     change->size = key.size;
     memcpy(change->key, key.data, key.size);
     hash_table_insert(&tracker->changes, &change->by_key, hash);
@@ -72,6 +100,9 @@ static void pass_change(struct tracker *tracker, kv_rev revision)
 {
     struct list *link = list_pop_front(&tracker->unread);
     struct change *change = container_of(link, struct change, link);
+    if (change->may_be_read && change->has_varied && !tracker->is_freed)
+        ledger_force(tracker->options.ledger, key_of(change));
+    change->may_be_read = false;
     if (change->revision > revision) {
         list_push_back(&tracker->noted, link);
         return;
@@ -85,6 +116,12 @@ static void pass_changes(struct tracker *tracker, kv_rev revision)
     list_splice_back(&tracker->unread, &tracker->noted);
     while (!list_is_empty(&tracker->unread))
         pass_change(tracker, revision);
+}
+
+void tracker_note_reader(struct tracker *tracker)
+{
+    LIST_FOR_EACH(link, &tracker->noted)
+        container_of(link, struct change, link)->may_be_read = true;
 }
 
 bool tracker_has_changes(const struct tracker *tracker)
@@ -177,14 +214,10 @@ static void submit(struct tracker *tracker, enum kv_kind kind, struct bytes end)
 /* The ledgers of release 0.3 have fingerprints of the revision and the whole value. */
 static void record(struct tracker *tracker, const struct kv_item *item)
 {
-    struct buf room = {0};
-    struct bytes reduced;
-    bool exists = feed_reduce_value(item->key, item->value, &room, &reduced);
-    uint64_t fingerprint = exists ? hash_bytes(0, reduced) | 1 : 0;
+    uint64_t fingerprint = fingerprint_of(item);
     ledger_translate(tracker->options.ledger, item->key,
                      hash_bytes((uint64_t)item->mod_revision, item->value) | 1, fingerprint);
     ledger_set(tracker->options.ledger, item->key, fingerprint);
-    buf_release(&room);
 }
 
 static void read_next(struct tracker *tracker)
@@ -256,7 +289,7 @@ static void on_events(struct kv_watch *watch, const struct kv_event *const *even
     for (size_t i = 0; i < count; i++) {
         if (!feed_covers(tracker->options.prefix, events[i]->item.key))
             continue;
-        note_change(tracker, events[i]->item.key, events[i]->item.mod_revision);
+        note_change(tracker, events[i]);
         has_change = true;
     }
     if (has_change)

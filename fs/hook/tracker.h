@@ -30,6 +30,10 @@ void tracker_free(struct tracker *tracker);
 
 /* Returns true if the ledger is known to be out of date. */
 bool tracker_has_changes(const struct tracker *tracker);
+/* Notes that a command has ended, which may have read any version of the keys that have changed
+ * since the last update. If such versions differ, their key counts as changed even if it is back in
+ * its former state. */
+void tracker_note_reader(struct tracker *tracker);
 /* Begins an update, one at a time. If there are no changes now, it only confirms the ledger, and
  * fails if it finds any. updated runs later. */
 void tracker_update(struct tracker *tracker);

@@ -206,7 +206,7 @@ static void test_when_the_probe_runs(void **state)
     probe_schedule_record(&schedule, &failure, 1); /* the service has not started yet */
     assert_int_equal(schedule.result.outcome, HOOK_NONE);
     assert_false(probe_schedule_is_due(&schedule, 2));
-    assert_true(probe_schedule_is_due(&schedule, 1 + PROBE_PERIOD_MS));
+    assert_true(probe_schedule_is_due(&schedule, 1 + PROBE_RETRY_MS));
     probe_schedule_record(&schedule, &success, 0);
     assert_false(probe_schedule_is_due(&schedule, INT32_MAX));
 
@@ -216,9 +216,17 @@ static void test_when_the_probe_runs(void **state)
     assert_true(probe_schedule_is_due(&schedule, PROBE_PERIOD_MS));
 
     schedule.rollout = failure.first;
-    probe_schedule_restart(&schedule);
+    probe_schedule_restart(&schedule, 0);
     assert_true(probe_schedule_is_due(&schedule, 0));
-    probe_schedule_record(&schedule, &failure, 0);
+    probe_schedule_record(&schedule, &failure, 1); /* the service is still reloading */
+    assert_int_equal(schedule.result.outcome, HOOK_NONE);
+    assert_true(probe_schedule_is_due(&schedule, 1 + PROBE_RETRY_MS));
+    probe_schedule_record(&schedule, &success, 2);
+    probe_schedule_record(&schedule, &failure, 3); /* it was the old service that had passed */
+    assert_int_equal(schedule.result.outcome, HOOK_FAILED);
+
+    probe_schedule_restart(&schedule, 0);
+    probe_schedule_record(&schedule, &failure, PROBE_RELOAD_MS);
     assert_int_equal(schedule.result.outcome, HOOK_FAILED);
     assert_false(probe_schedule_is_due(&schedule, INT32_MAX));
     schedule.rollout = 0;
