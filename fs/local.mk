@@ -80,6 +80,7 @@ libfs_a_SOURCES += \
 
 # program: mount and main
 libfs_a_SOURCES += \
+	fs/program/commands_text.c fs/program/commands_text.h fs/program/inner_mounts.c fs/program/inner_mounts.h \
 	fs/program/mount_note.c fs/program/mount_note.h \
 	fs/program/mount_options.c fs/program/mount_options.h \
 	fs/program/shown_owner.c fs/program/shown_owner.h fs/program/mountpoint.c fs/program/mountpoint.h
@@ -97,7 +98,7 @@ concordfs_SOURCES = fs/program/main.c fs/program/cmd_mount.c fs/program/cmd_moun
 	fs/program/mount.c fs/program/mount.h fs/program/mount_arguments.c fs/program/mount_arguments.h \
 	fs/program/cmd_conflicts.c fs/program/cmd_upgrade.c fs/program/handover.c fs/program/handover.h \
 	fs/program/candidate.c fs/program/candidate.h fs/program/checker.c fs/program/checker.h \
-	fs/program/inner_mounts.c fs/program/inner_mounts.h fs/program/remembered.c fs/program/remembered.h \
+	fs/program/remembered.c fs/program/remembered.h \
 	fs/program/keeper.c fs/program/keeper.h fs/program/mount_restart.c fs/program/mount_restart.h \
 	fs/program/mount_upgrade.c fs/program/mount_upgrade.h
 concordfs_LDADD = \

@@ -19,11 +19,12 @@ enum stage { IDLE, RUNNING, ENDED /* its candidate is being closed */ };
 
 struct checker {
     struct mount *mount;
+    const struct datadir *folder;
     struct mirror_slots *slots;
     struct mirror *received;
     struct gate *gate;
-    struct runner *runner; /* NULL: it is closed */
-    char *files_path;
+    struct runner *runner;   /* NULL: it is closed */
+    char *path, *files_path; /* the route of FOLDER; the name of FILES */
     bool is_stopping;
 
     enum stage stage;
@@ -55,6 +56,15 @@ static struct bytes get_prefix(void *context)
 
 /* ---- a run ---- */
 
+/* On a full disk this fails. The seed or the check reports that, and the next one tries again. */
+static void make_folders(const struct checker *checker)
+{
+    char *files = datadir_route(checker->folder, FILES);
+    (void)mkdir(checker->path, S_IRWXU);
+    (void)mkdir(files, S_IRWXU);
+    free(files);
+}
+
 static int64_t timeout_ms_of(const struct mount_options *options)
 {
     return options->on_change_timeout_ms ? options->on_change_timeout_ms : HOOK_TIMEOUT_DEFAULT_MS;
@@ -84,6 +94,7 @@ static void begin_check(void *context, kv_rev revision)
     struct err err = {0};
     CHECK(checker->stage == IDLE);
     checker->stage = RUNNING;
+    make_folders(checker);
     if (candidate_open(&checker->candidate, mount->events, mirror_kv(checker->received), options,
                        checker->files_path, &err) != ERR_OK) {
         struct hook_status result = {.outcome = HOOK_FAILED,
@@ -109,6 +120,10 @@ static void begin_check(void *context, kv_rev revision)
 
 int64_t checker_turn(struct checker *checker, bool may_check)
 {
+    struct mirror_state received;
+    mirror_state_get(checker->received, &received);
+    if (!received.has_copy && !received.is_seeding)
+        make_folders(checker);
     int64_t due_ns = mirror_turn(checker->received);
     if (checker->stage == ENDED) {
         if (!candidate_close(checker->candidate))
@@ -145,25 +160,15 @@ void checker_remove(const struct datadir *folder)
     free(path);
 }
 
-/* On a full disk the folders may be missing. The first seed reports that. */
-static char *make_folders(const struct datadir *folder)
-{
-    char *path = datadir_route(folder, FOLDER), *files = datadir_route(folder, FILES);
-    (void)mkdir(path, S_IRWXU);
-    (void)mkdir(files, S_IRWXU);
-    free(files);
-    return path;
-}
-
 enum err_code checker_open(struct checker **ret, struct mount *mount, const struct datadir *folder,
                            struct mirror *shown, struct err *err)
 {
     struct checker *checker = mem_xzalloc(sizeof *checker);
-    char *path = make_folders(folder);
     checker->mount = mount;
+    checker->folder = folder;
+    checker->path = datadir_route(folder, FOLDER);
     checker->files_path = clear_files_path(folder);
-    checker->slots = mirror_slots_leveldb_new(path);
-    free(path);
+    checker->slots = mirror_slots_leveldb_new(checker->path);
     enum err_code code =
         mirror_open(&checker->received,
                     &(struct mirror_options){.slots = checker->slots,
@@ -235,6 +240,7 @@ void checker_close(struct checker *checker)
     gate_free(checker->gate);
     mirror_close(checker->received);
     mirror_slots_leveldb_free(checker->slots);
+    free(checker->path);
     free(checker->files_path);
     free(checker);
 }

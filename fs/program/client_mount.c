@@ -465,6 +465,8 @@ static enum err_code open_source(struct client_mount *self, struct err *err)
     struct mirror_state state;
     mirror_state_get(self->mirror, &state);
     self->is_first = !state.has_copy;
+    if (self->is_first)
+        remembered_store_first(&self->folder, &self->daemon, self->mount.options);
     enum err_code code = open_checker(self, err);
     bool may_feed = !code;
     if (may_feed)
@@ -490,7 +492,8 @@ static enum err_code open_mirror(struct client_mount *self, struct err *err)
     enum err_code code = client_folder_open(&self->folder, self->daemon.data->route,
                                             source_of(self->mount.options), err);
     if (!code)
-        code = remembered_recall(&self->folder, &self->daemon, self->mount.options, err);
+        code = remembered_recall(&self->folder, &self->daemon, self->mount.options,
+                                 self->invitation.size || self->mount.options->endpoints, err);
     if (code)
         return code;
     self->slots = mirror_slots_leveldb_new(self->folder.anchor->route);

@@ -34,22 +34,28 @@ static bool remove_all(struct inner_mounts *mounts, unsigned states)
     return has_removed;
 }
 
-/* name is the part of path below the mount point. */
-static void note_listed(struct inner_mounts *mounts, const char *path, const char *name,
-                        struct bytes prefix)
+/* Adds it as a lost one if it is new. */
+static struct inner_mount *find(struct inner_mounts *mounts, const char *path)
 {
     struct inner_mount **link = &mounts->first;
     while (*link && strcmp((*link)->path, path) != 0)
         link = &(*link)->next;
     if (!*link) {
-        *link = mem_xzalloc(sizeof **link);
-        (*link)->path = mem_xstrdup(path);
-        if (!layout_key_of_path(prefix, bytes_of_text(name), &(*link)->key))
-            buf_clear(&(*link)->key);
+        *link = mem_xalloc(sizeof **link);
+        **link = (struct inner_mount){.path = mem_xstrdup(path), .state = LOST};
     }
-    (*link)->is_listed = true;
-    if ((*link)->state != ENDANGERED)
-        (*link)->state = MOUNTED;
+    return *link;
+}
+
+/* name is the part of its path below the mount point. */
+static void note_listed(struct inner_mount *inner, const char *name, struct bytes prefix)
+{
+    buf_clear(&inner->key);
+    if (!layout_key_of_path(prefix, bytes_of_text(name), &inner->key))
+        buf_clear(&inner->key);
+    inner->is_listed = true;
+    if (inner->state != ENDANGERED)
+        inner->state = MOUNTED;
 }
 
 void inner_mounts_update(struct inner_mounts *mounts, const char *mountpoint, struct bytes prefix)
@@ -58,9 +64,10 @@ void inner_mounts_update(struct inner_mounts *mounts, const char *mountpoint, st
     if (!mount_table_read(&table))
         return;
     for (size_t i = 0; i < table.count; i++) {
-        const char *rest = path_below(table.entries[i].mountpoint, mountpoint);
-        if (rest && *rest)
-            note_listed(mounts, table.entries[i].mountpoint, rest + 1, prefix);
+        const struct mount_entry *entry = &table.entries[i];
+        const char *rest = path_below(entry->mountpoint, mountpoint);
+        if (rest && *rest && mount_table_find(&table, entry->mountpoint) == entry)
+            note_listed(find(mounts, entry->mountpoint), rest + 1, prefix);
     }
     mount_table_release(&table);
     for (struct inner_mount *inner = mounts->first; inner; inner = inner->next) {
@@ -81,6 +88,29 @@ void inner_mounts_endanger(struct inner_mounts *mounts, struct bytes key)
     }
 }
 
+void inner_mounts_format(const struct inner_mounts *mounts, const char *mountpoint, struct buf *ret)
+{
+    for (const struct inner_mount *inner = mounts->first; inner; inner = inner->next)
+        if (!strchr(path_below(inner->path, mountpoint), '\n'))
+            buf_append_format(ret, "%s\n", path_below(inner->path, mountpoint) + 1);
+}
+
+void inner_mounts_parse(struct inner_mounts *mounts, const char *mountpoint, struct bytes text)
+{
+    char *lines = bytes_to_text(text), *rest = NULL;
+    for (char *name = strtok_r(lines, "\n", &rest); name; name = strtok_r(NULL, "\n", &rest)) {
+        char *path = mem_xformat("%s/%s", strcmp(mountpoint, "/") == 0 ? "" : mountpoint, name);
+        (void)find(mounts, path);
+        free(path);
+    }
+    free(lines);
+}
+
+void inner_mounts_forget_mounted(struct inner_mounts *mounts)
+{
+    (void)remove_all(mounts, MOUNTED | ENDANGERED);
+}
+
 const char *inner_mounts_problem(struct inner_mounts *mounts)
 {
     const struct inner_mount *inner = mounts->first;
@@ -89,7 +119,8 @@ const char *inner_mounts_problem(struct inner_mounts *mounts)
     if (!inner)
         return NULL;
     snprintf(mounts->problem, sizeof mounts->problem,
-             "a change has removed the mount on \"%.140s\"; mount it again, or dismiss this with "
+             "a change or restart has removed the mount on \"%.140s\"; mount it again, or dismiss "
+             "this with "
              "\"concordfs host retry\"",
              inner->path);
     return mounts->problem;

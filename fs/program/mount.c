@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "cluster/command/supervisor.h"
+#include "cluster/platform/textfile.h"
 #include "config.h"
 #include "fs/kernel/invisible.h"
 #include "fs/kernel/notify.h"
@@ -24,6 +25,7 @@
 #include "proto/base/mount_table.h"
 
 #define TABLE_POLL_MS 1000
+#define INNER_FILE "inner-mounts"
 #define STOP_POLL_MS 2
 #define RESIGN_WAIT_MS 500
 /* From the last save; longer than any request may wait for a quorum by default. */
@@ -160,18 +162,54 @@ static bool is_mounted(const struct mount *mount)
     return mountpoint_device(mount->mountpoint, &device) && device == mount->device;
 }
 
+/* A list that cannot be read counts as empty. */
+static void load_inner(struct mount *mount)
+{
+    struct disk *disk = NULL;
+    if (disk_posix_new(mount->daemon->data->route, &disk, NULL) == ERR_OK &&
+        textfile_read(disk, INNER_FILE, &mount->stored_inner, NULL) == ERR_OK)
+        inner_mounts_parse(&mount->inner, mount->mountpoint, buf_bytes(&mount->stored_inner));
+    disk_posix_free(disk);
+}
+
+static void store_inner(struct mount *mount)
+{
+    struct buf text = {0};
+    struct disk *disk = NULL;
+    struct err err = {0};
+    inner_mounts_format(&mount->inner, mount->mountpoint, &text);
+    if (bytes_equal(buf_bytes(&text), buf_bytes(&mount->stored_inner))) {
+        buf_release(&text);
+        return;
+    }
+    enum err_code code = disk_posix_new(mount->daemon->data->route, &disk, &err);
+    if (!code)
+        code = text.size ? textfile_write(disk, INNER_FILE, buf_bytes(&text), &err)
+                         : textfile_remove(disk, INNER_FILE, &err);
+    if (code) {
+        err_wrap(&err, code, "cannot remember the inner mounts");
+        mount_say(mount, LOG_LEVEL_WARNING, err.text);
+    }
+    disk_posix_free(disk);
+    buf_release(&mount->stored_inner);
+    mount->stored_inner = text;
+}
+
 static void read_table(struct mount *mount)
 {
     mount->is_detached = !is_mounted(mount);
-    if (!mount->is_detached)
+    if (mount->is_detached)
+        inner_mounts_forget_mounted(&mount->inner);
+    else
         inner_mounts_update(&mount->inner, mount->mountpoint, mount->fs->layout.prefix);
+    store_inner(mount);
 }
 
 /* After "umount -l", the kernel keeps the connection for as long as a file is open. */
 const char *mount_problem(struct mount *mount)
 {
     struct pollfd table = {.fd = mount->table ? fileno(mount->table) : -1, .events = POLLPRI};
-    if (poll(&table, 1, 0) > 0)
+    if (!mount->is_stopping && poll(&table, 1, 0) > 0)
         read_table(mount);
     return mount->is_detached ? "the mount is no longer at its mount point; stop it and mount again"
                               : inner_mounts_problem(&mount->inner);
@@ -210,8 +248,10 @@ static void on_table_alarm(struct event_alarm *alarm)
 static void follow_table(struct mount *mount)
 {
     mount->table = mount_table_open(0);
-    if (mount->table)
+    if (mount->table) {
+        load_inner(mount);
         read_table(mount);
+    }
     mount->table_alarm.fire = on_table_alarm;
     event_alarm_set(mount->events, &mount->table_alarm, TABLE_POLL_MS);
 }
@@ -273,10 +313,14 @@ static void close_hook(struct mount *mount)
 enum err_code mount_retry(struct mount *mount, struct err *err)
 {
     bool has_retried = inner_mounts_forget_lost(&mount->inner);
+    store_inner(mount);
     has_retried |= mount->owner->retry && mount->owner->retry(mount);
     if (has_retried)
         on_hook_changed(mount);
-    enum err_code code = hook_retry(mount->hook, err);
+    enum err_code code =
+        !mount->hook && mount->options->check
+            ? err_set(err, ERR_INVALID, "the last run of the --check command has not failed")
+            : hook_retry(mount->hook, err);
     return has_retried ? ERR_OK : code;
 }
 
@@ -355,6 +399,7 @@ static void on_stop_alarm(struct event_alarm *alarm)
 
 static void begin_stop(struct mount *mount)
 {
+    (void)mount_problem(mount); /* the next daemon needs the present inner mounts */
     mount->is_stopping = true;
     mount_upgrade_cancel(mount);
     mount_restart_end(mount);
@@ -441,6 +486,7 @@ void mount_close(struct mount *mount)
     if (mount->table)
         fclose(mount->table);
     inner_mounts_release(&mount->inner);
+    buf_release(&mount->stored_inner);
     kernel_close(mount->kernel);
 }
 

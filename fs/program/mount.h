@@ -67,6 +67,7 @@ struct mount {
     struct event_alarm table_alarm;
     bool is_detached; /* from the mount point, while files are still open */
     struct inner_mounts inner;
+    struct buf stored_inner;          /* their list in the data folder */
     uint64_t problem_digest;          /* of the last mount_problem that was announced; 0: none */
     void (*held_run)(void *argument); /* of --on-change, meanwhile */
     void *held_argument;

@@ -16,8 +16,9 @@ static void read_everything(struct copy *copy)
     kv_request_release(&request);
 }
 
-/* is_seed: the items continue a seed, instead of following an empty one. */
-static void apply(struct bytes message, bool is_seed)
+/* is_seed: the items continue a seed, instead of following an empty one. is_checked: the copy has
+ * the settings of those of --check. */
+static void apply(struct bytes message, bool is_seed, bool is_checked)
 {
     struct copy_label label = {.source = {.cluster_id = 1, .prefix = BYTES_LITERAL("/p/")},
                                .point = {.revision = 5}};
@@ -25,12 +26,16 @@ static void apply(struct bytes message, bool is_seed)
     struct feed_item item = {.kind = FEED_END};
     struct copy *copy;
     CHECK(copy_create(&copy, backend_memory_lone(), &label, NULL) == ERR_OK);
+    if (is_checked) {
+        copy_keep_piece_ids(copy);
+        copy_keep_history(copy);
+    }
     enum err_code code = is_seed ? ERR_OK : copy_apply(copy, &item, NULL);
     while (!code && feed_item_next(&items, &item))
         code = copy_apply(copy, &item, NULL);
     read_everything(copy);
     kv_rev revision = copy_label(copy)->point.revision;
-    if (!code && !copy_is_in_revision(copy) && revision > label.point.revision)
+    if (!code && !copy_is_in_revision(copy) && revision > store_compact_revision(copy_store(copy)))
         code = copy_compact(copy, revision, NULL);
     while (!code && store_compact_pending(copy_store(copy)))
         code = copy_compact_step(copy, NULL);
@@ -42,8 +47,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct bytes from = bytes_of(data, size);
     struct feed_position position;
     struct host_report report;
-    apply(from, true);
-    apply(from, false);
+    apply(from, true, size % 2);
+    apply(from, false, size % 2);
     if (feed_position_decode(from, &position))
         CHECK(position.point.revision >= 0 && !kv_is_pin(position.point.revision));
     if (host_report_decode(from, &report))

@@ -37,6 +37,8 @@ head -c 3000000 /dev/urandom >"$work/src/large"
 ends 0 publish
 ends 1 "$program" mount --join "$invitation" "$@" "$web"
 says "no accepted copy.*exit status 3: conf:1: unknown word; giving up"
+ends 1 "$program" mount "$web"
+says "remembered --check"
 is "files after a rejected first copy" "$(ls -A "$web")" ""
 echo one >"$work/src/conf"
 ends 0 publish
@@ -148,8 +150,18 @@ until_true "the probe passes again" concordfs wait --timeout 1s
 rmdir "$app/local"
 is_lost() { ! ls "$web/local" && concordfs host list | grep "removed the mount on \"$web/local\""; }
 until_true "the lost mount is reported" is_lost
+ends 0 "$program" umount "$web"
+mount_client "$web"
+field "$web" alarm | grep -q "$web/local" || wrong "a restart forgets the lost mount"
 mkdir "$app/local"
 caught_up "$web"
+mount -t tmpfs tmpfs "$web/local"
+applied
+kill_client "$web"
+mount_client "$web"
+field "$web" alarm | grep -q "$web/local" || wrong "a mount that went with the daemon is not missed"
+ends 0 "$program" host retry "$web"
+applied
 mount -t tmpfs tmpfs "$web/local"
 applied
 umount "$web/local"
@@ -176,10 +188,13 @@ ends 0 "$program" umount "$web"
 mount_client "$web" -o reads=strict,timeo=60s,forget_commands,check_uses_candidate \
     --check '! grep -q bad "$CONCORDFS_CANDIDATE/conf"'
 is "a strict read after a rejection" "$(cat "$web/conf")" six
+rmdir "$own/candidate/files" # as if the disk had been full at the start
 for word in seven eight; do
     echo "$word" >"$app/conf"
     is "a strict read" "$(cat "$web/conf")" "$word"
 done
+ends 1 "$program" host retry "$web"
+says "check command has not failed"
 is "what was loaded without --on-change" "$(cat "$work/loaded")" six
 ends 0 "$program" umount "$web"
 
