@@ -265,7 +265,8 @@ void gate_decide(struct gate *gate, const struct hook_status *result)
     gate->rejection = *result;
     gate->rejection.last = label->point.revision;
     gate->rejected_cluster_id = label->source.cluster_id;
-    set_verdict(gate, result->outcome == HOOK_FAILED ? REJECTED : ACCEPTED);
+    set_verdict(gate, result->outcome == HOOK_FAILED && !MUTANT(GATE_SHOWS_REJECTED) ? REJECTED
+                                                                                     : ACCEPTED);
 }
 
 bool gate_retry(struct gate *gate)

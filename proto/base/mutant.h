@@ -160,6 +160,9 @@
     X(ROLLOUT_SHOWS_STEPS_BETWEEN, "a feed that was held has each revision that it has missed") \
     X(ROLLOUT_UNDOES_EDITS, "a failed rollout restores its folder although that has changed") \
     X(ROLLOUT_AWAITS_ABSENT, "a rollout waits for an absent host without a limit") \
+    X(ROLLOUT_SKIPS_BAKE, "a step does not bake") \
+    X(ROLLOUT_STEP_TOO_WIDE, "a step admits one host too many") \
+    X(GATE_SHOWS_REJECTED, "a host shows a state that its check has rejected") \
     X(ROLLOUT_NEEDS_NO_SUCCESS, "a step passes without a host that has succeeded")
 
 enum mutant {

@@ -198,6 +198,7 @@ static void fill_step(struct census *census, const struct rollout_step *step, co
                   : step->kind == ROLLOUT_STEP_PERCENT ? (all * step->number + 99) / 100
                   : step->kind == ROLLOUT_STEP_COUNT   ? step->number
                                                        : 1;
+    goal += MUTANT(ROLLOUT_STEP_TOO_WIDE);
     if (goal > admitted)
         admit(census, ROLE_BROKEN_BY_CHANGE, ROLE_READY, group, goal - admitted);
 }
@@ -294,7 +295,7 @@ static bool is_baking(const struct census *census, struct steps_clock *clock,
         clock->bake_began_ms = input->roster->now_ms;
         clock->bake_began = input->now;
     }
-    if (input->roster->now_ms - clock->bake_began_ms >= bake_ms)
+    if (input->roster->now_ms - clock->bake_began_ms >= bake_ms || MUTANT(ROLLOUT_SKIPS_BAKE))
         return false;
     ret->progress.wait = ROLLOUT_WAIT_BAKE;
     ret->progress.baked = clock->bake_began + bake_ms * NS_PER_MS;
