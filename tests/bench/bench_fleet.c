@@ -3,7 +3,9 @@
  *   bench_fleet change INVITATION FEEDS AUTHORITY OURS ETCD ETCD,ETCD,.. MOUNT..
  *       Opens FEEDS feeds, watches the mounts with inotify, and opens as many watches of etcd, each
  *       on its own connection. Then it puts a key at OURS and at ETCD in turn, and measures the
- *       time until all have it. Afterwards the feeds go on reporting, until standard input ends.
+ *       time until all have it; BENCH_ROUNDS=0 leaves this comparison out. The feeds then stay
+ *       until standard input ends. They report like mounts with --on-change. If a file gets the
+ *       content "broken", the command fails on the last host that receives it.
  *   bench_fleet stat FILE FILE
  *       Compares the time of stat(2).
  */
@@ -16,6 +18,7 @@
 #include <uv.h>
 
 #include "cluster/mirror/member_link.h"
+#include "cluster/mirror/mirror.h"
 #include "cluster/net/net_tls.h"
 #include "cluster/net/net_uv.h"
 #include "cluster/rpc/rpc_client.h"
@@ -28,7 +31,8 @@
 #define NAME "changed"
 #define VALUE_SIZE 256
 #define CONNECTS_AT_ONCE 50
-#define PATIENCE_NS (120 * NS_PER_S)
+#define TICK_MS 50 /* also the time that a command takes */
+#define PATIENCE_NS (600 * NS_PER_S)
 #define PAUSE_NS (600 * NS_PER_MS) /* so each mount has made its checkpoint before the next put */
 #define WARM_UP_ROUNDS 2
 #define STAT_CALLS 200000
@@ -46,7 +50,6 @@ struct arrivals {
 static uv_loop_t *loop;
 static struct net *net;
 static struct arrivals feeds, mounts, watchers, responses, input;
-static bool reports_at_once;
 
 static void arrive(struct arrivals *arrivals)
 {
@@ -61,11 +64,6 @@ static void await(const struct arrivals *arrivals, const char *what)
             bench_die("%zu %s are missing", arrivals->missing, what);
         uv_run(loop, UV_RUN_ONCE);
     }
-}
-
-static void on_tick(uv_timer_t *timer)
-{
-    (void)timer;
 }
 
 static void pause_a_while(void)
@@ -104,16 +102,19 @@ static void on_read(void *context, struct bytes from)
     connection_flush(connection);
 }
 
+static bool has_compared; /* the servers may go */
+
 static void on_closed(void *context, const struct err *why)
 {
     (void)context;
-    bench_die("a connection has ended: %s", why->text);
+    if (!has_compared)
+        bench_die("a connection has ended: %s", why->text);
 }
 
 static void on_call_ended(struct rpc_ask *call, enum grpc_status status, struct bytes text)
 {
     const struct connection *connection = container_of(call, struct connection, call);
-    if (status)
+    if (status && !has_compared)
         bench_die("a call to %s has failed: %.*s", net_address(net, connection->stream),
                   (int)text.size, (const char *)text.data);
     arrive(&responses);
@@ -182,15 +183,54 @@ struct host {
     struct feed_position position;
     struct feed_point next;
     uint64_t cluster_id;
-    kv_rev revision;
+    kv_rev revision;                    /* of the last change */
+    uint64_t changed_ms, checkpoint_ms; /* 0: it has no unsaved change; never */
+    bool is_broken;
+    struct host_report report;
 };
+
+static size_t unbroken_count; /* hosts that have not received "broken" */
+static bool holds_reports;
 
 static void host_report(struct host *host)
 {
-    member_link_report(host->link, &(struct host_report){.cluster_id = host->position.cluster_id,
-                                                         .revision = host->revision,
-                                                         .through = host->position.point.revision,
-                                                         .version = "bench"});
+    struct host_report *report = &host->report;
+    if (!host->changed_ms)
+        report->through = host->position.point.revision;
+    if (report->revision && !holds_reports)
+        member_link_report(host->link, report);
+}
+
+static void host_checkpoint(struct host *host)
+{
+    host->changed_ms = 0;
+    host->checkpoint_ms = uv_now(loop);
+    host->report.cluster_id = host->position.cluster_id;
+    host->report.revision = host->revision;
+    host->report.hook.is_running = true;
+    host_report(host);
+}
+
+static void host_end_command(struct host *host)
+{
+    static const struct hook_status success = {.outcome = HOOK_SUCCEEDED},
+                                    failure = {.outcome = HOOK_FAILED,
+                                               .exit_status = 1,
+                                               .message = "the file is broken"};
+    struct hook_status *hook = &host->report.hook;
+    *hook = host->is_broken ? failure : success;
+    hook->first = hook->last = host->report.revision;
+    host_report(host);
+}
+
+static void host_tick(struct host *host)
+{
+    uint64_t now_ms = uv_now(loop);
+    if (host->report.hook.is_running)
+        host_end_command(host);
+    else if (host->changed_ms && now_ms >= host->changed_ms + MIRROR_CHECKPOINT_DELAY_MS &&
+             now_ms >= host->checkpoint_ms + MIRROR_CHECKPOINT_MS)
+        host_checkpoint(host);
 }
 
 static struct feed_position on_begin(void *context)
@@ -208,25 +248,28 @@ static void on_feed(void *context, struct bytes message)
             host->cluster_id = item.source.cluster_id;
         } else if (item.kind == FEED_SEED || item.kind == FEED_BEGIN) {
             host->next = item.point;
+            host->is_broken = false;
+        } else if (item.kind == FEED_PUT && bytes_equal(item.value, BYTES_LITERAL("broken"))) {
+            host->is_broken = --unbroken_count == 0;
         } else if (item.kind == FEED_PROGRESS) {
             host->position.point = item.point;
+            host_report(host);
         } else if (item.kind == FEED_END) {
             host->position = (struct feed_position){host->cluster_id, .point = host->next};
             host->revision = host->next.revision;
+            host->changed_ms = host->changed_ms ? host->changed_ms : uv_now(loop);
             arrive(&feeds);
         }
     }
     if (items.failed)
         bench_die("a feed is malformed");
-    if (reports_at_once)
-        host_report(host);
 }
 
 static void on_lost(void *context, const struct err *why, bool is_last)
 {
-    (void)context;
-    if (is_last)
-        (void)fprintf(stderr, "a feed has reached no member: %s\n", why->text);
+    (void)context, (void)is_last;
+    if (bench_setting("BENCH_VERBOSE", 0))
+        (void)fprintf(stderr, "a feed has lost its connection: %s\n", why->text);
 }
 
 static void host_open(struct host *host, const struct host_invitation *invitation, size_t number)
@@ -243,8 +286,10 @@ static void host_open(struct host *host, const struct host_invitation *invitatio
                                           .context = host};
     key_draw(options.key.bytes, sizeof options.key.bytes);
     key_draw(options.machine, sizeof options.machine);
+    host->report = (struct host_report){.hook.outcome = HOOK_SUCCEEDED, .version = "bench"};
     host->link = member_link_new(&options);
     feeds.missing++;
+    unbroken_count++;
 }
 
 /* ---- real mounts ---- */
@@ -288,16 +333,30 @@ struct fleet {
     struct samples feeds, all, etcd;
 };
 
+static void on_tick(uv_timer_t *timer)
+{
+    const struct fleet *fleet = timer->data;
+    for (size_t i = 0; i < fleet->host_count && !holds_reports; i++)
+        host_tick(&fleet->hosts[i]);
+}
+
 static void open_hosts(struct fleet *fleet, const char *text)
 {
     static struct host_invitation invitation;
+    static uv_timer_t tick;
     struct err err;
     if (host_invitation_parse(bytes_of_text(text), &invitation, &err))
         bench_die("%s", err.text);
     fleet->hosts = mem_xzalloc(fleet->host_count * sizeof *fleet->hosts);
     for (size_t i = 0; i < fleet->host_count; i++)
         host_open(&fleet->hosts[i], &invitation, i);
+    uv_timer_init(loop, &tick);
+    tick.data = fleet;
+    uv_timer_start(&tick, on_tick, TICK_MS, TICK_MS);
+    int64_t begun_ns = bench_now_ns();
     await(&feeds, "seeds");
+    printf("%5zu hosts enrolled and seeded at once in %.1f s\n", fleet->host_count,
+           (double)(bench_now_ns() - begun_ns) / NS_PER_S);
 }
 
 static void open_watchers(struct fleet *fleet, char *list)
@@ -320,6 +379,7 @@ static void measure_ours(struct fleet *fleet, bool counts)
     memset(mount_has_changed, 0, (fleet->mount_count + 1) * sizeof *mount_has_changed);
     feeds.missing = fleet->host_count;
     mounts.missing = fleet->mount_count;
+    holds_reports = true;
     int64_t sent_ns = put(&fleet->our_writer);
     await(&feeds, "revisions");
     await(&mounts, "inotify events");
@@ -329,16 +389,17 @@ static void measure_ours(struct fleet *fleet, bool counts)
                     (feeds.last_ns > mounts.last_ns ? feeds.last_ns : mounts.last_ns) - sent_ns);
     }
     await(&responses, "responses");
-    for (size_t i = 0; i < fleet->host_count; i++)
-        host_report(&fleet->hosts[i]);
+    holds_reports = false;
     pause_a_while();
 }
 
 static void measure_etcd(struct fleet *fleet, bool counts)
 {
     watchers.missing = fleet->host_count + fleet->mount_count;
+    holds_reports = true;
     int64_t sent_ns = put(&fleet->etcd_writer);
     await(&watchers, "events");
+    holds_reports = false;
     if (counts)
         samples_add(&fleet->etcd, watchers.last_ns - sent_ns);
     await(&responses, "responses");
@@ -361,7 +422,6 @@ static void on_input(uv_poll_t *poll, int status, int events)
 static void report_until_input_ends(void)
 {
     static uv_poll_t poll;
-    reports_at_once = true;
     input.missing = uv_poll_init(loop, &poll, STDIN_FILENO) == 0;
     if (input.missing)
         uv_poll_start(&poll, UV_READABLE | UV_DISCONNECT, on_input);
@@ -369,38 +429,41 @@ static void report_until_input_ends(void)
         uv_run(loop, UV_RUN_ONCE);
 }
 
-static void run_change(char **words, size_t count)
+enum { INVITATION, FEEDS, AUTHORITY, OURS, ETCD, ETCD_LIST, MOUNTS };
+
+static void compare_with_etcd(struct fleet *fleet, char **words, long round_count)
 {
-    enum { INVITATION, FEEDS, AUTHORITY, OURS, ETCD, ETCD_LIST, MOUNTS };
-    static struct fleet fleet;
-    static uv_timer_t tick;
     struct err err;
-    fleet.host_count = strtoul(words[FEEDS], NULL, 10);
-    fleet.mount_count = count - MOUNTS;
-    loop = uv_default_loop();
-    uv_timer_init(loop, &tick);
-    uv_timer_start(&tick, on_tick, 50, 50);
     struct net_tls_options tls = {.below = net_uv_new(loop, NULL),
                                   .client = &(struct tls_files){.authority = words[AUTHORITY]}};
     if (net_tls_new(&net, &tls, &err))
         bench_die("%s", err.text);
-    int64_t begun_ns = bench_now_ns();
-    open_hosts(&fleet, words[INVITATION]);
-    printf("%5zu hosts enrolled and seeded at once in %.1f s\n", fleet.host_count,
-           (double)(bench_now_ns() - begun_ns) / NS_PER_S);
-    open_watchers(&fleet, words[ETCD_LIST]);
-    watch_mounts(words + MOUNTS, fleet.mount_count);
-    connection_open(&fleet.our_writer, words[OURS]);
-    connection_open(&fleet.etcd_writer, words[ETCD]);
+    open_watchers(fleet, words[ETCD_LIST]);
+    watch_mounts(words + MOUNTS, fleet->mount_count);
+    connection_open(&fleet->our_writer, words[OURS]);
+    connection_open(&fleet->etcd_writer, words[ETCD]);
     pause_a_while();
-    for (long round = -WARM_UP_ROUNDS; round < bench_setting("BENCH_ROUNDS", 21); round++) {
-        measure_ours(&fleet, round >= 0);
-        measure_etcd(&fleet, round >= 0);
+    for (long round = -WARM_UP_ROUNDS; round < round_count; round++) {
+        measure_ours(fleet, round >= 0);
+        measure_etcd(fleet, round >= 0);
     }
-    size_t total = fleet.host_count + fleet.mount_count;
-    print_times("watchers of etcd", total, &fleet.etcd, &fleet.etcd);
-    print_times("feeds, up to inotify on the real mounts", total, &fleet.all, &fleet.etcd);
-    print_times("of them without a mount", fleet.host_count, &fleet.feeds, &fleet.etcd);
+    size_t total = fleet->host_count + fleet->mount_count;
+    print_times("watchers of etcd", total, &fleet->etcd, &fleet->etcd);
+    print_times("feeds, up to inotify on the real mounts", total, &fleet->all, &fleet->etcd);
+    print_times("of them without a mount", fleet->host_count, &fleet->feeds, &fleet->etcd);
+    has_compared = true;
+}
+
+static void run_change(char **words, size_t count)
+{
+    static struct fleet fleet;
+    long round_count = bench_setting("BENCH_ROUNDS", 21);
+    fleet.host_count = strtoul(words[FEEDS], NULL, 10);
+    fleet.mount_count = count - MOUNTS;
+    loop = uv_default_loop();
+    open_hosts(&fleet, words[INVITATION]);
+    if (round_count)
+        compare_with_etcd(&fleet, words, round_count);
     printf("measured\n");
     (void)fflush(stdout);
     report_until_input_ends();

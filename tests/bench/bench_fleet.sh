@@ -1,49 +1,77 @@
 #!/bin/bash
 # usage: bench_fleet.sh      (make bench-fleet)
 #
-# Three members with FEEDS hosts (1000), of which MOUNTS (50) are real client mounts, beside three
-# members of etcd with as many watchers. Everything is encrypted. contrib/doc/performance.md has the
-# method. Needs root, and what tests/etcd needs. BENCH_DIR chooses the disk, BENCH_ROUNDS the number
-# of changes (21).
+# Three members with FEEDS hosts (1000), of which MOUNTS (50) are real client mounts, and a prefix
+# with FILES files (1000). It measures a change beside three members of etcd with as many watchers,
+# then rollouts, and then the loss of members. Everything is encrypted. contrib/doc/performance.md
+# has the method. Needs root, and what tests/etcd needs. BENCH_DIR chooses the disk, BENCH_ROUNDS
+# the number of changes beside etcd (21; 0: none). BENCH_VERBOSE=1 shows why connections end.
 # shellcheck disable=SC2317 source=tests/etcd/lib.sh
 TMPDIR=${BENCH_DIR:-${TMPDIR:-/tmp}} ENCRYPTED=yes
 . "$(dirname "$0")/../etcd/lib.sh"
 . "$(dirname "$0")/aged.sh"
-feeds=${FEEDS:-1000} mounts=${MOUNTS:-50} files=1000
+feeds=${FEEDS:-1000} mounts=${MOUNTS:-50} files=${FILES:-1000}
+export BENCH_ROUNDS=${BENCH_ROUNDS:-21}
 generator=$BUILDDIR/tests/bench/bench_fleet
 need_root
 need_fuse
 shopt -s nullglob
-ulimit -n $((4 * feeds + 1024)) || exit 1
+ulimit -n "$(ulimit -Hn)"
+[ "$(ulimit -n)" -ge $((feeds + 4096)) ] || die "$feeds feeds need a higher limit of open files"
+if [ "$BENCH_ROUNDS" != 0 ] && [ "$(ulimit -n)" -lt $((2 * feeds + 1024)) ]; then
+    echo "no comparison with etcd: it needs $((2 * feeds + 1024)) open files"
+    BENCH_ROUNDS=0
+fi
 trap 'umount -lq "$work"/mnt/*; clean_up' EXIT
 
 start_ours() { # NAME LIST
     serve "$1" --cluster "$2" --listen-hosts "${at[$1.hosts]}" \
         --listen-client "${client[ours.$1]}" "${our_tls[@]}" 2>>"$work/log" &
 }
-term() { status_has "$leader" '^term:' | tr -dc 0-9; }
-hosts_on() { c host list --data "$(data "$leader")" | awk -v on="$1" '$9 == "now" && $10 == on' | wc -l; }
-change_and_wait() { # WHAT
-    local begun result
-    begun=$(now_ms)
-    c put --data "$(data "$leader")" /app/changed "$begun" >/dev/null
-    result=$(c wait --data "$(data "$leader")") || wrong "$result"
-    echo "$1: ${result#*: }, $(($(now_ms) - begun)) ms after the put"
+term() { status_has a '^term:' | tr -dc 0-9; }
+hosts_on() { c host list --data "$(data a)" | awk -v on="$1" '$9 == "now" && $10 == on' | wc -l; }
+running=("${members[@]}")
+members_files() { for name in "${running[@]}"; do echo "/proc/$(pid_of "$name")/$1"; done; }
+members_cpu_ms() {
+    members_files stat | xargs cat |
+        awk -v tick="$(getconf CLK_TCK)" '{ sum += $14 + $15 } END { print int(sum * 1000 / tick) }'
 }
+members_mib() { # FIELD
+    members_files status | xargs cat |
+        awk -v field="$1:" '$1 == field { sum += $2 } END { print int(sum / 1024) }'
+}
+begin() { begun_term=$(term) begun_cpu_ms=$(members_cpu_ms) begun_ms=$(now_ms); }
+end() { # WHAT
+    printf '%-44s %6d ms; members: %6d ms of CPU, %4d MiB (peak %d), %d elections; load %s\n' \
+        "$1" $(($(now_ms) - begun_ms)) $(($(members_cpu_ms) - begun_cpu_ms)) "$(members_mib VmRSS)" \
+        "$(members_mib VmHWM)" $(($(term) - begun_term)) "$(cut -d ' ' -f 1 /proc/loadavg)"
+}
+change_and_wait() { # WHAT VALUE TEXT: wait must print TEXT
+    local revision result
+    revision=$(c put --json --data "$(data a)" /app/changed "$2" | grep -o '"revision": *[0-9]*')
+    result=$(c wait --timeout 5m --data "$(data a)" "${revision//[!0-9]/}" 2>&1)
+    end "$1"
+    holds "$1" "$result" "$3"
+}
+settle() { sleep 3; } # hosts report their progress, and may make a checkpoint again
 
-start_side etcd
+etcd_leader=none etcd_endpoints=none
+if [ "$BENCH_ROUNDS" != 0 ]; then
+    start_side etcd
+    etcd_leader=$(ctl etcd endpoint status | awk -F ', ' '/true, false/ { print $1 }')
+    etcd_endpoints=$(endpoints etcd)
+fi
 pick_ports {a,b,c}.hosts ours.{a,b,c}{,.client}
 for name in "${members[@]}"; do
     peer[ours.$name]=${at[ours.$name]} client[ours.$name]=${at[ours.$name.client]}
 done
 for name in "${members[@]}"; do start_ours "$name" "$(list_of ours '')"; done
 wait
-until_true "the newest level" status_has a '^level: [4-9]' || exit 1
+until_true "the newest level" status_has a '^level: [5-9]' || exit 1
 age_store "$program" "$(data a)" || exit 1
 leader=$(leader a)
-etcd_leader=$(ctl etcd endpoint status | awk -F ', ' '/true, false/ { print $1 }')
 mkdir -p "$work/app" "$work/mnt/tmpfs"
-for number in $(seq $files); do printf '%0256d' "$number" >"$work/app/file-$number"; done
+for number in $(seq "$files"); do printf '%0256d' "$number" >"$work/app/file-$number"; done
 c publish --data "$(data a)" "$work/app" /app >/dev/null || exit 1
 lists_all() {
     c host invite web --data "$(data a)" --prefix /app/ --uses "$feeds" >"$work/invitation" &&
@@ -57,32 +85,67 @@ for number in $(seq "$mounts"); do
 done
 
 echo "$("$ETCD" --version | head -n 1); $(nproc) cores, load $(cut -d ' ' -f 1 /proc/loadavg)"
-first_term=$(term)
+begin
 mkfifo "$work/input" "$work/output"
 "$generator" change "$(cat "$work/invitation")" $((feeds - mounts)) "$authority" \
-    "${client[ours.$leader]}" "$etcd_leader" "$(endpoints etcd)" "$work"/mnt/host* \
+    "${client[ours.$leader]}" "$etcd_leader" "$etcd_endpoints" "$work"/mnt/host* \
     <"$work/input" >"$work/output" &
 exec 7>"$work/input"
 while read -r line && [ "$line" != measured ]; do echo "$line"; done <"$work/output"
 [ "$line" = measured ] || exit 1
-change_and_wait "concordfs wait"
+end "all of that"
+if [ "$BENCH_ROUNDS" != 0 ]; then
+    kill -9 "${etcd_pids[@]}"
+    etcd_pids=()
+fi
+everywhere="applied on $feeds of $feeds hosts"
 
-leader=$(leader a)
-follower=$(printf '%s\n' "${members[@]}" | grep -v "$leader" | head -n 1)
-before=$(term)
+settle
+begin
+settle
+end "idle"
+begin
+change_and_wait "a change without a policy" first "$everywhere"
+begin
+is "hosts in the list" "$(c host list --data "$(data a)" | grep -c ' now ')" "$feeds"
+end "host list"
+
+c rollout set --data "$(data a)" /app --steps 1,10%,100% --bake 0 >/dev/null || exit 1
+for round in 1 2 3; do
+    settle
+    begin
+    change_and_wait "a rollout of three steps" "good $round" confirmed
+done
+settle
+begin
+change_and_wait "one that fails on the last host, and its undo" broken "the file is broken"
+get_is a /app/changed "good 3" || wrong "the change was not undone"
+c rollout unset --data "$(data a)" /app >/dev/null || exit 1
+
+follower=$(printf '%s\n' b c | grep -v "$(leader a)" | head -n 1)
 moved=$(hosts_on "$follower")
+settle
 killed "$follower"
-start_ours "$follower" "$(list_of ours '')" 7>&-
-wait $!
-change_and_wait "after kill -9 and restart of a follower with $moved hosts"
-echo "elections: $(($(term) - before)) meanwhile, $((before - first_term)) before"
+mapfile -t running < <(printf '%s\n' "${members[@]}" | grep -v "$follower")
+begin
+change_and_wait "a change after kill -9 of a follower with $moved" second "$everywhere"
+
+begin
+killed "${running[@]}"
+running=("${members[@]}") begun_cpu_ms=0 begun_ms=$(now_ms) started=()
+for name in "${members[@]}"; do
+    start_ours "$name" "$(list_of ours '')" 7>&-
+    started+=($!)
+done
+wait "${started[@]}"
+change_and_wait "a change after kill -9 and restart of all" third "$everywhere"
 exec 7>&-
 wait
 
 [ "$mounts" -gt 0 ] || finish
 cat "$work"/mnt/host1/file-* >/dev/null
 sleep 2
-awk -v files=$files -v disk="$(du -sk "$(data host1)" | cut -f 1)" '{ kib[$1] = $2 } END {
+awk -v files="$files" -v disk="$(du -sk "$(data host1)" | cut -f 1)" '{ kib[$1] = $2 } END {
     printf "idle client, %d files read: %.1f MiB resident (%.1f are no mapped files), %.1f MiB of disk\n",
         files, kib["VmRSS:"] / 1024, kib["RssAnon:"] / 1024, disk / 1024 }' "/proc/$(pid_of host1)/status"
 mount -t tmpfs tmpfs "$work/mnt/tmpfs" && touch "$work/mnt/tmpfs/file-1"
