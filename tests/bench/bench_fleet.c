@@ -22,6 +22,7 @@
 #include "cluster/net/net_tls.h"
 #include "cluster/net/net_uv.h"
 #include "cluster/rpc/rpc_client.h"
+#include "proto/base/list.h"
 #include "proto/base/mem.h"
 #include "proto/base/wire.h"
 #include "tests/bench/bench.h"
@@ -31,6 +32,7 @@
 #define NAME "changed"
 #define VALUE_SIZE 256
 #define CONNECTS_AT_ONCE 50
+#define OPENS_AT_ONCE 64
 #define TICK_MS 50 /* also the time that a command takes */
 #define PATIENCE_NS (600 * NS_PER_S)
 #define PAUSE_NS (600 * NS_PER_MS) /* so each mount has made its checkpoint before the next put */
@@ -180,6 +182,10 @@ static int64_t put(struct connection *writer)
 
 struct host {
     struct member_link *link;
+    struct list waiting; /* for a link */
+    char name[FLEET_NAME_SIZE];
+    struct key_secret key;
+    bool is_welcomed;
     struct feed_position position;
     struct feed_point next;
     uint64_t cluster_id;
@@ -197,7 +203,7 @@ static void host_report(struct host *host)
     struct host_report *report = &host->report;
     if (!host->changed_ms)
         report->through = host->position.point.revision;
-    if (report->revision && !holds_reports)
+    if (host->link && report->revision && !holds_reports)
         member_link_report(host->link, report);
 }
 
@@ -265,31 +271,65 @@ static void on_feed(void *context, struct bytes message)
         bench_die("a feed is malformed");
 }
 
-static void on_lost(void *context, const struct err *why, bool is_last)
+/* Real hosts compute their handshakes in parallel. If this thread began thousands at once, each
+ * would look stalled to its member. So a few links are opened in each iteration of the loop. */
+static struct host_invitation invitation;
+static LIST_HEAD(waiting_hosts);
+static uv_idle_t opener;
+
+static void on_idle(uv_idle_t *idle);
+
+static void host_queue(struct host *host)
 {
-    (void)context, (void)is_last;
-    if (bench_setting("BENCH_VERBOSE", 0))
-        (void)fprintf(stderr, "a feed has lost its connection: %s\n", why->text);
+    host->link = NULL;
+    host->is_welcomed = false;
+    list_push_back(&waiting_hosts, &host->waiting);
+    uv_idle_start(&opener, on_idle);
 }
 
-static void host_open(struct host *host, const struct host_invitation *invitation, size_t number)
+static void on_welcomed(void *context, const char *group, const struct fleet_directory *directory)
+{
+    (void)group, (void)directory;
+    ((struct host *)context)->is_welcomed = true;
+}
+
+static void on_lost(void *context, const struct err *why, bool is_last)
+{
+    struct host *host = context;
+    (void)is_last;
+    if (bench_setting("BENCH_VERBOSE", 0))
+        (void)fprintf(stderr, "%s: %s\n", host->is_welcomed ? "lost" : "failed", why->text);
+    if (!host->is_welcomed)
+        return;
+    member_link_close(host->link, NULL, NULL);
+    host_queue(host);
+}
+
+static void on_idle(uv_idle_t *idle)
 {
     static const struct member_link_events events = {
-        .begin = on_begin, .feed = on_feed, .lost = on_lost};
-    char name[FLEET_NAME_SIZE];
-    (void)snprintf(name, sizeof name, "feed%zu", number);
-    struct member_link_options options = {.loop = loop,
-                                          .invitation = invitation,
-                                          .name = name,
-                                          .mountpoint = "/none",
-                                          .events = &events,
-                                          .context = host};
-    key_draw(options.key.bytes, sizeof options.key.bytes);
-    key_draw(options.machine, sizeof options.machine);
+        .begin = on_begin, .feed = on_feed, .lost = on_lost, .welcomed = on_welcomed};
+    for (int i = 0; i < OPENS_AT_ONCE && !list_is_empty(&waiting_hosts); i++) {
+        struct host *host = container_of(list_pop_front(&waiting_hosts), struct host, waiting);
+        host->link = member_link_new(&(struct member_link_options){.loop = loop,
+                                                                   .invitation = &invitation,
+                                                                   .key = host->key,
+                                                                   .name = host->name,
+                                                                   .mountpoint = "/none",
+                                                                   .events = &events,
+                                                                   .context = host});
+        host_report(host);
+    }
+    if (list_is_empty(&waiting_hosts))
+        uv_idle_stop(idle);
+}
+
+static void host_init(struct host *host, size_t number)
+{
+    (void)snprintf(host->name, sizeof host->name, "feed%zu", number);
+    key_draw(host->key.bytes, sizeof host->key.bytes);
     host->report = (struct host_report){.hook.outcome = HOOK_SUCCEEDED, .version = "bench"};
-    host->link = member_link_new(&options);
-    feeds.missing++;
-    unbroken_count++;
+    host_queue(host);
 }
 
 /* ---- real mounts ---- */
@@ -342,20 +382,21 @@ static void on_tick(uv_timer_t *timer)
 
 static void open_hosts(struct fleet *fleet, const char *text)
 {
-    static struct host_invitation invitation;
     static uv_timer_t tick;
     struct err err;
     if (host_invitation_parse(bytes_of_text(text), &invitation, &err))
         bench_die("%s", err.text);
     fleet->hosts = mem_xzalloc(fleet->host_count * sizeof *fleet->hosts);
+    feeds.missing = unbroken_count = fleet->host_count;
+    uv_idle_init(loop, &opener);
     for (size_t i = 0; i < fleet->host_count; i++)
-        host_open(&fleet->hosts[i], &invitation, i);
+        host_init(&fleet->hosts[i], i);
     uv_timer_init(loop, &tick);
     tick.data = fleet;
     uv_timer_start(&tick, on_tick, TICK_MS, TICK_MS);
     int64_t begun_ns = bench_now_ns();
     await(&feeds, "seeds");
-    printf("%5zu hosts enrolled and seeded at once in %.1f s\n", fleet->host_count,
+    printf("%5zu hosts enrolled and seeded in %.1f s\n", fleet->host_count,
            (double)(bench_now_ns() - begun_ns) / NS_PER_S);
 }
 
