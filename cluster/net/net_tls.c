@@ -11,11 +11,12 @@
 #include "proto/base/list.h"
 #include "proto/base/mem.h"
 
-#define RECORD_SIZE (16 * KIB) /* of TLS, at most */
-#define RECORDS_MAX (1u << 24) /* with one key: AES-GCM's bound is 2^24.5 (RFC 8446, 5.5) */
-#define FIRST_SIZE 3           /* bytes that tell TLS from plain text */
-#define STARTS_PER_TURN 8      /* each costs a signature, up to several milliseconds */
-#define TURN_MS 4              /* for starts, and for later steps; at least one of each runs */
+#define RECORD_SIZE (16 * KIB)   /* of TLS, at most */
+#define RECORDS_MAX (1u << 24)   /* with one key: AES-GCM's bound is 2^24.5 (RFC 8446, 5.5) */
+#define FIRST_SIZE 3             /* bytes that tell TLS from plain text */
+#define HELLO_SIZE_MAX (2 * KIB) /* that is read from a queued stream; usual hellos are smaller */
+#define STARTS_PER_TURN 8        /* each costs a signature, up to several milliseconds */
+#define TURN_MS 4                /* for starts, and for later steps; at least one of each runs */
 
 struct tls {
     struct net net;
@@ -27,6 +28,7 @@ struct tls {
     int64_t busy_handshake_max_ms;
     struct list silent, queued; /* with want_turn: before the first byte; then until their turn */
     struct list deferred;       /* of those that greet: their next step waits for a turn */
+    uint8_t hello_room[HELLO_SIZE_MAX];
     void (*want_turn)(void *context);
     int64_t (*now_ms)(void);
     void (*say)(void *context, const char *line);
@@ -55,9 +57,8 @@ struct tls_stream {
     int64_t since_ms;              /* in that list */
     struct list deferred;          /* its bytes wait in first */
     bool is_waiting;               /* it is in silent or queued */
-    uint8_t first_byte;
-    struct buf early; /* written before the handshake was done */
-    struct err why;   /* why it ends, where the net below cannot know */
+    struct buf early;              /* written before the handshake was done */
+    struct err why;                /* why it ends, where the net below cannot know */
     time_t expires;
     uint32_t record_count;    /* sent with the present key */
     bool is_plain, is_sorted; /* is_sorted: it is known which */
@@ -356,16 +357,17 @@ static void move_to(struct list *list, struct tls_stream *stream)
     stream->since_ms = stream->tls->now_ms();
 }
 
-/* The rest of the client's hello stays in the kernel. */
+/* Reading goes on, so that a client that gives up leaves the queue without costing a signature. */
 static void enqueue(struct tls_stream *stream, struct bytes from)
 {
     struct tls *tls = stream->tls;
     if (!stream->first.size) {
         move_to(&tls->queued, stream);
-        net_pause(tls->below, stream->below, true);
         tls->want_turn(tls->say_context);
     }
     buf_append(&stream->first, from);
+    if (stream->first.size >= HELLO_SIZE_MAX)
+        net_pause(tls->below, stream->below, true);
 }
 
 static void take_first(struct tls_stream *stream)
@@ -429,11 +431,13 @@ static void abort_older(struct list *list, int64_t since_ms)
         give_up(stream, "the handshake takes too long");
 }
 
-static struct tls_stream *next_queued(struct tls *tls)
+/* In a long queue, the oldest client is about to give up, and would do so during its handshake. */
+static struct tls_stream *next_queued(struct tls *tls, int64_t now_ms)
 {
-    if (!tls->reclaimed_count)
-        return oldest(&tls->queued);
-    tls->reclaimed_count--;
+    struct tls_stream *first = oldest(&tls->queued);
+    if (!tls->reclaimed_count && now_ms - first->since_ms < tls->busy_handshake_max_ms / 2)
+        return first;
+    tls->reclaimed_count -= tls->reclaimed_count > 0;
     return container_of(tls->queued.previous, struct tls_stream, link);
 }
 
@@ -457,7 +461,7 @@ void net_tls_turn(struct net *net)
             tls->want_turn(tls->say_context);
             return;
         }
-        struct tls_stream *stream = next_queued(tls);
+        struct tls_stream *stream = next_queued(tls, now_ms);
         move_to(&tls->greeting, stream);
         tls->greeting_count++;
         stream->is_waiting = false;
@@ -481,9 +485,9 @@ static void on_connected(void *context)
 static uint8_t *on_room(void *context, size_t *ret_size)
 {
     struct tls_stream *stream = context;
-    if (stream->is_waiting && !stream->first.size) {
-        *ret_size = 1;
-        return &stream->first_byte;
+    if (stream->is_waiting && stream->first.size < HELLO_SIZE_MAX) {
+        *ret_size = HELLO_SIZE_MAX - stream->first.size;
+        return stream->tls->hello_room;
     }
     bool is_passed_on = stream->is_plain && !stream->is_closing && stream->owner.events &&
                         stream->owner.events->room;

@@ -6,7 +6,8 @@
  *
  * With want_turn, handshakes are queued: at most TLS_QUEUED_ACTIVE_MAX are in progress, and a few
  * start or continue in each loop iteration. The place of a stalled handshake goes to the newest
- * one in the queue, so that many peers that stall do not delay the next client. Without it, the
+ * one in the queue, so that many peers that stall do not delay the next client. So does every place
+ * while the oldest has waited for half of busy_handshake_max_ms. Without want_turn, the
  * oldest is aborted above TLS_HANDSHAKES_MAX; members use that, because they reconnect at once.
  *
  * With a member's key pair, the net supports keys (net.h). Without want_turn, a listener then also

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cluster/net/net_tls.h"
+#include "proto/base/check.h"
 #include "proto/base/mem.h"
 #include "tests/sim/door/sim_net.h"
 
@@ -326,6 +327,70 @@ static void test_what_is_no_tls(void **state)
     assert_non_null(strstr(world->said, "refused"));
 }
 
+static int64_t slow_clock_ms;
+
+/* Time passes so quickly that a turn starts only one handshake. */
+static int64_t slow_now_ms(void)
+{
+    return slow_clock_ms += 10;
+}
+
+static void on_want_turn(void *context)
+{
+    (void)context;
+}
+
+static void join_queue(struct world *world, struct talker *client)
+{
+    struct err err;
+    assert_ok(net_connect(world->client, "two:1", &(struct net_handler){&events, client},
+                          &client->stream, &err));
+    run(world);
+}
+
+static void test_the_queue_serves_clients_that_will_wait(void **state)
+{
+    struct world *world = *state;
+    struct talker clients[4] = {0};
+    struct err err;
+    const struct tls_files files = {in_folder(world, "server.pem"), in_folder(world, "server.key"),
+                                    NULL};
+    const struct net_tls_options options = {.below = sim_net_host(world->sim, 2),
+                                            .server = &files,
+                                            .want_turn = on_want_turn,
+                                            .now_ms = slow_now_ms};
+    assert_ok(net_tls_new(&world->server, &options, &err));
+    assert_ok(net_listen(world->server, "two:1", &(struct net_acceptor){on_accepted, world},
+                         &world->listener, &err));
+    world->there.net = world->server;
+    dial(world, NULL, "authority.pem");
+    run(world);
+    for (size_t i = 0; i < 3; i++)
+        join_queue(world, &clients[i]);
+
+    net_close(world->client, world->here.stream); /* the first has given up */
+    run(world);
+    net_tls_turn(world->server);
+    run(world);
+    assert_int_equal(clients[0].connected, 1);
+    assert_int_equal(clients[1].connected + clients[2].connected, 0);
+
+    slow_clock_ms += TLS_BUSY_HANDSHAKE_MAX_MS / 2;
+    join_queue(world, &clients[3]);
+    net_tls_turn(world->server);
+    run(world);
+    assert_int_equal(clients[3].connected, 1);
+    assert_int_equal(clients[1].connected + clients[2].connected, 0);
+
+    for (size_t i = 0; i < ARRAY_COUNT(clients); i++)
+        net_close(world->client, clients[i].stream);
+    for (size_t i = 0; i < ARRAY_COUNT(clients); i++) {
+        run(world);
+        net_tls_turn(world->server);
+    }
+    run(world);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -339,6 +404,7 @@ int main(void)
         TEST(test_a_renewed_certificate),
         TEST(test_bad_files_are_named),
         TEST(test_what_is_no_tls),
+        TEST(test_the_queue_serves_clients_that_will_wait),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
