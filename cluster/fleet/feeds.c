@@ -39,6 +39,10 @@ struct group {
 
 struct feed_cohort {
     struct list link, queued, subscribers;
+    /* The subscribers for which a PROGRESS may be due, apart from a later periodic round. So one
+     * that joins, resumes or requests a barrier causes no work for the others. */
+    struct list expecting;
+    uint64_t periodic_round;
     struct group *group;
     struct feed_cursor cursor;
     struct buf key; /* of the cursor */
@@ -130,6 +134,7 @@ static struct feed_cohort *cohort_new(struct group *group)
     cohort->group = group;
     list_init(&cohort->queued);
     list_init(&cohort->subscribers);
+    list_init(&cohort->expecting);
     list_push_back(&group->cohorts, &cohort->link);
     cohort_queue(cohort);
     return cohort;
@@ -138,16 +143,31 @@ static struct feed_cohort *cohort_new(struct group *group)
 static void cohort_free(struct feed_cohort *cohort)
 {
     list_remove(&cohort->link);
+    CHECK(list_is_empty(&cohort->expecting));
     list_remove(&cohort->queued);
     cohort->group->feeds->has_empty_group |= list_is_empty(&cohort->group->cohorts);
     buf_release(&cohort->key);
     free(cohort);
 }
 
+static void expect_progress(struct feed_subscriber *subscriber)
+{
+    list_remove(&subscriber->expecting);
+    list_push_back(&subscriber->cohort->expecting, &subscriber->expecting);
+}
+
+static void subscriber_end(struct feed_subscriber *subscriber, const struct err *why)
+{
+    subscriber->cohort = NULL;
+    list_remove(&subscriber->expecting);
+    subscriber->ended(subscriber, why);
+}
+
 static void cohort_add(struct feed_cohort *cohort, struct feed_subscriber *subscriber)
 {
     subscriber->cohort = cohort;
     list_push_back(&cohort->subscribers, &subscriber->link);
+    expect_progress(subscriber);
 }
 
 static struct feed_cohort *cohort_split(const struct feed_cohort *cohort)
@@ -162,10 +182,8 @@ static struct feed_cohort *cohort_split(const struct feed_cohort *cohort)
 
 static void cohort_end(struct feed_cohort *cohort, const struct err *why)
 {
-    for (struct list *link; (link = list_pop_front(&cohort->subscribers));) {
-        subscriber_of(link)->cohort = NULL;
-        subscriber_of(link)->ended(subscriber_of(link), why);
-    }
+    for (struct list *link; (link = list_pop_front(&cohort->subscribers));)
+        subscriber_end(subscriber_of(link), why);
     cohort_queue(cohort);
 }
 
@@ -448,21 +466,30 @@ static void send_progress(struct feed_cohort *cohort)
 {
     const struct feeds *feeds = cohort->group->feeds;
     struct blob *shared = NULL;
+    if (cohort->periodic_round < feeds->periodic_done) {
+        cohort->periodic_round = feeds->periodic_done;
+        LIST_FOR_EACH(link, &cohort->subscribers)
+            expect_progress(subscriber_of(link));
+    }
     LIST_HEAD(waiting);
-    list_splice_back(&waiting, &cohort->subscribers);
+    list_splice_back(&waiting, &cohort->expecting);
     for (struct list *link; (link = list_pop_front(&waiting));) {
-        struct feed_subscriber *subscriber = subscriber_of(link);
+        struct feed_subscriber *subscriber = container_of(link, struct feed_subscriber, expecting);
         bool has_barrier = subscriber->barrier && subscriber->barrier_round <= feeds->rounds_done;
-        cohort_add(cohort, subscriber);
-        if ((!has_barrier && subscriber->progress_round >= feeds->periodic_done) ||
-            !subscriber->is_ready(subscriber))
+        bool is_due = has_barrier || subscriber->progress_round < feeds->periodic_done;
+        if (!is_due || !subscriber->is_ready(subscriber)) {
+            if (subscriber->barrier)
+                expect_progress(subscriber);
             continue;
+        }
         if (!has_barrier && !shared)
             shared = progress_new(cohort, 0);
         struct blob *message =
             has_barrier ? progress_new(cohort, subscriber->barrier) : blob_ref(shared);
         subscriber->progress_round = feeds->rounds_done;
         subscriber->barrier = has_barrier ? 0 : subscriber->barrier;
+        if (subscriber->barrier)
+            expect_progress(subscriber);
         subscriber->send(subscriber, message);
         blob_unref(message);
     }
@@ -663,10 +690,8 @@ static void end_all(struct feeds *feeds, const struct err *why)
             cohort_queue(cohort);
         }
     }
-    for (struct list *link; (link = list_pop_front(&ending));) {
-        subscriber_of(link)->cohort = NULL;
-        subscriber_of(link)->ended(subscriber_of(link), why);
-    }
+    for (struct list *link; (link = list_pop_front(&ending));)
+        subscriber_end(subscriber_of(link), why);
 }
 
 static void finish_round(struct feeds *feeds)
@@ -800,22 +825,27 @@ void feeds_subscribe(struct feeds *feeds, struct feed_subscriber *subscriber, st
     cohort->admitted = find_admission(feeds, subscriber->host);
     subscriber->position = *position;
     subscriber->barrier = subscriber->progress_round = 0;
+    list_init(&subscriber->expecting);
     cohort_add(cohort, subscriber);
 }
 
 void feeds_unsubscribe(struct feeds *feeds, struct feed_subscriber *subscriber)
 {
     feeds_resume(feeds, subscriber);
-    if (subscriber->cohort)
-        list_remove(&subscriber->link);
+    if (!subscriber->cohort)
+        return;
+    list_remove(&subscriber->link);
+    list_remove(&subscriber->expecting);
     subscriber->cohort = NULL;
 }
 
 void feeds_resume(struct feeds *feeds, struct feed_subscriber *subscriber)
 {
     (void)feeds;
-    if (subscriber->cohort)
-        cohort_queue(subscriber->cohort);
+    if (!subscriber->cohort)
+        return;
+    expect_progress(subscriber);
+    cohort_queue(subscriber->cohort);
 }
 
 void feeds_request_barrier(struct feeds *feeds, struct feed_subscriber *subscriber,
@@ -823,6 +853,8 @@ void feeds_request_barrier(struct feeds *feeds, struct feed_subscriber *subscrib
 {
     subscriber->barrier = barrier;
     subscriber->barrier_round = feeds->rounds_begun + 1;
+    if (subscriber->cohort)
+        expect_progress(subscriber);
     feeds->wants_round = true;
     feeds->wake(feeds->context);
 }

@@ -39,7 +39,7 @@ struct feed_subscriber {
 
     /* private */
     struct feed_cohort *cohort;
-    struct list link;
+    struct list link, expecting;
     struct feed_position position;
     uint64_t barrier, barrier_round; /* the last request, and the first round that covers it */
     uint64_t progress_round;         /* the last one that it was told */
