@@ -65,7 +65,7 @@ static void count_hosts(const struct host_wait_options *options, struct host_wai
 {
     struct survey *survey = result->survey;
     size_t counts[STANDING_COUNT] = {0};
-    result->ignored = result->excused = 0;
+    result->ignored = 0;
     result->awaits_bake = false;
     result->superseded_by = 0;
     for (size_t i = 0; i < survey->host_count; i++) {
@@ -75,12 +75,11 @@ static void count_hosts(const struct host_wait_options *options, struct host_wai
         result->ignored += host->is_ignored;
         result->awaits_bake |= host->awaits_bake;
         counts[host->standing] += !host->is_ignored;
-        if (options->excuses && options->excuses->is_excused(options->excuses, survey, host))
-            result->excused += host->standing == STANDING_FAILED && !host->is_ignored;
         if (host->later_revision && !host->is_ignored &&
             (!result->superseded_by || host->later_revision < result->superseded_by))
             result->superseded_by = host->later_revision;
     }
+    result->excused = options->excuses ? options->excuses->count(options->excuses, survey) : 0;
     result->concerned = survey->host_count - result->ignored;
     result->applied = counts[STANDING_APPLIED];
     result->failed = counts[STANDING_FAILED];

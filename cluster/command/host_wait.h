@@ -27,9 +27,8 @@ struct host_wait_successors {
 
 /* Knows the hosts whose failure is not the change's fault. */
 struct host_wait_excuses {
-    /* Is called for each host after each poll. */
-    bool (*is_excused)(struct host_wait_excuses *excuses, const struct survey *survey,
-                       const struct survey_host *host);
+    /* Is called after each poll. Returns how many of the failed hosts are such. */
+    size_t (*count)(struct host_wait_excuses *excuses, const struct survey *survey);
 };
 
 struct host_wait_options {

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # What the tests of the history commands begin with: a member "a", mounted on $cfg, which is also
-# the working directory. It adds to lib.sh:
+# the working directory. With OWN_MEMBER set, the test starts the member itself. It adds to lib.sh:
 #
 #   now                     prints the newest revision
 #   changes ARGUMENT..      prints the changes of a log on one line, without the headings
@@ -24,7 +24,7 @@ trap 'unmount_all; clean_up' EXIT
 
 cfg=$work/cfg
 mkdir "$cfg"
-c mount --name a --data "$(data a)" "$cfg" 2>/dev/null || exit 1
+[ -n "${OWN_MEMBER-}" ] || c mount --name a --data "$(data a)" "$cfg" 2>/dev/null || exit 1
 cd "$cfg" || exit 1
 
 now() { c revision --data "$(data a)" now 2>/dev/null; }

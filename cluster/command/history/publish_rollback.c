@@ -88,6 +88,7 @@ static enum err_code find_earlier(struct publish_rollback *self, const struct pu
                                   const struct survey *survey, struct guard_record *ret,
                                   struct err *err)
 {
+    static const struct exclusions no_exclusions;
     struct kv_item item;
     enum err_code code = read_guard(plan->client, &plan->location->scope, 0, &item, err);
     if (code || !guard_record_decode(&item, &self->arena, ret) ||
@@ -95,6 +96,8 @@ static enum err_code find_earlier(struct publish_rollback *self, const struct pu
         !is_unconfirmed(ret, plan, survey))
         return code;
     struct rollback rollback = rollback_of(plan, ret);
+    if (plan->client->publisher) /* see history_change.continues_guard */
+        rollback.exclusions = &no_exclusions;
     code = compare(plan->client, &rollback, err);
     self->continues_guard = !code && !rollback.is_superseded;
     rollback_reset(&rollback);
@@ -107,7 +110,8 @@ static void add_host(struct publish_rollback *self, const struct guard_record *e
     struct guard_host *added = &self->record.hosts[self->record.host_count++];
     *added = (struct guard_host){number_of(host), is_ignored ? GUARD_HOST_WAS_ABSENT : 0};
     const struct guard_host *known = earlier ? guard_record_find(earlier, added->number) : NULL;
-    added->flags |= known ? known->flags & GUARD_HOST_EXCUSED : 0;
+    added->flags |= known ? known->flags & ~(unsigned)GUARD_HOST_WAS_ABSENT : 0;
+    added->flags |= !earlier && host->standing == STANDING_APPLIED ? GUARD_HOST_HAS_ACCEPTED : 0;
     guard_host_observe(added, earlier ? earlier : &self->record, &host->presence,
                        survey->cluster_id);
 }
@@ -118,7 +122,7 @@ enum err_code publish_rollback_prepare(struct publish_rollback *self,
 {
     struct guard_record earlier;
     unsigned level;
-    publish_rollback_release(self);
+    CHECK(!self->guard.size && !self->record.host_count);
     enum err_code code = client_read_level(plan->client, &level, err);
     if (code || level < LEVEL_ROLLOUTS || (code = find_earlier(self, plan, survey, &earlier, err)))
         return code;
@@ -147,14 +151,24 @@ enum err_code publish_rollback_prepare(struct publish_rollback *self,
 
 /* ---- after the publish ---- */
 
-static bool is_excused(struct host_wait_excuses *excuses, const struct survey *survey,
-                       const struct survey_host *host)
+static size_t count_excused(struct host_wait_excuses *excuses, const struct survey *survey)
 {
-    struct publish_rollback *self = container_of(excuses, struct publish_rollback, excuses);
-    struct guard_host *guarded = guard_record_find(&self->record, number_of(host));
-    if (guarded)
-        guard_host_observe(guarded, &self->record, &host->presence, survey->cluster_id);
-    return guarded && guarded->flags & GUARD_HOST_EXCUSED;
+    struct guard_record *record = &container_of(excuses, struct publish_rollback, excuses)->record;
+    size_t count = 0;
+    for (size_t i = 0; i < survey->host_count; i++) {
+        const struct survey_host *host = &survey->hosts[i];
+        struct guard_host *guarded = guard_record_find(record, number_of(host));
+        if (guarded)
+            guard_host_observe(guarded, record, &host->presence, survey->cluster_id);
+    }
+    guard_record_sum_up(record);
+    for (size_t i = 0; i < survey->host_count; i++) {
+        const struct survey_host *host = &survey->hosts[i];
+        const struct guard_host *guarded = guard_record_find(record, number_of(host));
+        count += host->standing == STANDING_FAILED && !host->is_ignored && guarded &&
+                 guard_host_is_excused(guarded, record);
+    }
+    return count;
 }
 
 /* Apply has the last word on the base. If that cannot be read, the expected one stays, and apply
@@ -163,7 +177,7 @@ void publish_rollback_begin(struct publish_rollback *self, const struct publish_
                             kv_rev published)
 {
     struct kv_item item;
-    self->excuses.is_excused = is_excused;
+    self->excuses.count = count_excused;
     self->record.revision = published;
     if (!self->continues_guard)
         self->record.base = published - 1;

@@ -21,8 +21,8 @@ struct publish_rollback {
     struct arena arena;
 };
 
-/* Prepares the guard for plan, from a complete survey of all hosts of its folder. A second call
- * replaces the result. Errors: those of client_call. */
+/* Prepares the guard for plan, from a complete survey of all hosts of its folder. Release
+ * self before a second call. Errors: those of client_call. */
 enum err_code publish_rollback_prepare(struct publish_rollback *self,
                                        const struct publish_plan *plan, const struct survey *survey,
                                        const struct host_wait_options *options,

@@ -1,6 +1,7 @@
 #include "cluster/command/history/publish_wait.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "cluster/command/rollout_follow.h"
 #include "cluster/command/signals.h"
@@ -28,8 +29,7 @@ enum err_code publish_wait_check(struct publish_wait *wait, struct err *err)
                    !(wait->options.ignores_absent && host_wait_would_ignore(survey, host)) &&
                    publish_plan_affects(wait->plan, host->prefix->key);
     }
-    buf_clear(&wait->rollback.guard); /* of an earlier attempt */
-    wait->rollback.continues_guard = false;
+    publish_rollback_release(&wait->rollback); /* of an earlier attempt */
     if (has_host && wait->rolls_back && wait->plan->changes.count && !wait->is_staged)
         code = publish_rollback_prepare(&wait->rollback, wait->plan, survey, &wait->options, err);
     survey_free(survey);
@@ -69,7 +69,7 @@ static void print_result(const struct invocation *invocation, const char *name,
 enum ending {
     ENDING_APPLIED,
     ENDING_FAILED,
-    ENDING_EXCUSED,     /* hosts have failed, but all of them had failed before */
+    ENDING_EXCUSED,     /* hosts have failed, but the previous state is no better */
     ENDING_UNCONFIRMED, /* late, absent, superseded, or no hosts */
     ENDING_UNKNOWN,     /* the wait has ended with an error or a signal */
 };
@@ -115,6 +115,13 @@ static enum ending wait_and_print(struct invocation *invocation, struct publish_
     return ending;
 }
 
+static const char *repair_advice(const struct invocation *invocation)
+{
+    return invocation->join ? "publish a good source"
+                            : "find a good revision with \"concordfs log\", and use \"concordfs "
+                              "restore REVISION DIR\"";
+}
+
 /* Rolls back, or ends the guard. Returns the revision of the rollback, which may be the leader's,
  * or 0. After an interruption or a passing error, the guard stays. */
 static kv_rev conclude(struct invocation *invocation, const struct publish_wait *wait,
@@ -135,8 +142,10 @@ static kv_rev conclude(struct invocation *invocation, const struct publish_wait 
         terminal_print_line(stderr, "concordfs publish: %s: %s",
                             code == ERR_TIMEOUT ? "rollback" : "not rolled back", err.text);
     else if (ending == ENDING_EXCUSED)
-        terminal_print_line(stderr, "concordfs publish: not rolled back: the failed hosts had also "
-                                    "failed with the previous state");
+        terminal_print_line(stderr,
+                            "concordfs publish: not rolled back: hosts have also failed with the "
+                            "previous state, so revision %" PRId64 " stays in effect; %s",
+                            rollback->record.revision, repair_advice(invocation));
     if (stays && rollback->guard.size && ending != ENDING_APPLIED)
         terminal_print_line(stderr,
                             "concordfs publish: the cluster still rolls revision %" PRId64
@@ -192,9 +201,11 @@ int publish_wait(struct invocation *invocation, struct publish_wait *wait, kv_re
     if (follow_policy(invocation, &options, heading, &status))
         return status;
     enum ending ending = wait_and_print(invocation, wait->plan, options, "hosts", heading);
-    if (ending == ENDING_FAILED && wait->rolls_back && !is_new)
-        invocation_warn(invocation, invocation->location.scope.key,
-                        "was not changed, so there is nothing to roll back; find a good revision "
-                        "with \"concordfs log\", and use \"concordfs restore REVISION DIR\"");
+    if (ending == ENDING_FAILED && wait->rolls_back && !is_new) {
+        char *text = mem_xformat("was not changed, so there is nothing to roll back; %s",
+                                 repair_advice(invocation));
+        invocation_warn(invocation, invocation->location.scope.key, text);
+        free(text);
+    }
     return ending == ENDING_APPLIED ? CMD_OK : CMD_FAILED;
 }

@@ -9,6 +9,8 @@
 #include "proto/base/mem.h"
 #include "proto/rollout.h"
 
+#define NOT_JUDGED INT64_MIN
+
 enum guard_state {
     GUARD_WATCHING, /* it also compares the folder now and then, to notice a later change */
     GUARD_RESTORING,
@@ -23,7 +25,8 @@ struct rollout_guard {
     struct guard_record record;
     enum guard_state state;
     int64_t begun_ms;
-    int64_t due_ms; /* of the next request */
+    int64_t awaited_ms; /* when it last had a reason to wait */
+    int64_t due_ms;     /* of the next request */
     int conflicts;
     struct buf message; /* of the restore; not empty once a host has failed */
     struct rollback rollback;
@@ -73,28 +76,50 @@ static void note_failure(struct rollout_guard *guard, const struct roster_host *
         guard->message.size = HISTORY_MESSAGE_SIZE_MAX;
 }
 
-/* Returns the state that the hosts call for. One that was revoked no longer counts. */
-static enum guard_state judge(struct rollout_guard *guard, const struct roster_view *view)
+/* A credential writes its own guard, and must not learn of hosts outside the folder by it. */
+static struct guard_host *find_guarded(const struct rollout_guard *guard,
+                                       const struct roster_host *host)
+{
+    if (!rollout_overlaps(guard->folder, host->prefix))
+        return NULL;
+    return guard_record_find(&guard->record,
+                             host->number ? host->number : host->presence.member->id);
+}
+
+static void observe(struct rollout_guard *guard, const struct roster_view *view)
+{
+    for (const struct roster_host *host = view->hosts; host < view->hosts + view->count; host++) {
+        struct guard_host *guarded = find_guarded(guard, host);
+        if (guarded)
+            guard_host_observe(guarded, &guard->record, &host->presence, view->cluster_id);
+    }
+    guard_record_sum_up(&guard->record);
+}
+
+/* Decides what the hosts call for. One that was revoked no longer counts. The roster may lack a new
+ * host for a moment, so the guard ends only if it has awaited none for the whole grace time. */
+static void judge(struct rollout_guard *guard, const struct roster_view *view)
 {
     const struct guard_record *record = &guard->record;
-    bool is_waiting = false;
-    for (size_t i = 0; i < view->count; i++) {
-        const struct roster_host *host = &view->hosts[i];
-        struct guard_host *guarded =
-            guard_record_find(record, host->number ? host->number : host->presence.member->id);
-        if (!guarded)
-            continue;
-        guard_host_observe(guarded, record, &host->presence, view->cluster_id);
+    bool is_over = record->timeout_ms && view->now_ms - guard->begun_ms > record->timeout_ms;
+    observe(guard, view);
+    if (guard->awaited_ms == NOT_JUDGED)
+        guard->awaited_ms = view->now_ms;
+    for (const struct roster_host *host = view->hosts; host < view->hosts + view->count; host++) {
+        const struct guard_host *guarded = find_guarded(guard, host);
         enum standing standing =
-            guard_host_standing(guarded, record, &host->presence, view->cluster_id);
+            guarded ? guard_host_standing(guarded, record, &host->presence, view->cluster_id)
+                    : STANDING_APPLIED;
         if (standing == STANDING_FAILED) {
             note_failure(guard, host, view->cluster_id);
-            return GUARD_RESTORING;
+            enter(guard, GUARD_RESTORING, view->now_ms + GUARD_GRACE_MS);
+            return;
         }
-        is_waiting |= standing != STANDING_APPLIED;
+        if (standing != STANDING_APPLIED && !is_over)
+            guard->awaited_ms = view->now_ms;
     }
-    bool is_over = record->timeout_ms && view->now_ms - guard->begun_ms > record->timeout_ms;
-    return is_waiting && !is_over ? GUARD_WATCHING : GUARD_ENDING;
+    if (view->now_ms - guard->awaited_ms >= GUARD_GRACE_MS)
+        enter(guard, GUARD_ENDING, view->now_ms);
 }
 
 /* ---- requests ---- */
@@ -160,9 +185,8 @@ static void guard_turn(struct rollout_guard *guard, struct folder_turn *turn)
         return;
     const struct roster_view *view =
         guard->state == GUARD_WATCHING ? roster_view(turn->roster, turn->now_ms) : NULL;
-    enum guard_state state = view ? judge(guard, view) : guard->state;
-    if (state != guard->state)
-        enter(guard, state, turn->now_ms + GUARD_GRACE_MS);
+    if (view)
+        judge(guard, view);
     if (turn->now_ms >= guard->due_ms)
         send_next(guard, turn->now_ms);
 }
@@ -179,6 +203,7 @@ static struct rollout_guard *guard_new(const struct rollouts_options *options, s
     guard->state =
         guard_record_decode(item, &guard->arena, &guard->record) ? GUARD_WATCHING : GUARD_ENDING;
     guard->begun_ms = now_ms;
+    guard->awaited_ms = NOT_JUDGED;
     guard->due_ms = now_ms + GUARD_GRACE_MS;
     guard->rollback =
         (struct rollback){.top = {history_scope_of_directory(guard->folder), guard->record.prefix},

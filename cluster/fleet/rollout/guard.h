@@ -4,7 +4,7 @@
  * itself, with or without a rollback. The leader decides by the same rules, but GUARD_GRACE_MS
  * later, so it acts only if the command is gone:
  *
- *     a host fails that had not failed on the base    it restores the base
+ *     a host fails that is not excused                it restores the base
  *     all hosts have applied it, or the time is up    it deletes the guard
  *     a path that is not excluded has changed         it deletes the guard
  *

@@ -16,10 +16,12 @@ enum guard_host_flag {
     GUARD_HOST_WAS_ABSENT = 1 << 0, /* with --ignore-absent: it counts only while it is connected */
     /* The host has failed on the base, so its failure says nothing about the change, and a rollback
      * would bring back what it has rejected. */
-    GUARD_HOST_WAS_FAILING = 1 << 1,  /* --on-change or --probe */
-    GUARD_HOST_WAS_REJECTING = 1 << 2 /* --check */
+    GUARD_HOST_WAS_FAILING = 1 << 1,   /* --on-change or --probe */
+    GUARD_HOST_WAS_REJECTING = 1 << 2, /* --check */
+    /* If any host has failed on the base, only one that has succeeded on it causes a rollback. */
+    GUARD_HOST_HAS_ACCEPTED = 1 << 3
 };
-#define GUARD_HOST_EXCUSED (GUARD_HOST_WAS_FAILING | GUARD_HOST_WAS_REJECTING)
+#define GUARD_HOST_HAS_FAILED (GUARD_HOST_WAS_FAILING | GUARD_HOST_WAS_REJECTING)
 
 struct guard_host {
     uint64_t number; /* rollout_host_number, or of a member's own mount the member's id */
@@ -33,6 +35,7 @@ struct guard_record {
     struct exclusions exclusions;
     struct guard_host *hosts; /* those of the group whose files the publish changes; sorted */
     size_t host_count;
+    bool is_base_rejected; /* by one of the hosts; not encoded */
 };
 
 /* Sorts the hosts, and appends history_change.guard. Returns false if that is too large. */
@@ -48,6 +51,10 @@ struct guard_host *guard_record_find(const struct guard_record *record, uint64_t
  * the publish. record->revision is 0 before the publish. */
 void guard_host_observe(struct guard_host *host, const struct guard_record *record,
                         const struct presence *presence, uint64_t cluster_id);
+/* Sets record->is_base_rejected. Call it after observing all hosts, and before judging one. */
+void guard_record_sum_up(struct guard_record *record);
+/* Returns true if a failure of host causes no rollback. */
+bool guard_host_is_excused(const struct guard_host *host, const struct guard_record *record);
 /* Returns where the host stands with record->revision; APPLIED if it does not count. */
 enum standing guard_host_standing(const struct guard_host *host, const struct guard_record *record,
                                   const struct presence *presence, uint64_t cluster_id);

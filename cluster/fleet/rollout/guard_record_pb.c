@@ -65,6 +65,7 @@ static bool get_hosts(struct bytes from, struct arena *arena, struct guard_recor
         if (i && ret->hosts[i].number < ret->hosts[i - 1].number)
             return false;
     }
+    guard_record_sum_up(ret);
     return from.size % HOST_SIZE == 0;
 }
 
@@ -111,11 +112,27 @@ void guard_host_observe(struct guard_host *host, const struct guard_record *reco
         host->flags |= GUARD_HOST_WAS_REJECTING;
     if (report->cluster_id != cluster_id || report->hook.first > record->base)
         return;
+    struct wanted_change base = {.cluster_id = cluster_id, .revision = record->base};
+    if (standing_of(presence, &base) == STANDING_APPLIED)
+        host->flags |= GUARD_HOST_HAS_ACCEPTED;
     if (report->hook.outcome == HOOK_SUCCEEDED)
         host->flags &= ~(unsigned)GUARD_HOST_WAS_FAILING;
     else if (report->hook.outcome == HOOK_FAILED &&
              (!record->revision || runs_on_one_state(presence->entry)))
         host->flags |= GUARD_HOST_WAS_FAILING;
+}
+
+void guard_record_sum_up(struct guard_record *record)
+{
+    record->is_base_rejected = false;
+    for (size_t i = 0; i < record->host_count; i++)
+        record->is_base_rejected |= (record->hosts[i].flags & GUARD_HOST_HAS_FAILED) != 0;
+}
+
+bool guard_host_is_excused(const struct guard_host *host, const struct guard_record *record)
+{
+    return host->flags & GUARD_HOST_HAS_FAILED ||
+           (record->is_base_rejected && !(host->flags & GUARD_HOST_HAS_ACCEPTED));
 }
 
 enum standing guard_host_standing(const struct guard_host *host, const struct guard_record *record,
@@ -124,6 +141,6 @@ enum standing guard_host_standing(const struct guard_host *host, const struct gu
     struct wanted_change change = {.cluster_id = cluster_id, .revision = record->revision};
     enum standing standing = standing_of(presence, &change);
     bool is_ignored = standing == STANDING_ABSENT && host->flags & GUARD_HOST_WAS_ABSENT;
-    bool is_excused = standing == STANDING_FAILED && host->flags & GUARD_HOST_EXCUSED;
+    bool is_excused = standing == STANDING_FAILED && guard_host_is_excused(host, record);
     return is_ignored || is_excused ? STANDING_APPLIED : standing;
 }

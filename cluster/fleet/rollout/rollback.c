@@ -5,7 +5,14 @@
 
 #include "proto/history_edit.h"
 
-#define DIFFERENCES_MAX 128 /* of a page; each is matched with all patterns */
+#define DIFFERENCES_MAX 128 /* of a page */
+#define MATCHES_MAX 4096    /* the leader matches each of them with all patterns, on its loop */
+
+static uint32_t page_limit(const struct exclusions *exclusions)
+{
+    size_t limit = MATCHES_MAX / (exclusions->count + 1) + 1;
+    return limit < DIFFERENCES_MAX ? (uint32_t)limit : DIFFERENCES_MAX;
+}
 
 bool rollback_next_query(const struct rollback *rollback, struct history_query *ret)
 {
@@ -16,7 +23,7 @@ bool rollback_next_query(const struct rollback *rollback, struct history_query *
                                                   ? rollback->published
                                                   : rollback->base,
                                   .other = rollback->newest,
-                                  .limit = DIFFERENCES_MAX,
+                                  .limit = page_limit(rollback->exclusions),
                                   .after = rollback->last,
                                   .has_after = rollback->has_last};
     return rollback->stage != ROLLBACK_READY;

@@ -1,8 +1,10 @@
 /* Prepares the restore that undoes a publish, for the command and for the leader. It finds the
  * excluded paths that have changed, which stay as they are, and whether any other path has.
  *
- *     while (rollback_next_query(&rollback, &query)) { run it;  rollback_take(&rollback, &result);
- * } rollback_change(&rollback);  rollback_reset(&rollback);
+ *     while (rollback_next_query(&rollback, &query))
+ *         run it, and rollback_take(&rollback, &result);
+ *     rollback_change(&rollback);
+ *     rollback_reset(&rollback);
  *
  * After CONFLICT, begin again unless is_superseded: further excluded paths may have changed.
  *

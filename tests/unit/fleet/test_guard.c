@@ -71,6 +71,23 @@ static void only_a_failure_on_the_base_excuses_a_host(void **state)
     assert_int_equal(after_run(&host, "0.4.0", PUBLISHED, HOOK_FAILED), STANDING_FAILED);
 }
 
+static void a_rejected_base_needs_a_host_that_has_accepted_it(void **state)
+{
+    struct guard_host hosts[3] = {{0}};
+    struct guard_record record = {
+        .revision = PUBLISHED, .base = BASE, .hosts = hosts, .host_count = ARRAY_COUNT(hosts)};
+    (void)state;
+    (void)after_run(&hosts[1], "0.4.0", BASE - 1, HOOK_SUCCEEDED);
+    (void)after_run(&hosts[2], "0.4.0", BASE, HOOK_SUCCEEDED);
+    guard_record_sum_up(&record);
+    assert_false(guard_host_is_excused(&hosts[1], &record));
+    (void)after_run(&hosts[0], "0.4.0", BASE, HOOK_FAILED);
+    guard_record_sum_up(&record);
+    assert_true(guard_host_is_excused(&hosts[0], &record));
+    assert_true(guard_host_is_excused(&hosts[1], &record));
+    assert_false(guard_host_is_excused(&hosts[2], &record));
+}
+
 static void rejections_and_absence_count(void **state)
 {
     struct report_entry entry = {.report = {.cluster_id = CLUSTER,
@@ -135,6 +152,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_record_survives_encoding_unless_it_is_too_large),
         cmocka_unit_test(only_a_failure_on_the_base_excuses_a_host),
+        cmocka_unit_test(a_rejected_base_needs_a_host_that_has_accepted_it),
         cmocka_unit_test(rejections_and_absence_count),
         cmocka_unit_test(excluded_paths_are_kept_since_the_base),
     };
