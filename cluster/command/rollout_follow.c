@@ -54,6 +54,14 @@ static bool has_dropped_failure(const struct rollout_record *record, kv_rev revi
            revision < record->results[ROLLOUT_RESULTS_MAX - 1].first;
 }
 
+/* Returns the folder's last change, or 0 if all is confirmed. */
+static kv_rev last_unconfirmed(const struct rollout_view *view)
+{
+    if (view->waiting_last || !rollout_view_base(view))
+        return view->waiting_last;
+    return rollout_has_target(&view->record) ? view->record.target : view->record.results[0].target;
+}
+
 static void judge(struct change *change)
 {
     const struct rollout_record *record = &change->view.record;
@@ -64,7 +72,8 @@ static void judge(struct change *change)
         change->fate = FATE_DECIDED;
     else if (change->revision <= change->view.create_revision)
         change->fate = FATE_UNSTAGED;
-    else if (change->revision > record->confirmed && record->state != ROLLOUT_ENDED)
+    else if (change->revision > record->confirmed &&
+             change->revision <= last_unconfirmed(&change->view))
         change->fate = FATE_PENDING;
     else
         change->fate =
@@ -82,14 +91,6 @@ static bool concerns_host(const struct survey *survey, struct bytes folder)
         if (!survey->hosts[i].member_id && rollout_overlaps(folder, survey->hosts[i].prefix->key))
             return true;
     return false;
-}
-
-/* For a history that has been compacted since. Returns 0 if all is confirmed. */
-static kv_rev last_unconfirmed(const struct rollout_view *view)
-{
-    if (view->waiting_last || !rollout_view_base(view))
-        return view->waiting_last;
-    return rollout_has_target(&view->record) ? view->record.target : view->record.results[0].target;
 }
 
 /* Sets change->revision to the change of its folder that the wait is for, or to 0. */
@@ -110,9 +111,14 @@ static enum err_code find_revision(struct follower *follower, struct change *cha
         if (code)
             return code;
     } while (!found.count && found.next && options->target == HOST_WAIT_STATE);
-    kv_rev last = found.count ? found.points[0].revision : last_unconfirmed(&change->view);
+    kv_rev last = found.count ? found.points[0].revision : 0;
+    kv_rev unconfirmed = last_unconfirmed(&change->view);
+    /* The log lacks what is compacted, and has a key with the folder's name, which is not staged.
+     */
+    if (options->target == HOST_WAIT_STATE && unconfirmed && (!last || unconfirmed < last))
+        last = unconfirmed;
     if (options->target == HOST_WAIT_STATE ? last <= follower->revision
-                                           : found.count && last == follower->revision)
+                                           : last == follower->revision)
         change->revision = last;
     return ERR_OK;
 }

@@ -96,6 +96,10 @@ void rollout_format_hosts(const struct rollout_progress *progress, struct buf *r
 void rollout_format_result(const struct rollout_result *result, struct buf *ret)
 {
     rollout_format_revisions(result->first, result->target, ret);
+    if (result->outcome == ROLLOUT_CONFIRMED && !result->concerned && !result->excused) {
+        buf_append_format(ret, ": confirmed; no host is concerned");
+        return;
+    }
     if (result->outcome == ROLLOUT_CONFIRMED) {
         buf_append_format(ret, ": confirmed; ");
         format_counts(result->applied, result->concerned, result->failed, result->excused, ret);
