@@ -190,15 +190,20 @@ int cmd_host_invite(struct host_admin *admin)
     return host_admin_finish(admin, code);
 }
 
+/* A host that has returned its use may have read the prefix, so a leak must stay visible. */
 static void print_record(void *context, const struct fleet_invitation *record)
 {
-    char time[SURVEY_TIME_SIZE];
+    char time[SURVEY_TIME_SIZE], refunds[64] = "";
     (void)context;
-    terminal_print_line(stdout, "%016" PRIx64 "  %s  %.*s  used %" PRId64 " of %" PRId64 "  %s %s",
+    if (record->refunded)
+        (void)snprintf(refunds, sizeof refunds, "  also used by %" PRId64 " failed mount%s",
+                       record->refunded, host_admin_plural((size_t)record->refunded));
+    terminal_print_line(stdout,
+                        "%016" PRIx64 "  %s  %.*s  used %" PRId64 " of %" PRId64 "  %s %s%s",
                         fleet_invitation_id(record->hash), record->group, (int)record->prefix.size,
                         (const char *)record->prefix.data, record->used, record->uses,
                         record->expires > host_admin_now() ? "until" : "expired",
-                        survey_format_time(record->expires, time));
+                        survey_format_time(record->expires, time), refunds);
 }
 
 static enum err_code print_publisher(void *context, const struct kv_item *item)

@@ -93,7 +93,8 @@ static enum err_code delete_invitations(struct host_admin *admin, const struct s
         if (!all[i].is_selected)
             continue;
         fleet_txn_delete(&txn, fleet_numbered_key(FLEET_INVITATION_PREFIX, all[i].id, space));
-        code = host_admin_commit_above(admin, &txn, FLEET_TXN_OPS_MAX - 1);
+        fleet_txn_delete(&txn, fleet_refunds_key(all[i].id, space));
+        code = host_admin_commit_above(admin, &txn, FLEET_TXN_OPS_MAX - 2);
         (*ret_count)++;
     }
     return code ? code : host_admin_commit_above(admin, &txn, 0);
@@ -211,14 +212,17 @@ static enum err_code revoke_selection(struct host_admin *admin, struct selection
     return code;
 }
 
-/* code is the result for hosts and invitations. A name means a credential if no host has it. */
+/* code is the result for hosts and invitations. HOST means a credential if no host fits. */
 static enum err_code revoke_publishers(struct host_admin *admin, const struct selection *selection,
                                        enum err_code code)
 {
     if (code != ERR_NOT_FOUND && (code || !selection->group))
         return code;
-    enum err_code own = host_publishers_revoke(
-        admin, selection->host ? selection->host : selection->group, selection->invitation);
+    const char *name = selection->host ? selection->host : selection->group;
+    uint8_t id[sizeof(uint64_t)];
+    bool is_id = selection->host && hex_parse(name, id, sizeof id);
+    enum err_code own =
+        host_publishers_revoke(admin, name, is_id ? get_be64(id) : selection->invitation);
     return own == ERR_NOT_FOUND ? code : own;
 }
 

@@ -81,8 +81,10 @@ static void pass_invitation(struct invitation_walk *walk, int64_t refunds)
 {
     struct kv_item item = {.value = buf_bytes(&walk->value), .version = walk->version - refunds};
     struct fleet_invitation record;
-    if (walk->key.size && fleet_invitation_decode(&item, &record))
+    if (walk->key.size && fleet_invitation_decode(&item, &record)) {
+        record.refunded = refunds;
         walk->each(walk->context, &record);
+    }
     buf_clear(&walk->key);
 }
 

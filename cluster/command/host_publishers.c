@@ -48,8 +48,8 @@ static enum err_code select_publisher(void *context, const struct kv_item *item)
     struct selection *selection = context;
     struct publisher publisher;
     if (publisher_decode(item->value, &publisher) &&
-        (selection->name ? strcmp(publisher.name, selection->name) == 0
-                         : publisher_id(publisher.hash) == selection->id))
+        ((selection->name && strcmp(publisher.name, selection->name) == 0) ||
+         publisher_id(publisher.hash) == selection->id))
         buf_append_le64(&selection->ids, publisher_id(publisher.hash));
     return ERR_OK;
 }

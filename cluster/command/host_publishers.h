@@ -8,7 +8,7 @@
  * feature level is too low. */
 enum err_code host_publishers_store(struct host_admin *admin,
                                     const struct fleet_invitation *record) MUST_USE;
-/* Deletes the credentials with this name, or without a name the one with id, and prints each.
+/* Deletes the credentials that have name or id, and prints each. name may be NULL.
  * NOT_FOUND, and admin->err is unchanged: there is none. */
 enum err_code host_publishers_revoke(struct host_admin *admin, const char *name,
                                      uint64_t id) MUST_USE;

@@ -1,5 +1,9 @@
 #include "cluster/fleet/expiry.h"
 
+#include "proto/publisher.h"
+
+#define PAGE_KEYS_MAX (FLEET_TXN_OPS_MAX / 2) /* a credential takes two operations */
+
 static void read_page(struct expiry *expiry);
 
 static void finish(struct expiry *expiry)
@@ -36,6 +40,19 @@ static void renew(struct expiry *expiry, const struct kv_item *item, struct flee
     buf_release(&value);
 }
 
+/* A credential never changes, so nothing is compared. */
+static void expire_credential(struct expiry *expiry, const struct kv_item *item, kv_time limit)
+{
+    struct publisher publisher;
+    char space[PUBLISHER_KEY_SIZE];
+    if (!publisher_decode(item->value, &publisher) || !publisher.expires ||
+        publisher.expires >= limit)
+        return;
+    fleet_txn_delete(&expiry->txn, item->key);
+    fleet_txn_delete(&expiry->txn,
+                     publisher_key(PUBLISHER_RECEIPTS_PREFIX, publisher_id(publisher.hash), space));
+}
+
 static void examine(struct expiry *expiry, const struct kv_item *item)
 {
     struct fleet_host host;
@@ -50,6 +67,8 @@ static void examine(struct expiry *expiry, const struct kv_item *item)
     } else if (bytes_starts_with(item->key, BYTES_LITERAL(FLEET_REVOKED_PREFIX))) {
         last_use =
             fleet_revocation_decode(item->value, &revocation) ? revocation.expires : INT64_MAX;
+    } else if (bytes_starts_with(item->key, BYTES_LITERAL(PUBLISHER_PREFIX))) {
+        expire_credential(expiry, item, limit);
     } else if (fleet_host_decode(item, &host)) {
         limit -= FLEET_DAY_NS; /* it may have been connected so long after host.seen */
         if (!expiry->is_connected(expiry, &host.id))
@@ -94,7 +113,7 @@ static void read_page(struct expiry *expiry)
     expiry->request = (struct kv_request){.kind = KV_RANGE,
                                           .range = {.key = buf_bytes(&expiry->next),
                                                     .range_end = BYTES_LITERAL(KV_FLEET_END),
-                                                    .limit = FLEET_TXN_OPS_MAX,
+                                                    .limit = PAGE_KEYS_MAX,
                                                     .serializable = true,
                                                     .any_total = true},
                                           .privileged = true,

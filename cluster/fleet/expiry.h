@@ -1,5 +1,6 @@
 /* Keeps the records of hosts that are connected to this member fresh, and deletes hosts that have
- * been absent for FLEET_ABSENCE_MAX_NS, and invitations and revocations that ended so long ago.
+ * been absent for FLEET_ABSENCE_MAX_NS, and invitations, revocations and publishing credentials
+ * that ended so long ago.
  *
  * Each member that feeds hosts runs a sweep every hour. Its writes are guarded by comparisons. A
  * sweep deletes by the time of the sweep before, so that hosts have an hour to renew their records

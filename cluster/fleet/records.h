@@ -77,7 +77,8 @@ struct fleet_invitation {
     char group[FLEET_NAME_SIZE];
     struct bytes prefix;
     int64_t uses;
-    int64_t used; /* not encoded; includes the refunds */
+    int64_t used;     /* not encoded; includes the refunds */
+    int64_t refunded; /* not encoded; host_admin_walk_invitations moves the refunds here */
     kv_time expires;
 };
 

@@ -6,6 +6,7 @@
 #include "cluster/rpc/rpc_client.h"
 #include "proto/base/mem.h"
 #include "proto/level.h"
+#include "proto/publisher.h"
 #include "tests/sim/door/kv_direct.h"
 #include "tests/test.h"
 
@@ -629,6 +630,30 @@ static void absent_hosts_expire(void **state)
     assert_true(has(join(99, hello(1)), "inside"));
 }
 
+static void expired_credentials_go_with_their_receipts(void **state)
+{
+    static const char *const prefixes[] = {PUBLISHER_PREFIX, PUBLISHER_RECEIPTS_PREFIX};
+    enum { COUNT = 70 };
+    char key[PUBLISHER_KEY_SIZE];
+    struct buf value = {0};
+    (void)state;
+    for (unsigned i = 0; i < 2 * COUNT; i++) {
+        struct publisher record = {.hash = {(uint8_t)(i / 2)},
+                                   .name = "ci",
+                                   .prefix = BYTES_LITERAL("/app/"),
+                                   .expires = i / 2 ? time_ns(NULL) : 0};
+        publisher_encode(&record, &value);
+        put(publisher_key(prefixes[i % 2], publisher_id(record.hash), key), &value);
+    }
+    pass(31 * FLEET_DAY_NS);
+    pass(EXPIRY_INTERVAL_MS * NS_PER_MS);
+    for (unsigned i = 0; i < 2 * COUNT; i++) {
+        (void)publisher_key(prefixes[i % 2], (uint64_t)(i / 2) << 56, key);
+        assert_int_equal(kv_direct_value(&the.direct, key, &value), i / 2 == 0);
+    }
+    buf_release(&value);
+}
+
 static void a_damaged_invitation_is_refused(void **state)
 {
     struct host_invitation invitation = {.group = "web", .secret = {7}}, parsed;
@@ -689,6 +714,7 @@ int main(void)
         TEST(a_host_of_another_cluster_reports_and_waits),
         TEST(only_a_displaced_host_that_returns_is_a_clone),
         TEST(absent_hosts_expire),
+        TEST(expired_credentials_go_with_their_receipts),
         cmocka_unit_test(a_damaged_invitation_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
