@@ -1,12 +1,16 @@
 #include "cluster/fleet/publish_guard.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "cluster/fleet/report_table.h"
 #include "proto/pieces.h"
 #include "proto/rollout.h"
 #include "proto/status_report.h"
+
+#define ID_DIGITS 12 /* as in "host list" */
+#define HIDDEN_TEXT "(hidden: it may concern files outside the prefix of the credential)"
 
 static enum err_code refuse(struct err *err)
 {
@@ -45,8 +49,8 @@ static enum err_code admit_file(struct publish_guard *guard, const struct kv_ran
                                 struct err *err)
 {
     struct bytes key = range->key;
-    (void)strip(key, KV_META_PREFIX, &key);
-    if (!publisher_covers(guard->publisher, key, false))
+    bool is_directory = !strip(key, KV_META_PREFIX, &key) && strip(key, KV_DIR_PREFIX, &key);
+    if (!publisher_covers(guard->publisher, key, is_directory))
         return publisher_refuse_key(guard->publisher, key, err);
     guard->access = GUARD_FILE;
     guard->main.range.keys_only = range->keys_only;
@@ -108,6 +112,10 @@ static enum err_code admit_range(struct publish_guard *guard, const struct socke
     if (!is_within(guard, range, FLEET_HOST_PREFIX) &&
         !is_within(guard, range, FLEET_MOUNT_PREFIX) && !is_within(guard, range, ROLLOUT_PREFIX))
         return admit_file(guard, range, err);
+    struct bytes folder; /* an empty result would read as "no policy" */
+    if (!range->range_end.size && strip(range->key, ROLLOUT_RECORD_PREFIX, &folder) &&
+        !publisher_overlaps(guard->publisher, folder))
+        return publisher_refuse_key(guard->publisher, folder, err);
     guard->access = GUARD_RECORDS;
     guard->main.range.range_end = range->range_end;
     return ERR_OK;
@@ -246,6 +254,17 @@ static void blank_unused(const struct publish_guard *guard, struct kv_item *piec
 
 /* ---- records ---- */
 
+static bool is_inside(const struct publisher *publisher, struct bytes prefix)
+{
+    return bytes_starts_with(prefix, publisher->prefix);
+}
+
+static void hide(char *text, size_t size)
+{
+    if (text[0])
+        (void)snprintf(text, size, HIDDEN_TEXT);
+}
+
 static bool decode_own_host(const struct publish_guard *guard, const struct kv_item *item,
                             struct fleet_host *ret)
 {
@@ -257,7 +276,12 @@ static struct bytes reduce_host(const struct publish_guard *guard, const struct 
     struct fleet_host shown = {
         .prefix = host->prefix, .enrolled = host->enrolled, .seen = host->seen};
     struct buf value = {0};
-    memcpy(shown.name, host->name, sizeof shown.name);
+    char id[MEMBER_KEY_TEXT_SIZE];
+    member_key_format(&host->id, id);
+    if (is_inside(guard->publisher, host->prefix))
+        memcpy(shown.name, host->name, sizeof shown.name);
+    else
+        (void)snprintf(shown.name, sizeof shown.name, "%.*s", ID_DIGITS, id);
     memcpy(shown.group, host->group, sizeof shown.group);
     fleet_host_encode(&shown, &value);
     return keep(guard, &value);
@@ -274,22 +298,52 @@ static struct bytes reduce_folders(const struct publish_guard *guard, struct byt
     return keep(guard, &value);
 }
 
+/* Returns true if all hosts that a rollout of folder has counted lie within the prefix. */
+static bool has_only_own_hosts(const struct publish_guard *guard, struct bytes folder,
+                               uint32_t outer_size)
+{
+    return folder.size >= guard->publisher->prefix.size + outer_size;
+}
+
+static struct bytes reduce_rollout(const struct publish_guard *guard, struct bytes folder,
+                                   struct rollout_record *record)
+{
+    struct rollout_progress *progress = &record->progress;
+    struct buf value = {0};
+    if (!has_only_own_hosts(guard, folder, progress->outer_size)) {
+        hide(record->cause, sizeof record->cause);
+        hide(progress->failed_hosts, sizeof progress->failed_hosts);
+        hide(progress->late_hosts, sizeof progress->late_hosts);
+        hide(progress->excused_hosts, sizeof progress->excused_hosts);
+    }
+    for (size_t i = 0; i < record->result_count; i++)
+        if (!has_only_own_hosts(guard, folder, record->results[i].outer_size))
+            hide(record->results[i].cause, sizeof record->results[i].cause);
+    rollout_record_encode(record, &value);
+    return keep(guard, &value);
+}
+
 /* Returns false if the publisher may see nothing of item. */
 static bool reduce_record(const struct publish_guard *guard, struct kv_item *item)
 {
     struct fleet_host host;
     struct fleet_mount mount;
+    struct rollout_record record;
     struct bytes folder;
     if (bytes_starts_with(item->key, BYTES_LITERAL(FLEET_MOUNT_PREFIX)))
         return fleet_mount_decode(item->value, &mount) &&
                publisher_overlaps(guard->publisher, mount.prefix);
-    if (strip(item->key, ROLLOUT_RECORD_PREFIX, &folder) ||
-        strip(item->key, ROLLOUT_CHANGED_PREFIX, &folder) ||
-        strip(item->key, ROLLOUT_ADMITTED_PREFIX, &folder) ||
-        strip(item->key, ROLLOUT_GUARD_PREFIX, &folder))
+    if (strip(item->key, ROLLOUT_CHANGED_PREFIX, &folder))
         return publisher_overlaps(guard->publisher, folder);
+    if (strip(item->key, ROLLOUT_ADMITTED_PREFIX, &folder) ||
+        strip(item->key, ROLLOUT_GUARD_PREFIX, &folder))
+        return is_inside(guard->publisher, folder);
     if (bytes_equal(item->key, BYTES_LITERAL(ROLLOUT_FOLDERS_KEY)))
         item->value = reduce_folders(guard, item->value);
+    else if (strip(item->key, ROLLOUT_RECORD_PREFIX, &folder) &&
+             publisher_overlaps(guard->publisher, folder) &&
+             rollout_record_decode(item->value, &record))
+        item->value = reduce_rollout(guard, folder, &record);
     else if (decode_own_host(guard, item, &host))
         item->value = reduce_host(guard, &host);
     else
@@ -355,6 +409,11 @@ void publish_guard_status(const struct publish_guard *guard, const struct kv_sta
 
 /* ---- reports ---- */
 
+struct listed_host {
+    struct member_key id;
+    bool is_inside;
+};
+
 static int compare_ids(const void *left, const void *right)
 {
     return memcmp(left, right, sizeof(struct member_key));
@@ -365,11 +424,15 @@ void publish_guard_list_hosts(const struct publish_guard *guard, struct buf *ret
     const struct kv_range_result *records = &guard->main.result.range;
     struct fleet_host host;
     buf_clear(ret);
-    for (size_t i = 0; i < records->count; i++)
-        if (decode_own_host(guard, &records->items[i], &host))
-            buf_append(ret, bytes_of(&host.id, sizeof host.id));
+    for (size_t i = 0; i < records->count; i++) {
+        if (!decode_own_host(guard, &records->items[i], &host))
+            continue;
+        struct listed_host listed = {host.id, is_inside(guard->publisher, host.prefix)};
+        buf_append(ret, bytes_of(&listed, sizeof listed));
+    }
     if (ret->size)
-        qsort(ret->data, ret->size / sizeof host.id, sizeof host.id, compare_ids);
+        qsort(ret->data, ret->size / sizeof(struct listed_host), sizeof(struct listed_host),
+              compare_ids);
 }
 
 struct audience {
@@ -377,18 +440,33 @@ struct audience {
     struct bytes hosts;
 };
 
-static bool is_shown(void *context, struct bytes id, struct bytes prefix)
+static const struct listed_host *find_listed(struct bytes hosts, struct bytes id)
+{
+    size_t size = sizeof(struct listed_host);
+    if (id.size != sizeof(struct member_key) || !hosts.size)
+        return NULL;
+    return bsearch(id.data, hosts.data, hosts.size / size, size, compare_ids);
+}
+
+static bool reduce_report(void *context, struct bytes id, struct bytes prefix,
+                          struct report_entry *entry)
 {
     const struct audience *audience = context;
-    size_t size = sizeof(struct member_key);
-    if (id.size == 0)
-        return publisher_overlaps(audience->publisher, prefix);
-    return id.size == size && audience->hosts.size &&
-           bsearch(id.data, audience->hosts.data, audience->hosts.size / size, size, compare_ids);
+    const struct listed_host *host = find_listed(audience->hosts, id);
+    struct host_report *report = &entry->report;
+    if (id.size ? !host : !publisher_overlaps(audience->publisher, prefix))
+        return false;
+    entry->address[0] = '\0';
+    if (host ? host->is_inside : is_inside(audience->publisher, prefix))
+        return true;
+    hide(report->hook.message, sizeof report->hook.message);
+    hide(report->rejection.message, sizeof report->rejection.message);
+    hide(report->problem, sizeof report->problem);
+    return true;
 }
 
 void publish_guard_filter_reports(const struct publish_guard *guard, struct bytes hosts,
                                   struct bytes page, struct buf *ret)
 {
-    report_page_filter(page, is_shown, &(struct audience){guard->publisher, hosts}, ret);
+    report_page_filter(page, reduce_report, &(struct audience){guard->publisher, hosts}, ret);
 }

@@ -1,12 +1,16 @@
 /* Decides what a publisher may request, and removes from responses what it may not see.
  *
- *     range      a file in its prefix, or its attributes; the chunks and locks of such a file, if
+ *     range      a file in its prefix, or any attributes there; the chunks and locks of a file, if
  *                the request names it as the subject; whether any lock exists; the hosts, members'
  *                mounts and rollouts that overlap its prefix, without a limit
  *     query      differences and changes in its prefix, without notes; the revision of a time
  *     status     the quota and the feature level
  *     member     the reports of those hosts and mounts
  *     txn, lease, change    as apply decides (mvcc/store/publishers.h)
+ *
+ * What a host says may quote any file that it mounts. So its name and texts are hidden if it mounts
+ * more than the prefix, and so are the texts of a rollout that has counted such a host, or whose
+ * folder lies above the prefix. Of such a folder, the guard and the admitted hosts are left out.
  *
  * Everything else is refused, also what a later release adds.
  *
@@ -53,7 +57,7 @@ void publish_guard_filter(struct publish_guard *guard, struct socket_response *r
 
 void publish_guard_status(const struct publish_guard *guard, const struct kv_status *status,
                           struct socket_response *ret);
-/* Replaces ret by the sorted ids of the hosts that the publisher may see, after GUARD_REPORTS. */
+/* Replaces ret by an opaque list of the hosts that the publisher may see, after GUARD_REPORTS. */
 void publish_guard_list_hosts(const struct publish_guard *guard, struct buf *ret);
 /* Appends a page of reports (report_table.h) without those of other hosts and mounts. */
 void publish_guard_filter_reports(const struct publish_guard *guard, struct bytes hosts,

@@ -2,8 +2,7 @@
  *
  *     read      [subject] -> main -> the credential again -> response
  *     staging   main -> response
- *     change    [receipts, of a retry] -> main -> [receipts, if it has made no revision] ->
- * response
+ *     change    [receipts, of a retry] -> main -> [receipts, without a new revision] -> response
  */
 #include "cluster/fleet/publish_service.h"
 
@@ -419,7 +418,8 @@ static void on_message(struct rpc_call *call, struct bytes message)
     struct publish_request *request = &exchange->request;
     if (session->state == SESSION_ENDED)
         return;
-    if (session->state == SESSION_BUSY ||
+    /* A publisher that sends before it has read the last response would pile responses up. */
+    if (session->state == SESSION_BUSY || rpc_unsent(call) ||
         !publish_request_decode(arena_copy(&exchange->arena, message), &exchange->arena, request) ||
         request->is_hello != (session->state == SESSION_NEW)) {
         session_refuse(session, GRPC_INVALID_ARGUMENT, "malformed request");

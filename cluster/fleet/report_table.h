@@ -97,9 +97,11 @@ void report_table_read(const struct report_table *table, uint64_t member_id, siz
 void report_page_encode(const struct report_page *page, int64_t now_ms, struct buf *ret);
 /* Returns false if the page or one of its entries is malformed. */
 bool report_page_decode(struct bytes from, int64_t now_ms, struct report_page *ret) MUST_USE;
-/* Appends page with only the entries for which is_shown returns true. */
+/* Appends page with only the entries for which reduce returns true. That may change them; id and
+ * prefix are passed separately. */
 void report_page_filter(struct bytes page,
-                        bool (*is_shown)(void *context, struct bytes id, struct bytes prefix),
+                        bool (*reduce)(void *context, struct bytes id, struct bytes prefix,
+                                       struct report_entry *entry),
                         void *context, struct buf *ret);
 /* Stores the entries of a page that has been decoded. member_id: only its entries; 0: all. */
 void report_table_merge(struct report_table *table, struct bytes page, uint64_t member_id,

@@ -93,15 +93,16 @@ static void put_message(struct buf *ret, uint32_t number, ProtobufCMessage *mess
     buf_release(&encoded);
 }
 
-static void entry_encode(const struct report_entry *entry, int64_t now_ms, struct buf *ret)
+static void entry_encode(const struct report_entry *entry, struct bytes id, struct bytes prefix,
+                         int64_t now_ms, struct buf *ret)
 {
     Report__Entry message = REPORT__ENTRY__INIT;
     struct buf report = {0};
     host_report_encode(&entry->report, &report);
     message.has_member_id = true;
     message.member_id = entry->member_id;
-    message.id = message_field(buf_bytes(&entry->id));
-    message.prefix = message_field(buf_bytes(&entry->prefix));
+    message.id = message_field(id);
+    message.prefix = message_field(prefix);
     message.group = flat_text(entry->group);
     message.address = flat_text(entry->address);
     message.is_connected = entry->is_connected;
@@ -131,7 +132,7 @@ void report_table_read(const struct report_table *table, uint64_t member_id, siz
             return;
         }
         if (!member_id || entry->member_id == member_id)
-            entry_encode(entry, now_ms, ret);
+            entry_encode(entry, buf_bytes(&entry->id), buf_bytes(&entry->prefix), now_ms, ret);
     }
 }
 
@@ -230,16 +231,20 @@ bool report_page_decode(struct bytes from, int64_t now_ms, struct report_page *r
 }
 
 void report_page_filter(struct bytes page,
-                        bool (*is_shown)(void *context, struct bytes id, struct bytes prefix),
+                        bool (*reduce)(void *context, struct bytes id, struct bytes prefix,
+                                       struct report_entry *entry),
                         void *context, struct buf *ret)
 {
     struct cursor cursor = cursor_of(page);
     struct wire_field field;
     struct decoded_entry entry;
-    for (struct bytes rest = page; wire_next(&cursor, &field); rest = cursor.rest)
-        if (field.number != PAGE_ENTRY ||
-            (entry_decode(field.bytes, 0, &entry) && is_shown(context, entry.id, entry.prefix)))
+    for (struct bytes rest = page; wire_next(&cursor, &field); rest = cursor.rest) {
+        if (field.number != PAGE_ENTRY)
             buf_append(ret, bytes_of(rest.data, rest.size - cursor.rest.size));
+        else if (entry_decode(field.bytes, 0, &entry) &&
+                 reduce(context, entry.id, entry.prefix, &entry.fields))
+            entry_encode(&entry.fields, entry.id, entry.prefix, 0, ret);
+    }
 }
 
 void report_table_merge(struct report_table *table, struct bytes page, uint64_t member_id,

@@ -1,6 +1,7 @@
 /* Credentials, receipts and the messages of publishers. What is accepted survives encoding, and the
  * guard admits no read of a file outside the prefix, and no write without the credential. */
 #include "cluster/fleet/publish_guard.h"
+#include "cluster/fleet/report_table.h"
 #include "cluster/fleet/rollout/guard_record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -18,7 +19,9 @@ static void try_guard(const struct publish_request *request, struct arena *arena
     if (guard.access == GUARD_FILE)
         CHECK(!range->range_end.size &&
               (bytes_starts_with(range->key, publisher.prefix) ||
-               bytes_starts_with(range->key, BYTES_LITERAL(KV_META_PREFIX "/app/"))));
+               bytes_starts_with(range->key, BYTES_LITERAL(KV_META_PREFIX "/app/")) ||
+               bytes_starts_with(range->key, BYTES_LITERAL(KV_DIR_PREFIX "/app/")) ||
+               bytes_equal(range->key, BYTES_LITERAL(KV_DIR_PREFIX "/app"))));
     if (guard.access == GUARD_HISTORY)
         CHECK(publisher_covers_scope(&publisher, &guard.query.scope));
     if (guard.access == GUARD_PIECE)
@@ -67,7 +70,8 @@ static void try_records(struct bytes from, struct buf *again)
     buf_clear(again);
     publish_guard_filter_reports(&(struct publish_guard){.publisher = &publisher}, BYTES_EMPTY,
                                  from, again);
-    CHECK(again->size <= from.size);
+    struct report_page page;
+    CHECK(!report_page_decode(from, 0, &page) || report_page_decode(buf_bytes(again), 0, &page));
     buf_clear(again);
     if (publisher_decode(from, &publisher)) {
         publisher_encode(&publisher, again);

@@ -224,6 +224,10 @@ static void test_reads(void)
                                              {"/app/", "/z"},
                                              {FLEET_KEY_KEY, ""},
                                              {KV_META_PREFIX "/secret/large", ""},
+                                             {KV_META_PREFIX "/app", ""},
+                                             {KV_DIR_PREFIX "/secret", ""},
+                                             {KV_DIR_PREFIX, ""},
+                                             {ROLLOUT_RECORD_PREFIX "/secret/", ""},
                                              {KV_NOTE_KEY, ""},
                                              {FLEET_HOST_PREFIX, KV_FLEET_END},
                                              {PUBLISHER_PREFIX, KV_FLEET_END},
@@ -232,6 +236,7 @@ static void test_reads(void)
         expect(&ci, outside[i][0], range(outside[i][0], outside[i][1]), ERR_DENIED);
     ALLOWED(range("/app/linked", ""));
     ALLOWED(range(KV_META_PREFIX "/app/linked", ""));
+    ALLOWED(range(KV_DIR_PREFIX "/app", ""));
     uint64_t own = first_piece("/app/large"), other = first_piece("/secret/large");
     ALLOWED(piece(own, "/app/large"));
     holds("the piece is read", response.result.range.count == 1);
@@ -269,6 +274,41 @@ static void test_records(void)
         holds("only hosts of the prefix are shown",
               !mentions(&ci, "vault") && mentions(&ci, "web"));
     }
+}
+
+/* The policy has ended, so the leader leaves the record alone. */
+static void put_rollout(const char *key, const char *cause, uint32_t outer_size)
+{
+    struct rollout_record record = {
+        .policy = {.steps = {{.kind = ROLLOUT_STEP_PERCENT, .number = 100}}, .step_count = 1},
+        .state = ROLLOUT_ENDED,
+        .confirmed = 2,
+        .progress.outer_size = outer_size,
+        .results = {{.outcome = ROLLOUT_FAILED, .first = 2, .target = 2, .outer_size = outer_size}},
+        .result_count = 1};
+    char *texts[] = {record.cause, record.results[0].cause, record.progress.failed_hosts,
+                     record.progress.late_hosts, record.progress.excused_hosts};
+    struct buf value = {0};
+    for (size_t i = 0; i < ARRAY_COUNT(texts); i++)
+        (void)snprintf(texts[i], ROLLOUT_TEXT_SIZE, "%s", cause);
+    rollout_record_encode(&record, &value);
+    expect(&admin, key, put(T(key), keep(&value), 0), ERR_OK);
+}
+
+static void test_rollouts(void)
+{
+    put_rollout(ROLLOUT_RECORD_PREFIX "/", "classified", 0);
+    put_rollout(ROLLOUT_RECORD_PREFIX "/secret/", "classified", 0);
+    put_rollout(ROLLOUT_RECORD_PREFIX "/app/wide/", "classified", strlen("app/wide/"));
+    put_rollout(ROLLOUT_RECORD_PREFIX "/app/narrow/", "public", strlen("narrow/"));
+    expect(&admin, "hosts", put(T(ROLLOUT_ADMITTED_PREFIX "/"), T("classified"), 0), ERR_OK);
+    expect(&admin, "a guard", put(T(ROLLOUT_GUARD_PREFIX "/"), T("classified"), 0), ERR_OK);
+    ALLOWED(range(ROLLOUT_PREFIX, ROLLOUT_END));
+    holds("the rollouts that overlap are shown", response.result.range.count == 3);
+    holds("only texts of hosts within the prefix are shown",
+          mentions(&ci, "public") && !mentions(&ci, "classified") && !mentions(&ci, "secret"));
+    /* The leader deletes the malformed guard, which would make a revision later. */
+    expect(&admin, "its end", delete_key(T(ROLLOUT_GUARD_PREFIX "/")), ERR_OK);
 }
 
 static void test_pieces(void)
@@ -349,6 +389,36 @@ static void test_retry(void)
     holds("the retry has changed nothing", response.result.range.count == 0);
 }
 
+static void set_expiry(kv_time expires)
+{
+    struct publisher record;
+    struct buf value = {0};
+    char space[PUBLISHER_KEY_SIZE];
+    struct bytes key = publisher_key(PUBLISHER_PREFIX, ci.publisher, space);
+    expect(&admin, "the credential", range(space, ""), ERR_OK);
+    CHECK(response.result.range.count &&
+          publisher_decode(response.result.range.items[0].value, &record));
+    record.expires = expires;
+    publisher_encode(&record, &value);
+    expect(&admin, "its expiry", put(key, keep(&value), 0), ERR_OK);
+}
+
+/* A call that is open when the credential expires cannot keep its staged pieces alive. */
+static void test_leftovers(void)
+{
+    uint64_t id = publisher_number(ci.publisher, UINT64_C(1) << 61);
+    struct socket_request staged = {.kind = SOCKET_RANGE, .range.key = piece_key(id, &arena)};
+    ALLOWED(lease(SOCKET_LEASE_STAGE, (int64_t)id, PUBLISHER_LEASE_MAX_S));
+    ALLOWED(stage(id, (int64_t)id));
+    set_expiry(1);
+    REFUSED(lease(SOCKET_LEASE_RENEW, (int64_t)id, 20));
+    REFUSED(lease(SOCKET_LEASE_STAGE, (int64_t)id + 1, 20));
+    set_expiry(0);
+    ALLOWED(lease(SOCKET_LEASE_STAGE, (int64_t)id, 0));
+    expect(&admin, "the piece", staged, ERR_OK);
+    holds("it has ended with its lease", response.result.range.count == 0);
+}
+
 static void test_revocation(void)
 {
     uint64_t id = publisher_number(ci.publisher, UINT64_C(1) << 60);
@@ -388,9 +458,11 @@ int main(int argc, char **argv)
     test_kinds();
     test_reads();
     test_records();
+    test_rollouts();
     test_pieces();
     test_changes();
     test_retry();
+    test_leftovers();
     test_revocation();
     client_close(&ci);
     client_close(&admin);

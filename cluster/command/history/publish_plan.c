@@ -183,13 +183,13 @@ static enum err_code read_stored(struct planner *planner, struct bytes file, str
     return code;
 }
 
-/* Reads the record of the folder that contains the location. A publishing credential reads nothing
- * outside the location, so a new location inherits nothing. */
+/* Reads the record of the folder that contains the location. A publishing credential cannot read
+ * the folder above its prefix, so the prefix's own folder inherits nothing. */
 static enum err_code read_folder_above(struct planner *planner)
 {
     struct bytes key = planner->plan->location->scope.key;
     const uint8_t *slash = memrchr(key.data, '/', key.size);
-    if (!slash || planner->plan->client->publisher)
+    if (!slash)
         return ERR_OK;
     buf_clear(&planner->local);
     meta_directory_key(&planner->local, bytes_of(key.data, (size_t)(slash - key.data)));
@@ -198,7 +198,7 @@ static enum err_code read_folder_above(struct planner *planner)
     struct arena *arena = &planner->plan->arena;
     if (meta_decode(arena_copy(arena, buf_bytes(&planner->remote)), arena, &planner->above))
         planner->above = (struct meta){0};
-    return code;
+    return code == ERR_DENIED && planner->plan->client->publisher ? ERR_OK : code;
 }
 
 /* Checks that the location is a folder or missing, and finds the owner of new files. */
