@@ -219,7 +219,7 @@ static enum err_code revoke_publishers(struct host_admin *admin, const struct se
     if (code != ERR_NOT_FOUND && (code || !selection->group))
         return code;
     const char *name = selection->host ? selection->host : selection->group;
-    uint8_t id[sizeof(uint64_t)];
+    uint8_t id[sizeof(uint64_t)] = {0};
     bool is_id = selection->host && hex_parse(name, id, sizeof id);
     enum err_code own =
         host_publishers_revoke(admin, name, is_id ? get_be64(id) : selection->invitation);
