@@ -13,6 +13,8 @@
 
 #include "proto/kv.h"
 
+#define EXIT_NOT_STARTED 126 /* the status of a run whose shell could not be started */
+
 struct launched {
     pid_t pid;            /* also of its group; 0: none */
     uint64_t start_ticks; /* tells it from a later process with that id */

@@ -6,11 +6,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "fs/hook/launch.h"
 #include "fs/kernel/remount.h"
 #include "proto/base/mem.h"
 #include "proto/base/mount_table.h"
-
-#define EXIT_NOT_STARTED 126
 
 static bool is_visible(const struct mount_table *table, const struct mount_entry *entry)
 {

@@ -23,7 +23,6 @@
 #define READ_SIZE (16 * KIB)
 #define FINAL_READS_MAX 64 /* more than a pipe holds */
 #define EXIT_TIME_LIMIT 124
-#define EXIT_NOT_STARTED 126
 #define EXIT_SIGNAL 128
 
 struct output {

@@ -12,7 +12,6 @@
 
 #define FOLDER "candidate"
 #define FILES FOLDER "/files"
-#define EXIT_NOT_STARTED 126
 #define CLOSE_POLL_NS NS_PER_MS
 
 enum stage { IDLE, RUNNING, ENDED /* its candidate is being closed */ };

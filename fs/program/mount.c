@@ -310,7 +310,8 @@ static void close_hook(struct mount *mount)
     hook_close(hook, on_hook_closed, mount);
 }
 
-enum err_code mount_retry(struct mount *mount, struct err *err)
+/* Repeats the commands that have failed, and forgets lost inner mounts. INVALID: there are none. */
+static enum err_code retry(struct mount *mount, struct err *err)
 {
     bool has_retried = inner_mounts_forget_lost(&mount->inner);
     store_inner(mount);
@@ -330,7 +331,7 @@ enum err_code mount_act(void *context, const struct socket_mount *request, struc
     struct mount *mount = context;
     if (request->action == SOCKET_MOUNT_UPGRADE)
         return mount_upgrade(mount, request, ret, err);
-    enum err_code code = mount_retry(mount, err);
+    enum err_code code = retry(mount, err);
     if (!code)
         buf_append_format(ret, "running the command again; the log of the mount has the result\n");
     return code;

@@ -122,8 +122,6 @@ void mount_settle(void *context, void (*settled)(void *argument), void *argument
 void mount_settle_kernel(void *context, void (*settled)(void *argument), void *argument);
 /* Returns true if the kernel knows them already. */
 bool mount_is_settled(void *context);
-/* Repeats the commands that have failed, and forgets lost inner mounts. INVALID: there are none. */
-enum err_code mount_retry(struct mount *mount, struct err *err) MUST_USE;
 /* Performs SOCKET_MOUNT_RETRY or SOCKET_MOUNT_UPGRADE. */
 enum err_code mount_act(void *context, const struct socket_mount *request, struct buf *ret,
                         struct err *err) MUST_USE;

@@ -88,8 +88,7 @@ const char *shown_owner_warning(const struct mount_options *options)
 {
     if (!options->owner && (options->has_ids || options->has_fmask))
         return "uid=, gid= and fmask= do not apply to keys that authentication makes private: "
-               "these "
-               "have the mode 0600; let a service read them with -o owner=USER:GROUP";
+               "these have the mode 0600; let a service read them with -o owner=USER:GROUP";
     if (options->owner && options->owner[0] == ':' && !options->has_fmask)
         return "keys that authentication makes private have the mode 0600; let the group of owner= "
                "read them with -o fmask=027";
