@@ -110,7 +110,8 @@ make_cluster() {
 is_repeatable() {
     case $1 in
     *' dig '* | 'diff <('* | 'concordfs status'* | 'concordfs health'* | 'concordfs member list'*) return 0 ;;
-    'concordfs rollout status'* | 'concordfs member encryption require' | *' member invite --replace '*) return 0 ;;
+    'concordfs rollout status'* | 'concordfs host list') return 0 ;;
+    'concordfs member encryption require' | *' member invite --replace '*) return 0 ;;
     'curl '*/health | 'curl '*/readyz* | 'curl '*/metrics* | 'curl '*/version) return 0 ;;
     esac
     return 1
