@@ -8,6 +8,9 @@
 #include "proto/rollout.h"
 
 #define RELOAD_PAUSE_MS 500 /* while hosts enrol */
+/* The pause between two views grows with the number of hosts: each write to a folder and each
+ * enrolment causes a turn, but must not cause a scan of all hosts. */
+#define HOSTS_PER_PAUSE_MS 100
 
 struct enrolled {
     uint64_t number;
@@ -119,8 +122,10 @@ const struct roster_view *roster_view(struct roster *roster, int64_t now_ms)
     }
     bool is_recent =
         range_follower_is_current(&roster->records) || now_ms - roster->loaded_ms < RELOAD_PAUSE_MS;
-    roster->has_view =
-        are_reports_complete(roster, now_ms) && range_follower_copy(&roster->records) && is_recent;
+    int64_t pause_ms = (int64_t)(roster->enrolled_count / HOSTS_PER_PAUSE_MS);
+    bool has_paused = !pause_ms || now_ms - roster->view.now_ms >= pause_ms;
+    roster->has_view = are_reports_complete(roster, now_ms) &&
+                       range_follower_copy(&roster->records) && is_recent && has_paused;
     if (roster->has_view)
         fill_view(roster, table, now_ms);
     return roster->has_view ? &roster->view : NULL;

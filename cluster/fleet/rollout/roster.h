@@ -33,8 +33,8 @@ struct roster_view {
 struct roster *roster_new(struct kv *kv, roster_survey *survey, void (*wake)(void *context),
                           void *context);
 /* Returns the view of now_ms, which is valid until the end of the turn. Returns NULL while the
- * records are being read, or a member has neither responded lately nor fallen silent: call again
- * after ROSTER_POLL_MS. */
+ * records are being read, a member has neither responded lately nor fallen silent, or the last view
+ * of many hosts is recent: call again after ROSTER_POLL_MS. */
 const struct roster_view *roster_view(struct roster *roster, int64_t now_ms);
 void roster_end_turn(struct roster *roster);
 /* Forgets the hosts, and ends its requests. */
