@@ -15,7 +15,7 @@ tests_bench_bench_fleet_SOURCES = tests/bench/bench_fleet.c tests/bench/bench.c 
 tests_bench_bench_fleet_LDADD = $(CLUSTER_LIBS) $(PROTOBUF_C_LIBS) $(NET_LIBS) -lpthread
 EXTRA_DIST += tests/bench/bench_fleet.sh
 
-# A thousand hosts beside etcd: "make bench-fleet FEEDS=1000 MOUNTS=50". Needs what tests/etcd needs.
+# Changes and rollouts to many hosts: "make bench-fleet FEEDS=1000 MOUNTS=50". Needs what tests/etcd needs.
 .PHONY: bench-fleet
 bench-fleet: concordfs tests/bench/bench_fleet
 	@SRCDIR='$(abs_top_srcdir)' BUILDDIR='$(abs_top_builddir)' bash $(srcdir)/tests/bench/bench_fleet.sh
