@@ -129,6 +129,8 @@ void rewrite_begin(const struct fs_op *op, struct handle *handle)
     /* Without a saved version there is nothing to protect. */
     if (!handle->node->pending && !handle->image->removed) {
         image = image ? image_ref(image) : make_rewrite(handle);
+        if (image->changed_after < handle->found_revision)
+            image->changed_after = handle->found_revision;
         inode_on_truncating(handle);
         handle->is_joined = image == coherent;
         if (image != handle->image)
