@@ -240,7 +240,7 @@ static enum err_code emit_folders(struct reading *reading, struct bytes stored)
     size_t least =
         bytes_equal(parent, buf_bytes(&reading->parent)) ? parent.size + 1 : reading->prefix.size;
     buf_assign(&reading->parent, parent);
-    for (size_t size = key.size; size && size + 1 >= least; size--) {
+    for (size_t size = key.size + 1; size-- && size + 1 >= least;) {
         if (size < key.size && key.data[size] != '/')
             continue;
         enum err_code code = folder_change_get(reading->view, bytes_of(key.data, size),
