@@ -46,6 +46,7 @@ struct host_report {
      * rejected_cluster_id. The fields above describe the older state that the host still shows. */
     struct hook_status rejection;
     uint64_t rejected_cluster_id;
+    bool has_probe;   /* it has --probe */
     uint64_t retried; /* the revision of the last "host retry" that has reached the host */
 };
 

@@ -55,6 +55,7 @@ static void encode_state(const struct host_report *report, struct bytes shown, s
     message.hook_message = flat_text(text);
     message.hook_is_probe = report->hook.command == HOOK_PROBE;
     message.retried = report->retried;
+    message.has_probe = report->has_probe;
     message.shown = (ProtobufCBinaryData){shown.size, (uint8_t *)shown.data};
     flat_encode(&message.base, ret);
 }
@@ -103,6 +104,7 @@ static bool decode_state(struct bytes from, struct host_report *ret, struct byte
                                 .revision = (kv_rev)message.revision,
                                 .through = (kv_rev)message.through,
                                 .retried = message.retried,
+                                .has_probe = message.has_probe,
                                 .hook = {.outcome = (enum hook_outcome)message.hook_outcome,
                                          .first = (kv_rev)message.hook_first,
                                          .last = (kv_rev)message.hook_last,

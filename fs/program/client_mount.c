@@ -195,6 +195,7 @@ static void update_report(struct client_mount *self, const struct gate_state *ga
                                    .revision = state->durable,
                                    .through = state->durable_through,
                                    .version = PACKAGE_VERSION,
+                                   .has_probe = self->mount.options->probe != NULL,
                                    .rejection = gate->rejection,
                                    .rejected_cluster_id = gate->rejected_cluster_id};
     snprintf(report->problem, sizeof report->problem, "%.*s", HOST_REPORT_TEXT_SIZE - 1, problem);

@@ -152,27 +152,47 @@ static size_t count_roles(const struct census *census, enum role first, enum rol
 
 /* ---- admission ---- */
 
+/* How much the success of a connected host proves. */
+enum rigor { RIGOR_PROBE, RIGOR_ON_CHANGE, RIGOR_NONE, RIGOR_COUNT };
+
+static enum rigor rigor_of(const struct roster_host *host)
+{
+    const struct host_report *report = &host->presence.entry->report;
+    return report->has_probe                   ? RIGOR_PROBE
+           : report->hook.outcome != HOOK_NONE ? RIGOR_ON_CHANGE
+                                               : RIGOR_NONE;
+}
+
+/* Admits up to wanted hosts that have role and rigor. Returns how many are still wanted. */
+static size_t admit_alike(struct census *census, enum role role, enum rigor rigor,
+                          const char *group, size_t wanted)
+{
+    for (size_t i = 0; wanted && census->roles[role] && i < census->count; i++) {
+        struct entry *entry = &census->entries[i];
+        if (entry->role != role || rigor_of(entry->host) != rigor ||
+            (group && strcmp(entry->host->group, group) != 0))
+            continue;
+        *entry = (struct entry){.host = entry->host,
+                                .role = ROLE_PENDING,
+                                .admission = role == ROLE_FAILING ? ROLLOUT_ADMITTED_FAILING
+                                                                  : ROLLOUT_ADMITTED,
+                                .reason = ""};
+        census->roles[role]--;
+        census->roles[ROLE_PENDING]++;
+        census->added++;
+        wanted--;
+    }
+    return wanted;
+}
+
 /* Admits up to wanted hosts that have one of the roles from first to last. */
 static void admit(struct census *census, enum role first, enum role last, const char *group,
                   size_t wanted)
 {
     CHECK(last <= ROLE_FAILING);
-    for (enum role role = first; role <= last; role++) {
-        for (size_t i = 0; wanted && census->roles[role] && i < census->count; i++) {
-            struct entry *entry = &census->entries[i];
-            if (entry->role != role || (group && strcmp(entry->host->group, group) != 0))
-                continue;
-            *entry = (struct entry){.host = entry->host,
-                                    .role = ROLE_PENDING,
-                                    .admission = role == ROLE_FAILING ? ROLLOUT_ADMITTED_FAILING
-                                                                      : ROLLOUT_ADMITTED,
-                                    .reason = ""};
-            census->roles[role]--;
-            census->roles[ROLE_PENDING]++;
-            census->added++;
-            wanted--;
-        }
-    }
+    for (enum role role = first; role <= last; role++)
+        for (enum rigor rigor = 0; rigor < RIGOR_COUNT; rigor++)
+            wanted = admit_alike(census, role, rigor, group, wanted);
 }
 
 /* Returns the group that must have a success in step, or NULL. If the change touches no host of a
@@ -325,6 +345,8 @@ static bool run_step(struct census *census, struct steps_decision *ret)
 static void advance(struct census *census, struct steps_clock *clock, struct steps_decision *ret)
 {
     const struct rollout_policy *policy = &census->input->record->policy;
+    if (!census->roles[ROLE_APPLIED])
+        clock->baking = 0;
     if (!run_step(census, ret) || is_baking(census, clock, ret) || census->is_in_doubt)
         return;
     while (ret->step + 1 < policy->step_count) {

@@ -1,7 +1,7 @@
 /* Decides how a running rollout goes on, from the hosts' reports.
  *
  *   S1  Only connected hosts whose files the change touches are admitted: first those that have an
- *       unconfirmed state, and then the others, by their numbers.
+ *       unconfirmed state, then those with --probe, then those with --on-change, each by number.
  *   S2  A step ends when each admitted host has a result, at least one has succeeded (in a step of
  *       a group, one of that group), and the bake time has passed. Steps that add no host are
  *       skipped, but not while hosts may be on their way to another member.

@@ -157,6 +157,30 @@ static void a_host_with_a_failed_state_is_first(void **state)
     assert_int_equal(decide(fleet), 1U << 7);
 }
 
+static void the_hosts_that_test_most_are_first(void **state)
+{
+    struct fleet *fleet = *state;
+    set_steps(fleet, "2,100%");
+    report(fleet, 0, BASE, HOOK_NONE);
+    fleet->entries[9].report.has_probe = true;
+    assert_int_equal(decide(fleet), 1U << 9 | 1U << 1);
+}
+
+static void a_bake_begins_again_without_its_host(void **state)
+{
+    struct fleet *fleet = *state;
+    fleet->record.policy.bake_ms = 1000;
+    decide(fleet);
+    succeed(fleet, 1);
+    decide(fleet);
+    fleet->hosts[0].number = 0; /* it is revoked */
+    assert_int_equal(decide(fleet), 2);
+    fleet->now_ms += 1000;
+    succeed(fleet, 2);
+    assert_int_equal(decide(fleet), 2);
+    assert_int_equal(fleet->decision.progress.wait, ROLLOUT_WAIT_BAKE);
+}
+
 static void failing_hosts_get_a_change_that_may_repair_them(void **state)
 {
     struct fleet *fleet = *state;
@@ -203,6 +227,8 @@ int main(void)
         WITH_FLEET(a_tolerated_failure_is_no_success),
         WITH_FLEET(hosts_that_cannot_judge_the_change_are_passed_over),
         WITH_FLEET(a_host_with_a_failed_state_is_first),
+        WITH_FLEET(the_hosts_that_test_most_are_first),
+        WITH_FLEET(a_bake_begins_again_without_its_host),
         WITH_FLEET(failing_hosts_get_a_change_that_may_repair_them),
         WITH_FLEET(a_group_must_have_a_success),
         WITH_FLEET(an_admitted_host_that_vanishes_has_failed),
