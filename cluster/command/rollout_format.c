@@ -110,10 +110,10 @@ void rollout_format_result(const struct rollout_result *result, struct buf *ret)
         return;
     }
     if (result->admitted)
-        buf_append_format(ret,
-                          ": failed in step %" PRIu32 " with %" PRIu32 " of %" PRIu32 " host%s",
-                          result->step + 1, result->admitted, result->concerned,
-                          result->concerned == 1 ? "" : "s");
+        buf_append_format(
+            ret, ": failed in step %" PRIu32 " after reaching %" PRIu32 " of %" PRIu32 " host%s",
+            result->step + 1, result->admitted, result->concerned,
+            result->concerned == 1 ? "" : "s");
     else
         buf_append_format(ret, ": failed");
     if (result->outcome == ROLLOUT_UNDONE && result->undo <= result->target)
