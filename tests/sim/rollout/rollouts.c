@@ -11,17 +11,15 @@
 #define SETTLE_MS_MAX 240000 /* several rollouts, whose steps may each wait for a lost host */
 
 /* With the highest number of times that it happens in a minute. */
-#define FAULTS(X)                                                                                  \
-    X(changes, 30)                                                                                 \
-    X(bursts, 8)                                                                                   \
-    X(bad_changes, 8)                                                                              \
-    X(repairs, 8)                                                                                  \
-    X(policies, 3)                                                                                 \
-    X(promotions, 2)                                                                               \
-    X(aborts, 3) X(unsets, 1) X(enrolments, 6) X(revocations, 2) X(boots, 30) X(absences, 8)       \
-        X(returns, 12) X(broken_hosts, 8) X(cuts, 30) X(full_disks, 10) X(full_members, 6)         \
-            X(elections, 12) X(member_restarts, 6) X(lost_quorums, 10) X(compactions, 20)          \
-                X(restores, 1)
+/* clang-format off */
+#define FAULTS(X) \
+    X(changes, 30) X(bursts, 8) X(bad_changes, 8) X(repairs, 8) \
+    X(policies, 3) X(promotions, 2) X(aborts, 3) X(unsets, 1) \
+    X(enrolments, 6) X(revocations, 2) X(boots, 30) X(absences, 8) \
+    X(returns, 12) X(broken_hosts, 8) X(cuts, 30) X(full_disks, 10) \
+    X(full_members, 6) X(elections, 12) X(member_restarts, 6) X(lost_quorums, 10) \
+    X(compactions, 20) X(restores, 1)
+/* clang-format on */
 
 enum fault {
 #define X(name, rate) FAULT_##name,

@@ -48,10 +48,11 @@ static void a_record_survives_encoding_unless_it_is_too_large(void **state)
 static enum standing after_run(struct guard_host *host, const char *version, kv_rev revision,
                                enum hook_outcome outcome)
 {
-    struct report_entry entry = {.id.size = 1,
-                                 .report = {.cluster_id = CLUSTER,
-                                            .revision = PUBLISHED,
-                                            .hook = {outcome, revision, revision}}};
+    struct report_entry entry = {
+        .id.size = 1,
+        .report = {.cluster_id = CLUSTER,
+                   .revision = PUBLISHED,
+                   .hook = {.outcome = outcome, .first = revision, .last = revision}}};
     struct presence presence = {.entry = &entry, .is_connected = true};
     memcpy(entry.report.version, version, strlen(version));
     guard_host_observe(host, &published, &presence, CLUSTER);
@@ -90,11 +91,12 @@ static void a_rejected_base_needs_a_host_that_has_accepted_it(void **state)
 
 static void rejections_and_absence_count(void **state)
 {
-    struct report_entry entry = {.report = {.cluster_id = CLUSTER,
-                                            .revision = 5,
-                                            .hook = {HOOK_SUCCEEDED, 5, 5},
-                                            .rejection = {HOOK_FAILED, PUBLISHED, PUBLISHED},
-                                            .rejected_cluster_id = CLUSTER}};
+    struct report_entry entry = {
+        .report = {.cluster_id = CLUSTER,
+                   .revision = 5,
+                   .hook = {.outcome = HOOK_SUCCEEDED, .first = 5, .last = 5},
+                   .rejection = {.outcome = HOOK_FAILED, .first = PUBLISHED, .last = PUBLISHED},
+                   .rejected_cluster_id = CLUSTER}};
     struct presence presence = {.entry = &entry}, unseen = {0};
     struct guard_host host = {0};
     (void)state;
