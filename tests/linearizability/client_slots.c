@@ -116,8 +116,9 @@ static bool put_line(const struct slot *slot, const char *id)
     if (slot->way == WAY_EXTEND)
         return fstat(slot->file, &stat) == 0 &&
                pwrite(slot->file, line, size, stat.st_size) == (ssize_t)size;
-    return pwrite(slot->file, line, size, 0) == (ssize_t)size &&
-           ftruncate(slot->file, (off_t)size) == 0;
+    /* The write comes last: it may be refused, and its conflict must then be exactly the line. */
+    return ftruncate(slot->file, (off_t)size) == 0 &&
+           pwrite(slot->file, line, size, 0) == (ssize_t)size;
 }
 
 static void slot_answer(struct client *client, struct slot *slot, int error)
