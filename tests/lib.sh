@@ -155,6 +155,7 @@ ends() {
     lib_wanted=$1
     shift
     is "the status of: $*" "$lib_status" "$lib_wanted"
+    [ "$lib_status" = "$lib_wanted" ] || head -n 4 "$work/err"
 }
 fails_with() {
     checks=$((checks + 1))
