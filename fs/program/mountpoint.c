@@ -78,11 +78,17 @@ char *mountpoint_resolve(const char *path)
 
 /* ---- taking away ---- */
 
+#define BUSY_WAIT_MS 2000
+#define BUSY_PAUSE_MS 50
+
+enum attempt { ATTEMPT_EARLY, ATTEMPT_LAST, ATTEMPT_LAZY };
+
 /* Without the privilege to unmount, the helper that mounted does it. */
-static enum err_code helper_unmount(const char *path, bool lazy, struct err *err)
+static enum err_code helper_unmount(const char *path, enum attempt attempt, struct err *err)
 {
-    char program[] = "fusermount3", how[] = "-u", detach[] = "-uz", end[] = "--";
-    char *argv[] = {program, lazy ? detach : how, end, (char *)(uintptr_t)path, NULL};
+    char program[] = "fusermount3", end[] = "--";
+    char how[][4] = {[ATTEMPT_EARLY] = "-uq", [ATTEMPT_LAST] = "-u", [ATTEMPT_LAZY] = "-uz"};
+    char *argv[] = {program, how[attempt], end, (char *)(uintptr_t)path, NULL};
     pid_t child;
     int status = 0, error = posix_spawnp(&child, argv[0], NULL, NULL, argv, environ);
     if (error)
@@ -92,25 +98,41 @@ static enum err_code helper_unmount(const char *path, bool lazy, struct err *err
             return err_set_errno(err, errno, "waiting for fusermount3");
     if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
         return ERR_OK;
-    return err_set(err, ERR_IO, "fusermount3 did not unmount \"%s\"", path);
+    /* Its exit status does not tell why it has failed. */
+    return err_set(err, attempt == ATTEMPT_EARLY ? ERR_BUSY : ERR_IO, "fusermount3 did not unmount \"%s\"", path);
 }
 
-static enum err_code unmount_one(const char *path, bool lazy, struct err *err)
+static enum err_code unmount_one(const char *path, enum attempt attempt, struct err *err)
 {
-    if (umount2(path, UMOUNT_NOFOLLOW | (lazy ? MNT_DETACH : 0)) == 0)
+    if (umount2(path, UMOUNT_NOFOLLOW | (attempt == ATTEMPT_LAZY ? MNT_DETACH : 0)) == 0)
         return ERR_OK;
     if (errno == EPERM)
-        return helper_unmount(path, lazy, err);
+        return helper_unmount(path, attempt, err);
     if (errno == EBUSY)
         return err_set(err, ERR_BUSY, "\"%s\" is in use", path);
     return err_set_errno(err, errno, "unmounting \"%s\"", path);
+}
+
+/* The mount's own commands and inotify events use it for moments that the caller cannot foresee. */
+static enum err_code unmount_when_idle(const char *path, struct err *err)
+{
+    for (int waited_ms = 0; waited_ms < BUSY_WAIT_MS; waited_ms += BUSY_PAUSE_MS) {
+        struct err ignored = {0};
+        enum err_code code = unmount_one(path, ATTEMPT_EARLY, &ignored);
+        if (code == ERR_OK)
+            return ERR_OK;
+        if (code != ERR_BUSY)
+            break;
+        usleep(BUSY_PAUSE_MS * 1000);
+    }
+    return unmount_one(path, ATTEMPT_LAST, err);
 }
 
 enum err_code mountpoint_clear(const char *path, struct err *err)
 {
     unsigned before, after;
     while (remount_is_dead(path) && mountpoint_device(path, &before)) {
-        enum err_code code = unmount_one(path, true, err);
+        enum err_code code = unmount_one(path, ATTEMPT_LAZY, err);
         /* A failure counts only if that mount is still there: a daemon that ends and `umount` both try. */
         if (code != ERR_OK && mountpoint_device(path, &after) && after == before)
             return code;
@@ -125,7 +147,7 @@ enum err_code mountpoint_unmount(const char *path, bool lazy, struct err *err)
     if (!real || !mountpoint_is_ours(real))
         code = err_set(err, ERR_INVALID, "nothing of concordfs is mounted on \"%s\"", path);
     else
-        code = unmount_one(real, lazy, err);
+        code = lazy ? unmount_one(real, ATTEMPT_LAZY, err) : unmount_when_idle(real, err);
     if (code == ERR_OK)
         code = mountpoint_clear(real, err);
     free(real);

@@ -21,7 +21,7 @@ bool mountpoint_is_ours(const char *path);
 bool mountpoint_device(const char *path, unsigned *ret_minor);
 
 /* Takes the mount away, and dead ones below it. lazy: also while it is in use, or dead. INVALID: nothing of ours
- * is there; BUSY; IO with the reason. */
+ * is there; BUSY: still in use after two seconds; IO with the reason. */
 enum err_code mountpoint_unmount(const char *path, bool lazy, struct err *err) MUST_USE;
 /* Takes away what daemons that died left on this absolute path. */
 enum err_code mountpoint_clear(const char *path, struct err *err) MUST_USE;

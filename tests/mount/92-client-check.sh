@@ -205,5 +205,12 @@ caught_up "$web"
 same "$app" "$web"
 [ ! -e "$own/candidate" ] || wrong "the candidate's copy is left"
 ! grep -e 'cannot be updated' "$own/log" || wrong "a copy has broken"
+
+# umount waits for a short use of the mount, such as that of its commands, but not for a long one.
+exec 3<"$web/conf"
+ends 1 "$program" umount "$web" 3<&-
+says "is in use"
+sleep 0.2 &
+exec 3<&-
 ends 0 "$program" umount "$web"
 finish
