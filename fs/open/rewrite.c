@@ -113,7 +113,6 @@ static struct image *make_rewrite(const struct handle *handle)
 {
     struct image *image = image_copy_version(handle->image, handle->node);
     image_enter(image, IMAGE_REWRITE);
-    image->changed_after = handle->found_revision;
     image->rewrite_ms = fs_now_ms();
     return image;
 }

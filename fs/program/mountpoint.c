@@ -24,7 +24,7 @@ bool mountpoint_device(const char *path, unsigned *ret_minor)
     struct mount_table table;
     bool found = false;
     mount_table_read(&table);
-    for (size_t i = table.count; !found && i-- > 0;) {      /* the last one lies above */
+    for (size_t i = table.count; !found && i-- > 0;) { /* the last one lies above */
         found = table.entries[i].has_our_type && strcmp(table.entries[i].mountpoint, path) == 0;
         if (found)
             *ret_minor = minor(table.entries[i].device);
@@ -99,7 +99,8 @@ static enum err_code helper_unmount(const char *path, enum attempt attempt, stru
     if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
         return ERR_OK;
     /* Its exit status does not tell why it has failed. */
-    return err_set(err, attempt == ATTEMPT_EARLY ? ERR_BUSY : ERR_IO, "fusermount3 did not unmount \"%s\"", path);
+    return err_set(err, attempt == ATTEMPT_EARLY ? ERR_BUSY : ERR_IO,
+                   "fusermount3 did not unmount \"%s\"", path);
 }
 
 static enum err_code unmount_one(const char *path, enum attempt attempt, struct err *err)
@@ -133,7 +134,8 @@ enum err_code mountpoint_clear(const char *path, struct err *err)
     unsigned before, after;
     while (remount_is_dead(path) && mountpoint_device(path, &before)) {
         enum err_code code = unmount_one(path, ATTEMPT_LAZY, err);
-        /* A failure counts only if that mount is still there: a daemon that ends and `umount` both try. */
+        /* A failure counts only if that mount is still there: a daemon that ends and `umount` both
+         * try. */
         if (code != ERR_OK && mountpoint_device(path, &after) && after == before)
             return code;
     }
@@ -162,7 +164,8 @@ static enum err_code prepare_dead(const char *path, char **ret_path, struct err 
     char *real = resolve_dead(path);
     enum err_code code = ERR_OK;
     if (!real || !mountpoint_is_ours(real))
-        code = err_set(err, ERR_INVALID, "the daemon of another filesystem died and left its mount on \"%s\"", path);
+        code = err_set(err, ERR_INVALID,
+                       "the daemon of another filesystem died and left its mount on \"%s\"", path);
     if (code == ERR_OK)
         *ret_path = real;
     else
