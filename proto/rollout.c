@@ -163,3 +163,19 @@ void rollout_admitted_append(uint64_t host, enum rollout_admission admission, st
     entry[sizeof host] = (uint8_t)admission;
     buf_append(hosts, bytes_of(entry, sizeof entry));
 }
+
+struct rollout_result rollout_result_so_far(const struct rollout_record *record)
+{
+    const struct rollout_progress *progress = &record->progress;
+    struct rollout_result result = {.first = record->first,
+                                    .target = record->target,
+                                    .step = record->step,
+                                    .concerned = progress->concerned,
+                                    .admitted = progress->admitted,
+                                    .applied = progress->applied,
+                                    .failed = progress->failed,
+                                    .excused = progress->excused,
+                                    .outer_size = progress->outer_size};
+    memcpy(result.cause, record->cause, sizeof result.cause);
+    return result;
+}

@@ -167,6 +167,9 @@ static inline bool rollout_has_target(const struct rollout_record *record)
     return record->state == ROLLOUT_RUNNING || record->state == ROLLOUT_UNDOING;
 }
 
+/* Returns the result that the running rollout has so far, without outcome, undo and time. */
+struct rollout_result rollout_result_so_far(const struct rollout_record *record);
+
 /* The state as users see it. */
 enum rollout_phase {
     ROLLOUT_PHASE_CONFIRMED,

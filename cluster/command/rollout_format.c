@@ -133,7 +133,11 @@ void rollout_format_state(const struct rollout_view *view, kv_time now, struct b
         buf_append_u8(ret, '\n');
         rollout_format_hosts(&record->progress, ret);
     } else if (!rollout_view_base(view)) {
-        buf_append_format(ret, "all changes are confirmed\n");
+        bool was_undone = record->result_count && record->results[0].outcome == ROLLOUT_UNDONE;
+        buf_append_format(ret, "%s\n",
+                          was_undone
+                              ? "the last change was undone, and the folder has the confirmed state"
+                              : "all changes are confirmed");
     } else if (!view->waiting_last) {
         buf_append_format(ret,
                           "the changes after revision %" PRId64 " have failed, and are still in "
@@ -207,16 +211,8 @@ static void json_progress(const struct rollout_record *record, kv_time now, stru
                                         [ROLLOUT_WAIT_BAKE] = "bake",
                                         [ROLLOUT_WAIT_HOSTS] = "hosts"};
     const struct rollout_progress *progress = &record->progress;
-    struct rollout_result so_far = {.first = record->first,
-                                    .target = record->target,
-                                    .step = record->step,
-                                    .concerned = progress->concerned,
-                                    .admitted = progress->admitted,
-                                    .applied = progress->applied,
-                                    .failed = progress->failed,
-                                    .excused = progress->excused};
+    struct rollout_result so_far = rollout_result_so_far(record);
     struct buf line = {0};
-    memcpy(so_far.cause, record->cause, sizeof so_far.cause);
     buf_append_u8(ret, '{');
     json_rollout(&so_far, ret);
     buf_append_format(ret, ",\"waits_for\":\"%s\",\"bake_left_seconds\":%" PRId64,

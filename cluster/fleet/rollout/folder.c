@@ -148,29 +148,20 @@ static void add_result(struct work *work, enum rollout_outcome outcome, kv_rev u
     static const char *const texts[] = {"is confirmed", "was promoted",
                                         "was undone: ", "has failed, and was not undone: "};
     struct rollout_record *record = &work->record;
-    const struct rollout_progress *progress = &record->progress;
+    struct rollout_result *result = &record->results[0];
     record->result_count += record->result_count < ROLLOUT_RESULTS_MAX;
     memmove(record->results + 1, record->results,
             (record->result_count - 1) * sizeof *record->results);
-    record->results[0] =
-        (struct rollout_result){.outcome = outcome,
-                                .first = record->first,
-                                .target = record->target,
-                                .undo = undo,
-                                .time = clock_wall_ns(work->folder->options->clock),
-                                .step = record->step,
-                                .concerned = progress->concerned,
-                                .admitted = progress->admitted,
-                                .applied = progress->applied,
-                                .failed = progress->failed,
-                                .excused = progress->excused,
-                                .outer_size = progress->outer_size};
-    if (outcome >= ROLLOUT_UNDONE)
-        memcpy(record->results[0].cause, record->cause, sizeof record->cause);
+    *result = rollout_result_so_far(record);
+    result->outcome = outcome;
+    result->undo = undo;
+    result->time = clock_wall_ns(work->folder->options->clock);
+    if (outcome < ROLLOUT_UNDONE)
+        result->cause[0] = '\0';
     record->confirmed_total += outcome < ROLLOUT_UNDONE;
     record->failed_total += outcome >= ROLLOUT_UNDONE;
     buf_append_format(&work->folder->announcement, "the rollout of revision %" PRId64 " %s%s",
-                      record->target, texts[outcome], record->results[0].cause);
+                      record->target, texts[outcome], result->cause);
 }
 
 static void enter_idle(struct work *work)
@@ -503,20 +494,6 @@ static void end_restore(struct work *work)
     }
 }
 
-static void announce(struct rollout_folder *folder)
-{
-    struct buf line = {0};
-    struct bytes name = buf_bytes(&folder->name);
-    buf_append(&line, BYTES_LITERAL("folder \""));
-    for (size_t i = 0; i < name.size; i++)
-        buf_append_u8(&line, name.data[i] < ' ' ? '?' : name.data[i]);
-    buf_append(&line, BYTES_LITERAL("\": "));
-    buf_append(&line, buf_bytes(&folder->announcement));
-    buf_append_u8(&line, 0);
-    folder->options->log(folder->options->context, LOG_LEVEL_NOTICE, (const char *)line.data);
-    buf_release(&line);
-}
-
 static void end_job(struct work *work)
 {
     struct rollout_folder *folder = work->folder;
@@ -534,7 +511,8 @@ static void end_job(struct work *work)
     else if (folder->job == JOB_IDENTIFY && !task_may_retry(task))
         folder->undo = is_own_restore(folder) ? UNDO_MARKED : UNDO_OVERTAKEN;
     if (folder->announcement.size && !task->code && task->request.result.txn.succeeded)
-        announce(folder);
+        rollouts_announce(folder->options, buf_bytes(&folder->name),
+                          buf_bytes(&folder->announcement));
     if (task->code)
         folder->pause_until_ms = work->turn->now_ms + RETRY_MS;
     buf_clear(&folder->announcement);

@@ -43,15 +43,9 @@ static struct rollout_guard *guard_of(struct list *link)
 static void announce(const struct rollout_guard *guard, const char *outcome)
 {
     struct buf line = {0};
-    buf_append(&line, BYTES_LITERAL("folder \""));
-    buf_append(&line, guard->folder);
-    buf_append(&line, BYTES_LITERAL("\": "));
     buf_append(&line, buf_bytes(&guard->message));
     buf_append_format(&line, "; %s", outcome);
-    for (size_t i = 0; i < line.size; i++)
-        line.data[i] = line.data[i] < ' ' ? '?' : line.data[i];
-    buf_append_u8(&line, 0);
-    guard->options->log(guard->options->context, LOG_LEVEL_NOTICE, (const char *)line.data);
+    rollouts_announce(guard->options, guard->folder, buf_bytes(&line));
     buf_release(&line);
 }
 

@@ -181,3 +181,18 @@ void rollouts_free(struct rollouts *rollouts)
     roster_free(rollouts->roster);
     free(rollouts);
 }
+
+void rollouts_announce(const struct rollouts_options *options, struct bytes folder,
+                       struct bytes text)
+{
+    struct buf line = {0};
+    buf_append(&line, BYTES_LITERAL("folder \""));
+    buf_append(&line, folder);
+    buf_append(&line, BYTES_LITERAL("\": "));
+    buf_append(&line, text);
+    for (size_t i = 0; i < line.size; i++)
+        line.data[i] = line.data[i] < ' ' ? '?' : line.data[i];
+    buf_append_u8(&line, 0);
+    options->log(options->context, LOG_LEVEL_NOTICE, (const char *)line.data);
+    buf_release(&line);
+}

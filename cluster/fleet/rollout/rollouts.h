@@ -25,6 +25,10 @@ struct rollouts_options {
     void *context;
 };
 
+/* Logs text about folder, as one line. */
+void rollouts_announce(const struct rollouts_options *options, struct bytes folder,
+                       struct bytes text);
+
 struct rollouts *rollouts_new(const struct rollouts_options *options);
 /* Returns the ms until the next turn that is due without a wake; negative: none. */
 int64_t rollouts_turn(struct rollouts *rollouts);

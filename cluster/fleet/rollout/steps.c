@@ -102,6 +102,7 @@ static enum role examine_admitted(const struct census *census, struct entry *ent
         return was_failing ? ROLE_FAILED_AGAIN : ROLE_FAILED;
     if (!presence->is_connected) {
         bool is_lost = presence->seen_ms < long_ago_ms && census->clock->began_ms < long_ago_ms &&
+                       census->clock->returning_until_ms < roster->now_ms &&
                        !MUTANT(ROLLOUT_AWAITS_ABSENT);
         entry->reason = is_lost ? "it has reached no member for 30 s" : "not connected";
         return !is_lost ? ROLE_PENDING : was_failing ? ROLE_UNABLE : ROLE_FAILED;
@@ -133,6 +134,22 @@ static void take_census(struct census *census)
             entry.admission ? examine_admitted(census, &entry) : examine_waiting(census, &entry);
         census->roles[entry.role]++;
         census->entries[census->count++] = entry;
+    }
+}
+
+/* Thousands of hosts that have lost their member need longer than STEPS_PATIENCE_MS to reach
+ * another one. Only a new minimum counts, so that a host that comes and goes hides no other's loss.
+ */
+static void note_returns(const struct census *census, struct steps_clock *clock)
+{
+    size_t away = 0;
+    for (size_t i = 0; i < census->count; i++)
+        away += census->entries[i].admission && !census->entries[i].host->presence.is_connected;
+    if (!away || away > clock->most_away) {
+        clock->most_away = clock->fewest_away = away;
+    } else if (away < clock->fewest_away) {
+        clock->fewest_away = away;
+        clock->returning_until_ms = census->input->roster->now_ms + STANDING_RECONNECT_MS;
     }
 }
 
@@ -366,6 +383,7 @@ void steps_decide(const struct steps_input *input, struct steps_clock *clock,
     CHECK(input->record->state == ROLLOUT_RUNNING && rollout_policy_is_valid(policy));
     *ret = (struct steps_decision){.step = input->record->step < last ? input->record->step : last};
     take_census(&census);
+    note_returns(&census, clock);
     if (census.roles[ROLE_FAILED] > policy->max_failures)
         ret->verdict = STEPS_FAIL;
     else if (input->extent->kind == EXTENT_NOTHING)

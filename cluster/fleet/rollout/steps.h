@@ -6,8 +6,9 @@
  *       a group, one of that group), and the bake time has passed. Steps that add no host are
  *       skipped, but not while hosts may be on their way to another member.
  *   S3  An admitted host has failed if one of its commands has. It also has after
- *       STEPS_PATIENCE_MS without a member, or with the change and a problem. One whose problem
- *       keeps the change from it for so long no longer counts.
+ *       STEPS_PATIENCE_MS without a member, unless others are still returning, or for so long
+ *       with the change and a problem. One whose problem keeps the change from it for so long no
+ *       longer counts.
  *   S4  Hosts that fail on the confirmed state do not count. They are admitted only if no other
  *       host can succeed, because the change may be their repair.
  *   S5  The rollout fails with more failures than the policy allows, or if hosts have failed and
@@ -31,6 +32,9 @@ struct steps_clock {
     uint32_t baking;     /* 1 + the step whose bake has begun; 0: none */
     int64_t bake_began_ms;
     kv_time bake_began;
+    /* Of the admitted hosts that are not connected, since there were none. */
+    size_t most_away, fewest_away; /* the peak, and the minimum after it */
+    int64_t returning_until_ms;    /* STANDING_RECONNECT_MS after that minimum last fell */
 };
 
 struct steps_input {

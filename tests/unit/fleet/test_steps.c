@@ -218,6 +218,33 @@ static void an_admitted_host_that_vanishes_has_failed(void **state)
     assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
 }
 
+static void hosts_are_awaited_while_others_return(void **state)
+{
+    struct fleet *fleet = *state;
+    set_steps(fleet, "100%");
+    decide(fleet);
+    for (size_t i = 0; i < HOSTS; i++)
+        fleet->hosts[i].presence =
+            (struct presence){.entry = &fleet->entries[i], .seen_ms = START_MS};
+    decide(fleet);
+    for (size_t i = 1; i < HOSTS; i++) {
+        fleet->now_ms += STANDING_RECONNECT_MS;
+        fleet->hosts[i].presence.is_connected = true;
+        decide(fleet);
+        assert_int_equal(fleet->decision.verdict, STEPS_CONTINUE);
+    }
+    fleet->hosts[1].presence.is_connected = false;
+    fleet->hosts[1].presence.seen_ms = fleet->now_ms;
+    decide(fleet);
+    fleet->now_ms += STANDING_RECONNECT_MS;
+    fleet->hosts[1].presence.is_connected = true;
+    decide(fleet);
+    fleet->now_ms++;
+    decide(fleet);
+    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
+    assert_string_equal(fleet->decision.cause, "h0: it has reached no member for 30 s");
+}
+
 #define WITH_FLEET(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -232,6 +259,7 @@ int main(void)
         WITH_FLEET(failing_hosts_get_a_change_that_may_repair_them),
         WITH_FLEET(a_group_must_have_a_success),
         WITH_FLEET(an_admitted_host_that_vanishes_has_failed),
+        WITH_FLEET(hosts_are_awaited_while_others_return),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
