@@ -32,6 +32,7 @@ struct hook_status {
     int exit_status; /* 128 + the signal if it was killed; 124 after the time limit */
     char message[HOST_REPORT_TEXT_SIZE]; /* the lines of its output that name the cause */
     enum hook_command command;           /* that has failed */
+    uint64_t passes;                     /* of --probe, since the daemon has started */
 };
 
 struct host_report {

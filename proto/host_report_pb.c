@@ -54,6 +54,7 @@ static void encode_state(const struct host_report *report, struct bytes shown, s
     message.hook_exit_status = (uint64_t)report->hook.exit_status;
     message.hook_message = flat_text(text);
     message.hook_is_probe = report->hook.command == HOOK_PROBE;
+    message.hook_passes = report->hook.passes;
     message.retried = report->retried;
     message.has_probe = report->has_probe;
     message.shown = (ProtobufCBinaryData){shown.size, (uint8_t *)shown.data};
@@ -110,7 +111,8 @@ static bool decode_state(struct bytes from, struct host_report *ret, struct byte
                                          .last = (kv_rev)message.hook_last,
                                          .is_running = message.hook_is_running,
                                          .exit_status = (int)message.hook_exit_status,
-                                         .command = command}};
+                                         .command = command,
+                                         .passes = message.hook_passes}};
     struct bytes text = bytes_of_field(message.hook_message);
     struct bytes label = bytes_of_text(label_of(command));
     copy_truncated(bytes_skip(text, bytes_starts_with(text, label) ? label.size : 0),

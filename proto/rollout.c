@@ -64,11 +64,19 @@ const struct rollout_result *rollout_result_of(const struct rollout_record *reco
     return NULL;
 }
 
+const struct rollout_result *rollout_unconfirmed_failure(const struct rollout_record *record)
+{
+    const struct rollout_result *last = &record->results[0];
+    bool has_failed = record->result_count && last->outcome == ROLLOUT_FAILED;
+    return has_failed && record->base && last->first > record->base ? last : NULL;
+}
+
 enum rollout_phase rollout_phase_of(const struct rollout_record *record, bool has_changes)
 {
     static const enum rollout_phase of_wait[] = {[ROLLOUT_WAIT_RESULTS] = ROLLOUT_PHASE_RUNNING,
                                                  [ROLLOUT_WAIT_BAKE] = ROLLOUT_PHASE_BAKING,
-                                                 [ROLLOUT_WAIT_HOSTS] = ROLLOUT_PHASE_NO_HOSTS};
+                                                 [ROLLOUT_WAIT_HOSTS] = ROLLOUT_PHASE_NO_HOSTS,
+                                                 [ROLLOUT_WAIT_SPACE] = ROLLOUT_PHASE_UNDOING};
     if (record->state == ROLLOUT_RUNNING)
         return of_wait[record->progress.wait];
     if (record->state != ROLLOUT_IDLE)

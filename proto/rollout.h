@@ -104,6 +104,7 @@ enum rollout_wait {
     ROLLOUT_WAIT_RESULTS, /* of admitted hosts */
     ROLLOUT_WAIT_BAKE,
     ROLLOUT_WAIT_HOSTS, /* no connected host can give it the one success that it needs */
+    ROLLOUT_WAIT_SPACE, /* only UNDOING: the quota or the disks refuse the undo */
 };
 
 /* At most a second old. Only hosts that count are included. */
@@ -167,6 +168,8 @@ static inline bool rollout_has_target(const struct rollout_record *record)
     return record->state == ROLLOUT_RUNNING || record->state == ROLLOUT_UNDOING;
 }
 
+/* Returns the last failure whose changes are still in the folder and unconfirmed, or NULL. */
+const struct rollout_result *rollout_unconfirmed_failure(const struct rollout_record *record);
 /* Returns the result that the running rollout has so far, without outcome, undo and time. */
 struct rollout_result rollout_result_so_far(const struct rollout_record *record);
 

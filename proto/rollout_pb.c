@@ -137,7 +137,7 @@ static bool get_result(struct bytes from, struct rollout_result *ret)
 static bool get_progress(struct bytes from, struct rollout_progress *ret)
 {
     Rollout__Progress message = ROLLOUT__PROGRESS__INIT;
-    if (!flat_decode(from, &message.base) || message.wait > ROLLOUT_WAIT_HOSTS)
+    if (!flat_decode(from, &message.base) || message.wait > ROLLOUT_WAIT_SPACE)
         return false;
     *ret = (struct rollout_progress){.wait = (enum rollout_wait)message.wait,
                                      .baked = message.baked,

@@ -3,6 +3,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "cluster/command/rollout_view.h"
+#include "cluster/command/terminal.h"
 #include "proto/level.h"
 #include "proto/publisher.h"
 
@@ -40,7 +42,8 @@ enum err_code host_publishers_store(struct host_admin *admin, const struct fleet
 struct selection {
     const char *name;
     uint64_t id;
-    struct buf ids; /* each with 8 bytes, little endian */
+    struct buf ids;      /* each with 8 bytes, little endian */
+    struct buf prefixes; /* rollout_folders_append */
 };
 
 static enum err_code select_publisher(void *context, const struct kv_item *item)
@@ -49,9 +52,37 @@ static enum err_code select_publisher(void *context, const struct kv_item *item)
     struct publisher publisher;
     if (publisher_decode(item->value, &publisher) &&
         ((selection->name && strcmp(publisher.name, selection->name) == 0) ||
-         publisher_id(publisher.hash) == selection->id))
+         publisher_id(publisher.hash) == selection->id)) {
         buf_append_le64(&selection->ids, publisher_id(publisher.hash));
+        rollout_folders_append(publisher.prefix, &selection->prefixes);
+    }
     return ERR_OK;
+}
+
+static bool overlaps_any(struct bytes folder, struct bytes prefixes)
+{
+    struct bytes prefix;
+    for (struct cursor list = cursor_of(prefixes); rollout_folders_next(&list, &prefix);)
+        if (rollout_overlaps(folder, prefix))
+            return true;
+    return false;
+}
+
+/* What a leaked credential has published goes on to more hosts. */
+static void warn_of_rollouts(struct host_admin *admin, struct bytes prefixes)
+{
+    struct rollout_overview overview = {0};
+    if (rollout_overview_read(&admin->client, true, &overview, &(struct err){0}) != ERR_OK)
+        return;
+    for (size_t i = 0; i < overview.count; i++) {
+        const struct rollout_view *view = &overview.views[i];
+        if (rollout_view_base(view) && overlaps_any(view->folder, prefixes))
+            terminal_print_line(stderr,
+                                "concordfs host: warning: \"%.*s\" has unconfirmed changes, which "
+                                "may be the credential's; \"concordfs rollout abort\" stops them",
+                                (int)view->folder.size, (const char *)view->folder.data);
+    }
+    rollout_overview_release(&overview);
 }
 
 enum err_code host_publishers_revoke(struct host_admin *admin, const char *name, uint64_t id)
@@ -70,6 +101,9 @@ enum err_code host_publishers_revoke(struct host_admin *admin, const char *name,
         if (!code)
             (void)printf("revoked publishing credential %016" PRIx64 "\n", id);
     }
+    if (!code)
+        warn_of_rollouts(admin, buf_bytes(&selection.prefixes));
     buf_release(&selection.ids);
+    buf_release(&selection.prefixes);
     return code;
 }

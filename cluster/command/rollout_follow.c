@@ -275,6 +275,24 @@ static void format_fate(const struct change *change, struct buf *ret)
                                "see \"concordfs rollout status\"\n");
 }
 
+/* A rollout takes all changes that wait, so hosts may never have had the state of a publish.
+ * Returns the first change that came between it and the end of its rollout, or 0. */
+static kv_rev find_successor(struct follower *follower)
+{
+    struct host_wait_successors *successors = follower->follow->successors;
+    for (size_t i = 0; successors && i < follower->count; i++) {
+        const struct change *change = &follower->changes[i];
+        /* After a compaction it is unknown, and the rollout's result stands. */
+        if (change->fate != FATE_DECIDED || change->result.target <= change->revision ||
+            successors->update(successors, true, &(struct err){0}) != ERR_OK)
+            continue;
+        kv_rev later = successors->find(successors, change->view.folder);
+        if (later && later <= change->result.target)
+            return later;
+    }
+    return 0;
+}
+
 static enum host_wait_outcome outcome_of(const struct follower *follower)
 {
     enum host_wait_outcome outcome = HOST_WAIT_APPLIED;
@@ -374,6 +392,10 @@ static void print_json(struct follower *follower, enum host_wait_outcome outcome
         buf_append_u8(&list, '}');
     }
     sum.late = sum.concerned - sum.applied - sum.failed;
+    if (outcome == HOST_WAIT_SUPERSEDED) {
+        sum.superseded = sum.applied;
+        sum.applied = 0;
+    }
     buf_append(&json, follower->follow->heading);
     host_wait_format_json_counts(&sum, &json);
     buf_append_format(&json, "\"hosts\":[],\"silent_members\":[],\"rollouts\":[");
@@ -414,10 +436,18 @@ static int follow_changes(struct follower *follower)
         flush_text(follower);
     }
     enum host_wait_outcome outcome = outcome_of(follower);
-    if (!code && outcome == HOST_WAIT_FAILED)
+    kv_rev successor = !code && outcome == HOST_WAIT_APPLIED ? find_successor(follower) : 0;
+    if (successor) {
+        outcome = HOST_WAIT_SUPERSEDED;
+        terminal_print_line(stderr,
+                            "concordfs %s: revision %" PRId64 " was superseded by revision %" PRId64
+                            " before a host had it",
+                            follow->command, follower->revision, successor);
+    } else if (!code && outcome == HOST_WAIT_FAILED) {
         code = await_undo(follower);
-    else if (!code && outcome == HOST_WAIT_APPLIED)
+    } else if (!code && outcome == HOST_WAIT_APPLIED) {
         code = await_others(follower, &outcome);
+    }
     if (code && outcome == HOST_WAIT_APPLIED)
         outcome = HOST_WAIT_LATE;
     if (follow->is_json)

@@ -16,6 +16,7 @@ struct rollout_follow {
     const char *command;
     /* Without successors. The default timeout counts from the last progress; a bake is progress. */
     struct host_wait_options options;
+    struct host_wait_successors *successors; /* of a publish; may be NULL */
     bool is_json;
     /* Is printed first: a line without its end, or the name of the JSON object in an open one. */
     struct bytes heading;

@@ -75,8 +75,10 @@ void rollout_format_progress(const struct rollout_record *record, kv_time now, s
     CHECK(rollout_has_target(record));
     rollout_format_revisions(record->first, record->target, ret);
     if (record->state == ROLLOUT_UNDOING) {
-        buf_append_format(ret, ": failed in step %" PRIu32 ", and is being undone",
-                          record->step + 1);
+        buf_append_format(ret, ": failed in step %" PRIu32 ", and %s", record->step + 1,
+                          progress->wait == ROLLOUT_WAIT_SPACE
+                              ? "its undo waits for space (see \"concordfs status\")"
+                              : "is being undone");
         format_text(": ", record->cause, "", ret);
         return;
     }
@@ -209,7 +211,8 @@ static void json_progress(const struct rollout_record *record, kv_time now, stru
 {
     static const char *const waits[] = {[ROLLOUT_WAIT_RESULTS] = "results",
                                         [ROLLOUT_WAIT_BAKE] = "bake",
-                                        [ROLLOUT_WAIT_HOSTS] = "hosts"};
+                                        [ROLLOUT_WAIT_HOSTS] = "hosts",
+                                        [ROLLOUT_WAIT_SPACE] = "space"};
     const struct rollout_progress *progress = &record->progress;
     struct rollout_result so_far = rollout_result_so_far(record);
     struct buf line = {0};

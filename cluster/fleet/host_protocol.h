@@ -1,10 +1,11 @@
 /* The one call between a host and a member. Both sides stream.
  *
- *     host    hello { barrier | report | suspension }
+ *     host    hello { barrier | report | suspension }, and empty messages
  *     member  group and directory, then { feed | directory | waiting | retry }, and empty messages
  *
  * TLS has proved the host's key. A connection carries one call. A member sends something every
- * second, so silence means that it has failed. It ends the call with one of:
+ * second, so silence means that it has failed. Since release 0.4, so does a host, less often: the
+ * kernel of one that hangs keeps its connection open. The member ends the call with one of:
  *
  *     OK                   after a hello that withdraws: the host is not enrolled
  *     PERMISSION_DENIED    the cluster refuses the host; other members would too
@@ -25,6 +26,8 @@
 #define HOST_REQUEST_SIZE_MAX 4096
 #define HOST_REQUEST_INTERVAL_MS 1 /* at least, on average */
 #define HOST_KEEPALIVE_MS 1000
+#define HOST_REQUEST_KEEPALIVE_MS 5000
+#define HOST_SILENCE_MAX_MS 20000
 #define HOST_REFUSED_PAUSE_MAX_MS 60000 /* before a refused or displaced host returns */
 
 struct host_hello {
@@ -38,6 +41,7 @@ struct host_hello {
     /* Its first mount has failed, so its enrolment is to be undone. secret is zeros, because a
      * member of release 0.3 takes this for an ordinary hello. */
     bool withdraws;
+    bool sends_keepalives; /* it sends a request at least every HOST_REQUEST_KEEPALIVE_MS */
 };
 
 struct host_request {

@@ -65,7 +65,8 @@ struct session {
     struct buf held;            /* struct blob *: messages that wait for registry_confirm */
     size_t held_bytes;
     int64_t begun_ms, counted_ms, requests_left;
-    bool has_sent, was_busy, has_displaced;
+    int64_t silent_ms; /* counted in ticks, so a member that was frozen blames no host */
+    bool has_sent, was_busy, has_displaced, sends_keepalives;
 };
 
 struct host_service {
@@ -367,6 +368,7 @@ static void take_hello(struct session *session, const struct host_request *reque
     }
     if (session->has_displaced && request->hello.was_displaced)
         session->contested_until_ms = now_ms(service) + CONTEST_MS;
+    session->sends_keepalives = request->hello.sends_keepalives;
     struct admission *admission = mem_xzalloc(sizeof *admission);
     admission->service = service;
     admission->session = session;
@@ -440,6 +442,7 @@ static void on_message(struct rpc_call *call, struct bytes message)
     struct host_request request;
     if (session->state == SESSION_ENDED)
         return;
+    session->silent_ms = 0;
     if (!count_request(session))
         session_refuse(session, GRPC_RESOURCE_EXHAUSTED, "too many requests");
     else if (!host_request_decode(message, &request) ||
@@ -580,8 +583,11 @@ static void keep_alive(struct host_service *service, int64_t now)
             session->contested_until_ms = 0;
             pass_report(session);
         }
+        session->silent_ms += HOST_KEEPALIVE_MS;
         if (session->state == SESSION_NEW && now - session->begun_ms > HELLO_MAX_MS)
             session_end(session, GRPC_DEADLINE_EXCEEDED, "no hello has arrived");
+        else if (session->sends_keepalives && session->silent_ms > HOST_SILENCE_MAX_MS)
+            session_refuse(session, GRPC_DEADLINE_EXCEEDED, "the host has been silent for 20 s");
         else if (serves && !session->has_sent && !session->held.size && !rpc_unsent(session->call))
             respond(session, &(struct host_response){0}, NULL);
         session->has_sent = false;

@@ -90,8 +90,12 @@ void reports_connect(struct reports *reports, struct reporter *reporter, struct 
 void reports_update(struct reports *reports, struct reporter *reporter,
                     const struct host_report *report)
 {
-    if (reporter->entry)
-        change_own(reports, buf_bytes(&reporter->entry->id))->report = *report;
+    if (!reporter->entry)
+        return;
+    struct report_entry *entry = change_own(reports, buf_bytes(&reporter->entry->id));
+    if (report->hook.passes != entry->report.hook.passes)
+        entry->probed_ms = entry->seen_ms;
+    entry->report = *report;
 }
 
 void reports_disconnect(struct reports *reports, struct reporter *reporter)

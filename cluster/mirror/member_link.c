@@ -97,6 +97,7 @@ static void on_send(void *context)
     link->pending = (struct host_request){0};
     link->is_send_scheduled = false;
     link->sent_ms = grpc_link_now_ms(link->grpc);
+    grpc_link_set_alarm(link->grpc, HOST_REQUEST_KEEPALIVE_MS);
     grpc_link_send(link->grpc, buf_bytes(&message));
     buf_release(&message);
 }
@@ -275,6 +276,7 @@ struct member_link *member_link_new(const struct member_link_options *options)
     link->context = options->context;
     rand_init(&link->rand, rand_system_seed());
     hello->version = FEED_VERSION;
+    hello->sends_keepalives = true;
     memcpy(hello->secret, options->invitation->secret, sizeof hello->secret);
     memcpy(hello->machine, options->machine, sizeof hello->machine);
     (void)snprintf(hello->name, sizeof hello->name, "%s", options->name);

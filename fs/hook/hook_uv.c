@@ -188,6 +188,7 @@ static void confirm(struct hook *hook)
         has_probe(hook) && probed->outcome == HOOK_FAILED ? *probed : hook->ledger.result;
     hook->status.first = hook->revision ? hook->ledger.result.first : 0;
     hook->status.last = hook->revision;
+    hook->status.passes = hook->probes.passes;
     schedule(hook, 0);
     announce(hook);
 }

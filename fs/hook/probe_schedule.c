@@ -8,6 +8,8 @@ void probe_schedule_init(struct probe_schedule *schedule, int64_t now_ms)
 void probe_schedule_restart(struct probe_schedule *schedule, int64_t now_ms)
 {
     *schedule = (struct probe_schedule){.rollout = schedule->rollout,
+                                        .passes = schedule->passes,
+                                        .first_ms = now_ms + PROBE_DELAY_MS,
                                         .grace_end_ms = now_ms + PROBE_RELOAD_MS};
 }
 
@@ -15,7 +17,7 @@ bool probe_schedule_is_due(const struct probe_schedule *schedule, int64_t now_ms
 {
     int64_t pause_ms = schedule->rollout ? PROBE_PERIOD_MS : schedule->pause_ms;
     if (!schedule->pause_ms)
-        return true;
+        return now_ms >= schedule->first_ms;
     if (schedule->result.outcome == HOOK_NONE)
         return now_ms - schedule->ended_ms >= PROBE_RETRY_MS;
     if (schedule->result.outcome == HOOK_SUCCEEDED && !schedule->rollout)
@@ -30,6 +32,7 @@ void probe_schedule_record(struct probe_schedule *schedule, const struct hook_st
 {
     bool has_failed = result->outcome == HOOK_FAILED;
     bool fails_again = has_failed && schedule->result.outcome == HOOK_FAILED;
+    schedule->passes += !has_failed;
     schedule->ended_ms = now_ms;
     schedule->pause_ms = fails_again ? 2 * schedule->pause_ms : PROBE_PERIOD_MS;
     if (schedule->pause_ms > PROBE_PERIOD_MAX_MS)

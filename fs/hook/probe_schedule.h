@@ -1,6 +1,7 @@
 /* Decides when --probe runs, and which of its results counts.
  *
- *   - It runs once after each change, and after the daemon has started.
+ *   - It runs after the daemon has started, and PROBE_DELAY_MS after each change: at first, the
+ *     old processes of a service that reloads would pass it.
  *   - During a rollout it runs every PROBE_PERIOD_MS.
  *   - A failure of the rollout's revision stands until the rollout ends, so the leader cannot miss
  *     it. After any other failure it runs at growing intervals until it passes.
@@ -15,6 +16,7 @@
 
 #include "proto/host_report.h"
 
+#define PROBE_DELAY_MS 1000
 #define PROBE_PERIOD_MS 2000
 #define PROBE_PERIOD_MAX_MS 30000
 #define PROBE_RETRY_MS 500 /* while there is no result */
@@ -24,8 +26,10 @@
 struct probe_schedule {
     kv_rev rollout;            /* feed_source.rollout; the owner sets it */
     struct hook_status result; /* HOOK_NONE: there is none for the present files */
+    uint64_t passes;
 
     /* private */
+    int64_t first_ms;
     int64_t grace_end_ms, ended_ms, pause_ms; /* pause_ms 0: it has not run for these files */
     kv_rev failed_rollout;                    /* during which the result has failed */
 };

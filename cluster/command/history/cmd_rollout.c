@@ -1,4 +1,6 @@
 /* concordfs rollout: sets the policies of folders, and shows and steers their rollouts. */
+#include <inttypes.h>
+
 #include "cluster/command/history/commands.h"
 #include "cluster/command/history/output.h"
 #include "cluster/command/publisher_join.h"
@@ -13,7 +15,8 @@
 static const char help[] =
     "usage: concordfs rollout set DIR [--steps STEPS] [--bake TIME] [--max-failures N]\n"
     "       concordfs rollout status [--join FILE] [DIR]\n"
-    "       concordfs rollout promote|abort|unset DIR\n"
+    "       concordfs rollout promote [--force] DIR\n"
+    "       concordfs rollout abort|unset DIR\n"
     "\n"
     "With a policy, every change of the folder DIR reaches the client mounts in steps. If hosts\n"
     "fail, the cluster restores the last confirmed state. Run the command on a member.\n"
@@ -34,6 +37,7 @@ static const char help[] =
 struct rollout_command {
     struct invocation invocation;
     struct policy_options policy;
+    bool is_forced;
     struct buf folder;
     struct err err;
 };
@@ -41,6 +45,8 @@ struct rollout_command {
 static const struct option_row options[] = {
     {OPTION_GROUP(struct rollout_command, policy, struct policy_options, policy_option_rows),
      .actions = "set"},
+    {"force", 0, NULL, "also promote a change that has failed",
+     OPTION_FLAG(struct rollout_command, is_forced), .actions = "promote", .since = 4},
     {OPTION_JOIN(struct rollout_command, invocation.join), .actions = "status"},
     {OPTION_JSON(struct rollout_command, invocation.is_json)},
     OPTION_DATA(struct rollout_command, invocation.data,
@@ -183,7 +189,7 @@ static int status(struct rollout_command *command)
 static int submit(struct rollout_command *command, enum rollout_request request)
 {
     struct invocation *invocation = &command->invocation;
-    struct rollout_order order = {.request = request};
+    struct rollout_order order = {.request = request, .may_promote = command->is_forced};
     enum err_code code =
         rollout_submit(invocation, buf_bytes(&command->folder), &order, &command->err);
     if (code)
@@ -192,7 +198,16 @@ static int submit(struct rollout_command *command, enum rollout_request request)
         print_json(invocation, &order.after, "\n");
     else
         print_order(invocation, &order);
-    return CMD_OK;
+    const struct rollout_record *after = &order.after.record;
+    if (request != ROLLOUT_REQUEST_ABORT || !order.was_needed ||
+        !rollout_unconfirmed_failure(after))
+        return CMD_OK;
+    (void)fflush(stdout);
+    terminal_print_line(stderr,
+                        "concordfs rollout: nothing was undone; a second abort undoes all changes "
+                        "after revision %" PRId64 ", which \"concordfs log\" shows",
+                        after->base);
+    return CMD_FAILED;
 }
 
 static const struct action {

@@ -154,16 +154,22 @@ static kv_rev conclude(struct invocation *invocation, const struct publish_wait 
     return 0;
 }
 
-static bool follow_policy(struct invocation *invocation, const struct host_wait_options *options,
-                          struct bytes heading, int *ret_status)
+static bool follow_policy(struct invocation *invocation, struct publish_plan *plan,
+                          const struct host_wait_options *options, struct bytes heading,
+                          int *ret_status)
 {
+    struct publish_successors successors;
+    publish_successors_init(&successors, plan, options->revision);
     struct rollout_follow follow = {.command = "publish",
                                     .options = *options,
+                                    .successors = &successors.interface,
                                     .is_json = invocation->is_json,
                                     .heading = invocation->is_json ? BYTES_LITERAL(",\"hosts\":")
                                                                    : heading};
     follow.options.shows_progress = follow.options.is_interruptible = true;
-    return rollout_follow(&invocation->client, &follow, ret_status);
+    bool is_handled = rollout_follow(&invocation->client, &follow, ret_status);
+    publish_successors_release(&successors);
+    return is_handled;
 }
 
 static int wait_or_roll_back(struct invocation *invocation, struct publish_wait *wait,
@@ -198,7 +204,7 @@ int publish_wait(struct invocation *invocation, struct publish_wait *wait, kv_re
     if (wait->rolls_back && is_new && !wait->is_staged)
         return wait_or_roll_back(invocation, wait, options, heading);
     int status;
-    if (follow_policy(invocation, &options, heading, &status))
+    if (follow_policy(invocation, wait->plan, &options, heading, &status))
         return status;
     enum ending ending = wait_and_print(invocation, wait->plan, options, "hosts", heading);
     if (ending == ENDING_FAILED && wait->rolls_back && !is_new) {

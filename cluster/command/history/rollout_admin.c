@@ -346,6 +346,23 @@ static enum err_code no_policy(struct invocation *invocation, struct bytes folde
     return code;
 }
 
+/* The user may not know that a colleague's change has failed, and is still in the folder. */
+static enum err_code check_promotion(const struct rollout_view *view, struct err *err)
+{
+    const struct rollout_record *record = &view->record;
+    const struct rollout_result *failure = rollout_unconfirmed_failure(record);
+    if (record->state == ROLLOUT_UNDOING)
+        return err_set(err, ERR_INVALID,
+                       "revision %" PRId64 " has failed, and is being undone; try again afterwards",
+                       record->target);
+    if (!failure || (record->state == ROLLOUT_RUNNING && record->progress.applied))
+        return ERR_OK;
+    return err_set(err, ERR_INVALID,
+                   "revision %" PRId64 " has failed, and would reach all hosts too; correct it and "
+                   "wait for the first host, or use \"concordfs rollout abort\", or add --force",
+                   failure->target);
+}
+
 static enum err_code try_request(struct invocation *invocation, struct bytes folder,
                                  struct rollout_order *order, struct err *err)
 {
@@ -364,6 +381,9 @@ static enum err_code try_request(struct invocation *invocation, struct bytes fol
         return ERR_OK;
     if (view->record.request != ROLLOUT_REQUEST_NONE)
         return busy(err);
+    if (order->request == ROLLOUT_REQUEST_PROMOTE && !order->may_promote &&
+        (code = check_promotion(view, err)))
+        return code;
     if (is_unset && !order->may_promote) {
         if (base)
             return err_set(err, ERR_INVALID,

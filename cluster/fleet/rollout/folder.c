@@ -42,6 +42,7 @@ struct rollout_folder {
     struct steps_clock clock;
     struct extent extent;
     enum undo undo;
+    bool lacks_space; /* for the last attempt */
     char undo_error[ROLLOUT_TEXT_SIZE / 2];
 };
 
@@ -228,12 +229,22 @@ static void start_undo(struct work *work, const char *cause)
     write_record(work);
 }
 
+/* An undo would remove the changes that have waited. Without their mark, no rollout follows. */
+static void stop_without_undo(struct work *work)
+{
+    (void)snprintf(work->record.cause, sizeof work->record.cause,
+                   "aborted; an undo would also remove later changes");
+    delete_mark(work);
+    add_result(work, ROLLOUT_FAILED, 0);
+    enter_idle(work);
+    write_record(work);
+}
+
 /* A failed rollout that could not be undone has left its changes unconfirmed. */
 static bool resume_failed(struct rollout_record *record)
 {
-    const struct rollout_result *last = &record->results[0];
-    if (!record->base || !record->result_count || last->outcome != ROLLOUT_FAILED ||
-        last->first <= record->base || last->first > last->target)
+    const struct rollout_result *last = rollout_unconfirmed_failure(record);
+    if (!last || last->first > last->target)
         return false;
     record->state = ROLLOUT_RUNNING;
     record->first = last->first;
@@ -250,8 +261,9 @@ static void follow_request(struct work *work)
         write_record(work);
         return;
     }
+    bool was_running = record->state == ROLLOUT_RUNNING;
     bool takes = work->stored->changed &&
-                 (request != ROLLOUT_REQUEST_ABORT || record->state == ROLLOUT_IDLE);
+                 (request != ROLLOUT_REQUEST_ABORT || record->state != ROLLOUT_UNDOING);
     if (takes)
         take_changes(work);
     bool has_target = rollout_has_target(record) || resume_failed(record);
@@ -260,6 +272,8 @@ static void follow_request(struct work *work)
             add_result(work, ROLLOUT_PROMOTED, 0);
         confirm(work, has_target ? record->target : record->confirmed,
                 request == ROLLOUT_REQUEST_UNSET);
+    } else if (was_running && takes) {
+        stop_without_undo(work);
     } else if (record->state == ROLLOUT_RUNNING) {
         if (takes)
             delete_mark(work);
@@ -469,6 +483,10 @@ static void work_undoing(struct work *work, bool are_pins_known)
         kv_rev undo = changed ? changed->create_revision : work->record.target;
         add_result(work, ROLLOUT_UNDONE, undo);
         confirm(work, undo, false);
+    } else if (folder->lacks_space && work->record.progress.wait != ROLLOUT_WAIT_SPACE) {
+        folder->lacks_space = false; /* this write may fail too, and must not replace the undo */
+        work->record.progress.wait = ROLLOUT_WAIT_SPACE;
+        write_record(work);
     } else if (are_pins_known || work->record.base >= work->turn->status->compact_revision) {
         restore(work);
     }
@@ -485,6 +503,7 @@ static void end_restore(struct work *work)
         task->code == ERR_COMPACTED &&
         (task->change.unchanged_since < work->turn->status->compact_revision ||
          task->change.revision != readable(work, task->change.revision, work->record.confirmed));
+    folder->lacks_space = task->code == ERR_NO_SPACE;
     if (!task->code) {
         folder->undo = UNDO_RESTORED;
     } else if (task->code != ERR_CONFLICT && !was_overtaken && !task_may_retry(task)) {
@@ -540,6 +559,7 @@ static void note_stored(struct work *work)
     folder->target = target;
     folder->clock = (struct steps_clock){.began_ms = now_ms, .admitted_ms = now_ms};
     folder->undo = UNDO_OPEN;
+    folder->lacks_space = false;
     extent_release(&folder->extent);
 }
 

@@ -65,6 +65,15 @@ static bool is_contested(const struct steps_input *input, struct bytes prefix)
     return false;
 }
 
+/* A change that has cut its host off would otherwise take a new one after each further change. */
+static bool has_failed_state(const struct steps_input *input, const struct presence *presence)
+{
+    const struct rollout_result *failure = rollout_unconfirmed_failure(input->record);
+    return failure && presence->entry &&
+           presence->entry->report.cluster_id == input->roster->cluster_id &&
+           presence->entry->report.revision > input->record->base;
+}
+
 static enum role examine_waiting(struct census *census, struct entry *entry)
 {
     const struct roster_view *roster = census->input->roster;
@@ -74,6 +83,8 @@ static enum role examine_waiting(struct census *census, struct entry *entry)
         entry->reason = "two policies concern it";
         return ROLE_CONTESTED;
     }
+    if (!presence->is_connected && has_failed_state(census->input, presence))
+        return ROLE_BROKEN_BY_CHANGE;
     if (!presence->is_connected) {
         census->is_in_doubt |= presence->seen_ms > roster->now_ms - STANDING_RECONNECT_MS ||
                                presence_is_in_doubt(presence, roster->members, roster->now_ms);
@@ -240,13 +251,13 @@ static void fill_step(struct census *census, const struct rollout_step *step, co
         admit(census, ROLE_BROKEN_BY_CHANGE, ROLE_READY, group, goal - admitted);
 }
 
-/* Of the hosts that are failing anyway, each attempt takes as many as all before it. */
+/* A host that is failing anyway may still serve, so the policy limits how many are tried. */
 static void seek_success(struct census *census, const char *group)
 {
-    size_t tried = count_roles(census, ROLE_FAILED_AGAIN, ROLE_UNABLE, group);
+    size_t failures = count_roles(census, ROLE_FAILED, ROLE_FAILED_AGAIN, group);
     admit(census, ROLE_BROKEN_BY_CHANGE, ROLE_READY, group, 1);
-    if (!census->added)
-        admit(census, ROLE_FAILING, ROLE_FAILING, group, tried ? tried : 1);
+    if (!census->added && failures <= census->input->record->policy.max_failures)
+        admit(census, ROLE_FAILING, ROLE_FAILING, group, 1);
 }
 
 static void list_admitted(const struct census *census, struct buf *ret)
@@ -267,6 +278,8 @@ static void append_entry(const struct entry *entry, struct buf *text)
         hook_failure_format(entry->failure, text);
     else
         buf_append(text, bytes_of_text(entry->reason));
+    if (entry->role == ROLE_FAILED_AGAIN)
+        buf_append_format(text, " (it was failing before)");
 }
 
 #define ROLE_BIT(role) (1U << (role))
@@ -339,6 +352,25 @@ static bool is_baking(const struct census *census, struct steps_clock *clock,
     return true;
 }
 
+/* A probe that hangs has not failed yet. Returns true if a host is awaited for that reason. */
+static bool await_probes(struct census *census, const struct steps_clock *clock)
+{
+    int64_t since_ms =
+        clock->bake_began_ms + census->input->record->policy.bake_ms - STEPS_PROBE_AGE_MS;
+    for (size_t i = 0; i < census->count; i++) {
+        struct entry *entry = &census->entries[i];
+        const struct report_entry *reported = entry->host->presence.entry;
+        if (entry->role != ROLE_APPLIED || !reported->report.hook.passes ||
+            reported->probed_ms >= since_ms)
+            continue;
+        entry->role = ROLE_PENDING;
+        entry->reason = "its probe has not ended";
+        census->roles[ROLE_APPLIED]--;
+        census->roles[ROLE_PENDING]++;
+    }
+    return census->roles[ROLE_PENDING] > 0;
+}
+
 /* Returns true if all that the step admits have a result, and one has succeeded. */
 static bool run_step(struct census *census, struct steps_decision *ret)
 {
@@ -364,7 +396,8 @@ static void advance(struct census *census, struct steps_clock *clock, struct ste
     const struct rollout_policy *policy = &census->input->record->policy;
     if (!census->roles[ROLE_APPLIED])
         clock->baking = 0;
-    if (!run_step(census, ret) || is_baking(census, clock, ret) || census->is_in_doubt)
+    if (!run_step(census, ret) || is_baking(census, clock, ret) || await_probes(census, clock) ||
+        census->is_in_doubt)
         return;
     while (ret->step + 1 < policy->step_count) {
         ret->step++;

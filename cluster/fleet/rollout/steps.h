@@ -2,15 +2,18 @@
  *
  *   S1  Only connected hosts whose files the change touches are admitted: first those that have an
  *       unconfirmed state, then those with --probe, then those with --on-change, each by number.
+ *       One that has vanished with a failed state is first too.
  *   S2  A step ends when each admitted host has a result, at least one has succeeded (in a step of
- *       a group, one of that group), and the bake time has passed. Steps that add no host are
- *       skipped, but not while hosts may be on their way to another member.
+ *       a group, one of that group), the bake time has passed, and no probe's last pass is more
+ *       than STEPS_PROBE_AGE_MS before its end. Steps that add no host are skipped, but not while
+ *       hosts may be on their way to another member.
  *   S3  An admitted host has failed if one of its commands has. It also has after
  *       STEPS_PATIENCE_MS without a member, unless others are still returning, or for so long
  *       with the change and a problem. One whose problem keeps the change from it for so long no
  *       longer counts.
  *   S4  Hosts that fail on the confirmed state do not count. They are admitted only if no other
- *       host can succeed, because the change may be their repair.
+ *       host can succeed, because the change may be their repair: one at a time, and no more than
+ *       the policy's failures allow.
  *   S5  The rollout fails with more failures than the policy allows, or if hosts have failed and
  *       none is left that could succeed.
  *
@@ -24,6 +27,7 @@
 #include "proto/rollout.h"
 
 #define STEPS_PATIENCE_MS 30000
+#define STEPS_PROBE_AGE_MS 3000
 
 /* What the leader remembers of one rollout. A new leader begins afresh. Monotonic ms. */
 struct steps_clock {

@@ -514,6 +514,25 @@ static void a_connection_without_a_stream_is_closed(void **state)
     assert_false(rpc_is_over(fed->server));
 }
 
+static void a_host_that_hangs_is_disconnected(void **state)
+{
+    struct host_request promise = hello(1);
+    (void)state;
+    (void)invite(1, "web", 9, 1);
+    promise.hello.sends_keepalives = true;
+    struct peer *old = join(1, hello(1)), *alive = join(2, promise), *hung = join(3, promise);
+    pass((int64_t)2 * HOST_SILENCE_MAX_MS * NS_PER_MS); /* the member was frozen */
+    assert_int_equal(hung->status, RUNS);
+    for (int ms = 0; ms <= HOST_SILENCE_MAX_MS; ms += HOST_KEEPALIVE_MS) {
+        if (ms % HOST_REQUEST_KEEPALIVE_MS == 0)
+            send_request(alive, &(struct host_request){0});
+        pass((int64_t)HOST_KEEPALIVE_MS * NS_PER_MS);
+    }
+    assert_int_equal(hung->status, GRPC_DEADLINE_EXCEEDED);
+    assert_int_equal(alive->status, RUNS);
+    assert_int_equal(old->status, RUNS);
+}
+
 static void only_an_admitted_peer_may_send_much(void **state)
 {
     static const uint8_t large[RPC_UNAUTHENTICATED_MEMORY_MAX];
@@ -708,6 +727,7 @@ int main(void)
         TEST(a_member_without_quorum_admits_nobody),
         TEST(bad_requests_end_the_call),
         TEST(a_connection_without_a_stream_is_closed),
+        TEST(a_host_that_hangs_is_disconnected),
         TEST(only_an_admitted_peer_may_send_much),
         TEST(no_position_reaches_outside_the_prefix),
         TEST(a_flooding_or_stalled_host_delays_nobody),

@@ -245,6 +245,50 @@ static void hosts_are_awaited_while_others_return(void **state)
     assert_string_equal(fleet->decision.cause, "h0: it has reached no member for 30 s");
 }
 
+static void a_bad_change_reaches_few_of_the_failing_hosts(void **state)
+{
+    struct fleet *fleet = *state;
+    fleet->record.policy.max_failures = 1;
+    for (size_t i = 0; i < HOSTS; i++)
+        report(fleet, i, BASE, HOOK_FAILED);
+    assert_int_equal(decide(fleet), 1);
+    report(fleet, 0, TARGET, HOOK_FAILED);
+    assert_int_equal(decide(fleet), 3);
+    report(fleet, 1, TARGET, HOOK_FAILED);
+    assert_int_equal(decide(fleet), 3);
+    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
+}
+
+static void a_bake_ends_only_after_a_recent_probe(void **state)
+{
+    struct fleet *fleet = *state;
+    fleet->record.policy.bake_ms = 8000;
+    decide(fleet);
+    succeed(fleet, 1);
+    fleet->entries[0].report.hook.passes = 1;
+    fleet->entries[0].probed_ms = fleet->now_ms;
+    decide(fleet);
+    fleet->now_ms += 9000;
+    assert_int_equal(decide(fleet), 1);
+    assert_string_equal(fleet->decision.progress.late_hosts, "h0: its probe has not ended");
+    fleet->entries[0].probed_ms = fleet->now_ms;
+    assert_int_not_equal(decide(fleet), 1);
+}
+
+static void a_host_that_a_failed_change_has_cut_off_is_not_replaced(void **state)
+{
+    struct fleet *fleet = *state;
+    fleet->record.result_count = 1;
+    fleet->record.results[0] =
+        (struct rollout_result){.outcome = ROLLOUT_FAILED, .first = BASE + 1, .target = BASE + 1};
+    report(fleet, 7, BASE + 1, HOOK_SUCCEEDED);
+    fleet->hosts[7].presence.is_connected = false;
+    assert_int_equal(decide(fleet), 1U << 7);
+    fleet->now_ms += STEPS_PATIENCE_MS + 1;
+    assert_int_equal(decide(fleet), 1U << 7);
+    assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
+}
+
 #define WITH_FLEET(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -260,6 +304,9 @@ int main(void)
         WITH_FLEET(a_group_must_have_a_success),
         WITH_FLEET(an_admitted_host_that_vanishes_has_failed),
         WITH_FLEET(hosts_are_awaited_while_others_return),
+        WITH_FLEET(a_bad_change_reaches_few_of_the_failing_hosts),
+        WITH_FLEET(a_bake_ends_only_after_a_recent_probe),
+        WITH_FLEET(a_host_that_a_failed_change_has_cut_off_is_not_replaced),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -217,7 +217,9 @@ static void test_when_the_probe_runs(void **state)
 
     schedule.rollout = failure.first;
     probe_schedule_restart(&schedule, 0);
-    assert_true(probe_schedule_is_due(&schedule, 0));
+    assert_false(probe_schedule_is_due(&schedule, PROBE_DELAY_MS - 1));
+    assert_true(probe_schedule_is_due(&schedule, PROBE_DELAY_MS));
+    assert_int_equal(schedule.passes, 1);
     probe_schedule_record(&schedule, &failure, 1); /* the service is still reloading */
     assert_int_equal(schedule.result.outcome, HOOK_NONE);
     assert_true(probe_schedule_is_due(&schedule, 1 + PROBE_RETRY_MS));
