@@ -159,6 +159,7 @@ static bool update_if_needed(struct fs_op *op, pager_choice choose, op_step step
 
 static void await_saves(struct fs_op *op, enum err_code code);
 static void choose_image(struct fs_op *op, enum err_code code);
+static void join_overtaken(const struct fs_op *op, const struct open_file *file);
 
 static void move_joined(struct open_file *file, struct image *to)
 {
@@ -275,6 +276,8 @@ static void on_looked_up(struct fs_op *op, enum err_code code)
         state->awaited = 0;
         await_saves(op, ERR_OK);
     } else {
+        if (code == ERR_OK && state->is_locking)
+            join_overtaken(op, node->open);
         choose_image(op, code);
     }
 }
@@ -383,6 +386,20 @@ static void join_holders(const struct fs_op *op, struct handle *own)
         if (is_own || (!handle->is_joined &&
                        (holders_of_handle_include(own, handle->opener) ||
                         callers_may_be_fork(op, handle->opener) || may_have_inherited(op, handle))))
+            join(handle);
+    }
+}
+
+/* A bare truncation that a later save has replaced has no effect any more, so a locker can use the
+ * descriptor that it has inherited. op has looked up the newest version. */
+static void join_overtaken(const struct fs_op *op, const struct open_file *file)
+{
+    FOR_EACH_HANDLE(link, file) {
+        struct handle *handle = handle_at(link);
+        const struct image *image = handle->image;
+        if (!handle->is_joined && image_is_apart(image) && image_is_bare(image) &&
+            op->task.file.origin > image->changed_after && can_join(handle, true) &&
+            callers_descend(op->task.fs->handles, callers_process(op), handle->opener))
             join(handle);
     }
 }
