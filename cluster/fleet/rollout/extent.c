@@ -27,14 +27,19 @@ static void add_prefix(struct extent *extent, struct bytes prefix)
     buf_append(&extent->prefixes, bytes_of(&hash, sizeof hash));
 }
 
-static void add_difference(struct extent *extent, const struct history_difference *difference)
+static void add_difference(struct extent *extent, struct bytes folder,
+                           const struct history_difference *difference)
 {
     struct bytes key = difference->key;
+    struct bytes known = extent->kind == EXTENT_NOTHING ? BYTES_EMPTY : buf_bytes(&extent->last);
+    if (!difference->is_directory && key.size < folder.size) {
+        buf_assign(&extent->last, key); /* it only has the name of the folder */
+        return;
+    }
     if (extent->kind != EXTENT_FILES)
         extent->kind = is_scratch(difference) ? EXTENT_SCRATCH : EXTENT_FILES;
     for (size_t size = 1; size <= key.size; size++)
-        if (key.data[size - 1] == '/' &&
-            !bytes_starts_with(buf_bytes(&extent->last), bytes_of(key.data, size)))
+        if (key.data[size - 1] == '/' && !bytes_starts_with(known, bytes_of(key.data, size)))
             add_prefix(extent, bytes_of(key.data, size));
     buf_assign(&extent->last, key);
     if (!difference->is_directory)
@@ -50,11 +55,11 @@ static int hash_compare(const void *left, const void *right)
     return (a > b) - (a < b);
 }
 
-void extent_add(struct extent *extent, const struct history_result *page)
+void extent_add(struct extent *extent, struct bytes folder, const struct history_result *page)
 {
     CHECK(!extent->is_complete);
     for (size_t i = 0; page && i < page->count; i++)
-        add_difference(extent, &page->differences[i]);
+        add_difference(extent, folder, &page->differences[i]);
     if (!page)
         extent->kind = EXTENT_UNKNOWN;
     extent->is_complete = !page || !page->more;

@@ -23,8 +23,8 @@ struct extent {
     struct buf prefixes; /* hashes of the folders that have a difference; sorted when complete */
 };
 
-/* Adds the next page of HISTORY_DIFF; NULL: it has failed. */
-void extent_add(struct extent *extent, const struct history_result *page);
+/* Adds the next page of HISTORY_DIFF for folder; NULL: it has failed. */
+void extent_add(struct extent *extent, struct bytes folder, const struct history_result *page);
 /* prefix is a host's, and overlaps the folder. extent must be complete. */
 bool extent_touches(const struct extent *extent, struct bytes prefix);
 /* Afterwards it is like zeroed memory. */

@@ -320,13 +320,14 @@ static void compare_states(struct work *work)
     struct rollout_folder *folder = work->folder;
     const struct rollout_record *record = &work->record;
     folder->job = JOB_COMPARE;
-    task_query(&folder->task, (struct history_query){
-                                  .kind = HISTORY_DIFF,
-                                  .scope = scope_of(folder),
-                                  .revision = readable(work, record->base, record->confirmed),
-                                  .other = readable(work, unchanged_through(work), record->target),
-                                  .after = buf_bytes(&folder->extent.last),
-                                  .has_after = folder->extent.kind != EXTENT_NOTHING});
+    task_query(&folder->task,
+               (struct history_query){
+                   .kind = HISTORY_DIFF,
+                   .scope = scope_of(folder),
+                   .revision = readable(work, record->base, record->confirmed),
+                   .other = readable(work, unchanged_through(work), record->target),
+                   .after = buf_bytes(&folder->extent.last),
+                   .has_after = folder->extent.kind != EXTENT_NOTHING || folder->extent.last.size});
 }
 
 /* A pin serves only hosts that have nothing but the folder, and none of 0.3. */
@@ -526,7 +527,8 @@ static void end_job(struct work *work)
     if (folder->job == JOB_RESTORE)
         end_restore(work);
     else if (folder->job == JOB_COMPARE && !task_may_retry(task))
-        extent_add(&folder->extent, task->code ? NULL : task->request.history);
+        extent_add(&folder->extent, buf_bytes(&folder->name),
+                   task->code ? NULL : task->request.history);
     else if (folder->job == JOB_IDENTIFY && !task_may_retry(task))
         folder->undo = is_own_restore(folder) ? UNDO_MARKED : UNDO_OVERTAKEN;
     if (folder->announcement.size && !task->code && task->request.result.txn.succeeded)

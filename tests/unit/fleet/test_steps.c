@@ -42,7 +42,8 @@ static int setup(void **state)
                                             .first = TARGET,
                                             .target = TARGET};
     set_steps(fleet, "1,25%,100%");
-    extent_add(&fleet->extent, &(struct history_result){.differences = &changed, .count = 1});
+    extent_add(&fleet->extent, BYTES_LITERAL("/a/"),
+               &(struct history_result){.differences = &changed, .count = 1});
     fleet->clock.began_ms = fleet->clock.admitted_ms = fleet->now_ms = START_MS;
     for (size_t i = 0; i < HOSTS; i++) {
         (void)snprintf(fleet->names[i], sizeof fleet->names[i], "h%zu", i);
@@ -289,6 +290,21 @@ static void a_host_that_a_failed_change_has_cut_off_is_not_replaced(void **state
     assert_int_equal(fleet->decision.verdict, STEPS_FAIL);
 }
 
+static void a_key_with_the_name_of_the_folder_is_no_change(void **state)
+{
+    struct fleet *fleet = *state;
+    struct history_difference keys[] = {{.key = BYTES_LITERAL("/a")},
+                                        {.key = BYTES_LITERAL("/a/conf")}};
+    for (size_t count = 1; count <= ARRAY_COUNT(keys); count++) {
+        extent_release(&fleet->extent);
+        extent_add(&fleet->extent, BYTES_LITERAL("/a/"),
+                   &(struct history_result){.differences = keys, .count = count});
+        assert_int_equal(extent_touches(&fleet->extent, BYTES_LITERAL("/")), count > 1);
+        decide(fleet);
+        assert_int_equal(fleet->decision.verdict, count > 1 ? STEPS_CONTINUE : STEPS_CONFIRM);
+    }
+}
+
 #define WITH_FLEET(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -307,6 +323,7 @@ int main(void)
         WITH_FLEET(a_bad_change_reaches_few_of_the_failing_hosts),
         WITH_FLEET(a_bake_ends_only_after_a_recent_probe),
         WITH_FLEET(a_host_that_a_failed_change_has_cut_off_is_not_replaced),
+        WITH_FLEET(a_key_with_the_name_of_the_folder_is_no_change),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
