@@ -134,7 +134,8 @@ int64_t rollouts_turn(struct rollouts *rollouts)
     roster_end_turn(rollouts->roster);
     if (!turn.is_busy)
         roster_clear(rollouts->roster);
-    bool is_empty = range_follower_is_current(&rollouts->keys) && copy->result.range.count == 0;
+    bool is_empty =
+        copy && range_follower_is_current(&rollouts->keys) && copy->result.range.count == 0;
     if (turn.has_written) {
         range_follower_invalidate(&rollouts->keys);
         return 0;

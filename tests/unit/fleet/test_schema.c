@@ -20,7 +20,7 @@ static const struct host_report full_report = {
     .cluster_id = UINT64_MAX,
     .revision = 300,
     .through = 301,
-    .hook = {HOOK_FAILED, 298, 299, true, 124, "timed out", HOOK_ON_CHANGE},
+    .hook = {HOOK_FAILED, 298, 299, true, 124, "timed out", HOOK_ON_CHANGE, 0},
     .version = "0.3.0",
     .problem = "disk full"};
 
