@@ -161,7 +161,7 @@ void agent_crash(struct agent *agent)
 {
     host_crash(&agent->host);
     if (agent->hook.is_running)
-        agent->fingerprint = 0;
+        agent->fingerprint = FINGERPRINT_NONE;
     agent->hook.is_running = false;
     agent->examined = 0;
     follow_connection(agent);

@@ -202,8 +202,10 @@ static void repair_hosts(struct world *world)
             operator_enrol(agent, true);
         agent->state = AGENT_RUNNING;
         agent->is_broken = false;
-        if (agent->hook.outcome == HOOK_FAILED || agent->hook.is_running) /* host retry */
-            agent->fingerprint = agent->result_fingerprint = agent->examined = 0;
+        if (agent->hook.outcome != HOOK_FAILED && !agent->hook.is_running)
+            continue;
+        agent->fingerprint = agent->result_fingerprint = FINGERPRINT_NONE; /* host retry */
+        agent->examined = 0;
     }
 }
 
