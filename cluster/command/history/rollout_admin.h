@@ -46,8 +46,8 @@ struct rollout_order {
 
 /* Stores the request, and waits until the leader has carried it out. Errors:
  *   NOT_FOUND  folder has no policy
- *   INVALID    UNSET, and changes are unconfirmed; PROMOTE, and no host has succeeded since a
- * failure TIMEOUT    the leader may still carry it out */
+ *   INVALID    UNSET, and changes are unconfirmed; PROMOTE, and one of them has failed
+ *   TIMEOUT    the leader may still carry it out */
 enum err_code rollout_submit(struct invocation *invocation, struct bytes folder,
                              struct rollout_order *order, struct err *err) MUST_USE;
 

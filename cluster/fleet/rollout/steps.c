@@ -149,8 +149,7 @@ static void take_census(struct census *census)
 }
 
 /* Thousands of hosts that have lost their member need longer than STEPS_PATIENCE_MS to reach
- * another one. Only a new minimum counts, so that a host that comes and goes hides no other's loss.
- */
+ * another one. Only a new minimum counts, so a host that comes and goes hides no other's loss. */
 static void note_returns(const struct census *census, struct steps_clock *clock)
 {
     size_t away = 0;
