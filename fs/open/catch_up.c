@@ -33,8 +33,10 @@ void catch_up_note_read(struct handle *handle, uint64_t offset, uint64_t size, u
 }
 
 /* An archive reader may have read the end last, so one request is not enough. */
-static void note_asked(struct handle *handle)
+static void note_asked(struct handle *handle, bool has_handle)
 {
+    handle->may_only_open =
+        !has_handle && (handle->may_only_open || handle->reading == READING_AT_END);
     if (handle->reading == READING_AT_END) {
         handle->asks_since_ms = fs_now_ms();
         handle_enter_reading(handle, READING_ASKING);
@@ -42,6 +44,14 @@ static void note_asked(struct handle *handle)
                fs_now_ms() - handle->asks_since_ms >= FOLLOWS_MS) {
         handle_enter_reading(handle, READING_FOLLOWING);
     }
+}
+
+void catch_up_note_open(const struct fs_op *op)
+{
+    for (struct handle *own = NULL;
+         node_is_open(op->node) && (own = handle_next_own(op->node, op->request.pid, own)) != NULL;)
+        if (own->reading == READING_ASKING && own->may_only_open)
+            handle_enter_reading(own, READING_AT_END);
 }
 
 static void note_rewritten(struct handle *handle, const struct fs_file *file)
@@ -242,7 +252,7 @@ bool catch_up_for_read(struct fs_op *op, struct handle *handle, op_step step)
     if (op->request.offset < attr.st_size)
         return op->request.offset == 0 && handle->reading >= READING_FOLLOWING &&
                !inode_is_page_read(op) && catch_up(op, handle, true, step);
-    note_asked(handle);
+    note_asked(handle, true);
     return catch_up(op, handle, false, step);
 }
 
@@ -252,6 +262,6 @@ bool catch_up_for_attr(struct fs_op *op, struct handle *handle, bool is_certain,
     if (seeks_end && handle->readable && handle->reading == READING_CONTENT)
         handle_enter_reading(handle, READING_AT_END);
     else if (is_certain)
-        note_asked(handle);
+        note_asked(handle, op->request.has_handle);
     return catch_up(op, handle, seeks_end && handle->reading >= READING_EMPTIED, step);
 }

@@ -27,6 +27,8 @@ bool catch_up_for_attr(struct fs_op *op, struct handle *handle, bool is_certain,
 
 /* Notes a READ of size bytes at offset, from content that ends at end. */
 void catch_up_note_read(struct handle *handle, uint64_t offset, uint64_t size, uint64_t end);
+/* Notes the OPEN op. The GETATTR that has checked its permission did not ask for more. */
+void catch_up_note_open(const struct fs_op *op);
 /* Changes the response to a GETATTR for a follower of a rewritten file. Returns true if it has. */
 bool catch_up_alter_attr(struct handle *handle, struct stat *attr);
 /* Lets the readers of image keep its version, because other content is about to replace that. */

@@ -159,7 +159,8 @@ struct handle {
 
     enum handle_reading reading;
     int64_t asks_since_ms;
-    int descriptor; /* of a follower whose process has other readers (shown.h); -1: unknown */
+    bool may_only_open; /* ASKING: each request may have been the GETATTR of an open(2) */
+    int descriptor;     /* of a follower whose process has other readers (shown.h); -1: unknown */
     struct rewritten rewritten;
     struct ahead ahead;
 };

@@ -2,6 +2,7 @@
 #include <errno.h>
 
 #include "fs/kernel/notify.h"
+#include "fs/open/catch_up.h"
 #include "fs/open/coherence.h"
 #include "fs/open/handles.h"
 #include "fs/open/inode.h"
@@ -68,6 +69,7 @@ static void open_on_stat(struct fs_op *op, enum err_code code);
 void op_open(struct fs_op *op)
 {
     struct fs *fs = op->task.fs;
+    catch_up_note_open(op);
     if (wants_writing(op) &&
         fs->is_orphan(fs, op->request.pid, op->node->parent, node_name(op->node)))
         op_answer_errno(op, ESTALE);
