@@ -164,6 +164,11 @@ static bool protect_size(struct fs_op *op, struct node *node, struct stat *attr)
         (owner ? needs_own_size(op, node, owner)
                : !op->hides_size && !cuts_rewrite(op, node, attr)))
         return false;
+    /* The kernel counts the links down itself, so it must learn of those made at another node. */
+    if (op->request.kind == KERNEL_LOOKUP && node_has_links(node)) {
+        attr->st_size = owned.st_size;
+        return false;
+    }
     bool can_discard = op->request.kind == KERNEL_GETATTR || op->request.kind == KERNEL_LOOKUP;
     int64_t changed_ms = node->told.changed_ms;
     if (!can_discard || (changed_ms && fs_now_ms() - changed_ms < ACCESS_CHANGE_MS)) {
