@@ -83,9 +83,9 @@ static enum role examine_waiting(struct census *census, struct entry *entry)
         entry->reason = "two policies concern it";
         return ROLE_CONTESTED;
     }
-    if (!presence->is_connected && has_failed_state(census->input, presence))
-        return ROLE_BROKEN_BY_CHANGE;
     if (!presence->is_connected) {
+        if (has_failed_state(census->input, presence))
+            return ROLE_BROKEN_BY_CHANGE;
         census->is_in_doubt |= presence->seen_ms > roster->now_ms - STANDING_RECONNECT_MS ||
                                presence_is_in_doubt(presence, roster->members, roster->now_ms);
         entry->reason = "absent";
