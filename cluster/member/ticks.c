@@ -47,7 +47,7 @@ static void tick(struct ticks *ticks, int64_t now)
     if (now < ticks->next_ns)
         return;
     int64_t period = follow_settings(common);
-    if (now - ticks->next_ns > common->election_ns / 2)
+    if (now - ticks->next_ns > 2 * common->election_ns)
         common_failed(common, raft_step_down(common->raft));
     for (int i = 0; i < TICKS_AT_ONCE_MAX && ticks->next_ns <= now; i++) {
         ticks->next_ns += period;

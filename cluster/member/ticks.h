@@ -2,8 +2,8 @@
  * reset.
  *
  * A sole member that is the leader needs no ticks, and a member that is still forming gets none. A
- * leader whose loop stalled for half an election timeout steps down, because the others may have
- * elected a new leader.
+ * leader whose loop stalled for longer than any election timeout steps down: either the others have
+ * elected a new leader, or they were paused too, and an election renews the leases of all clients.
  */
 #ifndef CLUSTER_TICKS_H
 #define CLUSTER_TICKS_H
