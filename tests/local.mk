@@ -85,6 +85,7 @@ include tests/hook.mk
 include tests/publish.mk
 include tests/restart.mk
 include tests/web.mk
+include tests/slow.mk
 
 # Unit tests compile three times as fast without optimisation. The libraries that they test keep it.
 tests/unit/%.o: override CFLAGS += -O0 -U_FORTIFY_SOURCE
