@@ -47,7 +47,8 @@ libcluster_a_SOURCES += \
 	cluster/peer/peer_connection.c \
 	cluster/peer/peer_hello.c \
 	cluster/peer/peer_internal.h \
-	cluster/peer/peer_lane.c \
+	cluster/peer/peer_lane.c cluster/peer/peer_writer.c \
+	cluster/peer/pacer.c cluster/peer/pacer.h cluster/peer/flight.h \
 	cluster/peer/peer_queue.c cluster/peer/peer_queue.h \
 	cluster/peer/peer_trust.c \
 	cluster/peer/raft_pb.c cluster/peer/raft_pb.h
@@ -127,6 +128,7 @@ libcluster_a_SOURCES += \
 	cluster/member/change.c cluster/member/change.h \
 	cluster/member/mismatch.c cluster/member/mismatch.h \
 	cluster/member/prober.c cluster/member/prober.h \
+	cluster/member/slowness.c cluster/member/slowness.h cluster/write/deadline.h \
 	cluster/member/fleet_link.c cluster/member/fleet_link.h \
 	cluster/member/flow.c cluster/member/flow.h \
 	cluster/member/forming.c cluster/member/forming.h \

@@ -369,7 +369,7 @@ struct kv_request {
     };
     const struct history_query *query;          /* of KV_HISTORY_QUERY; else NULL */
     const struct author *author;                /* of a write (author.h); NULL: unknown */
-    int64_t timeout_ms;                         /* 0 = the default (timeo) */
+    int64_t timeout_ms;                         /* without progress; 0 = the default (timeo) */
     bool privileged;                            /* may write inside the system range */
     bool is_guest;                              /* asked for beside the observer's owner (the local
                                                    socket): its changes are told as somebody else's */
@@ -449,7 +449,8 @@ struct kv_member_status {
 #define KV_ADMIT_MS (KV_ALONE_MS + 2 * KV_STATUS_AGE_MS)
 
 /* What an operator must know, beside the log. Of each kind the last one is shown. */
-enum kv_notice { KV_NOTICE_OLDER, KV_NOTICE_WAITING, KV_NOTICE_REFUSED, KV_NOTICE_TRANSFER, KV_NOTICE_COUNT };
+enum kv_notice { KV_NOTICE_OLDER, KV_NOTICE_WAITING, KV_NOTICE_REFUSED, KV_NOTICE_TRANSFER,
+                 KV_NOTICE_SLOW_DISK, KV_NOTICE_SLOW_LINK, KV_NOTICE_COUNT };
 
 enum kv_read_lease_state {
     KV_READ_LEASE_OFF,                          /* the member was started without reads=lease */
@@ -481,6 +482,7 @@ struct kv_status {
     enum kv_history_reason history_reason;      /* of the last compaction */
     uint64_t key_count;                         /* live user keys; UINT64_MAX if unknown */
     uint64_t file_size_max;                     /* setting max_file_size */
+    uint64_t bulk_bytes;                        /* of large writes, that are proposed at a time; 0: no limit */
     uint64_t disk_total, disk_free;             /* bytes, of the data folder's filesystem */
     bool is_disk_low;                           /* that one is nearly full */
     bool is_alarmed;                            /* disks are nearly full: only what frees space is accepted */

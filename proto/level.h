@@ -47,6 +47,9 @@ enum level {
     /* apply notes the changes of folders with a policy, and members limit feeds (proto/rollout.h)
      */
     LEVEL_ROLLOUTS = LEVEL_GENERATIONS,
+    /* of a peer, whatever the cluster uses: it acknowledges marks, and joins parts of frames
+     * (cluster/peer/frame.h) */
+    LEVEL_PACING = LEVEL_GENERATIONS,
 
     LEVEL_KNOWN = LEVEL_GENERATIONS /* the highest one that this program knows */
 };

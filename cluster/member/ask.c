@@ -73,7 +73,8 @@ void asks_submit(struct asks *asks, struct node_ask *ask)
     struct common *common = asks->common;
     int64_t timeout_ns = ask->timeout_ms ? ask->timeout_ms * NS_PER_MS : common->timeo_ns;
     ask->number = ++asks->number;
-    ask->deadline_ns = common_now(common) + timeout_ns;
+    ask->submitted_ns = common_now(common);
+    ask->deadline_ns = ask->submitted_ns + timeout_ns;
     ask->tried_ns = INT64_MIN;
     ask->was_sent = false;
     ask->err = (struct err){0};
@@ -157,6 +158,9 @@ static bool is_at_work(const struct asks *asks, raft_id from, uint64_t number)
     return false;
 }
 
+/* Returns the time for a transfer of the leadership. After it, the core has given up, too. */
+static int64_t transfer_time_ns(const struct common *common) { return 2 * (common->election_ns + common->speed.delay_ns); }
+
 static void work_begin(struct asks *asks, raft_id from, const struct ask_frame *ask,
                        const struct ask_verdict *verdict)
 {
@@ -173,7 +177,7 @@ static void work_begin(struct asks *asks, raft_id from, const struct ask_frame *
     list_push_back(&asks->works, &work->link);
     asks->work_count++;
     if (ask->kind == NODE_ASK_TRANSFER) {
-        work->until_ns = common_now(asks->common) + 2 * asks->common->election_ns;     /* then the core has given up, too */
+        work->until_ns = common_now(asks->common) + transfer_time_ns(asks->common);
         common_failed(asks->common, raft_transfer_leader(asks->common->raft, ask->member.id));
         common_wake(asks->common);
         return;
@@ -237,7 +241,7 @@ static void watch_transfers(struct asks *asks, int64_t now)
             work_end(work, ERR_OK, NULL);
         } else if (now >= work->until_ns) {
             err_set(&err, ERR_TIMEOUT, "it has not taken over within %d ms",
-                    (int)(2 * asks->common->election_ns / NS_PER_MS));
+                    (int)(transfer_time_ns(asks->common) / NS_PER_MS));
             work_end(work, ERR_TIMEOUT, &err);
         }
     }
@@ -291,7 +295,7 @@ static bool try_one(struct asks *asks, int64_t now)
 {
     LIST_FOR_EACH (link, &asks->waiting) {
         struct node_ask *ask = ask_of(link);
-        if (now >= ask->deadline_ns) {
+        if (now >= common_deadline_ns(asks->common, ask->submitted_ns, ask->deadline_ns)) {
             finish(asks, ask, ask->was_sent ? ERR_TIMEOUT : ERR_NO_LEADER, NULL, ask->id);
             return true;
         }
@@ -319,7 +323,7 @@ static int64_t next_wake_ns(const void *part)
     int64_t next = INT64_MAX;
     for (const struct list *link = asks->waiting.next; link != &asks->waiting; link = link->next) {
         const struct node_ask *ask = container_of(link, struct node_ask, link);
-        int64_t due = ask->deadline_ns;
+        int64_t due = common_deadline_ns(asks->common, ask->submitted_ns, ask->deadline_ns);
         if (raft_leader(asks->common->raft) != RAFT_NOBODY && retry_ns(ask) < due)
             due = retry_ns(ask);
         next = due < next ? due : next;

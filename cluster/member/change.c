@@ -25,7 +25,8 @@ void changes_submit(struct changes *changes, struct node_change *change)
     change->members.token[0] = common->identity.member_id ^ common->identity.generation;
     change->members.token[1] = rand_u64(&common->rand) << 20 | (++changes->count & 0xfffff);
     change->members.decided_on = common->membership.index;
-    change->deadline_ns = common_now(common) + timeout_ns;
+    change->submitted_ns = common_now(common);
+    change->deadline_ns = change->submitted_ns + timeout_ns;
     change->tried_ns = INT64_MIN;
     change->was_proposed = false;
     change->err = (struct err){0};
@@ -87,7 +88,7 @@ static bool work(void *part)
     int64_t now = common_now(common);
     LIST_FOR_EACH_SAFE(link, &changes->waiting) {
         struct node_change *change = change_of(link);
-        if (now >= change->deadline_ns) {
+        if (now >= common_deadline_ns(common, change->submitted_ns, change->deadline_ns)) {
             list_remove(link);
             finish(changes, change, change->was_proposed ? ERR_TIMEOUT : ERR_NO_LEADER, NULL);
             end_waiting(changes, change->was_proposed);
@@ -148,7 +149,8 @@ static int64_t next_wake_ns(const void *part)
         int64_t due = again ? retry_ns(change) : INT64_MAX;
         if (change->tried_ns == INT64_MIN && changes->admits_ns)
             due = changes->admits_ns;
-        due = change->deadline_ns < due ? change->deadline_ns : due;
+        int64_t deadline_ns = common_deadline_ns(common, change->submitted_ns, change->deadline_ns);
+        due = deadline_ns < due ? deadline_ns : due;
         next = due < next ? due : next;
     }
     return next;

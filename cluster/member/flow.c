@@ -82,6 +82,8 @@ static void hand_out(struct flow *flow)
         if (common_failed(common, raft_ready(common->raft, &ready)) != ERR_OK)
             return;
         trace_ready(common, &ready);
+        if (ready.has_soft_state && ready.soft_state.leader != common->leader && common->peers)
+            peers_drop_backlog(common->peers);
         for (size_t i = 0; i < ready.message_count; i++)
             on_message(flow, &ready.messages[i]);
         for (size_t i = 0; i < ready.read_state_count; i++)
@@ -93,15 +95,23 @@ static void hand_out(struct flow *flow)
 
 /* ---- turns ---- */
 
+#define NOT_INLINE 2
+
 /* Returns how many requests want the loop: with two or more it does not flush or apply by itself.
- * Nor does a member among others when one of raft's timers is near: a slow flush would make it
- * late. */
+ * Nor does it on a slow disk, or among other members when one of raft's timers is near. */
 static size_t inline_waiting(const struct flow *flow)
 {
     struct common *common = flow->common;
-    size_t waiting = proposer_busy(flow->proposer);
     bool is_near = !common->is_alone && flow->ticks->next_ns - common_now(common) < INLINE_TIMER_NS;
-    return is_near && waiting < 2 ? 2 : waiting;
+    return is_near || common->speed.is_disk_slow ? NOT_INLINE : proposer_busy(flow->proposer);
+}
+
+/* See S3 in slowness.h. */
+static bool may_flush_inline(const struct common *common)
+{
+    return common->is_alone || MUTANT(SLOW_LOOP_FLUSHES) ||
+           (raft_role(common->raft) == RAFT_FOLLOWER && common->speed.is_dispensable &&
+            !raft_is_electing(common->raft));
 }
 
 static void note_configuration(struct flow *flow)
@@ -127,7 +137,8 @@ static bool work(void *part)
     transport_flush(flow->transport);
     transport_tell_removed(flow->transport);
     size_t waiting = inline_waiting(flow);
-    bool done = !flow->hold_commit && logwriter_turn(flow->writer, waiting);
+    bool done = !flow->hold_commit &&
+                logwriter_turn(flow->writer, may_flush_inline(flow->common) ? waiting : NOT_INLINE);
     if (done) {
         snapshotter_release_log(flow->snapshotter);
         hand_out(flow);

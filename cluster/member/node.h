@@ -145,7 +145,7 @@ struct node_change {
     struct err err;                     /* when code is not OK */
 
     struct list link;
-    int64_t deadline_ns, tried_ns;
+    int64_t submitted_ns, deadline_ns, tried_ns;
     bool was_proposed;
     enum err_code code;
 };
@@ -192,7 +192,7 @@ struct node_ask {
 
     struct list link;
     uint64_t number;
-    int64_t deadline_ns, tried_ns;
+    int64_t submitted_ns, deadline_ns, tried_ns;
     bool was_sent;
     enum err_code code;
 };

@@ -20,6 +20,7 @@
 #include "cluster/member/kv/reads.h"
 #include "cluster/member/removal.h"
 #include "cluster/member/kv/requests.h"
+#include "cluster/member/slowness.h"
 #include "cluster/member/ticks.h"
 #include "cluster/member/trust.h"
 #include "cluster/member/kv/watches.h"
@@ -54,7 +55,8 @@ struct node {
     struct applier applier;
 
     struct part_calls work, answer, deliver, end;       /* from the table, by node_list_parts */
-    struct ticks ticks;             /* the parts, in the order of the table in node_turn.c */
+    struct slowness slowness;       /* the parts, in the order of the table in node_turn.c */
+    struct ticks ticks;
     struct requests requests;
     struct transport transport;
     struct forming forming;

@@ -170,6 +170,8 @@ static void wire_common(struct common *common, const struct node_options *option
 static void wire_upper_parts(struct node *node, const struct node_options *options)
 {
     struct common *common = &node->common;
+    node->slowness =
+        (struct slowness){.common = common, .writer = &node->writer, .applier = &node->applier};
     node->ticks =
         (struct ticks){.common = common, .forming = &node->forming, .transport = &node->transport};
     node->requests = (struct requests){.common = common,
@@ -187,6 +189,7 @@ static void wire_upper_parts(struct node *node, const struct node_options *optio
                                          .forming = &node->forming,
                                          .read_grants = &node->read_grants,
                                          .removal = &node->removal,
+                                         .requests = &node->requests,
                                          .ticks = &node->ticks,
                                          .trust = &node->trust,
                                          .witness = &node->witness,
@@ -424,6 +427,8 @@ static struct raft_config core_config(struct common *common, const struct node_o
         .step_down_on_removal = true,
         .commit_in_votes = true,
         .short_read_index = true,
+        .patient_elections = !MUTANT(SLOW_ELECTIONS_COLLIDE),
+        .empty_probes = !MUTANT(SLOW_PROBES_REPEATED),
         .check_quorum = true,
         .pre_vote = true,
         .seed = options->seed,

@@ -14,6 +14,7 @@ static const struct {
     const struct part_ops *ops;
     size_t offset;
 } parts[] = {
+    PART(slowness),          /* of disks and links */
     PART(ticks),             /* time of the core */
     PART(requests),          /* of kv: deadlines, repeats, proposals */
     PART(transport),         /* peers */

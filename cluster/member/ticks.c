@@ -4,6 +4,7 @@
 #include "cluster/member/transport.h"
 
 #define TICKS_AT_ONCE_MAX 4 /* of a loop that was late */
+#define BACKOFF_MAX_NS (5 * NS_PER_S)
 
 void ticks_start(struct ticks *ticks)
 {
@@ -22,12 +23,39 @@ static bool is_needed(const struct ticks *ticks)
            !forming_is_on(ticks->forming);
 }
 
-/* Gives the core the settings heartbeat and election, and returns the time of a tick. A cluster
- * that cannot elect cannot take a setting back, so the election timeout is at least the default,
- * and has six heartbeats. A tick is never longer than by default: leases.h counts on these
- * turns. */
-static int64_t follow_settings(struct common *common)
+/* Counts the terms that begin while no leader is known. */
+static void count_elections(struct ticks *ticks)
 {
+    const struct raft *raft = ticks->common->raft;
+    if (raft_leader(raft) != RAFT_NOBODY && !MUTANT(SLOW_TIMEOUT_STAYS))
+        ticks->elections = 0;
+    else if (raft_current_term(raft) != ticks->term && raft_is_electing(raft))
+        ticks->elections++;
+    ticks->term = raft_current_term(raft);
+}
+
+/* Returns what is added to the election timeout in the member's present state. */
+static int64_t extension_ns(const struct ticks *ticks)
+{
+    const struct common *common = ticks->common;
+    int64_t round_ns = common->election_ns + common->speed.delay_ns;
+    if (MUTANT(SLOW_TIMEOUT_FIXED))
+        return 0;
+    if (raft_role(common->raft) == RAFT_LEADER)
+        return common->election_ns / 2 + common->speed.delay_ns;
+    if (!raft_is_electing(common->raft) && !MUTANT(SLOW_TIMEOUT_STAYS))
+        return 2 * common->speed.round_trip_ns;
+    for (unsigned i = 1; i < ticks->elections && 2 * round_ns <= BACKOFF_MAX_NS; i++)
+        round_ns *= 2;
+    return round_ns - common->election_ns;
+}
+
+/* Gives the core its timeouts, and returns the time of a tick. A cluster that cannot elect cannot
+ * take a setting back, so the election timeout is at least the default, and has six heartbeats. A
+ * tick is never longer than by default: leases.h counts on these turns. */
+static int64_t set_timeouts(struct ticks *ticks)
+{
+    struct common *common = ticks->common;
     struct store_settings settings;
     store_settings_get(common->store, &settings);
     uint64_t election =
@@ -35,10 +63,25 @@ static int64_t follow_settings(struct common *common)
     uint64_t heartbeat =
         settings.heartbeat_ms < election / 6 ? settings.heartbeat_ms : election / 6;
     uint64_t period = heartbeat < HEARTBEAT_DEFAULT_MS ? heartbeat : HEARTBEAT_DEFAULT_MS;
-    raft_set_timeouts(common->raft, (uint32_t)(heartbeat / period),
-                      (uint32_t)((election + period - 1) / period));
     common->election_ns = (int64_t)election * NS_PER_MS;
+    count_elections(ticks);
+    uint64_t extension = (uint64_t)(extension_ns(ticks) / NS_PER_MS);
+    raft_set_timeouts(common->raft, (uint32_t)(heartbeat / period),
+                      (uint32_t)((election + period - 1) / period + extension / period));
     return (int64_t)period * NS_PER_MS;
+}
+
+/* Tells the core of the peers whose large frames are still arriving. */
+static void note_signs_of_life(struct ticks *ticks, int64_t now)
+{
+    struct common *common = ticks->common;
+    for (size_t i = 0; common->peers && i < peers_count(common->peers); i++) {
+        struct peer_status peer;
+        peers_status(common->peers, i, &peer);
+        if (peer.link.receiving_ns[PEER_RAFT] > ticks->ticked_ns && !MUTANT(SLOW_BYTES_IGNORED))
+            transport_note_alive(ticks->transport, peer.id);
+    }
+    ticks->ticked_ns = now;
 }
 
 static void tick(struct ticks *ticks, int64_t now)
@@ -46,7 +89,8 @@ static void tick(struct ticks *ticks, int64_t now)
     struct common *common = ticks->common;
     if (now < ticks->next_ns)
         return;
-    int64_t period = follow_settings(common);
+    int64_t period = set_timeouts(ticks);
+    note_signs_of_life(ticks, now);
     if (now - ticks->next_ns > 2 * common->election_ns)
         common_failed(common, raft_step_down(common->raft));
     for (int i = 0; i < TICKS_AT_ONCE_MAX && ticks->next_ns <= now; i++) {

@@ -1,6 +1,14 @@
 /* Timing of the Raft core: its ticks, and an early pre-vote after the connection to the leader is
  * reset.
  *
+ * The election timeout is the setting, and more where the cluster is slow (slowness.h):
+ *
+ *     follower             two round trips, in which TCP repeats a lost heartbeat
+ *     candidate, voter     the delay of disks and links; twice the sum after each failed election
+ *     leader               that delay and half the setting, since it waits for both directions
+ *
+ * So only members that are in an election wait long, and a dead leader is noticed as soon as ever.
+ *
  * A sole member that is the leader needs no ticks, and a member that is still forming gets none. A
  * leader whose loop stalled for longer than any election timeout steps down: either the others have
  * elected a new leader, or they were paused too, and an election renews the leases of all clients.
@@ -21,6 +29,9 @@ struct ticks {
 
     int64_t next_ns;     /* of the next tick */
     int64_t campaign_ns; /* of a pre-vote; 0: none */
+    int64_t ticked_ns;
+    raft_term term;     /* at that tick */
+    unsigned elections; /* that this member has voted in since it knew a leader */
 };
 
 extern const struct part_ops ticks_part;

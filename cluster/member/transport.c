@@ -6,6 +6,7 @@
 #include "cluster/member/ask.h"
 #include "cluster/member/forming.h"
 #include "cluster/member/kv/read_grants.h"
+#include "cluster/member/kv/requests.h"
 #include "cluster/member/removal.h"
 #include "cluster/member/ticks.h"
 #include "cluster/member/trust.h"
@@ -117,12 +118,20 @@ static void on_message(void *context, const struct raft_message *message)
     common_wake(common);
 }
 
+void transport_note_alive(struct transport *transport, raft_id id)
+{
+    struct common *common = transport->common;
+    raft_note_alive(common->raft, id);
+    if (id == raft_leader(common->raft))
+        transport->led_ns = common_now(common);
+}
+
 void transport_forget_leader(struct transport *transport, int64_t now)
 {
     struct common *common = transport->common;
     raft_id leader = raft_leader(common->raft), self = common->identity.member_id;
     if (leader == RAFT_NOBODY || leader == self || membership_is_voter(&common->membership, self) ||
-        now - transport->led_ns < 2 * common->election_ns)
+        now - transport->led_ns < 2 * (common->election_ns + 2 * common->speed.round_trip_ns))
         return;
     TRACE(common->trace, "leader=%" PRIu64 " is silent", leader);
     common_failed(common, raft_forget_leader(common->raft));
@@ -188,6 +197,8 @@ static void on_unreachable(void *context, raft_id id, bool snapshot)
     common_failed(common, raft_report_unreachable(common->raft, id));
     if (snapshot)
         transfer_lost(transport->transfer, id);
+    if (id == raft_leader(common->raft))
+        requests_note_loss(transport->requests);
     common_wake(common);
 }
 

@@ -23,6 +23,7 @@ struct forming;
 struct read_grants;
 struct recovery_notifier;
 struct removal;
+struct requests;
 struct ticks;
 struct transfer;
 struct trust;
@@ -38,6 +39,7 @@ struct transport {
     struct forming *forming;
     struct read_grants *read_grants;
     struct removal *removal;
+    struct requests *requests;
     struct ticks *ticks;
     struct trust *trust;
     struct witness *witness;
@@ -66,6 +68,8 @@ static inline void transport_flush(struct transport *transport)
 }
 /* Tells the removed members, once that may be. */
 void transport_tell_removed(struct transport *transport);
+/* Takes the arriving bytes of a peer for a sign of life. */
+void transport_note_alive(struct transport *transport, raft_id id);
 /* Forgets a leader that is silent for longer than the longest election timeout, on a member that
  * may not stand for election and would never find out by itself. */
 void transport_forget_leader(struct transport *transport, int64_t now);

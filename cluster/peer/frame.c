@@ -32,6 +32,14 @@ void frame_end(struct buf *buf, size_t begin, const struct frame_header *header)
     put_le32(at + 36, crc32c(0, bytes_of(at, 36)));
 }
 
+void frame_position_encode(const struct frame_header *header, uint64_t position, struct buf *buf)
+{
+    CHECK(header->kind == FRAME_MARK || header->kind == FRAME_ACK);
+    size_t begin = frame_begin(buf);
+    buf_append_le64(buf, position);
+    frame_end(buf, begin, header);
+}
+
 size_t frame_message_size(const struct raft_message *message)
 {
     return wire_bytes_size(MESSAGES, raft_message_wire_size(message));
@@ -68,8 +76,9 @@ enum err_code frame_header_decode(const uint8_t *from, struct frame_header *ret,
     if (first && header.size > FRAME_SIZE_FIRST_MAX)
         return err_set(err, ERR_INVALID, "a first frame of %" PRIu32 " bytes, more than %d",
                        header.size, FRAME_SIZE_FIRST_MAX);
-    if (!first && header.kind != FRAME_MESSAGES && header.kind != FRAME_JOINED &&
-        (header.kind < FRAME_OWN || header.kind > FRAME_KIND_MAX))
+    if ((header.kind == FRAME_MARK || header.kind == FRAME_ACK) && header.size != FRAME_MARK_SIZE - FRAME_HEADER_SIZE)
+        return err_set(err, ERR_INVALID, "a position of %" PRIu32 " bytes", header.size);
+    if (header.kind < FRAME_HELLO || (header.kind > FRAME_PART && header.kind < FRAME_OWN) || header.kind > FRAME_KIND_MAX)
         return err_set(err, ERR_INVALID, "a frame of the unknown kind %" PRIu32, header.kind);
     *ret = header;
     return ERR_OK;

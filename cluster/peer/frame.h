@@ -16,6 +16,12 @@
  *
  * Bodies (schema/raft.proto): HELLO PeerHello, REFUSED PeerRefused, MESSAGES PeerMessages; those of
  * the member's own kinds are opaque.
+ *
+ * These go only to peers that know LEVEL_PACING (pacer.h):
+ *     MARK   8 bytes: a number that grows
+ *     ACK    the body of the last MARK, in the other direction of the same stream
+ *     PART   the next bytes of a whole frame of messages or of the member; other frames may come between its parts.
+ *            An empty one discards the parts so far.
  */
 #ifndef CLUSTER_FRAME_H
 #define CLUSTER_FRAME_H
@@ -23,6 +29,7 @@
 #include "cluster/peer/raft_pb.h"
 
 #define FRAME_HEADER_SIZE 40
+#define FRAME_MARK_SIZE (FRAME_HEADER_SIZE + 8)     /* also of an ACK */
 #define FRAME_VERSION 1     /* of all this; another one is refused */
 
 enum frame_kind {
@@ -31,6 +38,9 @@ enum frame_kind {
     FRAME_MESSAGES = 3,
     FRAME_JOIN = 4,         /* cluster/peer/join_frame.h: first frame of who is no member yet, */
     FRAME_JOINED = 5,       /* and its answer */
+    FRAME_MARK = 6,
+    FRAME_ACK = 7,
+    FRAME_PART = 8,
     FRAME_OWN = 64,         /* the member's own kinds, from here to FRAME_KIND_MAX */
     FRAME_KIND_MAX = UINT16_MAX,
 };
@@ -49,6 +59,8 @@ size_t frame_begin(struct buf *buf);
 /* Fills in the header: kind and ids are taken from header, size and sums are computed. CHECKed: the
  * body is at most FRAME_SIZE_MAX. */
 void frame_end(struct buf *buf, size_t begin, const struct frame_header *header);
+/* Appends a whole MARK or ACK, as header says. */
+void frame_position_encode(const struct frame_header *header, uint64_t position, struct buf *buf);
 /* Appends one message to the body of a MESSAGES frame, and how many bytes that takes. */
 void frame_message_append(struct buf *buf, const struct raft_message *message);
 size_t frame_message_size(const struct raft_message *message);
@@ -90,6 +102,9 @@ enum err_code frame_next(struct frame_reader *reader, struct bytes *from, bool *
                          struct err *err) MUST_USE;
 /* Where the rest of a large body goes; NULL when there is none. For net_events.room. */
 uint8_t *frame_room(struct frame_reader *reader, size_t *ret_size);
+/* Returns true if a frame has begun and is not whole. */
+static inline bool frame_is_incomplete(const struct frame_reader *reader) { return reader->partial.size && !reader->given; }
+/* Frees the reader's memory, and forgets an incomplete frame. */
 void frame_reader_release(struct frame_reader *reader);
 
 /* ---- first frames ---- */

@@ -1,4 +1,4 @@
-/* The table of peers and the turns of its owner. What leaves is in peer_lane.c, connections are in
+/* The table of peers and the turns of its owner. What leaves is in peer_lane.c and peer_writer.c, connections are in
  * peer_connection.c. */
 #include <stdlib.h>
 
@@ -380,6 +380,7 @@ void peers_status(const struct peers *peers, size_t place, struct peer_status *r
         .queued_messages = peer->messages.count,
         .queued_bytes = peer->messages.bytes,
         .dropped = peer->dropped,
+        .link = peer->link,
         .traffic = &peer->traffic,
         .last_error = connected ? "" : peer->last_error,
         .mismatch = !connected && peer_has_mismatch(peer, clock_monotonic_ns(peers->options.clock)) ? &peer->mismatch : NULL,

@@ -15,6 +15,9 @@
  * Who connects without having been set is a peer as long as it is connected, and is answered at the
  * address of its hello: a member that is behind does not know yet who leads, or asks for its vote.
  *
+ * Each connection keeps no more data in flight than its link delivers in about a round trip (pacer.h). While data waits
+ * for that, heartbeats, votes and responses pass it, also in the middle of a large frame (peer_writer.c).
+ *
  * On a net that knows keys (net.h) a connection may be encrypted, and both sides have proved their keys then. Which way
  * this member connects, and what it accepts, follows from peers_set_encryption and peers_set_key. A connection of the old
  * way goes on until the one that takes its place is open. Where encryption is required, whoever proves no known key is
@@ -22,7 +25,7 @@
  *
  * With a witness (peers_witness), messages also wait until it releases the connection.
  *
- * It never decides anything about membership, never reorders messages of a peer, never repeats one,
+ * It never decides anything about membership, never repeats a message,
  * and never sends to or accepts from an id that was removed. It does not read clocks but
  * options.clock, and draws chance from options.seed alone.
  *
@@ -33,7 +36,7 @@
  *     responses is delivered: the connection is closed with a sentence. A forwarded request that
  *     comes back to the member named in it is passed over.
  *   - Of the append answers queued for a peer in one turn the last alone is sent (the last says
- *     all); the order of everything else is kept.
+ *     all). Urgent messages may pass bulk ones (peer_queue.h); the order of everything else is kept.
  *   - No frame makes anything be allocated before its header is checked (CRC, ids, kind, size).
  *   - Queues are bounded (limits.h). What does not fit, and what waits when a connection fails, is
  *     dropped and reported by unreachable; raft repeats it.
@@ -43,7 +46,7 @@
  * Cost, per peer and turn: one allocation and one net_write for the frame, whatever it holds; each
  * payload is copied once into it; each message is one block in the queue. Received: a frame that
  * lies within one read is decoded where it lies, a larger one is read into a buffer of its size;
- * either way each payload is copied once, into a blob of its own.
+ * either way each payload is copied once, into a blob of its own. A frame in parts is copied once more on each side.
  *
  * Loop thread only.
  */
@@ -210,6 +213,9 @@ void peers_try_now(struct peers *peers, raft_id id);
 /* Hands what is queued to the net: to be called at the end of a turn. One MESSAGES frame per peer
  * as long as its messages fit FRAME_MESSAGES_BYTES. */
 void peers_flush(struct peers *peers);
+/* Drops the bulk messages that wait for a slow link, without a report. After a change of the leader they are useless,
+ * and those of the old leader would delay the election. */
+void peers_drop_backlog(struct peers *peers);
 /* Timers and reports. At least when peers_next_wake_ns says so. */
 void peers_turn(struct peers *peers, int64_t now_ns);
 /* Monotonic; INT64_MAX: never. */
@@ -236,6 +242,18 @@ struct peer_traffic {
 /* Records the time that a request to this peer and its response took. An unknown peer is ignored. */
 void peers_note_round_trip(struct peers *peers, raft_id id, int64_t took_ns);
 
+/* A frame that has been on its way for so long shows a slow link. */
+#define PEER_SLOW_FRAME_NS (50 * NS_PER_MS)
+
+/* Measurements of the link. Times are monotonic; 0: not known, or never. */
+struct peer_link {
+    int64_t round_trip_ns;      /* without this member's own queue */
+    uint64_t rate;              /* bytes per second to the peer, when data last had to wait for long; */
+    int64_t rate_ns;            /* that was then */
+    int64_t sending_ns;         /* the peer acknowledged data on RAFT, while more had waited for PEER_SLOW_FRAME_NS */
+    int64_t receiving_ns[PEER_CHANNEL_COUNT];   /* bytes arrived of a frame that began PEER_SLOW_FRAME_NS earlier */
+};
+
 struct peer_status {
     raft_id id;
     const char *address;        /* that is tried; borrowed until the next call; "": it only connects to us */
@@ -246,12 +264,13 @@ struct peer_status {
     bool heard;                 /* its to us, on RAFT, is open */
     bool encrypted;             /* both of them are */
     struct member_key key;      /* that it has proved last; zeros: none yet */
-    int64_t last_contact_ns;    /* monotonic; a frame from it on any connection; 0: never */
+    int64_t last_contact_ns;    /* monotonic; bytes from it on any connection; 0: never */
     uint64_t generation;        /* of its last good hello; 0: none yet */
     uint64_t level;             /* the highest one that it knows, by its last good hello */
     const char *client_url;     /* where clients of etcd reach it, by that hello; "": nowhere. Borrowed */
     size_t queued_messages, queued_bytes;
     uint64_t dropped;           /* messages, since peers_new */
+    struct peer_link link;
     const struct peer_traffic *traffic;     /* borrowed */
     const char *last_error;     /* borrowed; "" when connected: why not */
     const struct peer_mismatch *mismatch;   /* borrowed; NULL: none at present */

@@ -56,7 +56,8 @@ static struct connection *connection_new(struct peers *peers, bool outgoing)
     connection->peers = peers;
     connection->outgoing = outgoing;
     connection->opened_ns = NEVER_NS;
-    connection->deadline_ns = peers_now(peers) + PEER_HELLO_MAX_MS * NS_PER_MS;
+    connection->begun_ns = peers_now(peers);
+    connection->deadline_ns = connection->begun_ns + PEER_HELLO_MAX_MS * NS_PER_MS;
     list_push_back(&peers->connections, &connection->link);
     peers->incoming_count += !outgoing;
     return connection;
@@ -67,6 +68,8 @@ void connection_free(struct connection *connection)
     connection->peers->incoming_count -= !connection->outgoing;
     list_remove(&connection->link);
     frame_reader_release(&connection->reader);
+    frame_reader_release(&connection->parts);
+    buf_release(&connection->parted);
     free(connection);
 }
 
@@ -106,11 +109,7 @@ static void send_refusal(struct connection *connection, enum peer_refusal why, c
 {
     const struct peers_options *options = &connection->peers->options;
     bool is_stranger = connection->peers->encryption == ENCRYPTION_REQUIRE && !connection->peer;
-    const struct frame_header ids = {
-        .cluster_id = options->cluster_id,
-        .from = options->member_id,
-        .to = connection->id,
-    };
+    const struct frame_header ids = connection_header(connection, FRAME_REFUSED);
     struct buf buf = {0};
     frame_refused_encode_with(is_stranger ? &(struct frame_header){0} : &ids, why, text, connection->refusal_report, &buf);
     if (net_write(options->net, connection->stream, &buf) != ERR_OK)
@@ -187,7 +186,7 @@ void connection_expired(struct connection *connection)
         return;
     }
     snprintf(text, sizeof(text), "no answer from '%s' within %d ms", peer_place(connection->peer),
-             PEER_HELLO_MAX_MS);
+             (int)((connection->deadline_ns - connection->begun_ns) / NS_PER_MS));
     connection_give_up(connection, 0, text);
 }
 
@@ -196,7 +195,8 @@ void connection_expired(struct connection *connection)
 static void begin_reading(struct connection *connection)
 {
     connection->reader.check = hello_check_header;
-    connection->reader.context = connection;
+    connection->parts.check = hello_check_joined_header;
+    connection->reader.context = connection->parts.context = connection;
     connection->refusal = PEER_REFUSED_FRAME;
 }
 
@@ -210,6 +210,7 @@ void connection_open(struct peers *peers, struct peer *peer, enum peer_channel c
     connection->id = peer->id;
     connection->channel = channel;
     connection->plain = way.is_plain;
+    connection->deadline_ns += HELLO_ROUND_TRIPS * peer->link.round_trip_ns;
     if (net_connect_way(peers->options.net, peer_place(peer), &way, &handler, &connection->stream, &err)) {
         after_failure(connection, peer, err.text);
         connection_free(connection);
@@ -298,14 +299,23 @@ static void on_messages(struct connection *connection, struct bytes body)
 
 /* --- the net's callbacks ---------------------------------------------------------------------- */
 
+static void read_frames(struct connection *connection, struct frame_reader *reader, struct bytes from);
+
+static void on_part(struct connection *connection, struct bytes body)
+{
+    if (body.size)
+        read_frames(connection, &connection->parts, body);
+    else
+        frame_reader_release(&connection->parts);
+}
+
 static void on_frame(struct connection *connection, const struct frame_header *header,
                      struct bytes body)
 {
     const struct peers_handler *handler = &connection->peers->options.handler;
-    if (connection->state == CONNECTION_OPEN) {
-        connection->peer->last_contact_ns = peers_now(connection->peers);
+    bool is_pacing = header->kind == FRAME_MARK || header->kind == FRAME_ACK || header->kind == FRAME_PART;
+    if (connection->state == CONNECTION_OPEN && !is_pacing)
         connection->peer->traffic.received_bytes += FRAME_HEADER_SIZE + body.size;
-    }
     if (connection->state == CONNECTION_OPEN && !connection->outgoing)
         lanes_heard(connection->peers, connection->peer);
     switch (header->kind) {
@@ -313,13 +323,20 @@ static void on_frame(struct connection *connection, const struct frame_header *h
     case FRAME_REFUSED: hello_refused(connection, body); break;
     case FRAME_MESSAGES: on_messages(connection, body); break;
     case FRAME_JOIN: join_read(connection, body); break;
+    case FRAME_MARK: connection->mark = get_le64(body.data); break;
+    case FRAME_ACK: lane_acknowledged(connection, body); break;
+    case FRAME_PART: on_part(connection, body); break;
     default: handler->frame(handler->context, connection->id, header->kind, body);
     }
 }
 
+/* The hello takes another round trip, however long those are. */
 static void on_connected(void *context)
 {
     struct connection *connection = context;
+    int64_t took_ns = peers_now(connection->peers) - connection->begun_ns;
+    if (connection->state == CONNECTION_HELLO && took_ns > PEER_LOST_MS * NS_PER_MS)
+        connection->deadline_ns += took_ns;
     TRACE(connection->peers->options.trace, "peer reached id=" ID, connection->id);
 }
 
@@ -330,21 +347,55 @@ static uint8_t *on_room(void *context, size_t *ret_size)
                                                   : frame_room(&connection->reader, ret_size);
 }
 
-static void on_read(void *context, struct bytes from)
+static void read_frames(struct connection *connection, struct frame_reader *reader, struct bytes from)
 {
-    struct connection *connection = context;
     struct frame_header header;
     struct bytes body;
     struct err err;
     bool whole = true;
     while (whole && connection->state != CONNECTION_ENDING) {
-        if (frame_next(&connection->reader, &from, &whole, &header, &body, &err) != ERR_OK) {
+        if (frame_next(reader, &from, &whole, &header, &body, &err) != ERR_OK) {
             connection_unfit(connection, connection->refusal, err.text);
             return;
         }
         if (whole)
             on_frame(connection, &header, body);
     }
+}
+
+static void note_arrival(struct connection *connection)
+{
+    struct peer *peer = connection->peer;
+    int64_t now = peers_now(connection->peers);
+    peer->last_contact_ns = now;
+    if (connection->incomplete_ns && now - connection->incomplete_ns >= PEER_SLOW_FRAME_NS)
+        peer->link.receiving_ns[connection->channel] = now;
+    if (!frame_is_incomplete(&connection->reader) && !frame_is_incomplete(&connection->parts))
+        connection->incomplete_ns = 0;
+    else if (!connection->incomplete_ns)
+        connection->incomplete_ns = now | 1;
+}
+
+static void acknowledge(struct connection *connection)
+{
+    const struct frame_header header = connection_header(connection, FRAME_ACK);
+    struct buf buf = {0};
+    frame_position_encode(&header, connection->mark, &buf);
+    connection->mark = 0;
+    /* Refused only by a stream that is ending, or that its other side does not read. */
+    (void)!net_write(connection->peers->options.net, connection->stream, &buf);
+    buf_release(&buf);
+}
+
+static void on_read(void *context, struct bytes from)
+{
+    struct connection *connection = context;
+    read_frames(connection, &connection->reader, from);
+    if (connection->state != CONNECTION_OPEN)
+        return;
+    note_arrival(connection);
+    if (connection->mark)
+        acknowledge(connection);
 }
 
 static void on_drained(void *context)

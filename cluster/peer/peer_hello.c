@@ -6,6 +6,7 @@
 #include "cluster/peer/peer_internal.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
+#include "proto/level.h"
 
 /* --- headers ---------------------------------------------------------------------------------- */
 
@@ -18,14 +19,15 @@ static bool kind_is_due(const struct connection *connection, uint32_t kind)
 {
     if (connection->outgoing)
         return kind == FRAME_REFUSED ||
-               (kind == FRAME_HELLO && connection->state == CONNECTION_HELLO);
+               (kind == FRAME_HELLO && connection->state == CONNECTION_HELLO) ||
+               (kind == FRAME_ACK && connection->is_paced);
     if (connection->state == CONNECTION_HELLO)
         return kind == FRAME_HELLO ||
                (kind == FRAME_JOIN && connection->peers->options.handler.join);
     if (connection->state != CONNECTION_OPEN)
         return false;
     return (kind == FRAME_MESSAGES && connection->channel == PEER_RAFT) ||
-           is_own_kind(connection, kind);
+           kind == FRAME_MARK || kind == FRAME_PART || is_own_kind(connection, kind);
 }
 
 /* Ids of first frames are looked at when all of them is there: the sentence then says more. */
@@ -55,6 +57,13 @@ enum err_code hello_check_header(void *context, const struct frame_header *heade
                        options->member_id);
     }
     return ERR_OK;
+}
+
+enum err_code hello_check_joined_header(void *context, const struct frame_header *header, struct err *err)
+{
+    if (header->kind != FRAME_MESSAGES && header->kind < FRAME_OWN)
+        return err_set(err, ERR_INVALID, "a frame of kind %" PRIu32 " in parts", header->kind);
+    return hello_check_header(context, header, err);
 }
 
 /* --- hellos ----------------------------------------------------------------------------------- */
@@ -291,6 +300,7 @@ static void outgoing_hello(struct connection *connection, const struct frame_hea
     connection_move(connection, CONNECTION_OPEN);
     connection->opened_ns = peers_now(peers);
     connection->is_held = peers->options.witness != NULL;
+    connection->is_paced = hello->level >= LEVEL_PACING && peers->options.level >= LEVEL_PACING;
     if (connection->channel == PEER_RAFT) {
         peer->tried_ns = connection->opened_ns;
         peer->refusal = 0;

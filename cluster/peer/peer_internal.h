@@ -1,4 +1,4 @@
-/* What peer.c, peer_lane.c, peer_connection.c and peer_hello.c share. Nobody else includes it.
+/* What the files peer*.c share. Nobody else includes it.
  *
  * A peer has lanes, one for each channel, on which this member sends; each has a connection or
  * waits for its next try. Incoming connections belong to a peer from their hello on.
@@ -16,6 +16,7 @@
 #include <inttypes.h>
 
 #include "cluster/peer/frame.h"
+#include "cluster/peer/pacer.h"
 #include "cluster/peer/peer.h"
 #include "cluster/peer/peer_queue.h"
 #include "proto/base/list.h"
@@ -23,10 +24,11 @@
 
 #define ID "%016" PRIx64
 #define NEVER_NS INT64_MIN
+#define HELLO_ROUND_TRIPS 4     /* TCP, TLS with a second key share, and the hello */
 
 /* Above this nothing is written to a stream until it is drained, so that one more frame always
  * fits. */
-#define PEER_UNSENT_BYTES_MAX (NET_UNSENT_BYTES_MAX - FRAME_SIZE_MAX - FRAME_HEADER_SIZE)
+#define PEER_UNSENT_BYTES_MAX (NET_UNSENT_BYTES_MAX - FRAME_SIZE_MAX - FRAME_HEADER_SIZE - 3 * FRAME_MARK_SIZE)
 
 enum connection_state {
     CONNECTION_HELLO,
@@ -51,8 +53,19 @@ struct connection {
     struct frame_reader reader;
     enum peer_refusal refusal;      /* of a header that the reader's check did not like */
     struct bytes refusal_report;    /* borrowed from the check of a hello until its refusal */
+    int64_t begun_ns;
     int64_t deadline_ns;            /* of HELLO and JOINING */
     int64_t opened_ns;              /* outgoing; NEVER_NS: it was not */
+
+    bool is_paced;                  /* outgoing: the peer knows LEVEL_PACING */
+    struct pacer pacer;
+    enum { BULK_MESSAGES, BULK_OWN } last_bulk;     /* what was taken last from the two queues, which take turns */
+    struct buf parted;              /* that frame, while it is written in parts */
+    size_t parted_offset;
+
+    struct frame_reader parts;      /* incoming: joins them */
+    int64_t incomplete_ns;          /* since when a frame has been arriving; 0: none is */
+    uint64_t mark;                  /* to be acknowledged at the end of this read; 0: none */
 };
 
 struct own_frame {
@@ -84,6 +97,7 @@ struct peer {
     bool unreachable, snapshot_lost;        /* to be told by the next turn */
     uint64_t generation, level, dropped;
     struct peer_traffic traffic;
+    struct peer_link link;
     struct member_key key;          /* zeros: not known */
     struct member_key proved;       /* of its last good hello */
     bool cannot_encrypt, must_encrypt;      /* it has shown so */
@@ -161,12 +175,16 @@ void lane_clear(struct lane *lane);
 /* The lane's connection failed or ended: what waits is dropped, the next try is later. */
 void lane_failed(struct peers *peers, struct peer *peer, enum peer_channel channel,
                  int64_t opened_ns, const char *text);
-/* Writes what the stream takes. */
-void lane_flush(struct peers *peers, struct peer *peer, enum peer_channel channel);
 /* The peer was heard: a try that it has not answered for long is made again. What waits stays. */
 void lanes_heard(struct peers *peers, struct peer *peer);
 /* The next try is due now, however often it failed before: there is reason to hope. */
 void lane_hope(struct lane *lane);
+
+/* peer_writer.c */
+/* Writes what the link and the stream take. */
+void lane_flush(struct peers *peers, struct peer *peer, enum peer_channel channel);
+/* Takes the body of an ACK. */
+void lane_acknowledged(struct connection *connection, struct bytes body);
 
 /* peer_trust.c */
 /* How to connect to the peer. */
@@ -211,10 +229,19 @@ void hello_check_again(struct connection *connection);
 /* For the reader: whether a frame with this header may come now. */
 enum err_code hello_check_header(void *context, const struct frame_header *header,
                                  struct err *err) MUST_USE;
+/* The same for a frame that comes in parts. */
+enum err_code hello_check_joined_header(void *context, const struct frame_header *header, struct err *err) MUST_USE;
 void hello_read(struct connection *connection, const struct frame_header *header,
                 struct bytes body);
 void hello_refused(struct connection *connection, struct bytes body);
 void join_read(struct connection *connection, struct bytes body);
+
+/* Returns the ids of a frame to the other side. */
+static inline struct frame_header connection_header(const struct connection *connection, uint32_t kind)
+{
+    const struct peers_options *options = &connection->peers->options;
+    return (struct frame_header){.kind = kind, .cluster_id = options->cluster_id, .from = options->member_id, .to = connection->id};
+}
 
 static inline bool connection_has_deadline(const struct connection *connection)
 {

@@ -1,12 +1,10 @@
-/* Lanes: what waits for a peer on a channel, when it is written, and when to connect. */
+/* Lanes: what waits for a peer on a channel, and when to connect. */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "cluster/peer/peer_internal.h"
 #include "proto/base/check.h"
 #include "proto/base/limits.h"
-
-static_assert(PEER_UNSENT_BYTES_MAX >= FRAME_SIZE_MAX - FRAME_HEADER_SIZE, "two frames in flight");
 
 /* --- connecting ------------------------------------------------------------------------------- */
 
@@ -22,8 +20,7 @@ static void lane_heard(struct peers *peers, struct peer *peer, struct lane *lane
     struct connection *connection = lane->connection;
     if (!connection || connection->state != CONNECTION_HELLO)
         return;
-    int64_t begun_ns = connection->deadline_ns - PEER_HELLO_MAX_MS * NS_PER_MS;
-    if (peers_now(peers) - begun_ns < lane->patience_ns)
+    if (peers_now(peers) - connection->begun_ns < lane->patience_ns + HELLO_ROUND_TRIPS * peer->link.round_trip_ns)
         return;
     TRACE(peers->options.trace, "peer heard and no answer id=" ID " channel=%s", peer->id,
           peer_channel_name(connection->channel));
@@ -113,72 +110,6 @@ void lane_failed(struct peers *peers, struct peer *peer, enum peer_channel chann
     peer->snapshot_lost |= snapshot;
 }
 
-/* --- writing ---------------------------------------------------------------------------------- */
-
-/* Everything that fits into one frame, in one buffer of its size. */
-static bool messages_encode(struct peers *peers, struct peer *peer, struct buf *ret)
-{
-    const struct frame_header header = {
-        .kind = FRAME_MESSAGES,
-        .cluster_id = peers->options.cluster_id,
-        .from = peers->options.member_id,
-        .to = peer->id,
-    };
-    size_t count;
-    bool snapshot = false;
-    struct bytes report = peers_report(peers, peer->id);
-    buf_reserve(ret, FRAME_HEADER_SIZE + 2 * report.size + peer_queue_batch(&peer->messages, &count));
-    frame_begin(ret);
-    frame_report_append(ret, report);
-    while (count--) {
-        const struct raft_message *message = peer_queue_front(&peer->messages)->message;
-        snapshot |= message->type == RAFT_MSG_SNAP;
-        frame_message_append(ret, message);
-        peer_queue_pop(&peer->messages);
-    }
-    frame_end(ret, 0, &header);
-    return snapshot;
-}
-
-/* One buffer; false when the stream took none. */
-static bool lane_write(struct peers *peers, struct peer *peer, enum peer_channel channel)
-{
-    struct lane *lane = &peer->lanes[channel];
-    struct buf buf = {0};
-    bool snapshot = false;
-    if (channel == PEER_RAFT && peer->messages.count && !lane->connection->is_held) {
-        snapshot = messages_encode(peers, peer, &buf);
-    } else if (!list_is_empty(&lane->frames)) {
-        struct list *link = list_pop_front(&lane->frames);
-        struct own_frame *frame = container_of(link, struct own_frame, link);
-        buf = frame->bytes;
-        lane->frames_bytes -= buf.size;
-        free(frame);
-    } else {
-        return false;
-    }
-    size_t size = buf.size;
-    enum err_code code = net_write(peers->options.net, lane->connection->stream, &buf);
-    CHECK(code == ERR_OK || code == ERR_CLOSING);
-    if (code)
-        peer->snapshot_lost |= snapshot;
-    else
-        peer->traffic.sent_bytes += size;
-    buf_release(&buf);
-    return !code;
-}
-
-void lane_flush(struct peers *peers, struct peer *peer, enum peer_channel channel)
-{
-    struct connection *connection = peer->lanes[channel].connection;
-    if (!connection || connection->state != CONNECTION_OPEN)
-        return;
-    struct net *net = peers->options.net;
-    while (net_unsent(net, connection->stream) <= PEER_UNSENT_BYTES_MAX &&
-           lane_write(peers, peer, channel))
-        ;
-}
-
 /* --- queueing --------------------------------------------------------------------------------- */
 
 static void queue_message(struct peers *peers, struct peer *peer,
@@ -243,7 +174,7 @@ enum err_code peers_send_frame(struct peers *peers, raft_id to, enum peer_channe
     if (lane->frames_bytes + FRAME_HEADER_SIZE + bytes.size > PEER_FRAMES_BYTES_MAX)
         return ERR_BUSY;
     struct own_frame *frame = mem_xzalloc(sizeof(*frame));
-    buf_reserve(&frame->bytes, FRAME_HEADER_SIZE + bytes.size);
+    buf_reserve(&frame->bytes, FRAME_HEADER_SIZE + bytes.size + FRAME_MARK_SIZE);
     frame_begin(&frame->bytes);
     buf_append(&frame->bytes, bytes);
     frame_end(&frame->bytes, 0, &header);

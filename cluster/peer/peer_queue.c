@@ -39,9 +39,16 @@ static void make_room(struct peer_queue *queue)
     queue->items = mem_xrealloc(queue->items, queue->capacity * sizeof(*queue->items));
 }
 
+static bool is_urgent(const struct raft_message *message)
+{
+    return message->type != RAFT_MSG_APP && message->type != RAFT_MSG_PROP && message->type != RAFT_MSG_SNAP &&
+           message->type != RAFT_MSG_TIMEOUT_NOW;
+}
+
 static void drop_at(struct peer_queue *queue, size_t place)
 {
     struct queued_message *item = &queue->items[place];
+    queue->urgent_count -= is_urgent(item->message);
     raft_message_free(queue->mem, item->message);
     item->message = NULL;
     queue->count--;
@@ -78,6 +85,7 @@ bool peer_queue_push(struct peer_queue *queue, const struct raft_message *messag
         queue->answer = queue->end;
     queue->items[queue->end++] = (struct queued_message){clone, size};
     queue->count++;
+    queue->urgent_count += is_urgent(clone);
     queue->bytes += size;
     VERIFY(peer_queue_validate(queue));
     return true;
@@ -95,20 +103,61 @@ void peer_queue_pop(struct peer_queue *queue)
     skip_empty(queue);
 }
 
-size_t peer_queue_batch(const struct peer_queue *queue, size_t *ret_count)
+size_t peer_queue_batch(const struct peer_queue *queue, uint64_t size_max, size_t *ret_count)
 {
     size_t bytes = 0, count = 0;
     for (size_t i = queue->begin; i < queue->end; i++) {
         const struct queued_message *item = &queue->items[i];
         if (!item->message)
             continue;
-        if (count && bytes + item->size > FRAME_MESSAGES_BYTES)
+        if (count && (bytes + item->size > size_max || bytes + item->size > FRAME_MESSAGES_BYTES))
             break;
         bytes += item->size;
         count++;
     }
     *ret_count = count;
     return bytes;
+}
+
+/* Closes the gaps, which would otherwise pile up behind a bulk message that waits. */
+static void pack(struct peer_queue *queue)
+{
+    size_t end = 0;
+    for (size_t i = queue->begin; i < queue->end; i++) {
+        if (queue->answer == i)
+            queue->answer = end;
+        if (queue->items[i].message)
+            queue->items[end++] = queue->items[i];
+    }
+    queue->begin = 0;
+    queue->end = end;
+    VERIFY(peer_queue_validate(queue));
+}
+
+void peer_queue_take_urgent(struct peer_queue *queue, struct buf *frame)
+{
+    for (size_t i = queue->begin; i < queue->end && frame->size < FRAME_MESSAGES_BYTES; i++) {
+        const struct raft_message *message = queue->items[i].message;
+        if (!message || !is_urgent(message))
+            continue;
+        frame_message_append(frame, message);
+        drop_at(queue, i);
+    }
+    pack(queue);
+}
+
+bool peer_queue_drop_bulk(struct peer_queue *queue)
+{
+    bool has_snapshot = false;
+    for (size_t i = queue->begin; i < queue->end; i++) {
+        const struct raft_message *message = queue->items[i].message;
+        if (!message || is_urgent(message))
+            continue;
+        has_snapshot |= message->type == RAFT_MSG_SNAP;
+        drop_at(queue, i);
+    }
+    pack(queue);
+    return has_snapshot;
 }
 
 size_t peer_queue_clear(struct peer_queue *queue, bool *ret_snapshot)
@@ -125,7 +174,7 @@ size_t peer_queue_clear(struct peer_queue *queue, bool *ret_snapshot)
 
 void peer_queue_validate(const struct peer_queue *queue)
 {
-    size_t count = 0, bytes = 0, answer = NO_ANSWER;
+    size_t count = 0, urgent_count = 0, bytes = 0, answer = NO_ANSWER;
     CHECK(queue->begin <= queue->end && queue->end <= queue->capacity);
     for (size_t i = queue->begin; i < queue->end; i++) {
         const struct queued_message *item = &queue->items[i];
@@ -133,6 +182,7 @@ void peer_queue_validate(const struct peer_queue *queue)
         if (!item->message)
             continue;
         count++;
+        urgent_count += is_urgent(item->message);
         bytes += item->size;
         if (item->message->type == RAFT_MSG_APP_RESP) {
             CHECK(answer == NO_ANSWER);
@@ -140,5 +190,6 @@ void peer_queue_validate(const struct peer_queue *queue)
         }
     }
     CHECK(count == queue->count && bytes == queue->bytes && answer == queue->answer);
+    CHECK(urgent_count == queue->urgent_count);
     CHECK(count <= PEER_QUEUE_MESSAGES_MAX && bytes <= PEER_QUEUE_BYTES_MAX);
 }

@@ -70,9 +70,27 @@ void raft_campaign_as(struct raft *raft, enum campaign campaign)
 
 bool raft_ignores_vote(const struct raft *raft, const struct raft_message *message)
 {
-    bool in_lease = raft->config.check_quorum && raft->leader != RAFT_NOBODY &&
-                    raft->election_elapsed < raft->config.election_tick;
+    bool is_led = raft->config.check_quorum && raft->leader != RAFT_NOBODY;
+    bool is_patient =
+        raft->config.patient_elections && raft->is_electing && message->type == RAFT_MSG_PRE_VOTE;
+    bool in_lease = (is_led || is_patient) && raft->election_elapsed < raft->config.election_tick;
     return in_lease && !bytes_equal(message->context, transfer_context);
+}
+
+void raft_note_alive(struct raft *raft, raft_id id)
+{
+    struct progress *progress = raft_progress(raft, id);
+    if (raft->role == RAFT_LEADER && progress)
+        progress->recent_active = true;
+    else if (id == raft->leader)
+        raft->election_elapsed = 0;
+}
+
+/* Returns true if a pre-candidate gives way to one whose request it grants. */
+static bool withdraws_for(const struct raft *raft, const struct raft_message *request)
+{
+    return raft->config.patient_elections && raft->role == RAFT_PRE_CANDIDATE &&
+           request->from > raft->config.id;
 }
 
 void raft_send_vote_response(struct raft *raft, struct raft_message response)
@@ -121,6 +139,9 @@ void raft_step_vote(struct raft *raft, const struct raft_message *message)
     if (grant && message->type == RAFT_MSG_VOTE) {
         raft->election_elapsed = 0;
         raft->vote = MUTANT(VOTE_NOT_REMEMBERED) ? RAFT_NOBODY : message->from;
+        raft->is_electing = raft->leader == RAFT_NOBODY;
+    } else if (grant && withdraws_for(raft, message)) {
+        raft_become_follower(raft, raft->term, RAFT_NOBODY);
     }
 }
 

@@ -63,7 +63,7 @@ void inflights_reset(struct inflights *inflights)
 
 static void become(struct progress *progress, enum raft_progress_state state)
 {
-    progress->flow_paused = false;
+    progress->flow_paused = progress->has_probed = false;
     progress->pending_snapshot = 0;
     progress->state = state;
     inflights_reset(&progress->inflights);
@@ -102,9 +102,10 @@ void progress_sent_entries(struct raft *raft, struct progress *progress, size_t 
         }
         /* A full window: what was sent last is a probe of whether anything arrives at all. */
         progress->flow_paused = inflights_full(raft, &progress->inflights);
-    } else if (count > 0) {
+    } else if (count > 0 || progress->has_probed) {
         CHECK(progress->state == RAFT_PROBE);
         progress->flow_paused = true;
+        progress->has_probed = raft->config.empty_probes;
     }
 }
 
@@ -142,7 +143,7 @@ bool progress_maybe_decrease(struct progress *progress, raft_index rejected, raf
         return false;
     progress->next = max_u64(min_u64(rejected, hint + 1), progress->match + 1);
     progress->sent_commit = min_u64(progress->sent_commit, progress->next - 1);
-    progress->flow_paused = false;
+    progress->flow_paused = progress->has_probed = false;
     return true;
 }
 

@@ -334,6 +334,7 @@ static enum err_code step_follower(struct raft *raft, const struct raft_message 
     if (from_leader(message->type)) {
         raft->election_elapsed = 0;
         raft->leader = message->from;
+        raft->is_electing = false;
         return step_from_leader(raft, message);
     }
     switch (message->type) {

@@ -272,6 +272,12 @@ struct raft_config {
     /* If a leader and the voter that asks for a ReadIndex are a majority, the leader responds at once. The
      * voter's term was not above the leader's when it asked, so no later leader had been elected. Not etcd's. */
     bool short_read_index;
+    /* Elections do not disturb each other where messages and flushes are slow. A candidate and its voters ignore
+     * pre-votes for an election timeout, as followers of a leader do. Of two members whose pre-votes cross, the one
+     * with the lower id withdraws, unless its log is longer. Not etcd's. */
+    bool patient_elections;
+    /* A probe that is repeated has no entries, because the first one may still be on its way. Not etcd's. */
+    bool empty_probes;
     /* Requests for votes leave at once, as etcd's do, instead of after the write of term and vote.
      * Only safe where whoever writes first and then sends everything does so anyway: a candidate
      * that crashes before that write may stand in the same term again with a shorter log, and be
@@ -313,6 +319,10 @@ enum err_code raft_step(struct raft *raft, const struct raft_message *message) M
 enum err_code raft_tick(struct raft *raft) MUST_USE;
 /* Replaces these two values of the config, within their bounds there. */
 void raft_set_timeouts(struct raft *raft, uint32_t heartbeat_tick, uint32_t election_tick);
+
+/* Data from that member is arriving, although no message is complete. It counts like a message: for a follower's
+ * election timer if the member leads, and for a leader's check of its quorum. */
+void raft_note_alive(struct raft *raft, raft_id id);
 
 /* Start an election now (with pre_vote, a pre-vote). Nothing happens when this member leads, may
  * not campaign (learner, removed, snapshot pending), or has unapplied configuration changes. */
@@ -450,6 +460,8 @@ raft_index raft_last_index(const struct raft *raft);
 /* Of a leader: the last entry that this member has acknowledged; 0 if it is no member. */
 raft_index raft_match(const struct raft *raft, raft_id id);
 void raft_configuration(const struct raft *raft, struct raft_conf_state *ret_state);
+/* Returns true if this member has voted, for itself or another, and waits for the result. */
+bool raft_is_electing(const struct raft *raft);
 /* A leader whose own term has a committed entry: what it applied is current (ReadIndex works). */
 bool raft_committed_in_term(const struct raft *raft);
 /* Returns true for such a leader if it has applied every committed configuration change. */

@@ -92,6 +92,7 @@ struct progress {
     enum raft_progress_state state;
     bool recent_active;             /* heard of since the last check of the quorum */
     bool flow_paused;               /* PROBE: sent one, waits; REPLICATE: window was filled */
+    bool has_probed;                /* PROBE: entries from next on were sent */
     bool learner;
     struct inflights inflights;
 };
@@ -261,6 +262,7 @@ struct raft {
     struct raft_log log;
     struct tracker tracker;
     struct raft_id_set voted, granted;      /* in the campaign under way */
+    bool is_electing;                       /* see raft_is_electing */
     struct raft_id_set required;            /* acknowledgements needed besides the majority */
 
     raft_id transferee;                     /* thesis 3.10 */

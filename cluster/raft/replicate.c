@@ -110,7 +110,8 @@ bool raft_maybe_send_append(struct raft *raft, struct progress *progress, bool i
         return raft_maybe_send_snapshot(raft, progress);
     /* With a full window still say something now and then: if all of it was lost, the answer to an
      * empty append is what gets us going again. */
-    if (progress->state != RAFT_REPLICATE || !inflights_full(raft, &progress->inflights))
+    if (progress->state == RAFT_REPLICATE ? !inflights_full(raft, &progress->inflights)
+                                          : !progress->has_probed)
         entries = raft_log_slice(raft, progress->next, raft_log_last_index(log) + 1,
                                  raft->config.max_size_per_message, &count);
     if (count == 0 && !if_empty)

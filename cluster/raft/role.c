@@ -49,6 +49,7 @@ static void reset(struct raft *raft, raft_term term)
     raft->election_elapsed = raft->heartbeat_elapsed = 0;
     raft_draw_timeout(raft);
     raft->voted.count = raft->granted.count = 0;
+    raft->is_electing = false;
     for (size_t i = 0; i < raft->tracker.count; i++)
         reset_progress(raft, &raft->tracker.progress[i]);
     raft->pending_conf_index = 0;
@@ -76,6 +77,7 @@ void raft_become_pre_candidate(struct raft *raft)
 {
     CHECK(raft->role != RAFT_LEADER);
     raft->voted.count = raft->granted.count = 0;
+    raft->is_electing = false;
     raft->leader = RAFT_NOBODY;
     raft->role = RAFT_PRE_CANDIDATE;
     trace_role(raft, "pre-candidate");
@@ -87,6 +89,7 @@ void raft_become_candidate(struct raft *raft)
     reset(raft, raft->term + 1);
     raft->vote = raft->config.id;
     raft->role = RAFT_CANDIDATE;
+    raft->is_electing = true;
     trace_role(raft, "candidate");
 }
 

@@ -70,6 +70,11 @@ void raft_configuration(const struct raft *raft, struct raft_conf_state *ret_sta
     *ret_state = raft->tracker.config;
 }
 
+bool raft_is_electing(const struct raft *raft)
+{
+    return raft->is_electing;
+}
+
 bool raft_committed_in_term(const struct raft *raft)
 {
     return raft->role == RAFT_LEADER &&

@@ -271,8 +271,10 @@ static void flushed(struct logwriter *writer)
         return;
     }
     writer->flush_again_ns = 0;
-    histogram_add(&writer->flushes, HISTOGRAM_COARSE,
-                  clock_monotonic_ns(writer->clock) - writer->flush_began_ns);
+    writer->flush_ended_ns = clock_monotonic_ns(writer->clock);
+    writer->flush_took_ns[1] = writer->flush_took_ns[0];
+    writer->flush_took_ns[0] = writer->flush_ended_ns - writer->flush_began_ns;
+    histogram_add(&writer->flushes, HISTOGRAM_COARSE, writer->flush_took_ns[0]);
     enum err_code code = wal_flush_end(writer->wal, writer->flush, &err);
     writer->flush = NULL;
     if (code != ERR_OK)
@@ -399,8 +401,10 @@ bool logwriter_turn(struct logwriter *writer, size_t waiting)
 {
     if (writer->code != ERR_OK)
         return false;
-    if (waits_for_room(writer) && clock_monotonic_ns(writer->clock) >= writer->flush_again_ns)
+    if (waits_for_room(writer) && clock_monotonic_ns(writer->clock) >= writer->flush_again_ns) {
+        writer->flush_began_ns = clock_monotonic_ns(writer->clock);
         flush_on_thread(writer);
+    }
     if (logwriter_is_stuck(writer))
         return false;
     if (writer->commit_flush_ns && clock_monotonic_ns(writer->clock) >= writer->commit_flush_ns) {

@@ -40,7 +40,8 @@ struct logwriter {
     struct clock *clock;
     struct trace *trace;
     struct token token;
-    int64_t flush_began_ns;
+    int64_t flush_began_ns, flush_ended_ns;
+    int64_t flush_took_ns[2];               /* the last flush, and the one before it */
     struct histogram flushes; /* how long they took */
 
     struct raft_message **gathering;        /* clones of append messages in the next flush */
@@ -112,6 +113,11 @@ static inline void logwriter_want_flush(struct logwriter *writer) { writer->must
 bool logwriter_resume(struct logwriter *writer);
 /* Returns true while a flush waits for room. */
 static inline bool logwriter_is_stuck(const struct logwriter *writer) { return writer->flush_again_ns != 0; }
+/* Returns for how long the disk has been at a flush; 0: it is at none. */
+static inline int64_t logwriter_flush_age_ns(const struct logwriter *writer, int64_t now_ns)
+{
+    return writer->token.held ? now_ns - writer->flush_began_ns : 0;
+}
 /* Returns when a turn is due although nothing happens; INT64_MAX: never. */
 int64_t logwriter_next_wake_ns(const struct logwriter *writer);
 /* Asks for the next segment again at once, after NO_SPACE: there may be room. */

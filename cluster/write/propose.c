@@ -1,5 +1,6 @@
 #include "cluster/write/propose.h"
 
+#include "cluster/write/deadline.h"
 #include "cluster/write/setting_units.h"
 #include "proto/base/limits.h"
 #include "proto/base/mutant.h"
@@ -11,7 +12,7 @@
 static_assert(PROPOSE_RING_SIZE > SESSION_OPEN_MAX, "every open number has a slot");
 
 /* kv_request.stage */
-enum { STAGE_WAITING = 1, STAGE_OPEN, STAGE_ANSWERED, STAGE_CROWDED };
+enum { STAGE_WAITING = 1, STAGE_OPEN, STAGE_ANSWERED, STAGE_CROWDED, STAGE_DEFERRED };
 
 #define SESSION_OPEN_PATIENCE_NS 500000000LL   /* an opening unanswered so long is tried again */
 
@@ -37,13 +38,14 @@ void proposer_init(struct proposer *proposer, kv_time last_stamp, struct trace *
                                   .trace = trace};
     list_init(&proposer->waiting);
     list_init(&proposer->crowded);
+    list_init(&proposer->deferred);
     list_init(&proposer->answered);
 }
 
 void proposer_release(struct proposer *proposer)
 {
     CHECK(list_is_empty(&proposer->waiting) && list_is_empty(&proposer->answered) &&
-          list_is_empty(&proposer->crowded));
+          list_is_empty(&proposer->crowded) && list_is_empty(&proposer->deferred));
     for (size_t i = 0; i < PROPOSE_RING_SIZE; i++)
         blob_unref(proposer->ring[i].payload);
 }
@@ -63,24 +65,87 @@ bool proposer_takes(const struct kv_request *request)
            request->kind == KV_ALARM || request->kind == KV_HISTORY_CHANGE || is_of_lease(request);
 }
 
-void proposer_submit(struct proposer *proposer, struct kv_request *request)
+static size_t values_size(const struct kv_txn *txn)
 {
-    CHECK(proposer_takes(request));
-    if (proposer->waiting_count >= PROPOSE_WAITING_MAX) {
-        proposer_done(proposer, request, ERR_BUSY);
-        return;
+    size_t size = 0;
+    for (size_t i = 0; i < txn->success_count + txn->failure_count; i++) {
+        const struct kv_op *op = i < txn->success_count ? &txn->success[i] : &txn->failure[i - txn->success_count];
+        size += op->kind == KV_OP_PUT ? op->put.value.size : op->kind == KV_OP_TXN ? values_size(&op->txn) : 0;
     }
+    return size;
+}
+
+/* Returns the bytes of a large request's values; 0 for a small one. */
+static size_t bulk_size(const struct kv_request *request)
+{
+    size_t size = request->kind == KV_TXN              ? values_size(&request->txn)
+                  : request->kind == KV_HISTORY_CHANGE ? request->change->edits.size : 0;
+    return size > BULK_REQUEST_BYTES ? size : 0;
+}
+
+static void add_waiting(struct proposer *proposer, struct kv_request *request)
+{
     request->stage = STAGE_WAITING;
     list_push_back(&proposer->waiting, &request->link);
     proposer->waiting_count++;
+}
+
+void proposer_submit(struct proposer *proposer, struct kv_request *request)
+{
+    CHECK(proposer_takes(request));
+    if (proposer->waiting_count + proposer->deferred_count >= PROPOSE_WAITING_MAX) {
+        proposer_done(proposer, request, ERR_BUSY);
+    } else if (proposer->bulk_half_life_ns && bulk_size(request)) {
+        request->stage = STAGE_DEFERRED;
+        list_push_back(&proposer->deferred, &request->link);
+        proposer->deferred_count++;
+    } else {
+        add_waiting(proposer, request);
+    }
+}
+
+uint64_t proposer_bulk_bytes(const struct proposer *proposer, int64_t now_ns)
+{
+    if (!proposer->bulk_half_life_ns)
+        return 0;
+    return BULK_BYTES_MIN + proposer->bulk_applied_bytes +
+           flight_allowance(&proposer->bulk_flight, proposer->bulk_half_life_ns, now_ns);
+}
+
+/* Moves the deferred requests that fit a limit to the waiting ones. 0: no limit. */
+static void admit_deferred(struct proposer *proposer, uint64_t limit)
+{
+    for (uint64_t open = proposer->bulk_open_bytes; proposer->deferred_count; proposer->deferred_count--) {
+        size_t size = bulk_size(request_of(proposer->deferred.next));
+        if (limit && open && open + size > limit)
+            return;
+        open += size;
+        add_waiting(proposer, request_of(list_pop_front(&proposer->deferred)));
+    }
+}
+
+static void note_applied_bulk(struct proposer *proposer, int64_t now_ns)
+{
+    if (proposer->bulk_applied_bytes && proposer->bulk_half_life_ns)
+        flight_note_delivery(&proposer->bulk_flight, proposer->bulk_applied_bytes, proposer->bulk_half_life_ns, now_ns);
+    proposer->bulk_applied_bytes = 0;
+}
+
+static void free_slot(struct proposer *proposer, struct proposal *proposal)
+{
+    if (proposal->is_bulk)
+        proposer->bulk_open_bytes -= proposal->payload->size;
+    blob_unref(proposal->payload);
+    *proposal = (struct proposal){0};
 }
 
 /* The number is answered: its slot is free, and the lowest open one may rise. */
 static void close_number(struct proposer *proposer, uint64_t number)
 {
     struct proposal *proposal = slot(proposer, number);
-    blob_unref(proposal->payload);
-    *proposal = (struct proposal){0};
+    if (proposal->is_bulk)
+        proposer->bulk_applied_bytes += proposal->payload->size;
+    free_slot(proposer, proposal);
     proposer->open_count--;
     while (proposer->lowest_open < proposer->next_number &&
            !slot(proposer, proposer->lowest_open)->payload)
@@ -97,6 +162,9 @@ void proposer_cancel(struct proposer *proposer, struct kv_request *request)
     } else if (request->stage == STAGE_CROWDED) {
         list_remove(&request->link);
         proposer->crowded_count--;
+    } else if (request->stage == STAGE_DEFERRED) {
+        list_remove(&request->link);
+        proposer->deferred_count--;
     } else {
         CHECK(slot(proposer, request->number)->request == request);
         slot(proposer, request->number)->request = NULL;
@@ -264,9 +332,7 @@ static bool too_big(struct proposer *proposer, struct kv_request *request, struc
 static void take_back(struct proposer *proposer, struct kv_request **requests, size_t count)
 {
     while (count-- > 0) {
-        struct proposal *proposal = slot(proposer, requests[count]->number);
-        blob_unref(proposal->payload);
-        *proposal = (struct proposal){0};
+        free_slot(proposer, slot(proposer, requests[count]->number));
         proposer->open_count--;
         proposer->next_number--;
         requests[count]->stage = STAGE_WAITING;
@@ -294,7 +360,10 @@ static enum err_code fill_batch(struct proposer *proposer, struct raft *raft, in
         }
         stamp(proposer, raft, wall_ns, payload);
         request->stage = STAGE_OPEN;
-        *slot(proposer, proposer->next_number) = (struct proposal){.request = request, .payload = payload, .sent_ns = now_ns};
+        bool is_bulk = payload->size > BULK_REQUEST_BYTES;
+        *slot(proposer, proposer->next_number) =
+            (struct proposal){.request = request, .payload = payload, .is_bulk = is_bulk, .sent_ns = now_ns};
+        proposer->bulk_open_bytes += is_bulk ? payload->size : 0;
         proposer->next_number++;
         proposer->open_count++;
         TRACE(proposer->trace, "propose number=%" PRIu64 " bytes=%u", request->number,
@@ -316,6 +385,7 @@ static enum err_code fill_batch(struct proposer *proposer, struct raft *raft, in
 enum err_code proposer_fill(struct proposer *proposer, struct raft *raft, int64_t now_ns,
                             kv_time wall_ns, uint64_t nonce)
 {
+    note_applied_bulk(proposer, now_ns);
     if (raft_leader(raft) == RAFT_NOBODY)
         return ERR_OK;
     if (!proposer->session)
@@ -324,7 +394,10 @@ enum err_code proposer_fill(struct proposer *proposer, struct raft *raft, int64_
     size_t count = 1;
     while (code == ERR_OK && count > 0)
         code = fill_batch(proposer, raft, now_ns, wall_ns, &count);
-    return code;
+    if (code != ERR_OK || proposer->waiting_count || !proposer->deferred_count)
+        return code;
+    admit_deferred(proposer, proposer_bulk_bytes(proposer, now_ns));
+    return proposer->waiting_count ? proposer_fill(proposer, raft, now_ns, wall_ns, nonce) : ERR_OK;
 }
 
 static bool is_due(const struct proposal *proposal, bool leads, int64_t before_ns)
@@ -410,8 +483,7 @@ static void session_lost(struct proposer *proposer)
             list_push_back(&again, &request->link);
             proposer->waiting_count++;
         }
-        blob_unref(proposal->payload);
-        *proposal = (struct proposal){0};
+        free_slot(proposer, proposal);
     }
     list_splice_back(&again, &proposer->waiting);   /* the older ones first */
     list_splice_back(&proposer->waiting, &again);
@@ -475,50 +547,53 @@ void proposer_answer(struct proposer *proposer, struct store_result *result)
     close_number(proposer, result->number);
 }
 
-/* Answers what is past its deadline in a list of count requests. Returns the next deadline. */
-static int64_t expire_list(struct proposer *proposer, struct list *list, size_t *count,
-                           enum err_code code, int64_t now_ns)
+struct expiry {
+    int64_t now_ns, progress_ns;
+    int64_t next_ns;    /* the earliest deadline that has not passed */
+};
+
+static bool has_expired(struct expiry *expiry, const struct kv_request *request)
 {
-    int64_t next = INT64_MAX;
-    LIST_FOR_EACH_SAFE(link, list) {
-        struct kv_request *request = request_of(link);
-        if (request->deadline_ns <= now_ns) {
-            list_remove(link);
-            (*count)--;
-            proposer_done(proposer, request, code);
-        } else if (request->deadline_ns < next) {
-            next = request->deadline_ns;
-        }
-    }
-    return next;
+    int64_t deadline_ns = deadline_after_progress(request->submitted_ns, request->deadline_ns, expiry->progress_ns);
+    if (deadline_ns > expiry->now_ns && deadline_ns < expiry->next_ns)
+        expiry->next_ns = deadline_ns;
+    return deadline_ns <= expiry->now_ns;
 }
 
-int64_t proposer_expire(struct proposer *proposer, int64_t now_ns, bool has_leader)
+/* Answers what is past its deadline in a list of count requests. */
+static void expire_list(struct proposer *proposer, struct list *list, size_t *count,
+                        enum err_code code, struct expiry *expiry)
+{
+    LIST_FOR_EACH_SAFE(link, list) {
+        if (!has_expired(expiry, request_of(link)))
+            continue;
+        list_remove(link);
+        (*count)--;
+        proposer_done(proposer, request_of(link), code);
+    }
+}
+
+int64_t proposer_expire(struct proposer *proposer, int64_t now_ns, int64_t progress_ns, bool has_leader)
 {
     enum err_code code = has_leader ? ERR_BUSY : ERR_NO_LEADER;
-    int64_t next =
-        expire_list(proposer, &proposer->waiting, &proposer->waiting_count, code, now_ns);
-    int64_t crowded =
-        expire_list(proposer, &proposer->crowded, &proposer->crowded_count, code, now_ns);
-    next = crowded < next ? crowded : next;
+    struct expiry expiry = {now_ns, progress_ns, INT64_MAX};
+    expire_list(proposer, &proposer->waiting, &proposer->waiting_count, code, &expiry);
+    expire_list(proposer, &proposer->crowded, &proposer->crowded_count, code, &expiry);
+    expire_list(proposer, &proposer->deferred, &proposer->deferred_count, code, &expiry);
     for (uint64_t number = proposer->lowest_open; number < proposer->next_number; number++) {
         struct proposal *proposal = slot(proposer, number);
-        if (!proposal->request)
+        if (!proposal->request || !has_expired(&expiry, proposal->request))
             continue;
-        if (proposal->request->deadline_ns <= now_ns) {
-            proposer_done(proposer, proposal->request,
-                          MUTANT(UNKNOWN_TOLD_AS_UNDONE) ? ERR_NO_LEADER : ERR_TIMEOUT);
-            proposal->request = NULL;
-        } else if (proposal->request->deadline_ns < next) {
-            next = proposal->request->deadline_ns;
-        }
+        proposer_done(proposer, proposal->request,
+                      MUTANT(UNKNOWN_TOLD_AS_UNDONE) ? ERR_NO_LEADER : ERR_TIMEOUT);
+        proposal->request = NULL;
     }
-    return next;
+    return expiry.next_ns;
 }
 
 bool proposer_is_waited_for(const struct proposer *proposer)
 {
-    if (proposer->waiting_count || proposer->crowded_count)
+    if (proposer->waiting_count || proposer->crowded_count || proposer->deferred_count)
         return true;
     for (uint64_t number = proposer->lowest_open; number < proposer->next_number; number++)
         if (proposer->ring[number & (PROPOSE_RING_SIZE - 1)].request)
@@ -530,6 +605,7 @@ void proposer_refuse_waiting(struct proposer *proposer, enum err_code code)
 {
     struct list *link;
     proposer_retry_crowded(proposer);
+    admit_deferred(proposer, 0);
     while ((link = list_pop_front(&proposer->waiting))) {
         proposer->waiting_count--;
         proposer_done(proposer, request_of(link), code);

@@ -8,15 +8,19 @@
  *     waiting --(session open, room)--> open --(its entry is applied)--> answered
  *        ^--(history was compacted)-- crowded <--(refused for want of room that history takes)--'
  *
+ * Every write waits for all entries before it in the log. So large requests are deferred: only as many bytes of them are
+ * open as the cluster has recently applied in about BULK_QUEUE_NS (cluster/peer/flight.h), and at least one request.
+ *
  * Invariants
- *   - Numbers are given in order of submission; lowest_open <= every open number < next_number.
+ *   - Numbers are given in order of submission, but small requests pass deferred ones; lowest_open <= every open number < next_number.
  *   - At most SESSION_OPEN_MAX are open; the rest waits, at most PROPOSE_WAITING_MAX of it.
- *   - A request is in exactly one of: waiting, the ring, crowded, answered list; its done runs once.
+ *   - A request is in exactly one of: deferred, waiting, the ring, crowded, answered list; its done runs once.
  * Loop thread only.
  */
 #ifndef CLUSTER_PROPOSE_H
 #define CLUSTER_PROPOSE_H
 
+#include "cluster/peer/flight.h"
 #include "cluster/raft/raft.h"
 #include "cluster/write/pending.h"
 #include "mvcc/store/store.h"
@@ -26,10 +30,14 @@
 #define PROPOSE_WAITING_MAX 16384       /* beyond it the caller hears BUSY at once */
 #define PROPOSE_RING_SIZE 2048          /* above SESSION_OPEN_MAX, a power of two */
 #define PROPOSE_BATCH_MAX 256           /* entries in one call of the core */
+#define BULK_REQUEST_BYTES (32 * KIB)   /* a request with larger values is large */
+#define BULK_BYTES_MIN (128ULL * KIB)   /* of large requests, that may always be open */
+#define BULK_QUEUE_NS (150 * NS_PER_MS)
 
 struct proposal {                       /* one open number */
     struct kv_request *request;         /* NULL: nobody waits any more */
     struct blob *payload;               /* NULL: the slot is free */
+    bool is_bulk;
     bool repeated;                      /* was proposed more than once */
     bool refused;                       /* the core had no room for a repeat, which is owed */
     int64_t sent_ns;                    /* when it was last */
@@ -38,7 +46,11 @@ struct proposal {                       /* one open number */
 struct proposer {
     struct list waiting;                /* kv_requests, oldest first */
     struct list crowded;                /* kv_requests that wait for a compaction */
-    size_t waiting_count, open_count, crowded_count;
+    struct list deferred;               /* large kv_requests, oldest first */
+    size_t waiting_count, open_count, crowded_count, deferred_count;
+    int64_t bulk_half_life_ns;          /* of bulk_flight; 0: nothing is deferred */
+    struct flight bulk_flight;
+    uint64_t bulk_open_bytes, bulk_applied_bytes;       /* the latter: not yet noted in bulk_flight */
     struct proposal ring[PROPOSE_RING_SIZE];
     uint64_t session;                   /* 0: none yet */
     uint64_t next_number, lowest_open;
@@ -103,9 +115,12 @@ void proposer_answer(struct proposer *proposer, struct store_result *result);
 /* Proposes the crowded requests once more, as new ones: nothing of them was done. */
 void proposer_retry_crowded(struct proposer *proposer);
 
-/* Answers, with the code, whatever has been waiting beyond its deadline: RETRY kinds for what was
+/* Returns how many bytes of large requests may be open; 0: there is no limit. */
+uint64_t proposer_bulk_bytes(const struct proposer *proposer, int64_t now_ns);
+
+/* Answers, with the code, whatever has been waiting beyond its deadline (deadline.h): RETRY kinds for what was
  * never proposed, TIMEOUT for what was. Returns the next deadline, or INT64_MAX. */
-int64_t proposer_expire(struct proposer *proposer, int64_t now_ns, bool has_leader);
+int64_t proposer_expire(struct proposer *proposer, int64_t now_ns, int64_t progress_ns, bool has_leader);
 /* Somebody has not been answered. What was proposed and is past its deadline is open, and nobody waits. */
 bool proposer_is_waited_for(const struct proposer *proposer);
 /* The member stops: answers what was never proposed. */
@@ -119,7 +134,7 @@ void proposer_done(struct proposer *proposer, struct kv_request *request, enum e
 /* Requests whose answer still needs work of this member. */
 static inline size_t proposer_busy(const struct proposer *proposer)
 {
-    return proposer->waiting_count + proposer->open_count + proposer->crowded_count;
+    return proposer->waiting_count + proposer->open_count + proposer->crowded_count + proposer->deferred_count;
 }
 
 #endif

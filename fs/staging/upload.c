@@ -107,13 +107,23 @@ static void load_deletes(struct shipment *shipment)
     }
 }
 
+/* Returns the size of the next txn. On a slow link, a small save waits for the txns before it. */
+static uint64_t txn_bytes(struct fs *fs)
+{
+    if (fs->status.bulk_bytes)
+        fs->status_ms = 0; /* it changes with each txn */
+    uint64_t limit = fs_status(fs)->bulk_bytes / 2;
+    return limit && limit < UPLOAD_TXN_BYTES ? limit : UPLOAD_TXN_BYTES;
+}
+
 static void load_puts(struct shipment *shipment)
 {
     struct uploads *uploads = shipment->uploads;
+    uint64_t size_max = txn_bytes(uploads->fs);
     for (uint64_t size = 0; !list_is_empty(&uploads->queue) && shipment->count < TXN_OPS_MAX;) {
         struct piece *piece = piece_at(uploads->queue.next);
         size += piece_bytes(piece).size;
-        if (size > UPLOAD_TXN_BYTES)
+        if (size > size_max && shipment->count)
             break;
         list_remove(&piece->link);
         list_push_back(&shipment->pieces, &piece->link);

@@ -86,6 +86,18 @@
     X(READ_LEASE_DESPITE_REFUSAL, "a refusal counts as a grant")                                   \
     X(READ_LEASE_FORGOTTEN, "a new leader does not wait for marked members")                       \
     X(READ_LEASE_OUTLIVES_MARK, "a member keeps its lease when its mark is removed")               \
+    /* slow links and disks; these cost progress */                                                \
+    X(SLOW_LINK_FLOODED, "the data in flight has no limit")                                        \
+    X(SLOW_HEARTBEAT_WAITS, "heartbeats and votes wait behind bulk data")                          \
+    X(SLOW_BYTES_IGNORED, "only a whole message is a sign of life")                                \
+    X(SLOW_LOOP_FLUSHES, "the loop of any member flushes by itself")                               \
+    X(SLOW_ELECTIONS_COLLIDE, "pre-votes disturb an election")                                     \
+    X(SLOW_PROBES_REPEATED, "each heartbeat repeats the entries of a probe")                       \
+    X(SLOW_TIMEOUT_FIXED, "an election gets no more time where it is slow")                        \
+    X(SLOW_TIMEOUT_STAYS, "a long election timeout stays when a leader is known")                  \
+    X(SLOW_PROGRESS_IGNORED, "a request times out although it makes progress")                     \
+    X(SLOW_PROPOSAL_REPEATED, "a proposal is repeated while it is on its way")                     \
+    X(SLOW_BULK_UNLIMITED, "large proposals fill the log ahead of small ones")                     \
     /* log and recovery */                                                                         \
     X(LOG_NOT_SYNCED, "writes to the log are not synced")                                          \
     X(FLUSH_TOLD_EARLY, "a flush is said to have ended when it begins")                            \

@@ -120,7 +120,7 @@ static enum err_code ask(struct leases *leases, int64_t now_ns)
     TRACE(leases->trace, "leases round epoch=%" PRIu64, leases->activity.epoch);
     leases->round = context;
     leases->round_epoch = leases->activity.epoch;
-    leases->retry_ns = now_ns + ROUND_PATIENCE_NS;
+    leases->retry_ns = now_ns + ROUND_PATIENCE_NS + leases->delay_ns;
     return ERR_OK;
 }
 
@@ -190,6 +190,7 @@ static bool work(void *part)
 {
     struct leases *leases = part;
     struct common *common = leases->common;
+    leases->delay_ns = common->speed.delay_ns;
     common_failed(common, leases_turn(leases, common_now(common), leases->requests->may_propose));
     return false;
 }

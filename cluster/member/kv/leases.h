@@ -67,6 +67,7 @@ struct leases {
     struct rand rand;                   /* contexts */
     struct blob *round;                 /* context of the round under way; NULL: none */
     uint64_t round_epoch;
+    int64_t delay_ns;                   /* a round may take so much longer (struct speed) */
     int64_t retry_ns;                   /* nothing is tried before */
 };
 

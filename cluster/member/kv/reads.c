@@ -5,6 +5,7 @@
 #include "proto/base/mem.h"
 
 #define READ_ROUND_PATIENCE_NS (500 * NS_PER_MS) /* then it is asked again, with a new id */
+#define READ_ROUND_MAX_NS (2 * NS_PER_S)         /* of an earlier round, that is added to it */
 #define PENDING_BYTES_MAX ((size_t)32 * MIB)     /* above it, reads of clients run one at a time */
 
 static struct kv_request *request_of(struct list *link)
@@ -284,6 +285,7 @@ void reads_state(struct reads *reads, const struct raft_read_state *state)
 {
     if (!reads->context || !read_context_matches(reads->context, state->context))
         return;
+    reads->round_ns = common_now(reads->common) - reads->asked_ns;
     read_lease_on_response(&reads->lease, reads->common, state);
     blob_unref(reads->context);
     reads->context = NULL;
@@ -293,6 +295,20 @@ void reads_state(struct reads *reads, const struct raft_read_state *state)
         state->index > reads->index)
         reads->index = state->index;
     list_splice_back(&reads->confirmed, &reads->asking);
+}
+
+/* Returns true if the round in flight counts as lost. A response to it would be ignored from then
+ * on, so the next one gets more time. */
+static bool give_up_round(struct reads *reads)
+{
+    const struct common *common = reads->common;
+    if (common->leader == RAFT_NOBODY)
+        reads->round_ns = 0;
+    if (!reads->context)
+        return false;
+    int64_t age_ns = common_now(common) - reads->asked_ns;
+    int64_t earlier_ns = reads->round_ns < READ_ROUND_MAX_NS ? reads->round_ns : READ_ROUND_MAX_NS;
+    return age_ns > READ_ROUND_PATIENCE_NS + 2 * common->speed.round_trip_ns + earlier_ns;
 }
 
 static bool answer(void *part)
@@ -316,13 +332,15 @@ static bool answer(void *part)
         served = true;
     }
     serve_lengthy(reads);
-    bool stale = reads->context && common_now(common) - reads->asked_ns > READ_ROUND_PATIENCE_NS;
+    bool stale = give_up_round(reads);
     if (stale)
         list_splice_back(&reads->waiting, &reads->asking);
     /* A member that is alone never asks: raft would answer at once, with a commit index that a
      * restart may have found too low; is_current knows better. */
     if ((!reads->context || stale) && (!list_is_empty(&reads->waiting) || reads->lease.is_wanted) &&
         raft_leader(common->raft) != RAFT_NOBODY && !common->is_alone) {
+        if (stale && !list_is_empty(&reads->waiting))
+            reads->round_ns += READ_ROUND_PATIENCE_NS;
         list_splice_back(&reads->asking, &reads->waiting);
         ask(reads);
     }
@@ -334,11 +352,13 @@ static int64_t expire_list(struct reads *reads, struct list *list, int64_t now_n
     int64_t next = INT64_MAX;
     LIST_FOR_EACH_SAFE(link, list) {
         struct kv_request *request = request_of(link);
-        if (request->deadline_ns <= now_ns) {
+        int64_t deadline_ns =
+            common_deadline_ns(reads->common, request->submitted_ns, request->deadline_ns);
+        if (deadline_ns <= now_ns) {
             list_remove(link);
             proposer_done(reads->proposer, request, ERR_TIMEOUT);
-        } else if (request->deadline_ns < next) {
-            next = request->deadline_ns;
+        } else if (deadline_ns < next) {
+            next = deadline_ns;
         }
     }
     return next;

@@ -44,6 +44,7 @@ struct reads {
     raft_term current_term;  /* the term that current_from belongs to */
     raft_index current_from; /* a leader that is alone is current once this is applied */
     int64_t asked_ns;
+    int64_t round_ns; /* the last round under this leader took so long, or longer */
     struct read_lease lease;
     int64_t slow_until_ns; /* long reads go to a worker until then */
     size_t jobs;           /* reads on a worker */

@@ -5,6 +5,7 @@
 #include "proto/when.h"
 
 #define PROPOSAL_REPEAT_NS (50 * NS_PER_MS) /* between two looks for such */
+#define PROPOSAL_BACKLOG_NS (10 * NS_PER_S) /* more patience while the leader's entries queue */
 /* after the level has risen: by then every lease of a mount was renewed, or has expired */
 #define OWNERLESS_LEASE_NS (3600 * NS_PER_S)
 
@@ -316,19 +317,42 @@ void requests_repeat(struct requests *requests)
     repeat_before(requests, common_now(requests->common), 0);
 }
 
+void requests_note_loss(struct requests *requests)
+{
+    requests->lost_ns = common_now(requests->common);
+}
+
+/* Returns the time before which a proposal must have been sent to count as lost. */
+static int64_t lost_before_ns(const struct requests *requests, int64_t now)
+{
+    const struct common *common = requests->common;
+    struct peer_status leader;
+    if (MUTANT(SLOW_PROPOSAL_REPEATED) || !common->peers ||
+        !peers_find(common->peers, raft_leader(common->raft), &leader))
+        return now - PROPOSAL_PATIENCE_NS;
+    int64_t before_ns = now - PROPOSAL_PATIENCE_NS - common->speed.delay_ns;
+    if (leader.link.sending_ns && leader.link.sending_ns > before_ns)
+        before_ns = INT64_MIN;
+    else if (leader.link.receiving_ns[PEER_RAFT] && leader.link.receiving_ns[PEER_RAFT] > before_ns)
+        before_ns -= PROPOSAL_BACKLOG_NS;
+    bool has_lost = requests->lost_ns && leader.connected && requests->lost_ns > before_ns;
+    return has_lost ? requests->lost_ns : before_ns;
+}
+
 static void repeat_lost(struct requests *requests, int64_t now)
 {
     if (now < requests->repeat_ns)
         return;
     requests->repeat_ns = now + PROPOSAL_REPEAT_NS;
     if (raft_leader(requests->common->raft) != RAFT_NOBODY)
-        repeat_before(requests, now, now - PROPOSAL_PATIENCE_NS);
+        repeat_before(requests, now, lost_before_ns(requests, now));
 }
 
 static void expire(struct requests *requests, int64_t now)
 {
     bool has_leader = requests->common->leader != RAFT_NOBODY;
-    int64_t writes = proposer_expire(requests->proposer, now, has_leader);
+    int64_t writes =
+        proposer_expire(requests->proposer, now, requests->common->speed.progress_ns, has_leader);
     int64_t reads = reads_expire(requests->reads, now);
     requests->next_expire_ns = writes < reads ? writes : reads;
 }
@@ -359,6 +383,9 @@ static bool work(void *part)
     struct common *common = requests->common;
     requests->may_propose =
         !is_behind(requests) && !common->stopping && !common_store_is_held(common);
+    bool limits_bulk = !common->is_alone && !MUTANT(SLOW_BULK_UNLIMITED);
+    requests->proposer->bulk_half_life_ns =
+        limits_bulk ? BULK_QUEUE_NS + common->speed.delay_ns : 0;
     if (requests->may_propose)
         common_failed(common,
                       proposer_fill(requests->proposer, common->raft, common_now(common),

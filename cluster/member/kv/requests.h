@@ -5,7 +5,8 @@
  *
  * A proposal that does not appear in the log within PROPOSAL_PATIENCE_NS is proposed again: the
  * message or the leader was lost, or the Raft core was at capacity. Duplicates are harmless
- * (propose.h).
+ * (propose.h), but they would flood a slow link. So the time grows with the cluster's delay, and
+ * nothing is repeated while this member's own proposals wait for the link.
  *
  * A transaction that deletes ranges is proposed only after their keys are counted. With more than
  * DELETE_KEYS_MAX keys it would stall all other writes, so it is rejected. Entries from members
@@ -40,6 +41,7 @@ struct requests {
     bool may_propose;        /* in this round: applying keeps up, and the store is there */
     int64_t next_expire_ns;  /* no deadline is earlier */
     int64_t repeat_ns;       /* of the next look for proposals that were lost */
+    int64_t lost_ns;         /* when messages to the leader were lost last; 0: never */
     /* until then, mounts may have leases from before LEVEL_MOUNTS, which have no owner */
     int64_t ownerless_until_ns;
 };
@@ -53,6 +55,8 @@ void requests_submit(struct requests *requests, struct kv *kv, struct kv_request
 void requests_cancel(struct requests *requests, struct kv_request *request);
 /* Proposes again, at once, all that is open: after a change of leader or of the store. */
 void requests_repeat(struct requests *requests);
+/* Notes that messages to the leader were lost. Open proposals are repeated when it is connected. */
+void requests_note_loss(struct requests *requests);
 /* Calls the callbacks of answered requests. Returns true if there were any. */
 bool requests_deliver(struct requests *requests);
 /* Looks at the request's deadline in time. */

@@ -15,17 +15,24 @@ void common_say(const struct common *common, enum log_level level, const char *f
     common->say(common->say_context, level, line);
 }
 
+void common_show_notice(struct common *common, enum kv_notice kind, const char *text)
+{
+    struct notice *notice = &common->notices[kind];
+    notice->until_ns = common_now(common) + NOTICE_NS;
+    snprintf(notice->text, sizeof notice->text, "%s", text);
+}
+
 void common_notice(struct common *common, enum kv_notice kind, const char *format, ...)
 {
-    int64_t now = common_now(common);
-    struct notice notice = {.until_ns = now + NOTICE_NS}, *last = &common->notices[kind];
+    const struct notice *last = &common->notices[kind];
+    char text[sizeof last->text];
     va_list arguments;
     va_start(arguments, format);
-    vsnprintf(notice.text, sizeof notice.text, format, arguments);
+    vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    if (now >= last->until_ns || strcmp(last->text, notice.text) != 0)
-        common_say(common, LOG_LEVEL_WARNING, "%s", notice.text);
-    *last = notice;
+    if (common_now(common) >= last->until_ns || strcmp(last->text, text) != 0)
+        common_say(common, LOG_LEVEL_WARNING, "%s", text);
+    common_show_notice(common, kind, text);
 }
 
 const char *common_name_of(const struct common *common, raft_id id)

@@ -20,6 +20,7 @@
 #include "cluster/membership/membership.h"
 #include "cluster/peer/peer.h"
 #include "cluster/raft/raft.h"
+#include "cluster/write/deadline.h"
 #include "cluster/write/raftlog.h"
 #include "mvcc/home/home.h"
 #include "mvcc/store/store.h"
@@ -35,13 +36,20 @@ struct common {
     struct worker *worker;
     struct store *store;
     struct wal *wal;
-    struct home *home;   /* NULL: the store has no folder, and no state is sent or received */
-    struct trace *trace; /* may be NULL */
-    char *data_path;     /* for messages to the operator; may be NULL */
-    bool checks_clients; /* they need a certificate */
-    char *client_url;    /* where clients of etcd reach it; NULL: nowhere */
-    int64_t timeo_ns;    /* of requests without a timeout of their own */
-    int64_t election_ns; /* the shortest election timeout; written by ticks.c */
+    struct home *home;         /* NULL: the store has no folder, and no state is sent or received */
+    struct trace *trace;       /* may be NULL */
+    char *data_path;           /* for messages to the operator; may be NULL */
+    bool checks_clients;       /* they need a certificate */
+    char *client_url;          /* where clients of etcd reach it; NULL: nowhere */
+    int64_t timeo_ns;          /* of requests without a timeout of their own */
+    int64_t election_ns;       /* the shortest election timeout; written by ticks.c */
+    struct speed {             /* written by slowness.c, which has the rules */
+        int64_t progress_ns;   /* S1: when slow work advanced last */
+        int64_t round_trip_ns; /* to the leader, or to the fastest majority if that is longer */
+        int64_t delay_ns;      /* S2 */
+        bool is_disk_slow;     /* this member's */
+        bool is_dispensable; /* S3: the leader has a majority while this member's loop is blocked */
+    } speed;
     struct rand rand;
 
     struct mem mem; /* the core's */
@@ -78,6 +86,13 @@ static inline int64_t common_now(const struct common *common)
     return clock_monotonic_ns(common->clock);
 }
 
+/* Returns when a request times out; see deadline.h. */
+static inline int64_t common_deadline_ns(const struct common *common, int64_t begun_ns,
+                                         int64_t deadline_ns)
+{
+    return deadline_after_progress(begun_ns, deadline_ns, common->speed.progress_ns);
+}
+
 /* Asks the loop for another turn. */
 static inline void common_wake(const struct common *common)
 {
@@ -103,6 +118,8 @@ void common_say(const struct common *common, enum log_level level, const char *f
 #define NOTICE_NS (900 * NS_PER_S)
 void common_notice(struct common *common, enum kv_notice kind, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* Lets status show a notice, and sends no warning. */
+void common_show_notice(struct common *common, enum kv_notice kind, const char *text);
 static inline void common_end_notice(struct common *common, enum kv_notice kind)
 {
     common->notices[kind].until_ns = 0;

@@ -43,7 +43,8 @@ static void poll_voter(struct witness *witness, const struct peer_status *peer, 
         witness_ask(witness, peer->id, round->number);
     else if (!round->is_asked)
         peers_try_now(common->peers, peer->id);
-    else if (peer->connected && now - round->began_ns > common->election_ns)
+    else if (peer->connected &&
+             now - round->began_ns > common->election_ns + 2 * peer->link.round_trip_ns)
         peers_reconnect(common->peers, peer->id);
     if (peer->connected || peer->tried_ns < round->began_ns || peer->refusal == PEER_REFUSED_DOUBT)
         tally->awaited = peer->id;

@@ -312,6 +312,13 @@ static void fetching_turn(struct transfer *transfer)
     int64_t now = common_now(transfer->common);
     if (in->work.in_flight || in->arrived_count)
         return;
+    struct peer_status sender;
+    if (transfer->common->peers &&
+        peers_find(transfer->common->peers, in->message->from, &sender) &&
+        sender.link.receiving_ns[PEER_BULK] > in->heard_ns) {
+        in->heard_ns = sender.link.receiving_ns[PEER_BULK]; /* a chunk is arriving slowly */
+        working_turn(transfer);
+    }
     if (now >= in->heard_ns + TRANSFER_PATIENCE_NS) {
         transfer_in_give_up(transfer, "nothing came any more");
         return;

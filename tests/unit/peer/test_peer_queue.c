@@ -124,16 +124,16 @@ static void test_batch(void **state)
 {
     (void)state;
     size_t count;
-    assert_int_equal(peer_queue_batch(&queue, &count), 0);
+    assert_int_equal(peer_queue_batch(&queue, UINT64_MAX, &count), 0);
     assert_int_equal(count, 0);
     assert_true(push_payload(2 * MIB)); /* one may be larger than a batch */
     assert_true(push_payload(400 * KIB));
     assert_true(push_payload(400 * KIB));
     assert_true(push_payload(400 * KIB));
-    assert_true(peer_queue_batch(&queue, &count) > 2 * MIB);
+    assert_true(peer_queue_batch(&queue, UINT64_MAX, &count) > 2 * MIB);
     assert_int_equal(count, 1);
     peer_queue_pop(&queue);
-    assert_in_range(peer_queue_batch(&queue, &count), 800 * KIB, FRAME_MESSAGES_BYTES);
+    assert_in_range(peer_queue_batch(&queue, UINT64_MAX, &count), 800 * KIB, FRAME_MESSAGES_BYTES);
     assert_int_equal(count, 2);
 }
 

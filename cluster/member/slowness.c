@@ -1,0 +1,348 @@
+#include "cluster/member/slowness.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* 4 bytes each: flush and named flush in ms, and the rate; 1 byte: it has made progress */
+enum { KIND_REPORT = PEER_KIND_OWN + 120, REPORT_SIZE = 13 };
+
+#define PERIOD_NS (25 * NS_PER_MS) /* below a tick, which gives a member among others its turns */
+#define REPORT_PERIOD_NS (250 * NS_PER_MS)
+#define REPORT_LIFE_NS (2 * NS_PER_S)
+#define MEASURE_LIFE_NS (30 * NS_PER_S) /* an older flush or rate is forgotten */
+
+#define FLUSH_SLOW_NS (50 * NS_PER_MS)
+#define FLUSH_DELAY_MAX_NS (5 * NS_PER_S) /* in S2 */
+#define FLUSH_HUNG_NS (2 * NS_PER_S)
+#define HAND_OVER_PAUSE_NS (10 * NS_PER_S)
+#define APPLY_MAX_NS (60 * NS_PER_S) /* a batch that takes longer hangs */
+
+#define NAMED_FLUSHES_NS (200 * NS_PER_MS) /* two in a row */
+#define NAMED_FLUSH_NS NS_PER_S            /* a single one */
+#define NAMED_ROUND_TRIP_NS (150 * NS_PER_MS)
+#define NAMED_RATE (100 * 1000 * 1000 / 8)
+#define NAMED_AFTER_NS NS_PER_S
+#define LOG_PAUSE_NS (60 * NS_PER_S)
+
+static int64_t later(int64_t one, int64_t other)
+{
+    return one > other ? one : other;
+}
+
+static int64_t shorter(int64_t one, int64_t other)
+{
+    return one < other ? one : other;
+}
+
+/* ---- this member ---- */
+
+static struct slowness_report measure_disk(const struct slowness *slowness, int64_t now)
+{
+    const struct logwriter *writer = slowness->writer;
+    bool is_recent = now - writer->flush_ended_ns < MEASURE_LIFE_NS;
+    int64_t last = is_recent ? writer->flush_took_ns[0] : 0;
+    struct slowness_report own = {.flush_ns = later(last, logwriter_flush_age_ns(writer, now))};
+    if (own.flush_ns >= NAMED_FLUSH_NS)
+        own.named_flush_ns = own.flush_ns;
+    else if (shorter(last, writer->flush_took_ns[1]) >= NAMED_FLUSHES_NS)
+        own.named_flush_ns = last;
+    return own;
+}
+
+/* Returns the rate of a slow link to a peer, else 0. */
+static uint64_t slow_rate(const struct peer_link *link, int64_t now)
+{
+    return link->rate < NAMED_RATE && now - link->rate_ns < MEASURE_LIFE_NS ? link->rate : 0;
+}
+
+static bool is_applying_slowly(struct slowness *slowness, int64_t now)
+{
+    const struct applier *applier = slowness->applier;
+    raft_index applied = raft_applied(slowness->common->raft);
+    bool is_applying = applier->is_writing || applier->count > 0;
+    bool has_backlog = slowness->was_applying && is_applying && applied > slowness->applied;
+    slowness->applied = applied;
+    slowness->was_applying = is_applying;
+    int64_t batch_ns = applier->is_writing ? now - applier->batch_began_ns : 0;
+    return has_backlog || (batch_ns >= PERIOD_NS && batch_ns < APPLY_MAX_NS);
+}
+
+/* S1 */
+static void note_progress(struct slowness *slowness, int64_t now)
+{
+    struct common *common = slowness->common;
+    int64_t *shared = &slowness->shared_progress_ns;
+    if (slowness->writer->flush_took_ns[0] >= FLUSH_SLOW_NS)
+        *shared = later(*shared, slowness->writer->flush_ended_ns);
+    for (size_t i = 0; common->peers && i < peers_count(common->peers); i++) {
+        struct peer_status peer;
+        peers_status(common->peers, i, &peer);
+        if (peer.id == common->leader || raft_role(common->raft) == RAFT_LEADER)
+            *shared =
+                later(*shared, later(peer.link.sending_ns, peer.link.receiving_ns[PEER_RAFT]));
+    }
+    if (!MUTANT(SLOW_PROGRESS_IGNORED))
+        common->speed.progress_ns =
+            is_applying_slowly(slowness, now) ? now : later(common->speed.progress_ns, *shared);
+}
+
+/* ---- reports ---- */
+
+static void append_ms(struct buf *frame, int64_t ns)
+{
+    buf_append_le32(frame, (uint32_t)shorter(ns / NS_PER_MS, UINT32_MAX));
+}
+
+static void send_reports(struct slowness *slowness, const struct slowness_report *own, int64_t now)
+{
+    struct common *common = slowness->common;
+    bool has_progress =
+        slowness->shared_progress_ns && now - slowness->shared_progress_ns < 2 * REPORT_PERIOD_NS;
+    if (!common_has_peers(common) || now < slowness->next_report_ns)
+        return;
+    for (size_t i = 0; i < peers_count(common->peers); i++) {
+        struct peer_status peer;
+        peers_status(common->peers, i, &peer);
+        uint64_t rate = slow_rate(&peer.link, now);
+        if (!peer.connected || (own->flush_ns < FLUSH_SLOW_NS && !has_progress && !rate))
+            continue;
+        struct buf frame = {0};
+        append_ms(&frame, own->flush_ns);
+        append_ms(&frame, own->named_flush_ns);
+        buf_append_le32(&frame, (uint32_t)rate);
+        buf_append_u8(&frame, has_progress);
+        (void)!peers_send_frame(common->peers, peer.id, PEER_RAFT, KIND_REPORT, buf_bytes(&frame));
+        buf_release(&frame);
+        slowness->next_report_ns = now + REPORT_PERIOD_NS;
+    }
+}
+
+static size_t place_of(const struct slowness *slowness, raft_id id)
+{
+    size_t place = 0;
+    while (place < slowness->report_count && slowness->reports[place].id != id)
+        place++;
+    return place;
+}
+
+/* Returns the report of a peer; zeros if it is not slow. */
+static struct slowness_report report_of(const struct slowness *slowness, raft_id id)
+{
+    size_t place = place_of(slowness, id);
+    return place < slowness->report_count ? slowness->reports[place] : (struct slowness_report){0};
+}
+
+static void forget_old_reports(struct slowness *slowness, int64_t now)
+{
+    for (size_t i = slowness->report_count; i-- > 0;)
+        if (now - slowness->reports[i].received_ns > REPORT_LIFE_NS)
+            slowness->reports[i] = slowness->reports[--slowness->report_count];
+}
+
+static void on_frame(void *part, raft_id from, uint32_t kind, struct bytes bytes)
+{
+    struct slowness *slowness = part;
+    struct common *common = slowness->common;
+    size_t place = place_of(slowness, from);
+    CHECK(kind == KIND_REPORT);
+    if (bytes.size < REPORT_SIZE || place == ARRAY_COUNT(slowness->reports))
+        return;
+    slowness->report_count += place == slowness->report_count;
+    slowness->reports[place] =
+        (struct slowness_report){.id = from,
+                                 .received_ns = common_now(common),
+                                 .flush_ns = get_le32(bytes.data) * NS_PER_MS,
+                                 .named_flush_ns = get_le32(bytes.data + 4) * NS_PER_MS,
+                                 .rate = get_le32(bytes.data + 8)};
+    if (bytes.data[12] && membership_is_voter(&common->membership, from) &&
+        !MUTANT(SLOW_PROGRESS_IGNORED))
+        common->speed.progress_ns = common_now(common);
+}
+
+/* ---- the majority ---- */
+
+static int compare_times(const void *one, const void *other)
+{
+    int64_t a = *(const int64_t *)one, b = *(const int64_t *)other;
+    return (a > b) - (a < b);
+}
+
+/* Returns the time within which needed of the count peers respond, or all of them. */
+static int64_t time_of(int64_t *times, size_t count, size_t needed)
+{
+    if (!count || !needed)
+        return 0;
+    qsort(times, count, sizeof *times, compare_times);
+    return times[(needed < count ? needed : count) - 1];
+}
+
+/* S2, S3. Of the followers that the leader can do without, those with the lowest ids may block. */
+static void judge_majority(struct slowness *slowness, int64_t own_flush_ns)
+{
+    struct common *common = slowness->common;
+    const struct raft_id_set *voters = &common->membership.configuration.voters;
+    raft_id self = common->identity.member_id;
+    int64_t trips[RAFT_MEMBERS_MAX], flushes[RAFT_MEMBERS_MAX], leader_trip = 0;
+    size_t heard = 0, steady = 0;
+    for (size_t i = 0; i < voters->count; i++) {
+        struct peer_status peer;
+        if (!common_hears(common, voters->ids[i], &peer))
+            continue;
+        trips[heard] = peer.link.round_trip_ns;
+        flushes[heard++] = report_of(slowness, peer.id).flush_ns;
+        leader_trip = peer.id == common->leader ? peer.link.round_trip_ns : leader_trip;
+        steady += peer.id == common->leader || peer.id > self;
+    }
+    int64_t flush_ns = later(own_flush_ns, time_of(flushes, heard, voters->count / 2));
+    struct speed *speed = &common->speed;
+    speed->round_trip_ns = later(leader_trip, time_of(trips, heard, voters->count / 2));
+    speed->delay_ns = 2 * speed->round_trip_ns + 4 * shorter(flush_ns, FLUSH_DELAY_MAX_NS);
+    speed->is_disk_slow = own_flush_ns >= FLUSH_SLOW_NS;
+    speed->is_dispensable = !raft_id_set_contains(voters, self) || steady > voters->count / 2;
+}
+
+/* S4 */
+static void hand_over(struct slowness *slowness, int64_t now)
+{
+    struct common *common = slowness->common;
+    const struct raft_id_set *voters = &common->membership.configuration.voters;
+    raft_index committed = raft_committed(common->raft);
+    if (raft_role(common->raft) != RAFT_LEADER || now < slowness->next_hand_over_ns ||
+        logwriter_flush_age_ns(slowness->writer, now) < FLUSH_HUNG_NS ||
+        committed <= raftlog_last(&common->raftlog))
+        return;
+    for (size_t i = 0; i < voters->count; i++) {
+        struct peer_status peer;
+        if (!common_hears(common, voters->ids[i], &peer) ||
+            raft_match(common->raft, peer.id) < committed ||
+            report_of(slowness, peer.id).flush_ns >= NAMED_FLUSHES_NS)
+            continue;
+        slowness->next_hand_over_ns = now + HAND_OVER_PAUSE_NS;
+        common_say(common, LOG_LEVEL_WARNING,
+                   "a flush of this member's disk does not end: handing the leadership to %s",
+                   common_name_of(common, peer.id));
+        common_failed(common, raft_transfer_leader(common->raft, peer.id));
+        return;
+    }
+}
+
+/* ---- notices ---- */
+
+struct listing {
+    struct raft_id_set ids;
+    struct buf text;
+};
+
+static void list_member(struct listing *listing, const struct membership_member *member)
+{
+    (void)!raft_id_set_add(&listing->ids, member->id);
+    buf_append_format(&listing->text, "%s%s", listing->text.size ? "; " : "", member->name);
+}
+
+static void list_disk(struct listing *listing, const struct membership_member *member,
+                      int64_t flush_ns)
+{
+    if (!flush_ns)
+        return;
+    list_member(listing, member);
+    buf_append_format(&listing->text, ", a flush takes %" PRId64 " ms", flush_ns / NS_PER_MS);
+}
+
+static void list_link(struct listing *listing, const struct slowness *slowness,
+                      const struct membership_member *member, int64_t now)
+{
+    struct peer_status peer;
+    if (!common_hears(slowness->common, member->id, &peer))
+        return;
+    uint64_t out = slow_rate(&peer.link, now), in = report_of(slowness, member->id).rate;
+    bool is_far = peer.link.round_trip_ns >= NAMED_ROUND_TRIP_NS;
+    if (!out && !in && !is_far)
+        return;
+    list_member(listing, member);
+    if (out)
+        buf_append_format(&listing->text, ", %.1f Mbit/s to it", (double)out * 8 / 1e6);
+    if (in)
+        buf_append_format(&listing->text, ", %.1f Mbit/s from it", (double)in * 8 / 1e6);
+    if (is_far)
+        buf_append_format(&listing->text, ", a round trip takes %" PRId64 " ms",
+                          peer.link.round_trip_ns / NS_PER_MS);
+}
+
+/* Shows a listing once its members have differed from the last one's for a while, and releases it.
+ * The status has the current figures; the log gets a line now and then. */
+static void show(struct common *common, enum kv_notice kind, const char *what,
+                 struct slowness_notice *notice, struct listing *listing)
+{
+    int64_t now = common_now(common);
+    const struct raft_id_set *ids = &listing->ids;
+    bool is_same = ids->count == notice->named.count &&
+                   memcmp(ids->ids, notice->named.ids, ids->count * sizeof *ids->ids) == 0;
+    notice->changed_ns = is_same ? 0 : notice->changed_ns ? notice->changed_ns : now;
+    bool is_new = !is_same && now - notice->changed_ns >= NAMED_AFTER_NS;
+    if (is_new)
+        notice->named = *ids;
+    if (ids->count && (is_same || is_new)) {
+        buf_append_u8(&listing->text, 0);
+        const char *text = (const char *)listing->text.data;
+        common_show_notice(common, kind, text);
+        if ((is_new || !notice->is_logged) &&
+            (!notice->logged_ns || now - notice->logged_ns >= LOG_PAUSE_NS)) {
+            common_say(common, LOG_LEVEL_WARNING, "slow %s: %s", what, text);
+            notice->logged_ns = now;
+            notice->is_logged = true;
+        }
+    } else if (is_new) {
+        common_end_notice(common, kind);
+        if (notice->is_logged)
+            common_say(common, LOG_LEVEL_NOTICE, "no %s is known to be slow any more", what);
+        notice->is_logged = false;
+    }
+    buf_release(&listing->text);
+}
+
+static void show_notices(struct slowness *slowness, const struct slowness_report *own, int64_t now)
+{
+    struct common *common = slowness->common;
+    struct listing disks = {0}, links = {0};
+    for (size_t i = 0; i < common->membership.count; i++) {
+        const struct membership_member *member = &common->membership.members[i];
+        bool is_self = member->id == common->identity.member_id;
+        list_disk(&disks, member,
+                  is_self ? own->named_flush_ns : report_of(slowness, member->id).named_flush_ns);
+        list_link(&links, slowness, member, now);
+    }
+    show(common, KV_NOTICE_SLOW_DISK, "disk", &slowness->disks, &disks);
+    show(common, KV_NOTICE_SLOW_LINK, "link", &slowness->links, &links);
+}
+
+/* ---- turns ---- */
+
+static void begin(void *part)
+{
+    struct slowness *slowness = part;
+    int64_t now = common_now(slowness->common);
+    if (now < slowness->next_ns)
+        return;
+    slowness->next_ns = now + PERIOD_NS;
+    struct slowness_report own = measure_disk(slowness, now);
+    forget_old_reports(slowness, now);
+    note_progress(slowness, now);
+    judge_majority(slowness, own.flush_ns);
+    send_reports(slowness, &own, now);
+    hand_over(slowness, now);
+    show_notices(slowness, &own, now);
+}
+
+/* A member that is alone has no ticks. Its notice needs turns to appear and to end. */
+static int64_t next_wake_ns(const void *part)
+{
+    const struct slowness *slowness = part;
+    bool is_watching = slowness->disks.changed_ns || slowness->disks.named.count;
+    return is_watching ? slowness->next_ns + REPORT_PERIOD_NS : INT64_MAX;
+}
+
+const struct part_ops slowness_part = {.begin = begin,
+                                       .next_wake_ns = next_wake_ns,
+                                       .on_frame = on_frame,
+                                       .frame_first = KIND_REPORT,
+                                       .frame_last = KIND_REPORT};

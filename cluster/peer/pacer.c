@@ -1,0 +1,112 @@
+#include "cluster/peer/pacer.h"
+
+#include "cluster/peer/frame.h"
+
+#define QUEUE_NS (10 * NS_PER_MS) /* added to the round trip: it hides the scheduling of hosts */
+#define ROUND_TRIP_MAX_NS NS_PER_S
+#define MARKS_IN_FLIGHT 4
+#define PROBE_IDLE_NS (500 * NS_PER_MS)
+#define PROBE_BUSY_NS (5 * NS_PER_S)
+#define SAMPLE_NS NS_PER_S         /* of a saturated link, within twice that time */
+#define STALL_NS (500 * NS_PER_MS) /* no acknowledgement for longer: the receiver is at fault */
+
+int64_t pacer_round_trip_ns(const struct pacer *pacer)
+{
+    int64_t last = pacer->round_trips_ns[0], before = pacer->round_trips_ns[1];
+    return before && before < last ? before : last;
+}
+
+static int64_t half_life_ns(const struct pacer *pacer)
+{
+    return pacer_round_trip_ns(pacer) + QUEUE_NS;
+}
+
+uint64_t pacer_limit(const struct pacer *pacer, int64_t now_ns)
+{
+    return PACER_BYTES_MIN + flight_allowance(&pacer->flight, half_life_ns(pacer), now_ns);
+}
+
+uint64_t pacer_space(const struct pacer *pacer, int64_t now_ns)
+{
+    uint64_t limit = pacer_limit(pacer, now_ns), in_flight = pacer->sent - pacer->acknowledged;
+    return pacer->is_paused || in_flight >= limit ? 0 : limit - in_flight;
+}
+
+bool pacer_begin_probe(struct pacer *pacer, int64_t now_ns)
+{
+    bool is_due = !pacer->sent || pacer->is_paused || now_ns - pacer->probed_ns >= PROBE_IDLE_NS;
+    if (!is_due || pacer->acknowledged < pacer->marked)
+        return false;
+    CHECK(!pacer->probe);
+    pacer->probe = pacer->sent + FRAME_MARK_SIZE;
+    pacer->probed_ns = now_ns;
+    return true;
+}
+
+bool pacer_count(struct pacer *pacer, uint64_t size, int64_t now_ns)
+{
+    pacer->sent += size;
+    return pacer->sent - pacer->marked >= pacer_limit(pacer, now_ns) / MARKS_IN_FLIGHT;
+}
+
+uint64_t pacer_mark(struct pacer *pacer)
+{
+    pacer->sent += FRAME_MARK_SIZE;
+    pacer->marked = pacer->sent;
+    return pacer->marked;
+}
+
+bool pacer_rest(struct pacer *pacer, bool is_waiting, int64_t now_ns)
+{
+    if (!is_waiting) {
+        pacer->waits_since_ns = 0;
+        return false;
+    }
+    if (!pacer->waits_since_ns)
+        pacer->waits_since_ns = now_ns | 1;
+    bool is_new_period = now_ns / PROBE_BUSY_NS != pacer->probed_ns / PROBE_BUSY_NS;
+    if (is_new_period && now_ns - pacer->probed_ns >= PROBE_IDLE_NS && !pacer->probe)
+        pacer->is_paused = true;
+    return pacer->acknowledged == pacer->marked;
+}
+
+static void end_probe(struct pacer *pacer, int64_t now_ns)
+{
+    int64_t took_ns = now_ns > pacer->probed_ns ? now_ns - pacer->probed_ns : 1;
+    pacer->round_trips_ns[1] = pacer->round_trips_ns[0];
+    pacer->round_trips_ns[0] = took_ns < ROUND_TRIP_MAX_NS ? took_ns : ROUND_TRIP_MAX_NS;
+    pacer->probe = 0;
+    pacer->is_paused = false;
+}
+
+static void measure_rate(struct pacer *pacer, uint64_t bytes, int64_t now_ns)
+{
+    struct pacer_sample *sample = &pacer->sample;
+    int64_t last_ns = pacer->flight.delivered_ns;
+    int64_t took_ns = now_ns - (last_ns > pacer->waits_since_ns ? last_ns : pacer->waits_since_ns);
+    if (!pacer->waits_since_ns || took_ns > STALL_NS + pacer_round_trip_ns(pacer))
+        return;
+    if (now_ns - sample->began_ns > 2 * SAMPLE_NS)
+        *sample = (struct pacer_sample){.began_ns = now_ns};
+    sample->busy_ns += took_ns;
+    sample->bytes += bytes;
+    if (sample->busy_ns < SAMPLE_NS)
+        return;
+    pacer->rate = sample->bytes * 1000 / (uint64_t)(sample->busy_ns / NS_PER_MS);
+    pacer->rate_ns = now_ns;
+    *sample = (struct pacer_sample){.began_ns = now_ns};
+}
+
+bool pacer_acknowledge(struct pacer *pacer, uint64_t position, int64_t now_ns)
+{
+    CHECK(pacer->acknowledged <= pacer->marked && pacer->marked <= pacer->sent);
+    if (position <= pacer->acknowledged || position > pacer->marked)
+        return false;
+    uint64_t bytes = position - pacer->acknowledged;
+    pacer->acknowledged = position;
+    measure_rate(pacer, bytes, now_ns);
+    if (pacer->probe && position >= pacer->probe)
+        end_probe(pacer, now_ns);
+    flight_note_delivery(&pacer->flight, bytes, half_life_ns(pacer), now_ns);
+    return true;
+}
