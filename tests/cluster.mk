@@ -49,6 +49,11 @@ tests_unit_peer_test_peer_queue_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_peer_test_peer_queue_LDADD = $(PEER_LDADD)
 tests_unit_peer_test_peer_faults_CFLAGS = $(UNIT_CFLAGS)
 tests_unit_peer_test_peer_faults_LDADD = $(PEER_LDADD)
+UNIT += tests/unit/peer/test_pacer tests/unit/peer/test_peer_pacing
+tests_unit_peer_test_pacer_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_peer_test_pacer_LDADD = $(PEER_LDADD)
+tests_unit_peer_test_peer_pacing_CFLAGS = $(UNIT_CFLAGS)
+tests_unit_peer_test_peer_pacing_LDADD = $(PEER_LDADD)
 # clients
 UNIT += tests/unit/rpc/test_rpc tests/unit/rpc/test_rpc_client
 EXTRA_DIST += tests/unit/rpc/rpc_fixture.h

@@ -147,26 +147,30 @@ enum err_code folder_drop(struct disk *disk, const char *folder, const char *nam
     return code ? code : disk_sync_folder(disk, folder, err);
 }
 
-static enum err_code write_zeros(struct disk *disk, struct disk_file *file, uint64_t size,
-                                 const atomic_bool *stop, struct err *err)
+/* On a slow disk, the rest is written only if it is_needed, and without a flush of each slice. */
+static enum err_code write_zeros(struct disk *disk, struct disk_file *file, uint64_t size, bool is_needed,
+                                 struct zeroing zeroing, struct err *err)
 {
     uint8_t *zeros = mem_xzalloc(FOLDER_SLICE_SIZE);
     enum err_code code = ERR_OK;
-    for (uint64_t offset = 0; offset < size && !code; offset += FOLDER_SLICE_SIZE) {
-        uint64_t rest = size - offset;
-        if (stop && atomic_load(stop))
+    unsigned slow_count = 0;
+    for (uint64_t offset = 0; offset < size && !code && (slow_count < 2 || is_needed); offset += FOLDER_SLICE_SIZE) {
+        uint64_t rest = size - offset, began_ns = zeroing.now_ns ? zeroing.now_ns() : 0;
+        if (zeroing.stop && atomic_load(zeroing.stop))
             code = err_set(err, ERR_CANCELED, "told to stop");
         else
             code = disk_write(disk, file, offset, zeros,
-                              rest < FOLDER_SLICE_SIZE ? (size_t)rest : FOLDER_SLICE_SIZE, true,
+                              rest < FOLDER_SLICE_SIZE ? (size_t)rest : FOLDER_SLICE_SIZE, slow_count < 2,
                               err);
+        if (zeroing.now_ns && slow_count < 2)
+            slow_count = zeroing.now_ns() - began_ns >= FOLDER_SLICE_SLOW_NS ? slow_count + 1 : 0;
     }
     free(zeros);
-    return code;
+    return !code && is_needed && slow_count == 2 ? disk_sync(disk, file, err) : code;
 }
 
 enum err_code folder_make_spare(struct disk *disk, const char *folder, struct spare spare,
-                                uint64_t size, const atomic_bool *stop, struct err *err)
+                                uint64_t size, struct zeroing zeroing, struct err *err)
 {
     char temporary[FOLDER_NAME_SIZE], name[FOLDER_NAME_SIZE];
     struct disk_file *file = NULL;
@@ -176,7 +180,7 @@ enum err_code folder_make_spare(struct disk *disk, const char *folder, struct sp
     if (code)
         return code;
     if (!spare.is_only_reserved)
-        code = write_zeros(disk, file, size, stop, err);
+        code = write_zeros(disk, file, size, false, zeroing, err);
     if (!code)
         code = disk_sync(disk, file, err);
     disk_close(disk, file);
@@ -188,7 +192,7 @@ enum err_code folder_make_spare(struct disk *disk, const char *folder, struct sp
 }
 
 enum err_code folder_zero_spare(struct disk *disk, const char *folder, uint64_t number,
-                                uint64_t size, const atomic_bool *stop, struct err *err)
+                                uint64_t size, struct zeroing zeroing, struct err *err)
 {
     char used[FOLDER_NAME_SIZE], name[FOLDER_NAME_SIZE];
     struct disk_file *file = NULL;
@@ -197,7 +201,7 @@ enum err_code folder_zero_spare(struct disk *disk, const char *folder, uint64_t 
     enum err_code code = disk_open(disk, used, DISK_WRITE, 0, &file, NULL, err);
     if (code)
         return code;
-    code = write_zeros(disk, file, size, stop, err);
+    code = write_zeros(disk, file, size, true, zeroing, err);
     disk_close(disk, file);
     if (!code)
         code = disk_rename(disk, used, name, err);

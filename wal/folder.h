@@ -21,6 +21,13 @@
 
 #define FOLDER_NAME_SIZE 512        /* folder and file, with the NUL */
 #define FOLDER_SLICE_SIZE (128 * 1024)    /* whoever flushes on that disk meanwhile waits for one of them */
+#define FOLDER_SLICE_SLOW_NS 50000000     /* two slices in a row that take so long show a slow disk */
+
+/* What can shorten the writing of zeros. Each may be NULL. */
+struct zeroing {
+    const atomic_bool *stop;        /* once true, it ends with CANCELED */
+    uint64_t (*now_ns)(void);       /* without it, no disk is slow */
+};
 
 struct spare {
     uint64_t number;
@@ -53,16 +60,16 @@ MUST_USE enum err_code folder_read(struct disk *disk, const char *name,
 void folder_release(struct folder *folder);
 
 /* Writes a spare segment of zeros under a temporary name, in slices that are on disk one by one so
- * that nobody else's flush waits for all of them, renames it and syncs the folder. stop (may be
- * NULL), once true, ends it with CANCELED. On any error the temporary file is removed again.
+ * that nobody else's flush waits for all of them, renames it and syncs the folder. On a slow
+ * disk that would take many minutes, so the rest stays reserved. On any error the temporary file is removed again.
  * Errors: NO_SPACE, IO, CANCELED. A spare that is only reserved reads as zeros too. */
 MUST_USE enum err_code folder_make_spare(struct disk *disk, const char *folder, struct spare spare,
-                                         uint64_t size, const atomic_bool *stop, struct err *err);
+                                         uint64_t size, struct zeroing zeroing, struct err *err);
 
-/* Overwrites a used spare segment with zeros, likewise, and renames it. After NO_SPACE and CANCELED it is still a used
- * one. Errors: those, IO. */
+/* Overwrites a used spare segment with zeros, likewise, and renames it. On a slow disk the rest has one flush. After
+ * NO_SPACE and CANCELED it is still a used one. Errors: those, IO. */
 MUST_USE enum err_code folder_zero_spare(struct disk *disk, const char *folder, uint64_t number,
-                                         uint64_t size, const atomic_bool *stop, struct err *err);
+                                         uint64_t size, struct zeroing zeroing, struct err *err);
 
 /* Renames and syncs the folder. Errors: IO, NO_SPACE. */
 MUST_USE enum err_code folder_move(struct disk *disk, const char *folder, const char *from,

@@ -25,6 +25,7 @@ struct wal_prepare_job {
     uint64_t used;                      /* the used spare one to overwrite with zeros; 0 for none */
     bool used_done;
     atomic_bool stop;
+    struct zeroing zeroing;
     enum err_code code;
     struct err err;
 };
@@ -120,6 +121,7 @@ struct wal_prepare_job *wal_prepare_begin(struct wal *wal)
     job->disk = wal->disk;
     job->folder = wal->folder;
     job->segment_size = wal->segment_size;
+    job->zeroing = (struct zeroing){&job->stop, wal->now_ns};
     plan_leaving(wal, job);
     plan_erasing(wal, job);
     wal->prepare = job;
@@ -145,13 +147,13 @@ void wal_prepare_run(struct wal_prepare_job *job)
             job->left_count++;
     }
     if (!job->code && job->used) {
-        job->code = folder_zero_spare(job->disk, job->folder, job->used, job->segment_size, &job->stop, &job->err);
+        job->code = folder_zero_spare(job->disk, job->folder, job->used, job->segment_size, job->zeroing, &job->err);
         job->used_done = job->code == ERR_OK;
     }
     if (job->code || job->zero.number == 0)
         return;
     job->code = folder_make_spare(job->disk, job->folder, job->zero, job->segment_size,
-                                  &job->stop, &job->err);
+                                  job->zeroing, &job->err);
     job->zero_done = job->code == ERR_OK;
 }
 

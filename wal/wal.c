@@ -253,8 +253,9 @@ static size_t count_cuts(const struct wal *wal, const size_t *sizes, size_t coun
 static enum err_code make_spare_here(struct wal *wal, struct err *err)
 {
     struct spare spare = wal_plan_spare(wal);
+    spare.is_only_reserved = wal->segment_count > 0;    /* the owner waits; that matters once it serves */
     enum err_code code = folder_make_spare(wal->disk, wal->folder, spare,
-                                           wal->segment_size, NULL, err);
+                                           wal->segment_size, (struct zeroing){.now_ns = wal->now_ns}, err);
     if (code == ERR_NO_SPACE)
         return code;
     if (code)
@@ -317,16 +318,31 @@ static void check_entries(const struct wal *wal, const struct entry *entries, si
     CHECK(count == 0 || entries[0].index <= wal->last_index + 1);
 }
 
+/* Returns the sizes of the records of count entries, and then that of a state. */
+static size_t *record_sizes(const struct entry *entries, size_t count)
+{
+    size_t *sizes = mem_xalloc((count + 1) * sizeof *sizes);
+    for (size_t i = 0; i < count; i++)
+        sizes[i] = record_size_of(16 + blob_bytes(entries[i].payload).size);
+    sizes[count] = record_size_of(24);
+    return sizes;
+}
+
+bool wal_append_outruns_prepare(const struct wal *wal, const struct entry *entries, size_t count)
+{
+    if (!count || !(wal->prepare || wal_prepare_is_due(wal)))
+        return false;
+    size_t *sizes = record_sizes(entries, count), cuts = count_cuts(wal, sizes, count + 1);
+    free(sizes);
+    return cuts > 0 && wal->spare_count <= cuts;
+}
+
 enum err_code wal_append(struct wal *wal, const struct hard_state *state,
                          const struct entry *entries, size_t count, struct err *err)
 {
     check_entries(wal, entries, count);
-    size_t *sizes = mem_xalloc((count + 1) * sizeof *sizes), used = 0;
-    for (size_t i = 0; i < count; i++)
-        sizes[used++] = record_size_of(16 + blob_bytes(entries[i].payload).size);
-    if (state)
-        sizes[used++] = record_size_of(24);
-    enum err_code code = wal_reserve(wal, sizes, used, count > 0 ? 1 : 0, err);
+    size_t *sizes = record_sizes(entries, count);
+    enum err_code code = wal_reserve(wal, sizes, count + (state != NULL), count > 0 ? 1 : 0, err);
     free(sizes);
     if (code)
         return code;

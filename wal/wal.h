@@ -54,7 +54,7 @@ struct wal_options {
     struct wal_identity identity;
     bool create;                /* begin a new log where there is none. A member that had a log
                                    before must not: it forgot what it promised */
-    uint64_t (*now_ns)(void);   /* for stats.flush_last_ns, called where the flush runs; may be NULL */
+    uint64_t (*now_ns)(void);   /* for stats.flush_last_ns and struct zeroing, called where jobs run; may be NULL */
     struct trace *trace;        /* may be NULL; called on the owner's thread */
 };
 
@@ -109,6 +109,8 @@ void wal_abandon(struct wal *wal);
  * taken on a full disk for long. IO: the log is dead. */
 MUST_USE enum err_code wal_append(struct wal *wal, const struct hard_state *state,
                                   const struct entry *entries, size_t count, struct err *err);
+/* Returns true if that call would make a segment itself, and so wait for the disk, although wal_prepare_run has work. */
+bool wal_append_outruns_prepare(const struct wal *wal, const struct entry *entries, size_t count);
 
 /* Appends the mark: all up to mark->index has been replaced by state that is durable already. If the
  * log holds an entry of that index and term, those after it stay; else none does, and the next

@@ -11,7 +11,6 @@ enum { KIND_REPORT = PEER_KIND_OWN + 120, REPORT_SIZE = 13 };
 #define REPORT_LIFE_NS (2 * NS_PER_S)
 #define MEASURE_LIFE_NS (30 * NS_PER_S) /* an older flush or rate is forgotten */
 
-#define FLUSH_SLOW_NS (50 * NS_PER_MS)
 #define FLUSH_DELAY_MAX_NS (5 * NS_PER_S) /* in S2 */
 #define FLUSH_HUNG_NS (2 * NS_PER_S)
 #define HAND_OVER_PAUSE_NS (10 * NS_PER_S)

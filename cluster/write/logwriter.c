@@ -92,6 +92,14 @@ bool logwriter_commit_is_durable(struct logwriter *writer, raft_index index)
     return false;
 }
 
+static bool must_await_prepare(const struct logwriter *writer, const struct raft_message *message)
+{
+    int64_t age_ns = writer->token.held ? clock_monotonic_ns(writer->clock) - writer->flush_began_ns : 0;
+    return (writer->flush_took_ns[0] >= FLUSH_SLOW_NS || age_ns >= FLUSH_SLOW_NS) && !writer->no_space &&
+           !writer->is_stopping && !message->snapshot &&
+           wal_append_outruns_prepare(writer->wal, message->entries, message->entry_count);
+}
+
 /* Appends to the log's buffer; the message then waits for its flush. NO_SPACE: nothing happened. */
 static enum err_code append(struct logwriter *writer, struct raft_message *message)
 {
@@ -102,6 +110,9 @@ static enum err_code append(struct logwriter *writer, struct raft_message *messa
         raft_message_free(writer->mem, message);
         return ERR_IO;
     }
+    writer->awaits_prepare = must_await_prepare(writer, message);
+    if (writer->awaits_prepare)
+        return ERR_NO_SPACE;
     if (message->snapshot)
         code = wal_mark(writer->wal, &message->snapshot->mark, &err);
     if (code == ERR_OK)
@@ -146,7 +157,7 @@ static enum err_code append_state(struct logwriter *writer, const struct hard_st
 static enum err_code stall(struct logwriter *writer, struct raft_message *clone)
 {
     push(&writer->stalled, &writer->stalled_count, &writer->stalled_capacity, clone);
-    writer->no_space = true;
+    writer->no_space |= !writer->awaits_prepare;
     return ERR_OK;
 }
 
@@ -313,9 +324,9 @@ static void prepare_done(struct worker_job *job)
     enum err_code code = wal_prepare_end(writer->wal, writer->prepare, &err);
     writer->prepare = NULL;
     writer->no_space = code == ERR_NO_SPACE;
-    if (writer->no_space)
+    if (writer->no_space && !writer->is_stopping)
         writer->prepare_not_before_ns = clock_monotonic_ns(writer->clock) + PREPARE_RETRY_NS;
-    else if (code != ERR_OK)
+    else if (code != ERR_OK && !writer->no_space)
         fault(writer, code, &err);
     stalled_retry(writer);
     writer->progressed(writer);
@@ -323,7 +334,7 @@ static void prepare_done(struct worker_job *job)
 
 static void prepare_turn(struct logwriter *writer)
 {
-    if (writer->prepare)
+    if (writer->prepare || writer->is_stopping)
         return;
     if (writer->prepare_not_before_ns &&
         clock_monotonic_ns(writer->clock) < writer->prepare_not_before_ns)
@@ -340,13 +351,17 @@ bool logwriter_resume(struct logwriter *writer)
 {
     writer->must_flush |= wal_pending_bytes(writer->wal) > 0;
     return (writer->must_flush && !writer->token.held) ||
-           (!writer->prepare_not_before_ns && wal_prepare_is_due(writer->wal));
+           (!writer->prepare_not_before_ns && !writer->is_stopping && wal_prepare_is_due(writer->wal));
 }
 
 void logwriter_stop(struct logwriter *writer)
 {
+    writer->is_stopping = true;
+    writer->prepare_not_before_ns = 0;
     if (writer->prepare)
         wal_prepare_stop(writer->prepare);
+    else if (writer->awaits_prepare)
+        stalled_retry(writer);
 }
 
 static void swap_lists(struct logwriter *writer)

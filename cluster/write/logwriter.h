@@ -13,6 +13,8 @@
  * state, flush; then the store is replaced, and only then anything behind it is told (I3, I7). While
  * that goes on nothing is flushed: what comes gathers.
  *
+ * On a slow disk the loop does not make segments: entries that need one wait for the worker.
+ *
  * A failed write or flush is a fault: the member stops, nothing is retried (I17). A flush
  * that is refused room waits, with all that depends on it, and is run again.
  *
@@ -30,6 +32,7 @@
 #include "wal/wal.h"
 
 #define COMMIT_FLUSH_NS (10 * NS_PER_MS)
+#define FLUSH_SLOW_NS (50 * NS_PER_MS)
 
 struct logwriter {
     struct wal *wal;
@@ -64,10 +67,12 @@ struct logwriter {
         raft_term term;
         raft_index index;
     } acknowledged;                         /* the last one that was sent to a leader */
-    struct raft_message **stalled;          /* taken over while the disk had no room for a segment:
-                                               appended, in order, once there is */
+    struct raft_message **stalled;          /* taken over while the log lacked a segment:
+                                               appended, in order, once it has one */
     size_t stalled_count, stalled_capacity;
     bool no_space;                          /* the last segment asked for was refused */
+    bool awaits_prepare;                    /* the first stalled one does not lack space, but waits for the worker */
+    bool is_stopping;                       /* no more segments are prepared */
 
     struct worker_job job;
     struct wal_flush_job *flush;

@@ -247,6 +247,33 @@ static void only_a_new_commit_index_is_not_acknowledged_again(void **state)
     assert_int_equal(fixture->told, 3);
 }
 
+static void on_a_slow_disk_entries_wait_for_the_next_segment(void **state)
+{
+    struct fixture *fixture = *state;
+    struct wal_stats stats;
+    raft_index last = 0;
+    queue_state(fixture, 4, LEADER, 0);
+    fixture->writer.flush_took_ns[0] = NS_PER_S;
+    while (!fixture->writer.stalled_count && last < 10000)
+        queue_entry(fixture, ++last, 4);
+    assert_int_equal(fixture->writer.stalled_count, 1);
+    assert_false(fixture->writer.no_space);
+    wal_get_stats(fixture->wal, &stats);
+    assert_int_equal(stats.inline_count, 0);
+    settle(fixture);
+    assert_int_equal(fixture->told, last);
+    expect_after_crash(fixture, (struct hard_state){4, LEADER, 0}, last);
+}
+
+static void no_segment_is_prepared_after_the_stop(void **state)
+{
+    struct fixture *fixture = *state;
+    assert_true(wal_prepare_is_due(fixture->wal));
+    logwriter_stop(&fixture->writer);
+    logwriter_turn(&fixture->writer, 0);
+    assert_true(logwriter_is_idle(&fixture->writer));
+}
+
 #define WRITER(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -254,6 +281,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WRITER(a_term_is_not_let_go),
         WRITER(a_vote_is_not_let_go),
+        WRITER(on_a_slow_disk_entries_wait_for_the_next_segment),
+        WRITER(no_segment_is_prepared_after_the_stop),
         WRITER(a_commit_index_is_let_go),
         WRITER(a_commit_index_is_flushed_after_its_response),
         WRITER(a_response_without_entries_waits_for_earlier_ones),

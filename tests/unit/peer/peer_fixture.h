@@ -15,6 +15,7 @@
 
 struct member {
     raft_id id;
+    uint64_t level;                 /* of its hellos */
     struct peers *peers;
     struct { enum raft_message_type type; raft_id from; raft_index index; } *heard;
     size_t heard_count;
@@ -132,6 +133,7 @@ static struct peers *peers_of(struct member *member, uint64_t cluster_id, raft_i
         .cluster_id = cluster_id,
         .member_id = id,
         .generation = 1000 + member->id,
+        .level = member->level,
         .address = says_address,
         .client_url = "http://clients",
         .handler = {.message = on_message, .frame = on_frame, .unreachable = on_unreachable,

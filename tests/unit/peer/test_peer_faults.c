@@ -858,6 +858,41 @@ static void test_deterministic(void **state)
 #define ONE(name) cmocka_unit_test_setup_teardown(name, setup_one, teardown_stranger)
 #define PAIR(name) cmocka_unit_test_setup_teardown(name, setup_pair, teardown_all)
 
+/* --- frames in parts -------------------------------------------------------------------------- */
+
+static void append_stranger_frame(struct buf *to, uint32_t kind, struct bytes body)
+{
+    size_t begin = frame_begin(to);
+    buf_append(to, body);
+    frame_end(to, begin, &(struct frame_header){.kind = kind, .cluster_id = CLUSTER, .from = 2, .to = 1});
+}
+
+/* Parts hold frames of any kind, and some have a flipped bit. Only an intact frame of the member is delivered. */
+static void test_random_parts(void **state)
+{
+    (void)state;
+    struct rand rand;
+    rand_init(&rand, 8);
+    for (int round = 0; round < 400; round++) {
+        struct buf inner = {0}, parts = {0};
+        uint32_t kind = rand_chance(&rand, 1, 2) ? FRAME_OWN : (uint32_t)rand_below(&rand, FRAME_PART + 2);
+        bool is_flipped = rand_chance(&rand, 1, 3), is_fine = kind == FRAME_OWN && !is_flipped;
+        size_t delivered = members[1].frame_count;
+        append_stranger_frame(&inner, kind, BYTES_LITERAL("8 bytes!"));
+        inner.data[rand_below(&rand, inner.size)] ^= (uint8_t)(is_flipped << rand_below(&rand, 8));
+        for (size_t at = 0, size; at < inner.size; at += size) {
+            size = 1 + rand_below(&rand, inner.size - at);
+            append_stranger_frame(&parts, FRAME_PART, bytes_of(inner.data + at, size));
+        }
+        stranger_hello(&good_hello);
+        stranger_write(&parts);
+        assert_int_equal(members[1].frame_count, delivered + is_fine);
+        assert_int_equal(stranger.kind, is_fine ? FRAME_HELLO : FRAME_REFUSED);
+        stranger_end();
+        buf_release(&inner);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -867,6 +902,7 @@ int main(void)
         ONE(test_wrong_frame),
         ONE(test_wrong_channel),
         ONE(test_wrong_sums),
+        ONE(test_random_parts),
         ONE(test_wrong_message),
         ONE(test_types_that_arrive),
         ONE(test_forwarded),

@@ -246,6 +246,86 @@ static void test_quorum_is_not_checked(void **state)
     assert_int_equal(raft_role(fixture->raft), RAFT_LEADER);
 }
 
+static void test_a_voter_awaits_the_result(void **state)
+{
+    struct fixture *fixture = *state;
+    fixture->config.patient_elections = fixture->config.pre_vote = true;
+    start(fixture);
+    assert_vote(fixture, 2, 1, true);
+    assert_true(raft_is_electing(fixture->raft));
+    assert_null(ask(fixture, RAFT_MSG_PRE_VOTE, 3, 2, (struct entry_mark){1, 1}));
+    tick(fixture, 10);
+    assert_false(ask(fixture, RAFT_MSG_PRE_VOTE, 3, 2, (struct entry_mark){1, 1})->reject);
+    ask(fixture, RAFT_MSG_HEARTBEAT, 2, 1, (struct entry_mark){0, 0});
+    assert_false(raft_is_electing(fixture->raft));
+}
+
+static void test_the_lower_id_withdraws(void **state)
+{
+    struct fixture *fixture = *state;
+    fixture->config.patient_elections = fixture->config.pre_vote = true;
+    start(fixture);
+    assert_ok(raft_campaign(fixture->raft));
+    settle(fixture);
+    assert_int_equal(raft_role(fixture->raft), RAFT_PRE_CANDIDATE);
+    assert_false(ask(fixture, RAFT_MSG_PRE_VOTE, 2, 1, (struct entry_mark){0, 0})->reject);
+    assert_int_equal(raft_role(fixture->raft), RAFT_FOLLOWER);
+}
+
+static void test_arriving_bytes_keep_a_leader(void **state)
+{
+    struct fixture *fixture = *state;
+    fixture->config.check_quorum = true;
+    lead(fixture);
+    for (size_t i = 0; i < 4; i++) {
+        assert_int_equal(raft_role(fixture->raft), RAFT_LEADER);
+        raft_note_alive(fixture->raft, i < 3 ? 3 : 9);
+        tick(fixture, 10);
+    }
+    assert_int_equal(raft_role(fixture->raft), RAFT_FOLLOWER);
+}
+
+static void test_arriving_bytes_keep_a_follower(void **state)
+{
+    struct fixture *fixture = *state;
+    start(fixture);
+    ask(fixture, RAFT_MSG_HEARTBEAT, 2, 1, (struct entry_mark){0, 0});
+    for (size_t i = 0; i < 9; i++) {
+        raft_note_alive(fixture->raft, i < 6 ? 2 : 3);
+        tick(fixture, 9);
+        assert_true(i >= 6 || raft_leader(fixture->raft) == 2);
+    }
+    assert_int_equal(raft_leader(fixture->raft), RAFT_NOBODY);
+}
+
+/* Returns the number of entries in the append that the response of member 2 causes. */
+static size_t probed_entries(struct fixture *fixture, struct raft_message response)
+{
+    struct raft_ready ready;
+    response.from = 2;
+    response.to = 1;
+    response.term = raft_current_term(fixture->raft);
+    assert_ok(raft_step(fixture->raft, &response));
+    assert_ok(raft_ready(fixture->raft, &ready));
+    assert_int_equal(ready.message_count, 1);
+    assert_int_equal(ready.messages[0].type, RAFT_MSG_APP);
+    return ready.messages[0].entry_count;
+}
+
+static void test_a_repeated_probe_is_empty(void **state)
+{
+    struct fixture *fixture = *state;
+    const struct raft_message beat = {.type = RAFT_MSG_HEARTBEAT_RESP};
+    struct entry stored = {1, 1, ENTRY_NORMAL, NULL};
+    raft_storage_append(&fixture->storage, &stored, 1);
+    fixture->storage.hard = (struct hard_state){1, 0, 1};
+    fixture->config.empty_probes = true;
+    lead(fixture);
+    assert_int_equal(probed_entries(fixture, beat), 0);
+    assert_int_equal(probed_entries(fixture, (struct raft_message){.type = RAFT_MSG_APP_RESP, .reject = true, .index = 1}), 2);
+    assert_int_equal(probed_entries(fixture, beat), 0);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -255,6 +335,9 @@ int main(void)
         TEST(test_candidate_learns_of_a_change),
         TEST(test_timeouts_are_drawn), TEST(test_quorum_is_checked),
         TEST(test_vote_requests_wait),
+        TEST(test_a_voter_awaits_the_result), TEST(test_the_lower_id_withdraws),
+        TEST(test_arriving_bytes_keep_a_leader), TEST(test_arriving_bytes_keep_a_follower),
+        TEST(test_a_repeated_probe_is_empty),
         TEST(test_quorum_is_not_checked),
         TEST(test_heartbeats_in_their_rhythm),
     };

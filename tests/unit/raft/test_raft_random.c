@@ -84,6 +84,8 @@ static void init(struct cluster *cluster, uint64_t seed)
         .pre_vote = rand_chance(&cluster->rand, 1, 2),
         .commit_in_votes = rand_chance(&cluster->rand, 1, 2),
         .short_read_index = rand_chance(&cluster->rand, 1, 2),
+        .patient_elections = rand_chance(&cluster->rand, 1, 2),
+        .empty_probes = rand_chance(&cluster->rand, 1, 2),
         .step_down_on_removal = rand_chance(&cluster->rand, 1, 2),
     };
     for (size_t i = 0; i < NODES; i++) {

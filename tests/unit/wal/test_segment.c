@@ -78,19 +78,48 @@ static void test_leftovers_and_odd_spares_go(void **state)
     sim_disk_free(sim);
 }
 
+static uint64_t clock_reads;
+
+/* Each slice seems to take a second. */
+static uint64_t slow_now_ns(void) { return ++clock_reads * 1000000000; }
+
+static void test_a_slow_disk_gets_few_flushes_of_zeros(void **state)
+{
+    (void)state;
+    struct sim_disk *sim = sim_disk_new(1);
+    struct disk *disk = sim_disk_door(sim);
+    const struct zeroing slow = {.now_ns = slow_now_ns};
+    const uint64_t size = 20 * FOLDER_SLICE_SIZE;
+    uint64_t found_size;
+    struct disk_file *file;
+    assert_ok(folder_make_spare(disk, "w", (struct spare){.number = 1}, size, slow, NULL));
+    assert_int_equal(clock_reads, 2 * 2);
+
+    assert_ok(disk_open(disk, "w/0000000000000001.zero", DISK_WRITE, 0, &file, NULL, NULL));
+    assert_ok(disk_write(disk, file, size - 6, "secret", 6, true, NULL));
+    disk_close(disk, file);
+    assert_ok(folder_move(disk, "w", "w/0000000000000001.zero", "w/0000000000000001.used", NULL));
+    assert_ok(folder_zero_spare(disk, "w", 1, size, slow, NULL));
+    sim_disk_crash(sim, 0, 0);
+    const uint8_t *bytes = sim_disk_look(sim, "w/0000000000000001.zero", &found_size);
+    assert_int_equal(found_size, size);
+    assert_memory_equal(bytes + size - 6, "\0\0\0\0\0", 6);
+    sim_disk_free(sim);
+}
+
 static void test_a_spare_one_that_is_stopped_leaves_nothing(void **state)
 {
     (void)state;
     struct sim_disk *sim = sim_disk_new(1);
     struct disk *disk = sim_disk_door(sim);
     atomic_bool stop = true;
-    assert_err(folder_make_spare(disk, "w", (struct spare){.number = 1}, SEGMENT_SIZE_MIN, &stop, NULL), CANCELED);
+    assert_err(folder_make_spare(disk, "w", (struct spare){.number = 1}, SEGMENT_SIZE_MIN, (struct zeroing){.stop = &stop}, NULL), CANCELED);
     assert_false(sim_disk_has(sim, "w/0000000000000001.tmp"));
     sim_disk_limit(sim, 4096);
-    assert_err(folder_make_spare(disk, "w", (struct spare){.number = 1}, SEGMENT_SIZE_MIN, NULL, NULL), NO_SPACE);
+    assert_err(folder_make_spare(disk, "w", (struct spare){.number = 1}, SEGMENT_SIZE_MIN, (struct zeroing){0}, NULL), NO_SPACE);
     assert_false(sim_disk_has(sim, "w/0000000000000001.tmp"));
     sim_disk_limit(sim, 0);
-    assert_ok(folder_make_spare(disk, "w", (struct spare){.number = 1}, SEGMENT_SIZE_MIN, NULL, NULL));
+    assert_ok(folder_make_spare(disk, "w", (struct spare){.number = 1}, SEGMENT_SIZE_MIN, (struct zeroing){0}, NULL));
     sim_disk_crash(sim, 0, 0);
     uint64_t size;
     assert_non_null(sim_disk_look(sim, "w/0000000000000001.zero", &size));
@@ -400,6 +429,7 @@ static void test_dump_of_a_whole_and_a_damaged_log(void **state)
 static const struct CMUnitTest tests[] = {
     cmocka_unit_test(test_names_are_sorted_out),
     cmocka_unit_test(test_leftovers_and_odd_spares_go),
+    cmocka_unit_test(test_a_slow_disk_gets_few_flushes_of_zeros),
     cmocka_unit_test(test_a_spare_one_that_is_stopped_leaves_nothing),
     cmocka_unit_test_setup_teardown(test_blocks_are_written_before_use, place_setup,
                                     place_teardown),

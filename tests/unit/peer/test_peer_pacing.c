@@ -1,0 +1,152 @@
+/* Connections with a limit on the data in flight: what passes, what waits, and frames in parts. */
+#include "tests/unit/peer/peer_fixture.h"
+
+#include "cluster/peer/pacer.h"
+#include "proto/base/mem.h"
+#include "proto/level.h"
+
+#define KIND (PEER_KIND_OWN + 1)
+
+static void start_pair(uint64_t level_of_second)
+{
+    setup_empty(NULL);
+    members[1].level = LEVEL_PACING;
+    members[2].level = level_of_second;
+    member_start(1);
+    member_start(2);
+    acquaint(1, 2);
+    run_ms(10);
+}
+
+static int setup_paced(void **state)
+{
+    (void)state;
+    start_pair(LEVEL_PACING);
+    return 0;
+}
+
+static void send_append(raft_index index, size_t size)
+{
+    struct buf value = {0};
+    memset(buf_extend(&value, size), 'v', size);
+    struct entry entry = {1, index + 1, ENTRY_NORMAL, blob_copy(buf_bytes(&value))};
+    peers_send(members[1].peers, &(struct raft_message){.type = RAFT_MSG_APP,
+                                                        .from = 1,
+                                                        .to = 2,
+                                                        .term = 1,
+                                                        .index = index,
+                                                        .entries = &entry,
+                                                        .entry_count = 1});
+    blob_unref(entry.payload);
+    buf_release(&value);
+}
+
+/* Leaves a large append half written, since no acknowledgement arrives. */
+static void block_behind_large_append(void)
+{
+    sim_net_cut(sim, 2, 1);
+    send_append(1, MIB);
+    send_append(2, 100);
+    flush(1);
+    run_ms(20);
+}
+
+static void heartbeats_and_votes_pass_a_large_append(void **state)
+{
+    (void)state;
+    uint64_t before = sim_net_counters(sim)->bytes;
+    block_behind_large_append();
+    assert_in_range(sim_net_counters(sim)->bytes - before, PACER_BYTES_MIN / 2,
+                    2 * PACER_BYTES_MIN);
+    send_message(1, 2, RAFT_MSG_HEARTBEAT, 3);
+    send_message(1, 2, RAFT_MSG_TIMEOUT_NOW, 4);
+    send_message(1, 2, RAFT_MSG_VOTE, 5);
+    flush(1);
+    run_ms(2 * PEER_SLOW_FRAME_NS / NS_PER_MS);
+    assert_int_equal(members[2].heard_count, 2);
+    assert_heard(2, 0, RAFT_MSG_HEARTBEAT, 3);
+    assert_heard(2, 1, RAFT_MSG_VOTE, 5);
+
+    sim_net_mend_all(sim);
+    run_ms(200);
+    assert_heard(2, 2, RAFT_MSG_APP, 1);
+    assert_heard(2, 3, RAFT_MSG_APP, 2);
+    assert_heard(2, 4, RAFT_MSG_TIMEOUT_NOW, 4);
+    assert_true(status_of(1, 2).link.sending_ns > 0);
+    assert_true(status_of(2, 1).link.receiving_ns[PEER_RAFT] > 0);
+}
+
+static void a_dropped_backlog_leaves_the_connection_usable(void **state)
+{
+    (void)state;
+    block_behind_large_append();
+    peers_drop_backlog(members[1].peers);
+    send_append(3, MIB);
+    flush(1);
+    sim_net_mend_all(sim);
+    run_ms(200);
+    assert_int_equal(members[2].heard_count, 1);
+    assert_heard(2, 0, RAFT_MSG_APP, 3);
+    assert_int_equal(members[1].lost[2][PEER_RAFT], 0);
+}
+
+static void an_older_peer_gets_whole_frames_without_a_limit(void **state)
+{
+    (void)state;
+    start_pair(LEVEL_PACING - 1);
+    block_behind_large_append();
+    assert_heard(2, 0, RAFT_MSG_APP, 1);
+    assert_heard(2, 1, RAFT_MSG_APP, 2);
+    assert_int_equal(status_of(1, 2).link.round_trip_ns, 0);
+    sim_net_mend_all(sim);
+}
+
+static void send_random_frame(struct rand *rand, struct buf *sent)
+{
+    size_t size = 1 + rand_below(rand, rand_chance(rand, 1, 2) ? 2 * KIB : 200 * KIB);
+    memset(buf_extend(sent, size), (int)rand_below(rand, 256), size);
+    assert_ok(peers_send_frame(members[1].peers, 2, PEER_RAFT, KIND,
+                               bytes_skip(buf_bytes(sent), sent->size - size)));
+}
+
+static void each_kind_of_traffic_arrives_whole_and_in_its_order(void **state)
+{
+    (void)state;
+    struct rand rand;
+    struct buf sent = {0};
+    raft_index appends = 0, heartbeats = 0;
+    rand_init(&rand, 48);
+    sim_net_set_faults(sim, &(struct sim_net_faults){.delay_min_ns = NS_PER_MS,
+                                                     .delay_max_ns = 5 * NS_PER_MS,
+                                                     .fragment = 300});
+    for (int step = 0; step < 600; step++) {
+        if (rand_chance(&rand, 1, 4))
+            send_append(++appends, 1 + rand_below(&rand, 100 * KIB));
+        else if (rand_chance(&rand, 1, 4))
+            send_random_frame(&rand, &sent);
+        else
+            send_message(1, 2, RAFT_MSG_HEARTBEAT, ++heartbeats);
+        flush(1);
+        run_ms(rand_chance(&rand, 1, 20) ? 300 : (int64_t)rand_below(&rand, 4));
+    }
+    run_ms(3000);
+    assert_bytes_equal(buf_bytes(&members[2].frames), buf_bytes(&sent));
+    for (size_t i = members[2].heard_count; i-- > 0;)
+        assert_int_equal(members[2].heard[i].index,
+                         members[2].heard[i].type == RAFT_MSG_APP ? appends-- : heartbeats--);
+    assert_int_equal(appends + heartbeats, 0);
+    buf_release(&sent);
+}
+
+#define PACED(name) cmocka_unit_test_setup_teardown(name, setup_paced, teardown_all)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        PACED(heartbeats_and_votes_pass_a_large_append),
+        PACED(a_dropped_backlog_leaves_the_connection_usable),
+        cmocka_unit_test_teardown(an_older_peer_gets_whole_frames_without_a_limit, teardown_all),
+        PACED(each_kind_of_traffic_arrives_whole_and_in_its_order),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
